@@ -13,6 +13,7 @@
 // Items that were removed on purpose are listed in testdata/exceptions.txt with
 // the reason.
 //
-// testdata/files holds files that released versions wrote. TestReleasedFiles
-// opens them, and TestWriteFiles creates them with the binary of a release.
+// testdata/files holds files that released versions wrote. TestReleasedFiles and
+// TestReleasedInstallation open them, and TestWriteFiles creates them with the
+// binary of a release. The keys among them were made for these tests only.
 package released

@@ -60,7 +60,15 @@ func open(t *testing.T, from string, n int) {
 	claim(t, network)
 	run(t, network, dirs)
 	c := connect(t, network)
-	for _, line := range objects(t, from+".json") {
+	readAll(t, c, objects(t, from+".json"))
+	_, err := c.Create("/after", nil, 0, zk.WorldACL(zk.PermAll))
+	must(t, err)
+}
+
+// readAll checks that a client reads every znode of a dump.
+func readAll(t *testing.T, c *zk.Conn, dump []map[string]any) {
+	t.Helper()
+	for _, line := range dump {
 		if path, ok := line["path"].(string); ok {
 			delete(line, "kind") // clients do not get this field
 			if got := znode(t, c, path); !holds(line, got) {
@@ -68,8 +76,6 @@ func open(t *testing.T, from string, n int) {
 			}
 		}
 	}
-	_, err := c.Create("/after", nil, 0, zk.WorldACL(zk.PermAll))
-	must(t, err)
 }
 
 func networkOf(t *testing.T, from string) string {
@@ -150,8 +156,14 @@ func objects(t *testing.T, file string) []map[string]any {
 	return decode(t, text)
 }
 
+// decode returns the objects of a JSON array, or of a text with one object after
+// the other.
 func decode(t *testing.T, text []byte) (all []map[string]any) {
 	t.Helper()
+	if bytes.HasPrefix(text, []byte("[")) {
+		must(t, json.Unmarshal(text, &all))
+		return all
+	}
 	for d := json.NewDecoder(bytes.NewReader(text)); d.More(); {
 		var one map[string]any
 		must(t, d.Decode(&one))

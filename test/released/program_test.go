@@ -69,8 +69,8 @@ hosts:
 `
 
 // runLog returns the message and the keys of each line in the log of a zkctl
-// plan, as programs use them to find lines. The result of the plan depends on
-// the machine.
+// plan, as programs use them to find lines. It stops at the checks of the
+// hosts, whose results depend on the machine.
 func runLog(t *testing.T) []byte {
 	t.Helper()
 	dir := t.TempDir()
@@ -93,6 +93,9 @@ func runLog(t *testing.T) []byte {
 			}
 		}
 		must(t, json.NewEncoder(&b).Encode(has))
+		if has["msg"] == `"check the hosts"` {
+			break
+		}
 	}
 	return b.Bytes()
 }

@@ -20,7 +20,8 @@ import (
 
 var write = flag.String("released.write", "", "let the zkctl that ZKCTL_TEST_BINARY names write files, into testdata/files/`VERSION`")
 
-// TestWriteFiles creates the files that TestReleasedFiles opens:
+// TestWriteFiles creates the files that TestReleasedFiles and
+// TestReleasedInstallation open:
 //
 //	ZKCTL_TEST_BINARY=/path/to/zkctl go test ./test/released -run TestWriteFiles -released.write 1.2.3
 func TestWriteFiles(t *testing.T) {
@@ -41,6 +42,7 @@ func TestWriteFiles(t *testing.T) {
 	}{{"alone", 1}, {"member", 3}} {
 		t.Run(kind.name, func(t *testing.T) { writeServer(t, filepath.Join(to, kind.name), kind.servers) })
 	}
+	t.Run("installed", func(t *testing.T) { writeInstalled(t, to) })
 }
 
 // writeServer saves the files of the first of n servers.
@@ -173,11 +175,11 @@ func keep(t *testing.T, from, to string) {
 			return err
 		}
 		switch filepath.Base(path) {
-		case "zkctl.lock", "zookeeper_server.pid", "in-the-way", "zoo.cfg.bak":
+		case "zkctl.lock", "zkctl.sock", "zookeeper_server.pid", "in-the-way", "zoo.cfg.bak":
 			return nil
 		}
 		text, err := os.ReadFile(filepath.Join(from, path))
-		if strings.HasPrefix(path, "zoo.cfg") {
+		if strings.HasPrefix(path, "zoo.cfg") || hasPaths(path) {
 			text = bytes.ReplaceAll(text, []byte(from), []byte("DIR"))
 		}
 		save(t, filepath.Join(to, path), text)

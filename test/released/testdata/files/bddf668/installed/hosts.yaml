@@ -1,0 +1,17 @@
+name: released
+connection: local
+paths: {baseDir: 'DIR/{name}', binary: DIR/bin/zkctl}
+service: {manager: builtin}
+tls: {managed: true}
+ports: {client: 12181, secureClient: 12281, quorum: 12888, election: 13888}
+config:
+  preAllocSize: 8
+  snapCount: 60
+  maxSessionTimeout: 3600000
+  extendedTypesEnabled: true
+  admin.enableServer: false
+  ssl.quorum.clientHostnameVerification: false
+hosts:
+  - {name: zk1, address: 127.22.177.1, config: {clientPortAddress: 127.22.177.1, secureClientPortAddress: 127.22.177.1}}
+  - {name: zk2, address: 127.22.177.2, config: {clientPortAddress: 127.22.177.2, secureClientPortAddress: 127.22.177.2}}
+  - {name: zk3, address: 127.22.177.3, config: {clientPortAddress: 127.22.177.3, secureClientPortAddress: 127.22.177.3}}
