@@ -43,7 +43,10 @@ func (tb *Testbed) makeGoldenDisk(ctx context.Context) error {
 		if err := d.mountOverlay(); err != nil {
 			return err
 		}
-		return fill(ctx, d.root(), tb.opts.Flavour, tb.key.public)
+		if err := fill(ctx, d.root(), tb.opts.Flavour, tb.key.public); err != nil || tb.opts.Prepare == "" {
+			return err
+		}
+		return runBelow(ctx, d.root(), tb.opts.Prepare)
 	})
 	if err != nil {
 		return fmt.Errorf("make the disk: %w", err)

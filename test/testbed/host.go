@@ -32,7 +32,7 @@ type Host struct {
 	dir       string
 	key       keyPair // host key of sshd
 	machineID string
-	personal  bool // its disk has been personalised; used only by keepRunning
+	personal  bool // its disk has been personalised; keepRunning owns it while the host is on
 
 	mu    sync.Mutex
 	power *powerOn // nil before the first boot

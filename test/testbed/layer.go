@@ -254,13 +254,18 @@ for user in root %[1]s %[2]s; do
 	chown -R "$user:" "$home"
 done
 `, SudoUser, SudoPasswordUser, RootPassword, SudoPassword, SudoPasswordPassword, key)
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script)
-	cmd.Dir, cmd.Env = "/", []string{"PATH=" + systemPath}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root}
-	if err := run(cmd); err != nil {
+	if err := runBelow(ctx, root, script); err != nil {
 		return fmt.Errorf("add the users: %w", err)
 	}
 	return nil
+}
+
+// runBelow runs a shell script with a folder as its root.
+func runBelow(ctx context.Context, root, script string) error {
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script)
+	cmd.Dir, cmd.Env = "/", []string{"PATH=" + systemPath}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Chroot: root}
+	return run(cmd)
 }
 
 // personalise writes what differs between hosts: name, neighbours, host key and

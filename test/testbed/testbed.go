@@ -38,6 +38,11 @@ type Options struct {
 	DiskSize int64
 	// BootTimeout is how long a host may take to boot; 0 is 60 s.
 	BootTimeout time.Duration
+	// Prepare is a shell script that changes the disk with which all hosts start.
+	// It runs once, with that disk as its root and without /proc and /dev.
+	Prepare string
+	// Spare is how many of the last hosts stay off until [Host.Boot].
+	Spare int
 	// Log receives the testbed's log; nil disables it.
 	Log *slog.Logger
 }
@@ -93,8 +98,8 @@ type Testbed struct {
 	closed  error
 }
 
-// New creates a testbed, boots all hosts concurrently, and returns when every
-// host is ready. It first removes the remains of testbeds whose process has
+// New creates a testbed, boots the hosts concurrently, and returns when they
+// are ready. It first removes the remains of testbeds whose process has
 // died. [Testbed.Close] removes the testbed; if New fails, it removes
 // everything itself.
 func New(ctx context.Context, opts Options) (*Testbed, error) {
@@ -108,7 +113,12 @@ func New(ctx context.Context, opts Options) (*Testbed, error) {
 	if err := tb.make(ctx); err != nil {
 		return nil, fmt.Errorf("testbed: %w", errors.Join(err, tb.Close()))
 	}
-	err := tb.each(func(h *Host) error { return h.Boot(ctx) })
+	err := tb.each(func(h *Host) error {
+		if h.index > opts.Hosts-opts.Spare {
+			return nil
+		}
+		return h.Boot(ctx)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("testbed: %w", errors.Join(err, tb.Close()))
 	}
@@ -173,13 +183,7 @@ func (tb *Testbed) makeHost(ctx context.Context, index int) error {
 	if h.key, err = newKeyPair("root@" + h.Name); err != nil {
 		return err
 	}
-	id, err := randomUUID()
-	if err != nil {
-		return err
-	}
-	h.machineID = strings.ReplaceAll(id, "-", "")
-	err = run(command(ctx, "cp", "--sparse=always", "--reflink=auto", tb.path("golden.img"), h.image()))
-	if err != nil {
+	if err := h.Erase(ctx); err != nil {
 		return err
 	}
 	tb.hosts = append(tb.hosts, h)

@@ -1,0 +1,53 @@
+package testbed
+
+import (
+	"errors"
+	"os"
+	"testing"
+)
+
+func TestCloneAndErase(t *testing.T) {
+	tb := boot(t, Options{Hosts: 2, Spare: 1, Prepare: "echo prepared >/root/note"})
+	original, spare := tb.Host(0), tb.Host(1)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	read := func(h *Host, path string) string {
+		t.Helper()
+		root, err := h.Root()
+		must(err)
+		text, err := os.ReadFile(root + path)
+		must(err)
+		return string(text)
+	}
+	if _, err := spare.Root(); !errors.Is(err, ErrOff) {
+		t.Fatalf("the files of a spare host: %v, want %v", err, ErrOff)
+	}
+
+	_, err := original.Exec(t.Context(), "sh", "-c", "echo changed >>/root/note")
+	must(err)
+	must(original.CloneTo(t.Context(), spare))
+	must(spare.Boot(t.Context()))
+	for path, want := range map[string]string{
+		"/root/note": "prepared\nchanged\n", "/etc/hostname": "h2\n", "/etc/machine-id": read(original, "/etc/machine-id"),
+	} {
+		if got := read(spare, path); got != want {
+			t.Errorf("%s of the clone is %q, want %q", path, got, want)
+		}
+	}
+	if !original.sshAnswers(t.Context()) {
+		t.Error("the original does not answer after it was cloned")
+	}
+
+	must(spare.Erase(t.Context()))
+	must(spare.Boot(t.Context()))
+	if got := read(spare, "/root/note"); got != "prepared\n" {
+		t.Errorf("the note of an erased host is %q", got)
+	}
+	if read(spare, "/etc/machine-id") == read(original, "/etc/machine-id") {
+		t.Error("an erased host still has the machine ID of the original")
+	}
+}
