@@ -40,7 +40,7 @@ func (tb *Testbed) makeGoldenDisk(ctx context.Context) error {
 		if err := hide(d.upper(), tb.opts.Flavour); err != nil {
 			return err
 		}
-		if err := d.mountOverlay(); err != nil {
+		if err := d.mountOverlay(false); err != nil {
 			return err
 		}
 		if err := fill(ctx, d.root(), tb.opts.Flavour, tb.key.public); err != nil || tb.opts.Prepare == "" {
@@ -79,8 +79,16 @@ func (d disk) mountImage(ctx context.Context) error {
 
 // mountOverlay mounts the machine's own files with the host's changes on top of
 // them.
-func (d disk) mountOverlay() error {
-	options := fmt.Sprintf("lowerdir=/,upperdir=%s,workdir=%s", d.upper(), filepath.Join(d.dir, "disk/work"))
+func (d disk) mountOverlay(noSync bool) error {
+	work := filepath.Join(d.dir, "disk/work")
+	options := fmt.Sprintf("lowerdir=/,upperdir=%s,workdir=%s", d.upper(), work)
+	// A volatile overlay leaves a mark that prevents the next mount.
+	if err := os.RemoveAll(filepath.Join(work, "work")); err != nil {
+		return err
+	}
+	if noSync {
+		options += ",volatile"
+	}
 	if err := unix.Mount("overlay", d.root(), "overlay", 0, options); err != nil {
 		return fmt.Errorf("mount an overlay (%s): %w", options, err)
 	}
@@ -100,7 +108,17 @@ func (h *Host) runInit(ctx context.Context, ns *netns, group cgroup, console *os
 			return err
 		}
 		defer folder.Close()
-		cmd, err := h.initCommand(ctx, ns)
+		d := disk{h.image(), h.dir}
+		if err := d.mountImage(ctx); err != nil {
+			return err
+		}
+		mounted, err := os.Open(d.upper())
+		if err != nil {
+			return err
+		}
+		h.mounted.Store(mounted)
+		defer func() { h.mounted.Swap(nil).Close() }()
+		cmd, err := h.initCommand(d, ns)
 		if err != nil {
 			return err
 		}
@@ -119,12 +137,8 @@ func (h *Host) runInit(ctx context.Context, ns *netns, group cgroup, console *os
 
 // initCommand mounts the host's root on the calling thread and prepares its
 // process 1.
-func (h *Host) initCommand(ctx context.Context, ns *netns) (*exec.Cmd, error) {
-	d := disk{h.image(), h.dir}
-	if err := d.mountImage(ctx); err != nil {
-		return nil, err
-	}
-	if err := d.mountOverlay(); err != nil {
+func (h *Host) initCommand(d disk, ns *netns) (*exec.Cmd, error) {
+	if err := d.mountOverlay(h.tb.opts.NoSync); err != nil {
 		return nil, err
 	}
 	if !h.personal {

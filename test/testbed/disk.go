@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -58,22 +57,21 @@ func (h *Host) CloneTo(ctx context.Context, clone *Host) (err error) {
 	return clone.takeDisk(ctx, h.image(), h.machineID)
 }
 
-// flush writes the changed files of a host to its disk image.
+// flush writes the changed files of a running host to its disk image.
 func (h *Host) flush() error {
-	root, err := h.Root()
-	if err != nil {
-		return err
+	dir := h.mounted.Load()
+	if dir == nil {
+		return ErrOff
 	}
-	dir, err := os.Open(root)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
 	return unix.Syncfs(int(dir.Fd()))
 }
 
 // takeDisk replaces the disk of a host that is off by a copy of an image.
 func (h *Host) takeDisk(ctx context.Context, image, machineID string) error {
 	h.machineID, h.personal = machineID, false
-	return run(command(ctx, "cp", "--sparse=always", "--reflink=auto", "--remove-destination", image, h.image()))
+	return copyImage(ctx, image, h.image())
+}
+
+func copyImage(ctx context.Context, from, to string) error {
+	return run(command(ctx, "cp", "--sparse=always", "--reflink=auto", "--remove-destination", from, to))
 }

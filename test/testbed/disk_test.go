@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-func TestCloneAndErase(t *testing.T) {
-	tb := boot(t, Options{Hosts: 2, Spare: 1, Prepare: "echo prepared >/root/note"})
+func TestCloneEraseAndSave(t *testing.T) {
+	tb := boot(t, Options{Hosts: 2, Spare: 1, NoSync: true, Prepare: "echo prepared >/root/note"})
 	original, spare := tb.Host(0), tb.Host(1)
 	must := func(err error) {
 		t.Helper()
@@ -49,5 +49,15 @@ func TestCloneAndErase(t *testing.T) {
 	}
 	if read(spare, "/etc/machine-id") == read(original, "/etc/machine-id") {
 		t.Error("an erased host still has the machine ID of the original")
+	}
+
+	id := read(original, "/etc/machine-id")
+	saved, err := tb.Save(t.Context(), t.TempDir())
+	must(err)
+	again := boot(t, Options{Hosts: 2, Spare: 1, From: saved})
+	out, err := again.SSH(t.Context(), RootUser, again.Host(0), "cat /root/note /etc/machine-id").Output()
+	must(err)
+	if want := "prepared\nchanged\n" + id; string(out) != want {
+		t.Errorf("a host that starts from a saved disk has %q, want %q", out, want)
 	}
 }

@@ -34,7 +34,7 @@
 //
 //	testbed.go    making and removing a testbed
 //	host.go       a host's life: boot, kill, pause, run a command
-//	disk.go       a host's disk: read it, erase it, clone it
+//	disk.go       a host's disk: read it, erase it, clone it; saved.go all disks
 //	boot.go       from a disk image to process 1
 //	layer.go      what a host's disk hides and adds
 //	network.go    the switch, cuts; relay.go delay and loss

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -33,6 +34,8 @@ type Host struct {
 	key       keyPair // host key of sshd
 	machineID string
 	personal  bool // its disk has been personalised; keepRunning owns it while the host is on
+
+	mounted atomic.Pointer[os.File] // a folder of the mounted disk, below the overlay; nil if the host is off
 
 	mu    sync.Mutex
 	power *powerOn // nil before the first boot

@@ -41,6 +41,12 @@ type Options struct {
 	// Prepare is a shell script that changes the disk with which all hosts start.
 	// It runs once, with that disk as its root and without /proc and /dev.
 	Prepare string
+	// From has the disks with which the hosts start; nil gives them new ones. The
+	// other options must be those of the testbed that was saved.
+	From *Saved
+	// NoSync makes fsync return at once on the hosts, which saves CPU time. No
+	// fault can tell: data that a killed host wrote survives in any case.
+	NoSync bool
 	// Spare is how many of the last hosts stay off until [Host.Boot].
 	Spare int
 	// Log receives the testbed's log; nil disables it.
@@ -53,6 +59,9 @@ func (o *Options) complete() error {
 	}
 	if o.Hosts < 1 || o.Hosts > MaxHosts {
 		return fmt.Errorf("%d hosts: want 1 to %d", o.Hosts, MaxHosts)
+	}
+	if o.From != nil && len(o.From.machineIDs) != o.Hosts {
+		return fmt.Errorf("%d hosts: the saved testbed has %d", o.Hosts, len(o.From.machineIDs))
 	}
 	if o.Flavour == "" {
 		o.Flavour = Plain
@@ -150,10 +159,12 @@ func (tb *Testbed) make(ctx context.Context) (err error) {
 	if err := tb.makeController(ctx); err != nil {
 		return err
 	}
-	if tb.key, err = newKeyPair("testbed"); err != nil {
-		return err
+	if from := tb.opts.From; from != nil {
+		tb.key, err = from.key, copyImage(ctx, from.image("golden"), tb.path("golden.img"))
+	} else if tb.key, err = newKeyPair("testbed"); err == nil {
+		err = tb.makeGoldenDisk(ctx)
 	}
-	if err := tb.makeGoldenDisk(ctx); err != nil {
+	if err != nil {
 		return err
 	}
 	for i := 1; i <= tb.opts.Hosts; i++ {
@@ -183,7 +194,12 @@ func (tb *Testbed) makeHost(ctx context.Context, index int) error {
 	if h.key, err = newKeyPair("root@" + h.Name); err != nil {
 		return err
 	}
-	if err := h.Erase(ctx); err != nil {
+	if from := tb.opts.From; from != nil {
+		err = h.takeDisk(ctx, from.image(h.Name), from.machineIDs[index-1])
+	} else {
+		err = h.Erase(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	tb.hosts = append(tb.hosts, h)
