@@ -1,0 +1,81 @@
+package operators
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+type finding struct {
+	Code, On, What string
+	Commands       []string
+}
+
+var (
+	// changesHost matches the advised commands for a host that change something and need no terminal.
+	changesHost = regexp.MustCompile(`^ssh [^-].* ('?(mv|kill|echo|mount)|server (rejoin|start|stop)) `)
+	// newAddress and placeholder match the words that an operator has to fill in.
+	newAddress  = regexp.MustCompile(`--address [A-Z_<][^ ]*`)
+	placeholder = regexp.MustCompile(` [A-Z_]{3,}\b|<[a-z]+>`)
+)
+
+// worthTyping reports whether an advised command can change something.
+func (w *world) worthTyping(line string) bool {
+	if placeholder.MatchString(newAddress.ReplaceAllString(line, "")) {
+		return false
+	}
+	name := verb(line)
+	return changesHost.MatchString(line) || name == "inventory pull" || name != "" && w.tools.knows(name, "--dry-run")
+}
+
+// followAdvice runs zkctl doctor and types the commands of at most limit findings. The result is that of the last command.
+func (w *world) followAdvice(c *cluster, s *sheet, limit int) outcome {
+	file := w.save(c, s)
+	r := w.run("zkctl doctor -o json --timeout 2s -i " + file)
+	var report struct{ Findings []finding }
+	if err := json.Unmarshal([]byte(r.stdout), &report); err != nil && r.status != 1 {
+		w.fail("zkctl doctor has exit status %d and prints no JSON: %v\n%s", r.status, err, r.text)
+	}
+	var codes []string
+	for _, f := range report.Findings {
+		codes = append(codes, f.On+": "+f.Code)
+	}
+	w.tell("$ zkctl doctor -i %s    # exit status %d, %q", file, r.status, codes)
+	w.quote(r.text)
+	if r.status == 1 {
+		return refused
+	}
+	useful := where(report.Findings, func(f finding) bool { return slices.ContainsFunc(f.Commands, w.worthTyping) })
+	w.rand.Shuffle(len(useful), func(i, j int) { useful[i], useful[j] = useful[j], useful[i] })
+	last := done
+	for _, f := range useful[:min(limit, len(useful))] {
+		s, last = w.typeAdvice(c, s, f)
+	}
+	return last
+}
+
+// typeAdvice types the commands of a finding until one fails. It returns the inventory, which they may have changed.
+func (w *world) typeAdvice(c *cluster, s *sheet, f finding) (*sheet, outcome) {
+	for _, line := range where(f.Commands, w.worthTyping) {
+		if newAddress.MatchString(line) {
+			h := w.spareFor(c)
+			if h == nil {
+				return s, refused
+			}
+			line = newAddress.ReplaceAllString(line, "--address "+h.Addr.String())
+		}
+		r := w.enter(command{c, s, w.confirmed(line)})
+		w.reach.step("advice for "+f.Code, r.outcome)
+		if r.outcome == refused && strings.Contains(r.text, "--revert") {
+			w.complain("zkctl refuses what doctor has advised, because the inventory is outdated")
+		}
+		if r.outcome != done {
+			return s, r.outcome
+		}
+		if r.inventory != s.text {
+			s = w.parse(r.inventory).as("", s.file)
+		}
+	}
+	return s, done
+}

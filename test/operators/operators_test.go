@@ -1,0 +1,54 @@
+package operators
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"sync"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+var (
+	first    = flag.Uint64("operators.first", 1, "the first seed")
+	seeds    = flag.Uint64("operators.seeds", 3, "number of seeds")
+	steps    = flag.Int("operators.steps", 15, "steps of a seed")
+	parallel = flag.Int("operators.parallel", 3, "seeds that run at the same time")
+	chatty   = flag.Bool("operators.chatty", false, "print the steps of all seeds, with the output of all commands")
+)
+
+func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+
+func TestOperators(t *testing.T) {
+	if err := testbed.Check(); err != nil {
+		t.Skip(err)
+	}
+	tools := newTools(t)
+	total := newReach()
+	slots := make(chan struct{}, max(*parallel, 1))
+	var running sync.WaitGroup
+	for seed := *first; seed < *first+*seeds; seed++ {
+		slots <- struct{}{}
+		running.Go(func() {
+			defer func() { <-slots }()
+			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { play(t, seed, tools, total) })
+		})
+	}
+	running.Wait()
+	total.report(t)
+}
+
+// play runs one seed.
+func play(t *testing.T, seed uint64, tools *tools, total *reach) {
+	w := newWorld(t, seed, tools, total)
+	defer w.report()
+	w.setUp()
+	for n := 1; n <= *steps; n++ {
+		w.begin(n)
+		w.takeStep()
+	}
+	w.begin(*steps + 1)
+	w.repair()
+}

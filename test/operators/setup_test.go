@@ -1,0 +1,116 @@
+package operators
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// A layout says where the two ensembles are. prod is on the first three hosts.
+type layout struct {
+	prod, staging settings
+	offset        int // index of the first host of staging
+
+	mu    sync.Mutex
+	dir   string         // for saved
+	saved *testbed.Saved // the hosts after the installation, which all seeds with this layout start from
+}
+
+func layouts() []*layout {
+	// usual has the default ports and directories, and second has others.
+	usual := func(name, hostPrefix string, listenAll bool) settings {
+		return settings{name: name, hostPrefix: hostPrefix, dir: "zkctl", binary: "/usr/local/bin/zkctl", listenAll: listenAll}
+	}
+	second := func(hostPrefix, binary string, listenAll bool) settings {
+		return settings{name: "staging", hostPrefix: hostPrefix, dir: "second", binary: "/usr/local/bin/" + binary, portOffset: 10, listenAll: listenAll}
+	}
+	return []*layout{
+		{prod: usual("", "zk", true), staging: usual("", "zk", true), offset: 3},
+		{prod: usual("", "zk", false), staging: usual("", "st", false), offset: 3},
+		{prod: usual("app", "zk", false), staging: usual("app", "zk", true), offset: 3},
+		{prod: usual("prod", "zk", true), staging: usual("staging", "zk", false), offset: 3},
+		{prod: usual("prod", "zk", true), staging: second("zk", "zkctl", true), offset: 0},
+		{prod: usual("", "zk", false), staging: second("st", "zkctl", true), offset: 0},
+		{prod: usual("", "zk", true), staging: second("zk", "zkctl-second", false), offset: 1},
+		{prod: usual("prod", "zk", false), staging: second("st", "zkctl", false), offset: 1},
+		{prod: usual("prod", "zk", false), staging: second("zk", "zkctl", true), offset: 2},
+		{prod: usual("prod", "zk", true), staging: second("st", "zkctl-second", true), offset: 2},
+	}
+}
+
+// setUp boots hosts on which both ensembles are installed.
+func (w *world) setUp() {
+	l := pick(w, w.tools.layouts)
+	// ssh does not look for its files in $HOME.
+	w.write("bin/ssh", "#!/bin/sh\nexec /usr/bin/ssh -F ~/.ssh/config -o BatchMode=yes -o ConnectTimeout=3 \"$@\"\n")
+	must(w.t, os.Chmod(filepath.Join(w.dir, "bin/ssh"), 0o755))
+	must(w.t, os.Mkdir(filepath.Join(w.dir, backupDir), 0o755))
+	w.boot(l, w.installed(l))
+	for _, c := range w.clusters {
+		w.tell("%s has the inventory %s", c.label, c.current().oneLine())
+	}
+	for deadline := time.Now().Add(patience); !w.clusters[0].view.whole || !w.clusters[1].view.whole; w.check(w.clusters[:]...) {
+		if time.Now().After(deadline) {
+			w.fail("the ensembles do not serve after their hosts have booted")
+		}
+	}
+}
+
+// installed returns the disks of a layout. The first seed that needs them installs the ensembles.
+func (w *world) installed(l *layout) *testbed.Saved {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.saved != nil {
+		return l.saved
+	}
+	w.boot(l, nil)
+	for _, c := range w.clusters {
+		w.each(w.members(c), func(h *host) error { return w.provide(c, h) })
+		if r := w.zkctl(c, c.current(), "install"); r.outcome != done {
+			w.fail("%s cannot be installed from %s", c.label, c.current().oneLine())
+		}
+	}
+	w.stopWriters()
+	var err error
+	l.saved, err = w.tb.Save(w.t.Context(), l.dir)
+	must(w.t, errors.Join(err, w.tb.Close()))
+	return l.saved
+}
+
+// boot makes the testbed, and starts the writers.
+func (w *world) boot(l *layout, from *testbed.Saved) {
+	const spares = 3
+	tb, err := testbed.New(w.t.Context(), testbed.Options{
+		Hosts: l.offset + 3 + spares, Spare: spares, From: from, Prepare: w.tools.prepare,
+		Dir: diskDir(w.t), DiskSize: 8 << 30, NoSync: true, BootTimeout: patience,
+	})
+	must(w.t, err)
+	w.t.Cleanup(func() { must(w.t, tb.Close()) })
+	w.tb, w.hosts, w.twins = tb, nil, l.prod.dir == l.staging.dir
+	for i, h := range tb.Hosts() {
+		w.hosts = append(w.hosts, &host{Host: h, index: i, used: h.On()})
+	}
+	w.clusters = [2]*cluster{{label: "prod", settings: l.prod}, {label: "staging", settings: l.staging}}
+	for i, c := range w.clusters {
+		c.ledger = newLedger()
+		c.versions = []*sheet{w.firstSheet(c, w.hosts[i*l.offset:][:3])}
+	}
+	w.startWriters()
+}
+
+// provide puts the operator's zkctl on a host that has none, as a package would. An upload over SSH takes more CPU time than
+// most commands, so only upgrades and some installations make one.
+func (w *world) provide(c *cluster, h *host) error {
+	root, err := h.Root()
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(root + c.binary); err == nil {
+		return nil
+	}
+	return os.WriteFile(root+c.binary, w.tools.programs[w.release], 0o755)
+}

@@ -1,0 +1,53 @@
+package operators
+
+import "slices"
+
+// A kind is a kind of step. Its weight says how likely it is for an ensemble in the present state; 0 excludes it.
+type kind struct {
+	name   string
+	weight func(*world, *cluster) int
+	take   func(*world, *cluster)
+}
+
+func kinds() []kind { return slices.Concat(commandKinds(), faultKinds()) }
+
+// weigh returns a weight if a condition holds, and another one if not.
+func weigh(condition bool, then, otherwise int) int {
+	if condition {
+		return then
+	}
+	return otherwise
+}
+
+func always(weight int) func(*world, *cluster) int {
+	return func(*world, *cluster) int { return weight }
+}
+
+// takeStep chooses an ensemble and a step, and takes it. Operators attend to an ensemble that has a problem, or that was just
+// changed.
+func (w *world) takeStep() {
+	c := pick(w, w.clusters[:])
+	if urgent := where(w.clusters[:], func(c *cluster) bool { return !c.view.whole || w.justChanged(c) }); len(urgent) > 0 && w.chance(70) {
+		c = pick(w, urgent)
+	}
+	// Each kind draws a time, and the earliest one wins. So a changed weight of one kind seldom changes the choice.
+	var next kind
+	var earliest float64
+	for _, k := range kinds() {
+		draw := w.rand.ExpFloat64()
+		if weight := float64(k.weight(w, c)); weight > 0 && (next.take == nil || draw/weight < earliest) {
+			next, earliest = k, draw/weight
+		}
+	}
+	w.kind = next.name
+	next.take(w, c)
+}
+
+// count records how the present step has ended. s is its inventory; a fault has none.
+func (w *world) count(s *sheet, o outcome) {
+	if s != nil && s.kind != "" {
+		w.reach.step(w.kind+", "+s.kind+" inventory", o)
+	} else {
+		w.reach.step(w.kind, o)
+	}
+}

@@ -1,0 +1,219 @@
+package operators
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// A command is a line that an operator types for an ensemble.
+type command struct {
+	c     *cluster
+	sheet *sheet
+	line  string
+}
+
+// A result is how a command has ended.
+type result struct {
+	status  int
+	stdout  string
+	text    string // standard error, then standard output
+	changed bool   // it has reported a change on a host
+	outcome outcome
+
+	inventory string // the text of its inventory afterwards
+}
+
+var (
+	reportsChange = regexp.MustCompile(`(?m)^(apply|start)  +\S+: `)
+	reportsPanic  = regexp.MustCompile(`(?m)^(panic|fatal error): `)
+)
+
+// run runs a line of the shell on the operator's machine, which reaches only the hosts of the testbed.
+func (w *world) run(line string) result {
+	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
+	defer cancel()
+	cmd := w.tb.Controller().Command(ctx, "/bin/sh", "-c", line)
+	cmd.Dir = w.dir
+	cmd.Env = []string{"HOME=" + w.tb.Home(), "USER=root", "GOMAXPROCS=1", "PATH=" + w.tools.releases[w.release] + ":" + w.dir + "/bin:/usr/bin:/bin"}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, nothing asks for a password
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	var stdout, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	if err := cmd.Run(); !errors.As(err, new(*exec.ExitError)) {
+		must(w.t, err)
+	}
+	r := result{status: cmd.ProcessState.ExitCode(), stdout: stdout.String(), text: stderr.String() + stdout.String()}
+	if ctx.Err() != nil || reportsPanic.MatchString(r.text) {
+		w.quote(r.text)
+		w.fail("%s has crashed, or did not end within %v", line, patience)
+	}
+	r.changed = reportsChange.MatchString(r.text)
+	switch {
+	case r.status == 0 || r.status == 3: // 3: done, but not all is well
+		r.outcome = done
+	case r.changed:
+		r.outcome = failed
+	default:
+		r.outcome = refused
+	}
+	return r
+}
+
+// save writes an inventory to its file, and returns the path.
+func (w *world) save(c *cluster, s *sheet) string {
+	path := c.label + "/" + cmp.Or(s.file, "hosts.yaml")
+	w.write(path, s.text)
+	return path
+}
+
+// zkctl types a command with an inventory, and confirms it.
+func (w *world) zkctl(c *cluster, s *sheet, words ...string) result {
+	return w.enter(command{c, s, w.confirmed("zkctl " + strings.Join(words, " ") + " -i " + w.save(c, s))})
+}
+
+// verb returns the name of the zkctl command in a line, such as "tls enable". It returns "" for other programs.
+func verb(line string) string {
+	words := strings.Fields(line)
+	switch {
+	case len(words) < 2 || words[0] != "zkctl":
+		return ""
+	case len(words) > 2 && slices.Contains([]string{"tls", "inventory"}, words[1]) || len(words) > 2 && words[2] == "move":
+		return words[1] + " " + words[2]
+	}
+	return words[1]
+}
+
+// confirmed adds the flags with which a command does not ask, and does not wait long for servers that cannot serve.
+func (w *world) confirmed(line string) string {
+	name := strings.TrimSuffix(verb(line), " move")
+	if name != "" && w.tools.knows(name, "--yes") && !strings.Contains(line, "--yes") {
+		line += " --yes"
+	}
+	if name != "" && w.tools.knows(name, "how long servers may take") && !strings.Contains(line, "--timeout") {
+		line += " --timeout 12s"
+	}
+	return line
+}
+
+// enter runs a command, notes what it has done, and runs all checks.
+func (w *world) enter(cmd command) result {
+	c, other := cmd.c, w.other(cmd.c)
+	file := w.save(c, cmd.sheet)
+	for _, h := range w.hostsOf(cmd.sheet) {
+		h.owner.CompareAndSwap(nil, c)
+	}
+	theirs, owed, was, wasUnfinished := w.belongingsOf(other), c.ledger.now(), c.current(), c.unfinished != nil
+
+	c.setBusy(true)
+	began := time.Now()
+	r := w.run(cmd.line)
+	c.setBusy(false)
+	w.tell("$ %s    # %s, exit status %d, %.1f s", cmd.line, r.outcome, r.status, time.Since(began).Seconds())
+	w.quote(r.text)
+	if r.status == 2 && verb(cmd.line) != "" {
+		w.fail("zkctl does not understand this command line")
+	}
+
+	w.checkUntouched(other, theirs, other.view.serving)
+	text, err := os.ReadFile(filepath.Join(w.dir, file))
+	must(w.t, err)
+	r.inventory = string(text)
+	w.note(cmd, r, owed)
+	w.check(c)
+	if cmd.sheet.kind != "" {
+		w.checkHealthy(c, cmd.sheet)
+	}
+	if verb(cmd.line) == "install" && cmd.sheet.kind == "outdated" && r.changed && !cmd.sheet.like(was) && !wasUnfinished &&
+		!strings.Contains(cmd.line, "--revert") && !c.removed {
+		w.complain("an outdated inventory has undone a change of members or TLS without --revert")
+	}
+	return r
+}
+
+func (c *cluster) setBusy(busy bool) {
+	for _, wr := range c.writers {
+		wr.busy.Store(busy)
+	}
+}
+
+// note records what a command has done to its ensemble. owed are the writes that were acknowledged before it.
+func (w *world) note(cmd command, r result, owed writes) {
+	c, name, text := cmd.c, verb(cmd.line), r.inventory
+	if name == "backup" {
+		w.noteBackup(c, r, owed)
+		return
+	}
+	if r.outcome == refused {
+		return
+	}
+	switch name {
+	case "install", "replace", "remove", "tls enable", "recover":
+		// With --only, the other hosts keep what they have. A command that has nothing to do applies nothing.
+		if (r.changed || text != cmd.sheet.text) && (cmd.sheet.kind == "" || !strings.Contains(cmd.line, "--only")) {
+			w.applied(c, text)
+		}
+		for _, h := range w.members(c) {
+			c.writers[h.index].givenUp.Store(false)
+		}
+		if name == "install" && r.outcome == done && c.removed {
+			c.removed = false
+			c.ledger.open()
+		}
+		if name == "recover" && r.changed {
+			w.giveUp(cmd, r, `\b(lost|lose|loses)\b`, w.survived(c))
+		}
+	case "restore":
+		kept := w.backupIn(cmd.line).has
+		if r.outcome == failed {
+			kept = kept.common(owed)
+		}
+		w.giveUp(cmd, r, `the present data move`, kept)
+	case "uninstall":
+		c.removed = c.removed || !strings.Contains(cmd.line, "--only")
+		if strings.Contains(cmd.line, "--delete-data") && r.changed {
+			r.outcome = failed // servers that are left may still acknowledge writes
+			w.giveUp(cmd, r, `delete the data`, nil)
+		}
+		return
+	default:
+		return
+	}
+	if r.outcome == failed {
+		c.unfinished = &command{c, w.parse(text).as(cmd.sheet.kind, cmd.sheet.file), cmd.line}
+	} else if c.unfinished != nil && (name == verb(c.unfinished.line) || name == "install" && verb(c.unfinished.line) != "restore") {
+		c.unfinished = nil
+	}
+}
+
+// giveUp reduces the writes that an ensemble must have to kept, if the output of a command has a warning. Servers outside
+// the inventory keep the former data, and no longer count.
+func (w *world) giveUp(cmd command, r result, warning string, kept writes) {
+	if !regexp.MustCompile(warning).MatchString(r.text) {
+		return
+	}
+	c := cmd.c
+	for _, h := range w.hosts {
+		c.writers[h.index].givenUp.Store(h.used && !slices.Contains(w.members(c), h))
+	}
+	w.reach.checked("writes that a confirmed command gave up", len(c.ledger.now().without(kept)))
+	c.ledger.reset(kept, r.outcome == failed)
+	c.lastServed = view{}
+}
+
+// survived returns the writes that a member is known to have after zkctl recover.
+func (w *world) survived(c *cluster) writes {
+	if slices.ContainsFunc(c.lastServed.serving, func(h *host) bool { return h.On() && slices.Contains(w.members(c), h) }) {
+		return c.lastServed.had
+	}
+	return nil
+}
