@@ -15,7 +15,7 @@ DIST     ?= dist
 
 export CGO_ENABLED ?= 0
 
-.PHONY: help build package demo test test-deps race lint e2e checker mutants nemesis operations findings bench fuzz golden cover clean simulate matrix
+.PHONY: help build package demo test test-deps race lint e2e checker mutants nemesis operations operators findings bench fuzz golden cover clean simulate matrix
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -60,6 +60,10 @@ nemesis: test-deps ## hosts that lose power, network, disk space and the right t
 
 operations: test-deps ## install, remove, upgrade, restore and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
 	go test -timeout 0 -count=1 -v ./test/operations -operations.all -operations.init=$(INIT)
+
+operators: SEEDS := $(if $(filter file,$(origin SEEDS)),200,$(SEEDS))
+operators: test-deps ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (200; root)
+	go test -timeout 0 -count=1 -v ./test/operators -operators.seeds=$(SEEDS)
 
 findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
 	go test -timeout 0 -count=1 -v ./test/findings -findings.all

@@ -44,7 +44,7 @@ func (w *world) firstSheet(c *cluster, hosts []*host) *sheet {
 		fmt.Fprintf(&b, "paths: {binary: %s, confDir: %s, dataDir: %s, dataLogDir: %s, logDir: %s}\n",
 			c.binary, c.confDir(), c.dataDir(), c.txnDir(), c.logDir())
 	}
-	fmt.Fprintf(&b, "config:\n  tickTime: 250\n  initLimit: 40\n  syncLimit: 10\n  preAllocSize: 64\n  quorumListenOnAllIPs: %t\nhosts:\n", c.listenAll)
+	fmt.Fprintf(&b, "config:\n  tickTime: 500\n  initLimit: 20\n  syncLimit: 5\n  preAllocSize: 64\n  quorumListenOnAllIPs: %t\nhosts:\n", c.listenAll)
 	for i, h := range hosts {
 		h.owner.Store(c)
 		fmt.Fprintf(&b, "  - name: %s%d\n    address: %s\n    id: %d\n", c.hostPrefix, i+1, h.Addr, i+1)

@@ -19,7 +19,7 @@ import (
 const (
 	parent      = "/written"
 	busyPause   = 250 * time.Millisecond // between the writes through one server, while a command changes its ensemble
-	idlePause   = time.Second
+	idlePause   = 2 * time.Second
 	answerLimit = 4 * time.Second
 )
 
