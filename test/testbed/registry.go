@@ -196,13 +196,21 @@ func loopsBelow(path string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	path = fromTestbed(path)
 	var used []string
 	for _, file := range files {
 		b, _ := os.ReadFile(file) // an error means that it was just detached
-		backing := strings.TrimSuffix(strings.TrimSpace(string(b)), " (deleted)")
+		backing := fromTestbed(strings.TrimSuffix(strings.TrimSpace(string(b)), " (deleted)"))
 		if backing == path || strings.HasPrefix(backing, path+"/") {
 			used = append(used, file)
 		}
 	}
 	return used, nil
+}
+
+// fromTestbed returns the part of a path that starts with a testbed's folder,
+// whose name is unique. While the kernel removes a mount namespace, it shows the
+// files of its loop devices without the mount point of their file system.
+func fromTestbed(path string) string {
+	return path[max(strings.LastIndex(path, "/zkctl-testbed-"), 0):]
 }
