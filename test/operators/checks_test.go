@@ -124,6 +124,17 @@ func (w *world) checkHealthy(c *cluster, s *sheet) {
 	}
 }
 
+// checkClaim checks the HEALTHY with which a command has ended.
+func (w *world) checkClaim(c *cluster, s *sheet) {
+	for attempt := 1; w.unhealthy(c, s) != "" && !w.misled; attempt++ {
+		if w.misled = attempt == 3; w.misled {
+			w.complain("false HEALTHY: the command says so, but %s", w.unhealthy(c, s))
+		}
+		w.settle(c)
+		w.checkWrites(c)
+	}
+}
+
 // unhealthy returns why the servers of an inventory are not a healthy ensemble in the last view, or "".
 func (w *world) unhealthy(c *cluster, s *sheet) string {
 	for _, h := range w.hostsOf(s) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // commandKinds returns the steps in which an operator types something.
@@ -124,9 +125,12 @@ func (w *world) addHost(c *cluster) {
 func (w *world) dropHost(c *cluster) {
 	dropped := w.troubled(c, c.current())
 	w.tell("%s/hosts.yaml loses the host %v", c.label, dropped)
-	w.operate(c, w.edit(c.current(), func(d *document) {
-		d.Hosts = where(d.Hosts, func(m member) bool { return m != dropped })
-	}), "install")
+	s := w.edit(c.current(), func(d *document) { d.Hosts = where(d.Hosts, func(m member) bool { return m != dropped }) })
+	// Without the host that came last, the file is an earlier one.
+	if r := w.operate(c, s, "install"); r.outcome == refused && strings.Contains(r.text, "--revert") {
+		w.kind = "install --revert"
+		w.operate(c, s, "install", "--revert")
+	}
 }
 
 // troubled returns a member, and prefers one that does not serve.

@@ -130,6 +130,9 @@ func (w *world) enter(cmd command) result {
 	r.inventory = string(text)
 	w.note(cmd, r, owed)
 	w.check(c)
+	if strings.Contains(r.text, ": HEALTHY") {
+		w.checkClaim(c, w.parse(r.inventory))
+	}
 	if cmd.sheet.kind != "" {
 		w.checkHealthy(c, cmd.sheet)
 	}
