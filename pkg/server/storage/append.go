@@ -108,6 +108,9 @@ func (s *Store) begin(zxid int64) error {
 	if err := s.writeReached(s.last, zxid); err != nil {
 		return errors.Join(err, f.Close())
 	}
+	if err := s.watch.logBegun(g, zxid); err != nil {
+		return errors.Join(err, f.Close())
+	}
 	s.seg = g
 	return nil
 }
@@ -115,6 +118,14 @@ func (s *Store) begin(zxid int64) error {
 // Sync makes all appended records durable. After an error the Store has failed permanently, because
 // a second sync would prove nothing.
 func (s *Store) Sync() error {
+	if err := s.syncLog(); err != nil {
+		return err
+	}
+	s.watch.synced(s.last)
+	return s.checkIfDue()
+}
+
+func (s *Store) syncLog() error {
 	if err := s.usable(); err != nil {
 		return err
 	}
@@ -190,6 +201,9 @@ func (s *Store) closeSegment() error {
 		return nil
 	case s.usable() != nil:
 		return errors.Join(s.usable(), g.file.Close())
+	}
+	if err := s.watch.logEnds(); err != nil {
+		return errors.Join(err, g.file.Close())
 	}
 	return g.close(rest)
 }

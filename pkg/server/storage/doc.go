@@ -61,5 +61,8 @@
 // After a failed write or sync the Store refuses further work ([ErrFailed]), because the contents
 // of the disk are unknown after a failed fsync.
 //
+// A server's Store also checks that its paths still lead to its files: see watch.go. If they do
+// not, another process can write the directories again from the server's memory: see rescue.go.
+//
 // Start reading with names.go, logfile.go, segment.go and recover.go.
 package storage

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,6 +60,7 @@ func (s *Store) Recover(ctx context.Context) (*Recovered, error) {
 	if err := s.closeSegment(); err != nil {
 		return nil, s.fail(err)
 	}
+	s.watch.suspend()
 	if err := s.checkNotRejoining(); err != nil {
 		return nil, err
 	}
@@ -105,6 +107,9 @@ func (s *Store) Recover(ctx context.Context) (*Recovered, error) {
 		r.Empty = err == nil && promised.value == 0 && r.LastZxid == 0
 	}
 	if err := s.updateOrigin(r); err != nil {
+		return nil, err
+	}
+	if err := s.watchHistory(cmp.Or(r.Snapshot, s.Stats().LastSnapshot)); err != nil {
 		return nil, err
 	}
 	r.Origin = s.origin

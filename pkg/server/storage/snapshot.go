@@ -164,6 +164,7 @@ func (s *Store) syncSnapshots(path string) error {
 }
 
 func (s *Store) noteSnapshot(info SnapshotInfo) {
+	s.watch.snapshotWritten(info)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if info.Zxid >= s.stats.LastSnapshot.Zxid {

@@ -72,6 +72,10 @@ type Options struct {
 	// read.
 	Compression Compression
 
+	// CheckEvery makes the Store watch its files, which must be those of the operating system: see
+	// [Store.Check]. Sync then fails if they are gone for longer than this. 0 disables it.
+	CheckEvery time.Duration
+
 	Tree   tree.Options
 	FS     disk.FS      // nil means that of the operating system
 	Logger *slog.Logger // nil discards the messages
@@ -89,6 +93,7 @@ type Store struct {
 	snapDir string // including version-2
 	logDir  string
 	locks   []io.Closer
+	watch   *watcher // nil without Options.CheckEvery
 
 	recovered bool
 	rejoin    bool  // see RejoinName
@@ -174,6 +179,13 @@ func (s *Store) prepare() error {
 	if err := s.checkLayout(); err != nil {
 		return err
 	}
+	if s.o.CheckEvery > 0 {
+		var err error
+		if s.watch, err = newWatcher(s.dirs()); err != nil {
+			return err
+		}
+		s.fs = guardedFS{s.fs, s.watch}
+	}
 	return s.removePartial()
 }
 
@@ -252,6 +264,7 @@ func (s *Store) unlock() {
 		_ = l.Close() // the lock ends with the process at the latest
 	}
 	s.locks = nil
+	s.watch.close()
 }
 
 // fail stores the first failure. It returns err wrapped in ErrFailed.

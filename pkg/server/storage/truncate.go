@@ -41,6 +41,7 @@ func (s *Store) Truncate(zxid int64) error {
 		return fmt.Errorf("%w %s to 0x%x: %w; %s", ErrCannotTruncate, s.logDir, zxid, err, recoveryHint)
 	}
 	s.recovered = false
+	s.watch.suspend()
 	in, err := s.beginIntent(intent{verb: verbTruncate, zxid: zxid, base: base})
 	if err == nil {
 		err = s.execute(&archiver{s: s, in: in})
@@ -66,6 +67,7 @@ func (s *Store) Install(snap Snapshotter, digest *uint64) error {
 	s.supersedeSnapshots()
 	s.snapshots.Lock()
 	defer s.snapshots.Unlock()
+	s.watch.suspend()
 	in, err := s.beginIntent(intent{verb: verbInstall, zxid: snap.Zxid()})
 	if err != nil {
 		return s.fail(err)
@@ -83,7 +85,7 @@ func (s *Store) Install(snap Snapshotter, digest *uint64) error {
 	}
 	s.last, s.recovered, s.sinceRoll = snap.Zxid(), true, LogVolume{}
 	s.base.Store(snap.Zxid())
-	return nil
+	return s.watchHistory(s.Stats().LastSnapshot)
 }
 
 func (s *Store) clearLastSnapshot() {
