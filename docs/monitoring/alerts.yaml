@@ -112,6 +112,13 @@ groups:
           summary: "{{ $labels.instance }} does not serve: its tree differs from that of the ensemble"
           description: "zkctl status says whether it copies the state by itself or waits for you."
 
+      - alert: ZooKeeperFilesGone
+        expr: condition_files_gone{job="zookeeper"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has its data only in memory: its files were deleted, moved or unmounted"
+          description: "Do not stop the server or reboot its host. zkctl status names the path, and zkctl restart --rescue writes the data to disk again."
+
       - alert: ZooKeeperKeptOut
         expr: condition_kept_out{job="zookeeper"} > 0
         for: 2m

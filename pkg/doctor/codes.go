@@ -113,6 +113,8 @@ func conditionWhy(c condition.Code) string {
 	switch c {
 	case condition.TreeDiffers:
 		return "its clients would read wrong data, so it does not serve until it has copied the data of the others"
+	case condition.FilesGone:
+		return "the data are lost if this process ends and no other server has them"
 	case condition.KeptOut:
 		return "it has another history than the others, and joining them would lose one of the two"
 	case condition.ForeignServer:

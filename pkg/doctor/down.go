@@ -45,7 +45,7 @@ func down(f Facts) []Finding {
 func fragile(f Facts) []Finding {
 	var out []Finding
 	for _, s := range f.read() {
-		if isDown(s) || s.Host.Apache {
+		if isDown(s) || s.Host.Apache || filesGone(s) {
 			continue
 		}
 		for _, cause := range []func(Facts, Server) (Finding, bool){myIDMissing, configInvalid} {

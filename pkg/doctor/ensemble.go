@@ -82,6 +82,7 @@ func noQuorum(f Facts) []Finding {
 		first := max(0, slices.IndexFunc(f.Servers, isDown))
 		found.Commands = commands(f.doctor(f.Servers[first]))
 	}
+	f.adviseRescue(&found)
 	return []Finding{found}
 }
 
@@ -181,6 +182,8 @@ func (s Server) reports(code condition.Code) bool {
 // remedy returns the commands for a condition: the usual way out, or else what shows more.
 func (f Facts) remedy(code condition.Code, s Server) []string {
 	switch {
+	case code == condition.FilesGone:
+		return f.rescue(s)
 	case s.Host == nil || s.Host.Err != nil:
 		return commands(f.doctor(s))
 	case code == condition.KeptOut && f.managed(s):

@@ -40,14 +40,20 @@ func (a *adminServer) snapshot(r admin.Request) admin.Response {
 		return limited(a.snapshots.Every)
 	}
 	r.OwnTime()
+	if kept := s.inMemory.Load(); kept != nil {
+		return snapshotFromMemory(r, kept)
+	}
 	info, err := s.pipeline.TakeSnapshot()
+	if err != nil && s.store.Check() != nil { // the server is about to notice it, too
+		if tree, digest, err := s.pipeline.Frozen(); err == nil {
+			return snapshotFromMemory(r, &memoryCopy{s.store, tree, digest})
+		}
+	}
 	if err != nil {
 		s.log.Error("cannot write the requested snapshot", "err", err)
 		return admin.Response{Status: http.StatusInternalServerError, Error: err.Error()}
 	}
-	out := admin.Response{Header: map[string]string{
-		"last_zxid": fmt.Sprintf("0x%x", uint64(info.Zxid)), "snapshot_size": strconv.FormatInt(info.Size, 10),
-	}}
+	out := admin.Response{Header: snapshotHeader(info.Zxid, info.Size)}
 	if r.Query.Get("streaming") == "false" {
 		return out
 	}
@@ -57,6 +63,22 @@ func (a *adminServer) snapshot(r admin.Request) admin.Response {
 	}
 	out.Stream, out.Size = f, info.Size
 	return out
+}
+
+func snapshotHeader(zxid, size int64) map[string]string {
+	return map[string]string{"last_zxid": fmt.Sprintf("0x%x", uint64(zxid)), "snapshot_size": strconv.FormatInt(size, 10)}
+}
+
+// snapshotFromMemory sends the tree of a server whose files are gone. It writes no file.
+func snapshotFromMemory(r admin.Request, kept *memoryCopy) admin.Response {
+	if r.Query.Get("streaming") == "false" {
+		return admin.Response{Status: http.StatusServiceUnavailable, Error: "the server's files are gone, so it writes no snapshot; leave out streaming=false to receive one"}
+	}
+	stream, size, err := kept.stream()
+	if err != nil {
+		return admin.Response{Status: http.StatusInternalServerError, Error: err.Error()}
+	}
+	return admin.Response{Header: snapshotHeader(kept.tree.Zxid(), size), Stream: stream, Size: size}
 }
 
 // closeSession ends the session with the id in the argument session, which deletes its ephemerals and locks. Apache has no

@@ -50,7 +50,7 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "ruok", NeedsServer: true, Run: data(func() admin.Object { return nil })},
 		{Name: "server_stats", Aliases: []string{"srvr"}, NeedsServer: true, Run: data(a.serverStats)},
 		{Name: "set_trace_mask", Aliases: []string{"stmk"}, Run: a.setTraceMask},
-		{Name: "snapshot", Aliases: []string{"snap"}, NeedsServer: true, Restricted: true, Run: a.snapshot},
+		{Name: "snapshot", Aliases: []string{"snap"}, NeedsServer: true, Despite: func() bool { return a.w.s.inMemory.Load() != nil }, Restricted: true, Run: a.snapshot},
 		{Name: "stat_reset", Aliases: []string{"srst"}, NeedsServer: true, Run: word(fourletter.Srst)},
 		{Name: "stats", Aliases: []string{"stat"}, NeedsServer: true, Run: data(func() admin.Object { return append(a.serverStats(), a.connections(false)...) })},
 		{Name: "system_properties", Aliases: []string{"sysp"}, Run: data(a.properties)},

@@ -1,6 +1,9 @@
 package server
 
 import (
+	"slices"
+	"sort"
+
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -11,7 +14,10 @@ type diskLog struct {
 	store    *storage.Store
 	pipeline *pipeline.Pipeline
 	maxSize  int64 // of a log file in bytes, 0 for any (txnLogSizeLimitInKb)
-	buf      []storage.Record
+	// recent are the records of the last Append, and those before it that may not be applied yet.
+	// If the log is deleted, they are not anywhere else.
+	recent   []storage.Record
+	replaced int64 // see pipeline.Pipeline.Applied
 }
 
 // Append implements [quorum.Log].
@@ -21,11 +27,37 @@ func (l *diskLog) Append(ps []zab.Proposal) error {
 			return err
 		}
 	}
-	l.buf = l.buf[:0]
+	l.forgetApplied()
+	before := len(l.recent)
 	for _, p := range ps {
-		l.buf = append(l.buf, storage.Record{Zxid: int64(p.Zxid), Data: p.Data})
+		l.recent = append(l.recent, storage.Record{Zxid: int64(p.Zxid), Data: p.Data})
 	}
-	return l.store.Append(l.buf)
+	err := l.store.Append(l.recent[before:])
+	if err != nil {
+		l.recent = l.recent[:before]
+	}
+	return err
+}
+
+// forgetApplied removes the records that the tree has from l.recent.
+func (l *diskLog) forgetApplied() {
+	n := len(l.recent)
+	applied, replaced := l.pipeline.Applied()
+	if replaced == l.replaced { // a new tree has all that is left of the log
+		n = sort.Search(n, func(i int) bool { return l.recent[i].Zxid > applied })
+	}
+	l.recent, l.replaced = slices.Delete(l.recent, 0, n), replaced
+}
+
+// unapplied returns the proposals that are in the log and not in the tree. The consensus must have
+// ended.
+func (l *diskLog) unapplied() []zab.Proposal {
+	l.forgetApplied()
+	var ps []zab.Proposal
+	for _, r := range l.recent {
+		ps = append(ps, zab.Proposal{Zxid: zab.Zxid(r.Zxid), Data: r.Data})
+	}
+	return ps
 }
 
 // Sync implements [quorum.Log].

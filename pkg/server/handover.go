@@ -24,7 +24,7 @@ func (s *Server) HandOver(ctx context.Context, to int64) error {
 // stepAside hands the leadership to another server before this one stops, so that clients
 // need not wait for an election. If that fails, the others elect a leader as after a crash.
 func (s *Server) stepAside() {
-	if s.peer == nil {
+	if s.peer == nil || s.parts.Load() == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.cfg.TickTime)

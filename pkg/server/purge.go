@@ -9,7 +9,7 @@ import (
 
 // purgeLoop removes old snapshots and logs, and replaced histories, at the start and at
 // every purge interval (autopurge.purgeInterval, DatadirCleanupManager.java).
-func (s *Server) purgeLoop(ctx context.Context) error {
+func (s *Server) purgeLoop(ctx context.Context) {
 	limits := purge.DefaultLimits()
 	job := purge.Job{
 		DataDir: s.cfg.DataDir, LogDir: s.cfg.DataLogDir, Keep: s.cfg.PurgeRetainCount, Check: storage.VerifySnapshot,
@@ -25,5 +25,4 @@ func (s *Server) purgeLoop(ctx context.Context) error {
 			s.log.Info("removed a replaced history", "dirs", a.Dirs, "bytes", a.Disk, "why", a.Reason)
 		}
 	})
-	return nil
 }

@@ -64,6 +64,7 @@ type Server struct {
 
 	auth      *auth.Policy
 	store     *storage.Store
+	diskLog   *diskLog
 	pipeline  *pipeline.Pipeline
 	consensus consensus
 	peer      *quorum.Peer    // the consensus of an ensemble; nil when standalone
@@ -90,8 +91,9 @@ type Server struct {
 	gaugesAdded bool       // metrics has the gauges
 	copying     *stateCopy // nil unless the tree differed
 
-	parts          atomic.Pointer[parts] // nil while the server restarts without its history
-	wrongDigestsOf atomic.Int64          // the leader in condition.DigestsUnfit
+	parts          atomic.Pointer[parts]      // nil while the consensus does not run
+	inMemory       atomic.Pointer[memoryCopy] // nil while the files are in place
+	wrongDigestsOf atomic.Int64               // the leader in condition.DigestsUnfit
 }
 
 // consensus is a [quorum.Peer] or a [quorum.Standalone].
@@ -139,10 +141,15 @@ func (s *Server) Run(ctx context.Context) error {
 	for {
 		err := s.runStored(ctx)
 		var differs *pipeline.DigestMismatchError
-		if !errors.As(err, &differs) {
+		switch {
+		case errors.As(err, &differs):
+			err = s.restartWithoutHistory(differs)
+		case errors.Is(err, errFilesBack):
+			err = s.restartFromFiles()
+		default:
 			return err
 		}
-		if err := s.restartWithoutHistory(differs); err != nil {
+		if err != nil {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -155,8 +162,8 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) runStored(ctx context.Context) error {
 	err := s.run(ctx)
 	cerr := s.store.Close()
-	if err != nil && errors.Is(cerr, storage.ErrFailed) {
-		cerr = nil // err already contains the reason
+	if _, gone := s.FilesGone(); gone || err != nil && errors.Is(cerr, storage.ErrFailed) {
+		cerr = nil // the condition or err already has the reason
 	}
 	return errors.Join(err, cerr)
 }
@@ -166,7 +173,7 @@ func (s *Server) storageOptions() storage.Options {
 	return storage.Options{
 		DataDir: c.DataDir, LogDir: c.DataLogDir,
 		NoAutoCreate: !c.DBAutocreate, Member: c.Distributed(), NoMakeDirs: !c.DatadirAutocreate,
-		PreAllocKB: c.PreAllocSize, ForceSync: c.ForceSync, FsyncWarn: c.FsyncWarningThreshold,
+		PreAllocKB: c.PreAllocSize, ForceSync: c.ForceSync, FsyncWarn: c.FsyncWarningThreshold, CheckEvery: c.TickTime,
 		TrustEmpty: c.SnapshotTrustEmpty, MaxRecord: 2 * c.JuteMaxBuffer, WindowCount: c.CommitLogCount, WindowBytes: int64(windowBytes(c)),
 		Compression: storage.Compression(c.SnapshotCompression),
 		Tree:        tree.Options{ExtendedTypes: c.ExtendedTypesEnabled, Emulate353TTL: c.Emulate353TTLNodes},
@@ -264,7 +271,8 @@ func (s *Server) serve(outer context.Context) error {
 		}
 	}
 	run("expiry of certificates", s.watchExpiry)
-	run("consensus", s.runConsensus)
+	s.parts.Store(&parts{s.consensus, s.pipeline, s.peer})
+	run("consensus", s.runWithFiles)
 	if s.copying != nil {
 		run("copy", s.copying.watch)
 	}
@@ -277,10 +285,6 @@ func (s *Server) serve(outer context.Context) error {
 	if s.samples != nil {
 		run("samples", s.watchSamples)
 	}
-	if s.cfg.PurgeInterval > 0 {
-		run("purge", s.purgeLoop)
-	}
-	s.parts.Store(&parts{s.consensus, s.pipeline, s.peer})
 	s.reportReady()
 	select {
 	case <-ctx.Done():
@@ -324,7 +328,7 @@ type parts struct {
 func (s *Server) Alive(ctx context.Context) error {
 	p := s.parts.Load()
 	if p == nil {
-		return nil // the server is restarting without its history
+		return nil // the server is restarting, or its files are gone
 	}
 	return errors.Join(p.consensus.Alive(ctx), p.pipeline.Alive(ctx))
 }

@@ -122,6 +122,13 @@ func ensembleFaults() []fault {
 				s.expect(doctor.CutOff, doctor.Error, s.h) // it waits for the fourth server
 			}
 		}, person: func(t *testing.T, s *scene) { s.copyMembers(t) }},
+		{code: doctor.Code(condition.FilesGone), usual: true, cause: func(t *testing.T, s *scene) {
+			execIn(t, s.h, `until rm -rf "$1" "$2"; do :; done`, s.data, s.txns)
+		}},
+		{code: doctor.Code(condition.FilesGone), name: "the open log", cause: func(t *testing.T, s *scene) {
+			s.write(t, 1, 1, s.others(s.h)...)
+			execIn(t, s.h, `until rm "$1"/version-2/log.*; do sleep 0.1; done`, s.txns)
+		}},
 		{code: doctor.Code(condition.KeptOut), cause: func(t *testing.T, s *scene) { s.newHistory(t) }},
 		{code: doctor.Code(condition.ForeignServer), cause: func(t *testing.T, s *scene) {
 			s.newHistory(t)

@@ -17,6 +17,8 @@ type Command struct {
 	Aliases []string
 	// NeedsServer refuses the command while clients are not served.
 	NeedsServer bool
+	// Despite reports whether the command may run now although clients are not served. It may be nil.
+	Despite func() bool
 	// Post means that the command changes data and takes a body: it needs the method POST.
 	Post bool
 	// Restricted commands need all permissions on the root znode.

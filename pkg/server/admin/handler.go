@@ -122,7 +122,7 @@ func (h *handler) refuse(c *Command, r *http.Request) *Response {
 		return &Response{Status: http.StatusMethodNotAllowed, Error: "this command requires the method POST"}
 	case !c.Post && r.Method == http.MethodPost:
 		return &Response{Status: http.StatusMethodNotAllowed, Error: "this command does not accept the method POST"}
-	case c.NeedsServer && !h.cfg.Serving():
+	case c.NeedsServer && !h.cfg.Serving() && (c.Despite == nil || !c.Despite()):
 		return &Response{Error: notServing}
 	}
 	return nil

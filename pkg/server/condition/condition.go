@@ -32,13 +32,16 @@ const (
 	// WaitsForVoters: this server has no vote, and waits until enough of the other servers
 	// have elected a leader.
 	WaitsForVoters Code = "waits-for-voters"
+	// FilesGone: files that a restart needs were deleted, moved or unmounted. The server does
+	// not serve, and has its data only in memory.
+	FilesGone Code = "files-gone"
 	// CertificateExpires: a TLS certificate of this server expires soon, or has expired.
 	CertificateExpires Code = "certificate-expires"
 )
 
 // gravities returns the gravity of every code.
 func gravities() map[Code]Gravity {
-	return map[Code]Gravity{TreeDiffers: Error, DigestsUnfit: Warning, KeptOut: Error, WaitsForVoters: Error, ForeignServer: Warning, CertificateExpires: Warning}
+	return map[Code]Gravity{TreeDiffers: Error, FilesGone: Error, DigestsUnfit: Warning, KeptOut: Error, WaitsForVoters: Error, ForeignServer: Warning, CertificateExpires: Warning}
 }
 
 // Codes returns all codes, sorted.

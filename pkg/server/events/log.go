@@ -42,7 +42,16 @@ type Log struct {
 }
 
 // Open starts to write the record in a data directory.
-func Open(dir string, logger *slog.Logger) *Log { return open(dir, logger, appendText, retryAfter) }
+// It writes nothing to another directory that takes its place, as after an unmount.
+func Open(dir string, logger *slog.Logger) *Log {
+	first, _ := os.Stat(dir) // nil if it is created later
+	return open(dir, logger, func(dir string, text []byte) error {
+		if now, err := os.Stat(dir); err == nil && first != nil && !os.SameFile(first, now) {
+			return fmt.Errorf("%s was replaced by another directory", dir)
+		}
+		return appendText(dir, text)
+	}, retryAfter)
+}
 
 func open(dir string, logger *slog.Logger, write func(string, []byte) error, retry time.Duration) *Log {
 	l := &Log{dir: dir, logger: logger, retry: retry, append: write, wake: make(chan struct{}, 1), done: make(chan struct{})}

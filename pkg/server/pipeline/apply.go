@@ -104,6 +104,7 @@ func (p *Pipeline) applyTxns(ts []*txn.Txn, bytes int) *DigestMismatchError {
 		p.countWaited(i, p.conns.applied(t, &res))
 		p.auditClosed(t, &res)
 	}
+	p.applied.Store(p.tree.LastZxid())
 	p.countBatch(len(ts))
 	p.countForSnapshot(len(ts), bytes)
 	p.countApplied(ts)

@@ -65,7 +65,9 @@ type Pipeline struct {
 	mu         sync.RWMutex // the tree, and the order of replies and events
 	reading    atomic.Int64 // clients' reads that hold mu
 	tree       *tree.Tree
-	fuzzy      bool // the tree may be newer than its zxid; see checkDigest
+	applied    atomic.Int64 // see Applied
+	replaced   atomic.Int64 // likewise
+	fuzzy      bool         // the tree may be newer than its zxid; see checkDigest
 	membership membership
 	writers    writers.Writers // counted with mu locked
 	// preparerWaits says that the preparer waits for mu; see preparerLock.

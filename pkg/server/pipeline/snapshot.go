@@ -125,3 +125,23 @@ func (p *Pipeline) TakeSnapshot() (storage.SnapshotInfo, error) {
 	p.m.SnapshotTime.Observe(info.Took.Milliseconds())
 	return info, nil
 }
+
+// Applied returns the zxid up to which transactions were applied since the start, and how often Truncate
+// and Install have replaced the tree. It takes no lock.
+func (p *Pipeline) Applied() (zxid, replaced int64) { return p.applied.Load(), p.replaced.Load() }
+
+// Frozen returns the tree after everything that was passed to Commit. The digest is nil if
+// it cannot be compared with those of later transactions.
+func (p *Pipeline) Frozen() (snap *tree.Snapshot, digest *uint64, err error) {
+	p.drain()
+	if err := p.checkConsistent(); err != nil {
+		return nil, nil, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	snap = p.tree.Snapshot()
+	if p.cfg.Digests && !p.fuzzy {
+		digest = new(snap.Digest())
+	}
+	return snap, digest, nil
+}

@@ -81,6 +81,8 @@ func (p *Pipeline) replaceTree(t *tree.Tree) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.tree = t
+	p.applied.Store(t.LastZxid())
+	p.replaced.Add(1)
 	p.writeMembership()
 	p.snapshot.schedule(p.cfg)
 }

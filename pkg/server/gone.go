@@ -1,0 +1,164 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"sync"
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/pkg/server/periodic"
+	"github.com/zkctl/zkctl/pkg/server/storage"
+)
+
+// If files that a restart needs are gone, the server leaves the ensemble and closes its clients'
+// connections. The process stays, because its tree may be the last copy. If the files come back,
+// the server starts again from them. Otherwise another process gets the tree with SendRescue.
+
+// errFilesBack ends a run after which the server starts again from its files.
+var errFilesBack = errors.New("the files are back")
+
+// ErrFilesInPlace is returned by [Server.SendRescue] while the server has its files.
+var ErrFilesInPlace = errors.New("the server's files are in place")
+
+// A memoryCopy is the state of a server whose files are gone.
+type memoryCopy struct {
+	store  *storage.Store
+	tree   storage.Snapshotter
+	digest *uint64
+}
+
+// runWithFiles runs the parts that write to the data directories, for as long as the files are
+// there. Then it keeps the tree.
+func (s *Server) runWithFiles(ctx context.Context) error {
+	writing, stop := context.WithCancelCause(ctx)
+	var wg sync.WaitGroup
+	if s.cfg.PurgeInterval > 0 {
+		wg.Go(func() { s.purgeLoop(writing) })
+	}
+	defer wg.Wait()
+	go watchFiles(writing, s.store, s.cfg.TickTime/2, stop) // not waited for, because the disk may hang
+	err := s.runConsensus(writing)
+	stop(err)
+	if ctx.Err() != nil {
+		return nil
+	}
+	gone := s.whatIsGone(errors.Join(context.Cause(writing), err))
+	if gone == nil {
+		return err
+	}
+	return s.keepTree(ctx, gone)
+}
+
+// watchFiles checks the files periodically, and calls stop if some are gone.
+func watchFiles(ctx context.Context, store *storage.Store, period time.Duration, stop func(error)) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-periodic.After(period):
+		}
+		if err := store.Check(); err != nil {
+			stop(err)
+			return
+		}
+	}
+}
+
+// whatIsGone returns the missing file that caused err, or nil if there is another cause. A write
+// may fail before a check has noticed anything.
+func (s *Server) whatIsGone(err error) *storage.GoneError {
+	var gone *storage.GoneError
+	switch {
+	case errors.As(s.store.Check(), &gone), errors.As(err, &gone):
+		return gone
+	case errors.Is(err, fs.ErrNotExist):
+		return &storage.GoneError{Path: "a file in " + s.dirText(), What: "was deleted or moved while it was written"}
+	}
+	return nil
+}
+
+// keepTree waits until ctx ends or the files are back. The consensus has ended.
+func (s *Server) keepTree(ctx context.Context, gone *storage.GoneError) error {
+	s.parts.Store(nil)
+	s.store.StopSnapshots()
+	// This server has acknowledged the transactions in its log, so the leader may have committed
+	// them. They are applied now, as a restart would do.
+	s.pipeline.Commit(s.diskLog.unapplied())
+	tree, digest, err := s.pipeline.Frozen()
+	if err != nil {
+		return err
+	}
+	s.inMemory.Store(&memoryCopy{s.store, tree, digest})
+	defer s.inMemory.Store(nil)
+	for pause := s.cfg.TickTime; ; {
+		s.reportGone(gone, tree.Zxid())
+		select {
+		case <-ctx.Done():
+			s.log.Error("the server stops, and gives up the data that it has only in memory", "zxid", fmt.Sprintf("0x%x", tree.Zxid()))
+			return nil
+		case <-time.After(pause):
+		}
+		began := time.Now()
+		if !errors.As(s.store.Check(), &gone) && s.store.Intact() {
+			return errFilesBack
+		}
+		pause = max(s.cfg.TickTime, 10*time.Since(began)) // these checks may have read large files
+	}
+}
+
+func (s *Server) reportGone(gone *storage.GoneError, zxid int64) {
+	do := "do not stop this process; zkctl restart --rescue -i INVENTORY writes its data to disk again (without an inventory: zkctl server restart --rescue --config " + s.cfg.File + ")"
+	if gone.OtherDisk {
+		do = "do not stop this process; mount the disk as before, and the server continues; if the disk is lost: zkctl restart --rescue --new-disk -i INVENTORY" +
+			" (without an inventory: zkctl server restart --rescue --new-disk --config " + s.cfg.File + ")"
+	}
+	s.conditions.Set(condition.FilesGone, fmt.Sprintf("%v; the server has stopped serving, and keeps its data up to 0x%x in memory", gone, zxid), do)
+}
+
+// restartFromFiles prepares the next iteration of Run after the files have come back. The store is
+// closed.
+func (s *Server) restartFromFiles() (err error) {
+	s.log.Info("the files are back; starting again from them")
+	s.conditions.Clear(condition.FilesGone)
+	s.updateConfig()
+	s.fronts, s.httpPorts, s.peer = nil, nil, nil
+	s.store, err = storage.Open(s.storageOptions())
+	return err
+}
+
+// FilesGone returns the condition of a server that has its data only in memory.
+func (s *Server) FilesGone() (c condition.Condition, gone bool) {
+	return s.conditions.Get(condition.FilesGone)
+}
+
+// SendRescue writes the state of a server whose files are gone to w, for [storage.ReadRescue].
+func (s *Server) SendRescue(w io.Writer) error {
+	c := s.inMemory.Load()
+	if c == nil {
+		return ErrFilesInPlace
+	}
+	return c.store.SendRescue(w, c.tree, c.digest)
+}
+
+// countingWriter counts bytes.
+type countingWriter int64
+
+func (c *countingWriter) Write(p []byte) (int, error) {
+	*c += countingWriter(len(p))
+	return len(p), nil
+}
+
+// stream returns the tree as the contents of a snapshot file, and their length.
+func (c *memoryCopy) stream() (io.ReadCloser, int64, error) {
+	var size countingWriter
+	if err := storage.EncodeSnapshot(&size, c.tree, c.digest); err != nil {
+		return nil, 0, err
+	}
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(storage.EncodeSnapshot(w, c.tree, c.digest)) }()
+	return r, int64(size), nil
+}

@@ -1,0 +1,105 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/pkg/server/pipeline"
+	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/pkg/server/quorum"
+	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/pkg/server/txn"
+	"github.com/zkctl/zkctl/pkg/server/zab"
+)
+
+func TestAdminSnapshotWithoutFiles(t *testing.T) {
+	dir := t.TempDir()
+	r, get := runAdmin(t, dir, "")
+	c := r.dial(t)
+	if _, err := c.Create("/kept", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
+		t.Fatal(err)
+	}
+	version := filepath.Join(dir, storage.VersionDir)
+	if err := os.Rename(version, filepath.Join(dir, "moved")); err != nil {
+		t.Fatal(err)
+	}
+	resp, body := get("GET", "/commands/snapshot", "digest root:secret", nil) // the server may not have noticed it yet
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("Snapshot_size") != fmt.Sprint(len(body)) {
+		t.Fatalf("%d %v: %.200q", resp.StatusCode, resp.Header, body)
+	}
+	file := filepath.Join(t.TempDir(), "snapshot."+strings.TrimPrefix(resp.Header.Get("Last_zxid"), "0x"))
+	if err := os.WriteFile(file, body, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got, _, err := storage.ReadSnapshotFile(file, tree.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := got.Get("/kept"); !ok {
+		t.Error("/kept is not in the snapshot")
+	}
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		if _, text := get("GET", "/commands/ruok", "", nil); bytes.Contains(text, []byte("not currently serving")) {
+			break
+		} else if time.Now().After(deadline) {
+			t.Fatal("the server still serves")
+		}
+	}
+	if resp, again := get("GET", "/commands/snapshot", "digest root:secret", nil); resp.StatusCode != http.StatusOK || !bytes.Contains(again, []byte("/kept")) {
+		t.Errorf("when it has stopped serving: %d %.200q", resp.StatusCode, again)
+	}
+	if _, err := os.Stat(version); err == nil {
+		t.Errorf("%s was created again", version)
+	}
+}
+
+// A follower has acknowledged what it has logged. It must keep that, too, although it has not seen
+// the commit. It must not keep what a leader has removed.
+func TestUnappliedProposalsAreKept(t *testing.T) {
+	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	recovered, err := store.Recover(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := pipeline.New(pipeline.Config{TickTime: time.Second, SnapCount: 1000, Logger: slog.New(slog.DiscardHandler)}, store, recovered)
+	log := &diskLog{store: store, pipeline: p}
+	p.Start(quorum.NewStandalone(0, log, p, nil, nil))
+	defer p.Stop()
+	var ps []zab.Proposal
+	for zxid := range int64(6) {
+		x := txn.Txn{Header: txn.Header{ClientID: zxid + 1, Zxid: zxid + 1, Type: proto.OpCreateSession}, Body: &txn.CreateSession{Timeout: 1000}}
+		ps = append(ps, zab.Proposal{Zxid: zab.Zxid(zxid + 1), Data: x.Append(nil)})
+	}
+	if err := errors.Join(log.Append(ps[:3]), log.Append(ps[3:]), log.Sync()); err != nil {
+		t.Fatal(err)
+	}
+	p.Commit(ps[:2])
+	if _, _, err := p.Frozen(); err != nil {
+		t.Fatal(err)
+	}
+	if got := log.unapplied(); !reflect.DeepEqual(got, ps[2:]) {
+		t.Errorf("after the commit of two: %v", got)
+	}
+	if err := p.Truncate(4); err != nil {
+		t.Fatal(err)
+	}
+	if got := log.unapplied(); len(got) > 0 {
+		t.Errorf("after a truncation: %v", got)
+	}
+}
