@@ -123,7 +123,11 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	if err != nil {
 		return &problem.Problem{Op: "start", Err: err, Do: "zkctl server stop --config " + o.config + ", or restart"}
 	}
-	defer pid.Release()
+	stopRescue := func() {}
+	defer func() {
+		_ = pid.Release() // the file may be gone
+		stopRescue()      // last, because the end of that socket lets the next server start
+	}()
 	record := events.Open(cfg.DataDir, log)
 	defer record.Close()
 	ctx, cancel := context.WithCancel(c.Context)
@@ -139,6 +143,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 		go watchdog(ctx, srv, log)
 		log.Info("started", "version", o.env.build.version, "client port", cfg.ClientPort, "secure client port", cfg.SecureClientPort, "config", o.config, "pid", os.Getpid())
 	}})
+	stopRescue = offerRescue(o.pidFile, srv, log)
 	if cfg.Distributed() {
 		path := filepath.Join(filepath.Dir(o.pidFile), daemon.ControlName)
 		stop, err := daemon.Control(ctx, path, func(ctx context.Context, command string) error { return control(ctx, srv, command) })

@@ -20,12 +20,14 @@ import (
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
 )
 
 // serverOptions are the flags of the commands under `zkctl server`.
 type serverOptions struct {
+	rescueOptions
 	env          environment
 	config       string
 	pidFile      string
@@ -166,6 +168,9 @@ func (o *serverOptions) start(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := o.checkNotInMemory(c.Context, "start"); err != nil {
+		return err
+	}
 	if o.logFile == "" {
 		if o.logFile, err = filepath.Abs(filepath.Join(cfg.DataDir, "zkctl.log")); err != nil {
 			return err
@@ -224,13 +229,23 @@ func serverStop(env environment) *cli.Command {
 	o := &serverOptions{env: env}
 	return &cli.Command{
 		Name: "stop", Usage: "stop the server", ArgsUsage: zooCfgArgs,
-		Flags:  append(o.configFlags(), o.waitFlag("`TIME` kill the server if it still runs after TIME", 30*time.Second), unaskedFlag()),
+		Flags:  append(append(o.configFlags(), o.rescueFlags(rescueUsage)...), o.waitFlag("`TIME` kill the server if it still runs after TIME", 30*time.Second), unaskedFlag()),
 		Action: func(c *cli.Context) error { return o.stop(c) },
 	}
 }
 
 func (o *serverOptions) stop(c *cli.Context) error {
-	if _, err := o.loadRunning(c); err != nil {
+	if err := o.checkRescue(); err != nil {
+		return err
+	}
+	cfg, err := o.loadRunning(c)
+	if err != nil {
+		return err
+	}
+	if o.rescue {
+		return o.rescueAndStop(c.Context, cfg)
+	}
+	if err := o.checkNotInMemory(c.Context, "stop"); err != nil {
 		return err
 	}
 	pid, killed, err := daemon.Stop(c.Context, o.pidFile, o.wait)
@@ -253,7 +268,7 @@ func serverRestart(env environment) *cli.Command {
 	o := &serverOptions{env: env}
 	return &cli.Command{
 		Name: "restart", Usage: "stop and start the server", ArgsUsage: zooCfgArgs,
-		Flags: append(append(o.settingFlags(), o.logFlags("dataDir/zkctl.log")...), o.waitFlag("`TIME` how long stop and start may each take", 2*time.Minute), unaskedFlag()),
+		Flags: append(slices.Concat(o.settingFlags(), o.logFlags("dataDir/zkctl.log"), o.rescueFlags(rescueUsage)), o.waitFlag("`TIME` how long stop and start may each take", 2*time.Minute), unaskedFlag()),
 		Action: func(c *cli.Context) error {
 			if err := o.checkLog(new(slog.LevelVar)); err != nil {
 				return err
@@ -295,6 +310,12 @@ func (o *serverOptions) tellStatus(ctx context.Context, cfg *config.Config) erro
 	case pid != 0:
 		subject = fmt.Sprintf("Process %d", pid)
 	}
+	if p := o.findWithoutFiles(ctx); p != nil {
+		defer p.Close()
+		printCondition(o.env.stdout, filesGoneOf(p))
+		fmt.Fprintf(o.env.stdout, "Process %d runs but does not serve clients.\n", p.PID)
+		return exitError(exitNotServing)
+	}
 	if err := findClientPort(cfg); err != nil {
 		fmt.Fprintf(o.env.stdout, "Client port not found: %v\n", err)
 		return exitError(exitNotServing)
@@ -309,10 +330,7 @@ func (o *serverOptions) tellStatus(ctx context.Context, cfg *config.Config) erro
 	defer cancel()
 	status := t.client(o.wait).Status(ctx, t.address)
 	for _, c := range status.Conditions {
-		fmt.Fprintf(o.env.stdout, "Condition: %s (%s): %s\n", c.Code, c.Gravity, c.Text)
-		if c.Do != "" {
-			fmt.Fprintf(o.env.stdout, "  try: %s\n", c.Do)
-		}
+		printCondition(o.env.stdout, c)
 	}
 	switch {
 	case status.State == fourletter.Serving:
@@ -330,6 +348,13 @@ func (o *serverOptions) tellStatus(ctx context.Context, cfg *config.Config) erro
 		fmt.Fprintf(o.env.stdout, "%s runs but does not answer: %v\n", subject, status.Err)
 	}
 	return exitError(exitNotServing)
+}
+
+func printCondition(w io.Writer, c condition.Condition) {
+	fmt.Fprintf(w, "Condition: %s (%s): %s\n", c.Code, c.Gravity, c.Text)
+	if c.Do != "" {
+		fmt.Fprintf(w, "  try: %s\n", c.Do)
+	}
 }
 
 func serverPrintCmd(env environment) *cli.Command {

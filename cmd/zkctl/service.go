@@ -13,6 +13,7 @@ import (
 // serviceOptions are the flags of start, stop and restart.
 type serviceOptions struct {
 	hostOptions
+	rescueOptions
 	atOnce bool
 }
 
@@ -47,12 +48,19 @@ func serviceCommand(env environment, action install.Action, verb, usage string) 
 	}
 	if action == install.RestartServers {
 		flags = append(flags, &cli.BoolFlag{Name: "at-once", Usage: "stop all, then start all; interrupts the service", Destination: &o.atOnce})
+		flags = append(flags, o.rescueFlags("only servers whose files are gone: save their memory")...)
 	}
 	return &cli.Command{
 		Name: verb, Category: groupOnCall, Usage: usage, Flags: append(flags, o.dryRunFlag()),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return usagef("%s takes no argument; name the inventory with -i, and single hosts with --only", verb)
+			}
+			if o.rescue && o.atOnce {
+				return usagef("--rescue leaves the servers alone that serve, so it takes no --at-once")
+			}
+			if err := o.checkRescue(); err != nil {
+				return err
 			}
 			report := &serviceReport{}
 			return o.run(c.Context, report, func(s *hostSession) error { return o.steps(c.Context, s, action, report) })
@@ -61,11 +69,7 @@ func serviceCommand(env environment, action install.Action, verb, usage string) 
 }
 
 func (o *serviceOptions) steps(ctx context.Context, s *hostSession, action install.Action, report *serviceReport) error {
-	shown := action
-	if o.atOnce {
-		shown = install.RestartAtOnce
-	}
-	plan, err := s.PlanAction(ctx, shown)
+	plan, err := o.plan(ctx, s, action)
 	if err != nil {
 		return err
 	}
@@ -94,6 +98,17 @@ func (o *serviceOptions) steps(ctx context.Context, s *hostSession, action insta
 		report.Status, err = o.verify(ctx, s)
 	}
 	return cmp.Or(err, s.reportUnreachable())
+}
+
+// plan returns the plan that is shown.
+func (o *serviceOptions) plan(ctx context.Context, s *hostSession, action install.Action) (install.Plan, error) {
+	switch {
+	case o.rescue:
+		return s.PlanRescue(ctx, o.newDisk)
+	case o.atOnce:
+		return s.PlanAction(ctx, install.RestartAtOnce)
+	}
+	return s.PlanAction(ctx, action)
 }
 
 // apply carries out the plan. With --at-once a restart stops all servers and then starts them.

@@ -28,6 +28,7 @@ type snapshotOptions struct {
 	depth, top       int
 	zxid, dir, codec string
 	before           string
+	fromMemory       string
 	output           output
 }
 
@@ -289,12 +290,14 @@ func snapshotCreate(env environment) *cli.Command {
 		Name: "create", Usage: "make a snapshot from an older one and the logs after it", ArgsUsage: "DATADIR [DATALOGDIR]",
 		Description: "The snapshot has the newest state, or with --zxid an earlier one. Digests in the logs " +
 			"are compared. zkctl backup uses --before, which also prevents purges meanwhile.\n\n" +
+			"With --from-memory, it has the data of a running server whose files are gone.\n\n" +
 			"Exits 3 when the end of the logs is torn: the snapshot has the state before it. " +
 			"Other damage is an error.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "zxid", Usage: "`ZXID` last transaction to include (default the newest)", Destination: &o.zxid},
 			&cli.StringFlag{Name: "to", Usage: "`DIR` directory to write to (required)", Required: true, Destination: &o.dir},
 			&cli.StringFlag{Name: "before", Usage: "`FILE` start from a snapshot older than FILE", Destination: &o.before, TakesFile: true},
+			&cli.StringFlag{Name: "from-memory", Usage: "`FILE` zoo.cfg of a server whose files are gone", Destination: &o.fromMemory, TakesFile: true},
 			&cli.StringFlag{Name: "compress", Usage: "`KIND` gz or snappy", Destination: &o.codec, Action: func(_ *cli.Context, v string) error {
 				if v != string(storage.Gzip) && v != string(storage.Snappy) {
 					return usagef("--compress %q: gz or snappy", v)
@@ -308,6 +311,9 @@ func snapshotCreate(env environment) *cli.Command {
 }
 
 func (o *snapshotOptions) create(c *cli.Context) error {
+	if o.fromMemory != "" {
+		return o.createFromMemory(c)
+	}
 	files, err := findFiles(c, storage.KindOther)
 	if err != nil {
 		return err

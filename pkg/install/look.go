@@ -357,6 +357,7 @@ func (s *Session) facts(ctx context.Context) []safety.Server {
 			s.serving[v.Name] = true
 			f.Serves, f.Mode, f.Zxid = true, st.Role, max(f.Zxid, int64(st.Zxid))
 		}
+		s.addInMemory(ctx, &f, v, statuses[i])
 		out[i] = f
 	}
 	return out

@@ -40,9 +40,15 @@ type Snapshot struct {
 // It asks the servers for the last committed transaction Z. Then it creates a snapshot of exactly the state after Z on
 // the host of one of the servers, from the files in its data directories, and copies it. It prefers followers, whose load
 // matters least. If one server fails, it tries the next one. The servers may be those of Apache ZooKeeper.
+//
+// If no server serves, the snapshot comes from the memory of one whose files are gone. It then also has the transactions
+// that this server had logged, whether they were committed or not.
 func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	servers, err := s.sources(ctx)
 	if err != nil {
+		if snap, found, err := s.snapshotFromMemory(ctx, dir); found {
+			return snap, err
+		}
 		return Snapshot{}, err
 	}
 	var errs []error

@@ -21,4 +21,6 @@ func (e ensemble) replace() Answer {
 }
 
 // hasData reports whether the server is known to have a database.
-func (s Server) hasData() bool { return s.Reached && (s.Data == Held || s.Data == Fresh) }
+func (s Server) hasData() bool {
+	return s.Reached && !s.InMemory && (s.Data == Held || s.Data == Fresh)
+}

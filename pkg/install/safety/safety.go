@@ -40,6 +40,10 @@ type Server struct {
 	Founding bool // the file that lets an empty server vote exists, so its first start never completed
 	Runs     bool // its process is running
 
+	// InMemory is true if its files are gone, so that it does not serve and has its data only in memory. Data then
+	// describes files that are incomplete or are not its own.
+	InMemory bool
+
 	Serves bool   // it answers clients; this can be known without access to its host
 	Mode   string // leader, follower, observer or standalone if it serves
 	Zxid   int64  // last known zxid, 0 if none; the high 32 bits are the epoch
@@ -169,7 +173,7 @@ func majority(n int) int { return n/2 + 1 }
 // found allows a new ensemble only if no earlier ensemble can have written anything.
 func (e ensemble) found() Answer {
 	away := e.filter(func(s Server) bool { return !s.Reached || s.Data == Unknown })
-	held := e.filter(func(s Server) bool { return s.Data == Held })
+	held := e.filter(func(s Server) bool { return s.Data == Held || s.onlyInMemory() })
 	gone := e.filter(func(s Server) bool { return s.Data == None && s.Started && !s.Founding })
 	serve := e.filter(func(s Server) bool { return s.Serves || s.Runs && s.single() }) // these may acknowledge writes at any time
 	switch {
@@ -192,14 +196,19 @@ func (e ensemble) start() Answer {
 	if a := e.otherHistories(); !a.Safe() {
 		return a
 	}
-	empty := e.filter(func(s Server) bool { return e.chosen(s) && s.Data == None && !s.Founding })
+	empty := e.filter(func(s Server) bool { return e.chosen(s) && s.Data == None && !s.Founding && !s.InMemory }) // a rescue writes the data first
 	if len(empty) == 0 {
 		return Answer{}
 	}
 	voters := e.filter(Server.votes)
 	up := func(s Server) bool { return s.Runs || s.Serves || e.chosen(s) }
 	serving := e.filter(func(s Server) bool { return s.Serves })
-	able := e.filter(func(s Server) bool { return s.votes() && up(s) && (s.Data == Held || s.Data == Fresh || s.Founding) })
+	able := e.filter(func(s Server) bool {
+		if s.InMemory {
+			return s.votes() && e.chosen(s)
+		}
+		return s.votes() && up(s) && (s.Data == Held || s.Data == Fresh || s.Founding)
+	})
 	alone := slices.ContainsFunc(able, func(s Server) bool { return s.Alone })
 	down := e.filter(func(s Server) bool { return s.votes() && !up(s) })
 	quorum := majority(len(voters))
@@ -213,6 +222,8 @@ func (e ensemble) start() Answer {
 	do := "start " + names(down) + " first (zkctl start --only NAME)"
 	away := e.filter(func(s Server) bool { return s.votes() && !s.Reached && !s.Serves })
 	switch {
+	case slices.ContainsFunc(e.all, Server.onlyInMemory):
+		do = rescueAdvice
 	case len(away) > 0:
 		do = "make " + names(away) + " reachable first: " + plural(len(away), "it", "they") + " could not be checked"
 	case alone:
@@ -227,7 +238,7 @@ func (e ensemble) start() Answer {
 
 // otherHistories refuses to start servers together if they have unrelated histories.
 func (e ensemble) otherHistories() Answer {
-	held := e.filter(func(s Server) bool { return s.Data == Held })
+	held := e.filter(func(s Server) bool { return s.Data == Held && !s.InMemory })
 	if len(held) < 2 {
 		return Answer{}
 	}
@@ -238,7 +249,7 @@ func (e ensemble) otherHistories() Answer {
 		}
 	}
 	foreign := e.filter(func(s Server) bool {
-		return s.Data == Held && s.Name != base.Name && !s.Serves && e.chosen(s) && (base.Alone || s.Alone || base.History != 0 && s.History != 0 && base.History != s.History)
+		return s.Data == Held && !s.InMemory && s.Name != base.Name && !s.Serves && e.chosen(s) && (base.Alone || s.Alone || base.History != 0 && s.History != 0 && base.History != s.History)
 	})
 	if len(foreign) == 0 {
 		return Answer{}
@@ -278,24 +289,6 @@ func (e ensemble) restored(snapshot string) Answer {
 			"%s, but they are only %d of %d voters", same, len(copies), len(voters))
 	}
 	return Answer{}
-}
-
-// stop refuses to stop a server that has its data only in memory.
-func (e ensemble) stop() Answer {
-	const first = 1 << 32 // zxid of an ensemble without any transaction; a standalone server reports 0
-	bare := e.filter(func(s Server) bool {
-		return e.chosen(s) && s.votes() && s.Runs && s.Serves && s.Data == None && s.Zxid != 0 && s.Zxid != first
-	})
-	others := e.filter(func(s Server) bool { return s.votes() && s.Data == Held && (s.Serves || s.Runs) && !e.chosen(s) })
-	if len(bare) == 0 || len(others) >= majority(len(e.filter(Server.votes))) {
-		return Answer{}
-	}
-	unneeded := ""
-	if e.step.Kind == Uninstall {
-		unneeded = "; if nobody needs the data, add --delete-data"
-	}
-	return refuse("check first whether a file system is not mounted or a directory was renamed; the snapshot command of the AdminServer saves the data of a running server (docs/recovery.md, Other snapshots)"+unneeded,
-		"%s %s clients, but %s empty: the data is only in memory", names(bare), plural(len(bare), "serves", "serve"), plural(len(bare), "its data directory is", "their data directories are"))
 }
 
 // memberLists returns the distinct member lists of the servers that serve. If none of them has a list, it returns those
@@ -363,7 +356,7 @@ func (e ensemble) leaveAtOnce() Answer {
 			switch {
 			case !listed || !s.votes():
 				leave = append(leave, "server "+strconv.Itoa(id))
-			case s.Reached && s.Data == None:
+			case s.Reached && s.Data == None || s.InMemory:
 				lost = append(lost, s.Name)
 			}
 		}
@@ -400,9 +393,9 @@ func (e ensemble) delete() Answer {
 		for _, id := range members {
 			s, listed := e.byID(id)
 			switch {
-			case listed && e.chosen(s) && s.Data != None:
+			case listed && e.chosen(s) && (s.Data != None || s.InMemory):
 				gone = append(gone, s.Name)
-			case listed && !e.chosen(s) && (s.Data == Held || s.Data == Fresh || s.Serves):
+			case listed && !e.chosen(s) && !s.InMemory && (s.Data == Held || s.Data == Fresh || s.Serves):
 				left = append(left, s.Name)
 			}
 		}

@@ -28,6 +28,8 @@ func server(id int, words string) safety.Server {
 			s.Runs, s.Serves, s.Mode = s.Reached, true, key
 		case "wrote":
 			s.Zxid = 1<<32 + 5
+		case "memory":
+			s.Runs, s.InMemory, s.Zxid = true, true, 1<<32+5
 		case "alone":
 			s.Alone = true
 		case "restored":
@@ -106,6 +108,16 @@ func TestCheck(t *testing.T) {
 		{"the others stop as well", "leader wrote started;held follower;held follower", safety.Stop, "", "only in memory"},
 		{"an observer that keeps nothing on disk", "held leader;held follower;held follower;observer wrote follower", safety.Stop, "", ""},
 		{"an ensemble that has never had a write", "leader;follower;follower", safety.Stop, "", ""},
+		{"the files of all are gone", "memory;memory;memory", safety.Stop, "1", "zkctl restart --rescue"},
+		{"the logs of two are gone", "held memory;held memory;held runs", safety.Stop, "1", "only in memory"},
+		{"the files of one are gone, and it stops", "held memory;held leader;held follower", safety.Stop, "1", ""},
+		{"it would start with incomplete files", "held memory;held leader;held follower", safety.Restart, "1", "zkctl restart --rescue"},
+		{"it would start empty", "memory;held leader;held follower", safety.Restart, "1", ""},
+		{"an observer has the last copy", "started;started;started;observer memory", safety.Stop, "4", "only in memory"},
+		{"no new ensemble beside data in memory", "memory;;", safety.Found, "", "zk1 has data"},
+		{"a rescue starts them", "memory;memory;memory", safety.Start, "", ""},
+		{"an empty one waits for the rescue", "held memory;held memory;started", safety.Start, "3", "zkctl restart --rescue"},
+		{"incomplete files are no copy", "held runs knows=123;held memory;held memory", safety.Delete, "1", "no other server is known to have data"},
 		{"move the data of one", "held leader;held follower;held follower", safety.Move, "1", ""},
 		{"remove a server without data", "held leader;started runs;held follower", safety.Uninstall, "2", ""},
 

@@ -1,0 +1,161 @@
+package install
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/server/condition"
+)
+
+// inMemory describes a server whose files are gone, and that has its data only in memory.
+type inMemory struct {
+	zxid      int64
+	otherDisk bool // a data directory's path leads to another file system now
+}
+
+var zxidInMemory = regexp.MustCompile(`up to 0x([0-9a-f]+) in memory`)
+
+// inMemoryOf returns the state of a server whose files are gone, or nil for any other server. If the server does not tell
+// its conditions over the network, it is asked on its host.
+func (s *Session) inMemoryOf(ctx context.Context, v inventory.Server, st fourletter.Status) *inMemory {
+	said := ""
+	if i := slices.IndexFunc(st.Conditions, func(c condition.Condition) bool { return c.Code == condition.FilesGone }); i >= 0 {
+		_, said = st.Conditions[i].Pair()
+	}
+	mute := st.State == fourletter.Unreachable && s.found[v.Name].runs || st.State != fourletter.Serving && st.EnviErr != nil
+	if m := s.machineOf(v.Name); mute && m != nil && m.host != nil {
+		v = m.installed(v)
+		out, _ := m.output(ctx, v.Paths.Binary, "server", "status", "--wait", "1s", "--config", v.ConfigFile()) // without an answer, nothing is known
+		_, said, _ = strings.Cut(out, "Condition: "+string(condition.FilesGone))
+	}
+	if said == "" {
+		return nil
+	}
+	found := &inMemory{otherDisk: strings.Contains(said, "--new-disk")}
+	if match := zxidInMemory.FindStringSubmatch(said); match != nil {
+		found.zxid, _ = strconv.ParseInt(match[1], 16, 64) // it has only such digits
+	}
+	return found
+}
+
+// addInMemory adds to the facts about a server whether it has its data only in memory.
+func (s *Session) addInMemory(ctx context.Context, f *safety.Server, v inventory.Server, st fourletter.Status) {
+	if m := s.inMemoryOf(ctx, v, st); m != nil {
+		f.InMemory, f.Zxid = true, m.zxid
+	}
+}
+
+// PlanRescue plans the rescue of the chosen servers whose files are gone. Each writes its data to disk from its memory and
+// stops. Then they start again, with other stopped servers that have data. newDisk allows another file system than the one that
+// had the data.
+func (s *Session) PlanRescue(ctx context.Context, newDisk bool) (Plan, error) {
+	return s.plan(ctx, job{steps: []step{{"rescue", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
+		return p.rescue(ctx, v, newDisk)
+	})}}})
+}
+
+func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) error {
+	state := p.s.inMemoryOf(ctx, v, p.s.status(ctx, v))
+	switch {
+	case state == nil && p.s.found[v.Name].data == safety.Held: // an interrupted rescue may have stopped it
+		return p.startInstalled(ctx, v, false)
+	case state == nil:
+		return nil
+	}
+	was := p.m.installed(v)
+	dirs := strings.Join(dataDirs(was), " and ")
+	argv := []string{was.Paths.Binary, "server", "stop", "--rescue", "--config", was.ConfigFile()}
+	switch {
+	case state.otherDisk && !newDisk:
+		return &problem.Problem{Op: "rescue", On: v.Name, Err: errors.New("the file system that had its data is no longer mounted at " + dirs),
+			Do: "mount the disk as before, and the server continues; if the disk is lost, add --new-disk"}
+	case state.otherDisk:
+		dirs += " (on another file system than before)"
+	}
+	if newDisk {
+		argv = append(argv, "--new-disk")
+	}
+	c := controller{m: p.m, v: was, systemd: p.m.systemd(v)}
+	p.add(v.Name, fmt.Sprintf("write the data up to 0x%x from the memory of server %s to %s, and stop it", state.zxid, v.Name, dirs), func(ctx context.Context) error {
+		// It runs as root if it can, because the server's account may not create the directories.
+		_, err := p.m.host.Run(ctx, transport.Command{Argv: argv, Dir: "/", Env: map[string]string{PartOfRun: "1"}})
+		if err == nil && c.systemd {
+			err = c.stop(ctx) // systemd may not have noticed the end yet
+		}
+		return c.failed("rescue", err)
+	})
+	if err := p.startInstalled(ctx, v, true); err != nil {
+		return err
+	}
+	start := &p.out.Starts[len(p.out.Starts)-1]
+	start.Restart, start.Why, start.Empty, start.do.stray = false, "", false, false
+	return nil
+}
+
+// snapshotFromMemory copies the tree of the server with the highest zxid among the chosen ones whose files are gone. found is
+// false if there is no such server.
+func (s *Session) snapshotFromMemory(ctx context.Context, dir string) (snap Snapshot, found bool, err error) {
+	var best inventory.Server
+	var highest int64
+	var silent []string
+	servers, statuses := s.statuses(ctx)
+	for i, v := range servers {
+		state := s.inMemoryOf(ctx, v, statuses[i])
+		if m := s.machineOf(v.Name); state == nil || !s.chosen(v) || m == nil || m.host == nil {
+			silent = append(silent, v.Name)
+		} else if !found || state.zxid > highest {
+			best, highest, found = v, state.zxid, true
+		}
+	}
+	if !found {
+		return snap, false, nil
+	}
+	note := fmt.Sprintf("its files are gone, so the data up to 0x%x come from its memory", highest)
+	if len(silent) > 0 {
+		note += "; later writes may be on " + strings.Join(silent, ", ")
+	}
+	s.events.report(Event{Phase: PhaseCopy, Host: best.Name, Kind: Note, What: note})
+	snap, err = s.copyMemory(ctx, s.machineOf(best.Name), best, dir)
+	return snap, true, err
+}
+
+func (s *Session) copyMemory(ctx context.Context, m *machine, v inventory.Server, dir string) (snap Snapshot, err error) {
+	src := source{s: s, m: m, work: path.Join("/var/tmp", workPrefix+rand.Text())} // the data directory may be gone, or unmounted
+	if _, src.v, err = m.installedAs(ctx, v); err != nil {
+		return snap, err
+	}
+	if err := m.run(ctx, "mkdir", "-m", "700", src.work); err != nil {
+		return snap, err
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockGrace)
+		defer cancel()
+		err = errors.Join(err, m.host.RemoveAll(ctx, src.work))
+	}()
+	snap = Snapshot{Server: v.Name, Time: s.events.now().UTC()}
+	argv := []string{src.v.Paths.Binary, "snapshot", "create", "--from-memory", src.v.ConfigFile(), "--to", src.work, "--output", "json"}
+	res, err := m.host.Run(ctx, transport.Command{Argv: argv, Dir: "/"})
+	if err != nil {
+		return snap, controller{m: m, v: src.v}.failed("make a snapshot on", err)
+	}
+	var made created
+	if err := json.Unmarshal(res.Stdout, &made); err != nil || path.Dir(made.File) != src.work {
+		return snap, &problem.Problem{Op: "make a snapshot on", On: v.Name, Err: fmt.Errorf("unexpected output %.200q", res.Stdout)}
+	}
+	snap.File = filepath.Join(dir, path.Base(made.File))
+	return snap, src.fetch(ctx, made, snap.File)
+}

@@ -1,0 +1,64 @@
+package e2e
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestLocalRescue deletes the data directories of all servers while they run.
+func TestLocalRescue(t *testing.T) {
+	d := newLocalUser(t)
+	inv := demoInventory(t)
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes")
+	})
+	d.exits(t, 0, "install", "-i", inv, "--yes")
+	d.exits(t, 0, "znode", "create", "-i", inv, "/kept", "acknowledged")
+	dirs, err := filepath.Glob(filepath.Join(d.home, ".zkctl/local/zk?/zkdata*"))
+	if err != nil || len(dirs) != 6 {
+		t.Fatal(dirs, err)
+	}
+	for _, dir := range dirs {
+		must(t, os.Rename(dir, filepath.Join(t.TempDir(), "moved"))) // RemoveAll could meet a new file
+	}
+	for _, name := range []string{"zk1", "zk2", "zk3"} {
+		log := filepath.Join(d.home, ".zkctl/local", name, "log/zookeeper.log")
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+			text, err := os.ReadFile(log)
+			if strings.Contains(string(text), "files-gone") {
+				break
+			}
+			if err != nil || time.Now().After(deadline) {
+				t.Fatalf("%s does not report files-gone: %v", name, err)
+			}
+		}
+	}
+	says(t, d.exits(t, 4, "status", "-i", inv).stdout, "zk2: files-gone (error)", dirs[2], "restart --rescue")
+	says(t, d.exits(t, 4, "doctor", "-i", inv).stdout, "zkctl restart -i "+inv+" --rescue")
+	for _, args := range [][]string{{"stop"}, {"stop", "--only", "zk1"}, {"restart"}, {"restart", "--at-once"}, {"install"}, {"install", "--start-empty"}, {"uninstall"}} {
+		says(t, d.exits(t, 1, append(args, "-i", inv, "--yes")...).stderr, "only in memory", "zkctl restart --rescue")
+	}
+	backups := t.TempDir()
+	says(t, d.exits(t, 0, "backup", "-i", inv, "--to", backups).all(), "from its memory")
+	for _, dir := range dirs {
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("%s was created again", dir)
+		}
+	}
+
+	d.exits(t, 0, "restart", "-i", inv, "--rescue", "--yes")
+	d.exits(t, 0, "status", "-i", inv)
+	says(t, d.exits(t, 0, "znode", "get", "-i", inv, "/kept").stdout, "acknowledged")
+	says(t, d.exits(t, 0, "restart", "-i", inv, "--rescue", "--yes").stdout, "nothing to do")
+
+	d.exits(t, 0, "znode", "delete", "-i", inv, "/kept")
+	files, _ := filepath.Glob(filepath.Join(backups, "*.tar.gz"))
+	d.exits(t, 0, append([]string{"restore", "-i", inv, "--yes"}, files...)...)
+	says(t, d.exits(t, 0, "znode", "get", "-i", inv, "/kept").stdout, "acknowledged")
+}
