@@ -1,83 +1,79 @@
 package operations
 
 import (
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-// firstVersion is the first version that was released.
-const firstVersion = "82bbaf7"
-
-// buildFirstVersion builds zkctl from the project's history, outside of its
-// directory.
-func buildFirstVersion(t *testing.T) string {
-	t.Helper()
-	if out, err := exec.Command("git", "cat-file", "-e", firstVersion+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("the history has no commit %s, which this test compiles; clone the whole repository: %v %s", firstVersion, err, out)
-	}
-	dir := t.TempDir()
-	bin := filepath.Join(dir, "zkctl")
-	// With -trimpath, the build cache does not depend on the directory.
-	const script = `set -e; cd "$(git rev-parse --show-toplevel)"; git archive "$1" cmd pkg inventory templates go.mod go.sum | tar -x -C "$2"; cd "$2"
-CGO_ENABLED=0 exec go build -trimpath -ldflags "-X main.commit=$1 -X 'main.date=2026-12-17 21:21 UTC'" -o "$3" ./cmd/zkctl`
-	if out, err := exec.Command("bash", "-o", "pipefail", "-c", script, "bash", firstVersion, dir, bin).CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", firstVersion, err, out)
-	}
-	return bin
-}
-
-// TestFirstVersion upgrades an ensemble that the first version installed, goes
-// back, and upgrades it again, with the same inventory and while a client
-// writes.
+// TestFirstVersion upgrades an ensemble that a released version installed, goes
+// back, operates it with that version, and upgrades it again. The inventory
+// stays the same, and a client writes all the time.
 func TestFirstVersion(t *testing.T) {
 	if testing.Short() {
 		t.Skip("boots hosts")
 	}
 	t.Parallel()
-	bin := buildFirstVersion(t)
-	w := newWorld(t, 3)
-	t.Cleanup(func() { w.report(t) })
-	old := *w
-	old.program = "/root/zkctl-" + firstVersion
-	w.copyIn(t, bin, old.program, "755")
-	w.writeFile(t, strings.NewReader(members{voters: []int{1, 2, 3}}.text(w)), inventory, "600")
-	old.ok(t, "install", "-i", inventory, "--yes")
-	w.runs(t, firstVersion)
-	before := w.healthy(t).epoch(t)
-	wr := w.newWriter(t)
-
-	for _, step := range []struct{ command, version string }{
-		{"upgrade", ""},
-		{"install", ""}, // today's configuration
-		{"rollback", firstVersion},
-		{"upgrade", ""},
-		{"install", ""},
-	} {
-		w.ok(t, step.command, "-i", inventory, "--yes")
-		w.runs(t, step.version)
-		wr.progress(t)
-		w.has(t, wr, w.servers(), [2]int{})
-		now := w.healthy(t).epoch(t)
-		if now > before+1 {
-			t.Errorf("%s: %d elections", step.command, now-before)
-		}
-		before = now
-	}
-	if out := w.ok(t, "plan", "-i", inventory); !strings.Contains(out, "nothing to do") {
-		t.Errorf("after the installation, a plan has changes:\n%s", out)
+	for _, commit := range ensemble.Releases() {
+		t.Run(commit, func(t *testing.T) {
+			t.Parallel()
+			upgradeFrom(t, commit)
+		})
 	}
 }
 
-// runs checks which program all servers run: that of commit, or today's if it
-// is "".
-func (w *world) runs(t *testing.T, commit string) {
+func upgradeFrom(t *testing.T, commit string) {
+	bin := ensemble.Released(t, commit)
+	w := newWorld(t, 3)
+	t.Cleanup(func() { w.report(t) })
+	old := *w
+	old.program = "/root/zkctl-" + commit
+	w.copyIn(t, bin, old.program, "755")
+	w.writeFile(t, strings.NewReader(members{voters: []int{1, 2, 3}}.text(w)), inventory, "600")
+	old.ok(t, "install", "-i", inventory, "--yes")
+	w.runs(t, commit, true)
+	epoch := w.healthy(t).epoch(t)
+	wr := w.newWriter(t)
+
+	// step runs a command, after which the servers run the released version or today's.
+	step := func(by *world, command string, released bool) {
+		t.Helper()
+		by.ok(t, command, "-i", inventory, "--yes")
+		w.runs(t, commit, released)
+		wr.progress(t)
+		w.has(t, wr, w.servers(), [2]int{})
+		now := w.healthy(t).epoch(t)
+		if now > epoch+1 {
+			t.Errorf("%s %s: %d elections", by.program, command, now-epoch)
+		}
+		epoch = now
+	}
+	step(w, "upgrade", false)
+	step(w, "install", false) // today's configuration
+	step(w, "rollback", true)
+	old.ok(t, "status", "-i", inventory)
+	old.ok(t, "plan", "-i", inventory)
+	step(&old, "restart", true)
+	step(w, "upgrade", false)
+	step(w, "install", false)
+	w.hasNothingToDo(t, inventory)
+}
+
+func (w *world) hasNothingToDo(t *testing.T, file string) {
+	t.Helper()
+	if out := w.ok(t, "plan", "-i", file); !strings.Contains(out, "nothing to do") {
+		t.Errorf("the plan of %s has changes:\n%s", file, out)
+	}
+}
+
+// runs checks whether all servers run the program of a commit.
+func (w *world) runs(t *testing.T, commit string, want bool) {
 	t.Helper()
 	for _, h := range w.servers() {
 		out := execIn(t, h, `"/proc/$(cat /var/lib/zkctl/zkdata/zookeeper_server.pid)/exe" version`)
-		if strings.Contains(out, firstVersion) != (commit != "") {
-			t.Errorf("%s runs %s, want %q", h.Name, out, commit)
+		if strings.Contains(out, commit) != want {
+			t.Errorf("%s runs %s; it should be %s: %v", h.Name, out, commit, want)
 		}
 	}
 }

@@ -1,0 +1,32 @@
+package ensemble
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+)
+
+// Releases returns the commits of the released versions, oldest first.
+func Releases() []string { return []string{"82bbaf7", "bddf668"} }
+
+// buildRelease compiles commit $1 in directory $2. With -trimpath, the build
+// cache does not depend on that directory.
+const buildRelease = `set -e; cd "$(git rev-parse --show-toplevel)"
+date=$(TZ=UTC git log -1 --format=%cd --date=format-local:'%Y-%m-%d %H:%M UTC' "$1")
+git archive "$1" cmd pkg inventory templates go.mod go.sum | tar -x -C "$2"; cd "$2"
+CGO_ENABLED=0 exec go build -trimpath -buildvcs=false -ldflags "-s -w -X main.commit=$1 -X 'main.date=$date'" -o zkctl ./cmd/zkctl`
+
+// Released builds the zkctl of a commit from the project's history and returns
+// its path, which is valid until the test ends. It skips the test if the history
+// does not have the commit.
+func Released(t testing.TB, commit string) string {
+	t.Helper()
+	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
+		t.Skipf("the history has no commit %s, which this test compiles; clone the whole repository: %v %s", commit, err, out)
+	}
+	dir := t.TempDir()
+	if out, err := exec.Command("bash", "-o", "pipefail", "-c", buildRelease, "bash", commit, dir).CombinedOutput(); err != nil {
+		t.Fatalf("build %s: %v\n%s", commit, err, out)
+	}
+	return filepath.Join(dir, "zkctl")
+}
