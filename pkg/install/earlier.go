@@ -34,7 +34,7 @@ type earlier struct {
 const searchScript = `units=$(grep -lsiE 'zookeeper|zkServer|zkctl server' /etc/systemd/system/*.service /run/systemd/system/*.service /lib/systemd/system/*.service /usr/lib/systemd/system/*.service /etc/init.d/* /etc/cron.d/* /etc/default/zookeeper 2>/dev/null)
 for f in $units; do grep -sE '^[^#]*/' "$f" | while read -r line; do printf 'line\t%s\t%s\n' "$f" "$line"; done; done
 for p in $(grep -lsaE -e 'org.apache.zookeeper.server' -e 'start-foreground' /proc/[0-9]*/cmdline 2>/dev/null); do
-  d=${p%/cmdline}; printf 'process\t%s\t%s\n' "${d#/proc/}" "$(tr '\0\n\t' '   ' <"$p" 2>/dev/null)"
+  d=${p%/cmdline}; printf 'process\t%s\t%s\t%s\n' "${d#/proc/}" "$(tr '\0\n\t' '   ' <"$p" 2>/dev/null)" "$(readlink "$d/cwd")"
 done
 for f in /etc/zookeeper/conf/zoo.cfg /etc/zookeeper/zoo.cfg /opt/*/conf/zoo.cfg /usr/local/*/conf/zoo.cfg /srv/*/conf/zoo.cfg /opt/zookeeper/zoo.cfg /etc/kafka/zookeeper.properties /opt/kafka/config/zookeeper.properties; do
   [ -f "$f" ] && printf 'conf\t%s\t\n' "$f"
@@ -48,6 +48,8 @@ type lead struct {
 	conf, data string
 	source     string
 	process    bool
+	command    string // of the process
+	dir        string // its working directory; "" if unknown
 }
 
 // parseLeads parses the output of searchScript.
@@ -68,16 +70,32 @@ func parseLeads(out string) []lead {
 				leads = append(leads, lead{conf: file, source: f[1]})
 			}
 		case "process":
-			program, _, _ := strings.Cut(strings.TrimSpace(f[2]), " ")
+			command, dir, _ := strings.Cut(f[2], "\t")
+			program, _, _ := strings.Cut(strings.TrimSpace(command), " ")
 			if base := path.Base(program); !strings.Contains(base, "java") && !strings.Contains(base, "zkctl") {
 				continue // a shell or grep with these words in its command line, such as this search
 			}
-			for _, file := range configsIn(f[2]) {
-				leads = append(leads, lead{conf: file, source: "process " + f[1], process: true})
+			for _, file := range processConfigs(command, dir) {
+				leads = append(leads, lead{conf: file, source: "process " + f[1], process: true, command: command, dir: dir})
 			}
 		}
 	}
 	return leads
+}
+
+// processConfigs returns the configuration files of a process that works in dir. That of Apache's server is its last
+// argument, which may have any name.
+func processConfigs(command, dir string) []string {
+	words := strings.Fields(command)
+	if n := len(words); n > 1 && strings.HasPrefix(words[n-2], "org.apache.zookeeper.server.") {
+		if path.IsAbs(words[n-1]) {
+			return words[n-1:]
+		}
+		if dir != "" {
+			return []string{path.Join(dir, words[n-1])}
+		}
+	}
+	return configsIn(command)
 }
 
 // configsIn returns the configuration files that a command line or a line of a unit refers to. zkServer.sh uses its own
@@ -222,10 +240,10 @@ func lastZxidOfLog(log io.Reader) int64 {
 
 // earlierData reports data that a host has in other directories than the inventory names, if the host's server would
 // start empty. The user has to decide whether to use it. Servers on this machine that are not system services are
-// ignored: they may run beside any other installation.
-func (s *Session) earlierData(ctx context.Context) ([]Finding, error) {
+// ignored: they may run beside any other installation. It also returns the data directories that it reports.
+func (s *Session) earlierData(ctx context.Context) ([]Finding, map[*machine][]string, error) {
 	machines := append(slices.Clone(s.machines), s.others...)
-	results := make(map[*machine][]Finding)
+	results, reported := make(map[*machine][]Finding), make(map[*machine][]string)
 	var mu sync.Mutex
 	err := s.each(ctx, machines, func(ctx context.Context, m *machine) error {
 		at := slices.IndexFunc(s.servers, func(v inventory.Server) bool {
@@ -242,6 +260,7 @@ func (s *Session) earlierData(ctx context.Context) ([]Finding, error) {
 		defer mu.Unlock()
 		for _, e := range found {
 			results[m] = append(results[m], s.earlierFinding(s.servers[at], e))
+			reported[m] = append(reported[m], e.conf.dataDir)
 		}
 		return nil
 	})
@@ -249,7 +268,7 @@ func (s *Session) earlierData(ctx context.Context) ([]Finding, error) {
 	for _, m := range machines {
 		out = append(out, results[m]...)
 	}
-	return out, err
+	return out, reported, err
 }
 
 func (s *Session) earlierFinding(v inventory.Server, e *earlier) Finding {

@@ -74,7 +74,7 @@ func TestEarlierInstallation(t *testing.T) {
 			if err := s.readHosts(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			findings, err := s.earlierData(t.Context())
+			findings, _, err := s.earlierData(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -112,9 +112,10 @@ func (s *Session) Preflight(ctx context.Context) ([]Finding, error) {
 		results[index[m]] = in.out
 		return nil
 	})
-	earlier, searchErr := s.earlierData(ctx)
-	err = errors.Join(err, searchErr)
-	findings := slices.Concat(slices.Concat(results...), earlier, s.clocks())
+	earlier, reported, searchErr := s.earlierData(ctx)
+	compared, compareErr := s.takeOvers(ctx, reported)
+	err = errors.Join(err, searchErr, compareErr)
+	findings := slices.Concat(slices.Concat(results...), earlier, compared, s.clocks())
 	for _, f := range findings {
 		if f.Outcome != Pass {
 			s.opts.Logger.Warn(f.Detail, "phase", PhasePreflight, "host", f.Host, "check", f.Check, "outcome", f.Outcome)

@@ -36,10 +36,14 @@ func may() map[string][]string {
 		"pkg/install/problem":   {},
 		"pkg/install/safety":    {"inventory"},
 		"pkg/install/transport": {"pkg/install/problem", "pkg/textfile"},
+		"pkg/install/internal/takeover": {
+			"inventory", "pkg/server/config",
+		},
 		"pkg/install": {
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/server/jute", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program",
+			"pkg/install/internal/takeover",
 		},
 		"pkg/authority": {"pkg/server/storage/disk"},
 		"pkg/doctor":    {"pkg/four-letter", "pkg/server/condition", "pkg/server/config", "pkg/server/events", "pkg/server/zab"},

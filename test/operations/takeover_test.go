@@ -1,0 +1,166 @@
+package operations
+
+import (
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/test/ensemble"
+)
+
+// A migration replaces three servers of Apache ZooKeeper on this machine.
+type migration struct {
+	*ensemble.Ensemble
+	dir string // for the inventory and the files of zkctl
+}
+
+// host returns a host of the inventory. Its paths have DIR for the directory of
+// the old server.
+func (m migration) host(sid int, paths string) string {
+	address, _, _ := net.SplitHostPort(m.Addr(sid))
+	return fmt.Sprintf("  - {name: zk%d, id: %[1]d, address: %s, config: {clientPortAddress: %[2]s}, paths: {%s}}\n",
+		sid, address, strings.ReplaceAll(paths, "DIR", m.Dir(sid)))
+}
+
+func (m migration) write(t *testing.T, hosts ...string) {
+	t.Helper()
+	text := fmt.Sprintf(`name: migration
+connection: local
+paths: {baseDir: '%[1]s/{name}', binary: %[1]s/bin/zkctl}
+config: {tickTime: 200, initLimit: 50, syncLimit: 10, preAllocSize: 1024, admin.enableServer: false}
+hosts:
+%s`, m.dir, strings.Join(hosts, ""))
+	must(t, os.WriteFile(filepath.Join(m.dir, "hosts.yaml"), []byte(text), 0o600))
+}
+
+func (m migration) zkctl(t *testing.T, args ...string) (string, error) {
+	cmd := exec.Command(ensemble.Binary(t), append(args, "--yes", "-i", filepath.Join(m.dir, "hosts.yaml"))...)
+	cmd.Env = append(os.Environ(), "HOME="+m.dir, "XDG_STATE_HOME="+m.dir)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// refuses checks that zk1 is not taken over with these hosts, and that its
+// files stay as they are.
+func (m migration) refuses(t *testing.T, hosts []string, says ...string) {
+	t.Helper()
+	m.write(t, hosts...)
+	before := listing(t, m.Dir(1))
+	out, err := m.zkctl(t, "install", "--take-over", "--only", "zk1")
+	if err == nil {
+		t.Fatalf("zk1 was taken over with\n%s\n%s", strings.Join(hosts, ""), out)
+	}
+	for _, want := range append(says, "nothing was changed") {
+		if want = strings.ReplaceAll(want, "DIR", m.Dir(1)); !strings.Contains(out, want) {
+			t.Errorf("it does not say %q:\n%s", want, out)
+		}
+	}
+	if after := listing(t, m.Dir(1)); after != before {
+		t.Errorf("the files were\n%s\nand are\n%s", before, after)
+	}
+	if *chatty {
+		t.Log(out)
+	}
+}
+
+func listing(t *testing.T, dir string) string {
+	t.Helper()
+	var b strings.Builder
+	must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		info, err := d.Info()
+		if err == nil {
+			fmt.Fprintln(&b, path, info.Size(), info.ModTime())
+		}
+		return err
+	}))
+	return b.String()
+}
+
+func (m migration) connect(t *testing.T, sid int) *zk.Conn {
+	t.Helper()
+	c, _, err := zk.Connect([]string{m.Addr(sid)}, sessionTimeout, zk.WithLogger(&transcript{}))
+	must(t, err)
+	t.Cleanup(c.Close)
+	eventually(t, "a session", func() error {
+		_, err := c.Sync("/")
+		return err
+	})
+	return c
+}
+
+// TestTakeOver tries inventories that would lose the transaction logs or split
+// the ensemble, with and without the old zoo.cfg. Then it migrates one server
+// after the other.
+func TestTakeOver(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts Apache ZooKeeper")
+	}
+	t.Parallel()
+	java := ensemble.Java(t)
+	m := migration{dir: t.TempDir()}
+	m.Ensemble = ensemble.Start(t, ensemble.Options{Servers: 3, Direct: true, Config: map[string]string{"snapCount": "20"},
+		Launch: func(int) ensemble.Launcher { return java }})
+	const znodes = 40
+	c := m.connect(t, 1)
+	for i := range znodes {
+		_, err := c.Create(fmt.Sprintf("/n%d", i), nil, 0, zk.WorldACL(zk.PermAll))
+		must(t, err)
+	}
+	c.Close()
+
+	const both = "dataDir: DIR/zkdata, dataLogDir: DIR/zkdatalog"
+	right := []string{m.host(1, both), m.host(2, both), m.host(3, both)}
+	withoutLogs := append([]string{m.host(1, "dataDir: DIR/zkdata")}, right[1:]...)
+	t.Cleanup(func() {
+		if out, err := m.zkctl(t, "uninstall"); err != nil && !t.Failed() {
+			t.Errorf("uninstall: %v\n%s", err, out)
+		}
+	})
+	m.write(t, right...)
+	if out, err := m.zkctl(t, "install", "--take-over", "--only", "zk1"); err == nil || !strings.Contains(out, "the old server still runs") {
+		t.Fatalf("beside the old server: %v\n%s", err, out)
+	}
+	m.Stop(1)
+	second, _, _ := net.SplitHostPort(m.Addr(2))
+	mistakes := func(source string) {
+		m.refuses(t, withoutLogs, `"paths: {`+both+`}" for host zk1`)
+		m.refuses(t, right[:1], source, "- {name: zk2, address: "+second+", id: 2, ", "- {name: zk3, ")
+	}
+	mistakes("DIR/zoo.cfg has server.2")
+	must(t, os.Remove(filepath.Join(m.Dir(1), "zoo.cfg")))
+	mistakes("the newest snapshot in DIR/zkdata has server.2")
+
+	// zk1 has no zoo.cfg any more, and zk2 reaches its data through a symbolic link.
+	link := filepath.Join(m.dir, "link")
+	must(t, os.Symlink(filepath.Join(m.Dir(2), "zkdata"), link))
+	m.write(t, right[0], m.host(2, "dataDir: "+link+", dataLogDir: DIR/zkdatalog/"), right[2])
+	for sid := 1; sid <= 3; sid++ {
+		if sid > 1 {
+			m.Stop(sid)
+		}
+		out, err := m.zkctl(t, "install", "--take-over", "--only", fmt.Sprintf("zk%d", sid))
+		if err != nil || sid > 1 && !strings.Contains(out, "snapCount: 20") {
+			t.Fatalf("zk%d: %v\n%s", sid, err, out)
+		}
+		if *chatty {
+			t.Log(out)
+		}
+		names, _, err := m.connect(t, sid).Children("/")
+		if err != nil || len(names) != znodes+1 {
+			t.Errorf("zk%d has %d znodes: %v", sid, len(names)-1, err)
+		}
+	}
+	if out, err := m.zkctl(t, "install", "--take-over"); err != nil || !strings.Contains(out, "nothing to do") {
+		t.Errorf("a second run: %v\n%s", err, out)
+	}
+}
