@@ -135,6 +135,14 @@ groups:
           summary: "{{ $labels.instance }} keeps out a server that has the history of another ensemble"
           description: "zkctl status says which server, and how to choose between the two histories."
 
+      - alert: ZooKeeperDuplicateServer
+        expr: condition_duplicate_server{job="zookeeper"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps out a replaced or copied server that has the id of a member"
+          description: "zkctl status says at which address it runs. Stop it there."
+
       - alert: ZooKeeperWaitsForVoters
         expr: condition_waits_for_voters{job="zookeeper"} > 0
         for: 5m

@@ -116,9 +116,11 @@ func conditionWhy(c condition.Code) string {
 	case condition.FilesGone:
 		return "the data are lost if this process ends and no other server has them"
 	case condition.KeptOut:
-		return "it has another history than the others, and joining them would lose one of the two"
+		return "it has another history than the others, or another server has its id, so counting it could lose writes"
 	case condition.ForeignServer:
 		return "a server with the data of another ensemble tries to join this one"
+	case condition.DuplicateServer:
+		return "it does not count, but its clients get no service, and servers of Apache ZooKeeper or of earlier releases would count it"
 	case condition.WaitsForVoters:
 		return "it may have lost writes, so it does not vote until it has copied the data of the others"
 	case condition.DigestsUnfit:

@@ -46,7 +46,7 @@ func noQuorum(f Facts) []Finding {
 		voters = len(f.Servers)
 	}
 	away := f.names(func(s Server) bool { return isDown(s) && s.Voter })
-	running := f.names(func(s Server) bool { return seeks(s) && !s.reports(condition.WaitsForVoters) })
+	running := f.names(func(s Server) bool { return seeks(s) && !s.reports(condition.WaitsForVoters) && !s.lostID() })
 	found := Finding{Code: NoQuorum, What: fmt.Sprintf("no server serves clients: the quorum is %d of %d voters", voters/2+1, voters)}
 	if len(away) > 0 {
 		found.What += ", and " + strings.Join(away, ", ") + " " + isAre(away) + " down"
@@ -135,11 +135,11 @@ func sameID(f Facts) []Finding {
 
 // twin returns the name of the server whose number this one has wrongly, or "" if there is none.
 func (f Facts) twin(s Server) string {
-	if s.ID == 0 || isDown(s) || s.Host != nil && s.Host.MyID.Want == s.ID {
+	if s.ID == 0 || isDown(s) || s.lostID() && s.Host == nil || s.Host != nil && s.Host.MyID.Want == s.ID {
 		return ""
 	}
 	for _, o := range f.Servers {
-		if o.Name != s.Name && o.ID == s.ID {
+		if o.Name != s.Name && o.ID == s.ID && !o.lostID() {
 			return o.Name
 		}
 	}
@@ -179,6 +179,13 @@ func (s Server) reports(code condition.Code) bool {
 	return slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool { return c.Code == code })
 }
 
+// lostID reports whether the server is kept out because another one has its id.
+func (s Server) lostID() bool {
+	return slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool {
+		return c.Code == condition.KeptOut && strings.HasPrefix(c.Do, condition.StopDuplicate)
+	})
+}
+
 // remedy returns the commands for a condition: the usual way out, or else what shows more.
 func (f Facts) remedy(code condition.Code, s Server) []string {
 	switch {
@@ -186,7 +193,7 @@ func (f Facts) remedy(code condition.Code, s Server) []string {
 		return f.rescue(s)
 	case s.Host == nil || s.Host.Err != nil:
 		return commands(f.doctor(s))
-	case code == condition.KeptOut && f.managed(s):
+	case code == condition.KeptOut && f.managed(s) && !s.lostID(): // which of two servers stays is the decision of the operator
 		return f.rejoin(s)
 	}
 	return commands(s.log())

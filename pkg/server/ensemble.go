@@ -46,6 +46,7 @@ func (s *Server) quorumConfig(r *storage.Recovered) quorum.Config {
 	if _, set := c.Raw["fastleader.maxNotificationInterval"]; set {
 		q.NotifyMax = c.MaxNotificationInterval // quorum's own default is shorter than Apache's
 	}
+	q.Roster, q.KeepRoster = s.readRoster(), func(r zab.Roster) error { return s.store.KeepIncarnations(r.String()) }
 	q.Reconfig = s.reconfig(r)
 	q.Served, q.ServedNext = s.parseMembers(r.Origin.Served), s.parseMembers(r.Origin.ServedNext)
 	if !r.HasEpochs { // the first start in an ensemble (QuorumPeer.loadDataBase)
@@ -70,6 +71,20 @@ func (s *Server) parseMembers(text string) *config.Membership {
 		return nil
 	}
 	return &m
+}
+
+// readRoster returns the stored incarnations. A server can start without them: it learns those of
+// the others from their votes, and gets a new one from the leader.
+func (s *Server) readRoster() zab.Roster {
+	var r zab.Roster
+	text, err := s.store.ReadIncarnations()
+	if err == nil && text != "" {
+		r, err = zab.ParseRoster(text)
+	}
+	if err != nil {
+		s.log.Warn("ignoring a file that cannot be read; it is written again when this server has joined the others", "file", storage.IncarnationsName, "err", err)
+	}
+	return r
 }
 
 // newDatabase returns the number for the history if it has none when this server becomes

@@ -143,6 +143,18 @@ func ensembleFaults() []fault {
 			s.run(t, fmt.Sprintf(`zkctl stop -i hosts.yaml --only %[1]s --yes && ssh root@%[2]s /usr/local/bin/zkctl server rejoin --config /etc/zkctl/zoo.cfg --yes &&
 zkctl start -i hosts.yaml --only %[1]s`, s.h.Name, s.h.Addr))
 		}},
+		{code: doctor.Code(condition.DuplicateServer), cause: func(t *testing.T, s *scene) {
+			id := execIn(t, s.h, `cat "$1"/myid`, s.data)
+			list := execIn(t, s.h, `grep '^server[.]' "$1"`, s.config)
+			list = strings.ReplaceAll(list, s.h.Addr.String()+":", s.operator.Addr.String()+":")
+			s.run(t, fmt.Sprintf(`mkdir second && cd second && echo %s >myid &&
+printf 'dataDir=%%s\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n%%s\n' "$PWD" '%s' >zoo.cfg && zkctl server start --config zoo.cfg`, id, list))
+			for _, o := range s.others(s.h) {
+				s.expect(doctor.Code(condition.DuplicateServer), doctor.Warning, o)
+			}
+		}, stays: "the second server is not in the inventory", until: func(t *testing.T, s *scene) {
+			s.run(t, "zkctl server stop --config second/zoo.cfg && rm -r second")
+		}},
 		{code: doctor.Code(condition.WaitsForVoters), cause: func(t *testing.T, s *scene) {
 			third := s.others(s.h, s.leader)[0]
 			for _, h := range s.servers() {

@@ -29,6 +29,8 @@ const (
 	KeptOut Code = "kept-out"
 	// ForeignServer: another server is refused because it has the history of another ensemble.
 	ForeignServer Code = "foreign-server"
+	// DuplicateServer: a replaced or copied server is refused because another one has its id.
+	DuplicateServer Code = "duplicate-server"
 	// WaitsForVoters: this server has no vote, and waits until enough of the other servers
 	// have elected a leader.
 	WaitsForVoters Code = "waits-for-voters"
@@ -39,9 +41,15 @@ const (
 	CertificateExpires Code = "certificate-expires"
 )
 
+// StopDuplicate begins [Condition.Do] of a server that is KeptOut because another one has its id.
+const StopDuplicate = "stop this server and keep it from starting at boot"
+
 // gravities returns the gravity of every code.
 func gravities() map[Code]Gravity {
-	return map[Code]Gravity{TreeDiffers: Error, FilesGone: Error, DigestsUnfit: Warning, KeptOut: Error, WaitsForVoters: Error, ForeignServer: Warning, CertificateExpires: Warning}
+	return map[Code]Gravity{
+		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error,
+		DigestsUnfit: Warning, ForeignServer: Warning, DuplicateServer: Warning, CertificateExpires: Warning,
+	}
 }
 
 // Codes returns all codes, sorted.

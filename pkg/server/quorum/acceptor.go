@@ -167,6 +167,12 @@ func (p *Peer) admit(a *acceptor, conn *timedConn, in *bufio.Reader, info learne
 		a.anonymous--
 		sid = a.anonymous
 	}
+	first.From, first.Database, first.Sender, first.Source = sid, info.database, info.sender, hostOf(conn.RemoteAddr())
+	if _, err := p.zab.Screen(first); err != nil {
+		p.log.Log(p.ctx, p.complaints.level(first.Source), "learner refused", "from", conn.RemoteAddr().String(), "err", err)
+		_ = conn.Close()
+		return
+	}
 	if old := p.links[sid]; old != nil {
 		p.log.Info("learner reconnected", "sid", sid)
 		old.close()
@@ -174,6 +180,5 @@ func (p *Peer) admit(a *acceptor, conn *timedConn, in *bufio.Reader, info learne
 	if p.cfg.Reconfig != nil {
 		first.Members = &zab.Membership{Version: zab.Zxid(info.configVersion)}
 	}
-	first.Database = info.database
 	p.startLink(newLink(sid, conn, in), first)
 }

@@ -21,10 +21,12 @@ func (p *Peer) reportConditions(now time.Time) {
 	since := p.counts.idleSince
 	patient := !since.IsZero() && now.Sub(since) >= p.cfg.SearchWait
 	s := p.Status()
+	patient = patient || s.ReplacedBy != nil // that is final
 	for code, find := range map[condition.Code]func(zab.Status) (text, do string){
 		condition.KeptOut: keptOut, condition.WaitsForVoters: waitsForVoters, condition.ForeignServer: foreignServer,
+		condition.DuplicateServer: duplicateServer,
 	} {
-		if text, do := find(s.Status); text != "" && (patient || s.Serving) {
+		if text, do := find(s.Status); text != "" && (patient || s.Serving || code == condition.DuplicateServer) {
 			p.cfg.Conditions.Set(code, text, do)
 		} else if text == "" {
 			p.cfg.Conditions.Clear(code)
@@ -41,6 +43,8 @@ func keptOut(s zab.Status) (text, do string) {
 	switch {
 	case s.Serving:
 		return "", ""
+	case s.ReplacedBy != nil:
+		return replaced(s)
 	case len(s.Foreign) > 0:
 		return fmt.Sprintf("this server has the history of another ensemble than %s (database %x, not %s), and takes no part",
 			servers(slices.Sorted(maps.Keys(s.Foreign))), s.Origin.Database, databases(s.Foreign)), chooseHistory
@@ -60,11 +64,50 @@ func foreignServer(s zab.Status) (text, do string) {
 		servers(slices.Sorted(maps.Keys(s.Foreign))), databases(s.Foreign), s.Origin.Database), chooseHistory
 }
 
+// replaced describes a server whose id belongs to another one.
+func replaced(s zab.Status) (text, do string) {
+	other := "another server"
+	if a := s.ReplacedBy.Address; a != "" {
+		other = "the server at " + a
+	}
+	if s.NoVote {
+		return fmt.Sprintf("this server has no data, and %s was already running with its id, so this one takes no part", other),
+			condition.StopDuplicate + ", or correct its myid; to make it the member instead, stop the other one for good and restart this one"
+	}
+	return fmt.Sprintf("the id of this server now belongs to %s: this one was replaced, or its data directory is a copy, so it takes no part", other),
+		condition.StopDuplicate + "; to make it the member instead, stop the other one for good, then run here: zkctl server rejoin"
+}
+
+// duplicateServer describes the servers that are refused because others have their ids.
+func duplicateServer(s zab.Status) (text, do string) {
+	if len(s.Duplicates) == 0 || s.ReplacedBy != nil {
+		return "", ""
+	}
+	var all []string
+	for _, d := range s.Duplicates {
+		text := fmt.Sprintf("a replaced or copied server with the id %d runs at %s and is kept out", d.Sid, whereIs(d))
+		if d.Holder != "" {
+			text += fmt.Sprintf(" (the member is at %s)", d.Holder)
+		}
+		all = append(all, text)
+	}
+	return strings.Join(all, "; "), "stop that server and keep it from starting at boot; to make it the member instead, stop the present one for good, then run on its host: zkctl server rejoin"
+}
+
+// whereIs returns the address of a refused server. The one in its own member list says nothing if it
+// is a wildcard, or was copied with the data directory.
+func whereIs(d zab.Duplicate) string {
+	if d.Source != "" && (d.Address == d.Holder || len(usableAddresses(strings.Split(d.Address, "|"))) == 0) {
+		return d.Source
+	}
+	return d.Address
+}
+
 // waitsForVoters describes a server that may not vote, or not yet.
 func waitsForVoters(s zab.Status) (text, do string) {
 	const bring = "start the servers that are down; zkctl status shows them"
 	switch {
-	case s.Serving:
+	case s.Serving, s.ReplacedBy != nil:
 	case len(s.Witnesses) > 0:
 		return fmt.Sprintf("this server has no data, but the data of the ensemble are still on %s, which cannot vote", observers(s.Witnesses)),
 			"stop both servers, replace version-2 in dataDir and dataLogDir with that of the observer, and start them; for a new ensemble without these data, create the file initialize in dataDir of most voters and restart them"

@@ -56,6 +56,10 @@ type Config struct {
 	// called from the disk goroutine.
 	KeepOrigin func(zab.Origin) error
 	Window     []zab.Proposal
+	// Roster is what KeepRoster stored last. KeepRoster is called like KeepOrigin. If it is nil,
+	// this server does not tell apart two servers with one id.
+	Roster     zab.Roster
+	KeepRoster func(zab.Roster) error
 
 	WindowCount int     // committed proposals kept for learners that lag; default 500 (zookeeper.commitLogCount)
 	WindowBytes int     // limit on their size in bytes; 0 means no limit
@@ -175,7 +179,12 @@ func (c Config) zab() zab.Config {
 	if c.Origin.Alone {
 		alone = c.alone().Zab()
 	}
+	var run uint64
+	if c.KeepRoster != nil {
+		run = max(rand.Uint64(), 1)
+	}
 	return zab.Config{
+		Run: run, Roster: c.Roster,
 		Empty: c.Empty, MayFound: c.MayFound, Alone: alone, Origin: c.Origin, Served: zabOf(c.Served), ServedNext: zabOf(c.ServedNext), NewDatabase: c.NewDatabase,
 		Self: c.Self, Ensemble: members.Ensemble,
 		Reconfig: c.Reconfig != nil, Version: members.Version, Addresses: members.Addresses, Text: members.Text, InForce: inForce, Next: next,

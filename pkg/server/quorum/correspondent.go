@@ -18,11 +18,13 @@ type correspondent struct {
 	sid       zab.Sid
 	announced []string      // addresses that the server announced for itself
 	conn      *electionConn // nil when there is none
+	waiting   *electionConn // a newer one that has not shown yet who is at its other end; nil if none
 	dialling  bool
 	dialErr   error // why the last attempt to connect failed; nil if it succeeded, or there was none
 
 	pending []byte // the newest notification, not sent yet
 	last    []byte // the last one sent
+	knocks  bool   // our notifications have an identity, see election.knock
 }
 
 // electionConn is a connection of the election port.
@@ -31,6 +33,8 @@ type electionConn struct {
 	wake chan struct{} // has a value when there may be something to send
 	done chan struct{}
 	once sync.Once
+
+	identified bool // an accepted notification with a zab.Identity came over it; election.mu guards it
 }
 
 func newElectionConn(conn net.Conn) *electionConn {
@@ -95,25 +99,11 @@ func (e *election) leadsBy(role zab.Role, text string) zab.Ensemble {
 	return m.Zab().Ensemble
 }
 
-// read delivers what a server sends, until its connection ends.
+// read delivers what a server sends, until its connection ends or the server is refused.
 func (e *election) read(c *correspondent, conn *electionConn) error {
 	r := bufio.NewReader(conn)
 	for {
-		n, err := readInt(r)
-		if err != nil {
-			return err
-		}
-		if n < 1 {
-			return fmt.Errorf("%w: a message of %d bytes", errWire, n)
-		}
-		b, err := readBytes(r, n, maxFrame)
-		if err != nil {
-			return err
-		}
-		p, text, err := parseNotification(b)
-		if err == nil {
-			p.Members, err = e.cfg.Reconfig.Read(text, e.inForce())
-		}
+		p, err := e.readNotification(r, c.sid, conn.RemoteAddr())
 		switch {
 		case errors.Is(err, errUnknownState):
 			e.log.Debug("notification ignored", "sid", c.sid, "err", err)
@@ -121,9 +111,38 @@ func (e *election) read(c *correspondent, conn *electionConn) error {
 		case err != nil:
 			return err
 		}
-		p.From, p.To, p.LeadsBy = c.sid, e.cfg.Self, e.leadsBy(p.Role, text)
+		if err := e.refuse(p, conn); err != nil {
+			return err
+		}
+		e.mu.Lock()
+		if conn.identified = p.Sender != nil; c.waiting == conn {
+			e.use(c, conn)
+		}
+		e.mu.Unlock()
 		if !e.deliver(p) {
 			return nil
 		}
 	}
+}
+
+// readNotification reads the next frame of a connection.
+func (e *election) readNotification(r *bufio.Reader, from zab.Sid, source net.Addr) (zab.Packet, error) {
+	n, err := readInt(r)
+	if err != nil {
+		return zab.Packet{}, err
+	}
+	if n < 1 {
+		return zab.Packet{}, fmt.Errorf("%w: a message of %d bytes", errWire, n)
+	}
+	b, err := readBytes(r, n, maxFrame)
+	if err != nil {
+		return zab.Packet{}, err
+	}
+	p, text, err := parseNotification(b)
+	if err != nil {
+		return zab.Packet{}, err
+	}
+	p.From, p.To, p.LeadsBy, p.Source = from, e.cfg.Self, e.leadsBy(p.Role, text), hostOf(source)
+	p.Members, err = e.cfg.Reconfig.Read(text, e.inForce())
+	return p, err
 }

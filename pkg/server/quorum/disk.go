@@ -14,6 +14,7 @@ import (
 // diskJob is the disk work of one Ready, in the order of the fields.
 type diskJob struct {
 	mark      uint64
+	roster    func() error // stores the incarnations; nil if they have not changed
 	truncate  *zab.Zxid
 	install   *zab.Zxid
 	staged    Staged // for install
@@ -197,6 +198,11 @@ func (d *disk) do(jobs []diskJob) error {
 
 // one performs a job, except for the final sync of its appends.
 func (d *disk) one(j diskJob) error {
+	if j.roster != nil {
+		if err := j.roster(); err != nil {
+			return err
+		}
+	}
 	if j.truncate != nil || j.install != nil {
 		if err := d.rebase(j); err != nil {
 			return err

@@ -26,6 +26,7 @@
 //	packet.go        the bytes of the quorum port; message.go: what they mean
 //	notification.go  the bytes of the election port
 //	election.go      connections of the election port; correspondent.go: one server's
+//	duplicates.go    connections of a second server with a member's sid; identity.go: the bytes
 //	link.go          one connection of the quorum port; acceptor.go, dial.go: how it starts
 //	disk.go          group commit
 //	handover.go      another voter takes over the lead

@@ -18,12 +18,14 @@ import (
 // servers has one connection, which the server with the larger sid opens. If the server
 // with the smaller sid needs a connection, it dials, sends its greeting and closes the
 // connection. The other server then dials back. Only the newest message for a server is
-// queued. After a reconnect, the last message is sent again.
+// queued. After a reconnect, the last message is sent again. See duplicates.go for two
+// servers with one sid.
 type election struct {
 	cfg     Config
 	log     *slog.Logger
 	deliver func(zab.Packet) bool // delivers a notification; false after the loop has ended
-	inForce func() zab.Zxid       // version of the membership in force
+	screen  func(zab.Packet) verdict
+	inForce func() zab.Zxid // version of the membership in force
 	*directory
 
 	ctx          context.Context
@@ -49,9 +51,9 @@ const (
 
 // openElection opens our election port and starts to accept connections. If the port is in
 // use, it retries up to BindTries times.
-func openElection(ctx context.Context, cfg Config, d *directory, inForce func() zab.Zxid, settled *atomic.Bool, deliver func(zab.Packet) bool) (*election, error) {
+func openElection(ctx context.Context, cfg Config, d *directory, inForce func() zab.Zxid, settled *atomic.Bool, screen func(zab.Packet) verdict, deliver func(zab.Packet) bool) (*election, error) {
 	e := &election{
-		cfg: cfg, log: cfg.Logger.With("port", "election"), deliver: deliver, directory: d, inForce: inForce, settled: settled,
+		cfg: cfg, log: cfg.Logger.With("port", "election"), screen: screen, deliver: deliver, directory: d, inForce: inForce, settled: settled,
 		others: map[zab.Sid]*correspondent{},
 	}
 	for try := 1; ; try++ {
@@ -83,6 +85,9 @@ func (e *election) close() {
 		if c.conn != nil {
 			c.conn.close()
 		}
+		if c.waiting != nil {
+			c.waiting.close()
+		}
 	}
 	e.mu.Unlock()
 	e.running.Wait()
@@ -97,7 +102,7 @@ func (e *election) send(p zab.Packet) {
 	if c == nil {
 		return
 	}
-	c.pending = appendNotification(nil, p, withVersion(p.Members))
+	c.pending, c.knocks = appendNotification(nil, p, withVersion(p.Members)), p.Sender != nil
 	if c.conn != nil {
 		c.conn.wakeUp()
 		return
@@ -168,6 +173,10 @@ func (e *election) connect(c *correspondent, addresses []string) {
 	if !keep {
 		e.forget(c)
 	}
+	var knock []byte
+	if c.knocks && c.sid > e.cfg.Self {
+		knock = c.pending
+	}
 	e.mu.Unlock()
 	switch {
 	case err != nil:
@@ -175,6 +184,7 @@ func (e *election) connect(c *correspondent, addresses []string) {
 	case keep:
 		e.adopt(c, conn)
 	default:
+		e.knock(c.sid, conn, knock)
 		_ = conn.Close()
 	}
 }
@@ -212,6 +222,10 @@ func (e *election) introduced(raw net.Conn) {
 		}
 		e.log.Log(e.ctx, level, "connection refused", "from", raw.RemoteAddr().String(), "err", err)
 		_ = raw.Close()
+		return
+	}
+	if g.sid < int64(e.cfg.Self) && !e.answerKnock(g, conn) {
+		_ = conn.Close()
 		return
 	}
 	if c := e.place(g); c != nil {
@@ -303,7 +317,8 @@ func (e *election) place(g greeting) *correspondent {
 }
 
 // adopt makes conn the connection to a server, in place of an older one, and reads it until
-// it ends.
+// it ends. If the older one is of an identified server, conn waits until its first notification
+// is accepted.
 func (e *election) adopt(c *correspondent, conn net.Conn) {
 	_ = conn.SetDeadline(time.Time{})
 	fresh := newElectionConn(conn)
@@ -313,18 +328,15 @@ func (e *election) adopt(c *correspondent, conn net.Conn) {
 		fresh.close()
 		return
 	}
-	if c.conn != nil {
-		c.conn.close()
-	}
 	e.others[c.sid] = c
-	c.conn = fresh
-	if c.pending == nil {
-		c.pending = c.last
+	if c.conn != nil && c.conn.identified {
+		if c.waiting != nil {
+			c.waiting.close()
+		}
+		c.waiting = fresh
+	} else {
+		e.use(c, fresh)
 	}
-	if e.settled.Load() && isVote(c.pending) {
-		c.pending = nil // it is out of date; a server that still looks for a leader will ask
-	}
-	e.running.Go(func() { e.write(c, fresh) })
 	e.mu.Unlock()
 	e.log.Debug("connected", "sid", c.sid, "remote", conn.RemoteAddr().String())
 
@@ -332,9 +344,35 @@ func (e *election) adopt(c *correspondent, conn net.Conn) {
 	fresh.close()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if c.conn == fresh {
+	switch {
+	case c.waiting == fresh:
+		c.waiting = nil
+	case c.conn != fresh:
+	case c.waiting != nil:
+		e.use(c, c.waiting)
+	default:
 		c.conn = nil
+		if errors.Is(err, errRefused) {
+			c.dialErr = err
+		}
 		e.forget(c)
 		e.log.Debug("connection ended", "sid", c.sid, "err", err)
 	}
+}
+
+// use makes conn the connection over which a server gets our notifications. The caller holds mu.
+func (e *election) use(c *correspondent, conn *electionConn) {
+	if c.conn != nil {
+		c.conn.close()
+	}
+	if c.conn = conn; c.waiting == conn {
+		c.waiting = nil
+	}
+	if c.pending == nil {
+		c.pending = c.last
+	}
+	if e.settled.Load() && isVote(c.pending) {
+		c.pending = nil // it is out of date; a server that still looks for a leader will ask
+	}
+	e.running.Go(func() { e.write(c, conn) })
 }

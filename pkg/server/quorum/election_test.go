@@ -35,13 +35,22 @@ func openElectionTest(t *testing.T, self zab.Sid, change ...func(*Config)) *elec
 	for _, do := range change {
 		do(&cfg)
 	}
-	e, err := openElection(t.Context(), cfg.withDefaults(), newDirectory(cfg.Self, u.members), func() zab.Zxid { return 0 }, new(atomic.Bool), func(p zab.Packet) bool { u.got <- p; return true })
+	e, err := openElection(t.Context(), cfg.withDefaults(), newDirectory(cfg.Self, u.members), func() zab.Zxid { return 0 }, new(atomic.Bool), u.screen, func(p zab.Packet) bool { u.got <- p; return true })
 	if err != nil {
 		t.Fatal(err)
 	}
 	u.election = e
 	t.Cleanup(e.close)
 	return u
+}
+
+// screen refuses the senders that have no vote, and answers them with round 99.
+func (u *electionUnderTest) screen(p zab.Packet) verdict {
+	if p.Sender == nil || !p.Sender.NoVote {
+		return verdict{}
+	}
+	answer := vote(p.From, 99)
+	return verdict{&answer, zab.ErrDuplicate}
 }
 
 // listen opens the election port of another server.

@@ -73,6 +73,9 @@ func (p *Peer) untilSync(ps []zab.Proposal) int {
 // toDisk queues a Ready's work for the disk.
 func (p *Peer) toDisk(r zab.Ready) {
 	job := diskJob{mark: r.Mark, truncate: r.Truncate, install: r.Install, proposals: r.Append, epochs: r.Epochs, members: p.keep(r)}
+	if roster := r.Roster; roster != nil {
+		job.roster = func() error { return p.cfg.KeepRoster(*roster) }
+	}
 	if r.Install != nil {
 		job.staged, p.staged = p.staged, nil
 	}

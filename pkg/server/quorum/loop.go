@@ -109,7 +109,7 @@ func (p *Peer) Run(ctx context.Context) error {
 	p.ctx, stop = context.WithCancel(ctx)
 	defer stop()
 	var err error
-	p.election, err = openElection(p.ctx, p.cfg, p.directory, p.inForce, &p.settled, p.onNotification)
+	p.election, err = openElection(p.ctx, p.cfg, p.directory, p.inForce, &p.settled, p.screen, p.onNotification)
 	if err != nil {
 		p.inbox.close()
 		if ctx.Err() != nil {

@@ -19,11 +19,12 @@ type learnerInfo struct {
 	version       int32
 	configVersion int64
 	database      uint64 // see appendDatabase
+	sender        *zab.Identity
 }
 
 func (l learnerInfo) append(b []byte) []byte {
 	b = jute.AppendInt(jute.AppendLong(b, l.sid), l.version)
-	return appendDatabase(jute.AppendLong(b, l.configVersion), l.database)
+	return appendIdentity(appendDatabase(jute.AppendLong(b, l.configVersion), l.database), l.sender)
 }
 
 // parseLearnerInfo parses the data of a FOLLOWERINFO or OBSERVERINFO, which must not be
@@ -35,7 +36,7 @@ func parseLearnerInfo(b []byte) (learnerInfo, error) {
 		l.version = d.Int()
 	}
 	if len(b) >= 20 {
-		l.configVersion, l.database = d.Long(), databaseIn(b[20:])
+		l.configVersion, l.database, l.sender = d.Long(), databaseIn(b[20:]), identityIn(afterDatabase(b[20:]))
 	}
 	if d.Err() != nil {
 		return learnerInfo{}, fmt.Errorf("%w: LearnerInfo of %d bytes", errWire, len(b))
@@ -57,13 +58,13 @@ func fromZab(p zab.Packet) packet {
 			out.kind = typeObserverInfo
 		}
 		out.zxid = int64(zab.MakeZxid(p.Epoch, 0))
-		info := learnerInfo{sid: int64(p.From), version: protocolVersion, database: p.Database}
+		info := learnerInfo{sid: int64(p.From), version: protocolVersion, database: p.Database, sender: p.Sender}
 		if p.Members != nil {
 			info.configVersion = int64(p.Members.Version)
 		}
 		out.data = info.append(nil)
 	case zab.LeaderInfo:
-		out.kind, out.data = typeLeaderInfo, appendLeads(jute.AppendInt(nil, protocolVersion), p)
+		out.kind, out.data = typeLeaderInfo, appendIdentity(appendLeads(jute.AppendInt(nil, protocolVersion), p), p.Sender)
 	case zab.AckEpoch:
 		out.kind, out.data = typeAckEpoch, jute.AppendInt(nil, int32(p.Epoch))
 	case zab.Diff:
@@ -95,6 +96,8 @@ func fromZab(p zab.Packet) packet {
 		out.kind, out.data = typePing, p.Data
 	case zab.HandOver:
 		out.kind, out.data = typeHandOver, jute.AppendLong(nil, int64(p.Leader))
+	case zab.Record:
+		out.kind, out.data = typeRecord, appendIdentity(jute.AppendLong(nil, p.Epoch), p.Sender)
 	}
 	return out
 }
@@ -137,6 +140,8 @@ func zabKind(t packetType) (zab.Kind, bool) {
 		return zab.AckEpoch, true
 	case typeHandOver:
 		return zab.HandOver, true
+	case typeRecord:
+		return zab.Record, true
 	default:
 		return 0, false
 	}
@@ -153,7 +158,12 @@ func toZab(p packet) (zab.Packet, bool, error) {
 	case typeFollowerInfo, typeObserverInfo, typeLeaderInfo, typeNewLeader:
 		out.Epoch = out.Zxid.Epoch()
 		if p.kind == typeLeaderInfo && len(p.data) > 4 {
-			out.Database = databaseIn(p.data[4:])
+			out.Database, out.Sender = databaseIn(p.data[4:]), identityIn(afterLeads(p.data[4:]))
+		}
+	case typeRecord:
+		d := jute.NewDecoder(p.data)
+		if out.Epoch, out.Sender = d.Long(), identityIn(d.Rest()); out.Sender == nil {
+			return zab.Packet{}, false, fmt.Errorf("%w: RECORD with %d bytes of data", errWire, len(p.data))
 		}
 	case typeAckEpoch:
 		if len(p.data) != 4 {

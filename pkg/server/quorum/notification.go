@@ -103,7 +103,7 @@ var errUnknownState = errors.New("unknown server state")
 //
 //	int state | long leader | long zxid | long electionEpoch | long peerEpoch | int version | int n | n bytes of configuration
 //
-// The data of appendDatabase follows.
+// The data of appendDatabase and appendIdentity follows.
 func appendNotification(b []byte, p zab.Packet, text string) []byte {
 	b = jute.AppendInt(b, int32(p.Role))
 	b = jute.AppendLong(b, int64(p.Vote.Leader))
@@ -111,7 +111,7 @@ func appendNotification(b []byte, p zab.Packet, text string) []byte {
 	b = jute.AppendLong(b, p.Vote.Round)
 	b = jute.AppendLong(b, p.Vote.PeerEpoch)
 	b = jute.AppendInt(b, int32(p.Version))
-	return appendDatabase(jute.AppendString(b, text), p.Database)
+	return appendIdentity(appendDatabase(jute.AppendString(b, text), p.Database), p.Sender)
 }
 
 // isVote reports whether the sender of a notification is looking for a leader.
@@ -144,7 +144,7 @@ func parseNotification(b []byte) (p zab.Packet, text string, err error) {
 			d.Fail("configuration of %d bytes, %d left", n, d.Len())
 		} else {
 			rest := d.Rest()
-			text, p.Database = string(rest[:n]), databaseIn(rest[n:])
+			text, p.Database, p.Sender = string(rest[:n]), databaseIn(rest[n:]), identityIn(afterDatabase(rest[n:]))
 		}
 	}
 	if d.Err() != nil {

@@ -38,6 +38,7 @@ const (
 	typeAckEpoch          packetType = 18
 	typeInformAndActivate packetType = 19
 	typeHandOver          packetType = 1000 // not of Apache ZooKeeper, whose learners ignore unknown packets
+	typeRecord            packetType = 1001 // only for servers that have sent a zab.Identity
 )
 
 // A packet is a record of the quorum port (QuorumPacket in zookeeper.jute). Packets follow

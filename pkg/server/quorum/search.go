@@ -15,7 +15,7 @@ const searchAgain = time.Minute
 // the others are not. An operator needs this to repair an ensemble that does not serve.
 func (p *Peer) reportSearch(now time.Time) {
 	since := p.counts.idleSince
-	if since.IsZero() || p.place.Role != zab.Looking {
+	if since.IsZero() || p.place.Role != zab.Looking || p.status.Load().ReplacedBy != nil {
 		return
 	}
 	due := since.Add(p.cfg.SearchWait)

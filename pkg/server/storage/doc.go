@@ -14,6 +14,7 @@
 //	                                    see Members
 //	dataDir/version-2/zkctl.origin      where the history comes from: see Origin
 //	dataDir/version-2/zkctl.origin.copy a copy of it
+//	dataDir/version-2/zkctl.incarnations which data directory has each id: see IncarnationsName
 //	dataDir/version-2/zkctl.format      the format of the files, if it is not 1: see Format
 //	dataDir/version-2/zkctl.rejoin      only while this server has no vote: see RejoinName
 //	dataDir/version-2/zkctl.intent      only during a truncation or the installation of a

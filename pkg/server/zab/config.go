@@ -45,6 +45,12 @@ type Config struct {
 	LastZxid    Zxid       // last logged, or the snapshot's if that is newer
 	Window      []Proposal // the newest part of the history without a gap, ending at LastZxid; empty if LastZxid is not from the log
 
+	// Run is a random number that differs at each start. With 0, this server behaves like one of
+	// Apache ZooKeeper, and does not tell apart two servers with one id.
+	Run uint64
+	// Roster is the last [Ready.Roster] on the disk; the zero value if it is missing or damaged.
+	Roster Roster
+
 	WindowCount int // committed proposals kept in memory for learners that lag; default 500; with fewer, snapshots are sent more often
 	WindowBytes int // limit on their size; 0 means no limit; the newest proposal is always kept
 

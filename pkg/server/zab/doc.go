@@ -32,6 +32,8 @@
 //   - Pass on packets in the order sent, and only those of an open link. When a
 //     learner's FOLLOWERINFO comes over a new link, close its former one without a
 //     LinkDown and drop what is queued for it, then call Step.
+//   - Call [Peer.Screen] before a connection replaces another one to the same id, so that a
+//     second server with that id cannot evict the first.
 //   - Report each broken link once by LinkDown, unless Hangup closed it. Hangup also
 //     cancels a dial. Listen for learners only while the role is Leading.
 //   - Close a link whose packet Step refuses with [ErrCloseLink].
@@ -53,6 +55,7 @@
 //	membership.go the members of the ensemble, and how they change
 //	empty.go      servers without a history: when they vote
 //	origin.go     the ensemble that a history belongs to
+//	incarnation.go two servers with one id; roster.go: the types; admission.go: the leader's part
 //	former.go     member lists that an operator changes one server at a time
 //	sync.go       how the leader brings a learner up to date; catchup.go: from its log
 //	broadcast.go  LEADING: proposals, acknowledgements, commits
@@ -73,6 +76,7 @@
 //   - A leader can hand its role to another voter without an election, see handover.go.
 //   - An empty server has no vote, and histories of different ensembles do not mix: see
 //     empty.go and origin.go.
+//   - A server that was replaced, or is a copy of another one, does not count: see incarnation.go.
 //   - A learner receives uncommitted proposals after NEWLEADER, not before it, since
 //     many Java learners lose those that they have at NEWLEADER (ZOOKEEPER-4394).
 //   - An acknowledgement counts only for its connection. A learner that comes

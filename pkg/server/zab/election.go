@@ -23,7 +23,8 @@ type election struct {
 	finalize      int  // ticks until the proposal, which has a quorum, is final; 0: it has no quorum
 	hurried       bool // finalize only waits for the vote of lostLeader
 	waitForBetter bool // the server elected before went on looking: wait for better votes even if all agree
-	standTicks    int  // ticks until this server withdraws its own candidacy; 0: no limit
+	standTicks    int  // ticks until this server withdraws its candidacy, or stands again; 0: no limit
+	opposed       int  // ticks for which its candidacy was opposed, see tickOpposed
 	pause         int  // ticks between repetitions of our vote
 	repeat        int  // ticks until the next repetition
 }
@@ -63,8 +64,10 @@ func (p *Peer) startElection() {
 	}
 	voter := p.members.IsVoter(p.cfg.Self) && !p.gainsWeight(p.cfg.Self)
 	once := !voter && p.standOnce && p.isVoter()
-	p.standOnce = false
-	if (voter || once) && !p.noVote {
+	abstains := p.abstain
+	p.standOnce, p.abstain = false, false
+	clear(p.ids.voters)
+	if (voter || once) && !abstains && !p.noVote && p.ids.replacedBy == nil {
 		initial = Vote{Leader: p.cfg.Self, Zxid: p.history.logged, PeerEpoch: p.epochs.Current}
 	}
 	p.election = &election{
@@ -73,6 +76,9 @@ func (p *Peer) startElection() {
 	}
 	if once {
 		p.election.standTicks = p.cfg.InitLimit
+	}
+	if abstains {
+		p.election.standTicks = 2 * p.cfg.TickTime
 	}
 	p.propose(initial)
 	p.countVotes()
@@ -129,8 +135,10 @@ func (p *Peer) announce() {
 	}
 }
 
-func (p *Peer) notify(to Sid, v Vote) {
-	p.send(to, Packet{Kind: Notification, Vote: v, Role: p.place.Role, Version: notificationVersion, Members: p.leadsBy(), Database: wireDatabase(p.origin.Database)})
+func (p *Peer) notify(to Sid, v Vote) { p.send(to, p.notification(v)) }
+
+func (p *Peer) notification(v Vote) Packet {
+	return Packet{Kind: Notification, Vote: v, Role: p.place.Role, Version: notificationVersion, Members: p.leadsBy(), Database: wireDatabase(p.origin.Database), Sender: p.identity()}
 }
 
 // answer sends our vote to a server that seems not to know it. Observers do not answer:
@@ -167,6 +175,9 @@ func (p *Peer) onNotification(in Packet) error {
 	}
 	if p.isForeign(in.From, in.Database) {
 		return p.refuseForeign(in)
+	}
+	if p.ids.replacedBy != nil {
+		return nil
 	}
 	p.compareMembers(in)
 	if in.From == p.lostLeader {
@@ -379,7 +390,7 @@ func (p *Peer) tickElection() {
 	e := p.election
 	clear(e.late)
 	p.tickFounding()
-	if e != p.election {
+	if e != p.election || p.tickOpposed() {
 		return
 	}
 	if e.finalize > 0 {

@@ -27,6 +27,8 @@ var (
 	// ErrForeign means that a server has the history of another ensemble. Neither server
 	// follows the other until an operator decides which history to keep.
 	ErrForeign = errors.New("the history of another ensemble")
+	// ErrDuplicate means that a server is refused because another one has its id.
+	ErrDuplicate = errors.New("another server has its id")
 	// ErrEpochs is returned by New when the epochs contradict each other or the log.
 	ErrEpochs = errors.New("epoch files contradict the data")
 )

@@ -21,6 +21,7 @@ type following struct {
 	members       *Membership // received with NEWLEADER
 	database      uint64      // received with LEADERINFO, like leaderMembers
 	leaderMembers *Membership // the list with which the leader will serve; nil if not sent
+	sender        *Identity   // the leader's; nil if not sent
 
 	queue     []Proposal // received during synchronization and not yet logged
 	committed int        // how many of these are committed: the first ones
@@ -66,6 +67,7 @@ func (p *Peer) enterLearner(phase Phase, serving bool) {
 func (p *Peer) dialFailed() {
 	f := p.following
 	if f.tries++; f.tries >= p.cfg.DialTries {
+		p.shun(f.leader)
 		p.lookBecause("cannot connect to server %d, which was elected", f.leader)
 		return
 	}
@@ -79,7 +81,13 @@ func (p *Peer) register() {
 	if p.isObserver() {
 		kind = ObserverInfo
 	}
-	p.send(p.following.leader, Packet{Kind: kind, Epoch: p.epochs.Accepted, Zxid: MakeZxid(p.epochs.Accepted, 0), Members: p.members, Database: wireDatabase(p.origin.Database)})
+	sender := p.identity()
+	if sender != nil { // leaders limit the size of this packet; see tellRoster for the rest
+		sender.Roster = Roster{Database: sender.Database}.with(p.cfg.Self, p.ids.own)
+	}
+	p.send(p.following.leader, Packet{
+		Kind: kind, Epoch: p.epochs.Accepted, Zxid: MakeZxid(p.epochs.Accepted, 0), Members: p.members, Database: wireDatabase(p.origin.Database), Sender: sender,
+	})
 }
 
 // tickFollowing redials, and leaves a leader that has been silent for too long.
@@ -138,6 +146,8 @@ func (p *Peer) stepFollowing(in Packet) error {
 		return p.onPing(in)
 	case HandOver:
 		return p.onHandOver(in)
+	case Record:
+		return p.onLeaderRecord(in)
 	default:
 		return p.leave("a leader must not send %s", in.Kind)
 	}
@@ -181,9 +191,11 @@ func (p *Peer) onLeaderInfo(in Packet) error {
 		current = -1
 	}
 	f.epoch, f.database, f.leaderMembers, f.stage = in.Epoch, in.Database, in.Members, accepting
+	p.takeRoster(in)
 	p.setEpochs(Epochs{Accepted: max(in.Epoch, p.epochs.Accepted), Current: p.epochs.Current})
 	p.whenDurable(func() {
 		f.stage = choosing
+		p.tellRoster()
 		p.send(f.leader, Packet{Kind: AckEpoch, Zxid: last, Epoch: current})
 		p.enterLearner(Synchronization, false)
 	})

@@ -88,3 +88,26 @@ func (p *Peer) wasVoter(sid Sid) bool {
 // losesVote reports whether a server is an observer of our list, and a voter of a remembered one
 // that still counts. It is not known whether it has restarted since.
 func (p *Peer) losesVote(sid Sid) bool { return p.members.IsObserver(sid) && p.wasVoter(sid) }
+
+// tickOpposed withdraws our candidacy for a while if a voter does not accept it, and reports whether
+// it has begun another election. A server that still has the former list ignores votes for a server
+// that is not a voter there. If its vote is needed, the others would vote for us for ever. The voters
+// of the former list have all committed transactions, so they can elect one of themselves.
+func (p *Peer) tickOpposed() bool {
+	e, self := p.election, p.cfg.Self
+	opposes := func(sid Sid) bool {
+		h, heard := e.heard[sid]
+		return heard && (h == hasHistory || h == wroteAlone) && p.wasVoter(sid) && e.cast[sid].Vote != e.proposal
+	}
+	isNew := slices.ContainsFunc(p.formerLists, func(m *Membership) bool { return !m.IsVoter(self) })
+	if !isNew || e.proposal.Leader != self || e.finalize > 0 || !slices.ContainsFunc(p.voters(), opposes) {
+		e.opposed = 0
+		return false
+	}
+	if e.opposed++; e.opposed <= p.cfg.FinalizeWait+p.cfg.NotifyMin {
+		return false
+	}
+	p.abstain = true
+	p.startElection()
+	return true
+}

@@ -26,6 +26,9 @@ type leading struct {
 	selfSynced bool // this server acknowledges its own NEWLEADER: currentEpoch is on disk
 	acked      Zxid // the last of our proposals that is on our own disk
 
+	number   Zxid  // the last one granted to an incarnation
+	recorded int64 // a version of the roster that is on our own disk
+
 	ticks int // since the start, for pings and quorum checks
 
 	handing *handingOver // not nil while this server hands its role to another one
@@ -72,6 +75,8 @@ func (p *Peer) stepLeading(in Packet) error {
 	case HandOver:
 		p.onHandOverAnswer(l)
 		return nil
+	case Record:
+		return p.onLearnerRecord(l, in)
 	default:
 		return p.drop(l, "a learner must not send %s", in.Kind)
 	}
@@ -113,6 +118,9 @@ func (p *Peer) onLearnerInfo(in Packet) error {
 	}
 	p.out.forgetLink(in.From)
 	l := &learner{sid: in.From, observer: in.Kind == ObserverInfo}
+	if p.cfg.Run != 0 {
+		l.sender = in.Sender
+	}
 	lead.add(l)
 	if lead.stage == proposing {
 		lead.epoch = max(lead.epoch, in.Epoch+1)
@@ -163,6 +171,7 @@ func (p *Peer) settleEpoch() {
 		return
 	}
 	lead.stage = promising
+	p.nameRoster()
 	p.setEpochs(Epochs{Accepted: lead.epoch, Current: p.epochs.Current})
 	p.whenDurable(func() {
 		lead.stage, lead.wait = confirming, p.cfg.InitLimit
@@ -174,8 +183,8 @@ func (p *Peer) settleEpoch() {
 }
 
 func (p *Peer) inform(l *learner) {
-	l.stage = informed
-	p.send(l.sid, Packet{Kind: LeaderInfo, Epoch: p.leading.epoch, Zxid: MakeZxid(p.leading.epoch, 0), Database: wireDatabase(p.leading.database), Members: p.members})
+	l.stage, l.told = informed, p.ids.version
+	p.send(l.sid, Packet{Kind: LeaderInfo, Epoch: p.leading.epoch, Zxid: MakeZxid(p.leading.epoch, 0), Database: wireDatabase(p.leading.database), Members: p.members, Sender: p.identity()})
 }
 
 // onAckEpoch handles a learner's promise of the new epoch, which includes the end of its
@@ -201,6 +210,7 @@ func (p *Peer) onAckEpoch(l *learner, in Packet) error {
 		p.settleHistory()
 	} else {
 		p.startSync(l)
+		p.admitWaiting()
 	}
 	return nil
 }
@@ -311,6 +321,10 @@ func (p *Peer) mayAck(l *learner) bool { return !l.observer || p.cfg.Reconfig }
 // startSync brings a learner to our committed state and starts to send it proposals.
 // Uncommitted proposals follow NEWLEADER, see the package comment.
 func (p *Peer) startSync(l *learner) {
+	if l.waits() {
+		p.grant(l, 0)
+		return
+	}
 	plan := p.history.plan(l.last)
 	l.stage, l.sync = syncing, plan.mode
 	kind := map[SyncMode]Kind{SyncDiff: Diff, SyncTrunc: Trunc, SyncSnap: Snap}[plan.mode]
@@ -374,11 +388,13 @@ func (p *Peer) establish() {
 			p.serve(l)
 		}
 	}
+	p.grantSelf(0)
 }
 
 func (p *Peer) serve(l *learner) {
 	l.stage, l.silent = served, 0
 	p.send(l.sid, Packet{Kind: UpToDate, Zxid: -1})
+	p.grantAfterStart(l)
 }
 
 // tickLeading enforces the time limits of the leader and its learners, sends pings twice

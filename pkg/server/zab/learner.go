@@ -22,6 +22,8 @@ type learner struct {
 	sent         Zxid // last proposal sent to it
 	unacked      Zxid // a proposal that it has not acknowledged yet; 0: none
 	unackedTicks int  // ticks since that proposal was sent
+
+	admission
 }
 
 // learnerStage is how far a learner has come (LearnerHandler.java).

@@ -47,13 +47,18 @@ func wireDatabase(database uint64) uint64 {
 // isForeign reports whether a server has the history of another ensemble, and records that
 // for the status.
 func (p *Peer) isForeign(sid Sid, database uint64) bool {
-	mine := wireDatabase(p.origin.Database)
-	if database == 0 || mine == 0 || database == mine {
+	if !p.differs(database) {
 		delete(p.foreign, sid)
 		return false
 	}
 	p.foreign[sid] = database
 	return true
+}
+
+// differs reports whether a number that was received is that of another history than ours.
+func (p *Peer) differs(database uint64) bool {
+	mine := wireDatabase(p.origin.Database)
+	return database != 0 && mine != 0 && database != mine
 }
 
 // refuseForeign answers a server with the history of another ensemble, so that it learns

@@ -31,6 +31,7 @@ type Peer struct {
 	round         int64        // logicalclock: number of the current or last election
 	epochFloor    int64        // a voter has promised this epoch to another server: lead only with a higher one
 	standOnce     bool         // stand in the next election although not yet a voter, see startElection
+	abstain       bool         // do not stand in the next election, see tickOpposed
 	failedLeader  Sid          // the last leader, if it was left for an error; None after another was found
 	lostLeader    Sid          // the last leader, if its link broke and it has sent nothing since; else None
 	lastVotes     map[Sid]Vote // the last vote of each voter while it was looking: it has at least that history
@@ -38,6 +39,7 @@ type Peer struct {
 
 	origin  Origin         // as written, or as the driver was last asked to write it
 	foreign map[Sid]uint64 // servers with the history of another ensemble, and its number
+	ids     incarnations
 
 	// One of these is set, depending on the role.
 	election  *election
@@ -78,6 +80,7 @@ func New(c Config) (*Peer, error) {
 	if p.isEmpty() && c.MayFound && len(p.voters()) == 1 && p.isVoter() && len(p.members.Observers) == 0 {
 		p.noVote = false // no other server could have a history
 	}
+	p.loadRoster()
 	p.adoptLoggedEpoch()
 	p.startElection()
 	return p, nil
@@ -97,6 +100,7 @@ func (p *Peer) adoptLoggedEpoch() {
 
 // Tick must be called once per tick.
 func (p *Peer) Tick() {
+	p.tickIncarnations()
 	switch {
 	case p.election != nil:
 		p.tickElection()
@@ -128,6 +132,9 @@ func (p *Peer) Idle() int {
 func (p *Peer) Step(in Packet) error {
 	if in.From == p.cfg.Self {
 		return fmt.Errorf("%w: %s from server %d, which is our own number: two servers have the same myid", ErrCloseLink, in.Kind, in.From)
+	}
+	if err := p.screen(in); err != nil {
+		return p.refuseDuplicate(in, err)
 	}
 	switch in.Kind {
 	case Notification:
@@ -211,6 +218,7 @@ func (p *Peer) SentLog(sid Sid) {
 // Durable reports that the disk work of all Readys up to this mark is done.
 func (p *Peer) Durable(mark uint64) {
 	p.durable = max(p.durable, min(mark, p.out.taken))
+	p.showNumber()
 	if p.noVote && p.noVoteUntil != 0 && p.noVoteUntil <= p.durable {
 		p.noVote = false // the leader's history is on our disk, even if that leader is gone
 		if p.election != nil {

@@ -7,9 +7,11 @@ import "slices"
 // order in which it got them.
 type Ready struct {
 	// Mark numbers the Readys, from 1. Pass it to [Peer.Durable] when everything from
-	// Truncate to Epochs, of this and all earlier Readys, is on disk.
+	// Roster to Epochs, of this and all earlier Readys, is on disk.
 	Mark uint64
 
+	// Roster is to be stored beside the history.
+	Roster *Roster
 	// Truncate cuts the log after this zxid. The tree must then be rebuilt from the disk up
 	// to there.
 	Truncate *Zxid
@@ -45,7 +47,7 @@ type Ready struct {
 
 // NeedsDisk reports whether the Ready contains work that must become durable.
 func (r Ready) NeedsDisk() bool {
-	return r.Truncate != nil || r.Install != nil || len(r.Append) > 0 || r.Epochs != nil || r.Seen != nil || r.Activate != nil || r.Origin != nil
+	return r.Truncate != nil || r.Install != nil || len(r.Append) > 0 || r.Epochs != nil || r.Seen != nil || r.Activate != nil || r.Origin != nil || r.Roster != nil
 }
 
 // RoleChange is a peer's new role in the ensemble.
@@ -124,6 +126,8 @@ func (o *outbox) activate(m *Membership) {
 func (o *outbox) origin(g Origin) {
 	o.newestForDisk(func(r *Ready) bool { return r.Epochs != nil }).Origin = &g
 }
+
+func (o *outbox) roster(r Roster) { o.newestForDisk(never).Roster = &r }
 
 func (o *outbox) epochs(e Epochs) { o.newestForDisk(never).Epochs = &e }
 

@@ -21,6 +21,9 @@ type Status struct {
 	Silent  []Sid          // while the vote of every voter is needed: those that this server has not heard from
 
 	Witnesses []Sid // observers with the ensemble's history, while this server and all voters it heard from have none
+
+	ReplacedBy *Incarnation // the server that has this one's id, so that this one takes no part; else nil
+	Duplicates []Duplicate  // servers that are refused because others have their ids
 }
 
 // LearnerStatus is the leader's view of one learner.
@@ -39,6 +42,7 @@ func (p *Peer) Status() Status {
 		LastLogged: p.history.logged, LastCommitted: p.history.committed,
 		Vote: p.currentVote(), Round: p.round, Members: p.members,
 		Origin: p.origin, Foreign: maps.Clone(p.foreign), NoVote: p.noVote, Silent: p.silent(), Witnesses: p.witnesses(),
+		ReplacedBy: p.ids.replacedBy, Duplicates: p.duplicates(),
 	}
 	if p.leading != nil {
 		for _, l := range p.leading.learners {

@@ -121,12 +121,16 @@ const (
 	// whether the learner knows of this, which it confirms with the same packet. Otherwise
 	// Leader leads from then on, and Zxid ends the history of this leader.
 	HandOver
+	// Only between servers that send an Identity, in both directions: Sender. From the leader,
+	// Epoch is the version of its roster, and Zxid a number that it grants, or 0. From a learner,
+	// Epoch is the version that it has stored, or 0.
+	Record
 )
 
 // String returns the kind in the capitals of the protocol's documents.
 func (k Kind) String() string {
 	return name(k, "NOTIFICATION", "FOLLOWERINFO", "OBSERVERINFO", "LEADERINFO", "ACKEPOCH", "DIFF", "TRUNC", "SNAP",
-		"NEWLEADER", "UPTODATE", "PROPOSAL", "ACK", "COMMIT", "INFORM", "PING", "COMMITANDACTIVATE", "INFORMANDACTIVATE", "HANDOVER")
+		"NEWLEADER", "UPTODATE", "PROPOSAL", "ACK", "COMMIT", "INFORM", "PING", "COMMITANDACTIVATE", "INFORMANDACTIVATE", "HANDOVER", "RECORD")
 }
 
 // name returns the i-th of names, or the number when there is none.
@@ -167,6 +171,11 @@ type Packet struct {
 	// Propose and Inform the one that the transaction makes, and in a received Snap the one
 	// that the snapshot contains. It is nil if not sent.
 	Members *Membership
+	// Sender is in Notification, FollowerInfo, ObserverInfo, LeaderInfo and Record; nil if not sent.
+	Sender *Identity
+	// Source is set by the driver for a received Notification, FollowerInfo or ObserverInfo: the
+	// host that it came from. It is only used for reports, and never sent.
+	Source string
 }
 
 // notificationVersion is the version of the notifications that this package sends.
