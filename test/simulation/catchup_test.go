@@ -37,7 +37,7 @@ func (w *world) catchUp(l *link) {
 	}
 	l.toLearner = append(items, l.toLearner[1:]...)
 	w.saw("sync: from the log")
-	leader.peer.SentLog(l.learner)
+	leader.peer.SentLog(sidOf(l.learner))
 }
 
 // TestLearnersGetTheLog checks that there are seeds in which a learner that is

@@ -106,7 +106,7 @@ func (c *client) act() {
 	c.listen()
 	switch {
 	case c.conn == nil:
-		c.connect(c.servers[c.world.rnd.Intn(len(c.servers))])
+		c.connect(c.anyMachine())
 	case c.asked == nil && !c.shaking:
 		c.ask()
 	}

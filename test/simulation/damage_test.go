@@ -54,7 +54,8 @@ func (w *world) quorumWithout(s *server) bool {
 // holds reports whether a disk has a history, or had it before it was damaged.
 func (w *world) holds(sid zab.Sid, h []zab.Proposal) bool {
 	s := w.server(sid)
-	return isPrefix(h, s.synced) || isPrefix(h, s.damage.lost)
+	twin := w.twin(sid)
+	return isPrefix(h, s.synced) || isPrefix(h, s.damage.lost) || twin != nil && isPrefix(h, twin.synced)
 }
 
 // damageFiles damages files of a server: bits flip, and files are emptied or
@@ -77,6 +78,7 @@ func (w *world) damageFiles(s *server) {
 				s.damage.lost = s.synced
 			}
 			s.damage.done = append(s.damage.done, what)
+			s.forgot = s.forgot || s.damaged(storage.IncarnationsName)
 			if _, err := s.fd.Stat(path.Join(dataDir, storage.VersionDir, storage.ReachedName)); err != nil {
 				s.damage.done = append(s.damage.done, "nothing tells of missing files")
 			}
@@ -96,6 +98,7 @@ func (w *world) damageOne(s *server) string {
 	name, ok := path.Join(dir, in.Name), false
 	what := "flip"
 	switch k := w.rnd.Intn(8); {
+	case in.Name == storage.IncarnationsName && len(w.twins) > 0: // it may be all that keeps a twin out
 	case k == 0:
 		what, ok = "lose", s.fd.Lose(name)
 	case k == 1:

@@ -137,7 +137,7 @@ func (w *world) wanted(sid zab.Sid) bool {
 	if lists(w.inForce(), sid) {
 		return true
 	}
-	return slices.ContainsFunc(w.servers, func(s *server) bool {
+	return slices.ContainsFunc(w.machines(), func(s *server) bool {
 		return lists(w.history.newestIn(s.log), sid) || lists(w.history.newestIn(s.written), sid) ||
 			s.usedMembers().IsVoter(sid) // that server could ask no other one for the newest membership
 	})
@@ -186,7 +186,7 @@ func (w *world) canDecide() bool {
 // who the members are.
 func (w *world) isMembershipUnknown() bool {
 	lost := slices.ContainsFunc(w.servers, func(s *server) bool { return s.mute })
-	return lost && slices.ContainsFunc(w.servers, func(s *server) bool {
+	return lost && slices.ContainsFunc(w.machines(), func(s *server) bool {
 		m := w.history.newestIn(s.log)
 		return m != nil && m.Version > w.inForce().Version
 	})
@@ -196,7 +196,7 @@ func (w *world) isMembershipUnknown() bool {
 // membership in force, and of each newer one that some server has logged.
 func (w *world) isQuorum(in func(*server) bool) bool {
 	are := func(sid zab.Sid) bool { return in(w.server(sid)) }
-	return w.inForce().HasQuorum(are) && !slices.ContainsFunc(w.servers, func(s *server) bool {
+	return w.inForce().HasQuorum(are) && !slices.ContainsFunc(w.machines(), func(s *server) bool {
 		m := w.history.newestIn(s.log)
 		return m != nil && m.Version > w.inForce().Version && !m.HasQuorum(are)
 	})

@@ -26,6 +26,7 @@ import (
 type server struct {
 	*world
 	sid   zab.Sid
+	host  zab.Sid    // its machine in routes and links: sid, unless it is a twin
 	rnd   *rand.Rand // for this server only
 	fd    *faultdisk.Disk
 	store *storage.Store
@@ -53,6 +54,7 @@ type server struct {
 	damage   damage           // to its files while it was down
 	mute     bool             // it has no vote, as its history was set aside or never existed
 	empty    bool             // it never had a history
+	forgot   bool             // its file of incarnations was damaged
 	slowness slowness
 
 	committedLog []zab.Proposal // what was applied when the server ended
@@ -116,6 +118,7 @@ func (s *server) start() {
 		return
 	}
 	s.sawStart(r.Fresh)
+	s.identify(&c)
 	for _, rec := range r.Window {
 		c.Window = append(c.Window, zab.Proposal{Zxid: zab.Zxid(rec.Zxid), Data: rec.Data})
 	}
@@ -132,7 +135,7 @@ func (s *server) start() {
 	s.peer, s.place, s.down = peer, zab.RoleChange{}, make(chan struct{})
 	s.pipe.SetMembership(list.Text(), list.Version)
 	s.pipe.Start(s)
-	s.trace("%d starts at %s, epochs %v", s.sid, c.LastZxid, c.Epochs)
+	s.trace("%d starts at %s, epochs %v", s.host, c.LastZxid, c.Epochs)
 	s.collect()
 }
 
@@ -249,12 +252,12 @@ func (s *server) ended() {
 	s.pipe, s.store, s.peer, s.jobs, s.held, s.rebasing, s.received, s.syncs = nil, nil, nil, nil, nil, 0, nil, nil
 	s.inbox, s.place, s.slowness.writing = nil, zab.RoleChange{}, nil
 	for _, l := range slices.Clone(s.links) {
-		if l.learner == s.sid || l.leader == s.sid {
+		if l.learner == s.host || l.leader == s.host {
 			s.breakLink(l)
 		}
 	}
 	for r := range s.mail {
-		if r.to == s.sid {
+		if r.to == s.host {
 			delete(s.mail, r)
 		}
 	}
@@ -313,11 +316,11 @@ func (s *server) execute(r zab.Ready) {
 	s.peer.Sent(r.Send)
 	for _, sid := range r.Hangup {
 		if l := s.linkWith(sid); l != nil {
-			s.hangUp(l, s.sid)
+			s.hangUp(l, s.host)
 		}
 	}
 	if r.Dial != nil {
-		s.links = append(s.links, &link{learner: s.sid, leader: *r.Dial})
+		s.links = append(s.links, &link{learner: s.host, leader: s.resolve(*r.Dial)})
 	}
 	if r.Role != nil && r.Role.Serving {
 		s.enter(*r.Role)
@@ -326,12 +329,14 @@ func (s *server) execute(r zab.Ready) {
 }
 
 func (s *server) enter(place zab.RoleChange) {
-	s.place = place
+	if s.place = place; place.Role == zab.Looking {
+		s.syncs = nil
+	}
 	term := quorum.Term{RoleChange: place}
 	if place.Role == zab.Leading && place.Serving {
 		term.Next = s.peer.NextZxid()
 	}
-	s.trace("%d: %s %s, leader %d, epoch %d, serving %t", s.sid, place.Role, place.Phase, place.Leader, place.Epoch, place.Serving)
+	s.trace("%d: %s %s, leader %d, epoch %d, serving %t", s.host, place.Role, place.Phase, place.Leader, place.Epoch, place.Serving)
 	s.whenBased(func() { s.pipe.Term(term) })
 }
 
@@ -410,6 +415,11 @@ func (s *server) work(count int) {
 func (s *server) one(j job) error {
 	s.sawIf(j.Truncate != nil, "disk: log truncated")
 	s.sawIf(j.Install != nil, "disk: snapshot installed")
+	if j.Roster != nil {
+		if err := s.store.KeepIncarnations(j.Roster.String()); err != nil {
+			return err
+		}
+	}
 	if j.Truncate != nil {
 		if err := s.rebase(upTo(s.written, *j.Truncate), func() error { return s.pipe.Truncate(*j.Truncate) }); err != nil {
 			return err
@@ -551,6 +561,7 @@ func (s *server) judge() {
 		s.fault("%d cannot go on: %v", s.sid, err)
 	default:
 	}
+	s.judgeIdentity()
 	if n := s.pipe.Metrics().DigestMismatches.Load(); n > 0 {
 		s.fault("%d has %d digests that differ", s.sid, n)
 	}
@@ -581,10 +592,10 @@ func (w *world) demand(err error) {
 
 func (s *server) String() string {
 	if s.peer == nil {
-		return fmt.Sprintf("%d: down %s", s.sid, s.why)
+		return fmt.Sprintf("%d: down %s", s.host, s.why)
 	}
 	st := s.peer.Status()
-	return fmt.Sprintf("%d: %s %s serving %t, leader %d, epochs %v, logged %s committed %s, disk %s, %d jobs; %s; vote %+v", s.sid, st.Role, st.Phase, st.Serving,
+	return fmt.Sprintf("%d: %s %s serving %t, leader %d, epochs %v, logged %s committed %s, disk %s, %d jobs; %s; vote %+v", s.host, st.Role, st.Phase, st.Serving,
 		st.Leader, st.Epochs, st.LastLogged, st.LastCommitted, lastOf(s.synced), len(s.jobs), st.Members, st.Vote)
 }
 

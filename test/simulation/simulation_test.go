@@ -102,8 +102,9 @@ func newWorld(seed int64, trace func(string, ...any)) *world {
 	}
 	for i := range w.populate() {
 		sid := zab.Sid(i + 1)
-		w.servers = append(w.servers, &server{world: w, sid: sid, fd: faultdisk.New(), rnd: rand.New(rand.NewSource(seed<<8 + int64(sid)))})
+		w.servers = append(w.servers, &server{world: w, sid: sid, host: sid, fd: faultdisk.New(), rnd: rand.New(rand.NewSource(seed<<8 + int64(sid)))})
 	}
+	w.duplicates = seed%3 == 0
 	var clock int64
 	for i := range 3 {
 		w.clients = append(w.clients, &client{world: w, id: i, clock: &clock})
@@ -151,7 +152,7 @@ func (w *world) stop() {
 			c.conn.Close()
 		}
 	}
-	for _, s := range w.servers {
+	for _, s := range w.machines() {
 		if s.pipe != nil {
 			s.stopPipe()
 		}
@@ -165,7 +166,7 @@ func (w *world) move(trouble int) {
 		w.fail()
 		return
 	}
-	s := w.servers[w.rnd.Intn(len(w.servers))]
+	s := w.anyMachine()
 	switch k := w.rnd.Intn(40); {
 	case k == 0:
 		if !s.handOver() {
@@ -187,7 +188,7 @@ func (w *world) move(trouble int) {
 // ticks lets one tick pass.
 func (w *world) ticks() {
 	w.advance(tick)
-	for _, s := range w.servers {
+	for _, s := range w.machines() {
 		if s.peer != nil {
 			s.peer.Tick()
 			s.collect()
@@ -198,6 +199,10 @@ func (w *world) ticks() {
 // fail causes a random fault.
 func (w *world) fail() {
 	a, b := w.servers[w.rnd.Intn(len(w.servers))], w.servers[w.rnd.Intn(len(w.servers))]
+	if w.duplicates && w.rnd.Intn(3) == 0 {
+		w.duplicate(a)
+		return
+	}
 	if w.rnd.Intn(8) == 0 {
 		w.maintain(a)
 		return
@@ -274,21 +279,27 @@ func (w *world) calm(moves int) {
 func (w *world) heal() {
 	w.trace("faults end")
 	w.healing = true
+	w.endFaults()
+	w.converge()
+}
+
+// endFaults repairs the network and the disks.
+func (w *world) endFaults() {
 	clear(w.cuts)
-	for _, s := range w.servers {
+	for _, s := range w.machines() {
 		s.fd.Fail("", "", nil)
 		s.fd.Limit(0)
 		s.fd.StopAfter(1 << 30)
 		s.fd.Short(0, nil)
 		s.well()
 	}
-	w.converge()
 }
 
 // converge waits until all servers form one ensemble again.
 func (w *world) converge() {
 	before, rounds := -1, 0
 	for ; rounds < 600 && !w.over(); rounds++ {
+		w.settleTwins()
 		w.startWanted()
 		if !w.canDecide() {
 			return // corruption was reported, and too many other servers are missing for a rejoin
@@ -322,7 +333,7 @@ func (w *world) converge() {
 // settle delivers packets and writes to the disks until nothing is left to do.
 func (w *world) settle() {
 	for range 20000 {
-		for _, s := range w.servers {
+		for _, s := range w.machines() {
 			s.work(1 << 30)
 		}
 		moves := w.moves()
@@ -400,7 +411,7 @@ func (w *world) linearizable() {
 
 func (w *world) describe() string {
 	var lines []string
-	for _, s := range w.servers {
+	for _, s := range w.machines() {
 		lines = append(lines, s.String())
 	}
 	return strings.Join(lines, "\n    ")

@@ -20,19 +20,21 @@ const tick = 20 * time.Millisecond
 // world is an ensemble: its servers, the network between them, and the promises
 // that were made to clients.
 type world struct {
-	rnd     *rand.Rand
-	config  zab.Config // template; Self and the data from disk differ
-	servers []*server
-	mail    map[route][]zab.Packet // election messages in transit
-	links   []*link                // learner to leader, oldest first
-	cuts    map[route]bool         // blocked directions
-	clients []*client
-	history history
-	changes changes
-	auth    *auth.Policy   // shared by all servers; safe for concurrent use
-	reached map[string]int // what the run has reached
-	faults  []string       // broken promises
-	healing bool           // the faults have ended
+	rnd        *rand.Rand
+	config     zab.Config // template; Self and the data from disk differ
+	servers    []*server
+	twins      []*server              // further machines with the ids of servers, see twins_test.go
+	mail       map[route][]zab.Packet // election messages in transit
+	links      []*link                // learner to leader, oldest first
+	cuts       map[route]bool         // blocked directions
+	clients    []*client
+	history    history
+	changes    changes
+	auth       *auth.Policy   // shared by all servers; safe for concurrent use
+	reached    map[string]int // what the run has reached
+	faults     []string       // broken promises
+	duplicates bool           // the run has twins
+	healing    bool           // the faults have ended
 
 	// undecided ends a run that can prove nothing more. An example is a flipped
 	// bit in the last data that a server synced: it cannot be distinguished
@@ -78,7 +80,13 @@ type revalidation struct {
 	valid   bool
 }
 
-func (w *world) server(sid zab.Sid) *server { return w.servers[sid-1] }
+// server returns the server on a machine.
+func (w *world) server(host zab.Sid) *server {
+	if host > twinHosts {
+		return w.twin(sidOf(host))
+	}
+	return w.servers[host-1]
+}
 
 func (w *world) over() bool { return w.undecided || len(w.faults) > 0 }
 
@@ -98,16 +106,23 @@ func (w *world) advance(d time.Duration) {
 }
 
 func (w *world) collectAll() {
-	for _, s := range w.servers {
+	for _, s := range w.machines() {
 		s.collect()
 	}
 }
 
-// send queues an election message. The message is lost if its direction is cut
+// send queues an election message for each machine with the receiver's id.
+func (s *server) send(p zab.Packet) {
+	s.post(route{s.host, p.To}, p)
+	if twin := s.twin(p.To); twin != nil {
+		s.post(route{s.host, twin.host}, p)
+	}
+}
+
+// post queues an election message. The message is lost if its direction is cut
 // or the receiver is down.
-func (w *world) send(p zab.Packet) {
-	r := route{p.From, p.To}
-	if w.cuts[r] || w.server(p.To).peer == nil {
+func (w *world) post(r route, p zab.Packet) {
+	if w.cuts[r] || w.server(r.to).peer == nil {
 		return
 	}
 	w.mail[r] = append(w.mail[r], p)
@@ -116,8 +131,8 @@ func (w *world) send(p zab.Packet) {
 // linkWith returns the newest link between s and sid that s knows about.
 func (s *server) linkWith(sid zab.Sid) *link {
 	for _, l := range slices.Backward(s.links) {
-		if l.learner == s.sid && l.leader == sid || l.known && l.leader == s.sid && l.learner == sid {
-			if len(l.downAt) == 0 || slices.Contains(l.downAt, s.sid) {
+		if l.learner == s.host && sidOf(l.leader) == sid || l.known && l.leader == s.host && sidOf(l.learner) == sid {
+			if len(l.downAt) == 0 || slices.Contains(l.downAt, s.host) {
 				return l
 			}
 		}
@@ -129,7 +144,7 @@ func (s *server) linkWith(sid zab.Sid) *link {
 func (s *server) queue(sid zab.Sid, it item) {
 	switch l := s.linkWith(sid); {
 	case l == nil || len(l.downAt) > 0:
-	case l.learner == s.sid:
+	case l.learner == s.host:
 		l.toLeader = append(l.toLeader, it)
 	default:
 		l.toLearner = append(l.toLearner, it)
@@ -216,15 +231,16 @@ func (w *world) linkMoves(l *link) []move {
 func (w *world) deliverMail(r route) {
 	p := w.mail[r][0]
 	w.mail[r] = w.mail[r][1:]
-	w.step(p)
+	if s := w.server(r.to); s.accepts(p, r.from) {
+		w.step(s, p)
+	}
 }
 
-func (w *world) step(p zab.Packet) {
-	s := w.server(p.To)
+func (w *world) step(s *server, p zab.Packet) {
 	if s.peer == nil {
 		return
 	}
-	w.trace("%s %d>%d %s", p.Kind, p.From, p.To, p.Zxid)
+	w.trace("%s %d>%d %s", p.Kind, p.From, s.host, p.Zxid)
 	err := s.peer.Step(s.heard(p))
 	s.collect()
 	if err == nil {
@@ -232,7 +248,7 @@ func (w *world) step(p zab.Packet) {
 	}
 	w.trace("  refused: %v", err)
 	if l := s.linkWith(p.From); errors.Is(err, zab.ErrCloseLink) && l != nil {
-		w.hangUp(l, s.sid)
+		w.hangUp(l, s.host)
 	}
 }
 
@@ -241,10 +257,10 @@ func (w *world) connect(l *link) {
 	learner, leader := w.server(l.learner), w.server(l.leader)
 	if leader.peer == nil || leader.place.Role != zab.Leading || w.cuts[route{l.learner, l.leader}] || w.cuts[route{l.leader, l.learner}] {
 		w.links = slices.DeleteFunc(w.links, func(o *link) bool { return o == l })
-		learner.peer.LinkDown(l.leader)
+		learner.peer.LinkDown(sidOf(l.leader))
 	} else {
 		l.up = true
-		learner.peer.LinkUp(l.leader)
+		learner.peer.LinkUp(sidOf(l.leader))
 	}
 	learner.collect()
 }
@@ -254,21 +270,25 @@ func (w *world) deliverUp(l *link) {
 	l.toLeader = l.toLeader[1:]
 	s := w.server(l.leader)
 	if !l.known {
-		if s.place.Role != zab.Leading {
+		if it.packet == nil {
+			w.fault("%d sends a request to %d before it has registered", l.learner, l.leader)
+			return
+		}
+		if s.place.Role != zab.Leading || !s.accepts(*it.packet, l.learner) {
 			w.breakLink(l)
 			return
 		}
-		if old := s.linkWith(l.learner); old != nil { // the new link replaces the old one
+		if old := s.linkWith(sidOf(l.learner)); old != nil { // the new link replaces the old one
 			w.breakLink(old)
 			w.ended(old, l.leader)
 		}
 		l.known = true
 	}
 	if it.packet != nil {
-		w.step(*it.packet)
+		w.step(s, *it.packet)
 	}
 	if s.peer != nil {
-		s.relayed(l.learner, it)
+		s.relayed(sidOf(l.learner), it)
 		s.collect()
 	}
 }
@@ -279,8 +299,8 @@ func (w *world) deliverDown(l *link) {
 	l.toLearner = l.toLearner[1:]
 	s := w.server(l.learner)
 	if it.snapshot != nil && !s.receive(it.snapshot) {
-		w.hangUp(l, s.sid)
-		s.peer.LinkDown(l.leader)
+		w.hangUp(l, s.host)
+		s.peer.LinkDown(sidOf(l.leader))
 		s.collect()
 		return
 	}
@@ -289,7 +309,7 @@ func (w *world) deliverDown(l *link) {
 		if p.Kind == zab.Trunc {
 			p.Unable = !s.pipe.CanTruncate(p.Zxid)
 		}
-		w.step(p)
+		w.step(s, p)
 	}
 	if s.peer != nil {
 		s.answered(it)
@@ -299,9 +319,9 @@ func (w *world) deliverDown(l *link) {
 
 // noticeDown informs one end that the link is gone.
 func (w *world) noticeDown(l *link, sid zab.Sid) {
-	s, other := w.server(sid), l.leader
+	s, other := w.server(sid), sidOf(l.leader)
 	if sid == l.leader {
-		other = l.learner
+		other = sidOf(l.learner)
 	}
 	current := s.linkWith(other) == l
 	w.ended(l, sid)
