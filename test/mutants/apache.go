@@ -87,13 +87,13 @@ func ofServers() []mutant {
 	return []mutant{
 		{"a host that does not answer is dialled under a lock", election, "\tconn, err := dialAny(e.ctx, e.cfg.CnxTimeout, addresses, e.cfg.TLS)\n",
 			"\te.mu.Lock()\n\tconn, err := dialAny(e.ctx, e.cfg.CnxTimeout, addresses, e.cfg.TLS)\n\te.mu.Unlock()\n", quorum, "^TestElectionDeadHost$"},
-		{"a short message ends the server", read, "\t\tcase err != nil:\n\t\t\treturn err\n\t\t}\n\t\tp.From", "\t\tcase err != nil:\n\t\t\tpanic(err)\n\t\t}\n\t\tp.From", quorum, "^TestElectionOutlivesBadMessages$"},
+		{"a short message ends the server", read, "\t\tcase err != nil:\n\t\t\treturn err\n\t\t}\n\t\tif err := e.refuse", "\t\tcase err != nil:\n\t\t\tpanic(err)\n\t\t}\n\t\tif err := e.refuse", quorum, "^TestElectionOutlivesBadMessages$"},
 		{"a wildcard address is sent to other servers", quorum + "/notification.go", `return host == "" || ip != nil && ip.IsUnspecified()`, `return host == "" && ip == nil`, quorum, "^TestElectionGreetsWithoutWildcard$"},
 		{"memberships change although reconfiguration is disabled", zab + "/membership.go", "if !p.cfg.Reconfig || m == nil || m.Version <= p.newest().Version {", "if m == nil || m.Version <= p.newest().Version {", zab, "^TestFixedMembership$"},
 		{"old servers get a greeting in an unknown format", quorum + "/notification.go", "jute.AppendLong(b, greetingV1)", "jute.AppendLong(b, greetingV2)", quorum, "^TestGreetings$"},
 		{"the counter of an epoch overflows", zab + "/broadcast.go", "case next.Counter() > p.cfg.EpochSize:", "case next.Counter() == 0:", zab, "^TestCounterRunsOut$"},
 		{"an election writes a snapshot", pipeline + "/term.go", "\tp.touched.Drain(nil)\n\tif !t.ReadOnly {", "\tp.touched.Drain(nil)\n\tp.writeSnapshot(p.tree.Snapshot())\n\tif !t.ReadOnly {", pipeline, "^TestElectionsLeaveTheDiskAlone$"},
-		{"a connection that is refused stays open", election, "\t\t_ = raw.Close()\n\t\treturn\n\t}\n\tif c := e.place(g)", "\t\treturn\n\t}\n\tif c := e.place(g)", quorum, "^TestFailedDialsLeaveNothing$"},
+		{"a connection that is refused stays open", election, "\t\t_ = raw.Close()\n\t\treturn\n\t}\n\tif g.sid <", "\t\treturn\n\t}\n\tif g.sid <", quorum, "^TestFailedDialsLeaveNothing$"},
 	}
 }
 
