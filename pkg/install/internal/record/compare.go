@@ -1,0 +1,241 @@
+package record
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// A Topic is a kind of setting that must not be undone by accident.
+type Topic string
+
+// The topics. Other settings have none.
+const (
+	Members        Topic = "members"
+	TLS            Topic = "TLS"
+	Authentication Topic = "authentication"
+)
+
+// Keys with rules of their own.
+const (
+	memberKey  = "member" // set for each host of the inventory
+	addressKey = "address"
+	managedKey = "tls.managed"
+)
+
+// setting names one value of one host.
+type setting struct{ host, key string }
+
+// settings has the values of an inventory that affect the hosts. Those for SSH and for zkctl's own connections are left
+// out, because they differ between operators.
+type settings map[setting]string
+
+func settingsOf(r Revision) (settings, error) {
+	servers, err := r.Servers()
+	if err != nil {
+		return nil, err
+	}
+	out := make(settings)
+	for _, v := range servers {
+		for key, value := range valuesOf(v) {
+			if value != "" {
+				out[setting{v.Name, key}] = value
+			}
+		}
+	}
+	return out, nil
+}
+
+func valuesOf(v inventory.Server) map[string]string {
+	ifSet := func(on bool) string { return map[bool]string{true: "true"}[on] }
+	values := map[string]string{
+		memberKey: "true", addressKey: strings.ToLower(v.Address), "clientAddress": v.ClientAddress, "role": string(v.Role),
+		"ports.client": strconv.Itoa(v.Ports.Client), "ports.quorum": strconv.Itoa(v.Ports.Quorum),
+		"ports.election": strconv.Itoa(v.Ports.Election), "ports.secureOnly": ifSet(v.Ports.OnlySecure()), managedKey: ifSet(v.TLS.IsManaged()),
+		"paths.binary": v.Paths.Binary, "paths.confDir": v.Paths.ConfDir, "paths.dataDir": v.Paths.DataDir,
+		"paths.dataLogDir": v.Paths.DataLogDir, "paths.logDir": v.Paths.LogDir,
+		"service.user": v.Service.User, "service.group": v.Service.Group, "service.name": v.Service.Name,
+		"service.manager": string(v.Service.Manager), "service.atBoot": strconv.FormatBool(*v.Service.AtBoot),
+		"service.profile": strconv.FormatBool(*v.Service.Profile), "service.maxOpenFiles": strconv.Itoa(v.Service.MaxOpenFiles),
+		"purge.enabled": strconv.FormatBool(*v.Purge.Enabled), "purge.keep": strconv.Itoa(v.Purge.Keep),
+		"purge.schedule": string(v.Purge.Schedule), "purge.randomDelay": time.Duration(v.Purge.RandomDelay).String(),
+	}
+	for _, c := range v.Config {
+		if !strings.HasPrefix(c.Value, v.ManagedTLSDir()+"/") { // these follow from tls.managed and paths.confDir
+			values["config."+strings.TrimPrefix(c.Key, "zookeeper.")] = c.Value
+		}
+	}
+	return values
+}
+
+func (s settings) has(host string) bool { return s[setting{host, memberKey}] != "" }
+
+// topicOf returns the topic of a key, or "".
+func topicOf(key string) Topic {
+	contains := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(strings.ToLower(key), w) })
+	}
+	switch {
+	case slices.Contains([]string{memberKey, addressKey, "role", "ports.quorum", "ports.election", "config.reconfigEnabled"}, key),
+		contains("config.group.", "config.weight."):
+		return Members
+	case contains("config.ssl", "tls.", "secure", "portunification", "certreload", "https", "fips"):
+		return TLS
+	case contains("auth", "sasl", "super", "kerberos", "acl"):
+		return Authentication
+	}
+	return ""
+}
+
+// Same reports whether two revisions have the same settings.
+func Same(a, b Revision) (bool, error) {
+	first, err1 := settingsOf(a)
+	second, err2 := settingsOf(b)
+	return maps.Equal(first, second), cmp.Or(err1, err2)
+}
+
+// An Undo is a revision whose changes an inventory lacks.
+type Undo struct {
+	Revision Revision
+	Changes  []string // what the inventory would do, such as "zk3: address 10.0.0.4 would be 10.0.0.3 again"
+	Topics   []Topic
+}
+
+// Undone returns the revisions that next would undo, the oldest first.
+//
+// Each setting is compared on its own, so that an old file is also recognized after it was edited. A setting undoes a
+// change if it has a value that an earlier revision had. That is taken as intended if next also has a value that was new
+// in the same or a later revision, because then it was made from such a revision. This does not apply to an address, to
+// a host that returns and to tls.managed: commands change these, and two files may get the same edit.
+func Undone(list []Revision, next Revision) ([]Undo, error) {
+	if len(list) == 0 {
+		return nil, nil
+	}
+	if same, err := Same(list[len(list)-1], next); same || err != nil {
+		return nil, err
+	}
+	c := comparison{list: withoutAbandoned(list, next.Author)}
+	if len(c.list) == 0 {
+		return nil, nil
+	}
+	for _, r := range append(slices.Clone(c.list), next) {
+		s, err := settingsOf(r)
+		if err != nil {
+			return nil, err
+		}
+		c.past = append(c.past, s)
+	}
+	c.past, c.next = c.past[:len(c.list)], c.past[len(c.list)]
+	return c.undone(), nil
+}
+
+// comparison compares an inventory with the revisions of an ensemble.
+type comparison struct {
+	list []Revision
+	past []settings // of list
+	next settings
+}
+
+func (c comparison) undone() []Undo {
+	now, base := c.past[len(c.past)-1], c.base()
+	all := maps.Clone(now)
+	maps.Copy(all, c.next)
+	lost := make([][]setting, len(c.list))
+	for s := range all {
+		if now[s] == c.next[s] || s.key != memberKey && !(now.has(s.host) && c.next.has(s.host)) {
+			continue
+		}
+		always := s.key == addressKey || s.key == managedKey || s.key == memberKey && c.next.has(s.host)
+		if at := c.changedIn(s); at >= 0 && (always || at > base) {
+			lost[at] = append(lost[at], s)
+		}
+	}
+	var out []Undo
+	for at, list := range lost {
+		if len(list) > 0 {
+			out = append(out, c.describe(c.list[at], list))
+		}
+	}
+	return out
+}
+
+// base returns the index of the last revision from which next has a new value, or -1.
+func (c comparison) base() int {
+	base := -1
+	for s, value := range c.next {
+		first := slices.IndexFunc(c.past, func(p settings) bool { return p[s] == value })
+		if first > 0 && (s.key == memberKey || c.past[first-1].has(s.host)) {
+			base = max(base, first)
+		}
+	}
+	return base
+}
+
+// changedIn returns the index of the revision that replaced the value which next has, or -1 if no revision had it. An
+// inventory from before the first revision is assumed to lack the settings for TLS and authentication.
+func (c comparison) changedIn(s setting) int {
+	for i := len(c.past) - 2; i >= 0; i-- {
+		if c.past[i][s] == c.next[s] && (s.key == memberKey || c.past[i].has(s.host)) {
+			return i + 1
+		}
+	}
+	if topic := topicOf(s.key); c.list[0].EarlierUnknown && c.next[s] == "" && (topic == TLS || topic == Authentication) {
+		return 0
+	}
+	return -1
+}
+
+// describe lists the undone settings of a revision. Hosts with the same change share a line.
+func (c comparison) describe(r Revision, lost []setting) Undo {
+	slices.SortFunc(lost, func(a, b setting) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.host, b.host)) })
+	u := Undo{Revision: r}
+	var texts []string
+	hosts := make(map[string][]string)
+	for _, s := range lost {
+		topic := topicOf(s.key)
+		if topic != "" && !slices.Contains(u.Topics, topic) {
+			u.Topics = append(u.Topics, topic)
+		}
+		follows := topic == TLS && s.key != managedKey && slices.Contains(lost, setting{s.host, managedKey}) ||
+			s.key == "clientAddress" && slices.Contains(lost, setting{s.host, addressKey})
+		if follows {
+			continue
+		}
+		text := change(s.key, c.past[len(c.past)-1][s], c.next[s])
+		if hosts[text] == nil {
+			texts = append(texts, text)
+		}
+		hosts[text] = append(hosts[text], s.host)
+	}
+	for _, text := range texts {
+		u.Changes = append(u.Changes, strings.Join(hosts[text], ", ")+": "+text)
+	}
+	return u
+}
+
+func change(key, now, next string) string {
+	switch {
+	case key == memberKey && next == "":
+		return "would be removed"
+	case key == memberKey:
+		return "would be a member again"
+	case key == managedKey && next == "":
+		return "TLS would be switched off"
+	case key == managedKey:
+		return "TLS would be switched on again"
+	case next == "":
+		return key + " would be removed"
+	case config.Secret(key):
+		return key + " would have its former value again"
+	case now == "":
+		return fmt.Sprintf("%s would be %s again", key, next)
+	}
+	return fmt.Sprintf("%s would be %s again, instead of %s", key, next, now)
+}

@@ -1,0 +1,201 @@
+package record
+
+import (
+	"bytes"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// A Revision is an inventory that was applied to an ensemble.
+type Revision struct {
+	Number  int       `json:"number"` // from 1
+	Time    time.Time `json:"time"`   // UTC
+	Author  string    `json:"author"` // user@machine
+	Command string    `json:"command,omitempty"`
+	Done    bool      `json:"done"` // false while the run lasts, and after it failed
+	// EarlierUnknown means that the ensemble had inventories before this one that are not recorded.
+	EarlierUnknown bool `json:"earlierUnknown,omitempty"`
+
+	Inventory string `json:"inventory"` // YAML; each secret is replaced by an environment variable
+	// Secrets has a salted hash for each of these variables, which shows whether the secret changed.
+	Secrets map[string]string `json:"secrets,omitempty"`
+}
+
+// keep is the number of revisions that a host keeps.
+const keep = 100
+
+// hashRounds makes it expensive to guess a password from its hash.
+const hashRounds = 100_000
+
+// NewRevision returns a revision with only Inventory and Secrets set. servers are those of the inventory.
+func NewRevision(ensembleID string, inv *inventory.Inventory, servers []inventory.Server) (Revision, error) {
+	var root yaml.Node
+	if err := root.Encode(portable(inv, servers)); err != nil {
+		return Revision{}, err
+	}
+	r := Revision{Secrets: make(map[string]string)}
+	escapeVariables(&root)
+	if err := r.hideSecrets(&root, "", ensembleID); err != nil {
+		return Revision{}, err
+	}
+	for i, host := range value(&root, "hosts").Content {
+		if err := r.hideSecrets(host, fmt.Sprintf("_%d", i+1), ensembleID); err != nil {
+			return Revision{}, err
+		}
+	}
+	var text bytes.Buffer
+	enc := yaml.NewEncoder(&text)
+	enc.SetIndent(2)
+	if err := enc.Encode(&root); err != nil {
+		return Revision{}, err
+	}
+	r.Inventory = text.String()
+	return r, nil
+}
+
+// portable returns a copy of an inventory that means the same in any directory.
+func portable(inv *inventory.Inventory, servers []inventory.Server) inventory.Inventory {
+	out := *inv
+	out.Hosts = slices.Clone(inv.Hosts)
+	if isRelative(out.Paths) || slices.ContainsFunc(out.Hosts, func(h inventory.Host) bool { return isRelative(h.Paths) }) {
+		out.Paths = inventory.Paths{}
+		for i := range out.Hosts {
+			out.Hosts[i].Paths = servers[i].Paths
+		}
+	}
+	return out
+}
+
+func isRelative(p inventory.Paths) bool {
+	return slices.ContainsFunc([]string{p.BaseDir, p.Binary, p.ConfDir, p.DataDir, p.DataLogDir, p.LogDir}, func(dir string) bool {
+		return dir != "" && dir[0] != '/' && dir[0] != '~'
+	})
+}
+
+// value returns the value of a key in a mapping, or an empty node.
+func value(mapping *yaml.Node, key string) *yaml.Node {
+	for i := 0; i+1 < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == key {
+			return mapping.Content[i+1]
+		}
+	}
+	return &yaml.Node{}
+}
+
+// escapeVariables keeps values from being expanded a second time.
+func escapeVariables(n *yaml.Node) {
+	n.Value = strings.ReplaceAll(n.Value, "${", "$${")
+	for _, child := range n.Content {
+		escapeVariables(child)
+	}
+}
+
+// hideSecrets replaces the secrets under the key config of a mapping by variables whose names end with suffix.
+func (r *Revision) hideSecrets(mapping *yaml.Node, suffix, ensembleID string) error {
+	settings := value(mapping, "config").Content
+	for i := 0; i+1 < len(settings); i += 2 {
+		key, secret := settings[i].Value, settings[i+1]
+		if !config.Secret(key) {
+			continue
+		}
+		sum, err := pbkdf2.Key(sha256.New, secret.Value, []byte(ensembleID+key), hashRounds, 16)
+		if err != nil {
+			return err
+		}
+		name := variable(key) + suffix
+		r.Secrets[name] = hex.EncodeToString(sum)
+		*secret = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "${" + name + "}"}
+	}
+	return nil
+}
+
+// variable returns the name of the environment variable for a key of zoo.cfg.
+func variable(key string) string {
+	return "ZKCTL_" + strings.Map(func(c rune) rune {
+		if c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' {
+			return c
+		}
+		return '_'
+	}, strings.ToUpper(key))
+}
+
+// Servers returns the servers of the revision. The value of each secret is its hash.
+func (r Revision) Servers() ([]inventory.Server, error) {
+	lookup := func(name string) (string, bool) {
+		hash, ok := r.Secrets[name]
+		return hash, ok
+	}
+	inv, err := inventory.Parse(inventory.Options{LookupEnv: lookup, Home: "/~"},
+		inventory.Source{Name: fmt.Sprintf("revision %d", r.Number), Dir: "/", Text: []byte(r.Inventory)})
+	if err != nil {
+		return nil, err
+	}
+	return inv.Resolve(nil)
+}
+
+// Newest returns the most recent of the lists that several hosts have. A host that was away has an older one.
+func Newest(lists ...[]Revision) []Revision {
+	var best []Revision
+	for _, list := range lists {
+		if len(list) > 0 && (len(best) == 0 || list[len(list)-1].after(best[len(best)-1])) {
+			best = list
+		}
+	}
+	return best
+}
+
+func (r Revision) after(o Revision) bool {
+	switch {
+	case r.Number != o.Number:
+		return r.Number > o.Number
+	case !r.Time.Equal(o.Time):
+		return r.Time.After(o.Time)
+	}
+	return r.Done && !o.Done
+}
+
+// Add returns the list with next as its last revision. If that has the same settings already, it is only marked as done
+// if next is. A revision that its author did not finish is replaced by the author's next one.
+func Add(list []Revision, next Revision) ([]Revision, error) {
+	if len(list) == 0 {
+		next.Number = 1
+		return []Revision{next}, nil
+	}
+	list = slices.Clone(list)
+	last := &list[len(list)-1]
+	same, err := Same(*last, next)
+	if err != nil {
+		return nil, err
+	}
+	if same {
+		last.Done = last.Done || next.Done
+		return list, nil
+	}
+	next.Number, next.EarlierUnknown = last.Number+1, len(list) == 1 && last.EarlierUnknown
+	if list = withoutAbandoned(list, next.Author); len(list) > 0 {
+		next.EarlierUnknown = false
+	}
+	if list = append(list, next); len(list) > keep {
+		list = list[len(list)-keep:]
+		list[0].EarlierUnknown = true
+	}
+	return list, nil
+}
+
+// withoutAbandoned returns the list without its last revision if that is the author's own and was not finished.
+func withoutAbandoned(list []Revision, author string) []Revision {
+	if n := len(list); n > 0 && !list[n-1].Done && list[n-1].Author == author {
+		return list[:n-1]
+	}
+	return list
+}
