@@ -1,0 +1,315 @@
+// Package gate decides whether a command may change the hosts of an inventory, or copy their data. It reads no files and
+// contacts no hosts.
+//
+//	identify.go  which ensemble the hosts belong to, and which servers they have
+//	admit.go     whether the inventory describes that ensemble as it is now
+//	host.go      the connection to a host, which refuses changes until the gate has admitted the command
+package gate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// An Installation is a server of any ensemble that zkctl installed on a host. It comes from the host's record, or from
+// the files of a release that kept no record.
+type Installation struct {
+	record.Server
+	Ensemble   string
+	EnsembleID string // empty if the server has none yet
+	Revisions  []record.Revision
+
+	Members   []Member     // in its zoo.cfg; empty if it is standalone or has none
+	HasData   bool         // a data directory is marked as its own
+	Founding  bool         // it was never part of a quorum
+	Unmounted []record.Dir // data directories that are missing, and whose path is on another file system now
+	Gone      bool         // nothing is left of it, and no file system is missing
+}
+
+// A Member is a line of a member list.
+type Member struct {
+	ID      int
+	Address string // of its quorum port: see [Address]
+	Voter   bool
+}
+
+// Address returns the address of a quorum port, in the form in which addresses are compared.
+func Address(host string, port int) string {
+	return strings.ToLower(net.JoinHostPort(host, strconv.Itoa(port)))
+}
+
+func addressOf(v inventory.Server) string { return Address(v.Address, v.Ports.Quorum) }
+
+// A Wanted is a server of the inventory.
+type Wanted struct {
+	inventory.Server
+	Listens []int // all its ports
+	// QualifiedService is the name for its service if another ensemble has the default one. It is empty if the inventory
+	// sets a name.
+	QualifiedService string
+}
+
+// An Identity is the ensemble that the hosts of an inventory belong to.
+type Identity struct {
+	ID        string // empty if no host has one
+	Revisions []record.Revision
+	Own       map[string][]Installation // by the name in the inventory; empty for a server that is not installed
+	Others    map[string][]Installation // of other ensembles, by machine
+	Qualified map[string]bool           // servers that use Wanted.QualifiedService
+
+	servers []Wanted
+}
+
+// ErrMismatch means that a host has another ensemble or another server than the inventory says.
+var ErrMismatch = errors.New("the inventory does not match the hosts")
+
+func mismatch(do, format string, args ...any) error {
+	return &problem.Problem{Err: fmt.Errorf("%w: %s", ErrMismatch, fmt.Sprintf(format, args...)), Do: do}
+}
+
+// Identify finds the ensemble of an inventory. found has the installations on the machines that were reached. With
+// startEmpty, servers of which nothing is left are forgotten. The Identity is also valid with an error, as far as it is
+// known.
+func Identify(servers []Wanted, found map[string][]Installation, startEmpty bool) (Identity, error) {
+	id := Identity{Own: make(map[string][]Installation), Others: make(map[string][]Installation), Qualified: make(map[string]bool), servers: servers}
+	var errs []error
+	for _, machine := range slices.Sorted(maps.Keys(found)) {
+		for _, in := range found[machine] {
+			// Without a service, nothing outside of its directories shows that a server is still installed.
+			if in.Gone && (startEmpty || !in.Installed || in.Service != "" || in.Ensemble != servers[0].Ensemble) {
+				continue
+			}
+			errs = append(errs, id.assign(machine, in))
+		}
+	}
+	for _, v := range servers {
+		errs = append(errs, id.checkName(v), id.checkResources(v))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return id, err
+	}
+	err := id.chooseID()
+	return id, cmp.Or(err, id.checkLists())
+}
+
+// assign gives an installation to the server of the inventory that would use its files, if there is one.
+func (id *Identity) assign(machine string, in Installation) error {
+	own := false
+	for _, v := range id.servers {
+		if v.Machine() != machine {
+			continue
+		}
+		data, conf := in.sharesData(v), in.Installed && in.ConfDir == v.Paths.ConfDir
+		service := in.Installed && in.Service != "" && (in.Service == v.Service.Name || in.Qualified && in.Service == v.QualifiedService)
+		switch {
+		case in.Ensemble != v.Ensemble && (data != "" || conf):
+			return mismatch("correct the address or the name of the ensemble; a second ensemble on this host needs its own paths and ports",
+				"%s on %s belongs to server %s of ensemble %s, but the inventory is that of %s", cmp.Or(data, in.ConfDir), v.host(), in.Name, in.Ensemble, v.Ensemble)
+		case in.Ensemble != v.Ensemble || data == "" && !conf && !service:
+			continue
+		case data == "" && len(in.Ports) > 0 && sharedPort(in.Ports, v.Listens) == 0:
+			return mismatch("give a second ensemble its own name and paths; to move the first one, change its ports and its directories in separate runs",
+				"%s has server %s of an ensemble that is also named %s, with other ports and other data directories", v.host(), in.Name, in.Ensemble)
+		}
+		own, id.Own[v.Name] = true, append(id.Own[v.Name], in)
+	}
+	if !own && !in.Gone {
+		id.Others[machine] = append(id.Others[machine], in)
+	}
+	return nil
+}
+
+// host names the host of a server in messages.
+func (v Wanted) host() string {
+	if v.Connection == inventory.ConnectLocal || v.Name == v.SSH.Address {
+		return v.Machine()
+	}
+	return fmt.Sprintf("%s (%s)", v.Name, v.SSH.Address)
+}
+
+// sharesData returns a data directory of the installation that the server would use too, or "".
+func (in Installation) sharesData(v Wanted) string {
+	for _, d := range in.DataDirs {
+		if d.Path == v.Paths.DataDir || d.Path == v.Paths.DataLogDir {
+			return d.Path
+		}
+	}
+	return ""
+}
+
+func sharedPort(a, b []int) int {
+	for _, port := range a {
+		if slices.Contains(b, port) {
+			return port
+		}
+	}
+	return 0
+}
+
+// checkName refuses a host that has another server of the inventory. A name that the inventory lacks is a former one.
+func (id *Identity) checkName(v Wanted) error {
+	for _, in := range id.Own[v.Name] {
+		if in.Name != v.Name && slices.ContainsFunc(id.servers, func(o Wanted) bool { return o.Name == in.Name }) {
+			return mismatch("correct the addresses in the inventory; if the host is a copy of "+in.Name+", "+in.howToClear(),
+				"%s has the files of server %s", v.host(), in.Name)
+		}
+	}
+	return nil
+}
+
+func (in Installation) howToClear() string {
+	var dirs []string
+	for _, d := range in.DataDirs {
+		dirs = append(dirs, d.Path)
+	}
+	if in.Installed {
+		dirs = append(dirs, path.Join(in.ConfDir, "zoo.cfg"))
+	}
+	return "clear it first (docs/identity.md, Reuse a host): it has " + strings.Join(dirs, ", ")
+}
+
+// checkResources refuses a service name or a port of another ensemble. A default service name is qualified instead.
+func (id *Identity) checkResources(v Wanted) error {
+	own, others := id.Own[v.Name], id.Others[v.Machine()]
+	user := func(service string) int {
+		return slices.IndexFunc(others, func(in Installation) bool { return in.Installed && in.Service == service })
+	}
+	service := v.Service.Name
+	kept := slices.ContainsFunc(own, func(in Installation) bool { return in.Installed && in.Qualified })
+	if v.QualifiedService != "" && (kept || user(service) >= 0) {
+		id.Qualified[v.Name], service = true, v.QualifiedService
+	}
+	if at := user(service); at >= 0 {
+		return mismatch("set another service.name, such as zkctl-{ensemble}-{name}",
+			"the service %s on %s belongs to server %s of ensemble %s", service, v.host(), others[at].Name, others[at].Ensemble)
+	}
+	if len(own) > 0 {
+		return nil // it must stay possible to stop and remove it
+	}
+	for _, in := range others { // one without a service may never start again; the checks of install find it while it runs
+		if port := sharedPort(in.Ports, v.Listens); port != 0 && in.Installed && in.Service != "" && strings.EqualFold(in.Address, v.Address) {
+			return mismatch("correct the address, or choose other ports", "port %d on %s belongs to server %s of ensemble %s, in %s",
+				port, v.host(), in.Name, in.Ensemble, in.ConfDir)
+		}
+	}
+	return nil
+}
+
+// chooseID sets the id and the revisions. It fails if the hosts have different ids. An id from a first installation that
+// was never completed gives way to another one.
+func (id *Identity) chooseID() error {
+	hosts := make(map[string][]string)
+	var ids, tentative []string
+	for _, v := range id.servers {
+		for _, in := range id.Own[v.Name] {
+			switch {
+			case in.EnsembleID == "":
+			case in.Founding:
+				tentative = append(tentative, in.EnsembleID)
+			case hosts[in.EnsembleID] == nil:
+				ids = append(ids, in.EnsembleID)
+				fallthrough
+			default:
+				hosts[in.EnsembleID] = append(hosts[in.EnsembleID], v.host())
+			}
+		}
+	}
+	if len(ids) > 1 {
+		var parts []string
+		for _, e := range ids {
+			parts = append(parts, fmt.Sprintf("%s on %s", e, strings.Join(slices.Compact(hosts[e]), ", ")))
+		}
+		return mismatch(wrongAddress, "they belong to different ensembles named %s: %s", id.servers[0].Ensemble, strings.Join(parts, "; "))
+	}
+	if ids = append(ids, tentative...); len(ids) > 0 {
+		id.ID = ids[0]
+	}
+	for _, v := range id.servers {
+		for _, in := range id.Own[v.Name] {
+			if in.EnsembleID == id.ID {
+				id.Revisions = record.Newest(id.Revisions, in.Revisions)
+			}
+		}
+	}
+	return nil
+}
+
+const wrongAddress = "correct the addresses; zkctl inventory pull HOST prints the inventory that a host belongs to"
+
+// checkLists tells ensembles apart where hosts have no id yet: their member lists have no address in common.
+func (id *Identity) checkLists() error {
+	for i, a := range id.servers {
+		for _, b := range id.servers[:i] {
+			first, second := id.addresses(a), id.addresses(b)
+			identified := id.hasID(a) && id.hasID(b)
+			if !identified && len(first) > 0 && len(second) > 0 && !slices.ContainsFunc(first, func(x string) bool { return slices.Contains(second, x) }) {
+				return mismatch(wrongAddress, "they belong to different ensembles: the members of %s are %s, and those of %s are %s",
+					b.host(), strings.Join(second, ", "), a.host(), strings.Join(first, ", "))
+			}
+		}
+	}
+	return nil
+}
+
+func (id *Identity) hasID(v Wanted) bool {
+	return slices.ContainsFunc(id.Own[v.Name], func(in Installation) bool { return in.EnsembleID != "" })
+}
+
+// addresses returns the member list of a server that has been part of a quorum. A standalone server lists itself.
+func (id *Identity) addresses(v Wanted) []string {
+	var out []string
+	for _, in := range id.Own[v.Name] {
+		if !in.Installed || in.Founding || !in.HasData {
+			continue
+		}
+		for _, m := range in.Members {
+			out = append(out, m.Address)
+		}
+		if len(in.Members) == 0 {
+			out = append(out, addressOf(v.Server))
+		}
+	}
+	return out
+}
+
+// Started reports whether a server has run on its host since it was installed.
+func (id *Identity) Started(name string) bool {
+	return slices.ContainsFunc(id.Own[name], func(in Installation) bool { return in.Started && !in.Founding })
+}
+
+// Unmounted returns the data directories of a server whose file system is not there.
+func (id *Identity) Unmounted(name string) []record.Dir {
+	var out []record.Dir
+	for _, in := range id.Own[name] {
+		if in.Installed {
+			out = append(out, in.Unmounted...)
+		}
+	}
+	return out
+}
+
+// login returns the host of a server as zkctl inventory pull takes it.
+func (v Wanted) login() string {
+	if v.Connection == inventory.ConnectLocal {
+		return "localhost"
+	}
+	host := v.SSH.Address
+	if v.SSH.Port != 0 && v.SSH.Port != 22 {
+		host = net.JoinHostPort(host, strconv.Itoa(v.SSH.Port))
+	}
+	if v.SSH.User != "" {
+		host = v.SSH.User + "@" + host
+	}
+	return host
+}
