@@ -249,3 +249,17 @@ func FuzzVerify(f *testing.F) {
 		}
 	})
 }
+
+// Ensembles with the same name do not delete or overwrite each other's backups, nor those without an id.
+func TestPruneKeepsOtherIDs(t *testing.T) {
+	dir := t.TempDir()
+	var files []string
+	for _, id := range []string{"", "aaaaaaaaaaaaaaaa", "bbbbbbbbbbbbbbbb"} {
+		files = append(files, write(t, dir, Manifest{Ensemble: "zookeeper", EnsembleID: id, Time: noon}))
+	}
+	newest := write(t, dir, Manifest{Ensemble: "zookeeper", EnsembleID: "bbbbbbbbbbbbbbbb", Time: noon.Add(time.Hour)})
+	deleted, err := Prune(dir, newest, 1)
+	if list, _ := List(dir); err != nil || len(deleted) != 1 || deleted[0] != files[2] || len(list) != 3 {
+		t.Errorf("deleted %q of %q and left %d: %v", deleted, files, len(list), err)
+	}
+}

@@ -46,7 +46,7 @@ func List(dir string) ([]Entry, error) {
 }
 
 // Prune deletes the oldest backups of an ensemble in a directory until keep are left. It never deletes newest, nor files
-// that are not backups of this ensemble. It returns the deleted files.
+// that are not backups of this ensemble: both its name and its id must be the same. It returns the deleted files.
 func Prune(dir, newest string, keep int) (deleted []string, err error) {
 	m, err := Read(newest)
 	if err != nil {
@@ -57,7 +57,7 @@ func Prune(dir, newest string, keep int) (deleted []string, err error) {
 		return nil, err
 	}
 	list = slices.DeleteFunc(list, func(e Entry) bool {
-		return e.Error != "" || e.Ensemble != m.Ensemble || filepath.Base(e.File) != e.FileName() || filepath.Base(e.File) == filepath.Base(newest)
+		return e.Error != "" || e.Ensemble != m.Ensemble || e.EnsembleID != m.EnsembleID || filepath.Base(e.File) != e.FileName() || filepath.Base(e.File) == filepath.Base(newest)
 	})
 	for _, e := range list[:max(len(list)-max(keep-1, 0), 0)] {
 		if err := os.Remove(e.File); err != nil {

@@ -25,15 +25,17 @@ var ErrDamaged = errors.New("it is not a complete backup")
 
 // A Manifest describes a backup.
 type Manifest struct {
-	Format   int          `json:"format"`
-	Ensemble string       `json:"ensemble"`
-	Time     time.Time    `json:"time"` // all writes acknowledged before it are in the backup; UTC
-	Zxid     inspect.Zxid `json:"zxid"` // of the last transaction
-	Epoch    int64        `json:"epoch"`
-	Server   string       `json:"server"` // from which the data was read
-	Version  string       `json:"zkctl"`
-	Znodes   int          `json:"znodes"`
-	Files    []File       `json:"files"`
+	Format   int    `json:"format"`
+	Ensemble string `json:"ensemble"`
+	// EnsembleID tells ensembles with the same name apart. It is empty in backups of earlier releases.
+	EnsembleID string       `json:"ensembleId,omitempty"`
+	Time       time.Time    `json:"time"` // all writes acknowledged before it are in the backup; UTC
+	Zxid       inspect.Zxid `json:"zxid"` // of the last transaction
+	Epoch      int64        `json:"epoch"`
+	Server     string       `json:"server"` // from which the data was read
+	Version    string       `json:"zkctl"`
+	Znodes     int          `json:"znodes"`
+	Files      []File       `json:"files"`
 }
 
 // A File is a member of a backup.

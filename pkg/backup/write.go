@@ -13,6 +13,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // Write writes a backup of a snapshot to a directory and returns its path. It sets Format, Zxid, Epoch, Znodes and Files
@@ -21,7 +22,13 @@ func Write(ctx context.Context, dir, snapshot string, m Manifest) (path string, 
 	if err := m.describe(ctx, snapshot); err != nil {
 		return "", m, err
 	}
-	path = filepath.Join(dir, m.FileName())
+	for { // another ensemble with the same name may have reached the same zxid in the same second
+		path = filepath.Join(dir, m.FileName())
+		if other, err := Read(path); err != nil || other.EnsembleID == m.EnsembleID {
+			break
+		}
+		m.Time = m.Time.Add(-time.Second)
+	}
 	part, err := os.CreateTemp(dir, "."+m.Ensemble+"-*.partial") // mode 0600
 	if err != nil {
 		return "", m, err
