@@ -90,6 +90,9 @@ func (s *Session) carryOut(ctx context.Context, plan Plan, do func([]HostResult)
 		}
 		defer s.unlockAll(ctx)
 	}
+	if err := s.admitLocked(ctx, plan.job.leaves()); err != nil {
+		return Result{}, err
+	}
 	if err := cmp.Or(s.checkReach(plan), s.locks.check(ctx, s.machines[0])); err != nil {
 		return Result{}, err
 	}
@@ -107,7 +110,7 @@ func (s *Session) carryOut(ctx context.Context, plan Plan, do func([]HostResult)
 	}
 	of := func(m *machine) int { return slices.Index(s.machines, m) }
 	s.history = s.beginHistory(ctx, func(m *machine, v inventory.Server) bool { return plan.Hosts[of(m)].concerns(v.Name) })
-	err := do(results)
+	err := s.recording(ctx, s.effectOf(plan.job), func(m *machine, err error) { results[of(m)].fail(err) }, func() error { return do(results) })
 	s.history.end(ctx, func(m *machine) string { return results[of(m)].Error })
 	s.history = nil
 	return Result{Hosts: results}, err

@@ -23,14 +23,14 @@ func TestGrowAndShrink(t *testing.T) {
 		gone string // name of the server to remove first, with its data
 	}{{"/one", one, ""}, {"/three", three, ""}, {"/two", two, "zk3"}, {"/one-again", one, "zk2"}, {"/three-again", three, ""}} {
 		if step.gone != "" {
-			s := session(t, three, only(step.gone))
+			s := session(t, three, func(o *Options) { o.Only, o.Revert = []string{step.gone}, true })
 			plan, err := s.PlanUninstall(t.Context(), true)
 			if err != nil {
 				t.Fatalf("%s: %v", step.name, err)
 			}
 			mustApply(t, s, plan)
 		}
-		install(t, step.inv, nil)
+		install(t, step.inv, revert)
 		servers := session(t, step.inv, nil).Servers()
 		if err := createZnode(t, servers[0], step.name); err != nil {
 			t.Fatalf("%s: %v", step.name, err)

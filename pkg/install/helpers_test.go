@@ -40,6 +40,10 @@ func TestMain(m *testing.M) {
 	if buildDir, err = os.MkdirTemp("", "install-test-"); err != nil {
 		panic(err)
 	}
+	if _, err := zkctl(); err != nil { // before the build cache moves with HOME
+		panic(err)
+	}
+	os.Setenv("HOME", buildDir) // installations on this machine keep their records there
 	code := m.Run()
 	os.RemoveAll(buildDir)
 	os.Exit(code)
@@ -140,6 +144,9 @@ func session(t *testing.T, inv *inventory.Inventory, change func(*Options)) *Ses
 	return s
 }
 
+// revert is the option for an inventory that takes back an earlier change of the members.
+func revert(o *Options) { o.Revert = true }
+
 func mustPlan(t *testing.T, s *Session) Plan {
 	t.Helper()
 	plan, err := s.Plan(t.Context())
@@ -172,7 +179,7 @@ func install(t *testing.T, inv *inventory.Inventory, change func(*Options)) Plan
 func uninstallAtEnd(t *testing.T, inv *inventory.Inventory) {
 	t.Cleanup(func() {
 		ctx := context.Background() // the context of the test has already ended
-		s, err := Open(ctx, Options{Inventory: inv, Connect: Connector{}.Connect, Owner: Owner{User: "cleanup", Host: "here", PID: os.Getpid()}})
+		s, err := Open(ctx, Options{Inventory: inv, Revert: true, Connect: Connector{}.Connect, Owner: Owner{User: "cleanup", Host: "here", PID: os.Getpid()}})
 		if err != nil {
 			t.Error(err)
 			return

@@ -2,6 +2,7 @@ package install
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -130,7 +131,7 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 		}
 		defer s.unlockAll(ctx)
 	}
-	if err := s.locks.check(ctx, s.machines[0]); err != nil {
+	if err := cmp.Or(s.locks.check(ctx, s.machines[0]), s.admitLocked(ctx, false)); err != nil {
 		return err
 	}
 	installed := func(_ *machine, v inventory.Server) bool {
@@ -138,7 +139,7 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 		return !known || found.conf.file != ""
 	}
 	h := s.beginHistory(ctx, installed)
-	err := do(ctx)
+	err := s.recording(ctx, applies, nil, func() error { return do(ctx) })
 	for _, m := range s.machines {
 		for _, v := range m.servers {
 			if installed(m, v) {
@@ -234,7 +235,7 @@ func (m *machine) appendHistory(ctx context.Context, v inventory.Server, text []
 	}
 	argv := []string{"/bin/sh", "-c", historyScript, "sh", dir, missing, appendHistory, size}
 	argv = append(argv, m.as(v, []string{"/bin/sh", "-c", appendHistory, "sh", dir, size})...)
-	_, err := m.host.Host.Run(ctx, transport.Command{Argv: argv, Stdin: bytes.NewReader(text), Dir: "/"}) // not through Recall, which would forget what it knows
+	_, err := m.host.Run(ctx, transport.Command{Argv: argv, Stdin: bytes.NewReader(text), Dir: "/"})
 	return err
 }
 

@@ -84,6 +84,9 @@ func TestHistory(t *testing.T) {
 func TestHistoryFile(t *testing.T) {
 	s := operator(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), "alice", nil)
 	m, v := s.machines[0], s.Servers()[0]
+	if err := s.admit(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
 	file := HistoryFile(v)
 	add := func(text string, create bool) error { return m.appendHistory(t.Context(), v, []byte(text), create) }
 	if err := add("x\n", false); err == nil {

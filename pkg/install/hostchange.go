@@ -9,7 +9,6 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // A HostChange is the plan of an operation on one host that also concerns the others: its removal, for example. It has
@@ -23,6 +22,7 @@ type HostChange struct {
 	after    *Session          // for the changed inventory
 	renamed  map[string]string // see Options.Renamed
 	noSpare  bool              // there is no quorum while one of the other servers restarts
+	newDisk  string            // see Session.newDisk
 }
 
 // stage is a part of a change: the plan of a session.
@@ -84,7 +84,19 @@ func (c *HostChange) EditInventory(edit *inventory.Edit) {
 }
 
 // Apply makes the changes, stage by stage. It stops at the first stage that fails.
-func (c *HostChange) Apply(ctx context.Context) (Result, error) {
+func (c *HostChange) Apply(ctx context.Context) (out Result, err error) {
+	if c.after == nil {
+		return c.applyStages(ctx)
+	}
+	out = notDone(c.Plan)
+	err = c.after.recording(ctx, applies, nil, func() error { // the first stages already depend on the new members
+		out, err = c.applyStages(ctx)
+		return err
+	})
+	return out, err
+}
+
+func (c *HostChange) applyStages(ctx context.Context) (Result, error) {
 	var out Result
 	for i, st := range c.stages {
 		res, err := st.apply(ctx)
@@ -138,18 +150,8 @@ func (c *HostChange) sibling(ctx context.Context, s *Session, inv *inventory.Inv
 	if slices.ContainsFunc(only, func(name string) bool { return c.renamed[name] != "" }) {
 		opts.Renamed = c.renamed
 	}
-	opts.Connect = func(ctx context.Context, v inventory.Server, name string) (transport.Host, error) {
-		for _, m := range s.machines {
-			if m.servers[0].Machine() == v.Machine() {
-				return transport.Shared(m.host), nil
-			}
-		}
-		if slices.ContainsFunc(s.servers, func(o inventory.Server) bool { return o.Machine() == v.Machine() }) {
-			return nil, &problem.Problem{Op: "connect to", On: name, Err: errors.New("it could not be reached before")}
-		}
-		return s.opts.Connect(ctx, v, name)
-	}
-	n, err := Open(ctx, opts)
+	opts.Unedited, opts.Edited = nil, nil
+	n, err := open(ctx, opts, s)
 	if err != nil {
 		return nil, err
 	}

@@ -181,7 +181,7 @@ func TestChangeHostsWhileClientWrites(t *testing.T) {
 			back.Hosts = append(back.Hosts, h)
 		}
 	}
-	install(t, &back, nil)
+	install(t, &back, revert)
 	w.progress(t, session(t, &back, nil))
 	w.check(t, session(t, &back, nil).Servers())
 }

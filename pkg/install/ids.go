@@ -175,7 +175,7 @@ func (s *Session) checkIDs() error {
 func (i *inspector) ids(ctx context.Context) error {
 	for _, v := range i.m.servers {
 		at := slices.IndexFunc(i.s.claims, func(c claim) bool { return c.id == v.ID && c.address != addressOf(v) })
-		if at < 0 || i.s.own[v.Name] != 0 { // the id is new, or the server keeps it and only its address changed
+		if at < 0 || i.s.own[v.Name] != 0 && !i.s.gate.identity.Replaced(v.Name) { // the id is new, or the server keeps it and only its address changed
 			i.pass(v.Name, "%d", v.ID)
 			continue
 		}

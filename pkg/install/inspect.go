@@ -56,7 +56,7 @@ func (i *inspector) dataDir(ctx context.Context, v inventory.Server, dir string)
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
-		if e.Name != "lost+found" && !strings.HasSuffix(e.Name, ".lock") && !transport.IsTemporary(e.Name) {
+		if e.Name != "lost+found" && e.Name != idName && !strings.HasSuffix(e.Name, ".lock") && !transport.IsTemporary(e.Name) {
 			names = append(names, e.Name)
 		}
 	}

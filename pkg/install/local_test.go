@@ -291,8 +291,8 @@ func TestPreflight(t *testing.T) {
 			write(t, filepath.Join(dir, "zk1/zkdatalog/photo.jpg"), "")
 			write(t, filepath.Join(dir, "zk1/zkdatalog/..zkctl"+transport.TemporaryTag+"0123"), "") // of an interrupted run
 		}},
-		{"another server's data", "holds the data of another server: ensemble=other, server=zk9", func(t *testing.T, dir string, _ []int) {
-			write(t, filepath.Join(dir, "zk1/zkdata/.zkctl"), "# Written by zkctl.\nensemble=other\nserver=zk9\n")
+		{"another server's data", "holds the data of another server: ensemble=test, server=zk9", func(t *testing.T, dir string, _ []int) {
+			write(t, filepath.Join(dir, "zk1/zkdata/.zkctl"), "# Written by zkctl.\nensemble=test\nserver=zk9\n")
 		}},
 		{"a zoo.cfg", "zkctl did not write it", func(t *testing.T, dir string, _ []int) {
 			write(t, filepath.Join(dir, "zk1/conf/zoo.cfg"), "tickTime=1\n")
@@ -320,5 +320,18 @@ func TestPreflight(t *testing.T) {
 				t.Errorf("found %v, want %s", failed, tc.want)
 			}
 		})
+	}
+}
+
+// The data of another ensemble is found before any check.
+func TestDataOfAnotherEnsemble(t *testing.T) {
+	dir := t.TempDir()
+	data := filepath.Join(dir, "zk1", "zkdata")
+	if err := errors.Join(os.MkdirAll(data, 0o750), os.WriteFile(markFile(data), []byte("# Written by zkctl.\nensemble=other\nserver=zk9\n"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	_, err := Open(t.Context(), Options{Inventory: localInventory(t, dir, 1, freePorts(t, 3), ""), Connect: Connector{}.Connect})
+	if !errors.Is(err, ErrMismatch) || !strings.Contains(err.Error(), "belongs to server zk9 of ensemble other") {
+		t.Error(err)
 	}
 }

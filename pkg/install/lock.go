@@ -292,7 +292,7 @@ func (l *locks) try(ctx context.Context, m *machine, v inventory.Server, at lock
 
 // lockCommand runs a script that prints the lock of another run, if there is one, or something else.
 func (s *Session) lockCommand(ctx context.Context, m *machine, v inventory.Server, at lockPlace, cmd transport.Command) (*busyLock, string, error) {
-	res, err := m.host.Host.Run(ctx, cmd) // not through Recall, which would forget what it knows
+	res, err := m.host.RunLock(ctx, cmd)
 	var exit *transport.ExitError
 	if !errors.As(err, &exit) || exit.Code != lockIsTaken {
 		return nil, string(res.Stdout), err
@@ -383,7 +383,7 @@ func (l *locks) takeOver(ctx context.Context, b busyLock) error {
 }
 
 func (m *machine) lockRun(ctx context.Context, script string, args ...string) error {
-	_, err := m.host.Host.Run(ctx, transport.Command{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...)})
+	_, err := m.host.RunLock(ctx, transport.Command{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...)})
 	return err
 }
 
@@ -446,7 +446,7 @@ func (m *machine) removeLockDirs(ctx context.Context) error {
 				return err
 			}
 		case ok:
-			for d := dir; m.host.Remove(ctx, d) == nil && d != top; { // it stops at a directory with other files
+			for d := dir; m.host.RemoveLockDir(ctx, d) == nil && d != top; { // it stops at a directory with other files
 				d = path.Dir(d)
 			}
 		}

@@ -256,7 +256,12 @@ func (m *machine) formerConfigFile(ctx context.Context, v inventory.Server) (str
 			return was.ConfigFile(), err
 		}
 	}
-	for _, file := range []string{unitFile(v.Service.Name + ".service"), initFile(v.Service.Name), cronFile(v.Service.Name), unitFile(purgeName(v) + ".service"), cronFile(purgeName(v))} {
+	return m.configOfService(ctx, v.Service.Name)
+}
+
+// configOfService returns the zoo.cfg that the files of a service name, or "".
+func (m *machine) configOfService(ctx context.Context, service string) (string, error) {
+	for _, file := range serviceFiles(service) {
 		text, err := readIfExists(ctx, m.host, file)
 		if err != nil {
 			return "", err
@@ -346,7 +351,7 @@ func (s *Session) facts(ctx context.Context) []safety.Server {
 		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
 		if h, ok := s.found[v.Name]; ok {
 			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.data, h.mayFound, h.runs, h.zxid
-			f.Started = s.records[v.Name].Started != nil && !s.opts.StartEmpty
+			f.Started = (s.records[v.Name].Started != nil || s.gate.identity.Started(v.Name)) && !s.opts.StartEmpty
 			f.Members, f.Alone, f.History = h.conf.voters(v.ID), h.standaloneData || h.standalone, h.history
 			f.Restored = h.restored
 			if h.standalone {

@@ -151,6 +151,9 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	defer s.events.quietly(PhasePlan, "", "read the hosts and make the plan")()
 	defer s.prefetch(ctx)()
+	if err := s.admit(ctx, j.leaves()); err != nil {
+		return Plan{}, err
+	}
 	results := make([]HostPlan, len(s.machines))
 	index := make(map[*machine]int)
 	for i, m := range s.machines {
@@ -191,8 +194,11 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 		plan.Here, err = s.changesHere()
 	}
 	if err == nil {
-		plan.Notes = s.risks(facts, plan)
-		err = cmp.Or(s.checkSafety(facts, plan), s.checkQuorum(facts, plan))
+		plan.Notes = append(s.risks(facts, plan), s.sharingNotes(plan)...)
+		err = cmp.Or(s.checkMounts(plan), s.checkSafety(facts, plan), s.checkQuorum(facts, plan))
+	}
+	if err == nil {
+		err = s.planRecords(ctx, &plan)
 	}
 	return plan, err
 }

@@ -90,6 +90,9 @@ func (s *Session) Preflight(ctx context.Context) ([]Finding, error) {
 	if err := s.checkLocked(ctx); err != nil {
 		return nil, err
 	}
+	if _, err := s.verdict(false); err != nil {
+		return nil, err
+	}
 	defer s.events.quietly(PhasePreflight, "", "check the hosts")()
 	defer s.prefetch(ctx)()
 	results := make([][]Finding, len(s.machines))

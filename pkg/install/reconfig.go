@@ -48,6 +48,9 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	if err := s.lockForRun(ctx); err != nil {
 		return Reconfig{}, err
 	}
+	if err := s.admitLocked(ctx, false); err != nil {
+		return Reconfig{}, err
+	}
 	servers, statuses := s.statuses(ctx)
 	c, asked, err := s.clientOf(ctx, servers, statuses, creds)
 	if err != nil {

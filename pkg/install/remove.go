@@ -21,6 +21,7 @@ import (
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.Inventory, creds Credentials) (*HostChange, error) {
 	c := &HostChange{}
+	s.opts.Edited = after
 	facts, err := s.look(ctx)
 	if err != nil {
 		return c, err
@@ -83,6 +84,9 @@ func (s *Session) look(ctx context.Context) ([]safety.Server, error) {
 		return nil, err
 	}
 	defer s.prefetch(ctx)()
+	if err := s.admit(ctx, false); err != nil {
+		return nil, err
+	}
 	if err := cmp.Or(s.readMembership(ctx), s.readHosts(ctx)); err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func (s *Session) findRenamed(ctx context.Context, all []*machine) error {
 	for i := range was.Hosts {
 		was.Hosts[i].Name = cmp.Or(names[i], was.Hosts[i].Name)
 	}
-	servers, err := was.Resolve(nil)
+	servers, err := s.resolveServers(&was, nil)
 	if err != nil {
 		return err
 	}
@@ -231,6 +231,7 @@ func (s *Session) wasNamed(ctx context.Context, name, former string) bool {
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanRename(ctx context.Context, name, to string, after *inventory.Inventory) (*HostChange, error) {
 	c := &HostChange{renamed: map[string]string{to: name}}
+	s.opts.Edited = after
 	facts, err := s.look(ctx)
 	if err != nil {
 		return c, err

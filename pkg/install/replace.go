@@ -21,6 +21,7 @@ import (
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory.Inventory) (*HostChange, error) {
 	c := &HostChange{}
+	s.opts.Edited = after
 	facts, err := s.look(ctx)
 	if err != nil {
 		return c, err
@@ -59,6 +60,10 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 		return refuse(a.Do, a.Why)
 	}
 	if !moves {
+		if text := s.missingMount(name); text != "" {
+			c.note("%s: %s; the server starts empty on the file system that is there", name, text)
+		}
+		c.newDisk = name
 		return c, c.planSame(ctx, s, after, name)
 	}
 	if !facts[at].Reached {
@@ -97,6 +102,7 @@ func (c *HostChange) planSame(ctx context.Context, s *Session, inv *inventory.In
 	if c.after, err = c.sibling(ctx, s, inv, []string{name}); err != nil {
 		return err
 	}
+	c.after.newDisk = c.newDisk
 	plan, err := c.after.Plan(ctx)
 	c.add(stage{s: c.after, plan: plan})
 	return cmp.Or(c.checkHost(ctx, s, name), err)

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -52,6 +54,11 @@ type Options struct {
 	Edit *inventory.Edit
 	// AllowDowngrade installs Binary even if it is older than the program on a host.
 	AllowDowngrade bool
+	// Revert goes on although the inventory is outdated: see [ErrOutdated].
+	Revert bool
+	// Unedited is the inventory as the user's files have it, if Inventory includes Edit. Edited is the inventory that a
+	// change of one host leads to. Both may be nil. They tell an outdated file from a change that the command itself makes.
+	Unedited, Edited *inventory.Inventory
 }
 
 // Owner identifies the running zkctl in the lock on each host.
@@ -79,6 +86,9 @@ type Session struct {
 	poll     time.Duration         // interval in which servers are asked while waiting
 	locks    *locks                // nil while the hosts are not locked
 	history  *history              // nil except during Apply
+	gate     admission
+	parent   *Session // whose connections this session uses; nil for none
+	newDisk  string   // the server that is to start empty, wherever its data was
 
 	authority *authority.Authority // for managed TLS; nil if it does not exist yet
 	rotates   bool                 // the operation is a renewal of certificates
@@ -91,8 +101,8 @@ type Session struct {
 type machine struct {
 	name       string
 	servers    []inventory.Server
-	host       *transport.Recall // as root if the inventory says so
-	connectErr error             // why the connection failed; only for machines that may be unreachable
+	host       *gate.Host // as root if the inventory says so
+	connectErr error      // why the connection failed; only for machines that may be unreachable
 	facts      transport.Facts
 	local      bool
 	held       []inventory.Server          // servers that this run has locked
@@ -101,11 +111,39 @@ type machine struct {
 	current    map[string]inventory.Server // servers with the paths that they use on the host, by name
 	traits     *traits                     // nil until they are read
 	renamed    map[string]inventory.Server // servers as they were under their former names, by current name
+	damaged    []string                    // records that were reported as damaged
 }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory
-// order.
-func Open(ctx context.Context, opts Options) (*Session, error) {
+// order. It matches [ErrMismatch] if the hosts do not belong to the inventory.
+func Open(ctx context.Context, opts Options) (*Session, error) { return open(ctx, opts, nil) }
+
+// open is Open for a session that shares the connections and the admission of parent, if that is not nil.
+func open(ctx context.Context, opts Options, parent *Session) (*Session, error) {
+	s, err := newSession(opts)
+	if err != nil {
+		return nil, err
+	}
+	if s.parent = parent; parent != nil {
+		s.gate = admission{id: parent.gate.id, pass: parent.gate.pass, shared: true}
+	}
+	all := s.group()
+	if err = s.connectAll(ctx, all); err == nil {
+		err = s.withoutUnreachable(all)
+	}
+	if err == nil {
+		err = s.resolve(ctx, all)
+	}
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	s.open(s.gate.pass)
+	return s, nil
+}
+
+// newSession returns a session without connections.
+func newSession(opts Options) (*Session, error) {
 	if opts.Parallel <= 0 {
 		opts.Parallel = 10
 	}
@@ -120,19 +158,7 @@ func Open(ctx context.Context, opts Options) (*Session, error) {
 	if s.servers, err = opts.Inventory.Resolve(nil); err != nil {
 		return nil, err
 	}
-	if err := s.checkOnly(); err != nil {
-		return nil, err
-	}
-	all := s.group()
-	if err := s.connect(ctx, all); err != nil {
-		s.Close()
-		return nil, err
-	}
-	if err := s.resolve(ctx, all); err != nil {
-		s.Close()
-		return nil, err
-	}
-	return s, nil
+	return s, s.checkOnly()
 }
 
 // Close releases the locks and closes the connections.
@@ -197,9 +223,9 @@ func (s *Session) group() []*machine {
 	return all
 }
 
-// connect connects to all machines. Some may be unreachable: see withoutUnreachable.
-func (s *Session) connect(ctx context.Context, all []*machine) error {
-	err := s.each(ctx, all, func(ctx context.Context, m *machine) error {
+// connectAll connects to all machines. Some may be unreachable: see withoutUnreachable.
+func (s *Session) connectAll(ctx context.Context, all []*machine) error {
+	return s.each(ctx, all, func(ctx context.Context, m *machine) error {
 		s.events.report(Event{Phase: PhaseConnect, Host: m.name, Kind: Begin, What: "connect"})
 		if m.connectErr = s.connectOne(ctx, m); m.connectErr != nil {
 			s.events.reportFailure(PhaseConnect, m.name, "connect", m.connectErr)
@@ -211,13 +237,18 @@ func (s *Session) connect(ctx context.Context, all []*machine) error {
 		s.events.report(Event{Phase: PhaseConnect, Host: m.name, Kind: Done, What: "connected"})
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return s.withoutUnreachable(all)
 }
 
 func (s *Session) connectOne(ctx context.Context, m *machine) error {
+	if p := s.parent; p != nil && slices.ContainsFunc(p.servers, func(o inventory.Server) bool { return o.Machine() == m.servers[0].Machine() }) {
+		for _, o := range p.machines {
+			if o.servers[0].Machine() == m.servers[0].Machine() {
+				m.host, m.facts = o.host.Share(), o.facts
+				return nil
+			}
+		}
+		return &problem.Problem{Op: "connect to", On: m.name, Err: errors.New("it could not be reached before")}
+	}
 	host, err := s.opts.Connect(ctx, m.servers[0], m.name)
 	if err != nil {
 		return err
@@ -226,7 +257,7 @@ func (s *Session) connectOne(ctx context.Context, m *machine) error {
 	if err != nil {
 		return errors.Join(err, host.Close())
 	}
-	m.host, m.facts = transport.NewRecall(host), facts
+	m.host, m.facts = gate.Guard(host), facts
 	return nil
 }
 
@@ -240,6 +271,9 @@ func (s *Session) prefetch(ctx context.Context) (forget func()) {
 			if v.Machine() == m.servers[0].Machine() {
 				files = append(files, filesOf(v)...)
 			}
+		}
+		if dir := m.recordDir(); dir != "" {
+			files = append(files, dir)
 		}
 		m.host.Refresh(ctx, files...)
 		return nil
@@ -260,7 +294,7 @@ func filesOf(v inventory.Server) []string {
 	if v.TLS.IsManaged() { // but not the key
 		files = append(files, path.Join(v.ManagedTLSDir(), authority.ServerCertFile), path.Join(v.ManagedTLSDir(), authority.CertFile))
 	}
-	for _, name := range []string{"myid", "initialize", "version-2/zkctl.origin", "version-2/currentEpoch"} {
+	for _, name := range []string{"myid", idName, "initialize", "version-2/zkctl.origin", "version-2/currentEpoch"} {
 		files = append(files, path.Join(v.Paths.DataDir, name))
 	}
 	for _, name := range []string{v.Service.Name, purgeName(v)} {
@@ -279,8 +313,20 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 	defer s.events.quietly(PhaseConnect, "", "read the ids of the servers")()
 	defer s.prefetch(ctx)()
 	s.records = make(map[string]record)
-	err := s.findRenamed(ctx, all)
+	err := s.identify(ctx)
+	if err == nil && s.parent == nil {
+		err = s.compare()
+	}
 	if err != nil {
+		return err
+	}
+	if s.servers, err = s.resolveServers(s.opts.Inventory, nil); err != nil {
+		return err
+	}
+	for _, m := range all {
+		m.servers = s.serversOn(m)
+	}
+	if err := s.findRenamed(ctx, all); err != nil {
 		return err
 	}
 	if s.own, s.claims, err = s.readIDs(ctx, all); err != nil {
@@ -295,11 +341,15 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 			err = errors.Join(err, m.connectErr)
 		}
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		var servers []inventory.Server
+		if servers, err = s.resolveServers(s.opts.Inventory, installed); err == nil {
+			s.servers = servers
+		}
 	}
-	if s.servers, err = s.opts.Inventory.Resolve(installed); err != nil {
-		return err
+	if err != nil {
+		_, refusal := s.verdict(false) // an outdated inventory is the likely cause
+		return cmp.Or(refusal, err)
 	}
 	for _, m := range s.machines {
 		var mine []inventory.Server

@@ -44,6 +44,9 @@ type Snapshot struct {
 // If no server serves, the snapshot comes from the memory of one whose files are gone. It then also has the transactions
 // that this server had logged, whether they were committed or not.
 func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
+	if err := s.admitLocked(ctx, false); err != nil {
+		return Snapshot{}, err
+	}
 	servers, err := s.sources(ctx)
 	if err != nil {
 		if snap, found, err := s.snapshotFromMemory(ctx, dir); found {

@@ -342,25 +342,38 @@ func (p *planner) id(ctx context.Context, v inventory.Server) error {
 // profileFile sets PATH and ZooKeeper's variables for every user of a host.
 const profileFile = "/etc/profile.d/zkctl.sh"
 
+// profile plans that file, unless it is that of another ensemble on the host.
 func (p *planner) profile(ctx context.Context) error {
-	var profile templates.Profile
-	wanted := false
+	var servers []inventory.Paths
 	for _, v := range p.m.servers {
-		if !*v.Service.Profile {
-			continue
+		if *v.Service.Profile {
+			servers = append(servers, v.Paths)
 		}
-		if dir := path.Dir(v.Paths.Binary); !slices.Contains(profile.Dirs, dir) {
+	}
+	if len(servers) == 0 {
+		return nil
+	}
+	text, err := readIfExists(ctx, p.m.host, profileFile)
+	if err != nil {
+		return err
+	}
+	for _, in := range p.s.neighbours(p.m) {
+		if strings.Contains(string(text), in.ConfDir+"/zoo.cfg") {
+			return nil
+		}
+	}
+	return p.writeProfile(ctx, servers)
+}
+
+// writeProfile plans a profile with the programs of the servers, and the zoo.cfg of the first one.
+func (p *planner) writeProfile(ctx context.Context, servers []inventory.Paths) error {
+	profile := templates.Profile{Environment: []templates.Variable{
+		{Name: "ZOOCFGDIR", Value: servers[0].ConfDir}, {Name: "ZOOCFG", Value: path.Join(servers[0].ConfDir, "zoo.cfg")},
+	}}
+	for _, paths := range servers {
+		if dir := path.Dir(paths.Binary); !slices.Contains(profile.Dirs, dir) {
 			profile.Dirs = append(profile.Dirs, dir)
 		}
-		if !wanted {
-			profile.Environment = []templates.Variable{
-				{Name: "ZOOCFGDIR", Value: v.Paths.ConfDir}, {Name: "ZOOCFG", Value: v.ConfigFile()},
-			}
-		}
-		wanted = true
-	}
-	if !wanted {
-		return nil
 	}
 	text, err := profile.Render()
 	if err != nil {

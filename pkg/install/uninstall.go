@@ -152,7 +152,7 @@ func (p *planner) removeData(ctx context.Context, v inventory.Server) error {
 // directories for replaced data.
 func isData(name string) bool {
 	switch name {
-	case "version-2", "myid", "initialize", daemon.PIDFileName, daemon.ControlName, "zkctl.log", "zookeeper.out", serverevents.FileName, serverevents.OldName, "purge.lock", "zkctl.lock", ".zkctl.move", ".zkctl":
+	case "version-2", "myid", "initialize", daemon.PIDFileName, daemon.ControlName, "zkctl.log", "zookeeper.out", serverevents.FileName, serverevents.OldName, "purge.lock", "zkctl.lock", ".zkctl.move", idName, ".zkctl":
 		return true
 	}
 	_, _, aside := replaced.Parse(name)
@@ -245,8 +245,13 @@ func (p *planner) removeProfile(ctx context.Context) error {
 			continue
 		}
 		text, err := readIfExists(ctx, p.m.host, profileFile)
-		if err != nil || !strings.Contains(string(text), v.Paths.ConfDir) {
+		if err != nil || !strings.Contains(string(text), v.Paths.ConfDir+"/zoo.cfg") {
 			return err // it belongs to another ensemble
+		}
+		for _, in := range p.s.neighbours(p.m) {
+			if in.Profile {
+				return p.writeProfile(ctx, []inventory.Paths{{Binary: in.Binary, ConfDir: in.ConfDir}})
+			}
 		}
 		_, err = p.removeManaged(ctx, "", profileFile, nil)
 		return err
@@ -320,6 +325,11 @@ func (p *planner) binaryUser(ctx context.Context, binary string) (string, error)
 		line = strings.TrimSpace(line)
 		if line != "" && !p.mine(line) {
 			return line, nil
+		}
+	}
+	for _, in := range p.s.neighbours(p.m) {
+		if in.Binary == binary {
+			return "ensemble " + in.Ensemble, nil
 		}
 	}
 	for _, o := range p.s.servers {

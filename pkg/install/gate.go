@@ -1,0 +1,305 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// Errors of the check that every operation passes before it changes hosts or copies their data.
+var (
+	// ErrMismatch means that a host has another ensemble or another server than the inventory says.
+	ErrMismatch = gate.ErrMismatch
+	// ErrOutdated means that the inventory would undo a change of the members, of TLS or of authentication. See
+	// [Options].Revert.
+	ErrOutdated = gate.ErrOutdated
+)
+
+// An Undo is a revision of the inventory whose changes the session's inventory lacks.
+type Undo struct {
+	Revision int       `json:"revision"`
+	Author   string    `json:"author"` // user@machine
+	Time     time.Time `json:"time"`   // UTC
+	Command  string    `json:"command,omitempty"`
+	Changes  []string  `json:"changes"` // what an installation would do to them
+}
+
+// admission is what the gate knows of a session.
+type admission struct {
+	identity gate.Identity
+	id       string               // of the ensemble; a new one if the hosts have none
+	revision *hostrecord.Revision // the session's inventory; nil until it is needed
+	undone   []Undo
+	pass     gate.Pass
+	under    *locks // with which the pass was given
+	shared   bool   // the pass is that of the session that opened this one
+}
+
+// EnsembleID returns the id of the ensemble. If the hosts have none yet, it is the one that the next installation or
+// upgrade gives them.
+func (s *Session) EnsembleID() string { return s.gate.id }
+
+// Undone returns the revisions whose changes the inventory lacks, the oldest first.
+func (s *Session) Undone() []Undo { return s.gate.undone }
+
+// reached returns the machines with a connection.
+func (s *Session) reached() []*machine {
+	return slices.DeleteFunc(s.connected(), func(m *machine) bool { return m.host == nil })
+}
+
+// identify finds out which ensemble the hosts belong to.
+func (s *Session) identify(ctx context.Context) error {
+	found := make(map[string][]gate.Installation)
+	var mu sync.Mutex
+	err := s.each(ctx, s.reached(), func(ctx context.Context, m *machine) error {
+		here, err := s.readInstallations(ctx, m)
+		mu.Lock()
+		defer mu.Unlock()
+		found[m.servers[0].Machine()] = here
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	wanted, err := s.wanted()
+	if err != nil {
+		return err
+	}
+	if s.gate.identity, err = gate.Identify(wanted, found, s.opts.StartEmpty); err != nil {
+		return err
+	}
+	if id := cmp.Or(s.gate.identity.ID, s.gate.id, s.newID()); id != s.gate.id {
+		s.gate.id, s.gate.revision = id, nil
+	}
+	return nil
+}
+
+// wanted returns the servers as the inventory has them.
+func (s *Session) wanted() ([]gate.Wanted, error) {
+	inv := s.opts.Inventory
+	servers, err := inv.Resolve(nil)
+	out := make([]gate.Wanted, len(servers))
+	for i, v := range servers {
+		out[i] = gate.Wanted{Server: v, Listens: portNumbers(v)}
+		if inv.Service.Name == "" && inv.Hosts[i].Service.Name == "" {
+			out[i].QualifiedService = qualifiedService(v)
+		}
+	}
+	return out, err
+}
+
+func portNumbers(v inventory.Server) []int {
+	var ports []int
+	for _, p := range portsOf(v) {
+		ports = append(ports, p.port)
+	}
+	return ports
+}
+
+// qualifiedService returns the default name of a server's service with the name of the ensemble in it.
+func qualifiedService(v inventory.Server) string {
+	return "zkctl-" + v.Ensemble + strings.TrimPrefix(v.Service.Name, "zkctl")
+}
+
+// resolveServers resolves an inventory with the session's hosts, and gives them the service names that the gate chose.
+func (s *Session) resolveServers(inv *inventory.Inventory, ids map[string]int) ([]inventory.Server, error) {
+	servers, err := inv.Resolve(ids)
+	for i, v := range servers {
+		if s.gate.identity.Qualified[s.servers[i].Name] {
+			servers[i].Service.Name = qualifiedService(v)
+		}
+	}
+	return servers, err
+}
+
+// hasServed reports whether a host has data from before this run.
+func (s *Session) hasServed() bool {
+	for _, own := range s.gate.identity.Own {
+		if slices.ContainsFunc(own, func(in gate.Installation) bool { return in.HasData && !in.Founding }) {
+			return true
+		}
+	}
+	return false
+}
+
+// newID returns an id for an ensemble without one. A new ensemble gets a random id. That of an ensemble from an earlier
+// release follows from its members, so that upgrades of single hosts and backups before the upgrade agree on it.
+func (s *Session) newID() string {
+	if !s.hasServed() {
+		var id [8]byte
+		rand.Read(id[:])
+		return hex.EncodeToString(id[:])
+	}
+	members := []string{s.servers[0].Ensemble}
+	for _, v := range s.servers {
+		members = append(members, addressOf(v)+" "+v.Paths.DataDir)
+	}
+	slices.Sort(members[1:])
+	return digest([]byte(strings.Join(members, "\n")))[:16]
+}
+
+// revisionOf returns an inventory as a revision by this run.
+func (s *Session) revisionOf(inv *inventory.Inventory) (hostrecord.Revision, error) {
+	if inv == s.opts.Inventory && s.gate.revision != nil {
+		return *s.gate.revision, nil
+	}
+	servers, err := inv.Resolve(nil)
+	if err != nil {
+		return hostrecord.Revision{}, err
+	}
+	r, err := hostrecord.NewRevision(s.gate.id, inv, servers)
+	r.Author, r.Command = s.opts.Owner.User+"@"+s.opts.Owner.Host, s.opts.Command
+	if err == nil && inv == s.opts.Inventory {
+		s.gate.revision = &r
+	}
+	return r, err
+}
+
+// request describes the session to the gate.
+func (s *Session) request() (r gate.Request, err error) {
+	r = gate.Request{Chosen: s.chosenNames(), Revert: s.opts.Revert}
+	if r.Inventory, err = s.revisionOf(cmp.Or(s.opts.Unedited, s.opts.Inventory)); err != nil {
+		return r, err
+	}
+	if s.opts.Unedited != nil || s.opts.Edited != nil {
+		edited, err := s.revisionOf(cmp.Or(s.opts.Edited, s.opts.Inventory))
+		r.Edited = &edited
+		return r, err
+	}
+	return r, nil
+}
+
+// compare finds the revisions that the inventory would undo.
+func (s *Session) compare() error {
+	r, err := s.request()
+	if err != nil {
+		return err
+	}
+	undone, err := s.gate.identity.Undone(r)
+	s.gate.undone = nil
+	for _, u := range undone {
+		s.gate.undone = append(s.gate.undone, Undo{u.Revision.Number, u.Revision.Author, u.Revision.Time, u.Revision.Command, u.Changes})
+	}
+	return err
+}
+
+// verdict asks the gate, with the facts of the last call of identify. leaves means that the operation only stops or
+// removes servers.
+func (s *Session) verdict(leaves bool) (gate.Pass, error) {
+	if s.gate.shared {
+		return s.gate.pass, nil
+	}
+	r, err := s.request()
+	if err != nil {
+		return gate.Pass{}, err
+	}
+	r.Leaves = leaves
+	return s.gate.identity.Admit(r)
+}
+
+// admit reads the records of the hosts and asks the gate. The hosts refuse all changes until it has succeeded.
+func (s *Session) admit(ctx context.Context, leaves bool) error {
+	if err := s.identify(ctx); err != nil {
+		s.open(gate.Pass{})
+		return err
+	}
+	shown := s.gate.undone
+	pass, err := s.verdict(leaves)
+	if err == nil && !s.gate.shared {
+		err = s.compare()
+	}
+	if n := len(s.gate.undone); err == nil && n > 0 && (len(shown) == 0 || shown[len(shown)-1].Revision != s.gate.undone[n-1].Revision) {
+		pass, err = gate.Pass{}, &problem.Problem{Err: fmt.Errorf("%w: %s has just changed the ensemble", ErrOutdated, s.gate.undone[n-1].Author), Do: "run the command again to see the change"}
+	}
+	s.open(pass)
+	return err
+}
+
+// admitLocked is admit for an operation that may have been planned before the locks were taken.
+func (s *Session) admitLocked(ctx context.Context, leaves bool) error {
+	if s.gate.pass.Valid() && (s.gate.shared || s.gate.under == s.locks) {
+		return nil
+	}
+	defer s.prefetch(ctx)()
+	return s.admit(ctx, leaves)
+}
+
+func (s *Session) open(pass gate.Pass) {
+	s.gate.pass, s.gate.under = pass, s.locks
+	for _, m := range s.reached() {
+		m.host.Open(pass)
+	}
+}
+
+// leaves reports whether a job only stops or removes servers.
+func (j job) leaves() bool {
+	return len(j.asks) == 1 && slices.Contains([]safety.Kind{safety.Stop, safety.Uninstall, safety.Delete}, j.asks[0])
+}
+
+// checkMounts refuses to start a server, or to write its data, while the file system of its data is missing. The server
+// would fill the file system below, and its own data would hide what it wrote as soon as the disk is back.
+func (s *Session) checkMounts(plan Plan) error {
+	if s.opts.StartEmpty || plan.job.leaves() {
+		return nil
+	}
+	var errs []error
+	for _, h := range plan.Hosts {
+		for _, name := range h.Servers {
+			writes := slices.ContainsFunc(h.Changes, func(c Change) bool { return c.Server == name }) ||
+				slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Server == name })
+			if text := s.missingMount(name); text != "" && writes && name != s.newDisk {
+				errs = append(errs, &problem.Problem{Op: "use the data of", On: name, Err: errors.New(text),
+					Do: "mount it again, or choose other hosts with --only. If the disk is lost, zkctl replace " + name + " copies the data from the others; if all disks are lost, add --start-empty"})
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// missingMount describes the data directory of a server whose file system is missing, or returns "".
+func (s *Session) missingMount(name string) string {
+	for _, d := range s.gate.identity.Unmounted(name) {
+		if d.Mount == "/" {
+			return d.Path + " was on the root file system, and another one is mounted over it"
+		}
+		return d.Path + " was on the file system at " + d.Mount + ", which is not mounted there now"
+	}
+	return ""
+}
+
+// neighbours returns the installed servers of other ensembles on a machine, sorted by their zoo.cfg.
+func (s *Session) neighbours(m *machine) []gate.Installation {
+	others := slices.DeleteFunc(slices.Clone(s.gate.identity.Others[m.servers[0].Machine()]), func(in gate.Installation) bool {
+		return !in.Installed || in.EnsembleID == s.gate.id
+	})
+	slices.SortFunc(others, func(a, b gate.Installation) int { return cmp.Compare(a.ConfDir, b.ConfDir) })
+	return others
+}
+
+// sharingNotes says which other ensembles use a program that the plan replaces.
+func (s *Session) sharingNotes(plan Plan) []string {
+	var notes []string
+	for i, m := range s.machines {
+		replaces := slices.ContainsFunc(plan.Hosts[i].Changes, func(c Change) bool { return c.Step == "binary" || c.Step == "program" })
+		for _, in := range s.neighbours(m) {
+			note := fmt.Sprintf("ensemble %s uses %s too, and runs the new program from its next restart; set paths.binary to keep them apart", in.Ensemble, in.Binary)
+			if replaces && !slices.Contains(notes, note) && slices.ContainsFunc(m.servers, func(v inventory.Server) bool { return v.Paths.Binary == in.Binary }) {
+				notes = append(notes, note)
+			}
+		}
+	}
+	return notes
+}

@@ -1,0 +1,366 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// This file keeps the hosts' records up to date. A run writes them before its first change, so that an interrupted one
+// is known too, and again at its end.
+
+// An effect is what an operation means for the records.
+type effect int
+
+const (
+	keeps   effect = iota // nothing
+	applies               // the inventory becomes the next revision
+	adopts                // servers without a record get one; so does the inventory, if there is no revision yet
+	removes               // the chosen servers are uninstalled
+)
+
+// A phase is the moment of a run at which the records are written.
+type phase int
+
+const (
+	beginning phase = iota
+	failed
+	finished
+)
+
+func (s *Session) effectOf(j job) effect {
+	has := func(name string) bool {
+		return slices.ContainsFunc(j.steps, func(st step) bool { return st.name == name })
+	}
+	switch {
+	case has(configurationStep) && has("start"):
+		return applies
+	case has("program") && s.opts.Binary != nil:
+		return adopts
+	case j.leaves() && j.asks[0] != safety.Stop:
+		return removes
+	}
+	return keeps
+}
+
+// recording calls do between the two updates of the records. It calls fail for each machine on which an update fails.
+func (s *Session) recording(ctx context.Context, e effect, fail func(*machine, error), do func() error) error {
+	if e == keeps {
+		return do()
+	}
+	if e != removes {
+		if written, err := s.writeRecords(ctx, e, beginning, fail); err != nil && written == 0 {
+			return err
+		}
+	}
+	if err := do(); err != nil {
+		if ctx.Err() == nil {
+			_, _ = s.writeRecords(ctx, e, failed, nil) // the next run writes them if this fails too
+		}
+		return err
+	}
+	_, err := s.writeRecords(ctx, e, finished, fail)
+	return err
+}
+
+// recordUpdate has what must be written on a machine.
+type recordUpdate struct {
+	records []hostrecord.Ensemble
+	idFiles map[string]transport.FileMeta
+}
+
+func (u recordUpdate) empty() bool { return len(u.records)+len(u.idFiles) == 0 }
+
+// writeRecords updates the records on all connected machines, and returns on how many it did so. An error on a machine
+// that the run does not change is only reported.
+func (s *Session) writeRecords(ctx context.Context, e effect, at phase, fail func(*machine, error)) (written int, err error) {
+	updates, _, err := s.recordUpdates(ctx, e, at)
+	var mu sync.Mutex
+	err = errors.Join(err, s.each(ctx, s.reached(), func(ctx context.Context, m *machine) error {
+		if updates[m].empty() {
+			return nil
+		}
+		err := cmp.Or(s.locks.check(ctx, m), s.writeRecord(ctx, m, updates[m]))
+		if err != nil && !slices.Contains(s.machines, m) {
+			s.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: " + err.Error()})
+			return nil
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if written += b2i(err == nil); err != nil && fail != nil {
+			fail(m, err)
+		}
+		return err
+	}))
+	return written, err
+}
+
+func (s *Session) writeRecord(ctx context.Context, m *machine, u recordUpdate) error {
+	if err := m.sweep(ctx, append(slices.Collect(maps.Keys(u.idFiles)), hostrecord.File(m.recordDir(), s.gate.id))); err != nil {
+		return err
+	}
+	for _, e := range u.records {
+		if err := hostrecord.Write(ctx, m.host, m.recordDir(), e); err != nil {
+			return &problem.Problem{Op: "update the record in " + m.recordDir(), Err: err}
+		}
+	}
+	for file, meta := range u.idFiles {
+		if err := m.host.WriteFile(ctx, file, []byte(s.gate.id+"\n"), meta); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordUpdates compares the records of the connected machines with what they should be. It also returns the revisions.
+// Machines that cannot be read are left out.
+func (s *Session) recordUpdates(ctx context.Context, e effect, at phase) (map[*machine]recordUpdate, []hostrecord.Revision, error) {
+	defer s.prefetch(ctx)()
+	have, updates := make(map[*machine][]hostrecord.Ensemble), make(map[*machine]recordUpdate)
+	var revisions []hostrecord.Revision
+	var read []*machine
+	var mu sync.Mutex
+	readErr := s.each(ctx, s.reached(), func(ctx context.Context, m *machine) error {
+		records, err := s.readRecords(ctx, m)
+		if err != nil {
+			return s.unlessOnlyRead(m, err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		have[m], read, revisions = records, append(read, m), hostrecord.Newest(revisions, s.ownRecord(records).Revisions)
+		return nil
+	})
+	revisions, err := s.nextRevisions(revisions, e, at)
+	if err != nil {
+		return nil, nil, err
+	}
+	err = s.each(ctx, read, func(ctx context.Context, m *machine) error {
+		u, err := s.recordUpdate(ctx, m, have[m], revisions, e, at)
+		if err != nil {
+			return s.unlessOnlyRead(m, err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		updates[m] = u
+		return nil
+	})
+	return updates, revisions, errors.Join(readErr, err)
+}
+
+// unlessOnlyRead returns err if the run changes the machine, and nil otherwise.
+func (s *Session) unlessOnlyRead(m *machine, err error) error {
+	if !slices.Contains(s.machines, m) {
+		return nil
+	}
+	return err
+}
+
+// ownRecord returns the record of the session's ensemble, or an empty one.
+func (s *Session) ownRecord(records []hostrecord.Ensemble) hostrecord.Ensemble {
+	if at := slices.IndexFunc(records, func(e hostrecord.Ensemble) bool { return e.ID == s.gate.id }); at >= 0 {
+		return records[at]
+	}
+	return hostrecord.Ensemble{ID: s.gate.id, Name: s.servers[0].Ensemble}
+}
+
+// nextRevisions returns the revisions with the session's inventory, if the operation records it.
+func (s *Session) nextRevisions(revisions []hostrecord.Revision, e effect, at phase) ([]hostrecord.Revision, error) {
+	if e != applies && (e != adopts || len(revisions) > 0 || !s.describesHosts()) {
+		return revisions, nil
+	}
+	next, err := s.revisionOf(s.opts.Inventory)
+	if err != nil {
+		return nil, err
+	}
+	next.Time, next.Done = s.events.now().UTC().Truncate(time.Second), at == finished || e == adopts
+	next.EarlierUnknown = len(revisions) == 0 && s.hasServed()
+	return hostrecord.Add(revisions, next)
+}
+
+// describesHosts reports whether the hosts have the members of the inventory, and its choice of managed TLS. An upgrade
+// does not record another inventory, because it does not apply it.
+func (s *Session) describesHosts() bool {
+	for _, h := range s.found {
+		if h.conf.file == "" || h.usesManaged() != s.servers[0].TLS.IsManaged() || max(len(h.conf.members), 1) != len(s.servers) {
+			return false
+		}
+		for _, c := range hostClaims("", h.conf, record{}) {
+			if !slices.ContainsFunc(s.servers, func(v inventory.Server) bool { return addressOf(v) == c.address }) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// recordUpdate returns what must be written on one machine.
+func (s *Session) recordUpdate(ctx context.Context, m *machine, have []hostrecord.Ensemble, revisions []hostrecord.Revision, e effect, at phase) (u recordUpdate, err error) {
+	u.idFiles = make(map[string]transport.FileMeta)
+	before := s.ownRecord(have)
+	after := before
+	after.Servers, after.Revisions = slices.Clone(before.Servers), revisions
+	for _, v := range s.serversOn(m) {
+		var old *hostrecord.Server
+		if i := slices.IndexFunc(after.Servers, func(o hostrecord.Server) bool {
+			return o.Name == v.Name || usesFilesOf(v, o) || o.Name == m.renamed[v.Name].Name
+		}); i >= 0 {
+			old = new(after.Servers[i])
+			after.Servers = slices.Delete(after.Servers, i, i+1)
+		}
+		entry, err := s.entryOf(ctx, m, v, old, e, at)
+		if err != nil {
+			return u, err
+		}
+		if entry == nil {
+			continue
+		}
+		after.Servers = append(after.Servers, *entry)
+		if err := s.addIDFile(ctx, m, v, *entry, u.idFiles); err != nil {
+			return u, err
+		}
+	}
+	slices.SortFunc(after.Servers, func(a, b hostrecord.Server) int { return cmp.Compare(a.Name, b.Name) })
+	if len(before.Servers)+len(after.Servers) > 0 && !reflect.DeepEqual(before, after) {
+		u.records = append(u.records, after)
+	}
+	for _, other := range have { // the gate has found that these servers are gone, or were never complete
+		n := len(other.Servers)
+		other.Servers = slices.DeleteFunc(slices.Clone(other.Servers), func(o hostrecord.Server) bool {
+			return slices.ContainsFunc(m.servers, func(v inventory.Server) bool { return s.chosen(v) && usesFilesOf(v, o) })
+		})
+		if other.ID != s.gate.id && len(other.Servers) < n {
+			u.records = append(u.records, other)
+		}
+	}
+	if len(u.records) > 0 && m.recordDir() != hostrecord.SystemDir { // an account without a home directory keeps no records
+		if dir, err := m.placeOf(ctx, m.recordDir()); err != nil || dir.readOnly || m.recordDir() == "" {
+			u.records = nil
+		}
+	}
+	return u, nil
+}
+
+// usesFilesOf reports whether a server has the zoo.cfg or the data directory of a recorded one.
+func usesFilesOf(v inventory.Server, o hostrecord.Server) bool {
+	return o.Installed && o.ConfDir == v.Paths.ConfDir || slices.ContainsFunc(o.DataDirs, func(d hostrecord.Dir) bool { return d.Path == v.Paths.DataDir })
+}
+
+// addIDFile adds the file for the ensemble's id in a server's data directory to files, unless it has the id already.
+func (s *Session) addIDFile(ctx context.Context, m *machine, v inventory.Server, entry hostrecord.Server, files map[string]transport.FileMeta) error {
+	if !entry.Installed || len(entry.DataDirs) == 0 {
+		return nil
+	}
+	file := path.Join(entry.DataDirs[0].Path, idName)
+	marked, err1 := m.anyExists(ctx, markFile(path.Dir(file)))
+	text, err2 := readIfExists(ctx, m.host, file)
+	if marked && strings.TrimSpace(string(text)) != s.gate.id {
+		user, group := m.owner(v)
+		files[file] = transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
+	}
+	return cmp.Or(err1, err2)
+}
+
+// entryOf returns what the record should say about a server, or nil. old is what it says now. Only an uninstall removes
+// a server from the record: missing files may be on a disk that is not mounted.
+func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server, e effect, at phase) (*hostrecord.Server, error) {
+	if old != nil && (!s.chosen(v) || at == beginning && old.Installed) {
+		return old, nil
+	}
+	conf, current, err := m.installedAs(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	in, err := m.installationOf(ctx, current.ConfigFile())
+	switch {
+	case err != nil:
+		return nil, err
+	case conf.file != "" && in.Ensemble == v.Ensemble:
+		return s.observe(ctx, m, current, old)
+	case e == applies && at == beginning && s.chosen(v):
+		return s.observe(ctx, m, v, old)
+	case e != removes || old == nil:
+		return old, nil
+	}
+	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address}
+	for _, d := range old.DataDirs {
+		marked, err := m.anyExists(ctx, markFile(d.Path))
+		if err != nil {
+			return nil, err
+		}
+		if marked || slices.Contains(s.gate.identity.Unmounted(v.Name), d) {
+			left.DataDirs = append(left.DataDirs, d)
+		}
+	}
+	if len(left.DataDirs) == 0 {
+		return nil, nil
+	}
+	return &left, nil
+}
+
+// observe returns the entry of an installed server.
+func (s *Session) observe(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
+	entry := &hostrecord.Server{Name: v.Name, ID: v.ID, Installed: true, Address: v.Address, Ports: portNumbers(v), ConfDir: v.Paths.ConfDir,
+		Binary: v.Paths.Binary, Profile: *v.Service.Profile, Qualified: s.gate.identity.Qualified[v.Name]}
+	rec, err1 := readRecord(ctx, m.host, v)
+	service, err2 := m.configOfService(ctx, v.Service.Name)
+	if err := cmp.Or(err1, err2); err != nil {
+		return nil, err
+	}
+	if entry.Started = rec.Started != nil; service == v.ConfigFile() {
+		entry.Service = v.Service.Name
+	}
+	for _, dir := range dataDirs(v) {
+		d := hostrecord.Dir{Path: dir}
+		marked, err1 := m.anyExists(ctx, markFile(dir))
+		now, err2 := m.placeOf(ctx, dir)
+		if err := cmp.Or(err1, err2); err != nil {
+			return nil, err
+		}
+		if marked {
+			d.Mount = now.mount
+		} else if old != nil {
+			if i := slices.IndexFunc(old.DataDirs, func(o hostrecord.Dir) bool { return o.Path == dir }); i >= 0 {
+				d = old.DataDirs[i]
+			}
+		}
+		entry.DataDirs = append(entry.DataDirs, d)
+	}
+	return entry, nil
+}
+
+// planRecords adds a change for each machine whose record is behind, to a plan that has no other. Any other plan updates
+// the records as a part of its run.
+func (s *Session) planRecords(ctx context.Context, plan *Plan) error {
+	e := s.effectOf(plan.job)
+	if e == keeps || !plan.Empty() {
+		return nil
+	}
+	updates, revisions, err := s.recordUpdates(ctx, e, finished)
+	for i, m := range s.machines {
+		if updates[m].empty() {
+			continue
+		}
+		what := "update the record of the ensemble in " + m.recordDir()
+		if e != removes && len(revisions) > 0 {
+			what += fmt.Sprintf(" (revision %d of the inventory)", revisions[len(revisions)-1].Number)
+		}
+		plan.Hosts[i].Changes = append(plan.Hosts[i].Changes, Change{Step: "record", What: what, apply: func(ctx context.Context) error {
+			return s.writeRecord(ctx, m, updates[m])
+		}})
+	}
+	return err
+}

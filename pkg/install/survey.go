@@ -1,0 +1,118 @@
+package install
+
+import (
+	"context"
+	"errors"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// This file has the gate for commands that work on each host alone and need no plan.
+
+// openAll connects to all machines. A machine that cannot be reached stays in the session, without a host.
+func openAll(ctx context.Context, opts Options) (*Session, error) {
+	s, err := newSession(opts)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.connectAll(ctx, s.group()); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// EachServer checks the inventory against the hosts like any other operation, and then calls do for each server. The
+// servers of one machine follow each other. If there is no connection to a machine, do gets the reason instead of a
+// host.
+func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, v inventory.Server, host transport.Host, connectErr error)) (err error) {
+	s, err := openAll(ctx, opts)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	forget := s.prefetch(ctx)
+	if err = s.identify(ctx); err == nil {
+		if err = s.compare(); err == nil {
+			err = s.admit(ctx, false)
+		}
+	}
+	if forget(); err != nil {
+		return err
+	}
+	return s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
+		for _, v := range m.servers {
+			switch {
+			case !s.chosen(v):
+			case m.host == nil:
+				do(ctx, v, nil, m.connectErr)
+			default:
+				do(ctx, v, m.host, nil)
+			}
+		}
+		return nil
+	})
+}
+
+// A Verdict says what an operation with an inventory would find.
+type Verdict struct {
+	Refusal error  // matches [ErrMismatch] or [ErrOutdated]; nil if operations are admitted
+	Undone  []Undo // see [Session.Undone]
+	Source  string // the arguments with which zkctl inventory pull prints the current inventory
+	// Missing says, by server, that its data is gone, if an installation would refuse to start it.
+	Missing map[string]string
+}
+
+// Judge checks an inventory against the hosts that can be reached. It changes nothing.
+func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
+	s, err := openAll(ctx, opts)
+	if err != nil {
+		return v, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	defer s.prefetch(ctx)()
+	if err = s.identify(ctx); err == nil {
+		if err = s.compare(); err == nil {
+			_, err = s.verdict(false)
+		}
+	}
+	if errors.Is(err, ErrMismatch) || errors.Is(err, ErrOutdated) {
+		v.Refusal, err = err, nil
+	}
+	if err != nil {
+		return v, err
+	}
+	if v.Undone, v.Source = s.gate.undone, s.gate.identity.Source(); v.Refusal == nil {
+		v.Missing, err = s.missingData(ctx)
+	}
+	return v, err
+}
+
+// missingData describes the servers whose file system is missing. If no server has data, it describes all that had some.
+func (s *Session) missingData(ctx context.Context) (map[string]string, error) {
+	missing, emptied := make(map[string]string), make(map[string]string)
+	held := len(s.reached()) < len(s.connected()) // the data may be on the others
+	for _, m := range s.reached() {
+		for _, v := range m.servers {
+			_, current, err := m.installedAs(ctx, v)
+			if err != nil {
+				return nil, err
+			}
+			files, err := m.readData(ctx, dataDirs(current))
+			if err != nil {
+				return nil, err
+			}
+			held = held || files.data != safety.None
+			if text := s.missingMount(v.Name); text != "" {
+				missing[v.Name], emptied[v.Name] = text, text
+			} else if s.gate.identity.Started(v.Name) {
+				emptied[v.Name] = "the server has run before, but " + current.Paths.DataDir + " has no data now"
+			}
+		}
+	}
+	if held {
+		return missing, nil
+	}
+	return emptied, nil
+}
