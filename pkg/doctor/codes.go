@@ -49,6 +49,10 @@ const (
 	SessionsExpired Code = "sessions-expired"
 	ManyWatches     Code = "many-watches"
 	ManyEphemerals  Code = "many-ephemerals"
+
+	InventoryOutdated Code = "inventory-outdated"
+	InventoryMismatch Code = "inventory-mismatch"
+	DataMissing       Code = "data-missing"
 )
 
 type about struct {
@@ -97,6 +101,10 @@ func catalogue() map[Code]about {
 		SessionsExpired: {Warning, "the clients lost their ephemeral znodes, and with them locks and registrations"},
 		ManyWatches:     {Warning, "watches need memory, and a client sends all of them again when it connects to another server"},
 		ManyEphemerals:  {Warning, "the end of the session deletes all of them in one transaction, which delays other clients. Apache's servers fail if it exceeds jute.maxbuffer"},
+
+		InventoryOutdated: {Warning, "zkctl install would undo these changes, and other findings may only follow from the old file"},
+		InventoryMismatch: {Error, "commands that change hosts refuse this inventory, and other findings may be about another ensemble"},
+		DataMissing:       {Error, "a server must not start without the data that it had; " + downWhy},
 	}
 	for _, c := range condition.Codes() {
 		s := Error

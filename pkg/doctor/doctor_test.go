@@ -192,6 +192,17 @@ func TestFindings(t *testing.T) {
 		}, MixedVersions, "", "zk2: 3.8.0-5a02a05", "zkctl plan -i hosts.yaml --only zk2 --take-over"},
 		"open port": {func(f *Facts) { f.Servers[0].Host.Ports[1].Open = true }, PortOpen, "zk1", "port 8080", "ssh zk1 sudo ss -ltn"},
 		"inventory": {func(f *Facts) { f.Servers[0].Host.Config.Differs = []string{"a", "b"} }, InventoryDiffs, "", "a. There is 1 more difference", "zkctl plan -i hosts.yaml"},
+		"outdated": {func(f *Facts) {
+			f.Servers[0].Host.Config.Differs = []string{"a"}
+			f.Gate = Gate{Undone: []string{"it would undo revision 2"}, Pull: "zkctl inventory pull zk1"}
+		}, InventoryOutdated, "", "revision 2", "zkctl inventory pull zk1"},
+		"mismatch": {func(f *Facts) {
+			f.Gate = Gate{Refusal: "different ensembles", Mismatch: true, Remedy: "correct it", Pull: "zkctl inventory pull zk1"}
+		}, InventoryMismatch, "", "different ensembles", "zkctl inventory pull zk1"},
+		"not mounted": {func(f *Facts) {
+			f.Servers[0].Status = fourletter.Status{State: fourletter.Unreachable}
+			f.Gate.Missing = map[string]string{"zk1": "/data is not mounted"}
+		}, DataMissing, "zk1", "/data is not mounted", "ssh zk1 sudo mount -a"},
 		"flapping": {func(f *Facts) {
 			happened(&f.Servers[0], 6, events.Event{Kind: events.NoLeader, Cause: "lost the connection to the leader, server 2"})
 		}, Flapping, "zk1", "lost its leader or the leadership 6 times during the last hour. The usual reason: lost the connection to the leader, zk2", "zkctl events -i hosts.yaml --since 1h"},

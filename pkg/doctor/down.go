@@ -63,7 +63,7 @@ func fragile(f Facts) []Finding {
 // causes are in the order of their certainty. The last one always applies.
 func causes() []func(Facts, Server) (Finding, bool) {
 	return []func(Facts, Server) (Finding, bool){
-		hostDown, unknownHost, diskFull, myIDMissing, myIDWrong, configInvalid, portInUse, dataCorrupt, outOfMemory,
+		hostDown, unknownHost, dataMissing, diskFull, myIDMissing, myIDWrong, configInvalid, portInUse, dataCorrupt, outOfMemory,
 		notAnswering, serverFailed, serverStopped,
 	}
 }

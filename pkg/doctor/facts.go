@@ -15,6 +15,7 @@ type Facts struct {
 	Network   string    // the flag that names the same servers, such as "--servers a:2181"; may be Inventory
 	Servers   []Server
 	Voters    int // number of participants; 0 if unknown
+	Gate      Gate
 }
 
 // Server is one server.
@@ -207,6 +208,9 @@ func (f *Facts) CountVoters() {
 // Notes say what could not be examined.
 func (f Facts) Notes() []string {
 	notes := []string{}
+	if f.Gate.Err != nil {
+		notes = append(notes, fmt.Sprintf("the inventory was not compared with the one on the hosts: %v", f.Gate.Err))
+	}
 	for _, s := range f.Servers {
 		if s.Inside {
 			notes = append(notes, fmt.Sprintf("the client port of %s is not reachable from here, so the server was asked on its host", s.Name))

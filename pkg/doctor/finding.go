@@ -38,6 +38,7 @@ func Diagnose(f Facts) []Finding {
 		out = append(out, check(f)...)
 	}
 	for i := range out {
+		out[i] = f.admitted(out[i])
 		out[i].Why = cmp.Or(out[i].Why, out[i].Code.Why())
 		out[i].Severity = cmp.Or(out[i].Severity, out[i].Code.Severity())
 	}
@@ -48,7 +49,7 @@ func Diagnose(f Facts) []Finding {
 // checks are in the order in which findings of the same severity are shown: what an operator has to do first is first.
 func checks() []func(Facts) []Finding {
 	return []func(Facts) []Finding{
-		noQuorum, twoLeaders, sameID, down, conditions, cutOff, outside, memberLists,
+		noQuorum, gate, twoLeaders, sameID, down, conditions, cutOff, outside, memberLists,
 		fragile, flapping, diskFilling, diskSpace, slowSyncs, purge,
 		expiredSessions, lag, requests, connections, openFiles, largeData, watches, ephemerals,
 		clocks, certificates, versions, openPorts, inventory,

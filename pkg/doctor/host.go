@@ -141,7 +141,7 @@ func inventory(f Facts) []Finding {
 			all = append(all, s.Host.Config.Differs...)
 		}
 	}
-	if len(all) == 0 || len(memberLists(f)) > 0 { // members-differ suggests the same command
+	if len(all) == 0 || len(memberLists(f)) > 0 || len(gate(f)) > 0 { // these findings say it
 		return nil
 	}
 	what := all[0]

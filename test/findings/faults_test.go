@@ -261,9 +261,12 @@ func hostFaults() []fault {
 
 // notCaused has the codes without an entry in the table: why they cannot be caused here, and the tests that cover them.
 func notCaused() map[doctor.Code]string {
+	const identity = "it needs more hosts, or disks to unmount: TestIdentity in test/e2e"
 	const unsteady = "it needs five elections or many thousand znodes: TestDoctorFindsUnsteady in test/ensemble"
 	return map[doctor.Code]string{
 		doctor.Flapping: unsteady, doctor.SessionsExpired: unsteady, doctor.ManyWatches: unsteady, doctor.ManyEphemerals: unsteady,
+
+		doctor.InventoryOutdated: identity, doctor.InventoryMismatch: identity, doctor.DataMissing: identity,
 
 		doctor.Code(condition.TreeDiffers):  "the server repairs itself within seconds, and only a bug or damaged memory causes it: TestWrongTreeIsReplaced in test/ensemble",
 		doctor.Code(condition.DigestsUnfit): "it needs a leader that sends wrong digests, and no release does: TestWrongLeaderDigestsAfterRestart in pkg/server",

@@ -69,6 +69,9 @@ func Host(ctx context.Context, h transport.Host, p Place) *doctor.Host {
 	if err != nil {
 		return Unread(err)
 	}
+	if p.server != nil {
+		p.Unit = install.AsInstalled(ctx, h, *p.server).Service.Name
+	}
 	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port()}, Reads: true})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {

@@ -1,0 +1,87 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+)
+
+// Gate is the result of the check that commands pass before they change hosts. It is zero without an inventory.
+type Gate struct {
+	Err      error  // why the check could not be made
+	Refusal  string // why these commands refuse the inventory; "" if they do not
+	Mismatch bool   // the hosts have another ensemble or other servers; else the inventory is outdated
+	Remedy   string // for a mismatch
+
+	Undone  []string          // the changes that the inventory lacks, one text for each revision
+	Pull    string            // the command that prints the current inventory
+	Missing map[string]string // by server: its data is gone, and an installation would refuse to start it
+}
+
+// gate: the inventory belongs to other hosts, or lacks changes that were applied.
+func gate(f Facts) []Finding {
+	g := f.Gate
+	switch {
+	case g.Mismatch:
+		return []Finding{{Code: InventoryMismatch, What: g.Refusal, Advice: g.Remedy, Commands: []string{g.Pull}}}
+	case g.Refusal == "" && len(g.Undone) == 0:
+		return nil
+	}
+	found := Finding{Code: InventoryOutdated, What: g.Refusal, Advice: "use the current inventory, which the hosts have", Commands: []string{g.Pull}}
+	if len(g.Undone) > 0 {
+		found.What = "the inventory is outdated: " + strings.Join(g.Undone, ", and ")
+	}
+	if g.Refusal != "" {
+		found.Severity = Error
+	}
+	return []Finding{found}
+}
+
+// dataMissing: the server had data, and its directories are empty or missing now.
+func dataMissing(f Facts, s Server) (Finding, bool) {
+	what := f.Gate.Missing[s.Name]
+	if what == "" {
+		return Finding{}, false
+	}
+	return Finding{
+		Code: DataMissing, What: what, Commands: []string{s.on("mount -a"), "zkctl doctor " + f.Inventory},
+		Advice: "mount the disk. If the data is lost for good, see docs/recovery.md: zkctl replace copies it from the other servers, and zkctl restore needs a backup",
+	}, true
+}
+
+// admitted removes the commands that would be refused, or that would undo another operator's change.
+func (f Facts) admitted(found Finding) Finding {
+	n := len(found.Commands)
+	found.Commands = slices.DeleteFunc(slices.Clone(found.Commands), f.refuses)
+	mentions := f.Gate.Refusal != "" && strings.Contains(found.Advice, f.Inventory)
+	switch {
+	case len(found.Commands) == n && !mentions:
+	case f.Gate.Refusal != "" || len(f.Gate.Undone) > 0:
+		found.Advice = "correct the inventory first, then run zkctl doctor again"
+	default:
+		found.Advice = "bring back the missing data first, then run zkctl doctor again"
+	}
+	return found
+}
+
+// refuses reports whether a command must not be suggested with this inventory.
+func (f Facts) refuses(command string) bool {
+	words := strings.Fields(command)
+	if len(words) < 2 || words[0] != "zkctl" || f.Inventory == "" || !strings.Contains(command, f.Inventory) {
+		return false
+	}
+	reads := []string{"4lw", "clients", "doctor", "events", "history", "logs", "ping", "sessions", "status", "top", "watches", "znode"}
+	only := slices.Index(words, "--only")
+	switch verb := words[1]; {
+	case slices.Contains(reads, verb), verb == "leader" && !slices.Contains(words, "move"):
+		return false
+	case f.Gate.Refusal != "":
+		return true
+	case verb == "install" && len(f.Gate.Undone) > 0:
+		return true
+	case !slices.Contains([]string{"install", "start", "restart", "upgrade"}, verb):
+		return false
+	case only >= 0 && only+1 < len(words):
+		return f.Gate.Missing[words[only+1]] != ""
+	}
+	return len(f.Gate.Missing) > 0
+}
