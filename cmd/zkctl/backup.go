@@ -123,7 +123,7 @@ func (o *backupOptions) steps(ctx context.Context, s *hostSession, report *backu
 	if err != nil {
 		return fmt.Errorf("no backup was made: %w", err)
 	}
-	m := backup.Manifest{Ensemble: report.Ensemble, Time: snap.Time, Server: snap.Server, Version: o.env.build.version}
+	m := backup.Manifest{Ensemble: report.Ensemble, EnsembleID: report.EnsembleID, Time: snap.Time, Server: snap.Server, Version: o.env.build.version}
 	if report.File, report.Manifest, err = backup.Write(ctx, o.to, snap.File, m); err != nil {
 		return fmt.Errorf("no backup was made: %w", err)
 	}
@@ -147,7 +147,16 @@ func (o *backupOptions) steps(ctx context.Context, s *hostSession, report *backu
 	for _, file := range report.Deleted {
 		fmt.Fprintf(o.env.stdout, "deleted %s\n", file)
 	}
+	if n := unidentified(o.to, report.Ensemble); o.keep > 0 && n > 0 {
+		fmt.Fprintf(o.env.stdout, "kept %s of an earlier zkctl, which may be of another ensemble named %s; delete them by hand\n", counted(n, "backup"), report.Ensemble)
+	}
 	return nil
+}
+
+// unidentified returns the number of backups in a directory that have the name of an ensemble, but no id.
+func unidentified(dir, ensemble string) int {
+	list, _ := backup.List(dir) // Prune has reported an error
+	return len(slices.DeleteFunc(list, func(e backup.Entry) bool { return e.Ensemble != ensemble || e.EnsembleID != "" }))
 }
 
 func (o *backupOptions) verifyFiles(ctx context.Context, files []string) error {

@@ -119,6 +119,7 @@ func (o *doctorOptions) gather(ctx context.Context, chosen selection) doctor.Fac
 	facts := doctor.Facts{At: time.Now(), Network: chosen.flag, Servers: make([]doctor.Server, len(chosen.targets))}
 	hosts := make([]*doctor.Host, len(chosen.targets))
 	var wg sync.WaitGroup
+	var gate doctor.Gate
 	asked := make(chan struct{}) // closed when all servers were asked
 	wg.Go(func() {
 		defer close(asked)
@@ -132,7 +133,7 @@ func (o *doctorOptions) gather(ctx context.Context, chosen selection) doctor.Fac
 	case chosen.targets[0].server != nil:
 		facts.Inventory = chosen.flag
 		wg.Go(func() {
-			o.readHosts(ctx, chosen.targets, hosts, func(i int, host transport.Host) {
+			gate = o.readHosts(ctx, chosen.targets, hosts, func(i int, host transport.Host) {
 				<-asked
 				if s := &facts.Servers[i]; s.Status.State == fourletter.Unreachable {
 					if inside, ok := gather.Inside(ctx, host, s.Name, hosts[i]); ok {
@@ -143,6 +144,7 @@ func (o *doctorOptions) gather(ctx context.Context, chosen selection) doctor.Fac
 		})
 	}
 	wg.Wait()
+	facts.Gate = gate
 	for i, t := range chosen.targets {
 		facts.Servers[i].Host = hosts[i]
 		if h := hosts[i]; h != nil && facts.Servers[i].ID == 0 {
@@ -192,10 +194,15 @@ func (o *doctorOptions) readHere(ctx context.Context, chosen selection) *doctor.
 }
 
 // readHosts reads the hosts of an inventory, each over one connection. It calls then for each server whose host was read.
-func (o *doctorOptions) readHosts(ctx context.Context, targets []target, hosts []*doctor.Host, then func(int, transport.Host)) {
-	if o.connected != nil {
-		o.connected.read(ctx, targets, hosts, then)
-		return
+// It returns what the gate says about the inventory.
+func (o *doctorOptions) readHosts(ctx context.Context, targets []target, hosts []*doctor.Host, then func(int, transport.Host)) doctor.Gate {
+	connections := make(map[string]transport.Host)
+	if c := o.connected; c != nil {
+		c.read(ctx, targets, hosts, then)
+		for i := 0; c.readers != nil && i < len(c.servers); i++ {
+			connections[c.servers[i].Machine()] = c.hosts[i]
+		}
+		return judgeInventory(ctx, targets[0].inventory, connections)
 	}
 	var servers []inventory.Server
 	for _, t := range targets {
@@ -207,6 +214,12 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []target, hosts [
 	defer dialer.Close()
 	connect := install.Connector{Dialer: dialer, Prompter: console.prompter(o.onePassword)}.Connect
 	var wg sync.WaitGroup
+	var mu sync.Mutex
+	defer func() {
+		for _, host := range connections {
+			_ = host.Close() // nothing was changed
+		}
+	}()
 	for _, group := range byMachine(servers) {
 		wg.Go(func() {
 			name := servers[group[0]].Name
@@ -214,7 +227,9 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []target, hosts [
 			host, err := connect(ctx, servers[group[0]], name)
 			connected()
 			if err == nil {
-				defer host.Close()
+				mu.Lock()
+				connections[servers[group[0]].Machine()] = host
+				mu.Unlock()
 			}
 			for _, i := range group {
 				if err != nil {
@@ -230,6 +245,7 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []target, hosts [
 		})
 	}
 	wg.Wait()
+	return judgeInventory(ctx, targets[0].inventory, connections)
 }
 
 // there returns how a shell command is run as root on the host of a server.

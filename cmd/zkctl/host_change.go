@@ -74,6 +74,7 @@ func (o *hostChange) run(ctx context.Context, name string) error {
 			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
 		}
 	}
+	o.edited = after
 	report := &hostChangeReport{Host: name, Notes: []string{}}
 	return o.hostOptions.run(ctx, report, func(s *hostSession) (err error) {
 		change, err := o.plan(ctx, s, name, after)

@@ -26,6 +26,7 @@ type hostOptions struct {
 	acceptNew   bool
 	onePassword bool
 	breakLock   bool
+	revert      bool
 	startEmpty  bool
 	binary      string          // install and plan: the zkctl to install
 	takeOver    bool            // install and plan
@@ -38,7 +39,8 @@ type hostOptions struct {
 	superUser   install.Credentials // replace
 	output      output
 
-	edit *inventory.Edit // install and tls: a change of the inventory that is part of the plan; nil for none
+	edit   *inventory.Edit      // install and tls: a change of the inventory that is part of the plan; nil for none
+	edited *inventory.Inventory // remove, replace and rename: the inventory after the change
 }
 
 func (o *hostOptions) flags() []cli.Flag {
@@ -55,8 +57,13 @@ func (o *hostOptions) flags() []cli.Flag {
 		&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.acceptNew},
 		&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.onePassword},
 		&cli.BoolFlag{Name: "break-lock", Usage: "take the locks on the hosts from another run", Destination: &o.breakLock},
+		revertFlag(&o.revert),
 		o.output.flag(outputTable, outputJSON, outputYAML),
 	}
+}
+
+func revertFlag(to *bool) cli.Flag {
+	return &cli.BoolFlag{Name: "revert", Usage: "go on although the inventory is outdated", Destination: to}
 }
 
 // onlyHosts returns the names given with --only. One flag may have several, with commas.

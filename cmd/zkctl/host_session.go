@@ -11,18 +11,22 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/plaintext"
 )
 
 // hostReport holds the fields that the reports of these commands have in common.
 type hostReport struct {
-	Ensemble string `json:"ensemble"`
-	Log      string `json:"log"` // path of the log of this run
-	Error    string `json:"error,omitempty"`
+	Ensemble   string `json:"ensemble"`
+	EnsembleID string `json:"ensembleId"`
+	Log        string `json:"log"` // path of the log of this run
+	Error      string `json:"error,omitempty"`
 
 	Unreachable []install.Unreachable `json:"unreachable,omitempty"` // hosts that the run continued without
+	Undoes      []install.Undo        `json:"undoes,omitempty"`      // revisions whose changes the inventory lacks
 }
 
 func (r *hostReport) common() *hostReport { return r }
@@ -36,6 +40,8 @@ func (o *hostOptions) run(ctx context.Context, report interface{ common() *hostR
 	defer func() { err = errors.Join(err, s.Close()) }()
 	common := report.common()
 	common.Ensemble, common.Log, common.Unreachable = s.Servers()[0].Ensemble, s.logPath, s.Unreachable()
+	common.EnsembleID, common.Undoes = s.EnsembleID(), s.Undone()
+	o.showUndone(s)
 	err = steps(s)
 	var status exitError
 	if err != nil && !errors.As(err, &status) {
@@ -46,6 +52,28 @@ func (o *hostOptions) run(ctx context.Context, report interface{ common() *hostR
 		err = errors.Join(err, o.output.print(o.env.stdout, report, nil))
 	}
 	return err
+}
+
+// showUndone says, before any plan, whose changes the inventory lacks.
+func (o *hostOptions) showUndone(s *hostSession) {
+	if o.output != outputTable || len(s.Undone()) == 0 {
+		return
+	}
+	s.console.say("")
+	for _, u := range s.Undone() {
+		fmt.Fprintln(o.env.stdout, o.env.screen().paint(toneWarn, "outdated inventory: "+describeUndo(u)))
+		for _, change := range u.Changes {
+			fmt.Fprintf(o.env.stdout, "  %s\n", plaintext.Of(change))
+		}
+	}
+}
+
+func describeUndo(u install.Undo) string {
+	text := fmt.Sprintf("it would undo revision %d, which %s applied on %s UTC", u.Revision, u.Author, u.Time.UTC().Format(time.DateTime))
+	if u.Command != "" {
+		text += " with " + u.Command
+	}
+	return plaintext.Of(text)
 }
 
 // hostSession is a connection to the hosts, with the log and the progress output of one command.
@@ -69,7 +97,9 @@ func (s *hostSession) Close() error {
 // open loads the inventory, opens the log and connects to the hosts.
 func (o *hostOptions) open(ctx context.Context) (_ *hostSession, err error) {
 	inv, _, err := loadServers(o.env, o.inventories.Value())
+	var unedited *inventory.Inventory
 	if err == nil && o.edit != nil {
+		unedited = inv
 		inv, err = o.edit.Load(inventoryOptions(o.env))
 	}
 	if err != nil {
@@ -95,6 +125,7 @@ func (o *hostOptions) open(ctx context.Context) (_ *hostSession, err error) {
 		Reporter: install.Reporters{s.console, install.LogReporter{Logger: logger}},
 		Lock:     invoked(ctx).changesHosts(o.command), Command: invoked(ctx).String(), Version: o.env.build.version,
 		AllowDowngrade: o.downgrade, Credentials: o.superUser, Edit: o.edit,
+		Revert: o.revert, Unedited: unedited, Edited: o.edited,
 	}
 	if o.binary != "" {
 		if opts.Binary, err = install.OpenBinary(o.binary); err != nil {

@@ -13,8 +13,8 @@ import (
 
 func inventoryCommand(env environment) *cli.Command {
 	return &cli.Command{
-		Name: "inventory", Category: groupSetup, Usage: "check an inventory file, or print the JSON schema",
-		Subcommands: []*cli.Command{inventoryCheck(env), inventorySchema(env)},
+		Name: "inventory", Category: groupSetup, Usage: "check an inventory, get it from a host, or print the schema",
+		Subcommands: []*cli.Command{inventoryCheck(env), inventoryPull(env), inventorySchema(env)},
 	}
 }
 

@@ -22,7 +22,7 @@ type leaderMoveReport struct {
 }
 
 // moveOnly are the flags of zkctl leader that only its word move takes.
-var moveOnly = []string{"yes", "dry-run", "accept-new-host-keys", "same-password", "break-lock"}
+var moveOnly = []string{"yes", "dry-run", "accept-new-host-keys", "same-password", "break-lock", "revert"}
 
 func (o *leaderOptions) moveFlags() []cli.Flag {
 	h := &o.move

@@ -102,6 +102,12 @@ func (o *logsOptions) run(c *cli.Context) error {
 			sources[i] = ownLog(v)
 		}
 	}
+	r.each(func(i int, host transport.Host, v inventory.Server) error { // errors are reported when the logs are read
+		if !own {
+			sources[i] = install.LogOf(install.AsInstalled(c.Context, host, v))
+		}
+		return nil
+	})
 	var tails []*install.LogTail
 	if o.follow { // from here on, so that nothing is missed
 		for _, src := range sources {

@@ -162,7 +162,7 @@ type tlsReport struct {
 func tlsStatus(env environment) *cli.Command {
 	o := &hostOptions{env: env, command: "tls-status", skipAway: true}
 	flags := slices.DeleteFunc(o.flags(), func(f cli.Flag) bool {
-		return slices.ContainsFunc([]string{"only", "timeout", "break-lock"}, func(name string) bool { return slices.Contains(f.Names(), name) })
+		return slices.ContainsFunc([]string{"only", "timeout", "break-lock", "revert"}, func(name string) bool { return slices.Contains(f.Names(), name) })
 	})
 	return &cli.Command{
 		Name: "status", Usage: "show which connections use TLS, and when certificates expire",

@@ -77,6 +77,7 @@ type purgeOptions struct {
 	dryRun      bool
 	inventories cli.StringSlice
 	acceptNew   bool
+	revert      bool
 	replacedAge time.Duration
 	replaced    string               // a size
 	given       []string             // the given flags for replaced data, to pass on to the hosts
@@ -120,6 +121,7 @@ func purgeCommand(env environment) *cli.Command {
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show what would be deleted, and delete nothing", Destination: &o.dryRun},
 			unaskedFlag(),
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "with -i: record unknown SSH host keys", Destination: &o.acceptNew},
+			&cli.BoolFlag{Name: "revert", Usage: "with -i: go on although the inventory is outdated", Destination: &o.revert},
 			o.output.flag(outputTable, outputJSON, outputYAML),
 		},
 		Action: func(c *cli.Context) error {

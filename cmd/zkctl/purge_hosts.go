@@ -9,18 +9,15 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
-
-// parallelPurges limits the number of machines that purge at the same time.
-const parallelPurges = 10
 
 // hostPurge is one server's part of a purge with -i, an element of the list that
 // -o json and -o yaml print.
@@ -34,7 +31,7 @@ type hostPurge struct {
 
 // onHosts runs zkctl purge on each host of the inventory. It continues when a host fails.
 func (o *purgeOptions) onHosts(ctx context.Context) error {
-	_, servers, err := loadServers(o.env, o.inventories.Value())
+	inv, servers, err := loadServers(o.env, o.inventories.Value())
 	if err != nil {
 		return err
 	}
@@ -46,16 +43,25 @@ func (o *purgeOptions) onHosts(ctx context.Context) error {
 	connect := install.Connector{Dialer: dialer, Prompter: console.prompter(false)}.Connect
 	o.run = install.NewRun(owner(), o.env.build.version, invoked(ctx).String())
 	results := make([]hostPurge, len(servers))
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, parallelPurges)
-	for _, group := range byMachine(servers) {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			o.onMachine(ctx, console, connect, servers, group, results)
-		})
+	opts := install.Options{Inventory: inv, Owner: owner(), Revert: o.revert,
+		Connect: func(ctx context.Context, v inventory.Server, _ string) (transport.Host, error) {
+			defer console.during(install.PhaseConnect, v.Name, "connect")()
+			return connect(ctx, v, v.Name)
+		}}
+	err = install.EachServer(ctx, opts, func(ctx context.Context, v inventory.Server, host transport.Host, err error) {
+		r := hostPurge{Name: v.Name, err: err}
+		if err == nil {
+			defer console.during(install.PhaseApply, v.Name, "purge")()
+			r.Purge, r.err = o.onHost(ctx, host, v)
+		}
+		if r.err != nil {
+			r.Error = new(r.err.Error())
+		}
+		results[slices.IndexFunc(servers, func(o inventory.Server) bool { return o.Name == v.Name })] = r
+	})
+	if err != nil {
+		return err
 	}
-	wg.Wait()
 	console.say("")
 	errs := []error{o.output.print(o.env.stdout, results, func(w io.Writer) error { return writeHostPurges(w, o.env.screen(), results) })}
 	for _, r := range results {
@@ -78,27 +84,6 @@ func byMachine(servers []inventory.Server) [][]int {
 		groups[g] = append(groups[g], i)
 	}
 	return groups
-}
-
-// onMachine connects once and purges the machine's servers one after the other.
-func (o *purgeOptions) onMachine(ctx context.Context, console *console, connect install.Connect, servers []inventory.Server, group []int, results []hostPurge) {
-	connected := console.during(install.PhaseConnect, servers[group[0]].Name, "connect")
-	host, err := connect(ctx, servers[group[0]], servers[group[0]].Name)
-	connected()
-	for _, i := range group {
-		results[i] = hostPurge{Name: servers[i].Name, err: err}
-		if err == nil {
-			purged := console.during(install.PhaseApply, servers[i].Name, "purge")
-			results[i].Purge, results[i].err = o.onHost(ctx, host, servers[i])
-			purged()
-		}
-		if results[i].err != nil {
-			results[i].Error = new(results[i].err.Error())
-		}
-	}
-	if err == nil {
-		host.Close()
-	}
 }
 
 // onHost runs zkctl purge on the host.

@@ -210,7 +210,7 @@ func (o *supportOptions) readFiles(ctx context.Context, r *readers, facts doctor
 	places := make([]support.Place, len(r.servers))
 	errs := r.each(func(i int, host transport.Host, v inventory.Server) error {
 		defer r.console.during(install.PhasePreflight, v.Name, "read the configuration")()
-		places[i] = o.place(v, facts, folders[v.Name])
+		places[i] = o.place(install.AsInstalled(ctx, host, v), facts, folders[v.Name])
 		return o.bundle.Host(ctx, host, places[i])
 	})
 	for i, err := range errs {

@@ -28,7 +28,8 @@ type target struct {
 	address string      // host:port
 	tls     *tls.Config // nil: asked without TLS
 	// server is its entry in the inventory; nil with --servers.
-	server *inventory.Server
+	server    *inventory.Server
+	inventory *inventory.Inventory // that has the entry
 }
 
 // title names the target in messages and headings.

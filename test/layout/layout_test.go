@@ -39,7 +39,14 @@ func may() map[string][]string {
 		"pkg/install/internal/takeover": {
 			"inventory", "pkg/server/config",
 		},
+		"pkg/install/internal/record": {
+			"inventory", "pkg/install/problem", "pkg/install/transport", "pkg/server/config",
+		},
+		"pkg/install/internal/gate": {
+			"inventory", "pkg/install/internal/record", "pkg/install/problem", "pkg/install/transport",
+		},
 		"pkg/install": {
+			"pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/server/jute", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program",
