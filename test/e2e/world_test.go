@@ -288,7 +288,7 @@ if command -v systemctl >/dev/null; then
   systemctl disable --now $(cd /etc/systemd/system && ls -d zkctl-*.service zkctl-*.timer 2>/dev/null) 2>/dev/null
 fi
 while p=$(for d in /proc/[0-9]*; do case $(readlink $d/exe) in /usr/local/bin/zkctl*) echo ${d#/proc/} ;; esac; done); [ -n "$p" ]; do kill -9 $p 2>/dev/null; done
-rm -rf /etc/zkctl /var/lib/zkctl /var/log/zkctl /etc/profile.d/zkctl.sh /usr/local/bin/zkctl* \
+rm -rf /etc/zkctl /var/lib/zkctl /var/lib/zkctl-host /var/log/zkctl /etc/profile.d/zkctl.sh /usr/local/bin/zkctl* \
   /etc/systemd/system/zkctl-* /etc/cron.d/zkctl-* /etc/init.d/zkctl-* /etc/rc?.d/*zkctl-*
 command -v systemctl >/dev/null && systemctl daemon-reload; :`
 	w.each(t, func(h *testbed.Host) error {
