@@ -250,6 +250,8 @@ func (p *Peer) isDeserted(in Packet) bool {
 		return p.following.leader == in.From && p.following.stage == dialing
 	case p.leading.stage == established:
 		return false
+	case in.Vote.Leader == None && p.countsWithoutHistory(p.leading.heard[in.From], in.From): // it looks until we answer
+		return false
 	}
 	delete(p.leading.electors, in.From)
 	return !p.hasQuorum(func(sid Sid) bool {
