@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -38,7 +39,7 @@ func restoreCommand(env environment) *cli.Command {
 		Name: "restore", Category: groupOnCall, Usage: "replace the data of the ensemble by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
 		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into the ensemble, which must be installed. It copies the file to all hosts, " +
 			"stops the servers, moves their data to other directories, and starts them with the backup. " +
-			"Clients whose sessions are not in the backup get \"session expired\".\n\n" +
+			"All clients get \"session expired\", and zxids and lock tokens continue above all earlier ones.\n\n" +
 			"After an interruption, run the command again. A host that cannot be reached keeps its old data and is not " +
 			"let into the ensemble until zkctl server rejoin was run there.",
 		Flags: append(o.flags(), o.yesFlag(),
@@ -80,7 +81,7 @@ func (o *restoreOptions) run(ctx context.Context, file string) error {
 	o.skipAway = true
 	report := &restoreReport{Backup: m}
 	return o.hostOptions.run(ctx, report, func(s *hostSession) error {
-		return o.steps(ctx, s, install.Backup{File: file, Bytes: m.Bytes(), SHA256: sum}, report)
+		return o.steps(ctx, s, install.Backup{File: file, Bytes: m.Bytes(), SHA256: sum, Epoch: epoch.Of(int64(m.Zxid))}, report)
 	})
 }
 
@@ -151,10 +152,18 @@ func (o *restoreOptions) left(s *hostSession, plan install.Plan) string {
 
 // consent asks for permission. If the ensemble has data, the user must type its name.
 func (o *restoreOptions) consent(ctx context.Context, s *hostSession, ensemble string, held install.Held) error {
-	if o.yes || held.New || !s.console.interactive() {
+	if held.New {
 		return o.approve(ctx, s, "Restore the backup?")
 	}
-	answer, err := s.console.ask(ctx, fmt.Sprintf("All writes since the backup are lost. To go ahead, type the ensemble's name (%s): ", ensemble))
+	return o.approveByName(ctx, s, "All writes since the backup are lost.", ensemble)
+}
+
+// approveByName is like approve for a change that loses data: the user must type the ensemble's name.
+func (o *hostOptions) approveByName(ctx context.Context, s *hostSession, loss, ensemble string) error {
+	if o.yes || !s.console.interactive() {
+		return o.approve(ctx, s, loss)
+	}
+	answer, err := s.console.ask(ctx, fmt.Sprintf("%s To go ahead, type the ensemble's name (%s): ", loss, ensemble))
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +11,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
+	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -18,6 +21,8 @@ import (
 type forceOptions struct {
 	serverOptions
 	yes    bool
+	expire bool
+	epoch  int64
 	output output
 }
 
@@ -33,7 +38,8 @@ func serverForceNewEnsemble(env environment) *cli.Command {
 	return &cli.Command{
 		Name: "force-new-ensemble", Usage: "make this server's data those of the whole ensemble", ArgsUsage: zooCfgArgs,
 		Description: "This is the last resort when most servers lost their data, and the way to choose " +
-			"between two histories. The ensemble loses all writes that only other servers have.\n\n" +
+			"between two histories. The ensemble loses all writes that only other servers have, and its zxids continue above all earlier ones. " +
+			"With an inventory, zkctl recover does all of this.\n\n" +
 			"  1. Stop all servers.\n" +
 			"  2. Run this command on the server whose data you want.\n" +
 			"  3. Run zkctl server rejoin --force --yes on each other voter.\n" +
@@ -41,6 +47,8 @@ func serverForceNewEnsemble(env environment) *cli.Command {
 			"A server without step 3 is not let into the ensemble.",
 		Flags: append(o.configFlags(),
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "confirm that writes of other servers are lost", Destination: &o.yes},
+			&cli.BoolFlag{Name: "expire-sessions", Usage: "end all sessions, so that clients notice the loss", Destination: &o.expire},
+			epochFlag(&o.epoch),
 			o.output.flag(outputTable, outputJSON, outputYAML),
 		),
 		Action: func(c *cli.Context) error { return o.force(c) },
@@ -52,20 +60,24 @@ func (o *forceOptions) force(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if !cfg.Distributed() {
+	if !cfg.Distributed() && !o.expire {
 		return forceError(fmt.Errorf("%s names no other server, so there is nothing to force", o.config), "")
 	}
-	if _, err := cfg.ReadMyID(); err != nil {
+	if _, err := cfg.ReadMyID(); err != nil && cfg.Distributed() {
 		return forceError(err, "write this server's number to myid in "+cfg.DataDir)
 	}
 	if !o.yes {
 		return usagef("server force-new-ensemble loses all writes that only other servers have: confirm with --yes, and rejoin the others (see --help)")
 	}
-	err = inspect.ForceNewEnsemble(disk.OS{}, dataDirs(cfg)...)
-	if err == nil {
-		err = chownLikeDataDir(dataDirs(cfg))
+	err = o.renew(c.Context, cfg)
+	if own := chownLikeDataDir(dataDirs(cfg)); err == nil {
+		err = own
 	}
 	switch {
+	case errors.As(err, new(usageError)):
+		return err
+	case errors.Is(err, storage.ErrCorrupt):
+		return forceError(err, "use the data of another server, or restore a backup")
 	case errors.Is(err, inspect.ErrInUse):
 		return forceError(err, "zkctl server stop --config "+o.config)
 	case errors.Is(err, inspect.ErrNoHistory):
@@ -84,11 +96,35 @@ func (o *forceOptions) force(c *cli.Context) error {
 	return o.output.print(o.env.stdout, r, func(w io.Writer) error { return writeForced(w, r) })
 }
 
+// renew gives the history a new number and a later epoch.
+func (o *forceOptions) renew(ctx context.Context, cfg *config.Config) error {
+	next, err := nextEpoch(ctx, cfg, o.epoch, 0)
+	if err != nil {
+		return err
+	}
+	if !o.expire {
+		if err := inspect.ForceNewEnsemble(disk.OS{}, dataDirs(cfg)...); err != nil {
+			return err
+		}
+		return storage.RaiseEpoch(disk.OS{}, next, versionDirs(cfg)...)
+	}
+	release, err := holdPurges(ctx, cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return inspect.NewHistory(ctx, inspect.RestoreOptions{DataDir: cfg.DataDir, LogDir: cfg.DataLogDir, TrustEmpty: cfg.SnapshotTrustEmpty}, next)
+}
+
 func forceError(err error, do string) error {
 	return &problem.Problem{Op: "force-new-ensemble", Err: err, Do: do}
 }
 
 func writeForced(w io.Writer, r *forced) error {
+	if len(r.Others) == 0 {
+		_, err := fmt.Fprintf(w, "This server starts a new history with its data. Now: %s\n", r.Next)
+		return err
+	}
 	_, err := fmt.Fprintf(w, "This server starts a new ensemble with its data. It leads as soon as it reaches all voters.\n"+
 		"On each of the others, stopped: zkctl server rejoin --force --yes\n  %s\nThen start all servers; here: %s\n", strings.Join(r.Others, "\n  "), r.Next)
 	return err

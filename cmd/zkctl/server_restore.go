@@ -7,12 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -25,6 +25,7 @@ import (
 type serverRestoreOptions struct {
 	serverOptions
 	history uint64
+	epoch   int64
 	yes     bool
 	output  output
 }
@@ -42,13 +43,14 @@ func serverRestore(env environment) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "replace the data of this server by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
 		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into this stopped server. It moves the present data to another directory, " +
-			"from which zkctl server replaced restores them. After an interruption, run the command again.\n\n" +
+			"from which zkctl server replaced restores them. All sessions expire, and zxids continue above all earlier ones. After an interruption, run the command again.\n\n" +
 			"zkctl restore does this for a whole ensemble. For an ensemble without an inventory, stop all servers, " +
 			"choose a number that was never used for this, and run the command with the same --history on each server. " +
 			"Servers with another history are not let in. Without --history, the other servers must copy the data " +
 			"of this one: see zkctl server force-new-ensemble.",
 		Flags: append(o.configFlags(),
 			&cli.Uint64Flag{Name: "history", Usage: "`NUMBER` of the restored history, for all servers", Destination: &o.history},
+			epochFlag(&o.epoch),
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "confirm that the present data are replaced", Destination: &o.yes},
 			o.output.flag(outputTable, outputJSON, outputYAML),
 		),
@@ -81,6 +83,8 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 		err = own
 	}
 	switch {
+	case errors.As(err, new(usageError)):
+		return err
 	case errors.Is(err, inspect.ErrInUse):
 		return fail(err, "zkctl server stop --config "+o.config)
 	case errors.Is(err, backup.ErrDamaged):
@@ -106,20 +110,21 @@ func (o *serverRestoreOptions) restore(ctx context.Context, cfg *config.Config, 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	var versions []string
-	for _, dir := range dataDirs(cfg) {
-		versions = append(versions, filepath.Join(dir, storage.VersionDir))
-	}
-	least := int64(1<<32 | 1) // the first transaction of an ensemble; a backup of a standalone server may end before
-	if !cfg.Distributed() {   // a client that has seen a later zxid would be refused; an ensemble starts a new epoch
-		least = storage.LastZxid(disk.OS{}, versions...) + 1
-	}
 	file, remove, err := asBackup(ctx, file)
 	if err != nil {
 		return nil, err
 	}
 	defer remove()
-	m, snapshot, err := backup.Extract(ctx, file, work, least)
+	var next int64
+	m, snapshot, err := backup.ExtractWithoutSessions(ctx, file, work, func(m backup.Manifest) (least int64, err error) {
+		next, err = nextEpoch(ctx, cfg, o.epoch, epoch.Of(int64(m.Zxid)))
+		if cfg.Distributed() && o.history != 0 && o.epoch == 0 {
+			// Each server reads its clock at another time, but all need the same snapshot. So only acceptedEpoch moves
+			// ahead. A backup of a standalone server may end before the first transaction of an ensemble.
+			return epoch.FirstZxid(1), err
+		}
+		return epoch.FirstZxid(next), err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -127,6 +132,9 @@ func (o *serverRestoreOptions) restore(ctx context.Context, cfg *config.Config, 
 	done, err := inspect.RestoreSnapshot(ctx, inspect.RestoreOptions{
 		DataDir: cfg.DataDir, LogDir: cfg.DataLogDir, Member: cfg.Distributed(), TrustEmpty: cfg.SnapshotTrustEmpty,
 	}, snapshot, why, o.history)
+	if err == nil && cfg.Distributed() {
+		err = storage.RaiseEpoch(disk.OS{}, next, versionDirs(cfg)...)
+	}
 	if err != nil {
 		return nil, err
 	}

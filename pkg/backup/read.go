@@ -46,6 +46,16 @@ func Verify(ctx context.Context, path string) (m Manifest, err error) {
 // /zookeeper/config: the servers that start with it must not take over the member list of another ensemble. If the last
 // zxid of the backup is below least, the snapshot has that zxid instead.
 func Extract(ctx context.Context, path, dir string, least int64) (m Manifest, snapshot string, err error) {
+	return extract(ctx, path, dir, func(Manifest) (int64, error) { return least, nil }, func(*tree.Tree) {})
+}
+
+// ExtractWithoutSessions is like [Extract], but the snapshot has no sessions and no ephemeral znodes. It calls least when
+// the backup is verified.
+func ExtractWithoutSessions(ctx context.Context, path, dir string, least func(Manifest) (int64, error)) (m Manifest, snapshot string, err error) {
+	return extract(ctx, path, dir, least, (*tree.Tree).KillSessions)
+}
+
+func extract(ctx context.Context, path, dir string, least func(Manifest) (int64, error), change func(*tree.Tree)) (m Manifest, snapshot string, err error) {
 	if m, err = unpack(ctx, path, dir); err != nil {
 		return m, "", err
 	}
@@ -56,7 +66,12 @@ func Extract(ctx context.Context, path, dir string, least int64) (m Manifest, sn
 	if n, ok := t.Get(tree.ConfigPath); ok && len(n.SharedData()) > 0 {
 		t.SetConfig([]byte{}, 0, 0)
 	}
-	t.SetLastZxid(max(t.LastZxid(), least))
+	zxid, err := least(m)
+	if err != nil {
+		return m, "", err
+	}
+	t.SetLastZxid(max(t.LastZxid(), zxid))
+	change(t)
 	digest := t.Digest()
 	if err := os.Remove(filepath.Join(dir, m.Files[0].Name)); err != nil {
 		return m, "", err

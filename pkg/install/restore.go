@@ -1,6 +1,7 @@
 package install
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ type Backup struct {
 	File   string
 	Bytes  int64  // size of its data without compression
 	SHA256 string // of the file; hex, lower case
+	Epoch  int64  // of its last transaction
 }
 
 // The steps of a restore. Each one begins when the previous one is done on all machines.
@@ -39,15 +41,16 @@ const restoreDir = ".zkctl-restore"
 type restore struct {
 	Backup
 	history uint64 // the number of the new history: see below
+	epoch   *sharedEpoch
 }
 
 // PlanRestore returns the changes that replace the data of the chosen servers by a backup. It changes nothing.
 //
 // The replaced data stays on the hosts. The servers get a new number for their history. Servers with different numbers
 // do not follow each other, so after an interruption, or if a host was not reached, the former and the restored data are
-// never mixed.
+// never mixed. All sessions expire, and zxids continue above all earlier ones.
 func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
-	r := restore{b, rand.Uint64()>>1 + 1}
+	r := restore{Backup: b, history: rand.Uint64()>>1 + 1, epoch: &sharedEpoch{s: s, known: b.Epoch}}
 	return s.plan(ctx, job{[]step{
 		{stepCopy, eachServer(r.copy)},
 		{stepStop, eachServer((*planner).stop)},
@@ -77,7 +80,7 @@ func (r restore) copy(p *planner, ctx context.Context, v inventory.Server) error
 	p.out.files = append(p.out.files, to)
 	p.add(v.Name, "copy the backup to "+v.Name, func(ctx context.Context) error {
 		user, group := p.m.owner(v)
-		if err := p.m.host.MkdirAll(ctx, dir, transport.FileMeta{Mode: 0o700, Owner: user, Group: group}); err != nil {
+		if _, err := p.s.restoreProgram(ctx, p.m, v); err != nil {
 			return err
 		}
 		if sum, err := p.m.host.SHA256(ctx, to); err == nil && sum == r.SHA256 {
@@ -95,16 +98,45 @@ func (r restore) copy(p *planner, ctx context.Context, v inventory.Server) error
 	return nil
 }
 
+// restoreProgram creates restoreDir, and returns the path of a zkctl on the host that can move data to a later epoch. Call
+// it before the servers stop, because it may fail or take long. The next call is quick.
+func (s *Session) restoreProgram(ctx context.Context, m *machine, v inventory.Server) (string, error) {
+	dir := path.Join(v.Paths.DataDir, restoreDir)
+	user, group := m.owner(v)
+	if err := m.host.MkdirAll(ctx, dir, transport.FileMeta{Mode: 0o700, Owner: user, Group: group}); err != nil {
+		return "", err
+	}
+	program := path.Join(dir, "zkctl")
+	if sum, err := m.host.SHA256(ctx, program); err != nil || sum != s.opts.Binary.SHA256 {
+		if program, err = s.programOn(ctx, m, v, dir); err != nil {
+			return "", err
+		}
+	}
+	res, err := m.host.Run(ctx, transport.Command{Argv: m.as(v, []string{program, "server", "restore", "--help"}), Dir: "/", Reads: true})
+	if err == nil && !bytes.Contains(res.Stdout, []byte("--epoch")) {
+		err = errors.New("it is an older version, which cannot move the data to a later epoch")
+	}
+	if err != nil {
+		return "", &problem.Problem{Op: "run " + program + " on", On: v.Name, Err: err, Do: "name this version of zkctl, built for that host, with --binary"}
+	}
+	return program, nil
+}
+
 // replace plans the replacement of the data.
 func (r restore) replace(p *planner, _ context.Context, v inventory.Server) error {
 	v = p.m.installed(v)
 	p.add(v.Name, fmt.Sprintf("restore the backup on %s; the present data move to %s", v.Name, path.Join(v.Paths.DataDir, "replaced-<time>")), func(ctx context.Context) error {
 		dir := path.Join(v.Paths.DataDir, restoreDir)
-		program, err := p.s.programOn(ctx, p.m, v, dir)
+		program, err := p.s.restoreProgram(ctx, p.m, v)
 		if err != nil {
 			return err
 		}
-		argv := []string{program, "server", "restore", "--config", v.ConfigFile(), "--history", strconv.FormatUint(r.history, 10), "--yes", path.Join(dir, "backup.tar.gz")}
+		next, err := r.epoch.get(ctx)
+		if err != nil {
+			return err
+		}
+		argv := []string{program, "server", "restore", "--config", v.ConfigFile(), "--history", strconv.FormatUint(r.history, 10),
+			"--epoch", strconv.FormatInt(next, 10), "--yes", path.Join(dir, "backup.tar.gz")}
 		_, err = p.m.host.Run(ctx, transport.Command{Argv: p.m.as(v, argv), Dir: "/"})
 		if err != nil {
 			return controller{m: p.m, v: v}.failed("restore", err)

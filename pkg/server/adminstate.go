@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
@@ -158,7 +159,11 @@ func (s *Server) restoreFrom(ctx context.Context, body io.Reader, standalone *qu
 	if info.HasDigest && info.DigestVersion == tree.DigestVersion && info.DigestZxid == info.LastZxid && info.Digest != t.Digest() {
 		return 0, fmt.Errorf("the snapshot's znodes have digest 0x%x, but it says 0x%x", t.Digest(), info.Digest)
 	}
-	return standalone.Restore(context.WithoutCancel(ctx), t, zab.Zxid(least))
+	next, err := epoch.Next(ctx, max(epoch.Of(least), epoch.Of(s.pipeline.LastZxid())))
+	if err != nil {
+		return 0, err
+	}
+	return standalone.Restore(context.WithoutCancel(ctx), t, zab.Zxid(epoch.FirstZxid(next)))
 }
 
 // saveTo writes the received data to a file. It returns errNoBody if there is none.

@@ -20,6 +20,7 @@ const module = "github.com/zkctl/zkctl/"
 func may() map[string][]string {
 	return map[string][]string{
 		"inventory":             {"pkg/authority", "pkg/spelling", "pkg/textfile"},
+		"internal/epoch":        {},
 		"templates":             {},
 		"pkg/four-letter":       {"pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
 		"pkg/client":            {"pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
@@ -50,7 +51,7 @@ func may() map[string][]string {
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/server/jute", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program",
-			"pkg/install/internal/takeover",
+			"pkg/install/internal/takeover", "internal/epoch",
 		},
 		"pkg/authority": {"pkg/server/storage/disk"},
 		"pkg/doctor":    {"pkg/four-letter", "pkg/server/condition", "pkg/server/config", "pkg/server/events", "pkg/server/zab"},
@@ -92,7 +93,7 @@ func may() map[string][]string {
 		},
 		"pkg/server/inspect": {
 			"pkg/server/proto", "pkg/server/txn", "pkg/server/tree", "pkg/server/storage", "pkg/server/storage/disk",
-			"pkg/server/storage/replaced",
+			"pkg/server/storage/replaced", "internal/epoch",
 		},
 		"pkg/server/audit":          {},
 		"pkg/server/auth":           {"pkg/server/proto", "pkg/server/auth/digestmd5"},

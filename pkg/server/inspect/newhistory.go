@@ -1,0 +1,75 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/zkctl/zkctl/internal/epoch"
+	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
+	"github.com/zkctl/zkctl/pkg/server/tree"
+)
+
+// NewHistory is like [ForceNewEnsemble], but it also replaces the history by one snapshot in a
+// later epoch, without sessions and without a member list. The server can then start with any
+// members, or standalone. The former files are set aside. The znodes are in version-2 at all times,
+// and after an error or a crash it can be called again. o.Name and o.Member are not used.
+func NewHistory(ctx context.Context, o RestoreOptions, next int64) error {
+	fsys := o.FS
+	if fsys == nil {
+		fsys = disk.OS{}
+	}
+	if o.LogDir == "" {
+		o.LogDir = o.DataDir
+	}
+	homes := slices.Compact([]string{o.DataDir, o.LogDir})
+	release, err := lockDirs(fsys, homes)
+	if err != nil {
+		return err
+	}
+	release() // the store takes the locks itself
+	if !hasFiles(fsys, homes) {
+		return fmt.Errorf("%w in %s: there is no snapshot and no log", ErrNoHistory, o.DataDir)
+	}
+	s, err := storage.Open(storage.Options{
+		DataDir: o.DataDir, LogDir: o.LogDir, ForceSync: true, TrustEmpty: o.TrustEmpty, NoMakeDirs: true, Member: true, FS: fsys, Logger: o.Logger,
+		Tree: tree.Options{ExtendedTypes: true},
+	})
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	r, err := s.Recover(ctx)
+	if err != nil {
+		return err
+	}
+	if r.Rejoin {
+		return fmt.Errorf("%w in %s: it was set aside, or never was there; this server can only copy it from another", ErrNoHistory, o.DataDir)
+	}
+	// The number changes first: with the later epoch and its former number, this server would win
+	// an election against former members that have more.
+	if err := s.KeepOrigin(storage.Origin{Database: storage.NewDatabase(), Alone: true}); err != nil {
+		return err
+	}
+	if err := s.WriteEpochs(storage.Epochs{Accepted: next, Current: next}); err != nil {
+		return err
+	}
+	t := r.Tree
+	t.SetLastZxid(max(epoch.FirstZxid(next), r.LastZxid+1))
+	t.KillSessions()
+	t.SetConfig([]byte{}, 0, 0)
+	digest := t.Digest()
+	if err := s.Install(t.Snapshot(), &digest); err != nil {
+		return err
+	}
+	return s.KeepMembers(storage.Members{})
+}
+
+// hasFiles reports whether the data directories have a snapshot or a log.
+func hasFiles(fsys disk.FS, homes []string) bool {
+	return slices.ContainsFunc(versionDirs(homes), func(dir string) bool {
+		snaps, logs, _ := storage.List(fsys, dir)
+		return len(snaps)+len(logs) > 0
+	})
+}

@@ -1,0 +1,71 @@
+package interop
+
+import (
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/ensemble"
+)
+
+// Each command that gives up writes moves the zxids above all earlier ones, and Apache's servers read the result.
+func TestLaterEpoch(t *testing.T) {
+	k := newKinds(t, []kind{ours, ours, ours}, apache)
+	e := k.start(t)
+	var last int64
+	grows := func(path string) {
+		t.Helper()
+		c := dial(t, e.Addr(1))
+		defer c.Close()
+		c.create(path, "", 0)
+		_, stat, err := c.Get(path)
+		if err != nil || stat.Czxid <= last || last != 0 && stat.Czxid>>32 < 1<<20 {
+			t.Fatalf("%s was created at %#x after %#x: %v", path, stat.Czxid, last, err)
+		}
+		last = stat.Czxid
+	}
+	zkctl := func(args ...string) {
+		t.Helper()
+		if out, err := exec.Command(ensemble.Binary(t), args...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+	}
+	on := func(sid int, verb string, args ...string) {
+		t.Helper()
+		zkctl(append([]string{"server", verb, "--config", filepath.Join(e.Dir(sid), "zoo.cfg"), "--yes"}, args...)...)
+	}
+	stop := func() {
+		e.WaitLevel()
+		for sid := 1; sid <= e.Len(); sid++ {
+			e.Stop(sid)
+		}
+	}
+	grows("/first")
+	stop()
+	dir := t.TempDir()
+	zkctl("snapshot", "create", "--to", dir, filepath.Join(e.Dir(1), "zkdata"), filepath.Join(e.Dir(1), "zkdatalog"))
+	snapshots, err := filepath.Glob(filepath.Join(dir, "snapshot.*"))
+	if err != nil || len(snapshots) != 1 {
+		t.Fatal(snapshots, err)
+	}
+
+	for _, flags := range [][]string{nil, {"--expire-sessions"}} {
+		on(1, "force-new-ensemble", flags...)
+		on(2, "rejoin", "--force")
+		on(3, "rejoin", "--force")
+		e.RestartAll()
+		e.WaitAll()
+		grows("/forced" + string(rune('a'+len(flags))))
+		stop()
+	}
+
+	for sid := 1; sid <= e.Len(); sid++ { // each reads the clock at another time
+		on(sid, "restore", "--history", "7", snapshots[0])
+	}
+	k.set(2, apache)
+	k.set(3, apache)
+	e.RestartAll()
+	e.WaitAll()
+	grows("/restored")
+	sameTrees(t, e)
+}
