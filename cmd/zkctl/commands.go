@@ -27,7 +27,7 @@ func commands(env environment) []*cli.Command {
 		clientsCommand(env), sessionsCommand(env), watchesCommand(env), pingCommand(env),
 		wordCommand(env),
 		purgeCommand(env),
-		backupCommand(env), restoreCommand(env),
+		backupCommand(env), restoreCommand(env), recoverCommand(env),
 		znodeCommand(env), shellCommand(env),
 		lockCommand(env), electCommand(env), registerCommand(env), membersCommand(env),
 		configCommand(env), benchCommand(env),

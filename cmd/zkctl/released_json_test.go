@@ -41,6 +41,7 @@ func jsonAnswers() map[string][]any {
 		"rename":                    {hostChangeReport{}, install.Event{}},
 		"replace":                   {hostChangeReport{}, install.Event{}},
 		"restart":                   {serviceReport{}, install.Event{}},
+		"recover":                   {recoverReport{}, install.Event{}},
 		"restore":                   {restoreReport{}, install.Event{}},
 		"rollback":                  {upgradeReport{}, install.Event{}},
 		"server config":             {effectiveConfig{}},

@@ -83,10 +83,21 @@ func hostDown(f Facts, s Server) (Finding, bool) {
 		Code: HostDown, What: fmt.Sprintf("the host cannot be reached, and its server does not answer: %v", s.Host.Err),
 		Advice: "check its power and network, then log in", Commands: commands(s.login()),
 	}
-	if f.managed(s) { // this is no command to run now, because it refuses a host that is not lost
+	switch { // these are no commands to run now, because the host may not be lost
+	case f.managed(s) && f.lostMajority():
+		found.Advice += ". If the hosts are lost for good, continue with the data that are left: zkctl recover " + f.Inventory
+	case f.managed(s):
 		found.Advice += ". If the host is lost, give its place to another one: zkctl replace " + s.Name + " " + f.Inventory + " --address ADDRESS"
 	}
 	return found, true
+}
+
+// lostMajority reports whether no quorum can form without the hosts that cannot be reached.
+func (f Facts) lostMajority() bool {
+	left := f.names(func(s Server) bool {
+		return s.Voter && (!isDown(s) || s.Host == nil || s.Host.Err == nil || s.Host.Refused)
+	})
+	return f.judge().Verdict == fourletter.Down && len(left) <= f.Voters/2 && len(f.Servers) > 1
 }
 
 // unknownHost: the server does not answer, and nothing is known about its host.

@@ -67,6 +67,9 @@ func noQuorum(f Facts) []Finding {
 			found.Commands = append(found.Commands, f.start(s))
 		}
 	}
+	if f.Inventory != "" && (f.lostMajority() || len(f.names(func(s Server) bool { return s.Voter && !s.reports(condition.WaitsForVoters) })) <= voters/2) {
+		found.Advice += ". If a majority has lost its hosts or its data for good, zkctl recover " + f.Inventory + " continues with the data that are left"
+	}
 	if len(running) > voters/2 {
 		found.Advice = "enough voters run. If a server has just stopped, the others elect a leader: look again in a few seconds. " +
 			"Else check that the quorum and election ports are open between them"

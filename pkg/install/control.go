@@ -52,7 +52,7 @@ func readRecord(ctx context.Context, h transport.Host, v inventory.Server) (reco
 
 // newRecord returns the record of a server that is started with these files.
 func (s *Session) newRecord(v inventory.Server, started map[string]string) record {
-	return record{Note: "Written by zkctl: what the server was started with.", Ensemble: v.Ensemble, Server: v.Name, Started: started, Alone: len(s.servers) == 1,
+	return record{Note: "Written by zkctl: what the server was started with.", Ensemble: v.Ensemble, Server: v.Name, Started: started, Alone: s.growsByRestart(v),
 		Former: formerMembers(s.records[v.Name], s.found[v.Name].conf.members, s.servers), Changes: HistoryFile(v)}
 }
 

@@ -319,7 +319,7 @@ func (s *Session) zooCfgAt(v inventory.Server, stage int) ([]byte, error) {
 	if s.listensOnAll(v) {
 		cfg.Config = append(cfg.Config, templates.Setting{Key: listenOnAllKey, Value: "true"})
 	}
-	if len(s.servers) > 1 {
+	if len(s.servers) > 1 || neverStandalone(v) {
 		for _, o := range s.servers {
 			if !s.lists(v, o) {
 				continue

@@ -24,6 +24,19 @@ func (e ensemble) remove() Answer {
 	case len(able) >= majority(len(voters)) || len(voters) == 2 && len(able) == 1:
 		return ensemble{all: e.filter(func(s Server) bool { return !e.chosen(s) })}.leaveAtOnce()
 	}
-	return refuse("start "+names(down)+" first, or remove "+plural(len(down), "it", "one of them")+" first; if their data is lost, see docs/recovery.md (Lost members)",
+	do := "start " + names(down) + " first, or remove " + plural(len(down), "it", "one of them") + " first"
+	if e.lacksQuorum() {
+		do = "start " + names(down) + " first" + orRecover
+	}
+	return refuse(do,
 		"without %s, %d of %d voters must serve, and %s %s not", names(leave), majority(len(voters)), len(voters), names(down), plural(len(down), "does", "do"))
+}
+
+// orRecover ends the advice for an ensemble that may have lost its majority.
+const orRecover = "; if a majority is lost for good, zkctl recover continues with the data that are left"
+
+// lacksQuorum reports whether too few voters are known to serve or to have data.
+func (e ensemble) lacksQuorum() bool {
+	able := e.filter(func(s Server) bool { return s.votes() && (s.Serves || s.hasData()) })
+	return len(able) < majority(len(e.filter(Server.votes)))
 }

@@ -16,7 +16,11 @@ func (e ensemble) replace() Answer {
 		return refuse("run zkctl remove "+names(gone)+", add the host to the inventory again, and run zkctl install",
 			"%s cannot lead without %s, which has no vote until it has copied the data", names(able), names(gone))
 	}
-	return refuse("start "+names(down)+" first; if "+plural(len(down), "its", "their")+" data is lost, see docs/recovery.md",
+	otherwise := "; if " + plural(len(down), "it is", "they are") + " lost, replace or remove " + plural(len(down), "it", "them") + " first"
+	if e.lacksQuorum() {
+		otherwise = orRecover
+	}
+	return refuse("start "+names(down)+" first"+otherwise,
 		"%d of %d voters must serve, and %s %s not", majority(len(voters)), len(voters), names(down), plural(len(down), "does", "do"))
 }
 

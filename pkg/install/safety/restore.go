@@ -7,7 +7,7 @@ func (e ensemble) restore() Answer {
 	taken := e.filter(func(s Server) bool { return s.votes() && e.chosen(s) && s.Reached })
 	if len(taken) < majority(len(voters)) {
 		left := e.filter(func(s Server) bool { return s.votes() && !(e.chosen(s) && s.Reached) })
-		return refuse("make more of these hosts reachable, and run the command without --only",
+		return refuse("make more of these hosts reachable, and run the command without --only; if they are lost for good, run zkctl recover first, or replace them in the inventory",
 			"%s would keep the present data, but %d of %d voters must get the backup", names(left), majority(len(voters)), len(voters))
 	}
 	return e.stop()

@@ -225,11 +225,11 @@ func (e ensemble) start() Answer {
 	case slices.ContainsFunc(e.all, Server.onlyInMemory):
 		do = rescueAdvice
 	case len(away) > 0:
-		do = "make " + names(away) + " reachable first: " + plural(len(away), "it", "they") + " could not be checked"
+		do = "make " + names(away) + " reachable first: " + plural(len(away), "it", "they") + " could not be checked" + orRecover
 	case alone:
 		do = "run the command without --only: a server that was standalone can lead the others only when all of them run"
 	case len(down) == 0 && len(able) > 0:
-		do = "make the data of " + names(able) + " the data of the ensemble, which may lack the last writes (see zkctl server force-new-ensemble --help on that host), or restore a backup on a majority of the servers"
+		do = "make the data of " + names(able) + " the data of the ensemble, which may lack the last writes (zkctl recover, or zkctl server force-new-ensemble on that host), or restore a backup on a majority of the servers"
 	case len(down) == 0:
 		do = "restore a backup on a majority of the servers, or add --start-empty to create an empty ensemble"
 	}
@@ -368,7 +368,11 @@ func (e ensemble) leaveAtOnce() Answer {
 			lostToo = ", and " + joinWords(lost) + plural(len(lost), " has", " have") + " no data"
 		}
 		atOnce := max(1, len(old)-majority(len(old))-len(lost))
-		return refuse(fmt.Sprintf("keep all but %d of them in the inventory, run zkctl install, and remove the next ones when all servers serve", atOnce),
+		do := fmt.Sprintf("keep all but %d of them in the inventory, run zkctl install, and remove the next ones when all servers serve", atOnce)
+		if !slices.ContainsFunc(e.all, func(s Server) bool { return s.Serves }) {
+			do += orRecover
+		}
+		return refuse(do,
 			"the ensemble has %d voters, and %s would leave it at once%s: data that only they have would be lost", len(old), joinWords(leave), lostToo)
 	}
 	return Answer{}

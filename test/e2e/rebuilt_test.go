@@ -1,0 +1,106 @@
+package e2e
+
+import (
+	"bufio"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// restoreOnRebuiltHosts restores one backup twice, each time on hosts that have lost everything. Lock tokens grow, and a
+// kazoo client that runs all the time gets a new session.
+func restoreOnRebuiltHosts(t *testing.T, w *world) {
+	hosts, dir := w.hosts()[:3], t.TempDir()
+	text := inventorySpec{}.text(hosts)
+	inv := w.installText(t, text)
+	next := w.kazoo(t, hosts)
+	last := max(next("zxid"), w.lockToken(t, hosts))
+	w.ok(t, "backup", "-i", inv, "--to", dir) // with the session of the client
+	files, err := filepath.Glob(filepath.Join(dir, "*.tar.gz"))
+	must(t, err)
+	for range 2 {
+		w.ok(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
+		last = max(last, w.lockToken(t, hosts))
+		w.bare(t)
+		w.ok(t, "restore", "-i", w.installText(t, text), "--yes", files[0])
+		token := w.lockToken(t, hosts)
+		if token <= last {
+			t.Fatalf("lock token %#x after %#x", token, last)
+		}
+		next("state LOST")
+		if zxid := next("zxid"); zxid <= last {
+			t.Fatalf("kazoo wrote at %#x after %#x", zxid, last)
+		}
+		last = token
+	}
+
+	// The session is in the backup and alive, but its later ephemeral znodes are not.
+	w.ok(t, "backup", "-i", inv, "--to", dir, "--keep", "1")
+	files, err = filepath.Glob(filepath.Join(dir, "*.tar.gz"))
+	must(t, err)
+	w.ok(t, "restore", "-i", inv, "--yes", files[0])
+	next("state LOST")
+	next("zxid")
+}
+
+func clientAddresses(hosts []*testbed.Host) string {
+	var list []string
+	for _, h := range hosts {
+		list = append(list, h.Addr.String()+":2181")
+	}
+	return strings.Join(list, ",")
+}
+
+// lockToken takes a lock and returns its token.
+func (w *world) lockToken(t *testing.T, hosts []*testbed.Host) int64 {
+	t.Helper()
+	r := w.ok(t, "lock", "/lock", "--servers", clientAddresses(hosts), "--", "sh", "-c", "echo $ZKCTL_LOCK_TOKEN")
+	token, err := strconv.ParseInt(strings.TrimSpace(r.stdout), 10, 64)
+	must(t, err)
+	return token
+}
+
+// kazoo starts testdata/kazoo_writer.py. next waits for a line with a prefix, and returns the number after it, if any.
+func (w *world) kazoo(t *testing.T, hosts []*testbed.Host) (next func(prefix string) int64) {
+	t.Helper()
+	const python = "/usr/bin/python3"
+	if exec.Command(python, "-c", "import kazoo").Run() != nil {
+		t.Skip("no kazoo: apt-get install python3-kazoo")
+	}
+	cmd := w.tb.Controller().Command(t.Context(), python, "testdata/kazoo_writer.py", clientAddresses(hosts))
+	in, err := cmd.StdinPipe()
+	must(t, err)
+	out, err := cmd.StdoutPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = in.Close()
+		_ = cmd.Wait() // the end of the test kills it
+	})
+	lines := make(chan string, 1000)
+	go func() {
+		for s := bufio.NewScanner(out); s.Scan(); {
+			w.log.Printf("kazoo: %s", s.Text())
+			lines <- s.Text()
+		}
+	}()
+	return func(prefix string) int64 {
+		t.Helper()
+		for deadline := time.After(patience); ; {
+			select {
+			case line := <-lines:
+				if rest, ok := strings.CutPrefix(line, prefix); ok {
+					n, _ := strconv.ParseInt(strings.TrimSpace(rest), 10, 64)
+					return n
+				}
+			case <-deadline:
+				t.Fatalf("kazoo did not print %q", prefix)
+			}
+		}
+	}
+}

@@ -1,0 +1,180 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// TestLostHosts covers the loss of most hosts, and of all of them.
+func TestLostHosts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it needs five hosts")
+	}
+	t.Parallel()
+	w := bootHosts(t, testbed.Plain, 5)
+	for _, s := range []scene{
+		{name: "restore on rebuilt hosts", run: restoreOnRebuiltHosts},
+		{name: "one of three", run: recoverOneOfThree},
+		{name: "two of five", run: recoverTwoOfFive},
+		{name: "observer", run: recoverFromObserver},
+	} {
+		t.Run(s.name, func(t *testing.T) {
+			w := w.scene(t)
+			w.bare(t)
+			s.run(t, w)
+		})
+	}
+}
+
+// installText installs an inventory and returns its path.
+func (w *world) installText(t *testing.T, text string) string {
+	t.Helper()
+	inv := filepath.Join(t.TempDir(), "hosts.yaml")
+	must(t, os.WriteFile(inv, []byte(text), 0o600))
+	w.ok(t, "install", "-i", inv, "--yes")
+	return inv
+}
+
+func readText(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	must(t, err)
+	return string(text)
+}
+
+// lose cuts the power of hosts. The function that it returns boots them again with their servers.
+func (w *world) lose(t *testing.T, hosts ...*testbed.Host) (back func()) {
+	t.Helper()
+	for _, h := range hosts {
+		must(t, h.Kill(t.Context()))
+	}
+	routes := func(verb string) { // they spare each command its time limit for a connection
+		for _, h := range hosts {
+			must(t, w.tb.Controller().Command(context.Background(), "ip", "route", verb, "unreachable", h.Addr.String()).Run())
+		}
+	}
+	routes("add")
+	reach := sync.OnceFunc(func() { routes("del") })
+	t.Cleanup(reach)
+	return func() {
+		reach()
+		for _, h := range hosts {
+			must(t, h.Boot(t.Context()))
+			if serverPID(t, h) == "" {
+				execIn(t, h, "for f in /etc/init.d/zkctl-*; do $f start; done; :")
+			}
+		}
+	}
+}
+
+// recoverOneOfThree: the survivor serves alone. The other two return and form a quorum, but do not reach its data. New hosts
+// make it an ensemble again.
+func recoverOneOfThree(t *testing.T, w *world) {
+	h := w.hosts()
+	inv := w.installText(t, inventorySpec{}.text(h[:3]))
+	k := w.keep(t, h[:1])
+	says(t, w.exits(t, 1, "recover", "-i", inv, "--yes").all(), "there is nothing to recover")
+	w.ok(t, "stop", "-i", inv, "--yes")
+	says(t, w.exits(t, 1, "recover", "-i", inv, "--yes").all(), "a quorum has its data", "zkctl start")
+	w.ok(t, "start", "-i", inv)
+	w.ok(t, "stop", "-i", inv, "--only", "h1", "--yes")
+	w.later(t)
+	before := w.lockToken(t, h[1:3])
+	back := w.lose(t, h[1], h[2])
+
+	says(t, w.zkctl(t, "doctor", "-i", inv).all(), "zkctl recover -i")
+	says(t, w.exits(t, 1, "remove", "h2", "-i", inv, "--yes").all(), "zkctl recover")
+	term := w.terminal(t, "recover", "-i", inv)
+	term.expect(t, "type the ensemble's name (e2e)")
+	term.send(t, "e2e")
+	says(t, term.end(t, 0), "h2  GIVEN UP", "h3  GIVEN UP", "last write", "they elect their own leader", "To grow it again")
+	saysNot(t, readText(t, inv), "h2", "h3")
+	k.check(t, inv, h[:1])
+	if after := w.lockToken(t, h[:1]); after <= before {
+		t.Errorf("lock token %#x after %#x", after, before)
+	}
+
+	back()
+	w.createOn(t, h[1:3], "/among-themselves")
+	must(t, os.WriteFile(inv, []byte(inventorySpec{}.text([]*testbed.Host{h[0], h[3], h[4]})), 0o600))
+	w.ok(t, "install", "-i", inv, "--yes")
+	k.check(t, inv, []*testbed.Host{h[0], h[3], h[4]})
+	w.hasNot(t, []*testbed.Host{h[0], h[3], h[4]}, "/among-themselves")
+}
+
+func (w *world) createOn(t *testing.T, hosts []*testbed.Host, path string) {
+	t.Helper()
+	conn, _ := w.connect(t, hosts)
+	defer conn.Close()
+	new(kept).create(t, conn, path)
+}
+
+// recoverTwoOfFive: with reconfigEnabled, the second survivor has more in its log than the first one. The recovery is killed
+// after each step. The lost hosts return, and are kept out.
+func recoverTwoOfFive(t *testing.T, w *world) {
+	h := w.hosts()
+	inv := w.installText(t, inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}}.text(h))
+	w.createOn(t, h[:1], "/first")
+	w.ok(t, "stop", "-i", inv, "--only", "h1", "--yes")
+	k := w.keep(t, h[1:2])
+	back := w.lose(t, h[2:]...)
+
+	var plan struct {
+		Source  string
+		Servers []struct{ Name, Fate string }
+	}
+	must(t, json.Unmarshal([]byte(w.ok(t, "recover", "-i", inv, "--dry-run", "-o", "json").stdout), &plan))
+	if got := fmt.Sprint(plan); got != "{h2 [{h1 copies} {h2 source} {h3 lost} {h4 lost} {h5 lost}]}" {
+		t.Errorf("the plan is %s", got)
+	}
+	for _, step := range []string{"start a new history", "reserve the ids", "start server h2"} {
+		term := w.terminal(t, "recover", "-i", inv, "--break-lock")
+		term.expect(t, "type the ensemble's name")
+		term.send(t, "e2e")
+		term.expect(t, step)
+		must(t, term.cmd.Process.Kill())
+		term.end(t, -1)
+	}
+	w.ok(t, "recover", "-i", inv, "--yes", "--break-lock")
+	k.check(t, inv, h[:2])
+
+	back()
+	w.createOn(t, h[2:], "/among-themselves")
+	w.ok(t, "restart", "-i", inv, "--yes") // an election
+	k.check(t, inv, h[:2])
+	w.hasNot(t, h[:2], "/among-themselves")
+	says(t, w.ok(t, "plan", "-i", inv).stdout, "nothing to do")
+}
+
+// recoverFromObserver: one voter is lost, another one has lost its data, and the third one everything. The observer has the
+// only copy.
+func recoverFromObserver(t *testing.T, w *world) {
+	h := w.hosts()
+	text := strings.Replace(inventorySpec{}.text(h[:4]), "name: h4,", "name: h4, role: observer,", 1)
+	inv := w.installText(t, text)
+	k := w.keep(t, h[3:4])
+	w.ok(t, "stop", "-i", inv, "--only", "h2", "--only", "h3", "--yes")
+	w.lose(t, h[0])
+	execIn(t, h[1], "rm -rf /var/lib/zkctl/*/version-2; /etc/init.d/zkctl-h2 start")
+	execIn(t, h[2], "rm -rf /etc/zkctl /var/lib/zkctl* /etc/init.d/zkctl-* "+hostBinary)
+
+	says(t, w.ok(t, "recover", "-i", inv, "--yes").stdout, "h4  SOURCE", "becomes a voter", "h2  copies    has no data")
+	k.check(t, inv, h[1:4])
+	saysNot(t, readText(t, inv), "h1", "observer")
+
+	// As if the run had ended before it changed the inventory.
+	pid, want := serverPID(t, h[3]), readText(t, inv)
+	must(t, os.WriteFile(inv, []byte(text), 0o600))
+	says(t, w.ok(t, "recover", "-i", inv, "--yes").stdout, "already serves")
+	if got := readText(t, inv); got != want || serverPID(t, h[3]) != pid {
+		t.Errorf("h4 was restarted, or the inventory is\n%s", got)
+	}
+}
