@@ -244,6 +244,10 @@ func (s *Session) open(pass gate.Pass) {
 	}
 }
 
+func (j job) has(name string) bool {
+	return slices.ContainsFunc(j.steps, func(st step) bool { return st.name == name })
+}
+
 // leaves reports whether a job only stops or removes servers.
 func (j job) leaves() bool {
 	return len(j.asks) == 1 && slices.Contains([]safety.Kind{safety.Stop, safety.Uninstall, safety.Delete}, j.asks[0])
@@ -252,7 +256,7 @@ func (j job) leaves() bool {
 // checkMounts refuses to start a server, or to write its data, while the file system of its data is missing. The server
 // would fill the file system below, and its own data would hide what it wrote as soon as the disk is back.
 func (s *Session) checkMounts(plan Plan) error {
-	if s.opts.StartEmpty || plan.job.leaves() {
+	if s.opts.StartEmpty || plan.job.leaves() || plan.job.has("rescue") { // a rescue asks the running server
 		return nil
 	}
 	var errs []error

@@ -43,13 +43,10 @@ const (
 )
 
 func (s *Session) effectOf(j job) effect {
-	has := func(name string) bool {
-		return slices.ContainsFunc(j.steps, func(st step) bool { return st.name == name })
-	}
 	switch {
-	case has(configurationStep) && has("start"):
+	case j.has(configurationStep) && j.has("start"):
 		return applies
-	case has("program") && s.opts.Binary != nil:
+	case j.has("program") && s.opts.Binary != nil:
 		return adopts
 	case j.leaves() && j.asks[0] != safety.Stop:
 		return removes
