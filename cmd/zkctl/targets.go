@@ -136,7 +136,7 @@ func parseServers(lists []string) ([]target, error) {
 }
 
 func (f *targetFlags) inventoryTargets(env environment) (string, []target, error) {
-	_, servers, err := loadServers(env, f.inventories.Value())
+	inv, servers, err := loadServers(env, f.inventories.Value())
 	if err != nil {
 		return "", nil, err
 	}
@@ -147,7 +147,7 @@ func (f *targetFlags) inventoryTargets(env environment) (string, []target, error
 		if err != nil {
 			return "", nil, err
 		}
-		targets[i] = target{name: s.Name, address: address, tls: conf, server: s}
+		targets[i] = target{name: s.Name, address: address, tls: conf, server: s, inventory: inv}
 	}
 	return servers[0].Ensemble, targets, nil
 }
