@@ -175,7 +175,8 @@ func (s *Session) checkIDs() error {
 func (i *inspector) ids(ctx context.Context) error {
 	for _, v := range i.m.servers {
 		at := slices.IndexFunc(i.s.claims, func(c claim) bool { return c.id == v.ID && c.address != addressOf(v) })
-		if at < 0 || i.s.own[v.Name] != 0 && !i.s.gate.identity.Replaced(v.Name) { // the id is new, or the server keeps it and only its address changed
+		keeps := i.s.own[v.Name] != 0 && !i.s.gate.identity.Replaced(v.Name) // only its address changes, or it is a copy
+		if at < 0 || keeps && i.s.found[v.Name].runs {
 			i.pass(v.Name, "%d", v.ID)
 			continue
 		}
@@ -191,6 +192,10 @@ func (i *inspector) ids(ctx context.Context) error {
 		if strings.HasSuffix(strings.TrimSpace(out), " open") {
 			i.find(v.Name, Fail, "with the former inventory, run zkctl replace NAME --address ADDRESS, which stops that server, or zkctl uninstall --only NAME; or give this server an id that was never used",
 				"id %d belongs to the server at %s, which still runs (%s)", v.ID, c.address, c.source)
+			continue
+		}
+		if keeps {
+			i.pass(v.Name, "%d", v.ID)
 			continue
 		}
 		i.find(v.Name, Warn, "make sure that the former server does not start again", "id %d belonged to the server at %s (%s)", v.ID, c.address, c.source)

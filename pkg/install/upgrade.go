@@ -26,6 +26,9 @@ type HostProgram struct {
 
 // Programs returns the zkctl programs of the chosen machines, in inventory order.
 func (s *Session) Programs(ctx context.Context) ([]HostProgram, error) {
+	if _, err := s.verdict(false); err != nil { // else a former host would only be reported as not installed
+		return nil, err
+	}
 	found := make([][]HostProgram, len(s.machines))
 	err := s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
 		var here []HostProgram
