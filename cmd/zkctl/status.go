@@ -175,7 +175,8 @@ func (s *survey) judge(statuses []fourletter.Status) {
 			voters++
 		}
 	}
-	if list, ok := s.memberList(statuses); ok {
+	list, known := s.memberList(statuses)
+	if known {
 		if voters > 0 {
 			voters = len(list.Voters())
 		}
@@ -184,7 +185,9 @@ func (s *survey) judge(statuses []fourletter.Status) {
 			statuses[i].NoVote = statuses[i].Role == fourletter.ModeFollower && s.ids[i] > 0 && !listed
 		}
 	}
-	s.Ensemble = fourletter.Evaluate(statuses, voters)
+	if s.Ensemble = fourletter.Evaluate(statuses, voters); known && s.Leader >= 0 {
+		s.judgeMembers(list)
+	}
 }
 
 // memberList returns the newest member list of a leader.
