@@ -126,8 +126,14 @@ func Write(ctx context.Context, h transport.Host, dir string, e Ensemble) error 
 	if err != nil {
 		return err
 	}
+	write := func() error {
+		return h.WriteFile(ctx, File(dir, e.ID), append(text, '\n'), transport.FileMeta{Mode: 0o600})
+	}
+	if err := write(); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	if err := h.MkdirAll(ctx, dir, transport.FileMeta{Mode: 0o700}); err != nil {
 		return err
 	}
-	return h.WriteFile(ctx, File(dir, e.ID), append(text, '\n'), transport.FileMeta{Mode: 0o600})
+	return write()
 }
