@@ -40,7 +40,7 @@ func (s *Server) runWithFiles(ctx context.Context) error {
 		wg.Go(func() { s.purgeLoop(writing) })
 	}
 	defer wg.Wait()
-	go watchFiles(writing, s.store, s.cfg.TickTime/2, stop) // not waited for, because the disk may hang
+	go watchFiles(writing, s.store, max(s.cfg.TickTime/2, time.Millisecond), stop) // not waited for, because the disk may hang
 	err := s.runConsensus(writing)
 	stop(err)
 	if ctx.Err() != nil {
@@ -111,11 +111,11 @@ func (s *Server) keepTree(ctx context.Context, gone *storage.GoneError) error {
 }
 
 func (s *Server) reportGone(gone *storage.GoneError, zxid int64) {
-	do := "do not stop this process; zkctl restart --rescue -i INVENTORY writes its data to disk again (without an inventory: zkctl server restart --rescue --config " + s.cfg.File + ")"
+	first, flags := "do not stop this process; to write its data to disk again", "--rescue"
 	if gone.OtherDisk {
-		do = "do not stop this process; mount the disk as before, and the server continues; if the disk is lost: zkctl restart --rescue --new-disk -i INVENTORY" +
-			" (without an inventory: zkctl server restart --rescue --new-disk --config " + s.cfg.File + ")"
+		first, flags = "do not stop this process; mount the disk as before, and the server continues; if the disk is lost", "--rescue --new-disk"
 	}
+	do := fmt.Sprintf("%s: zkctl restart %s -i INVENTORY, or on this host: zkctl server stop %[2]s --config %s, and start the server", first, flags, s.cfg.File)
 	s.conditions.Set(condition.FilesGone, fmt.Sprintf("%v; the server has stopped serving, and keeps its data up to 0x%x in memory", gone, zxid), do)
 }
 
