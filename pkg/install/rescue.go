@@ -107,13 +107,16 @@ func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) 
 }
 
 // snapshotFromMemory copies the tree of the server with the highest zxid among the chosen ones whose files are gone. found is
-// false if there is no such server.
+// false if there is no such server, or if a chosen one serves.
 func (s *Session) snapshotFromMemory(ctx context.Context, dir string) (snap Snapshot, found bool, err error) {
 	var best inventory.Server
 	var highest int64
 	var silent []string
 	servers, statuses := s.statuses(ctx)
 	for i, v := range servers {
+		if statuses[i].State == fourletter.Serving && !statuses[i].ReadOnly && s.chosen(v) {
+			return snap, false, nil // it has newer data
+		}
 		state := s.inMemoryOf(ctx, v, statuses[i])
 		if m := s.machineOf(v.Name); state == nil || !s.chosen(v) || m == nil || m.host == nil {
 			silent = append(silent, v.Name)

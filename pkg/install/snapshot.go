@@ -67,6 +67,9 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 		}
 		s.events.reportFailure(PhaseCopy, v.Name, "make a snapshot", err)
 	}
+	if snap, found, err := s.snapshotFromMemory(ctx, dir); found { // they may have noticed meanwhile that their files are gone
+		return snap, err
+	}
 	return Snapshot{}, errors.Join(errs...)
 }
 

@@ -44,6 +44,11 @@ func TestLocalRescue(t *testing.T) {
 	for _, args := range [][]string{{"stop"}, {"stop", "--only", "zk1"}, {"restart"}, {"restart", "--at-once"}, {"install"}, {"install", "--start-empty"}, {"uninstall"}} {
 		says(t, d.exits(t, 1, append(args, "-i", inv, "--yes")...).stderr, "only in memory", "zkctl restart --rescue")
 	}
+	program, err := os.ReadFile(d.bin)
+	must(t, err)
+	other := filepath.Join(t.TempDir(), "zkctl")
+	must(t, os.WriteFile(other, append(program, 0), 0o755))
+	says(t, d.exits(t, 1, "upgrade", "-i", inv, "--binary", other, "--yes").stderr, "only in memory")
 	backups := t.TempDir()
 	says(t, d.exits(t, 0, "backup", "-i", inv, "--to", backups).all(), "from its memory")
 	for _, dir := range dirs {
@@ -53,7 +58,7 @@ func TestLocalRescue(t *testing.T) {
 	}
 
 	d.exits(t, 0, "restart", "-i", inv, "--rescue", "--yes")
-	d.exits(t, 0, "status", "-i", inv)
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").stdout, "nothing to do") // no small file is missing
 	says(t, d.exits(t, 0, "znode", "get", "-i", inv, "/kept").stdout, "acknowledged")
 	says(t, d.exits(t, 0, "restart", "-i", inv, "--rescue", "--yes").stdout, "nothing to do")
 

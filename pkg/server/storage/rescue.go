@@ -39,7 +39,8 @@ type rescueHome struct {
 }
 
 type rescueFile struct {
-	Name string      `json:"name"` // relative to dataDir
+	Name string      `json:"name"` // relative to its home
+	Home int         `json:"home"` // index in Homes
 	Mode fs.FileMode `json:"mode"`
 	Data []byte      `json:"data"`
 }
@@ -61,11 +62,14 @@ func (s *Store) SendRescue(w io.Writer, snap Snapshotter, digest *uint64) error 
 		head.Homes = append(head.Homes, rescueHome{home, d.device})
 	}
 	for path, f := range s.watch.copies() {
-		name, err := filepath.Rel(filepath.Dir(s.snapDir), path)
-		if err != nil {
-			return err
+		file := rescueFile{Name: filepath.Base(path), Mode: f.mode, Data: f.data}
+		switch filepath.Dir(path) {
+		case s.snapDir:
+			file.Name = filepath.Join(VersionDir, file.Name)
+		case filepath.Dir(s.logDir):
+			file.Home = len(head.Homes) - 1
 		}
-		head.Files = append(head.Files, rescueFile{name, f.mode, f.data})
+		head.Files = append(head.Files, file)
 	}
 	if err := json.NewEncoder(w).Encode(head); err != nil {
 		return err
@@ -93,7 +97,8 @@ func ReadRescue(r io.Reader) (*Rescue, error) {
 	}
 	for _, f := range out.head.Files {
 		name := strings.TrimPrefix(f.Name, VersionDir+"/")
-		if name != filepath.Base(name) || name == VersionDir || !filepath.IsLocal(name) || !worthCopying(name) {
+		if name != filepath.Base(name) || name == VersionDir || !filepath.IsLocal(name) || name == "." || !worthCopying(name) ||
+			f.Home < 0 || f.Home >= len(out.head.Homes) {
 			return nil, fmt.Errorf("receive the server's data: unexpected file %q", f.Name)
 		}
 	}
@@ -155,7 +160,7 @@ func (r *Rescue) Save(o RescueOptions) (zxid int64, aside []string, err error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	if err := r.saveFile(o, work, rescueFile{filepath.Join(VersionDir, RejoiningName), 0o644, r.accepted()}); err != nil {
+	if err := r.saveFile(o, work, rescueFile{Name: filepath.Join(VersionDir, RejoiningName), Mode: 0o644, Data: r.accepted()}); err != nil {
 		return 0, nil, err
 	}
 	if aside, err = o.setAside(); err != nil {
@@ -208,10 +213,16 @@ func (r *Rescue) saveFile(o RescueOptions, work string, f rescueFile) error {
 	if err := disk.WriteAtomic(disk.OS{}, path, f.Data, f.Mode.Perm()); err != nil {
 		return err
 	}
+	to := filepath.Join(o.Dirs[f.Home], f.Name)
 	if err := os.Chmod(path, f.Mode.Perm()); err != nil {
 		return err
 	}
-	return o.place(path, filepath.Join(o.Dirs[0], f.Name))
+	if f.Home > 0 { // it may be copied to another file system, which must not follow a link
+		if err := os.Remove(to); err != nil && !notExist(err) {
+			return err
+		}
+	}
+	return o.place(path, to)
 }
 
 // place moves a file durably, and gives it to the server.

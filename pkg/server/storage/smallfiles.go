@@ -13,9 +13,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
-// A watched Store keeps a copy of the small files in dataDir and its version-2, such as myid and the
-// epochs, so that a rescue can write them again. It has no list of them: it copies what it finds
-// there, and what it reads or writes itself.
+// A watched Store keeps a copy of the small files in dataDir, its version-2 and dataLogDir, such as
+// myid and the epochs, so that a rescue can write them again. It has no list of them: it copies what
+// it finds there, and what it reads or writes itself.
 
 const (
 	smallLimit  = 4 << 20  // in bytes, of a file that the Store uses
@@ -40,7 +40,7 @@ type smallFile struct {
 // worthCopying reports whether a file of that name belongs into a rescued directory. Snapshots, logs
 // and the files that describe them do not, nor do those of the running process.
 func worthCopying(name string) bool {
-	for _, prefix := range []string{snapshotPrefix, logPrefix, partialPrefix, "zkctl.events", "zkctl.log", "."} {
+	for _, prefix := range []string{snapshotPrefix, logPrefix, partialPrefix, "zkctl.events", "zkctl.log"} {
 		if strings.HasPrefix(name, prefix) {
 			return false
 		}
@@ -49,8 +49,14 @@ func worthCopying(name string) bool {
 		!slices.Contains([]string{reachedName, intentName, RejoiningName, updatingName, "initialize"}, name)
 }
 
-// smallDirs returns dataDir and its version-2.
-func (w *watcher) smallDirs() []string { return []string{filepath.Dir(w.dirs[0].path), w.dirs[0].path} }
+// smallDirs returns the directories with small files.
+func (w *watcher) smallDirs() []string {
+	dirs := []string{w.dirs[0].path}
+	for _, d := range w.dirs {
+		dirs = append(dirs, filepath.Dir(d.path))
+	}
+	return dirs
+}
 
 func (w *watcher) isSmall(path string) bool {
 	return slices.Contains(w.smallDirs(), filepath.Dir(path)) && worthCopying(filepath.Base(path))

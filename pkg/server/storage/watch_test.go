@@ -82,7 +82,7 @@ func TestCheckAndRescue(t *testing.T) {
 	} {
 		t.Run(script, func(t *testing.T) {
 			s, o, dir := watched(t)
-			sh(t, dir, "echo mine >data/notes")
+			sh(t, dir, "echo mine >data/notes; echo marked >log/.mark")
 			if err := s.Check(); err != nil {
 				t.Fatal(err)
 			}
@@ -98,7 +98,7 @@ func TestCheckAndRescue(t *testing.T) {
 				if _, _, err := rescueOf(t, s, 0).Save(RescueOptions{Dirs: []string{o.DataDir, o.LogDir}}); err != nil {
 					t.Fatal(err)
 				}
-				sh(t, dir, `[ "$(cat data/myid data/notes)" = "3`+"\n"+`mine" ]`)
+				sh(t, dir, `[ "$(cat data/myid data/notes)" = "3`+"\n"+`mine" ]; grep -q marked log/.mark`)
 			}
 			_ = s.Close() // it reports the missing log
 			o.Member = true
@@ -221,8 +221,8 @@ func TestRescueKeepsFiles(t *testing.T) {
 }
 
 func TestRescueTakesOnlyPlainNames(t *testing.T) {
-	for _, name := range []string{"../x", "/x", "a/b", "version-2", "version-2/../../x", "version-2/log.1", ""} {
-		if _, err := ReadRescue(strings.NewReader(`{"files":[{"name":"` + name + `"}]}` + "\n")); err == nil {
+	for _, name := range []string{"../x", "/x", "a/b", "version-2", "version-2/../../x", "version-2/log.1", "", "."} {
+		if _, err := ReadRescue(strings.NewReader(`{"homes":[{}],"files":[{"name":"` + name + `"}]}` + "\n")); err == nil {
 			t.Errorf("%q is accepted", name)
 		}
 	}
