@@ -78,7 +78,7 @@ func (f Facts) refuses(command string) bool {
 		return true
 	case verb == "install" && len(f.Gate.Undone) > 0:
 		return true
-	case !slices.Contains([]string{"install", "start", "restart", "upgrade"}, verb):
+	case !slices.Contains([]string{"install", "start", "restart", "upgrade"}, verb), slices.Contains(words, "--rescue"):
 		return false
 	case only >= 0 && only+1 < len(words):
 		return f.Gate.Missing[words[only+1]] != ""
