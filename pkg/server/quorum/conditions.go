@@ -67,10 +67,15 @@ func foreignServer(s zab.Status) (text, do string) {
 // replaced describes a server whose id belongs to another one.
 func replaced(s zab.Status) (text, do string) {
 	other := "another server"
-	if a := s.ReplacedBy.Address; a != "" {
+	a := s.ReplacedBy.Address
+	if isDialable(a) {
 		other = "the server at " + a
 	}
-	if s.NoVote {
+	switch {
+	case !s.NoVote && a == s.Address:
+		return fmt.Sprintf("a newer data directory has had the id of this server, also with the address %s: this one is an older copy, or was replaced, so it takes no part", a),
+			condition.StopDuplicate + " if another machine runs with its id; otherwise stop it, run zkctl server rejoin, and start it"
+	case s.NoVote:
 		return fmt.Sprintf("this server has no data, and %s was already running with its id, so this one takes no part", other),
 			condition.StopDuplicate + ", or correct its myid; to make it the member instead, stop the other one for good and restart this one"
 	}
@@ -86,7 +91,7 @@ func duplicateServer(s zab.Status) (text, do string) {
 	var all []string
 	for _, d := range s.Duplicates {
 		text := fmt.Sprintf("a replaced or copied server with the id %d runs at %s and is kept out", d.Sid, whereIs(d))
-		if d.Holder != "" {
+		if isDialable(d.Holder) {
 			text += fmt.Sprintf(" (the member is at %s)", d.Holder)
 		}
 		all = append(all, text)
@@ -97,10 +102,15 @@ func duplicateServer(s zab.Status) (text, do string) {
 // whereIs returns the address of a refused server. The one in its own member list says nothing if it
 // is a wildcard, or was copied with the data directory.
 func whereIs(d zab.Duplicate) string {
-	if d.Source != "" && (d.Address == d.Holder || len(usableAddresses(strings.Split(d.Address, "|"))) == 0) {
+	if d.Source != "" && (d.Address == d.Holder || !isDialable(d.Address)) {
 		return d.Source
 	}
 	return d.Address
+}
+
+// isDialable reports whether the addresses of a server, as zab has them, are more than wildcards.
+func isDialable(addresses string) bool {
+	return len(usableAddresses(strings.Split(addresses, "|"))) > 0
 }
 
 // waitsForVoters describes a server that may not vote, or not yet.

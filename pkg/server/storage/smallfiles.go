@@ -86,7 +86,7 @@ func readSmall(path string, limit int64) (smallFile, error) {
 // its next start, at which anybody can write it again.
 func (w *watcher) use(path string, f smallFile) {
 	name := filepath.Base(path)
-	f.used, f.needed = true, len(f.data) > 0 && name != OriginCopyName && name != myidName
+	f.used, f.needed = true, len(f.data) > 0 && name != OriginCopyName && name != IncarnationsName && name != myidName
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.small[path] = f

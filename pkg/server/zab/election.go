@@ -78,7 +78,7 @@ func (p *Peer) startElection() {
 		p.election.standTicks = p.cfg.InitLimit
 	}
 	if abstains {
-		p.election.standTicks = 2 * p.cfg.TickTime
+		p.election.standTicks = p.cfg.TickTime + 4*(p.cfg.FinalizeWait+p.cfg.NotifyMin)
 	}
 	p.propose(initial)
 	p.countVotes()

@@ -95,12 +95,13 @@ func (p *Peer) losesVote(sid Sid) bool { return p.members.IsObserver(sid) && p.w
 // of the former list have all committed transactions, so they can elect one of themselves.
 func (p *Peer) tickOpposed() bool {
 	e, self := p.election, p.cfg.Self
-	opposes := func(sid Sid) bool {
-		h, heard := e.heard[sid]
-		return heard && (h == hasHistory || h == wroteAlone) && p.wasVoter(sid) && e.cast[sid].Vote != e.proposal
+	couldVote := func(sid Sid) bool {
+		_, heard := e.heard[sid]
+		return heard && p.wasVoter(sid) && p.lastVotes[sid].Leader != None
 	}
 	isNew := slices.ContainsFunc(p.formerLists, func(m *Membership) bool { return !m.IsVoter(self) })
-	if !isNew || e.proposal.Leader != self || e.finalize > 0 || !slices.ContainsFunc(p.voters(), opposes) {
+	votes := func(sid Sid) bool { return e.cast[sid].Vote == e.proposal || couldVote(sid) }
+	if !isNew || e.proposal.Leader != self || e.finalize > 0 || !p.hasQuorum(votes) {
 		e.opposed = 0
 		return false
 	}

@@ -133,6 +133,8 @@ func (r Roster) retires(sid Sid, s *Identity) bool {
 		return false
 	case holder.Rival == s.Run:
 		return true
+	case s.Database != r.Database && s.Database != 0: // the numbers of another history say nothing
+		return false
 	case number != 0 && s.Database == r.Database:
 		return number < holder.Number
 	case s.NoVote || s.Epoch == 0: // a new directory, see admission.go

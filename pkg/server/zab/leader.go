@@ -315,8 +315,9 @@ func (p *Peer) hasLearnerQuorum(in func(*learner) bool) bool {
 
 // mayAck reports whether a learner acknowledges proposals. When zoo.cfg changes server by
 // server, a voter of our list may follow as an observer. With [Config.Reconfig], all servers
-// have the same list, and an observer that has become a voter joins again at once.
-func (p *Peer) mayAck(l *learner) bool { return !l.observer || p.cfg.Reconfig }
+// have the same list, and an observer that has become a voter joins again at once. A
+// learner that waits for its admission cannot replace the voters that it waits for.
+func (p *Peer) mayAck(l *learner) bool { return (!l.observer || p.cfg.Reconfig) && !l.waits() }
 
 // startSync brings a learner to our committed state and starts to send it proposals.
 // Uncommitted proposals follow NEWLEADER, see the package comment.

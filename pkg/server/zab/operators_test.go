@@ -3,6 +3,7 @@ package zab
 import (
 	"flag"
 	"fmt"
+	"math"
 	"math/rand"
 	"slices"
 	"strings"
@@ -57,12 +58,16 @@ func operate(seed int64, trace func(string, ...any), did map[string]int) error {
 		o.trace = trace
 	}
 	o.config.NewDatabase = 2
+	o.runs = uint64(seed % 2)
 	o.begin()
 	trouble := rnd.Intn(30) // faults per 1000 moves
 	for i := 0; i < *stepsFlag && len(o.faults) == 0; i++ {
 		o.config.NewDatabase = rnd.Uint64() | 1
 		if rnd.Intn(300) == 0 {
 			o.work()
+			if n := o.nodes[i%len(o.nodes)]; seed%4 == 1 { // a rollback or an upgrade, from its next start on
+				n.older = !n.older
+			}
 		} else {
 			o.move(trouble)
 		}
@@ -205,7 +210,7 @@ func (o *operators) wipe(n *node) {
 	}
 	n.lost = append(n.lost, n.disk)
 	n.reached = max(n.reached, n.epochs.Current)
-	n.foreign = false
+	n.foreign, n.roster = false, Roster{}
 	n.disk, n.files, n.base, n.whole, n.epochs, n.origin = nil, nil, 0, 0, Epochs{}, Origin{}
 	n.rejoin, n.empty = true, true
 }
@@ -238,7 +243,8 @@ func (o *operators) bringBack(n *node) {
 		n.crash(0)
 	}
 	n.disk, n.files, n.base, n.whole, n.epochs, n.origin = before.disk, before.files, before.base, before.whole, before.epochs, before.origin
-	n.rejoin, n.empty, n.foreign = before.rejoin, before.empty, before.foreign
+	n.rejoin, n.empty, n.foreign, n.roster = before.rejoin, before.empty, before.foreign, before.roster
+	n.returned = true
 	delete(o.old, n.sid)
 }
 
@@ -288,10 +294,11 @@ func (o *operators) repair() {
 		list[i] = n.sid
 	}
 	for _, n := range o.nodes {
+		n.older = false
 		o.give(n, list)
 	}
 	for _, n := range o.nodes {
-		if n.foreign {
+		if n.foreign || n.returned && o.isRetired(n) {
 			o.wipe(n)
 			n.empty = false
 		}
@@ -311,6 +318,12 @@ func (o *operators) repair() {
 	}
 	o.recover()
 	o.did["recovered"]++
+}
+
+// isRetired reports whether another disk shows that a later one has had the id of n.
+func (o *operators) isRetired(n *node) bool {
+	self := &Identity{Roster: n.roster, Epoch: n.epochs.Current, NoVote: !n.votes(), Run: math.MaxUint64}
+	return slices.ContainsFunc(o.nodes, func(other *node) bool { return other.roster.retires(n.sid, self) })
 }
 
 // votes reports whether a server may vote, according to its disk.

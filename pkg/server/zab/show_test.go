@@ -2,6 +2,8 @@ package zab
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -17,6 +19,11 @@ func show(p Packet) string {
 		return fmt.Sprintf("%s epoch %d", head, p.Epoch)
 	case AckEpoch:
 		return fmt.Sprintf("%s %s current %d", head, dotted(p.Zxid), p.Epoch)
+	case Record:
+		if p.Zxid != 0 {
+			head += " grants " + dotted(p.Zxid)
+		}
+		return head + showRoster(p.Sender.Roster)
 	case UpToDate:
 		return head
 	case HandOver:
@@ -48,6 +55,9 @@ func (n *node) describe(r Ready) {
 	if r.Role != nil {
 		add("%s", showPlace(*r.Role))
 	}
+	if r.Roster != nil {
+		add("incarnations%s", showRoster(*r.Roster))
+	}
 	if r.Truncate != nil {
 		add("truncate to %s", dotted(*r.Truncate))
 	}
@@ -75,6 +85,14 @@ func (n *node) describe(r Ready) {
 	if len(what) > 0 {
 		n.trace("  %d: %s", n.sid, strings.Join(what, "; "))
 	}
+}
+
+func showRoster(r Roster) string {
+	var b strings.Builder
+	for _, sid := range slices.Sorted(maps.Keys(r.Servers)) {
+		fmt.Fprintf(&b, " %d=%s", sid, dotted(r.Servers[sid].Number))
+	}
+	return b.String()
 }
 
 func showPlace(c RoleChange) string {

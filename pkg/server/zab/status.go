@@ -22,6 +22,7 @@ type Status struct {
 
 	Witnesses []Sid // observers with the ensemble's history, while this server and all voters it heard from have none
 
+	Address    string       // this server's own, see Identity
 	ReplacedBy *Incarnation // the server that has this one's id, so that this one takes no part; else nil
 	Duplicates []Duplicate  // servers that are refused because others have their ids
 }
@@ -42,7 +43,7 @@ func (p *Peer) Status() Status {
 		LastLogged: p.history.logged, LastCommitted: p.history.committed,
 		Vote: p.currentVote(), Round: p.round, Members: p.members,
 		Origin: p.origin, Foreign: maps.Clone(p.foreign), NoVote: p.noVote, Silent: p.silent(), Witnesses: p.witnesses(),
-		ReplacedBy: p.ids.replacedBy, Duplicates: p.duplicates(),
+		Address: p.address(), ReplacedBy: p.ids.replacedBy, Duplicates: p.duplicates(),
 	}
 	if p.leading != nil {
 		for _, l := range p.leading.learners {

@@ -25,6 +25,7 @@ import (
 //	disk SID empty                               delete everything on the disk
 //	disk SID log=(0.1,0.2) alone                 the server was standalone until now
 //	disk SID ... database=N                      number of the history
+//	swap SID                                     exchange the disk with a spare one, which is empty at first
 //	start SID... [window=N]                      start servers from their disks
 //	crash SID [keep=N]                           crash; N of the pending disk operations survive
 //	cut SID SID, heal SID SID                    interrupt or restore the network between two servers
@@ -55,7 +56,8 @@ func TestTraces(t *testing.T) {
 // tracer runs the commands of one file.
 type tracer struct {
 	*world
-	out strings.Builder
+	kept node // see swap
+	out  strings.Builder
 }
 
 func (tr *tracer) run(t *testing.T, d *datadriven.TestData) string {
@@ -67,7 +69,7 @@ func (tr *tracer) run(t *testing.T, d *datadriven.TestData) string {
 	commands := map[string]func(*testing.T, *datadriven.TestData){
 		"disk": tr.setDisk, "start": tr.start, "crash": tr.crash, "cut": tr.cut, "heal": tr.heal, "break": tr.breakLink,
 		"tick": tr.tick, "mail": tr.deliverMail, "deliver": tr.deliver, "lose": tr.lose, "list": tr.list, "sync": tr.sync,
-		"propose": tr.propose, "handover": tr.handOver, "settle": tr.settle, "state": tr.state,
+		"propose": tr.propose, "handover": tr.handOver, "settle": tr.settle, "state": tr.state, "swap": tr.swap,
 	}
 	command := commands[d.Cmd]
 	if command == nil {
@@ -116,6 +118,9 @@ func (tr *tracer) ensemble(t *testing.T, d *datadriven.TestData) {
 	c.ForceSnap = d.HasArg("forcesnap")
 	c.NewDatabase = uint64(number(t, d, "database", 0))
 	tr.world = newWorld(c)
+	if d.HasArg("incarnations") {
+		tr.runs = 1
+	}
 	if d.HasArg("lists") {
 		tr.lists = map[string]*Membership{}
 	}
@@ -142,6 +147,15 @@ func (tr *tracer) setDisk(t *testing.T, d *datadriven.TestData) {
 	n.empty = d.HasArg("empty")
 	n.rejoin = d.HasArg("rejoin") || n.empty
 	n.origin = Origin{Database: uint64(number(t, d, "database", 0)), Alone: d.HasArg("alone")}
+}
+
+func (tr *tracer) swap(_ *testing.T, d *datadriven.TestData) {
+	n, spare := tr.node(sids(d)[0]), tr.kept
+	if spare.world == nil {
+		spare = node{world: tr.world, sid: n.sid, rejoin: true, empty: true}
+	}
+	spare.lost = append(spare.lost, n.disk)
+	tr.kept, *n = *n, spare
 }
 
 func (tr *tracer) list(t *testing.T, d *datadriven.TestData) {
@@ -320,6 +334,10 @@ func (tr *tracer) state(*testing.T, *datadriven.TestData) {
 			continue
 		}
 		st := n.peer.Status()
+		if by := st.ReplacedBy; by != nil {
+			tr.print("%d: replaced by incarnation %s", n.sid, dotted(by.Number))
+			continue
+		}
 		mode := ""
 		if st.Sync != SyncNone {
 			mode = ", by " + st.Sync.String()

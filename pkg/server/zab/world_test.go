@@ -22,6 +22,7 @@ type world struct {
 	leaders map[int64]Sid          // epoch -> its established leader
 	served  *Membership            // membership with which the last leader serves; only used if lists is not nil
 	lists   map[string]*Membership // by text, if each server has its own member list; otherwise nil
+	runs    uint64                 // number of the last process that has incarnations; 0 if no server has them
 	faults  []string               // violated guarantees
 	trace   func(format string, args ...any)
 }
@@ -42,10 +43,13 @@ type node struct {
 	rejoin    bool         // the history is lost until there is a current epoch
 	empty     bool         // in addition, nothing is known about a previous history
 	origin    Origin       // on disk
+	roster    Roster       // on disk
+	older     bool         // it starts as a release without incarnations
 	list      []Sid        // voters in its zoo.cfg; nil means all
 	observers []Sid        // in that zoo.cfg
 	lost      [][]Proposal // contents of the disks that were replaced
 	foreign   bool         // the serving servers have given up its history
+	returned  bool         // one of its replaced disks was put back
 	reached   int64        // the highest currentEpoch on the replaced disks
 	todo      []diskWork   // pending disk work
 	log       []Proposal   // contents of the disk after todo is done
@@ -104,6 +108,10 @@ func (n *node) start(window int) {
 	if n.lists != nil {
 		n.goBy(&c)
 	}
+	if n.runs > 0 && !n.older {
+		n.runs++
+		c.Run, c.Roster = n.runs, n.roster
+	}
 	c.Window = slices.Clone(n.disk[max(0, len(n.disk)-window):])
 	if m := n.members; m != nil {
 		c.Ensemble, c.Version, c.Addresses = m.Ensemble, m.Version, m.Addresses
@@ -158,6 +166,7 @@ func (n *node) write(r diskWork, keep int) int {
 			keep--
 		}
 	}
+	do(r.Roster != nil, func() { n.roster = *r.Roster })
 	do(r.Truncate != nil, func() {
 		if *r.Truncate < n.whole {
 			n.fault("%d: truncates to %v, its history begins with a snapshot of %v", n.sid, *r.Truncate, n.whole)
@@ -481,7 +490,26 @@ func (w *world) deliverMail(r route) {
 	if w.mail[r] = w.mail[r][1:]; len(w.mail[r]) == 0 {
 		delete(w.mail, r)
 	}
-	w.step(p)
+	if w.accepts(p) {
+		w.step(p)
+	}
+}
+
+// accepts screens the first packet of a connection, if the servers have incarnations.
+func (w *world) accepts(p Packet) bool {
+	if w.runs == 0 {
+		return true
+	}
+	n := w.node(p.To)
+	answer, err := n.peer.Screen(p)
+	if err != nil {
+		w.trace("%s\n  refused: %v", show(p), err)
+	}
+	if answer != nil {
+		n.send(*answer)
+	}
+	n.collect()
+	return err == nil
 }
 
 func (w *world) step(p Packet) {
@@ -522,7 +550,7 @@ func (w *world) deliverUp(l *link) {
 	l.toLeader = l.toLeader[1:]
 	n := w.node(l.leader)
 	if !l.known {
-		if n.place.Role != Leading {
+		if n.place.Role != Leading || !w.accepts(p) {
 			w.breakLink(l)
 			return
 		}
