@@ -58,7 +58,7 @@ func (p *planner) startInstalled(ctx context.Context, v inventory.Server, again 
 	if now["zkctl"], err = p.m.host.SHA256(ctx, v.Paths.Binary); err != nil {
 		return err
 	}
-	c := controller{m: p.m, v: v, systemd: p.m.systemd(v)}
+	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), turn: &turn{managed: st.managed || st.pid == 0 && p.m.systemd(v)}}
 	if c.systemd {
 		unit, err := readIfExists(ctx, p.m.host, unitFile(v.Service.Name+".service"))
 		if err != nil {

@@ -36,6 +36,14 @@ func (r *HostResult) done(what string) {
 	r.NotDone = slices.DeleteFunc(r.NotDone, func(n string) bool { return n == what })
 }
 
+// undone records that a change was taken back.
+func (r *HostResult) undone(what string) {
+	if at := slices.Index(r.Done, what); at >= 0 {
+		r.Done = slices.Delete(r.Done, at, at+1)
+		r.NotDone = slices.Insert(r.NotDone, 0, what)
+	}
+}
+
 func (r *HostResult) fail(err error) {
 	r.err = errors.Join(r.err, err)
 	r.Error = r.err.Error()
@@ -189,14 +197,19 @@ func (s *Session) change(ctx context.Context, plan Plan, results []HostResult) {
 			}
 		}
 		for _, c := range h.Changes {
-			if c.late {
+			if c.late && c.prepare == nil {
 				continue
+			}
+			if c.late {
+				c.What, c.apply = "upload zkctl and check that it runs", c.prepare
 			}
 			if err := s.changeOne(ctx, m, c); err != nil {
 				results[i].fail(err)
 				return nil
 			}
-			results[i].done(c.What)
+			if !c.late {
+				results[i].done(c.What)
+			}
 		}
 		return nil
 	})

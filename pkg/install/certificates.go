@@ -153,6 +153,8 @@ func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
 		return err
 	}
 	p.add(v.Name, fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why), func(ctx context.Context) error {
+		v := v
+		v.Paths.Binary = p.programs[v.Paths.Binary].newest(v.Paths.Binary) // the installed one may be too old for managed TLS
 		return p.s.certify(ctx, p.m, v)
 	})
 	return nil

@@ -93,6 +93,7 @@ type controller struct {
 	demotion *demotion // nil if the server keeps its vote, or has none
 
 	program *replacement // of the program before the start; nil for none
+	turn    *turn        // nil if the controller is not part of a Start
 }
 
 // process describes the process of a server.
@@ -220,7 +221,10 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 	if c.move != nil && !c.move.copied {
 		start.Moves = c.move.where()
 	}
-	start.do.demotion = p.demote(v)
+	start.do.demotion, start.do.program = p.demote(v), p.postponeProgram(v)
+	if start.do.turn, err = p.postpone(ctx, v, st); err != nil {
+		return err
+	}
 	p.out.Starts = append(p.out.Starts, start)
 	return nil
 }
@@ -351,13 +355,16 @@ func (c controller) stop(ctx context.Context) error {
 	return c.failed("stop", err)
 }
 
-// startAsBefore starts a server with its former zoo.cfg, because its data could not be moved, or the others need its vote.
+// startAsBefore starts a server with its former zoo.cfg, because it failed with the new one, or the others need its vote.
 func (c controller) startAsBefore(ctx context.Context) error {
 	if c.systemd {
 		return c.startUnit(ctx)
 	}
 	if c.move == nil || !c.move.copied {
 		c.v = c.m.installed(c.v)
+	}
+	if was, ok := c.m.renamed[c.v.Name]; ok {
+		c.v.Paths.LogDir = was.Paths.LogDir
 	}
 	return c.failed("start", c.server(ctx, "start", "--log-file", logFile(c.v)))
 }

@@ -8,47 +8,18 @@ import (
 )
 
 // A demotion makes an observer of a voter, by a change of zoo.cfg. The others may need its vote until they have restarted
-// with the new member list, so it restarts last. Its zoo.cfg is changed right before that: if its host reboots earlier, the
-// server still votes.
+// with the new member list, so it restarts last. If its host reboots before its turn, the server still votes.
 type demotion struct {
-	voters  []int    // ids of the voters in its zoo.cfg now
-	changes []Change // of zoo.cfg; none if they are made when its data moves
-	done    bool
+	voters []int // ids of the voters in its zoo.cfg now
 }
 
-// demote returns the demotion of a server whose start is planned, or nil if it keeps its role. It postpones the change of
-// zoo.cfg.
+// demote returns the demotion of a server whose start is planned, or nil if it keeps its role.
 func (p *planner) demote(v inventory.Server) *demotion {
 	conf := p.s.found[v.Name].conf
 	if v.Role != inventory.Observer || reconfigures(v) || len(conf.members) == 0 || p.startsEmpty(v) || !slices.Contains(conf.voters(v.ID), v.ID) {
 		return nil
 	}
-	d := &demotion{voters: conf.voters(v.ID)}
-	for i := range p.out.Changes {
-		c := &p.out.Changes[i]
-		if c.Server == v.Name && c.Step == configurationStep && !c.late && conf.file == v.ConfigFile() {
-			c.late = true
-			d.changes = append(d.changes, *c)
-		}
-	}
-	return d
-}
-
-// demote changes the zoo.cfg of a server that becomes an observer, right before it restarts. A leader reads there which
-// servers may succeed it.
-func (r *roller) demote(ctx context.Context, st Start) error {
-	d := st.do.demotion
-	if d == nil || d.done {
-		return nil
-	}
-	for _, c := range d.changes {
-		if err := r.s.controlled(ctx, st.Server, c.What, c.apply); err != nil {
-			return err
-		}
-		r.result(st.Server).done(c.What)
-	}
-	d.done = true
-	return nil
+	return &demotion{voters: conf.voters(v.ID)}
 }
 
 // startDemoted prepares the starts of servers that become observers. If others have to restart, it starts such a server as
@@ -56,16 +27,10 @@ func (r *roller) demote(ctx context.Context, st Start) error {
 func (r *roller) startDemoted(ctx context.Context, starts, restarts []Start) (left, again []Start) {
 	again = restarts
 	for _, st := range starts {
-		if st.do.demotion != nil {
-			if len(restarts) > 0 && r.startVoter(ctx, st) {
-				st.Restart, st.Why = true, "it becomes an observer"
-				again = append(again, st)
-				continue
-			}
-			if err := r.demote(ctx, st); err != nil {
-				r.result(st.Server).fail(err)
-				continue
-			}
+		if st.do.demotion != nil && len(restarts) > 0 && r.startVoter(ctx, st) {
+			st.Restart, st.Why = true, "it becomes an observer"
+			again = append(again, st)
+			continue
 		}
 		left = append(left, st)
 	}
@@ -75,7 +40,7 @@ func (r *roller) startDemoted(ctx context.Context, starts, restarts []Start) (le
 // startVoter starts a server with its former zoo.cfg, and reports whether that was possible. If it was not, the server may
 // need the new one.
 func (r *roller) startVoter(ctx context.Context, st Start) bool {
-	if len(st.do.demotion.changes) == 0 {
+	if st.do.turn.config == nil || st.do.move != nil || st.do.rename != nil {
 		return false
 	}
 	what := "start server " + st.Server + " with its vote, which the others need until they have restarted"

@@ -14,6 +14,8 @@
 //	apply.go      makes the changes
 //	history.go    records them on the hosts
 //	roll.go       starts and restarts servers. Never two servers of a quorum are down at the same time
+//	turn.go       writes the files of a server right before its start, and puts them back if it fails
+//	reach.go      checks that clients can connect to a server
 //	demote.go     lets a voter that becomes an observer vote until the others have restarted
 //	move.go       moves data to other directories
 //	verify.go     waits until there is a leader and every server serves

@@ -495,6 +495,8 @@ func (h *fakeHost) systemctl(argv []string) (string, int) {
 		}
 		return "ActiveState=" + map[bool]string{true: "active\n", false: "inactive\n"}[h.running[unit]] +
 			"UnitFileState=" + map[bool]string{true: "enabled\n", false: "disabled\n"}[h.enabled[unit]], 0
+	case "reset-failed":
+		return "", 0
 	case "daemon-reload":
 		h.reread = false
 		return "", 0

@@ -21,7 +21,7 @@ func (p *planner) later(ctx context.Context, v inventory.Server) error {
 		if level == p.s.levels[stage-1][v.Name] {
 			continue
 		}
-		change, err := p.laterConfiguration(ctx, v, stage)
+		change, text, err := p.laterConfiguration(ctx, v, stage)
 		if err != nil {
 			return err
 		}
@@ -32,7 +32,7 @@ func (p *planner) later(ctx context.Context, v inventory.Server) error {
 		h := p.stage(stage)
 		h.Changes = append(h.Changes, change)
 		h.Starts = append(h.Starts, Start{Server: v.Name, Restart: true, Why: p.s.levelReason(level),
-			do: controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec}})
+			do: controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, turn: &turn{changes: []Change{change}, config: text, managed: p.m.systemd(v)}}})
 	}
 	if !p.s.managedTLS() && p.s.levelsComplete() && p.usesCertificate(v) {
 		h := p.stage(len(p.s.levels))
@@ -52,23 +52,23 @@ func (p *planner) stage(n int) *HostPlan {
 	return &p.out.then[n-1]
 }
 
-// laterConfiguration returns the change of zoo.cfg from the stage before.
-func (p *planner) laterConfiguration(ctx context.Context, v inventory.Server, stage int) (Change, error) {
+// laterConfiguration returns the change of zoo.cfg from the stage before, and the new text.
+func (p *planner) laterConfiguration(ctx context.Context, v inventory.Server, stage int) (Change, []byte, error) {
 	var texts [2][]byte
 	for i := range texts {
 		text, err := p.s.zooCfgAt(v, stage-1+i)
 		if err != nil {
-			return Change{}, err
+			return Change{}, nil, err
 		}
 		if texts[i], err = p.serverVersion(ctx, v, text); err != nil {
-			return Change{}, err
+			return Change{}, nil, err
 		}
 	}
 	diff, added, removed := unifiedDiff(v.ConfigFile(), string(texts[0]), string(texts[1]))
-	return Change{Server: v.Name, Step: configurationStep, What: fmt.Sprintf("write %s (+%d -%d lines)", v.ConfigFile(), added, removed), Diff: diff,
+	return Change{Server: v.Name, Step: configurationStep, What: fmt.Sprintf("write %s (+%d -%d lines)", v.ConfigFile(), added, removed), Diff: diff, late: true,
 		apply: func(ctx context.Context) error {
 			return p.m.host.WriteFile(ctx, v.ConfigFile(), texts[1], p.configMeta(v))
-		}}, nil
+		}}, texts[1], nil
 }
 
 // later combines the later stages of all machines.

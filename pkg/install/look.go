@@ -46,6 +46,7 @@ type hostConfig struct {
 	dataLogDir string          // the same as dataDir if zoo.cfg does not set it
 	members    []config.Server // empty if the server is standalone
 	tls        tlsFound
+	settings   inventory.Config // all keys
 }
 
 // dirs returns the data directories without duplicates.
@@ -92,7 +93,7 @@ func (m *machine) readHostConfig(ctx context.Context, file string) (hostConfig, 
 	if c.dataLogDir == "" {
 		c.dataLogDir = c.dataDir
 	}
-	c.tls = readTLS(props)
+	c.tls, c.settings = readTLS(props), settingsOf(props)
 	return c, nil
 }
 

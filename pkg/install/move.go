@@ -24,9 +24,8 @@ import (
 // is interrupted later, a note in the new dataDir has the remaining steps for the next run.
 type move struct {
 	parts  []part
-	copied bool     // zoo.cfg already names the new directories
-	note   string   // path of the note about the move
-	late   []Change // changes after the copy: zoo.cfg, and the unit, which lists the writable directories
+	copied bool   // zoo.cfg already names the new directories
+	note   string // path of the note about the move
 }
 
 // part is a directory whose files of one kind move: transaction logs, or all others.
@@ -151,33 +150,58 @@ for f in "$from"/*; do
 done
 rmdir "$from" 2>/dev/null; sync; [ -z "$aside" ] || echo "$aside"`
 
-// relocate moves the data of a stopped server. After it, the server can start with the new directories.
-func (c controller) relocate(ctx context.Context) error {
+// relocate moves the data of a stopped server. It calls write when the copy is complete, to write the files that name the
+// new directories. After it, the server can start there.
+func (c controller) relocate(ctx context.Context, write func() error) error {
 	m := c.move
-	user, group := c.m.owner(c.v)
 	if !m.copied {
+		user, group := c.m.owner(c.v)
 		if err := c.m.host.WriteFile(ctx, m.note, m.noteText(), transport.FileMeta{Mode: 0o644, Owner: user, Group: group}); err != nil {
 			return err
 		}
-		owner := ""
-		if user != "" {
-			owner = user + ":" + group
+		if err := c.copyParts(ctx, m.parts); err != nil {
+			return err
 		}
-		for _, p := range m.parts {
-			err := c.m.run(ctx, "/bin/sh", "-c", copyScript, "sh", path.Join(p.from, "version-2"), path.Join(p.to, "version-2"), p.kind, owner)
-			if err != nil {
-				return &problem.Problem{Op: "move the data of", On: c.v.Name, Err: err, Do: "nothing was removed; free some space in " + p.to + ", or fix the disk, and run the command again"}
-			}
+		if err := write(); err != nil {
+			return err
 		}
-		for _, change := range m.late {
-			if err := change.apply(ctx); err != nil {
-				return err
-			}
-		}
-		m.copied = true
+		m.copied, c.turn.moved = true, true
 	}
-	for _, p := range m.parts { // remove moved files from a directory that stays in use
-		if slices.Contains(dataDirs(c.v), p.from) {
+	return c.clearParts(ctx, m.parts, c.v)
+}
+
+// moveBack returns the data of a stopped server to its former directories. The server may have acknowledged writes in the
+// new ones, so the former files are not enough. The note stays, and lets the next run copy the data again.
+func (c controller) moveBack(ctx context.Context) error {
+	var back []part
+	for _, p := range c.move.parts {
+		back = append(back, part{p.kind, p.to, p.from})
+	}
+	if err := c.copyParts(ctx, back); err != nil {
+		return err
+	}
+	c.move.copied = false
+	return c.clearParts(ctx, back, c.m.installed(c.v))
+}
+
+func (c controller) copyParts(ctx context.Context, parts []part) error {
+	owner := ""
+	if user, group := c.m.owner(c.v); user != "" {
+		owner = user + ":" + group
+	}
+	for _, p := range parts {
+		err := c.m.run(ctx, "/bin/sh", "-c", copyScript, "sh", path.Join(p.from, "version-2"), path.Join(p.to, "version-2"), p.kind, owner)
+		if err != nil {
+			return &problem.Problem{Op: "move the data of", On: c.v.Name, Err: err, Do: "nothing was removed; free some space in " + p.to + ", or fix the disk, and run the command again"}
+		}
+	}
+	return nil
+}
+
+// clearParts takes copied files out of the directories that v still uses.
+func (c controller) clearParts(ctx context.Context, parts []part, v inventory.Server) error {
+	for _, p := range parts {
+		if slices.Contains(dataDirs(v), p.from) {
 			if _, err := c.aside(ctx, p); err != nil {
 				return err
 			}
@@ -257,23 +281,6 @@ func (p *planner) moveData(ctx context.Context, v inventory.Server) error {
 	return err
 }
 
-// afterMove postpones the changes that do plans for a server until its data has moved. If the server starts before
-// that, it must find its files in the former directories.
-func (p *planner) afterMove(v inventory.Server, do func() error) error {
-	from := len(p.out.Changes)
-	err := do()
-	m := p.moves[v.Name]
-	if m == nil || m.copied {
-		return err
-	}
-	for i := range p.out.Changes[from:] {
-		c := &p.out.Changes[from+i]
-		c.late = true
-		m.late = append(m.late, *c)
-	}
-	return err
-}
-
 // finishMove plans the last part of an interrupted move for a server that needs no start.
 func (p *planner) finishMove(c controller) {
 	if c.move == nil || !c.move.copied || !p.s.serving[c.v.Name] {
@@ -291,11 +298,17 @@ func (s *Session) finishMove(ctx context.Context, c controller) error {
 }
 
 // relocate moves the data of a stopped server, if its start requires it.
-func (s *Session) relocate(ctx context.Context, st Start) error {
+func (r *roller) relocate(ctx context.Context, st Start) error {
 	if st.do.move == nil {
 		return nil
 	}
-	return s.controlled(ctx, st.Server, "move the data: "+st.do.move.where(), st.do.relocate)
+	return r.s.controlled(ctx, st.Server, "move the data: "+st.do.move.where(), func(ctx context.Context) error {
+		return st.do.relocate(ctx, func() error {
+			r.files.Lock()
+			defer r.files.Unlock()
+			return r.write(ctx, st)
+		})
+	})
 }
 
 // finishMoves waits until the servers with moved data serve, and then renames the directories of their former data. If

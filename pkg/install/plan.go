@@ -56,8 +56,9 @@ type Change struct {
 	What   string `json:"what"`           // such as "write /etc/zkctl/zoo.cfg (+2 -1 lines)"
 	Diff   string `json:"diff,omitempty"` // of a file, in the format of diff -u; values that may be secret are hidden
 
-	apply func(context.Context) error
-	late  bool // it is made when the server starts, after its data has moved
+	apply   func(context.Context) error
+	late    bool                        // it is made in the turn of its server: see [turn]
+	prepare func(context.Context) error // the part of a late change that is made before the first turn; may be nil
 }
 
 // A Start is a server to start or to restart.
@@ -133,8 +134,9 @@ type planner struct {
 	moves   map[string]*move   // server -> move of its data
 	renames map[string]*rename // server -> what its new name needs
 
-	rewritten map[string]bool // server -> its zoo.cfg changes
-	replaced  []string        // paths at which another program is installed
+	rewritten map[string]bool         // server -> its zoo.cfg changes
+	programs  map[string]*replacement // path -> the program that is installed there
+	replaced  []string                // paths at which another program is installed
 }
 
 // Plan returns the changes that an installation would make. It changes nothing. If some machines cannot be read, it
@@ -205,6 +207,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 
 func (s *Session) planMachine(ctx context.Context, m *machine, steps []step) (HostPlan, error) {
 	p := &planner{s: s, m: m, units: make(map[string]string), moves: make(map[string]*move), rewritten: make(map[string]bool)}
+	p.programs = make(map[string]*replacement)
 	p.out = HostPlan{Host: m.name, Changes: []Change{}}
 	for _, v := range m.servers {
 		p.out.Servers = append(p.out.Servers, v.Name)

@@ -55,6 +55,8 @@ type replacement struct {
 	format    int          // of the data of the machine's servers
 	what      string       // the text in the plan
 	placed    bool
+	late      bool // it is placed in the turn of the first server that uses it
+	users     int  // number of servers whose turn has begun since it was placed
 }
 
 // staged returns the path to which a new program is uploaded before it replaces the one at dst.
@@ -182,6 +184,11 @@ func (r *replacement) place(ctx context.Context) error {
 			return err
 		}
 	}
+	if r.upload == nil { // a rollback keeps the program that it replaces until the end of the run
+		if err := r.m.run(ctx, "/bin/sh", "-c", keepScript, "sh", r.dst, staged(r.dst)); err != nil {
+			return err
+		}
+	}
 	if err := r.m.host.Rename(ctx, r.source, r.dst); err != nil {
 		return err
 	}
@@ -189,12 +196,36 @@ func (r *replacement) place(ctx context.Context) error {
 	return r.m.relabel(ctx, r.dst)
 }
 
-// discard removes an upload that was not needed, even if the run was cancelled.
+// newest returns the path of the new program while it waits for its turn, and dst otherwise. r may be nil.
+func (r *replacement) newest(dst string) string {
+	if r == nil || !r.late || r.placed {
+		return dst
+	}
+	return r.source
+}
+
+// putBack undoes place. After an upgrade, the previous program is then the same as the installed one, which tells a
+// rollback that it must not go back any further.
+func (r *replacement) putBack(ctx context.Context) error {
+	kept := previous(r.dst)
+	if r.upload == nil {
+		kept = staged(r.dst)
+	}
+	for _, files := range [][2]string{{r.dst, r.source}, {kept, r.dst}} {
+		if err := r.m.run(ctx, "/bin/sh", "-c", keepScript, "sh", files[0], files[1]); err != nil {
+			return err
+		}
+	}
+	r.placed = false
+	return r.m.relabel(ctx, r.dst)
+}
+
+// discard removes the copy of a program that is no longer needed, even if the run was cancelled.
 func (r *replacement) discard(ctx context.Context) error {
-	if r.upload == nil || r.placed {
+	if r.dst == "" || r.upload != nil && r.placed {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockGrace)
 	defer cancel()
-	return removeFile(ctx, r.m.host, r.source)
+	return removeFile(ctx, r.m.host, staged(r.dst))
 }

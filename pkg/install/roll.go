@@ -22,13 +22,18 @@ type roller struct {
 	results     []HostResult
 	base        []inventory.Server // participants of the running ensemble, without new ones
 	readdressed map[string]bool    // see Session.readdressed
+	programs    bool               // only programs are replaced
 	pending     []Start            // restarts that are not complete
+
+	files sync.Mutex // lets one turn at a time write, because servers may share a program and a crontab
+	mu    sync.Mutex // for results
 }
 
 // roll starts all servers that are down, and then restarts those that run with older files, one at a time. It first
 // restarts servers that do not serve, then observers, followers, the leader, and last the voters that become observers.
 // Before each restart, the other servers must have a quorum.
 func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
+	defer s.discardPrograms(ctx, plan)
 	if plan.programs {
 		s.rollPrograms(ctx, plan, results)
 		return
@@ -69,6 +74,20 @@ func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
 		r.join(ctx, starts)
 	}
 	r.restartAll(ctx, restarts)
+}
+
+// discardPrograms removes the uploads that a roll did not use.
+func (s *Session) discardPrograms(ctx context.Context, plan Plan) {
+	for _, h := range plan.Hosts {
+		for _, st := range h.Starts {
+			if st.do.program == nil {
+				continue
+			}
+			if err := st.do.program.discard(ctx); err != nil {
+				s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "the next run removes the upload: " + err.Error()})
+			}
+		}
+	}
 }
 
 // startInOrder starts servers with data first. If these can elect a leader, it waits for that before it starts the
@@ -123,29 +142,53 @@ func (r *roller) result(server string) *HostResult {
 	return &HostResult{} // not reached: every start belongs to a machine
 }
 
+// record changes the result of a server's machine.
+func (r *roller) record(st Start, change func(*HostResult)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(r.result(st.Server))
+}
+
 // startAll starts servers that are down, in parallel.
 func (r *roller) startAll(ctx context.Context, starts []Start) {
 	var wg sync.WaitGroup
-	var mu sync.Mutex
 	slots := make(chan struct{}, r.s.opts.Parallel)
 	for _, st := range starts {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			err := r.s.relocate(ctx, st)
-			if err == nil {
-				err = r.s.controlledUntil(ctx, r.s.events.now().Add(st.do.startLimit()), st.Server, st.What(), st.do.start)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				r.result(st.Server).fail(err)
+			if err := r.start(ctx, st); err != nil {
+				err = r.failed(ctx, st, err, false)
+				r.record(st, func(res *HostResult) { res.fail(err) })
 				return
 			}
 			r.started(st)
 		})
 	}
 	wg.Wait()
+}
+
+// start starts a server that is down. It does not wait until the server serves, because that may need the others.
+func (r *roller) start(ctx context.Context, st Start) error {
+	if err := r.begin(ctx, st); err != nil {
+		return err
+	}
+	err := r.s.controlledUntil(ctx, r.s.events.now().Add(st.do.startLimit()), st.Server, st.What(), func(ctx context.Context) error { return r.launch(ctx, st) })
+	if err != nil || st.do.turn.config == nil && r.s.found[st.Server].conf.file != "" {
+		return err
+	}
+	return r.admitsClients(ctx, "start", st)
+}
+
+// admitsClients returns an error if a server answers on its host, but clients cannot connect to it.
+func (r *roller) admitsClients(ctx context.Context, op string, st Start) error {
+	if r.s.status(ctx, st.do.v).State == fourletter.Unreachable {
+		return nil // it has not opened its ports yet; Verify checks it later
+	}
+	if err := r.s.checkClients(ctx, st.do.v); err != nil {
+		return &problem.Problem{Op: op, On: st.Server, Err: err}
+	}
+	return nil
 }
 
 // controlled runs one action on a server and reports its events.
@@ -198,18 +241,12 @@ func (r *roller) restartAll(ctx context.Context, restarts []Start) {
 
 // started records a start and its changes as done.
 func (r *roller) started(st Start) {
-	res := r.result(st.Server)
-	res.done(st.What())
-	for _, c := range st.do.rename.changes() {
-		res.done(c.What)
-	}
-	if st.do.move != nil {
-		for _, c := range st.do.move.late {
-			if c.What != "" {
-				res.done(c.What)
-			}
+	r.record(st, func(res *HostResult) {
+		res.done(st.What())
+		for _, c := range st.do.rename.changes() {
+			res.done(c.What)
 		}
-	}
+	})
 }
 
 // next returns the index of the server to restart next: see [Session.roll] for the order.
@@ -244,35 +281,42 @@ func (r *roller) restart(ctx context.Context, st Start, wasUp bool) error {
 			return err
 		}
 	}
-	if err := r.place(ctx, st); err != nil {
-		return err
+	v := st.do.v
+	// A server that shut out its clients before is not the fault of this restart, unless it gets another zoo.cfg.
+	forClients := st.do.turn.config != nil || r.s.checkClients(ctx, v) == nil
+	err := r.begin(ctx, st)
+	if err == nil {
+		err = r.s.controlled(ctx, st.Server, st.What(), func(ctx context.Context) error {
+			if err := st.do.stop(ctx); err != nil {
+				return err
+			}
+			return r.launch(ctx, st)
+		})
 	}
-	if err := r.demote(ctx, st); err != nil {
-		return err
+	if err == nil && forClients {
+		err = r.admitsClients(ctx, "restart", st)
 	}
-	err := r.s.controlled(ctx, st.Server, st.What(), func(ctx context.Context) error {
-		if err := st.do.stop(ctx); err != nil {
-			return err
-		}
-		moved := r.s.relocate(ctx, st)
-		// Start the server again even if the run is cancelled now.
-		up, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.s.opts.Timeout)
-		defer cancel()
-		if moved != nil {
-			return errors.Join(moved, st.do.startAsBefore(up))
-		}
-		return st.do.start(up)
-	})
-	if err != nil || !wasUp || r.readdressed[st.Server] || st.do.program == nil && r.endsQuorum(st.do.v) {
-		return err
+	if err == nil && wasUp && !r.readdressed[st.Server] && (r.programs || !r.endsQuorum(v)) {
+		err = r.servesAgain(ctx, st, forClients)
 	}
+	if err != nil {
+		return r.failed(ctx, st, err, wasUp)
+	}
+	return nil
+}
+
+// servesAgain waits until a restarted server serves. If forClients is true, clients must be able to connect to it.
+func (r *roller) servesAgain(ctx context.Context, st Start, forClients bool) error {
 	wait, cancel := context.WithTimeout(ctx, r.s.opts.Timeout)
 	defer cancel()
 	if _, err := r.s.waitServing(wait, st.do.v); err != nil {
 		return &problem.Problem{Op: "restart", On: st.Server, Err: err,
 			Do: "see " + logFile(st.do.v) + " on that host; the remaining servers were not restarted and still run"}
 	}
-	return nil
+	if !forClients {
+		return nil
+	}
+	return r.admitsClients(ctx, "restart", st)
 }
 
 // endsQuorum reports whether a server gets a new member list and its former members have no quorum without it. In this

@@ -105,16 +105,9 @@ func (p *planner) unit(ctx context.Context, v inventory.Server) error {
 	}
 	name := v.Service.Name + ".service"
 	p.units[v.Name] = string(text)
-	var changes bool
-	err = p.afterMove(v, func() (err error) {
-		changes, err = p.file(ctx, v.Name, unitFile(name), text, transport.FileMeta{Mode: 0o644})
-		return err
-	})
+	changes, err := p.file(ctx, v.Name, unitFile(name), text, transport.FileMeta{Mode: 0o644})
 	if err != nil {
 		return err
-	}
-	if m := p.moves[v.Name]; m != nil && !m.copied {
-		m.late = append(m.late, Change{apply: func(ctx context.Context) error { return p.m.run(ctx, "systemctl", "daemon-reload") }})
 	}
 	p.reload = p.reload || changes
 	state, err := p.m.output(ctx, "systemctl", "is-enabled", name)
@@ -126,12 +119,10 @@ func (p *planner) unit(ctx context.Context, v inventory.Server) error {
 	if enabled == *v.Service.AtBoot || !*v.Service.AtBoot && changes && !enabled {
 		return nil
 	}
-	return p.afterMove(v, func() error { // a unit with a new name is written then
-		p.add(v.Name, "systemctl "+verb+" "+name, func(ctx context.Context) error {
-			return p.m.run(ctx, "systemctl", verb, name)
-		})
-		return nil
+	p.add(v.Name, "systemctl "+verb+" "+name, func(ctx context.Context) error {
+		return p.m.run(ctx, "systemctl", verb, name)
 	})
+	return nil
 }
 
 const linkedScript = `for f in /etc/rc?.d/S??"$1"; do [ -e "$f" ] && echo yes && break; done; :`

@@ -96,6 +96,7 @@ func (p *planner) oneBinary(ctx context.Context, dst string) error {
 	if info != nil {
 		p.replaced = append(p.replaced, dst)
 	}
+	p.programs[dst] = r
 	p.out.files = append(p.out.files, dst, staged(dst))
 	p.add("", r.what, func(ctx context.Context) error {
 		if err := r.bring(ctx); err != nil {
@@ -278,11 +279,8 @@ func (p *planner) configuration(ctx context.Context, v inventory.Server) error {
 	if text, err = p.serverVersion(ctx, v, text); err != nil {
 		return err
 	}
-	return p.afterMove(v, func() error {
-		changes, err := p.file(ctx, v.Name, v.ConfigFile(), text, p.configMeta(v))
-		p.rewritten[v.Name] = changes
-		return err
-	})
+	p.rewritten[v.Name], err = p.file(ctx, v.Name, v.ConfigFile(), text, p.configMeta(v))
+	return err
 }
 
 // confMeta returns mode and owner of the directory of zoo.cfg.

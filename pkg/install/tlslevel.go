@@ -31,13 +31,19 @@ type tlsFound struct {
 	clients  string           // key store for clients
 }
 
-// readTLS reads the TLS settings of a zoo.cfg.
-func readTLS(props []config.Property) tlsFound {
+// settingsOf returns the settings of a zoo.cfg.
+func settingsOf(props []config.Property) inventory.Config {
 	var all inventory.Config
 	for _, p := range props { // the last line with a key is valid
 		key := strings.TrimPrefix(strings.TrimSpace(p.Key), "zookeeper.")
 		all = all.With(inventory.Config{{Key: key, Value: strings.TrimSpace(p.Value)}})
 	}
+	return all
+}
+
+// readTLS reads the TLS settings of a zoo.cfg.
+func readTLS(props []config.Property) tlsFound {
+	all := settingsOf(props)
 	on := func(key string) bool {
 		value, _ := all.Get(key)
 		return strings.EqualFold(value, "true")

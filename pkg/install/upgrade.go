@@ -134,7 +134,7 @@ func goBack(programs []HostProgram) (string, error) {
 	newer := false
 	for _, candidate := range programs {
 		target := candidate.previous
-		everywhere := target != "" && candidate.sum != target && !slices.ContainsFunc(programs, func(h HostProgram) bool { return h.sum != target && h.previous != target })
+		everywhere := target != "" && !slices.ContainsFunc(programs, func(h HostProgram) bool { return h.sum != target && h.previous != target })
 		switch {
 		case !everywhere || slices.Contains(found, target):
 		case candidate.Installed.Older(*candidate.Previous):
@@ -202,12 +202,13 @@ func (p *planner) replace(ctx context.Context, r *replacement, users []inventory
 		}
 	}
 	if !r.placed {
-		p.out.files = append(p.out.files, r.dst, r.source)
+		p.out.files = append(p.out.files, r.dst, staged(r.dst))
 		if r.upload != nil {
 			p.add("", fmt.Sprintf("upload zkctl %s and check that it runs", cmp.Or(r.next.Version, r.upload.Path)), r.bring)
 		}
 		p.add("", r.what, r.place)
-		p.out.Changes[len(p.out.Changes)-1].late = len(stale) > 0
+		r.late = len(stale) > 0
+		p.out.Changes[len(p.out.Changes)-1].late = r.late
 	}
 	for _, v := range stale {
 		if err := p.startInstalled(ctx, v, true); err != nil {
@@ -223,21 +224,14 @@ func (p *planner) replace(ctx context.Context, r *replacement, users []inventory
 }
 
 // rollPrograms restarts one server after another with its new program: first those that do not serve, then observers
-// and followers, and the leader last. It stops at the first server that does not serve again, or if a machine could not
-// be prepared. The programs of the remaining servers are not replaced.
+// and followers, and the leader last. It stops at the first server that does not serve again, which gets its former program
+// back, or if a machine could not be prepared. The programs of the remaining servers are not replaced.
 func (s *Session) rollPrograms(ctx context.Context, plan Plan, results []HostResult) {
-	r := &roller{s: s, results: results}
+	r := &roller{s: s, results: results, programs: true}
 	var starts []Start
 	for _, h := range plan.Hosts {
 		starts = append(starts, h.Starts...)
 	}
-	defer func() {
-		for _, st := range starts {
-			if err := st.do.program.discard(ctx); err != nil {
-				s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "the next run removes the upload: " + err.Error()})
-			}
-		}
-	}()
 	if slices.ContainsFunc(results, func(r HostResult) bool { return r.err != nil }) {
 		s.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no program was replaced and no server was restarted, because a host could not be prepared"})
 		return
@@ -259,19 +253,6 @@ func (r Result) Replaced(plan Plan) bool {
 		}
 	}
 	return false
-}
-
-// place puts the new program of a server in its place before the server stops, if there is one.
-func (r *roller) place(ctx context.Context, st Start) error {
-	p := st.do.program
-	if p == nil || p.placed {
-		return nil
-	}
-	if err := r.s.controlled(ctx, st.Server, p.what, p.place); err != nil {
-		return err
-	}
-	r.result(st.Server).done(p.what)
-	return nil
 }
 
 // PlanConfiguration returns what an installation would change apart from the program and the restarts that follow.

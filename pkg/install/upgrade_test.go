@@ -144,6 +144,7 @@ func TestGoBack(t *testing.T) {
 		{"after an upgrade", "2/1 2/1 2/1", "1"},
 		{"after a rollback", "1/ 1/ 1/", ""},
 		{"after an interrupted upgrade", "3/2 2/1 2/1", "2"},
+		{"after an upgrade that was put back", "2/2 2/1 2/1", "2"},
 		{"after an interrupted first upgrade", "2/1 1/ 1/", "1"},
 		{"after an interrupted rollback", "1/ 2/1 2/1", "1"},
 		{"after a downgrade", "1/2 1/2", ""},
@@ -250,8 +251,8 @@ func (u *upgrades) have(b *Binary) (out []string) {
 	return out
 }
 
-// An upgrade restarts one server after the other, the leader last. It stops at a server that does not come back, and
-// leaves the others as they are. A rollback repairs that server.
+// An upgrade restarts one server after the other, the leader last. It stops at a server that does not come back, puts
+// that one back, and leaves the others as they are. A rollback then goes back no further.
 func TestUpgradeAndRollback(t *testing.T) {
 	dir := t.TempDir()
 	u := &upgrades{t: t, inv: eachOwnBinary(t, dir)}
@@ -272,8 +273,11 @@ func TestUpgradeAndRollback(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "this build is broken") {
 		t.Errorf("upgrade to a broken version: %v", err)
 	}
-	if len(u.restarted) != 1 || u.restarted[0] == leader || !slices.Equal(u.have(broken), u.restarted) || len(u.have(next)) != 2 {
+	if len(u.restarted) != 1 || u.restarted[0] == leader || len(u.have(next)) != 3 {
 		t.Errorf("%s restarted, while %s led; %s have the broken version", u.restarted, leader, u.have(broken))
+	}
+	if _, err := u.s.Verify(t.Context()); err != nil {
+		t.Errorf("after the failed upgrade: %v", err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(dir, "*", "bin", ".*")); len(left) > 0 {
 		t.Errorf("left: %s", left)

@@ -32,10 +32,7 @@ func ClientEndpoint(v inventory.Server) string {
 // localEndpoint returns the host:port at which a server is reached from its own machine.
 func localEndpoint(v inventory.Server) string {
 	port, _ := v.ClientPort()
-	key := "clientPortAddress"
-	if port == v.Ports.SecureClient {
-		key = "secureClientPortAddress"
-	}
+	key, _ := clientBinding(v)
 	host, _ := v.Config.Get(key)
 	switch host {
 	case "", "0.0.0.0":
@@ -68,6 +65,12 @@ func (s *Session) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 		s.events.waits(PhaseVerify, "", s.waitsFor(ensemble), &last)
 		return ensemble.Verdict == fourletter.Healthy || leaderOutside(ensemble) || len(s.opts.Only) > 0 && s.chosenServersServe(ensemble)
 	})
+	seen, shut := s.forClients(ctx, ensemble.Statuses())
+	ensemble = fourletter.Evaluate(seen, s.voters())
+	if err == nil && shut != nil {
+		s.events.reportFailure(PhaseVerify, "", "wait until "+whole, shut)
+		return ensemble, &problem.Problem{Op: "verify the ensemble", Err: shut}
+	}
 	if err != nil {
 		why := append(slices.Clone(ensemble.Reasons), s.Complaints(ctx, ensemble)...)
 		err = &problem.Problem{Op: "verify the ensemble", Err: fmt.Errorf("%w: %s", err, strings.Join(why, "; ")),
@@ -90,6 +93,7 @@ func leaderOutside(e fourletter.Ensemble) bool {
 func (s *Session) Status(ctx context.Context) fourletter.Ensemble {
 	defer s.events.quietly(PhasePlan, "", "ask the servers for their state")()
 	_, statuses := s.statuses(ctx)
+	statuses, _ = s.forClients(ctx, statuses) // the statuses have the errors
 	return fourletter.Evaluate(statuses, s.voters())
 }
 
@@ -107,10 +111,7 @@ func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []strin
 			continue
 		}
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, askTimeout)
-			defer cancel()
-			line, err := m.output(ctx, "/bin/sh", "-c", complaintScript, "sh", logFile(v))
-			if line = strings.TrimSpace(line); err == nil && line != "" {
+			if line := m.lastComplaint(ctx, v); line != "" {
 				said[i] = fmt.Sprintf("%s logged last: %s", v.Name, line)
 			}
 		})
@@ -163,8 +164,28 @@ func (s *Session) statuses(ctx context.Context) ([]inventory.Server, []fourlette
 	return s.servers, out
 }
 
-// status asks one server over the network. If that fails, it asks on the server's own machine.
+// status returns the state of a server in the ensemble. Clients may be unable to connect to it: see [Session.checkClients].
 func (s *Session) status(ctx context.Context, v inventory.Server) fourletter.Status {
+	status := s.statusAtInventory(ctx, v)
+	m := s.machineOf(v.Name)
+	if status.State != fourletter.Unreachable || m == nil || m.host == nil || !s.listensElsewhere(v) {
+		return status
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	former := fourletter.StatusFrom(status.Address, func(word string) ([]byte, error) {
+		res, err := m.host.Run(ctx, transport.Command{Argv: []string{v.Paths.Binary, "4lw", "--config", m.installed(v).ConfigFile(), word}, Reads: true})
+		return res.Stdout, err
+	})
+	if former.State == fourletter.Serving {
+		return former
+	}
+	return status
+}
+
+// statusAtInventory asks one server over the network, at the port in the inventory. If that fails, it asks on the server's
+// own machine.
+func (s *Session) statusAtInventory(ctx context.Context, v inventory.Server) fourletter.Status {
 	m := s.machineOf(v.Name)
 	if v.Connection == inventory.ConnectLocal {
 		return askServer(ctx, askTimeout, v, localEndpoint(v))

@@ -1,0 +1,288 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// A turn is the part of a roll in which one installed server is changed. The files that the server reads when it starts
+// are written only then, so a host that reboots earlier starts its server as before. If the server fails with the new
+// files, the former ones are put back.
+type turn struct {
+	changes []Change // the late changes of the server, in their order
+	config  []byte   // the new zoo.cfg; nil if it stays
+	reload  bool     // systemd must read the unit again
+	managed bool     // systemd started the server, or would start it at boot
+
+	former  *formerFiles // nil until the turn has begun
+	logged  string       // the last warning or error in the log before the turn
+	placed  bool         // the server counts as a user of the new program
+	moved   bool         // the data moved in this turn
+	stopped bool
+	started bool
+}
+
+// postpone makes late changes of those that a server would read at its next start, and returns them as its turn.
+func (p *planner) postpone(ctx context.Context, v inventory.Server, st process) (*turn, error) {
+	t := &turn{managed: st.managed || st.pid == 0 && p.m.systemd(v)}
+	if p.s.found[v.Name].conf.file == "" && st.pid == 0 { // it is new, and has nothing to go back to
+		return t, nil
+	}
+	for i := range p.out.Changes {
+		c := &p.out.Changes[i]
+		if c.Server != v.Name || c.late || !c.givesMeta() && !slices.Contains([]string{configurationStep, "service", "purge schedule"}, c.Step) {
+			continue
+		}
+		c.late = true
+		t.changes = append(t.changes, *c)
+		t.reload = t.reload || c.Step == "service" && p.m.systemd(v)
+	}
+	if !p.rewritten[v.Name] {
+		return t, nil
+	}
+	text, err := p.s.zooCfg(v)
+	if err == nil {
+		t.config, err = p.serverVersion(ctx, v, text)
+	}
+	return t, err
+}
+
+// givesMeta reports whether the change only sets the mode or the owner of one file or directory.
+func (c Change) givesMeta() bool { return strings.HasPrefix(c.What, "give /") }
+
+// postponeProgram makes a late change of the replacement of a server's program, and returns the replacement. It returns
+// nil if the program stays, or if only new servers use it.
+func (p *planner) postponeProgram(v inventory.Server) *replacement {
+	r := p.programs[v.Paths.Binary]
+	inUse := slices.ContainsFunc(p.m.servers, func(o inventory.Server) bool {
+		return o.Paths.Binary == v.Paths.Binary && p.s.found[o.Name].conf.file != ""
+	})
+	if r == nil || !r.installed || !inUse {
+		return nil
+	}
+	at := slices.IndexFunc(p.out.Changes, func(c Change) bool { return c.What == r.what })
+	p.out.Changes[at].late, p.out.Changes[at].prepare, r.late = true, r.bring, true
+	return r
+}
+
+// changes reports whether a start changes any file of the server.
+func (st Start) changes() bool {
+	return len(st.do.turn.changes) > 0 || st.do.rename != nil || st.do.program != nil && st.do.program.late
+}
+
+// begin keeps the present files of a server and writes the new ones. If its data has to move, the files that name the new
+// directories are written after that: see [roller.relocate].
+func (r *roller) begin(ctx context.Context, st Start) (err error) {
+	t := st.do.turn
+	if !st.changes() {
+		return nil
+	}
+	r.files.Lock()
+	defer r.files.Unlock()
+	t.logged = st.do.m.lastComplaint(ctx, st.do.v)
+	if t.former, err = st.do.m.keepFiles(ctx, st.do.v); err != nil {
+		return &problem.Problem{Op: "read the present files of", On: st.Server, Err: err}
+	}
+	if err := r.place(ctx, st); err != nil {
+		return err
+	}
+	if m := st.do.move; m != nil && !m.copied {
+		return nil
+	}
+	return r.write(ctx, st)
+}
+
+// place puts the new program of a server in its place, if there is one.
+func (r *roller) place(ctx context.Context, st Start) error {
+	p := st.do.program
+	if p == nil || !p.late {
+		return nil
+	}
+	if !p.placed {
+		if err := r.s.controlled(ctx, st.Server, p.what, p.place); err != nil {
+			return err
+		}
+		r.record(st, func(res *HostResult) { res.done(p.what) })
+	}
+	p.users++
+	st.do.turn.placed = true
+	return nil
+}
+
+// write makes the late changes of a server.
+func (r *roller) write(ctx context.Context, st Start) error {
+	c := st.do
+	return c.m.keepMemberFile(ctx, c.v, func() error {
+		for _, change := range c.turn.changes {
+			if err := r.s.changeOne(ctx, c.m, change); err != nil {
+				return err
+			}
+			r.record(st, func(res *HostResult) { res.done(change.What) })
+		}
+		if c.turn.reload {
+			return c.m.run(ctx, "systemctl", "daemon-reload")
+		}
+		return nil
+	})
+}
+
+// launch moves the data of a stopped server if it has to, and starts the server.
+func (r *roller) launch(ctx context.Context, st Start) error {
+	st.do.turn.stopped = true
+	if err := r.relocate(ctx, st); err != nil {
+		return err
+	}
+	if st.Restart { // start the server again even if the run is cancelled now
+		up, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.s.opts.Timeout)
+		defer cancel()
+		ctx = up
+	}
+	err := st.do.start(ctx)
+	st.do.turn.started = err == nil
+	return err
+}
+
+// failed handles a turn that ended with cause: it puts the server back, if the turn has changed it. It returns the error
+// for the user. If wait is true, it waits until the server serves again.
+func (r *roller) failed(ctx context.Context, st Start, cause error, wait bool) error {
+	t, v := st.do.turn, st.do.v
+	if t.started && ctx.Err() != nil { // it is unknown whether the server works; the next run finds out
+		return cause
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), st.do.startLimit()+r.s.opts.Timeout)
+	defer cancel()
+	var shut *shutOutError
+	if line := st.do.m.lastComplaint(ctx, v); t.started && line != t.logged && !errors.As(cause, &shut) {
+		cause = fmt.Errorf("%w; it logged last: %s", cause, line)
+	}
+	if t.former == nil {
+		return cause
+	}
+	const what = "put the former files back"
+	again := t.stopped && (st.Restart || r.sameVoters(v))
+	err := r.s.controlled(ctx, st.Server, what, func(ctx context.Context) error { return r.putBack(ctx, st, again) })
+	if err != nil {
+		return errors.Join(cause, &problem.Problem{Op: what + " on", On: st.Server, Err: err,
+			Do: "correct the cause and run the command again; do not restart another server until " + st.Server + " serves"})
+	}
+	outcome := "its former files were put back"
+	if again {
+		outcome += ", and it was started again"
+	}
+	if again && wait {
+		ctx, cancel := context.WithTimeout(ctx, r.s.opts.Timeout)
+		defer cancel()
+		if _, err := r.s.waitServing(ctx, v); err != nil {
+			outcome += ", but does not serve yet"
+		} else {
+			outcome += " and serves"
+		}
+	}
+	return fmt.Errorf("%w\n%s: %s", cause, st.Server, outcome)
+}
+
+// sameVoters reports whether the zoo.cfg on the host of a server has the voters of the inventory.
+func (r *roller) sameVoters(v inventory.Server) bool {
+	former := r.s.found[v.Name].conf.voters(v.ID)
+	return len(former) == r.s.voters() && !slices.ContainsFunc(r.s.servers, func(o inventory.Server) bool {
+		return o.Role == inventory.Participant && !slices.Contains(former, o.ID)
+	})
+}
+
+// putBack gives a server the files that it had before its turn. If again is true, it starts the server with them.
+func (r *roller) putBack(ctx context.Context, st Start, again bool) error {
+	c, t := st.do, st.do.turn
+	if t.stopped {
+		if err := c.stopChanged(ctx); err != nil {
+			return err
+		}
+	}
+	if t.started && r.s.includesStandalone([]Start{st}) {
+		if err := r.checkStillAlone(ctx, c); err != nil {
+			return errors.Join(err, c.start(ctx))
+		}
+	}
+	if t.moved {
+		if err := c.moveBack(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.restoreFiles(ctx, st); err != nil || !again {
+		return err
+	}
+	c.systemd, c.rename = t.managed, nil
+	if c.systemd {
+		_ = c.m.run(ctx, "systemctl", "reset-failed", c.m.installed(c.v).Service.Name+".service") // it fails if the unit has not failed
+	}
+	return c.startAsBefore(ctx)
+}
+
+// restoreFiles brings back the former files and the former program. A program stays if another server runs it by now.
+func (r *roller) restoreFiles(ctx context.Context, st Start) error {
+	r.files.Lock()
+	defer r.files.Unlock()
+	c, t := st.do, st.do.turn
+	if err := c.m.keepMemberFile(ctx, c.v, func() error { return t.former.restore(ctx) }); err != nil {
+		return err
+	}
+	for _, change := range t.changes {
+		r.record(st, func(res *HostResult) { res.undone(change.What) })
+	}
+	if !t.placed {
+		return nil
+	}
+	if c.program.users--; c.program.users > 0 {
+		return nil
+	}
+	if err := c.program.putBack(ctx); err != nil {
+		return err
+	}
+	r.record(st, func(res *HostResult) { res.undone(c.program.what) })
+	return nil
+}
+
+// checkStillAlone returns an error if another server has copied the data of one that was standalone. The others could then
+// elect a leader, so it must not serve alone again.
+func (r *roller) checkStillAlone(ctx context.Context, c controller) error {
+	for _, o := range r.s.servers {
+		m := r.s.machineOf(o.Name)
+		if o.Name == c.v.Name || m == nil || m.host == nil {
+			continue
+		}
+		files, err := m.readData(ctx, dataDirs(o))
+		if err != nil {
+			return err
+		}
+		if files.data != safety.None {
+			return fmt.Errorf("it must not be standalone again, because %s has copied its data", o.Name)
+		}
+	}
+	return nil
+}
+
+// stopChanged stops a server that was started with its new paths and its new name.
+func (c controller) stopChanged(ctx context.Context) error {
+	m := *c.m
+	m.current = nil
+	c.m, c.rename, c.stray = &m, nil, false
+	err := c.stop(ctx)
+	if st, lookErr := m.process(ctx, c.v); lookErr == nil && st.pid == 0 {
+		return nil // the new files may be unfit for a stop, too
+	}
+	return err
+}
+
+// lastComplaint returns the last warning or error in the log of a server, or "".
+func (m *machine) lastComplaint(ctx context.Context, v inventory.Server) string {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	line, _ := m.output(ctx, "/bin/sh", "-c", complaintScript, "sh", logFile(v)) // the log only adds to another error
+	return strings.TrimSpace(line)
+}
