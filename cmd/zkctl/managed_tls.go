@@ -166,7 +166,7 @@ func tlsStatus(env environment) *cli.Command {
 	})
 	return &cli.Command{
 		Name: "status", Usage: "show which connections use TLS, and when certificates expire",
-		Description: "Exits 3 if a certificate must be renewed, or if the servers are not as the inventory says.",
+		Description: "Exits 3 if a certificate must be renewed or cannot be used, or if the servers are not as the inventory says.",
 		Flags:       flags,
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -201,6 +201,10 @@ func writeTLS(w io.Writer, s screen, status install.TLSStatus) error {
 		port := "-"
 		if v.Port != 0 {
 			port = strconv.Itoa(v.Port)
+		}
+		if v.Fault != "" {
+			t.add(toneBad, v.Server, v.Between, port, "CANNOT BE USED")
+			continue
 		}
 		t.add(toneNone, v.Server, v.Between, port, date(v.Expires))
 	}

@@ -139,7 +139,7 @@ func serverCommand(env environment) *cli.Command {
 			"prefix \"zookeeper.\" may be left out.",
 		Subcommands: []*cli.Command{
 			recorded(env, serverStart(env)), serverForeground(env), recorded(env, serverStop(env)), recorded(env, serverRestart(env)),
-			serverStatus(env), serverPrintCmd(env), serverConfig(env), recorded(env, serverLogLevel(env)), recorded(env, serverHandOver(env)),
+			serverStatus(env), serverPrintCmd(env), serverConfig(env), serverCheck(env), recorded(env, serverLogLevel(env)), recorded(env, serverHandOver(env)),
 			serverNewKey(env), serverNewCertificate(env),
 			recorded(env, serverRejoin(env)), recorded(env, serverReplaced(env)), recorded(env, serverRestore(env)), recorded(env, serverForceNewEnsemble(env)),
 		},

@@ -158,6 +158,13 @@ groups:
           summary: "A TLS certificate of {{ $labels.instance }} expires within 14 days, or has expired"
           description: "zkctl status says when. zkctl tls rotate --due renews the certificates that zkctl created."
 
+      - alert: ZooKeeperCertificateInvalid
+        expr: condition_certificate_invalid{job="zookeeper"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A TLS certificate of {{ $labels.instance }} has expired or is not valid yet"
+          description: "New connections fail, and the ensemble may not survive an election. zkctl tls rotate renews the certificates that zkctl created."
+
       - alert: ZooKeeperDigestsUnfit
         expr: condition_digests_unfit{job="zookeeper"} > 0
         labels: {severity: warning}

@@ -163,7 +163,7 @@ func conditions(f Facts) []Finding {
 	for _, s := range f.Servers {
 		for _, c := range s.Status.Conditions {
 			switch {
-			case c.Code == condition.CertificateExpires && len(s.expiring(f.At)) > 0:
+			case (c.Code == condition.CertificateExpires || c.Code == condition.CertificateInvalid && strings.Contains(c.Text, " expired on ")) && len(s.expiring(f.At)) > 0:
 				continue // certificates has the file
 			case c.Code == condition.ForeignServer && outsider:
 				continue // the finding about the other server says what to do

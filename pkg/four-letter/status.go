@@ -3,6 +3,8 @@ package fourletter
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -157,6 +159,22 @@ func (s *Status) takeEnvi(a EnviAnswer) {
 		} else if h, ok := ParseHeavySession(p.Key, p.Value); ok {
 			s.Heavy = append(s.Heavy, h)
 		}
+	}
+	s.judgeExpiry()
+}
+
+// judgeExpiry makes one error of an expired certificate. Servers report it as a warning, and only later releases add the
+// error certificate-invalid.
+func (s *Status) judgeExpiry() {
+	at := slices.IndexFunc(s.Conditions, func(c condition.Condition) bool {
+		return c.Code == condition.CertificateExpires && strings.Contains(c.Text, " expired on ")
+	})
+	switch {
+	case at < 0:
+	case slices.ContainsFunc(s.Conditions, func(c condition.Condition) bool { return c.Code == condition.CertificateInvalid }):
+		s.Conditions = slices.Delete(s.Conditions, at, at+1)
+	default:
+		s.Conditions[at].Gravity = condition.Error
 	}
 }
 

@@ -137,9 +137,7 @@ func (r Result) err() error {
 func (p Plan) stops() bool {
 	return slices.ContainsFunc(p.job.asks, func(k safety.Kind) bool {
 		return slices.Contains([]safety.Kind{safety.Stop, safety.Restart, safety.Move, safety.Uninstall, safety.Delete}, k)
-	}) || len(p.Then) > 0 || slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
-		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart })
-	})
+	}) || len(p.Then) > 0 || p.restartsAny()
 }
 
 func newResult(h HostPlan) HostResult {

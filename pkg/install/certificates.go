@@ -79,10 +79,14 @@ func (s *Session) openAuthority(ctx context.Context) error {
 	return nil
 }
 
-// canSign returns an error if the key of the authority is not on this machine. The authority may not exist yet.
+// canSign returns an error if the key of the authority is not on this machine, or if the authority has expired. It
+// may not exist yet.
 func (s *Session) canSign() error {
 	if s.authority == nil {
 		return nil
+	}
+	if end := s.authority.Cert.NotAfter; s.events.now().After(end) {
+		return &problem.Problem{Op: "sign certificates", Err: fmt.Errorf("the certificate authority in %s expired on %s", s.authority.Dir, day(end)), Do: newAuthority}
 	}
 	file := filepath.Join(s.authority.Dir, authority.KeyFile)
 	if _, err := os.Stat(file); err != nil {
@@ -152,11 +156,19 @@ func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
 	} else if err != nil {
 		return err
 	}
-	p.add(v.Name, fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why), func(ctx context.Context) error {
-		v := v
-		v.Paths.Binary = p.programs[v.Paths.Binary].newest(v.Paths.Binary) // the installed one may be too old for managed TLS
-		return p.s.certify(ctx, p.m, v)
-	})
+	h := p.s.found[v.Name]
+	inUse := h.runs && h.usesManaged() && h.current.ManagedTLSDir() == dir
+	p.out.files = append(p.out.files, storeOf(v), path.Join(dir, authority.ServerCertFile))
+	p.out.Changes = append(p.out.Changes, Change{Server: v.Name, Step: p.step, late: inUse, alone: inUse,
+		What: fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why),
+		apply: func(ctx context.Context) error {
+			v := v
+			v.Paths.Binary = p.programs[v.Paths.Binary].newest(v.Paths.Binary) // the installed one may be too old for managed TLS
+			if inUse {
+				return p.s.recertify(ctx, p.m, v)
+			}
+			return p.s.certify(ctx, p.m, v)
+		}})
 	return nil
 }
 
@@ -182,18 +194,25 @@ func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, 
 	if err != nil {
 		return "", false, err
 	}
-	cert, err := p.m.certificate(ctx, v)
+	if store == nil {
+		return "it has none", true, nil
+	}
+	cert, fault, err := p.s.storedCertificate(ctx, p.m, v)
+	if err != nil || fault != "" {
+		return fault, true, err
+	}
+	public, err := p.m.certificate(ctx, v)
 	switch now := p.s.events.now(); {
 	case err != nil:
 		return "", false, err
-	case store == nil || cert == nil:
-		return "it has none", true, nil
-	case p.s.authority == nil || cert.CheckSignatureFrom(p.s.authority.Cert) != nil:
-		return "it has one of another authority", true, nil
 	case !p.s.authority.ValidFor(cert, certNames(v)):
 		return "its address changed", true, nil
+	case now.After(cert.NotAfter):
+		return "the former one expired on " + day(cert.NotAfter), true, nil
 	case authority.Due(cert, now):
-		return "the former one expires on " + day(cert.NotAfter), now.After(cert.NotAfter), nil
+		return "the former one expires on " + day(cert.NotAfter), false, nil
+	case !cert.Equal(public):
+		return authority.ServerCertFile + " does not have its certificate", false, nil
 	case p.s.renewAll:
 		return "to replace the former one", false, nil
 	}
@@ -202,7 +221,23 @@ func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, 
 	return "", false, nil
 }
 
-// certificate returns the certificate of a server on its host, or nil if there is none. It does not read the key.
+// storedCertificate returns the certificate in a server's key store of managed TLS. If the server cannot use it for
+// another reason than its expiry, it returns that reason.
+func (s *Session) storedCertificate(ctx context.Context, m *machine, v inventory.Server) (cert *x509.Certificate, fault string, err error) {
+	found, err := m.readStore(ctx, v, storeOf(v), "")
+	cert = found.Leaf()
+	switch {
+	case err != nil || found.fault != "":
+		return nil, found.fault, err
+	case s.authority == nil || cert.CheckSignatureFrom(s.authority.Cert) != nil:
+		return nil, "it has one of another authority", nil
+	case found.now.Before(cert.NotBefore):
+		return nil, found.Outdated(found.now), nil
+	}
+	return cert, "", nil
+}
+
+// certificate returns the public copy of a server's certificate on its host, or nil if there is none. It does not read the key.
 func (m *machine) certificate(ctx context.Context, v inventory.Server) (*x509.Certificate, error) {
 	text, err := readIfExists(ctx, m.host, path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
 	if err != nil || text == nil {
@@ -233,9 +268,30 @@ func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
 	if err != nil || trusted == nil || p.s.authority != nil && bytes.Equal(trusted, p.s.authority.CertPEM()) {
 		return err
 	}
+	if ours, err := p.s.ownsEnsemble(ctx); ours || err != nil { // the file is damaged, and is written again
+		return err
+	}
 	return &problem.Problem{Op: "check the certificates of", On: v.Name,
 		Err: fmt.Errorf("it trusts another certificate authority than the one in %s", v.TLS.AuthorityDir()),
 		Do:  "copy the right directory to that path; it was created beside the inventory with which TLS was switched on. If it is lost, run zkctl tls disable, and then zkctl tls enable"}
+}
+
+// ownsEnsemble reports whether the authority on this machine has signed the certificate of a server.
+func (s *Session) ownsEnsemble(ctx context.Context) (bool, error) {
+	if s.authority == nil || s.canSign() != nil {
+		return false, nil
+	}
+	for _, v := range s.servers {
+		h := s.found[v.Name]
+		if !h.usesManaged() {
+			continue
+		}
+		cert, err := s.machineOf(v.Name).certificate(ctx, h.current)
+		if err != nil || cert != nil && cert.CheckSignatureFrom(s.authority.Cert) == nil {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // certify lets a host create a key, signs a certificate for it and puts both into use. The key does not leave the host.
@@ -256,6 +312,11 @@ func (s *Session) certify(ctx context.Context, m *machine, v inventory.Server) e
 	}
 	if _, err := m.serverFiles(ctx, v, "new-certificate", cert); err != nil {
 		return err
+	}
+	if found, err := m.readStore(ctx, v, storeOf(v), ""); err != nil {
+		return err
+	} else if fault := cmp.Or(found.fault, found.Outdated(found.now)); fault != "" {
+		return &problem.Problem{Op: "create the certificate of", On: v.Name, Err: errors.New(fault), Do: "compare the clock of that host with the one here"}
 	}
 	if h := s.found[v.Name]; !h.runs || !h.usesManaged() || s.runningLevel(v) == tlsOff || h.current.ManagedTLSDir() != v.ManagedTLSDir() {
 		return nil // it reads the files when it starts

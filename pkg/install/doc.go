@@ -13,6 +13,7 @@
 //	lock_keep.go  checks before each change that the locks are still there
 //	apply.go      makes the changes
 //	history.go    records them on the hosts
+//	forming.go    refuses restarts and elections after which the ensemble could not form again
 //	roll.go       starts and restarts servers. Never two servers of a quorum are down at the same time
 //	turn.go       writes the files of a server right before its start, and puts them back if it fails
 //	reach.go      checks that clients can connect to a server

@@ -439,6 +439,9 @@ func (h *fakeHost) server(argv []string) (string, int, error) {
 		h.triedAs = argv[2]
 		return h.denied + "tried\n", 0, nil
 	}
+	if slices.Contains(argv, "check") {
+		return "{}", 0, nil
+	}
 	if strings.Join(argv[:4], " ") != "runuser -u zookeeper --" {
 		return "", 0, h.unexpected(strings.Join(argv, " "))
 	}

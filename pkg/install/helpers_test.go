@@ -313,10 +313,10 @@ func changesHost(argv []string) bool {
 	if len(argv) > 2 && argv[0] == "/bin/sh" {
 		switch argv[2] {
 		case stateScript, accountScript, linkedScript, usersScript, listening, probe, folders, searchScript, newestLog, complaintScript, systemScript + addressScript, rootScript, typeScript, programScript,
-			readLock, keepLock, historyScript, versionScript:
+			readLock, keepLock, historyScript, storeScript, versionScript:
 			return false
 		}
-		return !strings.Contains(argv[2], "start-foreground") && !slices.Contains(argv, accessScript)
+		return !strings.Contains(argv[2], "start-foreground") && !slices.Contains(argv, accessScript) && !slices.Contains(argv, "check")
 	}
 	if len(argv) > 1 && argv[1] == "4lw" {
 		return false

@@ -210,5 +210,8 @@ func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.
 	if err = errors.Join(err, c.after.checkIDs()); err != nil {
 		return plan, err
 	}
+	if err := c.after.checkForming(ctx, Plan{}, false); err != nil { // a server leaves before the plan repairs anything
+		return plan, err
+	}
 	return c.after.planAgain(plan), nil
 }

@@ -59,6 +59,9 @@ func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error)
 	if err == nil && move.From != move.To && move.Plan.Empty() {
 		err = &problem.Problem{Op: "move the leader from", On: move.From, Err: errors.New("its host cannot be reached"), Do: "check the SSH connection to that host"}
 	}
+	if err == nil && move.From != move.To {
+		err = s.checkForming(ctx, Plan{}, false)
+	}
 	return move, err
 }
 

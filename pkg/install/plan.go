@@ -58,6 +58,7 @@ type Change struct {
 
 	apply   func(context.Context) error
 	late    bool                        // it is made in the turn of its server: see [turn]
+	alone   bool                        // a late change that needs no restart: see [roller.renewInTurn]
 	prepare func(context.Context) error // the part of a late change that is made before the first turn; may be nil
 }
 
@@ -201,6 +202,9 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	if err == nil {
 		err = s.planRecords(ctx, &plan)
+	}
+	if err == nil && plan.restartsAny() {
+		err = s.checkForming(ctx, plan, false)
 	}
 	return plan, err
 }

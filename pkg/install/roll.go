@@ -39,6 +39,7 @@ func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
 		return
 	}
 	r := &roller{s: s, results: results}
+	r.renewInTurn(ctx, plan)
 	var starts, restarts []Start
 	for i, h := range plan.Hosts {
 		for _, st := range h.Starts {
@@ -73,7 +74,7 @@ func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
 	if len(starts) > 0 && !s.includesStandalone(restarts) {
 		r.join(ctx, starts)
 	}
-	r.restartAll(ctx, restarts)
+	r.restartAll(ctx, plan, restarts)
 }
 
 // discardPrograms removes the uploads that a roll did not use.
@@ -223,7 +224,13 @@ func (r *roller) join(ctx context.Context, starts []Start) {
 }
 
 // restartAll restarts servers one after another. It stops at the first error.
-func (r *roller) restartAll(ctx context.Context, restarts []Start) {
+func (r *roller) restartAll(ctx context.Context, plan Plan, restarts []Start) {
+	if plan.restartsAny() {
+		if err := r.s.checkForming(ctx, plan, true); err != nil {
+			r.result(restarts[0].Server).fail(err)
+			return
+		}
+	}
 	_, statuses := r.s.statuses(ctx)
 	wasUp := slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving })
 	for len(restarts) > 0 {
@@ -257,7 +264,7 @@ func (r *roller) next(ctx context.Context, restarts []Start) int {
 		at := slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Name == st.Server })
 		cost := 2
 		switch status := statuses[at]; {
-		case status.State != fourletter.Serving || r.readdressed[st.Server]:
+		case status.State != fourletter.Serving || r.readdressed[st.Server] || hasInvalidCertificate(status):
 			cost = 0
 		case status.Role == fourletter.ModeObserver:
 			cost = 1

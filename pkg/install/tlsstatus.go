@@ -1,14 +1,18 @@
 package install
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"path"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -28,7 +32,8 @@ type ServerTLS struct {
 	Server  string     `json:"server"`
 	Between string     `json:"between"`           // connections to the other servers: plain, both, or TLS
 	Port    int        `json:"port,omitempty"`    // for clients with TLS
-	Expires *time.Time `json:"expires,omitempty"` // of the certificate; absent if zkctl did not create one
+	Expires *time.Time `json:"expires,omitempty"` // of the certificate; absent if there is none that can be used
+	Fault   string     `json:"fault,omitempty"`   // why its key or certificates cannot be used
 }
 
 // renewCommand is the advice for certificates that expire.
@@ -55,12 +60,16 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 		if !out.Managed && s.found[v.Name].usesManaged() || out.Managed && row.Between != "TLS" && len(s.servers) > 1 {
 			out.warn("%s is not as the inventory says: zkctl install", v.Name)
 		}
+		check := s.checkOwnFiles
 		if out.Managed {
-			cert, err := s.machineOf(v.Name).certificate(ctx, v)
-			if err != nil {
-				return out, err
-			}
-			s.checkExpiry(&out, &row, cert)
+			check = s.checkManagedFiles
+		}
+		warnings := len(out.Warnings)
+		if err := check(ctx, &out, &row, v); err != nil {
+			return out, err
+		}
+		if len(out.Warnings) == warnings && row.Expires != nil && hasInvalidCertificate(s.status(ctx, v)) {
+			out.warn("%s still uses a certificate that is not valid: zkctl status says which", v.Name)
 		}
 		out.Servers = append(out.Servers, row)
 	}
@@ -77,7 +86,9 @@ func (s *Session) checkAuthority(out *TLSStatus) {
 	if authority.Due(a.Cert, now) {
 		out.warn("the certificate authority expires on %s, and all certificates with it", day(a.Cert.NotAfter))
 	}
-	if s.canSign() != nil {
+	if now.After(a.Cert.NotAfter) {
+		out.warn("%s", newAuthority)
+	} else if s.canSign() != nil {
 		out.warn("%s is not in %s, so certificates cannot be renewed from here", authority.KeyFile, a.Dir)
 	} else if cert, err := a.Operator(); err != nil || authority.Due(cert, now) {
 		out.warn("the certificate of zkctl itself must be renewed: %s", renewCommand)
@@ -103,12 +114,76 @@ func (s *Session) tlsOf(v inventory.Server) ServerTLS {
 	return row
 }
 
+// checkManagedFiles checks the files of managed TLS on the host of a server.
+func (s *Session) checkManagedFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
+	m := s.machineOf(v.Name)
+	if store, err := statIfExists(ctx, m.host, storeOf(v)); err != nil || store == nil {
+		if s.found[v.Name].usesManaged() {
+			row.Fault = storeOf(v) + " is missing"
+		}
+		out.warn("%s has no certificate: zkctl install", v.Name)
+		return err
+	}
+	cert, fault, err := s.storedCertificate(ctx, m, v)
+	if err != nil {
+		return err
+	}
+	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
+	trusted, err := readIfExists(ctx, m.host, file)
+	switch {
+	case err != nil:
+		return err
+	case s.authority != nil && !bytes.Equal(trusted, s.authority.CertPEM()):
+		fault = file + " is not the certificate of the authority in " + s.authority.Dir
+	case fault == "" && !s.authority.ValidFor(cert, certNames(v)):
+		fault = "it is not valid for " + strings.Join(certNames(v), " and ")
+	case fault == "" && s.found[v.Name].usesManaged(): // the server's account must be able to read them
+		c := candidate{v: v, program: v.Paths.Binary}
+		if err := m.readReadiness(ctx, &c); err != nil {
+			return err
+		}
+		if c.report.TLS && s.events.now().Before(cert.NotAfter) {
+			fault = c.report.Fault
+		}
+	}
+	if row.Fault = fault; fault != "" {
+		out.warn("the certificate of %s cannot be used (%s): %s", v.Name, fault, renewCommand)
+		return nil
+	}
+	s.checkExpiry(out, row, cert)
+	return nil
+}
+
+// checkOwnFiles checks the keys and certificates of a server that zkctl did not create.
+func (s *Session) checkOwnFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
+	if found := s.found[v.Name].conf.tls; found.store == "" && found.clients == "" {
+		return nil
+	}
+	c := candidate{v: v, program: v.Paths.Binary}
+	if err := s.machineOf(v.Name).readReadiness(ctx, &c); err != nil {
+		return err
+	}
+	if c.report.TLS {
+		row.Fault = c.report.Fault
+	}
+	for _, store := range []*readiness.Store{c.report.Servers, c.report.Clients} {
+		if store == nil || store.Leaf() == nil {
+			continue
+		}
+		row.Fault = cmp.Or(row.Fault, store.Outdated(c.report.Now))
+		if end := store.Leaf().NotAfter; row.Expires == nil || end.Before(*row.Expires) {
+			row.Expires = &end
+		}
+	}
+	if row.Fault != "" {
+		row.Expires = nil
+		out.warn("the certificate of %s cannot be used (%s): replace the file on that host", v.Name, row.Fault)
+	}
+	return nil
+}
+
 // checkExpiry adds the expiry date of a server's certificate, and warns if it must be renewed.
 func (s *Session) checkExpiry(out *TLSStatus, row *ServerTLS, cert *x509.Certificate) {
-	if cert == nil {
-		out.warn("%s has no certificate: zkctl install", row.Server)
-		return
-	}
 	row.Expires = &cert.NotAfter
 	switch left := cert.NotAfter.Sub(s.events.now()); {
 	case left <= 0:

@@ -241,7 +241,7 @@ func (s *Session) rollPrograms(ctx context.Context, plan Plan, results []HostRes
 			r.base = append(r.base, v)
 		}
 	}
-	r.restartAll(ctx, slices.Clone(starts))
+	r.restartAll(ctx, plan, slices.Clone(starts))
 }
 
 // Replaced reports whether a run of [Session.PlanUpgrade] or [Session.PlanRollback] has replaced a program. It may have

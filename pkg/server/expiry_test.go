@@ -23,6 +23,7 @@ func TestCertificateExpires(t *testing.T) {
 	pki.Write(t, dir, "server.pem", expired.StorePEM(t))
 	eventually(t, "a condition for the expired certificate", func() bool {
 		_, set := r.conditions.Get(condition.CertificateExpires)
-		return set
+		_, invalid := r.conditions.Get(condition.CertificateInvalid)
+		return set && invalid
 	})
 }

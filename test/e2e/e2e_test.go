@@ -58,6 +58,7 @@ func common() []scene {
 		{"power cut", powerCut, true},
 		{"reboot", rebootLeader, true},
 		{"rolling change", rollingChange, true},
+		{"clients shut out", shutOutClients, true},
 		{"upgrade", upgradeBinary, true},
 		{"change members", changeMembers, true},
 		{"interrupted install", interrupted, true},

@@ -52,6 +52,7 @@ func may() map[string][]string {
 			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/server/jute", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program", "pkg/server/condition",
 			"pkg/install/internal/takeover", "internal/epoch",
+			"pkg/server/condition", "internal/readiness",
 		},
 		"pkg/authority": {"pkg/server/storage/disk"},
 		"pkg/doctor":    {"pkg/four-letter", "pkg/server/condition", "pkg/server/config", "pkg/server/events", "pkg/server/zab"},

@@ -39,6 +39,9 @@ const (
 	FilesGone Code = "files-gone"
 	// CertificateExpires: a TLS certificate of this server expires soon, or has expired.
 	CertificateExpires Code = "certificate-expires"
+	// CertificateInvalid: a TLS certificate that this server uses, or that of its authority, has
+	// expired or is not valid yet.
+	CertificateInvalid Code = "certificate-invalid"
 )
 
 // StopDuplicate begins [Condition.Do] of a server that is KeptOut because another one has its id.
@@ -47,7 +50,7 @@ const StopDuplicate = "stop this server and keep it from starting at boot"
 // gravities returns the gravity of every code.
 func gravities() map[Code]Gravity {
 	return map[Code]Gravity{
-		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error,
+		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error, CertificateInvalid: Error,
 		DigestsUnfit: Warning, ForeignServer: Warning, DuplicateServer: Warning, CertificateExpires: Warning,
 	}
 }

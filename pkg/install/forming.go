@@ -1,0 +1,167 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/zkctl/zkctl/internal/readiness"
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/condition"
+)
+
+// A candidate is a running server that must be able to come back after a restart or an election.
+type candidate struct {
+	v        inventory.Server
+	restarts bool
+	config   []byte // the zoo.cfg that it gets in its turn; nil if that on the host stays
+	program  string // that checks its files
+	newUnit  bool   // it gets a new unit in its turn
+	replaced bool   // it gets another program, which is not on the host yet
+
+	report readiness.Report
+}
+
+// restartsAny reports whether the first stage of the plan restarts a running server.
+func (p Plan) restartsAny() bool {
+	return slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
+		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart })
+	})
+}
+
+// checkForming returns an error if the ensemble could not form again after a restart or an election. Running servers do
+// not read their files again, and their connections outlive their certificates, so an ensemble may serve in that state.
+//
+// It is called when a plan is made, and leaves out the servers whose files the plan repairs. It is called again, with
+// prepared set, right before the first restart. An operation that repairs nothing passes an empty plan.
+func (s *Session) checkForming(ctx context.Context, plan Plan, prepared bool) error {
+	all := s.candidates(plan, prepared)
+	errs := make([]error, len(all))
+	var wg sync.WaitGroup
+	for i := range all {
+		wg.Go(func() { errs[i] = s.machineOf(all[i].v.Name).readReadiness(ctx, &all[i]) })
+	}
+	wg.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	var faults []error
+	for _, c := range all {
+		faults = append(faults, s.faultOf(c, all))
+	}
+	err := errors.Join(faults...)
+	if err == nil && !s.mayInterrupt {
+		err = s.checkLoaded(ctx, all)
+	}
+	if err != nil {
+		return fmt.Errorf("refused, because the ensemble might not form again after a restart or an election:\n%w", err)
+	}
+	return nil
+}
+
+// candidates returns the running voters and the servers that restart, except those that cannot be checked yet.
+func (s *Session) candidates(plan Plan, prepared bool) []candidate {
+	var out []candidate
+	for _, v := range s.servers {
+		if !s.found[v.Name].runs {
+			continue
+		}
+		c, later := candidate{v: v, program: v.Paths.Binary}, false
+		for _, h := range plan.Hosts {
+			if !slices.Contains(h.Servers, v.Name) {
+				continue
+			}
+			later = !prepared && slices.ContainsFunc(h.Changes, func(ch Change) bool { return ch.repairs(v.Name) })
+			if at := slices.IndexFunc(h.Starts, func(st Start) bool { return st.Server == v.Name }); at >= 0 {
+				do := h.Starts[at].do
+				c.restarts, c.config, c.newUnit = true, do.turn.config, do.turn.reload || do.rename != nil
+				c.replaced = !prepared && do.program != nil && do.program.late
+				if prepared {
+					c.program = do.program.newest(c.program)
+				}
+				// Its account may be unable to read the files before its turn, and only the new program may know its new keys.
+				later = later || slices.ContainsFunc(do.turn.changes, Change.givesMeta) || c.replaced && c.config != nil
+			}
+		}
+		if !later && (c.restarts || v.Role == inventory.Participant) {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// repairs reports whether the change is made before the first restart, and gives a server something that it starts with.
+func (c Change) repairs(server string) bool {
+	return (c.Server == server || c.Server == "") && (!c.late || c.alone) &&
+		slices.Contains([]string{"binary", "account", "directories", certificateStep, configurationStep, "id", "service"}, c.Step)
+}
+
+// faultOf returns why a server would not start or would be refused by another one, or nil.
+func (s *Session) faultOf(c candidate, all []candidate) error {
+	fault, ofTLS := c.report.Fault, c.report.TLS
+	for _, o := range all {
+		if fault != "" || o.v.Name == c.v.Name || c.report.Servers == nil || o.report.Servers == nil || o.report.Fault != "" {
+			continue
+		}
+		if err := o.report.Servers.Accepts(*c.report.Servers, o.report.Now); err != nil {
+			fault, ofTLS = fmt.Sprintf("%s would refuse the certificate in %s: %v", o.v.Name, c.report.Servers.File, err), true
+		}
+	}
+	if fault == "" {
+		return nil
+	}
+	do := "zkctl install writes the server's files again; correct those that zkctl did not write on the host"
+	switch {
+	case ofTLS:
+		do = s.certificateRemedy(c)
+	case c.config != nil:
+		do = "correct the inventory, or the file that it names"
+	}
+	return &problem.Problem{On: c.v.Name, Err: errors.New(fault), Do: do}
+}
+
+// newAuthority is the advice if the authority of managed TLS cannot be used any more.
+const newAuthority = "start again with a new authority, which interrupts the service: zkctl stop, zkctl tls disable, move the directory of the authority away, zkctl tls enable"
+
+// certificateRemedy returns the advice for a server whose key or certificates cannot be used.
+func (s *Session) certificateRemedy(c candidate) string {
+	switch {
+	case !s.found[c.v.Name].usesManaged():
+		return "put valid keys and certificates on the hosts, and check their clocks"
+	case strings.HasPrefix(c.report.Fault, "the authority"):
+		return newAuthority
+	}
+	return "zkctl tls rotate renews the certificates without a restart; if they are new, check the clocks of the hosts"
+}
+
+// checkLoaded returns an error if servers still use invalid certificates, although their files are valid by now. They
+// would refuse the first server that restarts. One such server is no obstacle if it restarts, because it goes first.
+func (s *Session) checkLoaded(ctx context.Context, all []candidate) error {
+	var stale []string
+	restarts := false
+	for _, c := range all {
+		if s.found[c.v.Name].conf.tls.level >= tlsPreferred && len(s.servers) > 1 && hasInvalidCertificate(s.status(ctx, c.v)) {
+			stale, restarts = append(stale, c.v.Name), c.restarts
+		}
+	}
+	if len(stale) == 0 || len(stale) == 1 && restarts {
+		return nil
+	}
+	do := "the servers must restart together, which interrupts the service: zkctl restart --at-once; or zkctl stop and then zkctl install, if the inventory names new files"
+	if len(stale) == 1 {
+		do = "zkctl restart --only " + stale[0]
+	}
+	return &problem.Problem{On: strings.Join(stale, ", "), Err: errors.New("the certificate in use is not valid, and the new one has not been read"), Do: do}
+}
+
+// hasInvalidCertificate reports whether a server says that it uses a certificate that others refuse.
+func hasInvalidCertificate(status fourletter.Status) bool {
+	return slices.ContainsFunc(status.Conditions, func(c condition.Condition) bool {
+		return c.Code == condition.CertificateInvalid || c.Code == condition.CertificateExpires && c.Gravity == condition.Error
+	})
+}
