@@ -230,7 +230,7 @@ func (s *Session) storedCertificate(ctx context.Context, m *machine, v inventory
 	case err != nil || found.fault != "":
 		return nil, found.fault, err
 	case s.authority == nil || cert.CheckSignatureFrom(s.authority.Cert) != nil:
-		return nil, "it has one of another authority", nil
+		return nil, "another authority has signed its certificate", nil
 	case found.now.Before(cert.NotBefore):
 		return nil, found.Outdated(found.now), nil
 	}

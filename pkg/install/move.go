@@ -82,6 +82,8 @@ func (p *planner) findMove(ctx context.Context, v inventory.Server) (*move, erro
 				m.parts = append(m.parts, part{kind, from, v.Paths.DataLogDir})
 			}
 		}
+		// The move may have failed, and the inventory names the former directory again.
+		m.parts = slices.DeleteFunc(m.parts, func(p part) bool { return p.from == p.to })
 		return m, nil
 	}
 	here, err := p.m.readData(ctx, []string{h.current.Paths.DataDir, h.current.Paths.DataLogDir})
@@ -167,21 +169,41 @@ func (c controller) relocate(ctx context.Context, write func() error) error {
 		}
 		m.copied, c.turn.moved = true, true
 	}
-	return c.clearParts(ctx, m.parts, c.v)
+	for _, p := range m.parts { // remove moved files from a directory that stays in use
+		if slices.Contains(dataDirs(c.v), p.from) {
+			if _, err := c.aside(ctx, p); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // moveBack returns the data of a stopped server to its former directories. The server may have acknowledged writes in the
-// new ones, so the former files are not enough. The note stays, and lets the next run copy the data again.
-func (c controller) moveBack(ctx context.Context) error {
+// new ones, so the former files are not enough. It calls restore when the copy is complete, to bring back the files that
+// name the former directories. It returns the paths to which it renamed the files in the new ones.
+func (c controller) moveBack(ctx context.Context, restore func() error) (left []string, err error) {
 	var back []part
 	for _, p := range c.move.parts {
 		back = append(back, part{p.kind, p.to, p.from})
 	}
 	if err := c.copyParts(ctx, back); err != nil {
-		return err
+		return nil, err
+	}
+	if err := restore(); err != nil {
+		return nil, err
 	}
 	c.move.copied = false
-	return c.clearParts(ctx, back, c.m.installed(c.v))
+	for _, p := range back {
+		aside, err := c.aside(ctx, p)
+		if err != nil {
+			return left, err
+		}
+		if aside != "" {
+			left = append(left, aside)
+		}
+	}
+	return left, removeFile(ctx, c.m.host, c.move.note)
 }
 
 func (c controller) copyParts(ctx context.Context, parts []part) error {
@@ -193,18 +215,6 @@ func (c controller) copyParts(ctx context.Context, parts []part) error {
 		err := c.m.run(ctx, "/bin/sh", "-c", copyScript, "sh", path.Join(p.from, "version-2"), path.Join(p.to, "version-2"), p.kind, owner)
 		if err != nil {
 			return &problem.Problem{Op: "move the data of", On: c.v.Name, Err: err, Do: "nothing was removed; free some space in " + p.to + ", or fix the disk, and run the command again"}
-		}
-	}
-	return nil
-}
-
-// clearParts takes copied files out of the directories that v still uses.
-func (c controller) clearParts(ctx context.Context, parts []part, v inventory.Server) error {
-	for _, p := range parts {
-		if slices.Contains(dataDirs(v), p.from) {
-			if _, err := c.aside(ctx, p); err != nil {
-				return err
-			}
 		}
 	}
 	return nil

@@ -209,12 +209,17 @@ func (r *roller) putBack(ctx context.Context, st Start, again bool) error {
 			return errors.Join(err, c.start(ctx))
 		}
 	}
-	if t.moved {
-		if err := c.moveBack(ctx); err != nil {
-			return err
-		}
+	var left []string
+	var err error
+	if restore := func() error { return r.restoreFiles(ctx, st) }; t.moved {
+		left, err = c.moveBack(ctx, restore)
+	} else {
+		err = restore()
 	}
-	if err := r.restoreFiles(ctx, st); err != nil || !again {
+	for _, dir := range left {
+		r.s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "its data moved back; delete the copy when you no longer need it: rm -r " + dir})
+	}
+	if err != nil || !again {
 		return err
 	}
 	c.systemd, c.rename = t.managed, nil

@@ -225,7 +225,9 @@ func (s *Session) waitServing(ctx context.Context, v inventory.Server) (fourlett
 	what, last := "wait until "+v.Name+" serves", ""
 	s.events.report(Event{Phase: PhaseStart, Host: v.Name, Kind: Begin, What: what, Deadline: deadlineOf(ctx)})
 	err := s.until(ctx, func() bool {
-		status = s.status(ctx, v)
+		if now := s.status(ctx, v); ctx.Err() == nil { // keep the last complete status
+			status = now
+		}
 		s.events.waits(PhaseStart, v.Name, s.stateOf(v, status), &last)
 		return status.State == fourletter.Serving
 	})

@@ -31,11 +31,17 @@ func installLocally(t *testing.T, more string) *localEnsemble {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		e.run(ctx, t, 0, "", "uninstall", "--delete-data", "--yes")
+		e.run(ctx, t, 0, "", "uninstall", "-i", "hosts.yaml", "--delete-data", "--yes")
 	})
 	e.edit(t)
 	e.exits(t, 0, "install", "--yes")
 	return e
+}
+
+// exits runs zkctl with the inventory. It must exit with status code.
+func (e *localEnsemble) exits(t *testing.T, code int, args ...string) result {
+	t.Helper()
+	return e.localUser.exits(t, code, append(args, "-i", "hosts.yaml")...)
 }
 
 // edit writes the inventory, with pairs of old and new text.
@@ -62,7 +68,7 @@ func (e *localEnsemble) configs(t *testing.T) (all string) {
 func (e *localEnsemble) awaitStatus(t *testing.T, text string, n int) {
 	t.Helper()
 	eventually(t, "the status with "+text, func() error {
-		cmd := exec.CommandContext(t.Context(), e.bin, "status")
+		cmd := exec.CommandContext(t.Context(), e.bin, "status", "-i", "hosts.yaml")
 		cmd.Dir, cmd.Env = e.dir, []string{"HOME=" + e.home}
 		if out, _ := cmd.CombinedOutput(); strings.Count(string(out), text) < n {
 			return fmt.Errorf("it is\n%s", out)
@@ -99,7 +105,6 @@ QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required user
 	} {
 		e.edit(t, c.edits...)
 		r := e.exits(t, 1, "install", "--yes", "--timeout", "8s")
-		t.Logf("%s:\n%s", c.name, r.stderr)
 		says(t, r.all(), c.want, "its former files were put back, and it was started again")
 		if now := e.configs(t); now != before {
 			t.Fatalf("%s: the hosts have\n%s", c.name, now)
@@ -190,8 +195,9 @@ func TestUnusableCertificates(t *testing.T) {
 			must(t, os.Remove(c.file))
 		}
 		status, move := e.exits(t, 3, "tls", "status"), e.exits(t, 1, "leader", "move", "--yes")
-		t.Logf("%s:\n%s%s", c.name, status.stdout, move.stderr)
-		says(t, status.stdout, "CANNOT BE USED")
+		if !strings.Contains(status.stdout, "CANNOT BE USED") {
+			t.Errorf("%s:\n%s", c.name, status.stdout)
+		}
 		says(t, move.stderr, "might not form again", "zk2", "zkctl tls rotate")
 		says(t, e.exits(t, 0, "tls", "rotate", "--due", "--dry-run").stdout, "zk2")
 		must(t, os.WriteFile(c.file, was, 0o600))
