@@ -99,9 +99,9 @@ func TestGrowthInterrupted(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts three servers again and again")
 	}
-	// The cut is when the starts of the new servers were recorded but not made, or when they have started: after the first
-	// server stopped, or after its record was written.
-	for _, cut := range []int{2, 5, 6} {
+	// The cut is when the starts of the new servers were recorded but not made, or when they have started: after the zoo.cfg
+	// of the first server was written, after it stopped, or after its record was written.
+	for _, cut := range []int{2, 5, 6, 7} {
 		dir, ports := t.TempDir(), freePorts(t, 9)
 		three := localInventory(t, dir, 3, ports, "")
 		one := without(without(three, "zk3"), "zk2")
@@ -121,7 +121,7 @@ func TestGrowthInterrupted(t *testing.T) {
 		if _, err := s.Apply(t.Context(), mustPlan(t, s)); !errors.Is(err, errCut) {
 			t.Fatalf("it was not cut: %v", err)
 		}
-		if st := askServer(t.Context(), askTimeout, serverOf(t, one, "zk1"), localEndpoint(serverOf(t, one, "zk1"))); (st.State == fourletter.Serving) != (cut == 2) {
+		if st := askServer(t.Context(), askTimeout, serverOf(t, one, "zk1"), localEndpoint(serverOf(t, one, "zk1"))); (st.State == fourletter.Serving) != (cut <= 5) {
 			t.Errorf("cut after %d changes of the starts: zk1 is %v", cut, st.State)
 		}
 		install(t, three, nil)
