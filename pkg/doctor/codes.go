@@ -131,6 +131,8 @@ func conditionWhy(c condition.Code) string {
 		return "it does not count, but its clients get no service, and servers of Apache ZooKeeper or of earlier releases would count it"
 	case condition.WaitsForVoters:
 		return "it may have lost writes, so it does not vote until it has copied the data of the others"
+	case condition.CertificateInvalid:
+		return "its present connections last, but it cannot make new ones, so the next election may end the service"
 	case condition.DigestsUnfit:
 		return "this server cannot notice if its data differs from the leader's"
 	}
