@@ -67,7 +67,7 @@ func (s *Session) openAuthority(ctx context.Context) error {
 		if !h.usesManaged() {
 			continue
 		}
-		text, err := readIfExists(ctx, s.machineOf(v.Name).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
+		text, err := readIfExists(ctx, s.connectedTo(v).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
 		if err != nil {
 			return err
 		}
@@ -286,7 +286,7 @@ func (s *Session) ownsEnsemble(ctx context.Context) (bool, error) {
 		if !h.usesManaged() {
 			continue
 		}
-		cert, err := s.machineOf(v.Name).certificate(ctx, h.current)
+		cert, err := s.connectedTo(v).certificate(ctx, h.current)
 		if err != nil || cert != nil && cert.CheckSignatureFrom(s.authority.Cert) == nil {
 			return err == nil, err
 		}

@@ -170,7 +170,7 @@ func (h *fakeHost) give(p string, meta transport.FileMeta) error {
 	if err != nil {
 		return err
 	}
-	if meta.Owner != "" && !h.users[meta.Owner] || meta.Group != "" && !h.groups[meta.Group] {
+	if cmp.Or(meta.Owner, "root") != "root" && !h.users[meta.Owner] || cmp.Or(meta.Group, "root") != "root" && !h.groups[meta.Group] {
 		return fmt.Errorf("%s: no user %q or group %q", p, meta.Owner, meta.Group)
 	}
 	f.mode = f.mode&fs.ModeDir | meta.Mode

@@ -44,7 +44,7 @@ func (s *Session) checkForming(ctx context.Context, plan Plan, prepared bool) er
 	errs := make([]error, len(all))
 	var wg sync.WaitGroup
 	for i := range all {
-		wg.Go(func() { errs[i] = s.machineOf(all[i].v.Name).readReadiness(ctx, &all[i]) })
+		wg.Go(func() { errs[i] = s.connectedTo(all[i].v).readReadiness(ctx, &all[i]) })
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
@@ -68,7 +68,7 @@ func (s *Session) checkForming(ctx context.Context, plan Plan, prepared bool) er
 func (s *Session) candidates(plan Plan, prepared bool) []candidate {
 	var out []candidate
 	for _, v := range s.servers {
-		if !s.found[v.Name].runs {
+		if !s.found[v.Name].runs || s.connectedTo(v) == nil {
 			continue
 		}
 		c, later := candidate{v: v, program: v.Paths.Binary}, false
@@ -79,7 +79,8 @@ func (s *Session) candidates(plan Plan, prepared bool) []candidate {
 			later = !prepared && slices.ContainsFunc(h.Changes, func(ch Change) bool { return ch.repairs(v.Name) })
 			if at := slices.IndexFunc(h.Starts, func(st Start) bool { return st.Server == v.Name }); at >= 0 {
 				do := h.Starts[at].do
-				c.restarts, c.config, c.newUnit = true, do.turn.config, do.turn.reload || do.rename != nil
+				c.restarts, c.config = true, do.turn.config
+				c.newUnit = slices.ContainsFunc(do.turn.changes, func(ch Change) bool { return ch.Step == "service" })
 				c.replaced = !prepared && do.program != nil && do.program.late
 				if prepared {
 					c.program = do.program.newest(c.program)
@@ -93,6 +94,16 @@ func (s *Session) candidates(plan Plan, prepared bool) []candidate {
 		}
 	}
 	return out
+}
+
+// connectedTo returns the machine of a server, chosen or not, or nil if there is no connection to it.
+func (s *Session) connectedTo(v inventory.Server) *machine {
+	for _, m := range slices.Concat(s.machines, s.others) {
+		if m.host != nil && m.servers[0].Machine() == v.Machine() {
+			return m
+		}
+	}
+	return nil
 }
 
 // repairs reports whether the change is made before the first restart, and gives a server something that it starts with.

@@ -31,8 +31,8 @@ func (e *shutOutError) Remedy() string { return e.do }
 // checkClients returns a [shutOutError] if clients cannot connect to a running server. It tries from this machine first.
 // A firewall may allow only SSH from here, so it then tries the server's client address from the hosts.
 func (s *Session) checkClients(ctx context.Context, v inventory.Server) error {
-	m := s.machineOf(v.Name)
-	if m == nil || m.host == nil || !m.local && namesLoopback(v.ClientAddress) { // it was asked where its clients connect
+	m := s.connectedTo(v)
+	if m == nil || !m.local && namesLoopback(v.ClientAddress) { // it was asked where its clients connect
 		return nil
 	}
 	status := askServer(ctx, directTimeout, v, ClientEndpoint(v))

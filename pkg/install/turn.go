@@ -18,7 +18,7 @@ import (
 type turn struct {
 	changes []Change // the late changes of the server, in their order
 	config  []byte   // the new zoo.cfg; nil if it stays
-	reload  bool     // systemd must read the unit again
+	reload  bool     // systemd must read the units again
 	managed bool     // systemd started the server, or would start it at boot
 
 	former  *formerFiles // nil until the turn has begun
@@ -42,7 +42,7 @@ func (p *planner) postpone(ctx context.Context, v inventory.Server, st process) 
 		}
 		c.late = true
 		t.changes = append(t.changes, *c)
-		t.reload = t.reload || c.Step == "service" && p.m.systemd(v)
+		t.reload = t.reload || (c.Step == "service" || c.Step == "purge schedule") && p.m.facts.Systemd
 	}
 	if !p.rewritten[v.Name] {
 		return t, nil
@@ -257,8 +257,8 @@ func (r *roller) restoreFiles(ctx context.Context, st Start) error {
 // elect a leader, so it must not serve alone again.
 func (r *roller) checkStillAlone(ctx context.Context, c controller) error {
 	for _, o := range r.s.servers {
-		m := r.s.machineOf(o.Name)
-		if o.Name == c.v.Name || m == nil || m.host == nil {
+		m := r.s.connectedTo(o)
+		if o.Name == c.v.Name || m == nil {
 			continue
 		}
 		files, err := m.readData(ctx, dataDirs(o))

@@ -167,8 +167,8 @@ func (s *Session) statuses(ctx context.Context) ([]inventory.Server, []fourlette
 // status returns the state of a server in the ensemble. Clients may be unable to connect to it: see [Session.checkClients].
 func (s *Session) status(ctx context.Context, v inventory.Server) fourletter.Status {
 	status := s.statusAtInventory(ctx, v)
-	m := s.machineOf(v.Name)
-	if status.State != fourletter.Unreachable || m == nil || m.host == nil || !s.listensElsewhere(v) {
+	m := s.connectedTo(v)
+	if status.State != fourletter.Unreachable || m == nil || !s.listensElsewhere(v) {
 		return status
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
