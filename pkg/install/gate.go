@@ -39,13 +39,14 @@ type Undo struct {
 
 // admission is what the gate knows of a session.
 type admission struct {
-	identity gate.Identity
-	id       string               // of the ensemble; a new one if the hosts have none
-	revision *hostrecord.Revision // the session's inventory; nil until it is needed
-	undone   []Undo
-	pass     gate.Pass
-	under    *locks // with which the pass was given
-	shared   bool   // the pass is that of the session that opened this one
+	identity  gate.Identity
+	id        string               // of the ensemble; a new one if the hosts have none
+	revision  *hostrecord.Revision // the session's inventory; nil until it is needed
+	undone    []Undo
+	pass      gate.Pass
+	under     *locks // with which the pass was given
+	shared    bool   // the pass is that of the session that opened this one
+	recording bool   // the records were updated for a run that has not ended
 }
 
 // EnsembleID returns the id of the ensemble. If the hosts have none yet, it is the one that the next installation or
@@ -264,9 +265,9 @@ func (s *Session) checkMounts(plan Plan) error {
 		for _, name := range h.Servers {
 			writes := slices.ContainsFunc(h.Changes, func(c Change) bool { return c.Server == name }) ||
 				slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Server == name })
-			if text := s.missingMount(name); text != "" && writes && name != s.newDisk {
+			if text := s.missingMount(name); text != "" && writes && !slices.Contains(s.newDisks, name) {
 				errs = append(errs, &problem.Problem{Op: "use the data of", On: name, Err: errors.New(text),
-					Do: "mount it again, or choose other hosts with --only. If the disk is lost, zkctl replace " + name + " copies the data from the others; if all disks are lost, add --start-empty"})
+					Do: "mount it again, or choose other hosts with --only. If the disk is lost, zkctl replace " + name + " copies the data from the others; if most disks are, zkctl recover; if all are, add --start-empty"})
 			}
 		}
 	}

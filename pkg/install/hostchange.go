@@ -22,7 +22,7 @@ type HostChange struct {
 	after    *Session          // for the changed inventory
 	renamed  map[string]string // see Options.Renamed
 	noSpare  bool              // there is no quorum while one of the other servers restarts
-	newDisk  string            // see Session.newDisk
+	newDisks []string          // see Session.newDisks
 }
 
 // stage is a part of a change: the plan of a session.

@@ -79,6 +79,7 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil); err != nil {
 		return r, err
 	}
+	r.after.newDisks = r.after.chosenNames() // the notes name the servers without data
 	if c.serves {
 		plan, err := r.after.Plan(ctx)
 		r.add(stage{s: r.after, plan: plan})

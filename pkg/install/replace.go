@@ -63,7 +63,7 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 		if text := s.missingMount(name); text != "" {
 			c.note("%s: %s; the server starts empty on the file system that is there", name, text)
 		}
-		c.newDisk = name
+		c.newDisks = []string{name}
 		return c, c.planSame(ctx, s, after, name)
 	}
 	if !facts[at].Reached {
@@ -102,7 +102,7 @@ func (c *HostChange) planSame(ctx context.Context, s *Session, inv *inventory.In
 	if c.after, err = c.sibling(ctx, s, inv, []string{name}); err != nil {
 		return err
 	}
-	c.after.newDisk = c.newDisk
+	c.after.newDisks = c.newDisks
 	plan, err := c.after.Plan(ctx)
 	c.add(stage{s: c.after, plan: plan})
 	return cmp.Or(c.checkHost(ctx, s, name), err)

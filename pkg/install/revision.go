@@ -56,9 +56,11 @@ func (s *Session) effectOf(j job) effect {
 
 // recording calls do between the two updates of the records. It calls fail for each machine on which an update fails.
 func (s *Session) recording(ctx context.Context, e effect, fail func(*machine, error), do func() error) error {
-	if e == keeps {
+	if e == keeps || s.gate.recording { // a stage of a HostChange is only a part of its revision
 		return do()
 	}
+	s.gate.recording = true
+	defer func() { s.gate.recording = false }()
 	if e != removes {
 		if written, err := s.writeRecords(ctx, e, beginning, fail); err != nil && written == 0 {
 			return err

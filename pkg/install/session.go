@@ -88,7 +88,7 @@ type Session struct {
 	history  *history              // nil except during Apply
 	gate     admission
 	parent   *Session // whose connections this session uses; nil for none
-	newDisk  string   // the server that is to start empty, wherever its data was
+	newDisks []string // servers that are to start empty, wherever their data was
 
 	authority *authority.Authority // for managed TLS; nil if it does not exist yet
 	rotates   bool                 // the operation is a renewal of certificates
