@@ -3,6 +3,8 @@ package doctor
 import (
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
 // Gate is the result of the check that commands pass before they change hosts. It is zero without an inventory.
@@ -48,13 +50,17 @@ func dataMissing(f Facts, s Server) (Finding, bool) {
 	}, true
 }
 
-// admitted removes the commands that would be refused, or that would undo another operator's change.
+// admitted removes the commands of a finding if one of them would be refused, or would undo another operator's change.
+// The others may be dangerous without it. With a refused inventory, any command may be meant for the wrong server.
 func (f Facts) admitted(found Finding) Finding {
-	n := len(found.Commands)
-	found.Commands = slices.DeleteFunc(slices.Clone(found.Commands), f.refuses)
-	mentions := f.Gate.Refusal != "" && strings.Contains(found.Advice, f.Inventory)
+	ofGate := found.Code == InventoryMismatch || found.Code == InventoryOutdated
+	if ofGate || f.Gate.Refusal == "" && !slices.ContainsFunc(found.Commands, f.refuses) {
+		return found
+	}
+	found.Commands = nil
 	switch {
-	case len(found.Commands) == n && !mentions:
+	case found.Code == Code(condition.FilesGone):
+		found.Advice = "do not stop the server: it may have the last copy of the data. Correct the inventory, then run zkctl doctor again"
 	case f.Gate.Refusal != "" || len(f.Gate.Undone) > 0:
 		found.Advice = "correct the inventory first, then run zkctl doctor again"
 	default:
@@ -63,22 +69,17 @@ func (f Facts) admitted(found Finding) Finding {
 	return found
 }
 
-// refuses reports whether a command must not be suggested with this inventory.
+// refuses reports whether a command must not be suggested with an inventory that the gate admits.
 func (f Facts) refuses(command string) bool {
 	words := strings.Fields(command)
-	if len(words) < 2 || words[0] != "zkctl" || f.Inventory == "" || !strings.Contains(command, f.Inventory) {
+	if len(words) < 2 || words[0] != "zkctl" {
 		return false
 	}
-	reads := []string{"4lw", "clients", "doctor", "events", "history", "logs", "ping", "sessions", "status", "top", "watches", "znode"}
 	only := slices.Index(words, "--only")
 	switch verb := words[1]; {
-	case slices.Contains(reads, verb), verb == "leader" && !slices.Contains(words, "move"):
-		return false
-	case f.Gate.Refusal != "":
-		return true
 	case verb == "install" && len(f.Gate.Undone) > 0:
 		return true
-	case !slices.Contains([]string{"install", "start", "restart", "upgrade"}, verb), slices.Contains(words, "--rescue"):
+	case !slices.Contains([]string{"install", "start", "restart", "upgrade"}, verb) || slices.Contains(words, "--rescue"):
 		return false
 	case only >= 0 && only+1 < len(words):
 		return f.Gate.Missing[words[only+1]] != ""

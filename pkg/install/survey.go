@@ -103,7 +103,13 @@ func (s *Session) missingData(ctx context.Context) (map[string]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			held = held || files.data != safety.None
+			process, err := m.process(ctx, current)
+			if err != nil {
+				return nil, err
+			}
+			if held = held || files.data != safety.None || process.pid != 0; process.pid != 0 {
+				continue // it has the data in memory, and reports that itself
+			}
 			if text := s.missingMount(v.Name); text != "" {
 				missing[v.Name], emptied[v.Name] = text, text
 			} else if s.gate.identity.Started(v.Name) {
