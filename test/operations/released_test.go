@@ -1,6 +1,8 @@
 package operations
 
 import (
+	"bytes"
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -50,6 +52,7 @@ func upgradeFrom(t *testing.T, commit string) {
 		epoch = now
 	}
 	step(w, "upgrade", false)
+	w.hasIdentity(t, epoch, commit != ensemble.Releases()[0])
 	step(w, "install", false) // today's configuration
 	step(w, "rollback", true)
 	old.ok(t, "status", "-i", inventory)
@@ -57,13 +60,62 @@ func upgradeFrom(t *testing.T, commit string) {
 	step(&old, "restart", true)
 	step(w, "upgrade", false)
 	step(w, "install", false)
-	w.hasNothingToDo(t, inventory)
+	for _, file := range []string{inventory, w.pull(t)} {
+		if out := w.ok(t, "plan", "-i", file); !strings.Contains(out, "nothing to do") {
+			t.Errorf("after the installation, the plan of %s has changes:\n%s", file, out)
+		}
+	}
 }
 
-func (w *world) hasNothingToDo(t *testing.T, file string) {
+// output returns the standard output of a zkctl that must succeed.
+func (w *world) output(t *testing.T, args ...string) []byte {
 	t.Helper()
-	if out := w.ok(t, "plan", "-i", file); !strings.Contains(out, "nothing to do") {
-		t.Errorf("the plan of %s has changes:\n%s", file, out)
+	cmd := w.tb.SSH(t.Context(), "root", w.operator, append([]string{w.program}, args...)...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("zkctl %s: %v\n%s%s", strings.Join(args, " "), err, out, &stderr)
+	}
+	return out
+}
+
+// pull gets the inventory from a host, and returns its file on the operator's
+// machine.
+func (w *world) pull(t *testing.T) string {
+	t.Helper()
+	const file = "/root/pulled.yaml"
+	w.writeFile(t, bytes.NewReader(w.output(t, "inventory", "pull", "root@"+w.servers()[1].Addr.String())), file, "600")
+	return file
+}
+
+// hasIdentity checks that the hosts have the inventory, and refuse that of
+// another ensemble. An upgrade does not change the configuration, so a plan is
+// only empty if the release wrote the same as today's version.
+func (w *world) hasIdentity(t *testing.T, epoch int64, sameConfig bool) {
+	t.Helper()
+	plan := func(file string) string {
+		var report struct{ Plan json.RawMessage }
+		must(t, json.Unmarshal(w.output(t, "plan", "-i", file, "-o", "json"), &report))
+		return string(report.Plan)
+	}
+	file := w.pull(t)
+	if own, pulled := plan(inventory), plan(file); own != pulled || own == "" {
+		t.Errorf("the plan of the inventory is\n%s\nand that of the one on the hosts\n%s", own, pulled)
+	}
+	if out := w.ok(t, "plan", "-i", file); sameConfig && !strings.Contains(out, "nothing to do") {
+		t.Errorf("the plan of the inventory on the hosts has changes:\n%s", out)
+	}
+
+	const foreign = "/root/staging.yaml"
+	w.writeFile(t, strings.NewReader(strings.Replace(members{voters: []int{1}}.text(w), "name: operations", "name: staging", 1)), foreign, "600")
+	for _, command := range []string{"uninstall", "stop"} {
+		if code, out := w.zkctl(t, command, "-i", foreign, "--yes"); code != 1 || !strings.Contains(out, "operations") {
+			t.Errorf("%s with the inventory of another ensemble: exit status %d\n%s", command, code, out)
+		}
+	}
+	if now := w.status(t); now.Verdict != "healthy" || now.epoch(t) != epoch {
+		t.Errorf("the inventory of another ensemble has disturbed this one: %+v", now)
 	}
 }
 
