@@ -27,6 +27,7 @@ type hostOptions struct {
 	onePassword bool
 	breakLock   bool
 	revert      bool
+	editsLater  bool // recover: only its plan tells whether the inventory is outdated
 	startEmpty  bool
 	binary      string          // install and plan: the zkctl to install
 	takeOver    bool            // install and plan

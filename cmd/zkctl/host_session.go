@@ -41,7 +41,9 @@ func (o *hostOptions) run(ctx context.Context, report interface{ common() *hostR
 	common := report.common()
 	common.Ensemble, common.Log, common.Unreachable = s.Servers()[0].Ensemble, s.logPath, s.Unreachable()
 	common.EnsembleID, common.Undoes = s.EnsembleID(), s.Undone()
-	o.showUndone(s)
+	if !o.editsLater {
+		o.showUndone(s)
+	}
 	err = steps(s)
 	var status exitError
 	if err != nil && !errors.As(err, &status) {

@@ -32,7 +32,7 @@ type recoverReport struct {
 }
 
 func recoverCommand(env environment) *cli.Command {
-	o := &recoverOptions{hostOptions: hostOptions{env: env, command: "recover", skipAway: true}}
+	o := &recoverOptions{hostOptions: hostOptions{env: env, command: "recover", skipAway: true, editsLater: true}}
 	flags := slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "only") })
 	return &cli.Command{
 		Name: "recover", Category: groupOnCall, Usage: "serve again after most servers are lost for good",
@@ -67,6 +67,8 @@ func (o *recoverOptions) run(ctx context.Context) (err error) {
 			return inv, err
 		})
 		defer func() { err = errors.Join(err, r.Close()) }()
+		report.Undoes = s.Undone()
+		o.showUndone(s)
 		if err != nil {
 			return fmt.Errorf("nothing was changed:\n%w", err)
 		}

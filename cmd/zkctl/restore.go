@@ -17,19 +17,23 @@ import (
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 )
 
 type restoreOptions struct {
 	hostOptions
-	dryRun bool
+	dryRun   bool
+	snapshot bool // the file is a snapshot, which names no ensemble
 }
 
 // restoreReport is the output of restore with -o json and yaml.
 type restoreReport struct {
 	hostReport
 	Backup backup.Manifest `json:"backup"`
-	Plan   install.Plan    `json:"plan"`
+	// OtherEnsemble is true if the backup was taken of another ensemble than the one that it replaces.
+	OtherEnsemble bool         `json:"otherEnsemble"`
+	Plan          install.Plan `json:"plan"`
 	outcome
 }
 
@@ -65,6 +69,7 @@ func (o *restoreOptions) run(ctx context.Context, file string) error {
 		}
 		o.binary = exe
 	}
+	given := file
 	file, remove, err := asBackup(ctx, file)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", backupError(err))
@@ -78,7 +83,7 @@ func (o *restoreOptions) run(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	o.skipAway = true
+	o.skipAway, o.snapshot = true, file != given
 	report := &restoreReport{Backup: m}
 	return o.hostOptions.run(ctx, report, func(s *hostSession) error {
 		return o.steps(ctx, s, install.Backup{File: file, Bytes: m.Bytes(), SHA256: sum, Epoch: epoch.Of(int64(m.Zxid))}, report)
@@ -101,6 +106,7 @@ func (o *restoreOptions) steps(ctx context.Context, s *hostSession, b install.Ba
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	held := s.Held(ctx)
+	report.OtherEnsemble = !o.snapshot && isOtherEnsemble(report.Backup, report.Ensemble, s.EnsembleID())
 	if o.output == outputTable {
 		s.console.say("")
 		o.describe(report, held)
@@ -122,8 +128,23 @@ func (o *restoreOptions) steps(ctx context.Context, s *hostSession, b install.Ba
 		apply: func(ctx context.Context) (install.Result, error) { return s.Restore(ctx, report.Plan) }})
 }
 
+// isOtherEnsemble reports whether a backup is not of the ensemble with this name and id. Backups of earlier releases have no id.
+func isOtherEnsemble(m backup.Manifest, name, id string) bool {
+	if m.EnsembleID == "" {
+		return m.Ensemble != name
+	}
+	return m.EnsembleID != id
+}
+
 // describe prints what is replaced, and by what.
 func (o *restoreOptions) describe(r *restoreReport, held install.Held) {
+	if r.OtherEnsemble {
+		text := fmt.Sprintf("the backup is of another ensemble: of %s, not of %s", r.Backup.Ensemble, r.Ensemble)
+		if r.Backup.Ensemble == r.Ensemble {
+			text = fmt.Sprintf("the backup is of another ensemble with the same name, or of an earlier installation: its id is %s, not %s", r.Backup.EnsembleID, r.EnsembleID)
+		}
+		fmt.Fprintln(o.env.stdout, o.env.screen().paint(toneWarn, plaintext.Of(text)))
+	}
 	fmt.Fprintf(o.env.stdout, "backup   %s of %s: %d znodes at %v\n", r.Backup.Ensemble, r.Backup.Time.Local().Format(time.DateTime), r.Backup.Znodes, r.Backup.Zxid)
 	present := fmt.Sprintf("data at %v", inspect.Zxid(held.Zxid))
 	switch {

@@ -50,7 +50,7 @@ type RecoveryServer struct {
 // PlanRecover plans to serve again from the surviving server with the newest history, or from the one with the name from if
 // that is not "". It fails if a quorum serves or can be started. Use [Options].SkipUnreachable: the hosts that cannot be
 // reached leave the ensemble. changed returns the inventory without the hosts in remove, and with those in promote as
-// participants, or nil if both are empty.
+// participants, or nil if both are empty. It may be called several times; the last call counts.
 //
 // The history of that server gets a new number, so the lost members are kept out if they return. The other servers set
 // their data aside and copy it. After an interruption, a new plan continues.
@@ -58,7 +58,13 @@ type RecoveryServer struct {
 // The returned Recovery must be closed, also if there is an error.
 func (s *Session) PlanRecover(ctx context.Context, from string, changed func(remove, promote []string) (*inventory.Inventory, error)) (*Recovery, error) {
 	r := &Recovery{HostChange: &HostChange{}, s: s, epoch: sharedEpoch{s: s}}
-	var err error
+	_, away := s.reachable(s.servers)
+	promoted, err := s.promoted(ctx)
+	if err != nil {
+		return r, err
+	}
+	// The gate lets a run repeat that was interrupted before it edited the inventory. An error shows below if it matters.
+	s.opts.Edited, _ = changed(away, promoted)
 	r.found, err = s.survivors(ctx, true)
 	if err == nil && minorityServes(r.found) && s.stopsServing(ctx) {
 		r.found, err = s.survivors(ctx, true)
@@ -71,7 +77,6 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 		return r, err
 	}
 	r.describe(c)
-	_, away := s.reachable(s.servers)
 	inv, err := changed(away, c.promote)
 	if err != nil {
 		return r, err

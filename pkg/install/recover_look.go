@@ -48,6 +48,22 @@ func (s *Session) survivors(ctx context.Context, readLogs bool) ([]survivor, err
 	})
 }
 
+// promoted returns the observers of the inventory that are voters in their own zoo.cfg.
+func (s *Session) promoted(ctx context.Context) (names []string, err error) {
+	for _, v := range s.servers {
+		if m := s.machineOf(v.Name); m != nil && v.Role == inventory.Observer {
+			conf, _, err := m.installedAs(ctx, v)
+			if err != nil {
+				return nil, err
+			}
+			if slices.Contains(conf.voters(v.ID), v.ID) {
+				names = append(names, v.Name)
+			}
+		}
+	}
+	return names, nil
+}
+
 // noticeLimit is twice the time that servers with the default syncLimit need to notice the loss of their quorum.
 const noticeLimit = 20 * time.Second
 

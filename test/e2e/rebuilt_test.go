@@ -27,11 +27,13 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 		w.ok(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
 		last = max(last, w.lockToken(t, hosts))
 		w.bare(t)
-		w.ok(t, "restore", "-i", w.installText(t, text), "--yes", files[0])
+		r := w.ok(t, "restore", "-i", w.installText(t, text), "--yes", files[0])
+		first, _, _ := strings.Cut(r.stdout, "\n")
 		token := w.lockToken(t, hosts)
 		if token <= last {
 			t.Fatalf("lock token %#x after %#x", token, last)
 		}
+		says(t, first, "the backup is of another ensemble")
 		next("state LOST")
 		if zxid := next("zxid"); zxid <= last {
 			t.Fatalf("kazoo wrote at %#x after %#x", zxid, last)
@@ -43,7 +45,7 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 	w.ok(t, "backup", "-i", inv, "--to", dir, "--keep", "1")
 	files, err = filepath.Glob(filepath.Join(dir, "*.tar.gz"))
 	must(t, err)
-	w.ok(t, "restore", "-i", inv, "--yes", files[0])
+	saysNot(t, w.ok(t, "restore", "-i", inv, "--yes", files[0]).stdout, "another ensemble")
 	next("state LOST")
 	next("zxid")
 }
