@@ -3,6 +3,7 @@ package interop
 import (
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -61,6 +62,14 @@ func TestLaterEpoch(t *testing.T) {
 
 	for sid := 1; sid <= e.Len(); sid++ { // each reads the clock at another time
 		on(sid, "restore", "--history", "7", snapshots[0])
+	}
+	e.RestartAll()
+	e.WaitAll()
+	grows("/restored")
+	stop()
+
+	for sid := 1; sid <= e.Len(); sid++ { // Apache's leader does not step down for a server with a later epoch
+		on(sid, "restore", "--history", "8", "--epoch", strconv.FormatInt(last>>32+100, 10), snapshots[0])
 	}
 	k.set(2, apache)
 	k.set(3, apache)
