@@ -2,6 +2,8 @@
 // files, in the order of a run:
 //
 //	session.go    connects to each machine once, and finds the ids of the servers
+//	identity.go   reads which ensembles and servers each host has
+//	gate.go       asks package gate whether the inventory may be used; until then the hosts refuse changes
 //	look.go       reads what is on every host: data, zoo.cfg, running servers. Package safety uses this
 //	preflight.go  checks that find problems before anything is changed
 //	plan.go       compares the hosts with the inventory, and plans the changes; only reads
@@ -13,6 +15,7 @@
 //	lock_keep.go  checks before each change that the locks are still there
 //	apply.go      makes the changes
 //	history.go    records them on the hosts
+//	revision.go   keeps the hosts' records of the ensemble and its inventory; pull.go reads them
 //	forming.go    refuses restarts and elections after which the ensemble could not form again
 //	roll.go       starts and restarts servers. Never two servers of a quorum are down at the same time
 //	turn.go       writes the files of a server right before its start, and puts them back if it fails
