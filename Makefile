@@ -36,14 +36,14 @@ test-deps: ## what the tests need beside Go (Debian packages), when root
 	@bash test/deps.sh
 
 race: ## the packages, and servers under kills, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 go test -race -short -timeout 20m ./pkg/... ./inventory/... ./templates/...
+	CGO_ENABLED=1 go test -race -short -timeout 20m ./pkg/... ./internal/... ./inventory/... ./templates/...
 	CGO_ENABLED=1 go build -race -o bin/zkctl-race ./cmd/zkctl
 	rm -f bin/race.*
 	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race go test -count=1 -timeout 10m -skip TestNemesis ./test/checker/...
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
 
 lint: ## gofmt, vet, staticcheck
-	@files=$$(gofmt -l cmd pkg inventory templates test); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
+	@files=$$(gofmt -l cmd internal pkg inventory templates test); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	go vet ./...
 	go tool -modfile=tools/go.mod staticcheck ./...
 
@@ -92,7 +92,7 @@ golden: ## rewrite the golden files from what the code does now; read the diff
 	go test ./test/conformance -update # needs Java, and the archive for 3.9
 
 cover: ## coverage of the packages
-	go test -short -coverprofile=coverage.out ./pkg/... ./inventory/... ./templates/... && go tool cover -func=coverage.out | tail -1
+	go test -short -coverprofile=coverage.out ./pkg/... ./internal/... ./inventory/... ./templates/... && go tool cover -func=coverage.out | tail -1
 
 clean: ## remove what the targets made
 	rm -rf bin dist coverage.out
