@@ -258,7 +258,7 @@ func (p *planner) markData(ctx context.Context, v inventory.Server, dir string) 
 	foreign := slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return e.Owner != user && e.Name != path.Base(mark) })
 	if foreign {
 		p.add(v.Name, fmt.Sprintf("give the files in %s to %s:%s", dir, user, group), func(ctx context.Context) error {
-			return p.m.run(ctx, "chown", "-R", user+":"+group, dir)
+			return p.m.run(ctx, "chown", "-RH", user+":"+group, dir)
 		})
 	}
 	return nil
