@@ -59,7 +59,7 @@ type syncWatch struct {
 }
 
 // maxSyncWatch limits the bytes before that packet. Only small packets come
-// first: LEADERINFO, or NEWLEADER from old servers.
+// first: LEADERINFO, zkctl's RECORD, or NEWLEADER from old servers.
 const maxSyncWatch = 64 << 10
 
 // see takes the next bytes of the stream and returns the type of
@@ -77,7 +77,7 @@ func (w *syncWatch) see(b []byte) string {
 			return how
 		}
 		length = max(length, 0)
-		if kind != 17 && kind != 10 || length > maxSyncWatch {
+		if kind != 17 && kind != 10 && kind != 1001 || length > maxSyncWatch {
 			w.end()
 			return ""
 		}
