@@ -116,7 +116,7 @@ func ofState() []mutant {
 		{"a wrong tree is kept under any leader", digest, "s.installed == d.Leader &&", "", pipeline, "^TestWrongLeaderDigests$"},
 		{"a wrong tree is kept once digests have matched", digest, "time.Since(s.installedAt) < trustCopyFor", "time.Since(s.installedAt) >= 0", pipeline, "^TestDigestsThatMatched$"},
 		{"a server starts with a tree that does not match its log", server + "/differs.go", "|| last.Digest.Tree == have {", "|| have != 0 {", server, "^TestDigestMismatch"},
-		{"a server stops when its tree is wrong", server + "/server.go", "if !errors.As(err, &differs) {", "if !errors.As(err, &differs) || s.started {", server, "^TestDigestMismatchOfMember$"},
+		{"a server stops when its tree is wrong", server + "/server.go", "case errors.As(err, &differs):", "case errors.As(err, &differs) && !s.started:", server, "^TestDigestMismatchOfMember$"},
 		{"a server that stops forgets that its tree is wrong", server + "/server.go", "if d := s.pipeline.DigestMismatch(); d != nil {", "if d := s.pipeline.DigestMismatch(); d != nil && d.Zxid < 0 {", server, "^TestDigestMismatchAtStop$"},
 		{"a server gives up its vote at each start", server + "/differs.go", "n == 2 && epoch ==", "n == 2 && epoch < 0 && epoch !=", server, "^TestWrongLeaderDigestsAfterRestart$"},
 		{"quota warnings are logged while the tree is locked", pipeline + "/prepareloop.go", "\tcur.prep.changes.release()\n\tcur.prep.quotas.logWarnings()", "\tcur.prep.quotas.logWarnings()\n\tcur.prep.changes.release()", pipeline, "^TestQuotaNotEnforced$"},
