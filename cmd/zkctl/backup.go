@@ -123,6 +123,7 @@ func (o *backupOptions) steps(ctx context.Context, s *hostSession, report *backu
 	if err != nil {
 		return fmt.Errorf("no backup was made: %w", err)
 	}
+	report.EnsembleID = s.EnsembleID()
 	m := backup.Manifest{Ensemble: report.Ensemble, EnsembleID: report.EnsembleID, Time: snap.Time, Server: snap.Server, Version: o.env.build.version}
 	if report.File, report.Manifest, err = backup.Write(ctx, o.to, snap.File, m); err != nil {
 		return fmt.Errorf("no backup was made: %w", err)

@@ -136,14 +136,19 @@ func (s *Session) hasServed() bool {
 	return false
 }
 
-// newID returns an id for an ensemble without one. A new ensemble gets a random id. That of an ensemble from an earlier
-// release follows from its members, so that upgrades of single hosts and backups before the upgrade agree on it.
+// newID returns an id for an ensemble without one. It is random if the ensemble is new.
 func (s *Session) newID() string {
-	if !s.hasServed() {
-		var id [8]byte
-		rand.Read(id[:])
-		return hex.EncodeToString(id[:])
+	if s.hasServed() || s.opts.TakeOver {
+		return s.derivedID()
 	}
+	var id [8]byte
+	rand.Read(id[:])
+	return hex.EncodeToString(id[:])
+}
+
+// derivedID returns the id of an ensemble of an earlier release, or of Apache ZooKeeper. It follows from the members, so
+// that upgrades of single hosts, and the backups before them, agree on it.
+func (s *Session) derivedID() string {
 	members := []string{s.servers[0].Ensemble}
 	for _, v := range s.servers {
 		members = append(members, addressOf(v)+" "+v.Paths.DataDir)

@@ -47,6 +47,9 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	if err := s.admitLocked(ctx, false); err != nil {
 		return Snapshot{}, err
 	}
+	if s.gate.identity.ID == "" { // it is not new, although zkctl may not have installed it
+		s.gate.id, s.gate.revision = s.derivedID(), nil
+	}
 	servers, err := s.sources(ctx)
 	if err != nil {
 		if snap, found, err := s.snapshotFromMemory(ctx, dir); found {
