@@ -348,6 +348,9 @@ func (s *Session) planRecords(ctx context.Context, plan *Plan) error {
 	if e == keeps || !plan.Empty() {
 		return nil
 	}
+	if e == applies && len(s.opts.Only) > 0 { // the inventory may differ for other servers, which this run does not change
+		e = adopts
+	}
 	updates, revisions, err := s.recordUpdates(ctx, e, finished)
 	for i, m := range s.machines {
 		if updates[m].empty() {
