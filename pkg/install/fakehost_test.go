@@ -297,7 +297,7 @@ func (h *fakeHost) command(cmd transport.Command) (out string, code int, err err
 		if argv[1] == "4lw" && h.mode != "" && strings.Contains(strings.Join(argv, " "), "srvr") {
 			return "Zookeeper version: 3.9.0, built on x\nLatency min/avg/max: 0/0.0/0\nReceived: 1\nSent: 1\nConnections: 1\nOutstanding: 0\nZxid: 0x100000005\nMode: " + h.mode + "\nNode count: 5\n", 0, nil
 		}
-		if argv[1] == "4lw" {
+		if argv[1] == "4lw" || argv[1] == "server" && argv[2] == "status" {
 			return "", 1, nil
 		}
 	case "/bin/sh":

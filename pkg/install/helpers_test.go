@@ -318,7 +318,7 @@ func changesHost(argv []string) bool {
 		}
 		return !strings.Contains(argv[2], "start-foreground") && !slices.Contains(argv, accessScript) && !slices.Contains(argv, "check")
 	}
-	if len(argv) > 1 && argv[1] == "4lw" {
+	if len(argv) > 2 && argv[1] == "server" && argv[2] == "status" || len(argv) > 1 && argv[1] == "4lw" {
 		return false
 	}
 	return argv[0] != "crontab" || argv[1] != "-l"
