@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/program"
@@ -30,6 +31,7 @@ func jsonAnswers() map[string][]any {
 		"history":                   {[]install.HistoryEntry{}},
 		"install":                   {installReport{}, install.Event{}},
 		"inventory check":           {checkReport{}},
+		"inventory pull":            {install.Applied{}},
 		"leader":                    {leaderReport{}, leaderMoveReport{}, install.Event{}},
 		"lock":                      {[]queueReport{}, holder{}},
 		"members":                   {[]memberReport{}, memberChange{}},
@@ -44,6 +46,7 @@ func jsonAnswers() map[string][]any {
 		"recover":                   {recoverReport{}, install.Event{}},
 		"restore":                   {restoreReport{}, install.Event{}},
 		"rollback":                  {upgradeReport{}, install.Event{}},
+		"server check":              {readiness.Report{}},
 		"server config":             {effectiveConfig{}},
 		"server force-new-ensemble": {forced{}},
 		"server rejoin":             {rejoined{}},

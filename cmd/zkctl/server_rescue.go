@@ -32,7 +32,7 @@ type rescueOptions struct {
 func (o *rescueOptions) rescueFlags(usage string) []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{Name: "rescue", Usage: usage, Destination: &o.rescue},
-		&cli.BoolFlag{Name: "new-disk", Usage: "let --rescue write to another file system than before", Destination: &o.newDisk},
+		&cli.BoolFlag{Name: "new-disk", Usage: "let --rescue write to another file system", Destination: &o.newDisk},
 	}
 }
 

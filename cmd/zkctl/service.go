@@ -48,7 +48,7 @@ func serviceCommand(env environment, action install.Action, verb, usage string) 
 	}
 	if action == install.RestartServers {
 		flags = append(flags, &cli.BoolFlag{Name: "at-once", Usage: "stop all, then start all; interrupts the service", Destination: &o.atOnce})
-		flags = append(flags, o.rescueFlags("only servers whose files are gone: save their memory")...)
+		flags = append(flags, o.rescueFlags("save the data of servers whose files are gone")...)
 	}
 	return &cli.Command{
 		Name: verb, Category: groupOnCall, Usage: usage, Flags: append(flags, o.dryRunFlag()),
