@@ -53,8 +53,12 @@ func TestVoterBecomesObserver(t *testing.T) {
 			if role := roleOf(t, after, tc.leaves); role != fourletter.ModeObserver {
 				t.Errorf("%s is a %s", tc.leaves, role)
 			}
-			if elections := epochOf(t, after, "/after") - was; elections != 1 {
-				t.Errorf("%d new leaders, want 1", elections)
+			most := uint32(1)
+			if tc.of == 2 { // each restart ends the quorum, and the two may elect a leader between the restarts
+				most = 2
+			}
+			if elections := epochOf(t, after, "/after") - was; elections < 1 || elections > most {
+				t.Errorf("%d new leaders, want 1 to %d", elections, most)
 			}
 			if plan := mustPlan(t, session(t, after, nil)); !plan.Empty() {
 				t.Errorf("another run would change something: %q", lines(plan))

@@ -34,7 +34,7 @@ func TestHistory(t *testing.T) {
 	}{
 		{"done", "begin done end", "", func(*fakeHost, *Options, context.CancelCauseFunc) {}},
 		{"failed", "begin done failed end", errCut.Error(), func(_ *fakeHost, o *Options, _ context.CancelCauseFunc) {
-			o.Connect, _ = cutAfter(9, o.Connect)
+			o.Connect, _ = cutAfter(13, o.Connect)
 		}},
 		{"interrupted", "begin done interrupted end", "interrupt", func(_ *fakeHost, o *Options, cancel context.CancelCauseFunc) {
 			n := 0
