@@ -67,7 +67,7 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 		return c, c.planSame(ctx, s, after, name)
 	}
 	if !facts[at].Reached {
-		c.note("the former machine of %s could not be reached: its server must never start again, because its id %d goes to the new one", name, was.ID)
+		c.note("the former machine of %s could not be reached: its id %d goes to the new one. Servers of this zkctl keep it out if it returns, but those of Apache ZooKeeper and of earlier releases do not", name, was.ID)
 	}
 	byReconfig := slices.ContainsFunc(s.servers, reconfigures)
 	if byReconfig {
