@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"syscall"
@@ -50,18 +51,25 @@ func (s *server) start() error {
 	cmd := s.launch(s.config())
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
 	cmd.SysProcAttr = endsWithTest()
-	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("server %d: %w", s.sid, err)
-	}
-	s.cmd, s.exited, s.paused, s.told = cmd, make(chan struct{}), false, false
-	exited := s.exited
+	started, exited := make(chan error), make(chan struct{})
 	go func() {
-		err := cmd.Wait()
+		// The kernel kills the server when the thread that started it ends, and test/testbed ends threads that nobody has locked.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		err := cmd.Start()
+		if started <- err; err != nil {
+			return
+		}
+		err = cmd.Wait()
 		s.mu.Lock()
 		s.cmd, s.err = nil, err
 		s.mu.Unlock()
 		close(exited)
 	}()
+	if err := <-started; err != nil {
+		return fmt.Errorf("server %d: %w", s.sid, err)
+	}
+	s.cmd, s.exited, s.paused, s.told = cmd, exited, false, false
 	return nil
 }
 
