@@ -94,7 +94,7 @@ func (s *Session) wanted() ([]gate.Wanted, error) {
 	servers, err := inv.Resolve(nil)
 	out := make([]gate.Wanted, len(servers))
 	for i, v := range servers {
-		out[i] = gate.Wanted{Server: v, Listens: portNumbers(v)}
+		out[i] = gate.Wanted{Server: v, Listens: portNumbers(v), FormerName: s.opts.Renamed[v.Name]}
 		if inv.Service.Name == "" && inv.Hosts[i].Service.Name == "" {
 			out[i].QualifiedService = qualifiedService(v)
 		}

@@ -348,7 +348,7 @@ func (s *Session) planRecords(ctx context.Context, plan *Plan) error {
 	if e == keeps || !plan.Empty() {
 		return nil
 	}
-	if e == applies && len(s.opts.Only) > 0 { // the inventory may differ for other servers, which this run does not change
+	if e == applies && (len(s.opts.Only) > 0 || !s.describesHosts()) { // the rest is for other servers, or for reconfig
 		e = adopts
 	}
 	updates, revisions, err := s.recordUpdates(ctx, e, finished)

@@ -58,6 +58,7 @@ type Wanted struct {
 	// QualifiedService is the name for its service if another ensemble has the default one. It is empty if the inventory
 	// sets a name.
 	QualifiedService string
+	FormerName       string // if it is being renamed; its paths may change with it
 }
 
 // An Identity is the ensemble that the hosts of an inventory belong to.
@@ -93,14 +94,11 @@ func Identify(servers []Wanted, found map[string][]Installation, startEmpty bool
 			errs = append(errs, id.assign(machine, in))
 		}
 	}
+	different := cmp.Or(id.chooseID(), id.checkLists())
 	for _, v := range servers {
 		errs = append(errs, id.checkName(v), id.checkResources(v))
 	}
-	if err := errors.Join(errs...); err != nil {
-		return id, err
-	}
-	err := id.chooseID()
-	return id, cmp.Or(err, id.checkLists())
+	return id, cmp.Or(different, errors.Join(errs...))
 }
 
 // assign gives an installation to the server of the inventory that would use its files, if there is one.
@@ -112,11 +110,12 @@ func (id *Identity) assign(machine string, in Installation) error {
 		}
 		data, conf := in.sharesData(v), in.Installed && in.ConfDir == v.Paths.ConfDir
 		service := in.Installed && in.Service != "" && (in.Service == v.Service.Name || in.Qualified && in.Service == v.QualifiedService)
+		renamed := v.FormerName != "" && in.Name == v.FormerName && sharedPort(in.Ports, v.Listens) != 0
 		switch {
 		case in.Ensemble != v.Ensemble && (data != "" || conf):
 			return mismatch("correct the address or the name of the ensemble; a second ensemble on this host needs its own paths and ports",
 				"%s on %s belongs to server %s of ensemble %s, but the inventory is that of %s", cmp.Or(data, in.ConfDir), v.host(), in.Name, in.Ensemble, v.Ensemble)
-		case in.Ensemble != v.Ensemble || data == "" && !conf && !service:
+		case in.Ensemble != v.Ensemble || data == "" && !conf && !service && !renamed:
 			continue
 		case data == "" && len(in.Ports) > 0 && sharedPort(in.Ports, v.Listens) == 0:
 			return mismatch("give a second ensemble its own name and paths; to move the first one, change its ports and its directories in separate runs",
@@ -198,6 +197,9 @@ func (id *Identity) checkResources(v Wanted) error {
 		return nil // it must stay possible to stop and remove it
 	}
 	for _, in := range others { // one without a service may never start again; the checks of install find it while it runs
+		if id.ID != "" && in.EnsembleID == id.ID { // such as this server after a rename that was interrupted
+			continue
+		}
 		if port := sharedPort(in.Ports, v.Listens); port != 0 && in.Installed && in.Service != "" && strings.EqualFold(in.Address, v.Address) {
 			return mismatch("correct the address, or choose other ports", "port %d on %s belongs to server %s of ensemble %s, in %s",
 				port, v.host(), in.Name, in.Ensemble, in.ConfDir)
