@@ -98,7 +98,7 @@ func TestManagedTLSInterrupted(t *testing.T) {
 				h, err := Connector{}.Connect(ctx, v, name)
 				return keepsKeys{h, t}, err
 			})
-			s := session(t, to, func(o *Options) { o.Connect, o.Owner.PID = connect, gonePID+runs })
+			s := session(t, to, func(o *Options) { o.Connect, o.Owner.PID, o.Revert = connect, gonePID+runs, true })
 			_, err := s.Apply(t.Context(), mustPlan(t, s))
 			if err != nil && !errors.Is(err, errCut) || runs > 20 {
 				t.Fatalf("run %d: %v", runs, err)

@@ -43,15 +43,15 @@ func TestReconfig(t *testing.T) {
 	who := Credentials{Scheme: "digest", Secret: []byte("super:pw")}
 	uninstallAtEnd(t, five)
 
-	install(t, three, nil)
+	install(t, three, revert)
 	mustBeDone(t, three, 0)
 
 	t.Run("servers come", func(t *testing.T) {
-		r, err := session(t, five, nil).PlanReconfig(t.Context(), who)
+		r, err := session(t, five, revert).PlanReconfig(t.Context(), who)
 		if err == nil || !strings.Contains(err.Error(), "add zk4: it does not serve") || len(r.Joining) != 2 {
 			t.Fatalf("before they run: %+v, %v", r, err)
 		}
-		install(t, five, nil)
+		install(t, five, revert)
 		mustBeDone(t, five, 2)
 		for name, want := range map[string]string{"zk4": "4", "zk5": "5"} { // the two new servers must not be able to elect each other
 			text, err := os.ReadFile(serverOf(t, five, name).ConfigFile() + ".bak")
@@ -98,13 +98,13 @@ func TestReconfig(t *testing.T) {
 		// A removed server continues without a vote, even after a restart. If it is installed again while it is down,
 		// it is treated as a new server that has not joined yet.
 		restart(t, five, leader)
-		s = session(t, five, func(o *Options) { o.Only = []string{leader} })
+		s = session(t, five, func(o *Options) { o.Only, o.Revert = []string{leader}, true })
 		stop, err := s.PlanAction(t.Context(), StopServers)
 		if err != nil {
 			t.Fatal(err)
 		}
 		mustApply(t, s, stop)
-		install(t, five, nil)
+		install(t, five, revert)
 		mustBeDone(t, five, 1)
 		if err := reconfigure(t, five, who); err != nil {
 			t.Fatal(err)
@@ -122,7 +122,7 @@ func TestReconfig(t *testing.T) {
 		if err := os.Rename(name, name+".away"); err != nil {
 			t.Fatal(err)
 		}
-		_, err = session(t, five, nil).Plan(t.Context())
+		_, err = session(t, five, revert).Plan(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "zk5: "+name) || problem.Remedy(err) == "" {
 			t.Errorf("plan: %v", err)
 		}
@@ -136,7 +136,7 @@ func TestReconfig(t *testing.T) {
 func restart(t *testing.T, inv *inventory.Inventory, name string) {
 	t.Helper()
 	for _, action := range []Action{StopServers, StartServers} {
-		s := session(t, inv, func(o *Options) { o.Only = []string{name} })
+		s := session(t, inv, func(o *Options) { o.Only, o.Revert = []string{name}, true })
 		plan, err := s.PlanAction(t.Context(), action)
 		if err != nil {
 			t.Fatal(err)
@@ -146,7 +146,7 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 		}
 		mustApply(t, s, plan)
 	}
-	s := session(t, inv, nil)
+	s := session(t, inv, revert)
 	if _, err := s.waitServing(t.Context(), serverOf(t, inv, name)); err != nil {
 		t.Fatal(err)
 	}
@@ -161,21 +161,21 @@ func TestReinstallWithNewAddresses(t *testing.T) {
 	moved := localInventory(t, dir, 3, ports[9:], settings)
 	uninstallAtEnd(t, moved)
 	uninstallAtEnd(t, three)
-	install(t, three, nil)
+	install(t, three, revert)
 	mustBeDone(t, three, 0)
 	for _, inv := range []*inventory.Inventory{two, three} { // this adds two changes to the log
 		if err := reconfigure(t, inv, Credentials{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s := session(t, three, nil)
+	s := session(t, three, revert)
 	plan, err := s.PlanUninstall(t.Context(), false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	mustApply(t, s, plan)
 
-	install(t, moved, nil)
+	install(t, moved, revert)
 	mustBeDone(t, moved, 0)
 	for _, name := range []string{"zk1", "zk2", "zk3"} {
 		restart(t, moved, name)
@@ -194,7 +194,7 @@ func serverOf(t *testing.T, inv *inventory.Inventory, name string) inventory.Ser
 
 func roleOf(t *testing.T, inv *inventory.Inventory, name string) string {
 	t.Helper()
-	s := session(t, inv, nil)
+	s := session(t, inv, revert)
 	st, err := s.waitServing(t.Context(), serverOf(t, inv, name))
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +204,7 @@ func roleOf(t *testing.T, inv *inventory.Inventory, name string) string {
 
 func reconfigure(t *testing.T, inv *inventory.Inventory, creds Credentials) error {
 	t.Helper()
-	s := session(t, inv, nil)
+	s := session(t, inv, revert)
 	r, err := s.PlanReconfig(t.Context(), creds)
 	if err != nil {
 		t.Fatal(err)
@@ -216,7 +216,7 @@ func reconfigure(t *testing.T, inv *inventory.Inventory, creds Credentials) erro
 // member list and the inventory have the given number of differences.
 func mustBeDone(t *testing.T, inv *inventory.Inventory, differ int) {
 	t.Helper()
-	s := session(t, inv, nil)
+	s := session(t, inv, revert)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	err := s.until(ctx, func() bool {

@@ -31,7 +31,7 @@ func TestAddressChanges(t *testing.T) {
 	install(t, inv, nil)
 	other := *inv
 	other.Hosts = slices.Clone(inv.Hosts)
-	other.Hosts[0].Address = "127.0.0.2"
+	other.Hosts[0].Address, other.Hosts[0].ClientAddress = "127.0.0.2", "127.0.0.1" // see clientPortAddress
 	install(t, &other, nil)
 	mustBeHealthy(t, &other)
 }
