@@ -45,7 +45,10 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 	w.ok(t, "backup", "-i", inv, "--to", dir, "--keep", "1")
 	files, err = filepath.Glob(filepath.Join(dir, "*.tar.gz"))
 	must(t, err)
-	saysNot(t, w.ok(t, "restore", "-i", inv, "--yes", files[0]).stdout, "another ensemble")
+	if len(files) != 2 {
+		t.Fatalf("--keep 1 must keep the backup of the former installation too: %q", files)
+	}
+	saysNot(t, w.ok(t, "restore", "-i", inv, "--yes", files[1]).stdout, "another ensemble")
 	next("state LOST")
 	next("zxid")
 }
