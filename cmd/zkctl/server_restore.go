@@ -26,6 +26,7 @@ type serverRestoreOptions struct {
 	serverOptions
 	history uint64
 	epoch   int64
+	expire  bool
 	yes     bool
 	output  output
 }
@@ -43,7 +44,7 @@ func serverRestore(env environment) *cli.Command {
 	return &cli.Command{
 		Name: "restore", Usage: "replace the data of this server by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
 		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into this stopped server. It moves the present data to another directory, " +
-			"from which zkctl server replaced restores them. All sessions expire, and zxids continue above all earlier ones. After an interruption, run the command again.\n\n" +
+			"from which zkctl server replaced restores them. Zxids continue above all earlier ones. After an interruption, run the command again.\n\n" +
 			"zkctl restore does this for a whole ensemble. For an ensemble without an inventory, stop all servers, " +
 			"choose a number that was never used for this, and run the command with the same --history on each server. " +
 			"Servers with another history are not let in. Without --history, the other servers must copy the data " +
@@ -51,6 +52,7 @@ func serverRestore(env environment) *cli.Command {
 		Flags: append(o.configFlags(),
 			&cli.Uint64Flag{Name: "history", Usage: "`NUMBER` of the restored history, for all servers", Destination: &o.history},
 			epochFlag(&o.epoch),
+			&cli.BoolFlag{Name: "expire-sessions", Usage: "also end the sessions in the backup", Destination: &o.expire},
 			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "confirm that the present data are replaced", Destination: &o.yes},
 			o.output.flag(outputTable, outputJSON, outputYAML),
 		),
@@ -116,7 +118,7 @@ func (o *serverRestoreOptions) restore(ctx context.Context, cfg *config.Config, 
 	}
 	defer remove()
 	var next int64
-	m, snapshot, err := backup.ExtractWithoutSessions(ctx, file, work, func(m backup.Manifest) (least int64, err error) {
+	m, snapshot, err := o.extract(ctx, file, work, func(m backup.Manifest) (least int64, err error) {
 		next, err = nextEpoch(ctx, cfg, o.epoch, epoch.Of(int64(m.Zxid)))
 		if cfg.Distributed() && o.history != 0 && o.epoch == 0 {
 			// Each server reads its clock at another time, but all need the same snapshot. So only acceptedEpoch moves
@@ -139,4 +141,20 @@ func (o *serverRestoreOptions) restore(ctx context.Context, cfg *config.Config, 
 		return nil, err
 	}
 	return &serverRestored{Config: o.config, Last: done.Last, Former: done.Former, Next: nextCommand(o.config)}, nil
+}
+
+// extract writes the snapshot of a backup to a directory. least returns its lowest zxid.
+func (o *serverRestoreOptions) extract(ctx context.Context, file, dir string, least func(backup.Manifest) (int64, error)) (backup.Manifest, string, error) {
+	if o.expire {
+		return backup.ExtractWithoutSessions(ctx, file, dir, least)
+	}
+	m, err := backup.Read(file)
+	if err != nil {
+		return m, "", err
+	}
+	zxid, err := least(m)
+	if err != nil {
+		return m, "", err
+	}
+	return backup.Extract(ctx, file, dir, zxid)
 }

@@ -136,7 +136,7 @@ func (r restore) replace(p *planner, _ context.Context, v inventory.Server) erro
 			return err
 		}
 		argv := []string{program, "server", "restore", "--config", v.ConfigFile(), "--history", strconv.FormatUint(r.history, 10),
-			"--epoch", strconv.FormatInt(next, 10), "--yes", path.Join(dir, "backup.tar.gz")}
+			"--epoch", strconv.FormatInt(next, 10), "--expire-sessions", "--yes", path.Join(dir, "backup.tar.gz")}
 		_, err = p.m.host.Run(ctx, transport.Command{Argv: p.m.as(v, argv), Dir: "/"})
 		if err != nil {
 			return controller{m: p.m, v: v}.failed("restore", err)

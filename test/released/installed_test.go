@@ -184,7 +184,7 @@ func openInstalled(t *testing.T, from string) {
 	zkctl(t, "backup", "verify", backups[0])
 	in.zkctl(t, "restore", "--yes", backups[0])
 	c := connect(t, network)
-	readAll(t, c, znodes)
+	readAll(t, c, withoutEphemerals(t, c, znodes))
 	if there, _, err := c.Exists("/after"); there || err != nil {
 		t.Errorf("the restore has not removed /after: %v", err)
 	}
@@ -193,6 +193,34 @@ func openInstalled(t *testing.T, from string) {
 		zkctl(t, "znode", "import", "--servers", address(network, 1), "--auth-file", authFile(t), in.file(name), "/"+name)
 		imported(t, c, "/"+name, from+".json")
 	}
+}
+
+// withoutEphemerals checks that the ephemeral znodes are gone, as after the end
+// of their sessions. It returns the others, without the fields that this changes
+// in their parents.
+func withoutEphemerals(t *testing.T, c *zk.Conn, znodes []map[string]any) []map[string]any {
+	t.Helper()
+	var left []map[string]any
+	parents := make(map[string]bool)
+	for _, z := range znodes {
+		name, _ := z["path"].(string)
+		if z["kind"] != "ephemeral" {
+			left = append(left, z)
+			continue
+		}
+		parents[filepath.Dir(name)] = true
+		if there, _, err := c.Exists(name); there || err != nil {
+			t.Errorf("the restore has kept %s: %v", name, err)
+		}
+	}
+	for _, z := range left {
+		if name, _ := z["path"].(string); parents[name] {
+			delete(z, "children")
+			delete(z, "cversion")
+			delete(z, "pzxid")
+		}
+	}
+	return left
 }
 
 // signedBy checks that a server has a certificate of the authority in a
