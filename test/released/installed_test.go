@@ -204,7 +204,7 @@ func withoutEphemerals(t *testing.T, c *zk.Conn, znodes []map[string]any) []map[
 	parents := make(map[string]bool)
 	for _, z := range znodes {
 		name, _ := z["path"].(string)
-		if z["kind"] != "ephemeral" {
+		if name == "" || z["owner"] == "0x0" {
 			left = append(left, z)
 			continue
 		}
