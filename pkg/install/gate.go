@@ -281,13 +281,14 @@ func (s *Session) checkMounts(plan Plan) error {
 
 // missingMount describes the data directory of a server whose file system is missing, or returns "".
 func (s *Session) missingMount(name string) string {
-	for _, d := range s.gate.identity.Unmounted(name) {
-		if d.Mount == "/" {
-			return d.Path + " was on the root file system, and another one is mounted over it"
-		}
-		return d.Path + " was on the file system at " + d.Mount + ", which is not mounted there now"
+	dirs := s.gate.identity.Unmounted(name)
+	switch {
+	case len(dirs) == 0:
+		return ""
+	case dirs[0].Mount == "/":
+		return dirs[0].Path + " was on the root file system, and another one is mounted over it"
 	}
-	return ""
+	return dirs[0].Path + " was on the file system at " + dirs[0].Mount + ", which is not mounted there now"
 }
 
 // neighbours returns the installed servers of other ensembles on a machine, sorted by their zoo.cfg.

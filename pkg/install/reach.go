@@ -42,9 +42,13 @@ func (s *Session) checkClients(ctx context.Context, v inventory.Server) error {
 		return nil
 	case v.TLS.CA != "" && errors.As(status.Err, &untrusted):
 		return &shutOutError{ClientEndpoint(v), untrusted.Err.Error(), "give the server a valid certificate for " + v.ClientAddress + " that the authority in " + v.TLS.CA + " has signed"}
-	case s.openFromHosts(ctx, m, v) || s.openFromHosts(ctx, m, v): // one lost packet must not end a roll
-		return nil
-	case ctx.Err() != nil:
+	}
+	for range 2 { // one lost packet must not end a roll
+		if s.openFromHosts(ctx, m, v) {
+			return nil
+		}
+	}
+	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	key, bind := clientBinding(v)
