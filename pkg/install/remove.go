@@ -214,6 +214,6 @@ func (s *Session) waitLeader(ctx context.Context, before []safety.Server, stoppe
 		s.events.reportFailure(PhaseStart, "", what, err)
 		return &problem.Problem{Op: what, Err: err, Do: "run the command again, or start " + stopped + " again: zkctl start --only " + stopped}
 	}
-	s.events.report(Event{Phase: PhaseStart, Host: leader, Kind: Done, What: "leads"})
+	s.events.report(Event{Phase: PhaseStart, Kind: Done, What: leader + " leads"})
 	return nil
 }
