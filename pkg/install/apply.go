@@ -118,7 +118,7 @@ func (s *Session) carryOut(ctx context.Context, plan Plan, do func([]HostResult)
 	}
 	of := func(m *machine) int { return slices.Index(s.machines, m) }
 	s.history = s.beginHistory(ctx, func(m *machine, v inventory.Server) bool { return plan.Hosts[of(m)].concerns(v.Name) })
-	err := s.recording(ctx, s.effectOf(plan.job), func(m *machine, err error) { results[of(m)].fail(err) }, func() error { return do(results) })
+	err := s.recording(ctx, s.effectOf(plan.job), results, func() error { return do(results) })
 	s.history.end(ctx, func(m *machine) string { return results[of(m)].Error })
 	s.history = nil
 	return Result{Hosts: results}, err

@@ -39,6 +39,7 @@ type phase int
 const (
 	beginning phase = iota
 	failed
+	withdrawn // it failed and left no change behind
 	finished
 )
 
@@ -54,25 +55,30 @@ func (s *Session) effectOf(j job) effect {
 	return keeps
 }
 
-// recording calls do between the two updates of the records. It calls fail for each machine on which an update fails.
-func (s *Session) recording(ctx context.Context, e effect, fail func(*machine, error), do func() error) error {
+// recording calls do between the two updates of the records. results are those of the machines, which do fills in; nil if
+// it does not.
+func (s *Session) recording(ctx context.Context, e effect, results []HostResult, do func() error) error {
 	if e == keeps || s.gate.recording { // a stage of a HostChange is only a part of its revision
 		return do()
 	}
 	s.gate.recording = true
 	defer func() { s.gate.recording = false }()
 	if e != removes {
-		if written, err := s.writeRecords(ctx, e, beginning, fail); err != nil && written == 0 {
+		if written, err := s.writeRecords(ctx, e, beginning, results); err != nil && written == 0 {
 			return err
 		}
 	}
 	if err := do(); err != nil {
+		at := failed
+		if results != nil && !slices.ContainsFunc(results, func(r HostResult) bool { return len(r.Done) > 0 }) {
+			at = withdrawn
+		}
 		if ctx.Err() == nil {
-			_, _ = s.writeRecords(ctx, e, failed, nil) // the next run writes them if this fails too
+			_, _ = s.writeRecords(ctx, e, at, nil) // the next run writes them if this fails too
 		}
 		return err
 	}
-	_, err := s.writeRecords(ctx, e, finished, fail)
+	_, err := s.writeRecords(ctx, e, finished, results)
 	return err
 }
 
@@ -86,7 +92,7 @@ func (u recordUpdate) empty() bool { return len(u.records)+len(u.idFiles) == 0 }
 
 // writeRecords updates the records on all connected machines, and returns on how many it did so. An error on a machine
 // that the run does not change is only reported.
-func (s *Session) writeRecords(ctx context.Context, e effect, at phase, fail func(*machine, error)) (written int, err error) {
+func (s *Session) writeRecords(ctx context.Context, e effect, at phase, results []HostResult) (written int, err error) {
 	updates, _, err := s.recordUpdates(ctx, e, at)
 	var mu sync.Mutex
 	err = errors.Join(err, s.each(ctx, s.reached(), func(ctx context.Context, m *machine) error {
@@ -100,8 +106,8 @@ func (s *Session) writeRecords(ctx context.Context, e effect, at phase, fail fun
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		if written += b2i(err == nil); err != nil && fail != nil {
-			fail(m, err)
+		if written += b2i(err == nil); err != nil && results != nil {
+			results[slices.Index(s.machines, m)].fail(err)
 		}
 		return err
 	}))
@@ -180,6 +186,9 @@ func (s *Session) ownRecord(records []hostrecord.Ensemble) hostrecord.Ensemble {
 func (s *Session) nextRevisions(revisions []hostrecord.Revision, e effect, at phase) ([]hostrecord.Revision, error) {
 	if e != applies && (e != adopts || len(revisions) > 0 || !s.describesHosts()) {
 		return revisions, nil
+	}
+	if before := s.gate.identity.Revisions; at == withdrawn && len(before) > 0 {
+		return before, nil
 	}
 	next, err := s.revisionOf(s.opts.Inventory)
 	if err != nil {

@@ -33,11 +33,12 @@ func changeMembers(t *testing.T, w *world) {
 	w.unchanged(t, fewer)
 	wr.progress(t)
 
-	w.ok(t, "reconfig", "-i", all, "--yes")
+	says(t, w.exits(t, 1, "reconfig", "-i", all, "--yes").stderr, "outdated")
+	w.ok(t, "reconfig", "-i", all, "--yes", "--revert")
 	w.unchanged(t, all)
 	wr.check(t, all)
 
-	w.ok(t, "install", "-i", fixed, "--yes") // use the inventory's list again
+	w.ok(t, "install", "-i", fixed, "--yes", "--revert") // use the inventory's list again
 	w.unchanged(t, fixed)
 	w.healthy(t, fixed)
 }
