@@ -28,7 +28,7 @@ func changeHosts(t *testing.T, w *world) {
 	wr.progress(t)
 
 	restore()
-	w.ok(t, "install", "-i", inv, "--yes")
+	w.ok(t, "install", "-i", inv, "--yes", "--revert")
 	w.healthy(t, inv)
 
 	w.ok(t, "rename", leader.Name, "other", "-i", inv, "--yes")
@@ -39,7 +39,7 @@ func changeHosts(t *testing.T, w *world) {
 		}
 	}
 	restore()
-	says(t, w.ok(t, "install", "-i", inv, "--yes").stdout, "its name was other")
+	says(t, w.ok(t, "install", "-i", inv, "--yes", "--revert").stdout, "its name was other")
 	w.healthy(t, inv)
 	wr.check(t, inv)
 }
