@@ -285,7 +285,7 @@ func (s *Session) addIDFile(ctx context.Context, m *machine, v inventory.Server,
 // entryOf returns what the record should say about a server, or nil. old is what it says now. Only an uninstall removes
 // a server from the record: missing files may be on a disk that is not mounted.
 func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server, e effect, at phase) (*hostrecord.Server, error) {
-	if old != nil && (!s.chosen(v) || at == beginning && old.Installed) {
+	if old != nil && (!s.chosen(v) || (at == beginning || at == withdrawn) && old.Installed) {
 		return old, nil
 	}
 	conf, current, err := m.installedAs(ctx, v)
