@@ -36,6 +36,14 @@ func TestVoterBecomesObserver(t *testing.T) {
 			after.Hosts[slices.IndexFunc(after.Hosts, func(h inventory.Host) bool { return h.Name == tc.leaves })].Role = inventory.Observer
 			uninstallAtEnd(t, before)
 			install(t, before, nil)
+			if tc.of > 2 && roleOf(t, before, "zk3") == fourletter.ModeLeader { // three were a quorum before zk4 had started
+				s := session(t, before, only("zk3"))
+				plan, err := s.PlanAction(t.Context(), RestartServers)
+				if err != nil {
+					t.Fatal(err)
+				}
+				mustApply(t, s, plan)
+			}
 			if last := before.Hosts[tc.of-1].Name; roleOf(t, before, last) != fourletter.ModeLeader {
 				t.Fatalf("%s does not lead", last)
 			}
