@@ -104,7 +104,9 @@ func (s *Session) readOldConfigs(ctx context.Context, m *machine, v inventory.Se
 		if c.Get("dataDir") == "" {
 			continue
 		}
-		if err := m.completeOld(ctx, &c, file, byFile[file]); err != nil {
+		if err := m.completeOld(ctx, &c, file, byFile[file]); errors.Is(err, fs.ErrNotExist) { // deleted since the search
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		// The installation restarts a server of zkctl that runs with the file that it replaces.
@@ -187,7 +189,7 @@ func definitions(text string) []config.Property {
 	return out
 }
 
-// readOldDirs reads data directories. It skips those of other users.
+// readOldDirs reads data directories. It skips those of other users, and others that were deleted since the search.
 func (s *Session) readOldDirs(ctx context.Context, m *machine, v inventory.Server, dirs []string) (map[string]takeover.Dir, error) {
 	var versions, others []string
 	for _, dir := range dirs {
@@ -210,7 +212,10 @@ func (s *Session) readOldDirs(ctx context.Context, m *machine, v inventory.Serve
 			continue
 		}
 		own := slices.Contains(dataDirs(v), dir)
-		if err := m.readOldDir(ctx, v, &d, own); err != nil && (own || !errors.Is(err, fs.ErrPermission)) {
+		switch err := m.readOldDir(ctx, v, &d, own); {
+		case !own && errors.Is(err, fs.ErrNotExist):
+			continue
+		case err != nil && (own || !errors.Is(err, fs.ErrPermission)):
 			return nil, err
 		}
 		all[dir] = d
