@@ -172,7 +172,7 @@ func conditions(f Facts) []Finding {
 			if c.Gravity == condition.Warning {
 				severity = Warning
 			}
-			out = append(out, Finding{Code: Code(c.Code), Severity: severity, On: s.Name, What: c.Text, Advice: c.Do, Commands: f.remedy(c.Code, s)})
+			out = append(out, Finding{Code: Code(c.Code), Severity: severity, On: s.Name, What: c.Text, Advice: c.Do, Commands: f.remedy(c, s)})
 		}
 	}
 	return out
@@ -190,14 +190,16 @@ func (s Server) lostID() bool {
 }
 
 // remedy returns the commands for a condition: the usual way out, or else what shows more.
-func (f Facts) remedy(code condition.Code, s Server) []string {
-	switch {
+func (f Facts) remedy(c condition.Condition, s Server) []string {
+	switch code := c.Code; {
 	case code == condition.FilesGone:
 		return f.rescue(s)
 	case s.Host == nil || s.Host.Err != nil:
 		return commands(f.doctor(s))
 	case code == condition.KeptOut && f.managed(s) && !s.lostID(): // which of two servers stays is the decision of the operator
 		return f.rejoin(s)
+	case code == condition.CertificateInvalid && f.managed(s) && strings.Contains(c.Text, "/managed-tls/"):
+		return []string{"zkctl tls rotate " + f.Inventory}
 	}
 	return commands(s.log())
 }
