@@ -14,6 +14,12 @@ import (
 // authority.
 func (s *scene) shortenCertificate(t *testing.T, left time.Duration) {
 	t.Helper()
+	s.reissueCertificate(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(left) })
+}
+
+// reissueCertificate changes the server's certificate, and has the same authority sign it.
+func (s *scene) reissueCertificate(t *testing.T, change func(*x509.Certificate)) {
+	t.Helper()
 	const dir = "/etc/zkctl/managed-tls/"
 	store := execIn(t, s.h, "cat "+dir+"server.pem")
 	key, err := x509.ParsePKCS8PrivateKey(block(t, execIn(t, s.operator, "cat /root/hosts-tls/ca.key"), "PRIVATE KEY"))
@@ -22,7 +28,7 @@ func (s *scene) shortenCertificate(t *testing.T, left time.Duration) {
 	must(t, err)
 	cert, err := x509.ParseCertificate(block(t, store, "CERTIFICATE"))
 	must(t, err)
-	cert.NotAfter = time.Now().Add(left)
+	change(cert)
 	der, err := x509.CreateCertificate(rand.Reader, cert, ca, cert.PublicKey, key)
 	must(t, err)
 	text := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -255,6 +256,11 @@ func hostFaults() []fault {
 		{code: doctor.CertExpires, cause: func(t *testing.T, s *scene) {
 			s.run(t, "zkctl tls enable -i hosts.yaml --yes")
 			s.shortenCertificate(t, 10*24*time.Hour)
+		}, until: func(t *testing.T, s *scene) { s.run(t, "zkctl tls disable -i hosts.yaml --yes") }},
+		{code: doctor.Code(condition.CertificateInvalid), cause: func(t *testing.T, s *scene) {
+			s.run(t, "zkctl tls enable -i hosts.yaml --yes")
+			s.leader, s.h = s.roles(t)
+			s.reissueCertificate(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) })
 		}, until: func(t *testing.T, s *scene) { s.run(t, "zkctl tls disable -i hosts.yaml --yes") }},
 	}
 }
