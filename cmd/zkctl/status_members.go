@@ -11,7 +11,11 @@ import (
 
 // judgeMembers compares the servers that were asked with the leader's member list. A wrong address in the inventory may
 // lead to a follower of another ensemble, and an outdated inventory may lack a voter that is down.
+// Servers that are named without an inventory are not compared: behind tunnels, each lists other addresses.
 func (s *survey) judgeMembers(leaders config.Membership) {
+	if s.name == "" {
+		return
+	}
 	before := len(s.Reasons)
 	for i, m := range s.Members {
 		own, err := config.ParseMembership(s.lists[i])
@@ -20,7 +24,7 @@ func (s *survey) judgeMembers(leaders config.Membership) {
 		}
 	}
 	synced, voters := s.Members[s.Leader].SyncedFollowers, len(leaders.Voters())
-	if s.name != "" && len(s.Reasons) == 0 && synced != fourletter.Unknown && int(synced)+1 < voters && len(s.Members) < voters {
+	if len(s.Reasons) == 0 && synced != fourletter.Unknown && int(synced)+1 < voters && len(s.Members) < voters {
 		s.Reasons = append(s.Reasons, fmt.Sprintf("only %d of the ensemble's %d voters serve, and the inventory lacks some of them", synced+1, voters))
 	}
 	if len(s.Reasons) > before && s.Verdict == fourletter.Healthy {
