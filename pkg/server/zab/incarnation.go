@@ -51,7 +51,12 @@ type sightings struct {
 	Duplicate
 	first, last int // see incarnations.now
 	certain     bool
+	answers     int // how many of its votes were answered in the last tick in which it was seen
 }
+
+// maxAnswers limits the answers to a refused process in one tick. It replies to each vote of a server
+// that is no voter in its list, so the two would never stop.
+const maxAnswers = 16
 
 // maxStrangers limits the number of refused processes that a peer remembers.
 const maxStrangers = 64
@@ -168,6 +173,10 @@ func (p *Peer) Screen(in Packet) (answer *Packet, err error) {
 		err = p.foreignError(in)
 	} else if err = p.screen(in); err == nil || in.Sender == nil || p.election != nil && !p.isRetired(in) {
 		return nil, err
+	} else if s := p.sight(in); in.Kind == Notification {
+		if s.answers++; s.answers > maxAnswers {
+			return nil, err
+		}
 	}
 	if in.Kind == Notification && in.Role == Looking && !p.noVote && p.ids.replacedBy == nil {
 		out := p.notification(p.currentVote())
@@ -295,6 +304,9 @@ func (p *Peer) sight(in Packet) *sightings {
 		if len(p.ids.strangers) < maxStrangers {
 			p.ids.strangers[who] = s
 		}
+	}
+	if s.last != p.ids.now {
+		s.answers = 0
 	}
 	s.Sid, s.Source, s.last = in.From, in.Source, p.ids.now
 	if in.Sender != nil {
