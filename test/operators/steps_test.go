@@ -19,10 +19,6 @@ func weigh(condition bool, then, otherwise int) int {
 	return otherwise
 }
 
-func always(weight int) func(*world, *cluster) int {
-	return func(*world, *cluster) int { return weight }
-}
-
 // takeStep chooses an ensemble and a step, and takes it. Operators attend to an ensemble that has a problem, or that was just
 // changed.
 func (w *world) takeStep() {
