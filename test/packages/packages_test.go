@@ -68,7 +68,7 @@ func pack(t *testing.T, dir, dist string) {
 // copySource copies the files from which packages are built.
 func copySource(t *testing.T, to string) {
 	t.Helper()
-	for _, name := range strings.Fields("Makefile LICENSE README.md go.mod go.sum cmd docs inventory pkg templates tools") {
+	for _, name := range strings.Fields("Makefile LICENSE README.md go.mod go.sum cmd docs internal inventory pkg templates tools") {
 		from, to := filepath.Join(source, name), filepath.Join(to, name)
 		info, err := os.Stat(from)
 		must(t, err)
