@@ -1,6 +1,10 @@
 package simulation
 
-import "github.com/zkctl/zkctl/pkg/server/zab"
+import (
+	"slices"
+
+	"github.com/zkctl/zkctl/pkg/server/zab"
+)
 
 // handOver lets an operator move the leadership from this server to another one, or stop
 // it. It reports whether this server leads.
@@ -17,4 +21,9 @@ func (s *server) handOver() bool {
 	s.sawIf(err == nil, "leadership: to be handed over")
 	s.collect()
 	return true
+}
+
+// leaderStays reports whether all members serve, and their leader is not handing over.
+func (w *world) leaderStays() bool {
+	return w.together() && !slices.ContainsFunc(w.servers, func(s *server) bool { return s.peer != nil && s.peer.HandingOver() })
 }

@@ -173,7 +173,7 @@ func (w *world) runUntil(done func() bool) bool {
 // is away cannot be told from a moved disk, so there are no faults until then.
 func (w *world) clone(s *server) {
 	w.endFaults()
-	if !w.runUntil(w.together) || !s.place.Serving {
+	if !w.runUntil(w.leaderStays) || !s.place.Serving {
 		return
 	}
 	w.trace("%d is copied", s.sid)
