@@ -70,7 +70,7 @@ func (s *Session) recording(ctx context.Context, e effect, results []HostResult,
 	}
 	if err := do(); err != nil {
 		at := failed
-		if results != nil && !slices.ContainsFunc(results, func(r HostResult) bool { return len(r.Done) > 0 }) {
+		if results != nil && !slices.ContainsFunc(results, HostResult.leftChanges) {
 			at = withdrawn
 		}
 		if ctx.Err() == nil {
@@ -80,6 +80,11 @@ func (s *Session) recording(ctx context.Context, e effect, results []HostResult,
 	}
 	_, err := s.writeRecords(ctx, e, finished, results)
 	return err
+}
+
+// leftChanges reports whether the run has left the host different. A daemon-reload alone does not.
+func (r HostResult) leftChanges() bool {
+	return slices.ContainsFunc(r.Done, func(what string) bool { return what != reloadUnits })
 }
 
 // recordUpdate has what must be written on a machine.

@@ -199,6 +199,9 @@ func (p *planner) timer(ctx context.Context, v inventory.Server) error {
 	return nil
 }
 
+// reloadUnits is the name of the change that lets systemd read the units again.
+const reloadUnits = "systemctl daemon-reload"
+
 // daemonReload plans a daemon-reload if units changed, in this run or in an interrupted one.
 func (p *planner) daemonReload(ctx context.Context) error {
 	if !p.m.facts.Systemd {
@@ -215,7 +218,7 @@ func (p *planner) daemonReload(ctx context.Context) error {
 		p.reload = strings.Contains(out, "NeedDaemonReload=yes")
 	}
 	if p.reload {
-		p.add("", "systemctl daemon-reload", func(ctx context.Context) error { return p.m.run(ctx, "systemctl", "daemon-reload") })
+		p.add("", reloadUnits, func(ctx context.Context) error { return p.m.run(ctx, "systemctl", "daemon-reload") })
 	}
 	return nil
 }
