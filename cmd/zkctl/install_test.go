@@ -57,7 +57,7 @@ func realZkctl(t *testing.T) string {
 		return exe
 	}
 	exe := filepath.Join(t.TempDir(), "zkctl")
-	cmd := exec.Command("go", "build", "-o", exe, ".")
+	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", exe, ".")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

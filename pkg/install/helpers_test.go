@@ -27,7 +27,7 @@ var zkctl = sync.OnceValues(func() (string, error) {
 		return exe, nil
 	}
 	exe := filepath.Join(buildDir, "zkctl")
-	cmd := exec.Command("go", "build", "-o", exe, "github.com/zkctl/zkctl/cmd/zkctl")
+	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", exe, "github.com/zkctl/zkctl/cmd/zkctl")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)

@@ -35,7 +35,7 @@ func build() (string, error) {
 	buildDir.path = dir
 	buildDir.Unlock()
 	path := filepath.Join(dir, "zkctl")
-	cmd := exec.Command("go", "build", "-o", path, command)
+	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", path, command) // as released; symbols make every upload longer
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build %s: %w\n%s", command, err, out)

@@ -283,7 +283,7 @@ func notCaused() map[doctor.Code]string {
 func otherVersion(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "zkctl")
-	cmd := exec.Command("go", "build", "-ldflags", "-X main.version=v0.0.1", "-o", path, "github.com/zkctl/zkctl/cmd/zkctl")
+	cmd := exec.Command("go", "build", "-ldflags", "-s -w -X main.version=v0.0.1", "-o", path, "github.com/zkctl/zkctl/cmd/zkctl")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)

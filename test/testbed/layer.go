@@ -150,6 +150,19 @@ AcceptEnv LANG LC_*
 Subsystem sftp /usr/lib/openssh/sftp-server
 `
 
+// rememberingSum is the hosts' sha256sum. It runs the real one once for each size and CRC of a file above 1 MB, and then
+// repeats the result. Without SHA instructions, the sums of the zkctl binary take a fifth of the CPU time of a test.
+const rememberingSum = `#!/bin/sh
+case $#$1 in 0) file=/dev/stdin ;; 2--) file=$2 ;; *) file= ;; esac
+[ -f "$file" ] && [ -r "$file" ] && crc=$(cksum <"$file") && [ "${crc#* }" -gt 1000000 ] || exec /usr/bin/sha256sum "$@"
+known=/dev/shm/sha256.${crc% *}.${crc#* }
+if ! read -r sum 2>/dev/null <"$known"; then
+	sum=$(/usr/bin/sha256sum <"$file") || exit
+	(umask 022; echo "${sum%% *}" >"$known") 2>/dev/null
+fi
+printf '%s  %s\n' "${sum%% *}" "${2:--}"
+`
+
 // readyUnit signals to waitReady that systemd has started everything.
 const readyUnit = `[Unit]
 Description=Testbed: boot finished
@@ -186,11 +199,12 @@ func fill(ctx context.Context, root string, flavour Flavour, key string) error {
 	}
 	programs := plainPrograms()
 	if flavour == Systemd {
-		programs = nil
+		programs = make(map[string]string)
 		if err := enableUnits(root); err != nil {
 			return err
 		}
 	}
+	programs["usr/local/bin/sha256sum"] = rememberingSum
 	if err := writeFiles(below(root, programs), 0o755); err != nil {
 		return err
 	}
