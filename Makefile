@@ -48,7 +48,7 @@ lint: ## gofmt, vet, staticcheck
 	go tool -modfile=tools/go.mod staticcheck ./...
 
 e2e: test-deps ## end to end on real hosts in network namespaces (root)
-	go test -timeout 25m -count=1 -v ./test/e2e/...
+	go test -timeout 0 -count=1 -v ./test/e2e/... -both
 
 checker: ## linearizability under leader kills and partitions, for DURATION
 	go test -timeout 20m -count=1 -v -skip TestNemesis ./test/checker/... -checker.duration=$(DURATION)

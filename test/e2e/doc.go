@@ -4,7 +4,7 @@
 // test/testbed, once with systemd as process 1 and once without; the tests are
 // skipped if the hosts cannot be booted.
 //
-//	go test -v ./test/e2e                                  everything
+//	go test -v ./test/e2e -both                            everything
 //	go test -short ./test/e2e                              a smoke test without systemd
 //	go test -v ./test/e2e -run TestSystemd/reboot          one scene
 //

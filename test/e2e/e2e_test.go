@@ -3,6 +3,7 @@ package e2e
 import (
 	"flag"
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -11,6 +12,7 @@ import (
 
 var (
 	given  = flag.String("zkctl", "", "test this zkctl `binary` instead of building one")
+	both   = flag.Bool("both", false, "also run the scenes of TestPlain with systemd that do not depend on it")
 	chatty = flag.Bool("transcript", false, "print what zkctl and the hosts said in scenes that pass, too")
 )
 
@@ -44,33 +46,39 @@ func play(t *testing.T, flavour testbed.Flavour, scenes []scene) {
 	}
 }
 
-// common returns the scenes that run on both flavours.
+// common returns the scenes that depend on how a host starts its services. They run on both flavours.
 func common() []scene {
 	return []scene{
 		{"install", installFromNothing, false},
 		{"install again", installAgain, false},
-		{"status", statusWords, false},
 		{"purge", purgeAndSchedule, true},
-		{"login profile", loginProfile, true},
 		{"log files", logFiles, true},
-		{"move the leader", moveLeader, true},
 		{"kill the leader", killLeader, false},
 		{"power cut", powerCut, true},
 		{"reboot", rebootLeader, true},
 		{"rolling change", rollingChange, true},
 		{"clients shut out", shutOutClients, true},
 		{"upgrade", upgradeBinary, true},
-		{"change members", changeMembers, true},
 		{"interrupted install", interrupted, true},
-		{"disk full", diskFull, true},
 		{"uninstall", uninstall, true},
+	}
+}
+
+// portable returns the scenes that run with systemd only under -both.
+func portable() []scene {
+	return []scene{
+		{"status", statusWords, false},
+		{"login profile", loginProfile, true},
+		{"move the leader", moveLeader, true},
+		{"change members", changeMembers, true},
+		{"disk full", diskFull, true},
 		{"binary already installed", installWithBinary, true},
 	}
 }
 
 func TestPlain(t *testing.T) {
 	t.Parallel() // scenes spend most of their time waiting
-	play(t, testbed.Plain, append(common(),
+	play(t, testbed.Plain, append(slices.Concat(common(), portable()),
 		scene{"cut off a follower", cutFollower, true}, // the network does not depend on systemd
 		scene{"cut off the leader", cutLeader, true},
 		scene{"login", logins, true},
@@ -95,7 +103,11 @@ func TestSystemd(t *testing.T) {
 		t.Skip("the smoke test is TestPlain")
 	}
 	t.Parallel()
-	play(t, testbed.Systemd, append(common(),
+	scenes := common()
+	if *both {
+		scenes = append(scenes, portable()...)
+	}
+	play(t, testbed.Systemd, append(scenes,
 		scene{"sudo", sudoLogin, true},
 		scene{"hung server", hungServer, true},
 		scene{"move data", moveData, true},
