@@ -62,6 +62,28 @@ func TestScreenWithoutIdentity(t *testing.T) {
 	}
 }
 
+// TestAnswersToRefusedServerEnd: a refused server answers each vote of an observer with its own, so the observer must stop.
+func TestAnswersToRefusedServerEnd(t *testing.T) {
+	b := newBench(t, 4, func(c *Config) { c.Run, c.Roster = 1, rosterOf(Incarnation{Number: MakeZxid(5, 3), Run: 10}) })
+	vote := Packet{Kind: Notification, From: 2, Role: Looking, Sender: &Identity{Roster: rosterOf(Incarnation{Number: MakeZxid(5, 2)}), Run: 20, Epoch: 5}}
+	for tick := range 2 {
+		answers := 0
+		for range 10 * maxAnswers {
+			answer, err := b.Screen(vote)
+			if !errors.Is(err, ErrDuplicate) {
+				t.Fatal(err)
+			}
+			if answer != nil {
+				answers++
+			}
+		}
+		if answers != maxAnswers {
+			t.Errorf("%d answers in tick %d", answers, tick)
+		}
+		b.tickIncarnations()
+	}
+}
+
 // TestRosterOfFormerHistory: a server starts without the numbers that its disk had before its
 // history was replaced.
 func TestRosterOfFormerHistory(t *testing.T) {
