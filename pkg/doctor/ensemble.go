@@ -316,6 +316,11 @@ func memberLists(f Facts) []Finding {
 		var ids []string
 		for _, l := range lines {
 			id, _, _ := strings.Cut(l, "=")
+			if slices.ContainsFunc(order, func(other string) bool {
+				return strings.Contains("\n"+other, "\n"+id+"=") && !strings.Contains("\n"+other, "\n"+l+"\n")
+			}) {
+				id = l // the lists have this server with different addresses or roles
+			}
 			ids = append(ids, id)
 		}
 		parts = append(parts, fmt.Sprintf("%s: servers %s", strings.Join(groups[list], ", "), strings.Join(ids, " ")))
