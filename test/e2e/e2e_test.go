@@ -12,7 +12,7 @@ import (
 
 var (
 	given  = flag.String("zkctl", "", "test this zkctl `binary` instead of building one")
-	both   = flag.Bool("both", false, "also run the scenes of TestPlain with systemd that do not depend on it")
+	both   = flag.Bool("both", false, "run scenes both with and without systemd, even if they hardly depend on it")
 	chatty = flag.Bool("transcript", false, "print what zkctl and the hosts said in scenes that pass, too")
 )
 
@@ -46,22 +46,36 @@ func play(t *testing.T, flavour testbed.Flavour, scenes []scene) {
 	}
 }
 
-// common returns the scenes that depend on how a host starts its services. They run on both flavours.
+// common returns the scenes that depend most on how a host starts its services. They run on both flavours.
 func common() []scene {
 	return []scene{
 		{"install", installFromNothing, false},
-		{"install again", installAgain, false},
 		{"purge", purgeAndSchedule, true},
 		{"log files", logFiles, true},
 		{"kill the leader", killLeader, false},
-		{"power cut", powerCut, true},
 		{"reboot", rebootLeader, true},
+	}
+}
+
+// withUnits returns the scenes that run without systemd only under -both.
+func withUnits() []scene {
+	return []scene{
+		{"install again", installAgain, false},
+		{"power cut", powerCut, true},
 		{"rolling change", rollingChange, true},
 		{"clients shut out", shutOutClients, true},
 		{"upgrade", upgradeBinary, true},
 		{"interrupted install", interrupted, true},
 		{"uninstall", uninstall, true},
 	}
+}
+
+// underBoth returns the scenes if -both is given.
+func underBoth(scenes []scene) []scene {
+	if !*both {
+		return nil
+	}
+	return scenes
 }
 
 // portable returns the scenes that run with systemd only under -both.
@@ -78,7 +92,7 @@ func portable() []scene {
 
 func TestPlain(t *testing.T) {
 	t.Parallel() // scenes spend most of their time waiting
-	play(t, testbed.Plain, append(slices.Concat(common(), portable()),
+	play(t, testbed.Plain, append(slices.Concat(common(), portable(), underBoth(withUnits())),
 		scene{"cut off a follower", cutFollower, true}, // the network does not depend on systemd
 		scene{"cut off the leader", cutLeader, true},
 		scene{"login", logins, true},
@@ -103,11 +117,7 @@ func TestSystemd(t *testing.T) {
 		t.Skip("the smoke test is TestPlain")
 	}
 	t.Parallel()
-	scenes := common()
-	if *both {
-		scenes = append(scenes, portable()...)
-	}
-	play(t, testbed.Systemd, append(scenes,
+	play(t, testbed.Systemd, append(slices.Concat(common(), withUnits(), underBoth(portable())),
 		scene{"sudo", sudoLogin, true},
 		scene{"hung server", hungServer, true},
 		scene{"move data", moveData, true},

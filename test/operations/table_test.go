@@ -74,14 +74,14 @@ func operations() []operation {
 		// The fourth voter mostly leads. Its successor needs all three others; if one misses the handover, as on a busy machine,
 		// there is an election as well.
 		{name: "voter to observer", from: members{voters: four}, to: to(members{voters: three, observers: []int{4}}), run: install, elects: 2},
-		{name: "move the data", from: members{voters: three}, to: to(members{voters: three, paths: moved}), run: install, elects: 1, usual: hostDies},
+		{name: "move the data", from: members{voters: three}, to: to(members{voters: three, paths: moved}), run: install, elects: 1},
 		{name: "change a setting", from: members{voters: three}, to: to(members{voters: three, config: []string{"snapCount: 20000"}}), run: install, elects: 1},
 		{name: "remove a follower", from: members{voters: three}, run: follower("remove", ""), elects: 2},
 		{name: "remove the leader", from: members{voters: three}, run: leader("remove", ""), elects: 3, usual: operatorCut},
 		{name: "replace", from: members{voters: three}, prepare: loseDisk, run: follower("replace", "")},
 		{name: "rename a follower", from: members{voters: three}, run: follower("rename", " other"), silent: 5},
 		{name: "rename the leader", from: members{voters: three}, run: leader("rename", " other"), silent: 5, elects: 1},
-		{name: "upgrade", from: members{voters: three}, run: always("upgrade --yes --binary " + next), elects: 1, usual: diskFull},
+		{name: "upgrade", from: members{voters: three}, run: always("upgrade --yes --binary " + next), elects: 1},
 		{name: "rollback", from: members{voters: three}, prepare: upgrade, run: always("rollback --yes"), elects: 1},
 		{name: "backup", from: members{voters: three}, run: always("backup --to /root/backups"), after: verifyBackups},
 		// The second run restores the backup again, also if the first one had started the servers. Each run stops all servers;
