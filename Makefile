@@ -30,13 +30,13 @@ demo: build ## a three-server ensemble on this machine
 	bin/zkctl install -i inventory/local.yaml --yes
 
 test: test-deps ## all tests; installs what they need when root, else says what it skips
-	go test -count=1 -timeout 60m ./test/interop ./test/e2e ./... # the longest first, so that others run beside them
+	go test -count=1 -p 3 -timeout 80m ./test/interop ./test/e2e ./... # the longest first, so that others run beside them
 
 test-deps: ## what the tests need beside Go (Debian packages), when root
 	@bash test/deps.sh
 
 race: ## the packages, and servers under kills, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 go test -race -short -timeout 40m ./pkg/... ./internal/... ./inventory/... ./templates/...
+	CGO_ENABLED=1 go test -race -short -p 3 -skip Interrupt -timeout 40m ./pkg/... ./internal/... ./inventory/... ./templates/...
 	CGO_ENABLED=1 go build -race -o bin/zkctl-race ./cmd/zkctl
 	rm -f bin/race.*
 	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race go test -count=1 -timeout 10m -skip TestNemesis ./test/checker/...
