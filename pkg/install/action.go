@@ -43,6 +43,11 @@ func (p *planner) startInstalled(ctx context.Context, v inventory.Server, again 
 		return &problem.Problem{Op: "start", On: v.Name, Err: errors.New("it is not installed: " + v.ConfigFile() + " does not exist"),
 			Do: "zkctl install with this inventory, or choose other hosts with --only"}
 	}
+	return p.startWith(ctx, v, text, again)
+}
+
+// startWith is startInstalled for a server whose zoo.cfg has this text by the time of its start.
+func (p *planner) startWith(ctx context.Context, v inventory.Server, text []byte, again bool) error {
 	st, err := p.m.process(ctx, v)
 	if err != nil || st.pid != 0 && !again {
 		return err
@@ -55,7 +60,7 @@ func (p *planner) startInstalled(ctx context.Context, v inventory.Server, again 
 		return err
 	}
 	now := map[string]string{"zoo.cfg": digest(started)}
-	if now["zkctl"], err = p.m.host.SHA256(ctx, v.Paths.Binary); err != nil {
+	if now["zkctl"], err = p.m.host.SHA256(ctx, v.Paths.Binary); err != nil && !p.planned(programBack(v)) {
 		return err
 	}
 	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), turn: &turn{managed: st.managed || st.pid == 0 && p.m.systemd(v)}}

@@ -138,6 +138,7 @@ type planner struct {
 	rewritten map[string]bool         // server -> its zoo.cfg changes
 	programs  map[string]*replacement // path -> the program that is installed there
 	replaced  []string                // paths at which another program is installed
+	memories  map[string]*inMemory    // server -> what it said: see planner.inMemory
 }
 
 // Plan returns the changes that an installation would make. It changes nothing. If some machines cannot be read, it

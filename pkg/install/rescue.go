@@ -38,9 +38,12 @@ func (s *Session) inMemoryOf(ctx context.Context, v inventory.Server, st fourlet
 	}
 	mute := st.State == fourletter.Unreachable && s.found[v.Name].runs || st.State != fourletter.Serving && st.EnviErr != nil
 	if m := s.machineOf(v.Name); mute && m != nil && m.host != nil {
-		v = m.installed(v)
-		out, _ := m.output(ctx, v.Paths.Binary, "server", "status", "--wait", "1s", "--config", v.ConfigFile()) // without an answer, nothing is known
-		_, said, _ = strings.Cut(out, "Condition: "+string(condition.FilesGone))
+		var res transport.Result
+		if cmd, err := s.commandFor(ctx, m, m.installed(v), "server", "status", "--wait", "1s", "--config"); err == nil {
+			cmd.Reads = true
+			res, _ = m.host.Run(ctx, cmd) // without an answer, nothing is known
+		}
+		_, said, _ = strings.Cut(string(res.Stdout), "Condition: "+string(condition.FilesGone))
 	}
 	if said == "" {
 		return nil
@@ -61,17 +64,23 @@ func (s *Session) addInMemory(ctx context.Context, f *safety.Server, v inventory
 
 // PlanRescue plans the rescue of the chosen servers whose files are gone. Each writes its data to disk from its memory and
 // stops. Then they start again, with other stopped servers that have data. newDisk allows another file system than the one that
-// had the data.
+// had the data. A server that has also lost its program, its zoo.cfg or the directory of its log gets these back first.
 func (s *Session) PlanRescue(ctx context.Context, newDisk bool) (Plan, error) {
-	return s.plan(ctx, job{steps: []step{{"rescue", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
+	steps := []step{{"binary", eachInMemory((*planner).lostProgram)}, {"directories", eachInMemory((*planner).lostDirectories)}}
+	if lost, err := s.lostCertificates(ctx); err != nil {
+		return Plan{}, err
+	} else if lost { // no other rescue may depend on the authority
+		steps = append(steps, step{certificateStep, eachInMemory((*planner).lostCertificate)})
+	}
+	return s.plan(ctx, job{steps: append(steps, step{"rescue", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
 		return p.rescue(ctx, v, newDisk)
-	})}}})
+	})})})
 }
 
 func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) error {
-	state := p.s.inMemoryOf(ctx, v, p.s.status(ctx, v))
+	state, found := p.inMemory(ctx, v), p.s.found[v.Name]
 	switch {
-	case state == nil && p.s.found[v.Name].data == safety.Held: // an interrupted rescue may have stopped it
+	case state == nil && found.data == safety.Held && found.conf.file != "": // an interrupted rescue may have stopped it
 		return p.startInstalled(ctx, v, false)
 	case state == nil:
 		return nil
@@ -89,6 +98,16 @@ func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) 
 	if newDisk {
 		argv = append(argv, "--new-disk")
 	}
+	text, err := p.configForRescue(ctx, v)
+	if err != nil {
+		return err
+	}
+	if err := p.startWith(ctx, v, text, true); err != nil {
+		return err
+	}
+	start := &p.out.Starts[len(p.out.Starts)-1]
+	start.Restart, start.Why, start.Empty, start.do.stray = false, "", false, false
+	started := start.do.rec.Started
 	c := controller{m: p.m, v: was, systemd: p.m.systemd(v)}
 	p.add(v.Name, fmt.Sprintf("write the data up to 0x%x from the memory of server %s to %s, and stop it", state.zxid, v.Name, dirs), func(ctx context.Context) error {
 		// It runs as root if it can, because the server's account may not create the directories.
@@ -96,13 +115,11 @@ func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) 
 		if err == nil && c.systemd {
 			err = c.stop(ctx) // systemd may not have noticed the end yet
 		}
+		if err == nil && started["zkctl"] == "" { // the program was missing when the plan was made
+			started["zkctl"], err = p.m.host.SHA256(ctx, v.Paths.Binary)
+		}
 		return c.failed("rescue", err)
 	})
-	if err := p.startInstalled(ctx, v, true); err != nil {
-		return err
-	}
-	start := &p.out.Starts[len(p.out.Starts)-1]
-	start.Restart, start.Why, start.Empty, start.do.stray = false, "", false, false
 	return nil
 }
 
@@ -150,8 +167,11 @@ func (s *Session) copyMemory(ctx context.Context, m *machine, v inventory.Server
 		err = errors.Join(err, m.host.RemoveAll(ctx, src.work))
 	}()
 	snap = Snapshot{Server: v.Name, Time: s.events.now().UTC()}
-	argv := []string{src.v.Paths.Binary, "snapshot", "create", "--from-memory", src.v.ConfigFile(), "--to", src.work, "--output", "json"}
-	res, err := m.host.Run(ctx, transport.Command{Argv: argv, Dir: "/"})
+	cmd, err := s.commandFor(ctx, m, src.v, "snapshot", "create", "--to", src.work, "--output", "json", "--from-memory")
+	if err != nil {
+		return snap, err
+	}
+	res, err := m.host.Run(ctx, cmd)
 	if err != nil {
 		return snap, controller{m: m, v: src.v}.failed("make a snapshot on", err)
 	}

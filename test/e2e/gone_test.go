@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestLocalRescue deletes the data directories of all servers while they run.
+// TestLocalRescue deletes the data directories of all servers while they run, and later all their files.
 func TestLocalRescue(t *testing.T) {
 	d := newLocalUser(t)
 	inv := demoInventory(t)
@@ -66,4 +66,16 @@ func TestLocalRescue(t *testing.T) {
 	files, _ := filepath.Glob(filepath.Join(backups, "*.tar.gz"))
 	d.exits(t, 0, append([]string{"restore", "-i", inv, "--yes"}, files...)...)
 	says(t, d.exits(t, 0, "znode", "get", "-i", inv, "/kept").stdout, "acknowledged")
+
+	// Now zoo.cfg, the logs and the program go too.
+	must(t, os.Rename(filepath.Join(d.home, ".zkctl/local"), filepath.Join(t.TempDir(), "moved")))
+	e := &localEnsemble{d, string(readFile(t, inv))}
+	e.edit(t, "\nconfig:\n", "\nconfig:\n  maxClientCnxns: 70\n")
+	e.awaitStatus(t, "files-gone (error)", 3)
+	says(t, e.exits(t, 1, "restart", "--rescue", "--yes").stderr, "changes that were not applied", "zkctl inventory pull localhost")
+	e.edit(t)
+	says(t, e.exits(t, 0, "backup", "--to", t.TempDir()).all(), "from its memory")
+	says(t, e.exits(t, 0, "restart", "--rescue", "--yes").stdout, "HEALTHY")
+	says(t, e.exits(t, 0, "install", "--yes").stdout, "nothing to do")
+	says(t, e.exits(t, 0, "znode", "get", "/kept").stdout, "acknowledged")
 }
