@@ -195,6 +195,9 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 				stale = append(stale, "it runs another zkctl, which was put on the host by hand")
 			}
 		}
+		if was := p.m.installed(v); c.rename == nil && was.ConfigFile() != v.ConfigFile() {
+			stale = append(stale, "it runs with "+was.ConfigFile())
+		}
 		if c.stray {
 			stale = append(stale, "systemd did not start it")
 		}

@@ -82,6 +82,9 @@ func (s *Session) identify(ctx context.Context) error {
 	if s.gate.identity, err = gate.Identify(wanted, found, s.opts.StartEmpty); err != nil {
 		return err
 	}
+	for _, m := range s.reached() {
+		m.own = s.gate.identity.Own
+	}
 	if id := cmp.Or(s.gate.identity.ID, s.gate.id, s.newID()); id != s.gate.id {
 		s.gate.id, s.gate.revision = id, nil
 	}

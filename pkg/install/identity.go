@@ -88,10 +88,15 @@ func (s *Session) readInstallations(ctx context.Context, m *machine) ([]gate.Ins
 	return found, nil
 }
 
-// touches reports whether a server would use a directory or the program of a recorded one.
+// touches reports whether a server would use a directory, the program or the client port of a recorded one.
 func touches(v inventory.Server, o hostrecord.Server) bool {
-	return o.ConfDir == v.Paths.ConfDir || o.Binary == v.Paths.Binary ||
+	return o.ConfDir == v.Paths.ConfDir || o.Binary == v.Paths.Binary || usesPortOf(v, o) ||
 		slices.ContainsFunc(o.DataDirs, func(d hostrecord.Dir) bool { return slices.Contains(dataDirs(v), d.Path) })
+}
+
+func usesPortOf(v inventory.Server, o hostrecord.Server) bool {
+	client, _ := v.ClientPort()
+	return slices.Contains(o.Ports, client)
 }
 
 // covers reports whether known has everything that was found out about in.
@@ -140,7 +145,8 @@ func (m *machine) complete(ctx context.Context, in *gate.Installation) error {
 		}
 	}
 	service, err := m.hasService(ctx, in.Service)
-	in.Gone = conf.file == "" && !in.HasData && !service && len(in.Unmounted) == 0
+	in.NoConfig = conf.file == ""
+	in.Gone = in.NoConfig && !in.HasData && !service && len(in.Unmounted) == 0
 	return err
 }
 

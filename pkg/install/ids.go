@@ -80,6 +80,12 @@ func (s *Session) readIDs(ctx context.Context, all []*machine) (own map[string]i
 			if m.host == nil {
 				continue
 			}
+			if former := m.inFormerConfDirs(v); len(former) > 0 { // its files have not moved yet
+				var err error
+				if _, v, err = m.installedAs(ctx, v); err != nil {
+					return err
+				}
+			}
 			id, err := readID(ctx, m.host, v)
 			if err == nil && id == 0 {
 				id, err = m.readFormerID(ctx, v)

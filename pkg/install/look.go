@@ -248,8 +248,8 @@ func (m *machine) installedAs(ctx context.Context, v inventory.Server) (hostConf
 	return conf, current, nil
 }
 
-// formerConfigFile returns the zoo.cfg that the server's unit, boot script or purge names. It is used if there is none
-// where the inventory says. The result is "" if none of these files exists.
+// formerConfigFile returns the zoo.cfg that the server's unit, boot script or purge names, or else the host's record. It is
+// used if there is none where the inventory says. The result is "" if none of these names another one.
 func (m *machine) formerConfigFile(ctx context.Context, v inventory.Server) (string, error) {
 	if was, ok := m.renamed[v.Name]; ok {
 		text, err := readIfExists(ctx, m.host, was.ConfigFile())
@@ -257,7 +257,23 @@ func (m *machine) formerConfigFile(ctx context.Context, v inventory.Server) (str
 			return was.ConfigFile(), err
 		}
 	}
-	return m.configOfService(ctx, v.Service.Name)
+	file, err := m.configOfService(ctx, v.Service.Name)
+	if former := m.inFormerConfDirs(v); err == nil && file == "" && len(former) > 0 {
+		file = former[0].ConfigFile()
+	}
+	return file, err
+}
+
+// inFormerConfDirs returns the server with each other directory in which the gate has found its zoo.cfg.
+func (m *machine) inFormerConfDirs(v inventory.Server) (out []inventory.Server) {
+	for _, in := range m.own[v.Name] {
+		if in.Installed && !in.NoConfig && in.Name == v.Name && in.ConfDir != v.Paths.ConfDir {
+			was := v
+			was.Paths.ConfDir = in.ConfDir
+			out = append(out, was)
+		}
+	}
+	return out
 }
 
 // configOfService returns the zoo.cfg that the files of a service name, or "".

@@ -168,3 +168,42 @@ func TestDataOfRunningServerStays(t *testing.T) {
 		}
 	}
 }
+
+// withoutService returns the inventory of a server that only the host's record knows of, with all files below dir.
+func withoutService(t *testing.T, dir string, n int, ports []int) *inventory.Inventory {
+	return parse(t, localText(dir, n, ports, "")+"purge: {enabled: false}\nservice: {manager: builtin, atBoot: false, profile: false}\n")
+}
+
+// A server keeps its data when its zoo.cfg moves too, whether it runs or not.
+func TestBaseDirMoves(t *testing.T) {
+	ports := freePorts(t, 3)
+	first, second := withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports)
+	second.Paths.Binary = first.Paths.Binary
+	uninstallAtEnd(t, first)
+	uninstallAtEnd(t, second)
+	install(t, first, nil)
+	v := serverOf(t, first, "zk1")
+	if err := createZnode(t, v, "/kept"); err != nil {
+		t.Fatal(err)
+	}
+	s := session(t, first, nil)
+	stop, err := s.PlanAction(t.Context(), StopServers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustApply(t, s, stop)
+	for _, inv := range []*inventory.Inventory{second, first} {
+		findings, err := session(t, inv, nil).Preflight(t.Context())
+		if err = errors.Join(err, FailedChecks(findings)); err != nil {
+			t.Fatal(err)
+		}
+		plan := install(t, inv, nil)
+		now := session(t, inv, nil)
+		if !hasZnode(t, v, "/kept") || now.EnsembleID() != s.EnsembleID() {
+			t.Fatalf("it is another ensemble after %q", lines(plan))
+		}
+		if again := mustPlan(t, now); !again.Empty() {
+			t.Errorf("another run would %s", lines(again))
+		}
+	}
+}

@@ -253,7 +253,10 @@ func (s *Session) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 	for _, other := range have { // the gate has found that these servers are gone, or were never complete
 		n := len(other.Servers)
 		other.Servers = slices.DeleteFunc(slices.Clone(other.Servers), func(o hostrecord.Server) bool {
-			return slices.ContainsFunc(m.servers, func(v inventory.Server) bool { return s.chosen(v) && usesFilesOf(v, o) })
+			return slices.ContainsFunc(m.servers, func(v inventory.Server) bool {
+				anew := s.opts.StartEmpty && other.Name == v.Ensemble && o.Name == v.Name && usesPortOf(v, o) && !s.isNeighbour(m, o)
+				return s.chosen(v) && (usesFilesOf(v, o) || anew)
+			})
 		})
 		if other.ID != s.gate.id && len(other.Servers) < n {
 			u.records = append(u.records, other)
@@ -265,6 +268,16 @@ func (s *Session) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 		}
 	}
 	return u, nil
+}
+
+// isNeighbour reports whether a recorded server is installed, and belongs to another ensemble.
+func (s *Session) isNeighbour(m *machine, o hostrecord.Server) bool {
+	for _, in := range s.neighbours(m) {
+		if in.ConfDir == o.ConfDir {
+			return true
+		}
+	}
+	return false
 }
 
 // usesFilesOf reports whether a server has the zoo.cfg or the data directory of a recorded one.

@@ -232,6 +232,15 @@ func purgeWords(v inventory.Server) []string {
 	return []string{" purge ", transport.Quote(v.ConfigFile())}
 }
 
+// removeFormerCrontab plans the removal of the lines for a zoo.cfg that the server leaves.
+func (p *planner) removeFormerCrontab(ctx context.Context, v inventory.Server) error {
+	var errs []error
+	for _, was := range p.m.inFormerConfDirs(v) {
+		errs = append(errs, p.crontab(ctx, v, bootWords(was), ""), p.crontab(ctx, v, purgeWords(was), ""))
+	}
+	return errors.Join(errs...)
+}
+
 // crontab plans the login user's crontab, in which line becomes the only one with all these words. If line is empty,
 // such lines are removed.
 func (p *planner) crontab(ctx context.Context, v inventory.Server, words []string, line string) error {

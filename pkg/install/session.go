@@ -112,6 +112,8 @@ type machine struct {
 	traits     *traits                     // nil until they are read
 	renamed    map[string]inventory.Server // servers as they were under their former names, by current name
 	damaged    []string                    // records that were reported as damaged
+
+	own map[string][]gate.Installation // see gate.Identity.Own
 }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory

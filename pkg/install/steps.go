@@ -31,6 +31,7 @@ func installSteps() []step {
 		{"new ensemble", eachServer((*planner).initialize)},
 		{"profile", (*planner).profile},
 		{"service", eachServer((*planner).service)},
+		{"service", eachServer((*planner).removeFormerCrontab)},
 		{"purge schedule", eachServer((*planner).purge)},
 		{"systemd", (*planner).daemonReload},
 		{"former name", eachServer((*planner).formerName)},

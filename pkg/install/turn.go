@@ -21,6 +21,8 @@ type turn struct {
 	reload  bool     // systemd must read the units again
 	managed bool     // systemd started the server, or would start it at boot
 
+	leaves []inventory.Server // the server with the directories of zoo.cfg that it no longer uses
+
 	former  *formerFiles // nil until the turn has begun
 	logged  string       // the last warning or error in the log before the turn
 	placed  bool         // the server counts as a user of the new program
@@ -35,6 +37,7 @@ func (p *planner) postpone(ctx context.Context, v inventory.Server, st process) 
 	if p.s.found[v.Name].conf.file == "" && st.pid == 0 { // it is new, and has nothing to go back to
 		return t, nil
 	}
+	t.leaves = p.m.inFormerConfDirs(v)
 	for i := range p.out.Changes {
 		c := &p.out.Changes[i]
 		if c.Server != v.Name || c.late || !c.givesMeta() && !slices.Contains([]string{configurationStep, "service", "purge schedule"}, c.Step) {
@@ -138,6 +141,11 @@ func (r *roller) launch(ctx context.Context, st Start) error {
 	st.do.turn.stopped = true
 	if err := r.relocate(ctx, st); err != nil {
 		return err
+	}
+	for _, was := range st.do.turn.leaves { // the former inventory would take these files for the server, and start it on old data
+		if err := errors.Join(removeFile(ctx, st.do.m.host, was.ConfigFile()), removeFile(ctx, st.do.m.host, recordFile(was))); err != nil {
+			return err
+		}
 	}
 	if st.Restart { // start the server again even if the run is cancelled now
 		up, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.s.opts.Timeout)

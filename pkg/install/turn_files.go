@@ -52,6 +52,9 @@ func (m *machine) keepFiles(ctx context.Context, v inventory.Server) (*formerFil
 			paths = append(paths, unitFile(unit))
 		}
 	}
+	for _, was := range m.inFormerConfDirs(v) {
+		paths = append(paths, was.ConfigFile(), recordFile(was))
+	}
 	slices.Sort(paths)
 	paths = slices.Compact(paths)
 	m.host.Refresh(ctx, paths...)

@@ -173,3 +173,30 @@ func TestHostOnlyReadsWithoutPass(t *testing.T) {
 		}
 	}
 }
+
+// Without a service, only the name and the port show that a server with other paths is the same one.
+func TestServerWithOtherPaths(t *testing.T) {
+	const dirs = "paths: {baseDir: /srv/b}\n"
+	for name, c := range map[string]struct {
+		file   string
+		change func(*Installation)
+		id     string
+		says   string
+	}{
+		"it moves":          {file: hosts(dirs, "p1"), id: "a"},
+		"a second ensemble": {file: hosts(dirs+"ports: {client: 2182, quorum: 2889, election: 3889}", "p1")},
+		"another name":      {file: dirs + "hosts: [{name: other, id: 1, address: p1}]", says: "its data are in /var/lib/zkctl/zkdata"},
+		"another address":   {file: hosts(dirs, "p1"), change: func(in *Installation) { in.Address = "p9" }, says: "at p9"},
+		"without zoo.cfg":   {file: hosts(dirs, "p1"), change: func(in *Installation) { in.NoConfig = true }, says: "data in /var/lib/zkctl/zkdata"},
+	} {
+		found := site{}.install(t, "a", hosts("", "p1")).change("p1", func(in *Installation) { in.Service = "" })
+		if c.change != nil {
+			found.change("p1", c.change)
+		}
+		servers, _ := load(t, c.file)
+		id, err := Identify(servers, found, false)
+		if id.ID != c.id || errors.Is(err, ErrMismatch) != (c.says != "") || err != nil && !strings.Contains(err.Error(), c.says) {
+			t.Errorf("%s: ensemble %q, %v", name, id.ID, err)
+		}
+	}
+}

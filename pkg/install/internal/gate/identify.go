@@ -32,6 +32,7 @@ type Installation struct {
 
 	Members   []Member     // in its zoo.cfg; empty if it is standalone or has none
 	HasData   bool         // a data directory is marked as its own
+	NoConfig  bool         // its zoo.cfg is missing
 	Founding  bool         // it was never part of a quorum
 	Unmounted []record.Dir // data directories that are missing, and whose path is on another file system now
 	Gone      bool         // nothing is left of it, and no file system is missing
@@ -86,12 +87,22 @@ func Identify(servers []Wanted, found map[string][]Installation, startEmpty bool
 	id := Identity{Own: make(map[string][]Installation), Others: make(map[string][]Installation), Qualified: make(map[string]bool), servers: servers}
 	var errs []error
 	for _, machine := range slices.Sorted(maps.Keys(found)) {
+		var rest []Installation
 		for _, in := range found[machine] {
 			// Without a service, nothing outside of its directories shows that a server is still installed.
 			if in.Gone && (startEmpty || !in.Installed || in.Service != "" || in.Ensemble != servers[0].Ensemble) {
 				continue
 			}
-			errs = append(errs, id.assign(machine, in))
+			own, err := id.assign(machine, in)
+			if errs = append(errs, err); !own && err == nil {
+				rest = append(rest, in)
+			}
+		}
+		for _, in := range rest {
+			own, err := id.assignMoved(machine, in)
+			if errs = append(errs, err); !own && !in.Gone {
+				id.Others[machine] = append(id.Others[machine], in)
+			}
 		}
 	}
 	different := cmp.Or(id.chooseID(), id.checkLists())
@@ -102,8 +113,7 @@ func Identify(servers []Wanted, found map[string][]Installation, startEmpty bool
 }
 
 // assign gives an installation to the server of the inventory that would use its files, if there is one.
-func (id *Identity) assign(machine string, in Installation) error {
-	own := false
+func (id *Identity) assign(machine string, in Installation) (own bool, err error) {
 	for _, v := range id.servers {
 		if v.Machine() != machine {
 			continue
@@ -113,20 +123,54 @@ func (id *Identity) assign(machine string, in Installation) error {
 		renamed := v.FormerName != "" && in.Name == v.FormerName && sharedPort(in.Ports, v.Listens) != 0
 		switch {
 		case in.Ensemble != v.Ensemble && (data != "" || conf):
-			return mismatch("correct the address or the name of the ensemble; a second ensemble on this host needs its own paths and ports",
+			return own, mismatch("correct the address or the name of the ensemble; a second ensemble on this host needs its own paths and ports",
 				"%s on %s belongs to server %s of ensemble %s, but the inventory is that of %s", cmp.Or(data, in.ConfDir), v.host(), in.Name, in.Ensemble, v.Ensemble)
 		case in.Ensemble != v.Ensemble || data == "" && !conf && !service && !renamed:
 			continue
 		case data == "" && len(in.Ports) > 0 && sharedPort(in.Ports, v.Listens) == 0:
-			return mismatch("give a second ensemble its own name and paths; to move the first one, change its ports and its directories in separate runs",
+			return own, mismatch("give a second ensemble its own name and paths; to move the first one, change its ports and its directories in separate runs",
 				"%s has server %s of an ensemble that is also named %s, with other ports and other data directories", v.host(), in.Name, in.Ensemble)
 		}
 		own, id.Own[v.Name] = true, append(id.Own[v.Name], in)
 	}
-	if !own && !in.Gone {
-		id.Others[machine] = append(id.Others[machine], in)
+	return own, nil
+}
+
+// assignMoved gives an installation to the server of the inventory that has its name and its port, but none of its
+// files. The paths have changed then, and no service names the former ones.
+func (id *Identity) assignMoved(machine string, in Installation) (own bool, err error) {
+	for _, v := range id.servers {
+		client, _ := v.ClientPort()
+		if v.Machine() != machine || in.Ensemble != v.Ensemble || !in.Installed || !slices.Contains(in.Ports, client) {
+			continue
+		}
+		has := id.Own[v.Name]
+		installed := slices.ContainsFunc(has, func(o Installation) bool { return o.Installed })
+		same := in.Name == v.Name && strings.EqualFold(in.Address, v.Address)
+		switch {
+		case slices.ContainsFunc(has, func(o Installation) bool { return o.Installed && o.EnsembleID != "" && o.EnsembleID != in.EnsembleID }):
+			// Both exist already, and it must stay possible to remove either.
+		case same && in.NoConfig && in.HasData && !installed:
+			return false, mismatch("run zkctl install with the former paths, which writes that file again, and then with the new ones",
+				"%s has server %s with its data in %s, which cannot move because %s is missing", v.host(), in.Name, in.dirs(), path.Join(in.ConfDir, "zoo.cfg"))
+		case same:
+			id.Own[v.Name] = append(has, in)
+			return true, nil
+		case len(has) == 0 && !in.Gone && (in.Name == v.Name || in.ID == v.ID):
+			return false, mismatch("change the paths in another run than the address, and the name with zkctl rename; give a second ensemble its own name",
+				"%s has server %s of ensemble %s at %s with port %d, and its data are in %s", v.host(), in.Name, in.Ensemble, in.Address, client, in.dirs())
+		}
 	}
-	return nil
+	return false, nil
+}
+
+// dirs names the data directories in messages.
+func (in Installation) dirs() string {
+	var dirs []string
+	for _, d := range in.DataDirs {
+		dirs = append(dirs, d.Path)
+	}
+	return strings.Join(dirs, " and ")
 }
 
 // host names the host of a server in messages.
