@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -33,6 +34,15 @@ type record struct {
 	TLS      tlsLevel          `json:"tls,omitempty"`    // of connections between the servers, if zkctl manages that
 
 	Changes string `json:"changes,omitempty"` // path of the server's changes.log
+	Program string `json:"program,omitempty"` // path of the program
+}
+
+// logDir returns the directory of the log with which the server was started, or "" if that is unknown.
+func (r record) logDir() string {
+	if r.Changes == "" {
+		return ""
+	}
+	return path.Dir(r.Changes)
 }
 
 func recordFile(v inventory.Server) string { return path.Join(v.Paths.ConfDir, "zkctl.json") }
@@ -53,7 +63,7 @@ func readRecord(ctx context.Context, h transport.Host, v inventory.Server) (reco
 // newRecord returns the record of a server that is started with these files.
 func (s *Session) newRecord(v inventory.Server, started map[string]string) record {
 	return record{Note: "Written by zkctl: what the server was started with.", Ensemble: v.Ensemble, Server: v.Name, Started: started, Alone: s.growsByRestart(v),
-		Former: formerMembers(s.records[v.Name], s.found[v.Name].conf.members, s.servers), Changes: HistoryFile(v)}
+		Former: formerMembers(s.records[v.Name], s.found[v.Name].conf.members, s.servers), Changes: HistoryFile(v), Program: v.Paths.Binary}
 }
 
 func (r record) text() []byte {
@@ -101,6 +111,8 @@ type process struct {
 	pid     int  // 0 when it does not run
 	managed bool // by systemd
 	lost    bool // its pid file is gone
+
+	argv []string // nil if unknown
 }
 
 // stateScript prints "process" with the process id, and then the command line, of the process in the pid file $1, and of
@@ -126,6 +138,10 @@ func (m *machine) process(ctx context.Context, v inventory.Server) (process, err
 	}
 	lost := !strings.HasPrefix(out, "pid file\n")
 	st := process{pid: findServer(out, v.ConfigFile()), lost: lost}
+	if _, rest, found := strings.Cut("\n"+out, fmt.Sprintf("\nprocess %d\n", st.pid)); found {
+		rest, _, _ = strings.Cut(rest, "\nprocess ")
+		st.argv = strings.Split(rest, "\n")
+	}
 	if !m.systemd(v) || !m.facts.Systemd {
 		return st, nil
 	}
@@ -358,7 +374,35 @@ func (c controller) stop(ctx context.Context) error {
 	return c.failed("stop", err)
 }
 
-// startAsBefore starts a server with its former zoo.cfg, because it failed with the new one, or the others need its vote.
+// lastStart returns the program and the directory of the log with which a server was last started, as far as they still
+// exist. The records of earlier releases lack them. They are empty if they are unknown.
+func (p *planner) lastStart(ctx context.Context, v inventory.Server, st process) (was inventory.Paths, err error) {
+	rec := p.s.records[v.Name]
+	programs, logDirs := []string{rec.Program}, []string{rec.logDir()}
+	if len(st.argv) > 0 {
+		programs = append(programs, st.argv[0])
+	}
+	if at := slices.Index(st.argv, "--log-file"); at >= 0 && at+1 < len(st.argv) {
+		logDirs = slices.Insert(logDirs, 0, path.Dir(st.argv[at+1]))
+	}
+	for _, in := range p.m.own[v.Name] {
+		programs = append(programs, in.Binary)
+	}
+	first := func(paths []string) string {
+		for _, file := range slices.DeleteFunc(paths, func(file string) bool { return !path.IsAbs(file) }) {
+			exists, statErr := p.m.anyExists(ctx, file)
+			if err = errors.Join(err, statErr); exists {
+				return file
+			}
+		}
+		return ""
+	}
+	was.Binary, was.LogDir = first(programs), first(logDirs)
+	return was, err
+}
+
+// startAsBefore starts a server with its former zoo.cfg, program and log, because it failed with the new ones, or the others
+// need its vote.
 func (c controller) startAsBefore(ctx context.Context) error {
 	if c.systemd {
 		return c.startUnit(ctx)
@@ -369,6 +413,7 @@ func (c controller) startAsBefore(ctx context.Context) error {
 	if was, ok := c.m.renamed[c.v.Name]; ok {
 		c.v.Paths.LogDir = was.Paths.LogDir
 	}
+	c.v.Paths.Binary, c.v.Paths.LogDir = cmp.Or(c.turn.before.Binary, c.v.Paths.Binary), cmp.Or(c.turn.before.LogDir, c.v.Paths.LogDir)
 	return c.failed("start", c.server(ctx, "start", "--log-file", logFile(c.v)))
 }
 

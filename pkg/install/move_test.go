@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
@@ -204,6 +205,29 @@ func TestBaseDirMoves(t *testing.T) {
 		}
 		if again := mustPlan(t, now); !again.Empty() {
 			t.Errorf("another run would %s", lines(again))
+		}
+	}
+}
+
+// A server that fails in its turn starts again with the command line that it had, also in a second attempt.
+func TestPutBackWithFormerPaths(t *testing.T) {
+	ports := freePorts(t, 3)
+	inv, bad := withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports)
+	bad.Config = bad.Config.With(inventory.Config{{Key: "clientPortAddress", Value: "127.0.0.2"}})
+	uninstallAtEnd(t, inv)
+	install(t, inv, nil)
+	v, m := serverOf(t, inv, "zk1"), session(t, inv, nil).machines[0]
+	before, err := m.process(t.Context(), v)
+	if err != nil || !slices.Contains(before.argv, logFile(v)) {
+		t.Fatal(before, err)
+	}
+	for range 2 {
+		s := session(t, bad, func(o *Options) { o.Timeout = 5 * time.Second })
+		if _, err := s.Apply(t.Context(), mustPlan(t, s)); err == nil || !strings.Contains(err.Error(), "started again") {
+			t.Fatalf("got %v", err)
+		}
+		if now, err := m.process(t.Context(), v); err != nil || !slices.Equal(now.argv, before.argv) {
+			t.Fatalf("it runs as %q, and ran as %q (%v)", now.argv, before.argv, err)
 		}
 	}
 }

@@ -315,6 +315,13 @@ func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 	case err != nil:
 		return nil, err
 	case conf.file != "" && in.Ensemble == v.Ensemble:
+		if at == failed { // the server may have been put back, or its turn has not come
+			rec, err := readRecord(ctx, m.host, current)
+			if err != nil {
+				return nil, err
+			}
+			current.Paths.Binary, current.Paths.LogDir = cmp.Or(rec.Program, current.Paths.Binary), cmp.Or(rec.logDir(), current.Paths.LogDir)
+		}
 		return s.observe(ctx, m, current, old)
 	case e == applies && at == beginning && s.chosen(v):
 		return s.observe(ctx, m, v, old)

@@ -22,6 +22,7 @@ type turn struct {
 	managed bool     // systemd started the server, or would start it at boot
 
 	leaves []inventory.Server // the server with the directories of zoo.cfg that it no longer uses
+	before inventory.Paths    // see planner.lastStart
 
 	former  *formerFiles // nil until the turn has begun
 	logged  string       // the last warning or error in the log before the turn
@@ -37,7 +38,11 @@ func (p *planner) postpone(ctx context.Context, v inventory.Server, st process) 
 	if p.s.found[v.Name].conf.file == "" && st.pid == 0 { // it is new, and has nothing to go back to
 		return t, nil
 	}
-	t.leaves = p.m.inFormerConfDirs(v)
+	before, err := p.lastStart(ctx, v, st)
+	if err != nil {
+		return nil, err
+	}
+	t.before, t.leaves = before, p.m.inFormerConfDirs(v)
 	for i := range p.out.Changes {
 		c := &p.out.Changes[i]
 		if c.Server != v.Name || c.late || !c.givesMeta() && !slices.Contains([]string{configurationStep, "service", "purge schedule"}, c.Step) {
