@@ -170,6 +170,9 @@ func (o *recoverOptions) describe(r *install.Recovery) {
 			has = "has damaged data (" + v.Damage + ")"
 		}
 		text := map[string]string{"source": "SOURCE    " + has, "copies": "copies    " + has, "lost": "GIVEN UP  cannot be reached"}[v.Fate]
+		if v.OtherHistory {
+			text += "; ANOTHER HISTORY than " + r.Source
+		}
 		if v.Promoted {
 			text += "; becomes a voter"
 		}

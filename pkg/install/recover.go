@@ -45,10 +45,13 @@ type RecoveryServer struct {
 	LastWrite time.Time `json:"lastWrite,omitzero"`
 	Damage    string    `json:"damage,omitempty"`
 	Promoted  bool      `json:"promoted,omitempty"` // it was an observer, and becomes a voter
+
+	OtherHistory bool `json:"otherHistory,omitempty"` // its data have another history than those of the source
 }
 
 // PlanRecover plans to serve again from the surviving server with the newest history, or from the one with the name from if
-// that is not "". It fails if a quorum serves or can be started. Use [Options].SkipUnreachable: the hosts that cannot be
+// that is not "". It fails if a quorum serves or can be started, or if only from could decide between histories.
+// Use [Options].SkipUnreachable: the hosts that cannot be
 // reached leave the ensemble. changed returns the inventory without the hosts in remove, and with those in promote as
 // participants, or nil if both are empty. It may be called several times; the last call counts.
 //
@@ -111,6 +114,7 @@ func (r *Recovery) describe(c choice) {
 	r.Source, r.Resumed, r.Notes = c.source.Name, c.serves, recoveryNotes(r.found, c)
 	for _, f := range r.found {
 		out := RecoveryServer{Name: f.Name, Fate: "copies", Epoch: f.epoch, LastWrite: f.lastWrite, Damage: f.damage, Promoted: slices.Contains(c.promote, f.Name)}
+		out.OtherHistory = f.differsFrom(c.source)
 		switch {
 		case !f.Reached:
 			out.Fate = "lost"
@@ -160,6 +164,20 @@ func (r *Recovery) prepare(p *planner, _ context.Context, v inventory.Server) er
 	return nil
 }
 
+// sourceMark is a file that the source has until the others have set their data aside. Meanwhile it has another history than
+// they, and the file tells the next run that this is no conflict.
+func sourceMark(v inventory.Server) string { return path.Join(v.Paths.DataDir, ".zkctl.source") }
+
+// unmark removes the marks of this run and of interrupted ones.
+func (r *Recovery) unmark(ctx context.Context) error {
+	return r.s.each(ctx, r.s.machines, func(ctx context.Context, m *machine) (err error) {
+		for _, v := range m.servers {
+			err = errors.Join(err, removeFile(ctx, m.host, sourceMark(m.installed(v))))
+		}
+		return err
+	})
+}
+
 // newHistory plans the new number and epoch for the data of the source.
 func (r *Recovery) newHistory(p *planner, _ context.Context, v inventory.Server) error {
 	if v.Name != r.Source {
@@ -173,6 +191,9 @@ func (r *Recovery) newHistory(p *planner, _ context.Context, v inventory.Server)
 		}
 		c := controller{m: p.m, v: v}
 		if c.v.Paths.Binary, err = p.s.restoreProgram(ctx, p.m, v); err != nil {
+			return err
+		}
+		if err := cmp.Or(r.unmark(ctx), p.m.host.WriteFile(ctx, sourceMark(v), nil, transport.FileMeta{Mode: 0o644})); err != nil {
 			return err
 		}
 		if err := c.server(ctx, "force-new-ensemble", "--expire-sessions", "--epoch", strconv.FormatInt(next, 10), "--yes"); err != nil {
@@ -249,7 +270,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 				return err
 			}
 		}
-		return nil
+		return r.unmark(ctx)
 	})
 	if err == nil {
 		r.stages[0].plan, err = r.after.Plan(ctx) // instead of the preview

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -23,6 +24,12 @@ type survivor struct {
 	damage    string    // why its files are unusable; "" if no damage is known
 	answers   bool      // its server answers on the client port
 	recovered bool      // it has given up all hosts that cannot be reached, as after an interrupted recovery
+	chosen    bool      // an interrupted recovery has it as its source
+}
+
+// differsFrom reports whether two servers are known to have data of different histories.
+func (s survivor) differsFrom(o survivor) bool {
+	return s.Data == safety.Held && o.Data == safety.Held && s.History != 0 && o.History != 0 && s.History != o.History
 }
 
 // usable reports whether the ensemble can continue with the server's data.
@@ -64,7 +71,7 @@ func refuseRecovery(do, format string, args ...any) error {
 }
 
 // choose returns the server with the newest history, or the one with the name from if that is not "". It fails if the
-// ensemble can serve without a loss.
+// ensemble can serve without a loss, or if the servers have different histories and from is "".
 func choose(all []survivor, from string) (choice, error) {
 	if at := slices.IndexFunc(all, func(s survivor) bool { return s.recovered && s.inQuorum() }); at >= 0 {
 		voters := all[at].Members
@@ -79,12 +86,27 @@ func choose(all []survivor, from string) (choice, error) {
 	if len(best) == 0 {
 		return choice{}, nothingSurvives(all)
 	}
+	if from == "" && !best[0].recovered && !best[0].chosen && slices.ContainsFunc(all, func(s survivor) bool { return slices.ContainsFunc(best, s.differsFrom) }) {
+		return choice{}, severalHistories(all)
+	}
 	at := slices.IndexFunc(best, func(s survivor) bool { return from == "" || s.Name == from })
 	if at < 0 {
 		return choice{}, refuseRecovery("leave --from out, or name one of these: "+listed(survivorNames(best, survivor.usable)),
 			"%s is not a reachable server with usable data", from)
 	}
 	return choice{source: best[at], promote: promotions(all, best[at])}, nil
+}
+
+// severalHistories is the refusal to choose between histories. Their epochs and zxids say nothing about each other.
+func severalHistories(all []survivor) error {
+	var parts []string
+	for _, s := range all {
+		if s.Data == safety.Held && s.History != 0 {
+			parts = append(parts, fmt.Sprintf("%s has history %x up to %s", s.Name, s.History, s.end()))
+		}
+	}
+	return refuseRecovery("after an interrupted zkctl restore, run that again; else name the server with the right data with --from: "+listed(survivorNames(all, survivor.usable))+" can be used",
+		"the servers have data of different histories, and some may be those of another ensemble: %s", strings.Join(parts, "; "))
 }
 
 // needsRecovery fails if a quorum serves or could be started.
@@ -170,6 +192,8 @@ func recoveryNotes(all []survivor, c choice) []string {
 			note("the server of %s still answers: if you can repair the login to its host, do that instead", s.Name)
 		case s.Reached && s.Data == safety.None:
 			note("%s has no data. If the reason is a disk that is not mounted, mount it and start the server instead", s.Name)
+		case s.differsFrom(c.source):
+			note("%s has data of another history than %s, up to %s, which are not used", s.Name, c.source.Name, s.end())
 		case s.Reached && newerFirst(s, c.source) < 0 && s.Zxid != c.source.Zxid:
 			note("%s has a newer history, up to %s, which is not used", s.Name, s.end())
 		}

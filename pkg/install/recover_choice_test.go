@@ -34,6 +34,8 @@ func survivorsOf(described ...string) []survivor {
 				s.History = 2
 			case "recovered":
 				s.recovered = true
+			case "chosen":
+				s.chosen = true
 			case "empty":
 			default:
 				if _, err := fmt.Sscanf(word, "%d:%d.%d", &s.epoch, &e, &n); err != nil {
@@ -62,7 +64,9 @@ func TestRecoveryChoice(t *testing.T) {
 		{"lost disks", "empty, empty, 1.5", "", "zk3 []"},
 		{"a read-only server has no quorum", "1.5 read-only, lost, lost", "", "zk1 []"},
 		{"damaged data are no part of a quorum", "1.9 damaged, 1.5, lost", "", "zk2 []"},
-		{"nor is another history", "1.9 foreign, 2.5, lost", "", "zk2 []"},
+		{"nor is another history", "1.9 foreign, 2.5, lost", "zk2", "zk2 []"},
+		{"the operator chooses a history", "7.9 foreign, 2.5, empty", "zk2", "zk2 []"},
+		{"interrupted after the new history", "9.1 foreign chosen, 1.9, lost, lost, lost", "", "zk1 []"},
 		{"the operator's choice", "1.5, 1.9, lost, lost, lost", "zk1", "zk1 []"},
 		{"only an observer", "lost, lost, lost, 1.5 observer", "", "zk4 [zk4]"},
 		{"an observer with more", "1.4, lost, lost, 1.5 observer", "", "zk4 [zk4]"},
@@ -76,6 +80,8 @@ func TestRecoveryChoice(t *testing.T) {
 		{"a quorum is stopped", "1.5, 1.4, lost", "", "zkctl start"},
 		{"also with a choice", "1.5, 1.4, lost", "zk2", "zkctl start"},
 		{"deleted files", "1.5, memory, lost", "", "--rescue"},
+		{"two histories", "7.9 foreign, 2.5, empty", "", "zk1 has history 2 up to 0x700000009; zk2 has history 1"},
+		{"also if one is damaged", "7.9 foreign, 2.5 damaged, empty", "", "--from"},
 		{"no data", "empty, lost, lost", "", "zkctl restore"},
 		{"only damaged data", "1.5 damaged, lost, lost", "", "zk1: a checksum"},
 		{"a choice without data", "1.5, empty, lost", "zk2", "name one of these: zk1"},
@@ -100,6 +106,7 @@ func TestRecoveryNotes(t *testing.T) {
 		{"1.5, lost, lost", split, "no data"},
 		{"1.5, empty, lost", "zk2 has no data", split},
 		{"1.5, 1.9 damaged, lost", "zk2 has a newer history", split},
+		{"9.1 foreign chosen, 1.5, empty", "zk2 has data of another history than zk1", split},
 		{"1.5, empty, empty", "writes after 0x100000005", "keeps"},
 	} {
 		all := survivorsOf(strings.Split(tc.servers, ",")...)

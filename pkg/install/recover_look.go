@@ -142,6 +142,9 @@ func (m *machine) readSurvivor(ctx context.Context, h hostState, to *survivor, r
 		to.Data, to.Zxid = safety.None, 0
 		return nil
 	}
+	if to.chosen, err = m.anyExists(ctx, sourceMark(v)); err != nil {
+		return err
+	}
 	to.epoch = max(current, epoch.Of(h.zxid))
 	if !readLogs || h.snapshots != nil { // there is no log
 		return nil

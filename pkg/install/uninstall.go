@@ -152,7 +152,7 @@ func (p *planner) removeData(ctx context.Context, v inventory.Server) error {
 // directories for replaced data.
 func isData(name string) bool {
 	switch name {
-	case "version-2", "myid", "initialize", daemon.PIDFileName, daemon.ControlName, "zkctl.log", "zookeeper.out", serverevents.FileName, serverevents.OldName, "purge.lock", "zkctl.lock", ".zkctl.move", idName, ".zkctl":
+	case "version-2", "myid", "initialize", daemon.PIDFileName, daemon.ControlName, "zkctl.log", "zookeeper.out", serverevents.FileName, serverevents.OldName, "purge.lock", "zkctl.lock", ".zkctl.move", ".zkctl.source", idName, ".zkctl":
 		return true
 	}
 	_, _, aside := replaced.Parse(name)
