@@ -64,6 +64,12 @@ func (s *Session) readInstallations(ctx context.Context, m *machine) ([]gate.Ins
 	var found []gate.Installation
 	for _, e := range records {
 		for _, v := range e.Servers {
+			if v.Installed && v.LogDir == "" { // the record is older than this field
+				rec, err := readRecord(ctx, m.host, inventory.Server{Paths: inventory.Paths{ConfDir: v.ConfDir}})
+				if err == nil { // the files of another ensemble may be unreadable
+					v.LogDir = rec.logDir()
+				}
+			}
 			if v.Service == "" && !slices.ContainsFunc(s.serversOn(m), func(o inventory.Server) bool { return touches(o, v) }) {
 				continue // it has nothing that a server of the inventory could take
 			}
@@ -90,7 +96,7 @@ func (s *Session) readInstallations(ctx context.Context, m *machine) ([]gate.Ins
 
 // touches reports whether a server would use a directory, the program or the client port of a recorded one.
 func touches(v inventory.Server, o hostrecord.Server) bool {
-	return o.ConfDir == v.Paths.ConfDir || o.Binary == v.Paths.Binary || usesPortOf(v, o) ||
+	return o.ConfDir == v.Paths.ConfDir || o.LogDir == v.Paths.LogDir || o.Binary == v.Paths.Binary || usesPortOf(v, o) ||
 		slices.ContainsFunc(o.DataDirs, func(d hostrecord.Dir) bool { return slices.Contains(dataDirs(v), d.Path) })
 }
 
@@ -238,6 +244,7 @@ func (m *machine) installationOf(ctx context.Context, file string) (in gate.Inst
 		return in, err
 	}
 	in.Ensemble, in.Name, in.Installed, in.ConfDir = rec.Ensemble, rec.Server, true, path.Dir(file)
+	in.LogDir = rec.logDir()
 	if names := headerNames.FindSubmatch(text); names != nil {
 		in.Name, in.Ensemble = string(names[1]), string(names[2])
 	}

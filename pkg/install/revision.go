@@ -328,7 +328,7 @@ func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 	case e != removes || old == nil:
 		return old, nil
 	}
-	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address}
+	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}
 	for _, d := range old.DataDirs {
 		marked, err := m.anyExists(ctx, markFile(d.Path))
 		if err != nil {
@@ -347,7 +347,7 @@ func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 // observe returns the entry of an installed server.
 func (s *Session) observe(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
 	entry := &hostrecord.Server{Name: v.Name, ID: v.ID, Installed: true, Address: v.Address, Ports: portNumbers(v), ConfDir: v.Paths.ConfDir,
-		Binary: v.Paths.Binary, Profile: *v.Service.Profile, Qualified: s.gate.identity.Qualified[v.Name]}
+		Binary: v.Paths.Binary, LogDir: v.Paths.LogDir, Profile: *v.Service.Profile, Qualified: s.gate.identity.Qualified[v.Name]}
 	rec, err1 := readRecord(ctx, m.host, v)
 	service, err2 := m.configOfService(ctx, v.Service.Name)
 	if err := cmp.Or(err1, err2); err != nil {

@@ -134,6 +134,10 @@ func (p *planner) removeData(ctx context.Context, v inventory.Server) error {
 			return p.m.clear(ctx, v, d, isData)
 		})
 	}
+	if in, used := p.s.gate.identity.LogUser(v); used {
+		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: v.Paths.LogDir + " is kept: ensemble " + in.Ensemble + " has logs there too"})
+		return nil
+	}
 	info, err := p.stat(ctx, v.Paths.LogDir)
 	if err != nil || info == nil {
 		return err

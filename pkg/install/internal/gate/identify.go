@@ -107,7 +107,7 @@ func Identify(servers []Wanted, found map[string][]Installation, startEmpty bool
 	}
 	different := cmp.Or(id.chooseID(), id.checkLists())
 	for _, v := range servers {
-		errs = append(errs, id.checkName(v), id.checkResources(v))
+		errs = append(errs, id.checkName(v), id.checkResources(v), id.checkLogDir(v))
 	}
 	return id, cmp.Or(different, errors.Join(errs...))
 }
@@ -250,6 +250,29 @@ func (id *Identity) checkResources(v Wanted) error {
 		}
 	}
 	return nil
+}
+
+// LogUser returns a server of another ensemble that has its logs in the directory for those of a server.
+func (id *Identity) LogUser(v inventory.Server) (Installation, bool) {
+	users := slices.DeleteFunc(slices.Clone(id.Others[v.Machine()]), func(in Installation) bool {
+		return in.LogDir != v.Paths.LogDir || id.ID != "" && in.EnsembleID == id.ID
+	})
+	if len(users) == 0 {
+		return Installation{}, false
+	}
+	return users[max(0, slices.IndexFunc(users, func(in Installation) bool { return in.Installed }))], true
+}
+
+// checkLogDir refuses the directory of another ensemble's log, unless the server may use it already: earlier releases
+// allowed that.
+func (id *Identity) checkLogDir(v Wanted) error {
+	in, used := id.LogUser(v.Server)
+	if !used || !in.Installed || slices.ContainsFunc(id.Own[v.Name], func(o Installation) bool {
+		return o.Installed && (o.LogDir == "" || o.LogDir == v.Paths.LogDir)
+	}) {
+		return nil
+	}
+	return mismatch("set another paths.logDir", "%s on %s has the log of server %s of ensemble %s", in.LogDir, v.host(), in.Name, in.Ensemble)
 }
 
 // chooseID sets the id and the revisions. It fails if the hosts have different ids. An id from a first installation that

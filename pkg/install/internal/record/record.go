@@ -55,6 +55,7 @@ type Server struct {
 	ConfDir  string `json:"confDir"`
 	DataDirs []Dir  `json:"dataDirs"`
 	Binary   string `json:"binary"`
+	LogDir   string `json:"logDir,omitempty"` // empty if unknown
 	Profile  bool   `json:"profile"`
 	// Service names its units, boot script and cron files. It is empty if the server has none of them.
 	Service string `json:"service"`
