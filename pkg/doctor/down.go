@@ -64,7 +64,7 @@ func fragile(f Facts) []Finding {
 func causes() []func(Facts, Server) (Finding, bool) {
 	return []func(Facts, Server) (Finding, bool){
 		hostDown, unknownHost, dataMissing, diskFull, myIDMissing, myIDWrong, configInvalid, portInUse, dataCorrupt, outOfMemory,
-		notAnswering, serverFailed, serverStopped,
+		otherHistory, notAnswering, serverFailed, serverStopped,
 	}
 }
 

@@ -17,6 +17,8 @@ type Gate struct {
 	Undone  []string          // the changes that the inventory lacks, one text for each revision
 	Pull    string            // the command that prints the current inventory
 	Missing map[string]string // by server: its data is gone, and an installation would refuse to start it
+
+	OtherHistory map[string]string // by server: its data have another history than the others', and a start would be refused
 }
 
 // gate: the inventory belongs to other hosts, or lacks changes that were applied.
@@ -50,6 +52,14 @@ func dataMissing(f Facts, s Server) (Finding, bool) {
 	}, true
 }
 
+// otherHistory: the server is stopped, and the others would keep it out.
+func otherHistory(f Facts, s Server) (Finding, bool) {
+	what := f.Gate.OtherHistory[s.Name]
+	return Finding{Code: Code(condition.KeptOut), What: what, Advice: chooseHistory, Commands: []string{"zkctl history " + f.Inventory + " -n 5"}}, what != ""
+}
+
+const chooseHistory = "after an interrupted zkctl restore, run that again. Otherwise see docs/recovery.md, Choose a history"
+
 // admitted removes the commands of a finding if one of them would be refused, or would undo another operator's change.
 // The others may be dangerous without it. With a refused inventory, any command may be meant for the wrong server.
 func (f Facts) admitted(found Finding) Finding {
@@ -63,6 +73,8 @@ func (f Facts) admitted(found Finding) Finding {
 		found.Advice = "do not stop the server: it may have the last copy of the data. Correct the inventory, then run zkctl doctor again"
 	case f.Gate.Refusal != "" || len(f.Gate.Undone) > 0:
 		found.Advice = "correct the inventory first, then run zkctl doctor again"
+	case len(f.Gate.Missing) == 0:
+		found.Advice = "the servers have different histories: " + chooseHistory
 	default:
 		found.Advice = "bring back the missing data first, then run zkctl doctor again"
 	}
@@ -82,7 +94,7 @@ func (f Facts) refuses(command string) bool {
 	case !slices.Contains([]string{"install", "start", "restart", "upgrade"}, verb) || slices.Contains(words, "--rescue"):
 		return false
 	case only >= 0 && only+1 < len(words):
-		return f.Gate.Missing[words[only+1]] != ""
+		return f.Gate.Missing[words[only+1]] != "" || f.Gate.OtherHistory[words[only+1]] != ""
 	}
-	return len(f.Gate.Missing) > 0
+	return len(f.Gate.Missing)+len(f.Gate.OtherHistory) > 0
 }

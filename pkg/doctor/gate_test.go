@@ -17,10 +17,11 @@ func TestAdviceLeavesOutRefusedCommands(t *testing.T) {
 		gate Gate
 		want []string
 	}{
-		"admitted":     {Gate{}, all},
-		"refused":      {Gate{Refusal: "outdated"}, nil},
-		"outdated":     {Gate{Undone: []string{"revision 2"}}, []string{status, first, second, move, login, rescue}},
-		"missing data": {Gate{Missing: map[string]string{"zk1": "gone"}}, []string{status, second, move, login, rescue}},
+		"admitted":      {Gate{}, all},
+		"refused":       {Gate{Refusal: "outdated"}, nil},
+		"outdated":      {Gate{Undone: []string{"revision 2"}}, []string{status, first, second, move, login, rescue}},
+		"two histories": {Gate{OtherHistory: map[string]string{"zk1": "another"}}, []string{status, second, move, login, rescue}},
+		"missing data":  {Gate{Missing: map[string]string{"zk1": "gone"}}, []string{status, second, move, login, rescue}},
 	} {
 		for _, command := range all {
 			// The other command is only safe after the first one.

@@ -131,7 +131,11 @@ func needsRecovery(all []survivor) error {
 			return o.usable() && slices.Contains(s.Members, o.ID) && (o.History == s.History || o.History == 0 || s.History == 0)
 		})
 		if len(with) > len(s.Members)/2 {
-			return refuseRecovery("zkctl start, and zkctl doctor if they do not serve then; if one of them has damaged data, "+
+			start := "zkctl start"
+			if slices.ContainsFunc(all, s.differsFrom) { // a start of all servers would be refused
+				start = "after an interrupted zkctl restore, run that again; else zkctl start --only " + strings.Join(with, " --only ")
+			}
+			return refuseRecovery(start+", and zkctl doctor if they do not serve then; if one of them has damaged data, "+
 				"set these aside with zkctl server rejoin --force on its host, and run this command again",
 				"no write has to be given up: a quorum has its data (%s: %d of %d voters)", listed(with), len(with), len(s.Members))
 		}

@@ -78,6 +78,7 @@ func TestRecoveryChoice(t *testing.T) {
 		{"a quorum serves", "1.5 follower, 1.5 follower, lost", "", "nothing to recover"},
 		{"a quorum serves without a login", "1.5, lost follower, lost follower", "", "cannot log in to zk2 and zk3"},
 		{"a quorum is stopped", "1.5, 1.4, lost", "", "zkctl start"},
+		{"a part of a restore", "9.1 foreign, 1.5, 1.5", "", "restore, run that again; else zkctl start --only zk2 --only zk3,"},
 		{"also with a choice", "1.5, 1.4, lost", "zk2", "zkctl start"},
 		{"deleted files", "1.5, memory, lost", "", "--rescue"},
 		{"two histories", "7.9 foreign, 2.5, empty", "", "zk1 has history 2 up to 0x700000009; zk2 has history 1"},

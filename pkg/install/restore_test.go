@@ -76,3 +76,18 @@ func waitServing(t *testing.T, v inventory.Server) {
 		}
 	}
 }
+
+// After an interrupted restore, the verdict names the server that a start would refuse.
+func TestVerdictAfterPartOfRestore(t *testing.T) {
+	f := newFakes(t, 3)
+	installFakes(t, f, 3)
+	for name, history := range map[string]string{"zk1": "7", "zk2": "5", "zk3": "5"} {
+		f[name].write("100000001")
+		f[name].files[fakeData+"/version-2/zkctl.origin"] = &fakeFile{data: "database " + history + "\n"}
+		clear(f[name].running)
+	}
+	v, err := Judge(t.Context(), Options{Inventory: f.inventory(t, 3), Connect: f.connect})
+	if err != nil || len(v.OtherHistory) != 1 || v.OtherHistory["zk1"] == "" {
+		t.Errorf("got %+v, %v", v, err)
+	}
+}

@@ -62,6 +62,9 @@ type Verdict struct {
 	Source  string // the arguments with which zkctl inventory pull prints the current inventory
 	// Missing says, by server, that its data is gone, if an installation would refuse to start it.
 	Missing map[string]string
+	// OtherHistory says, by server, that its data have another history than those of the others, if a start would be refused
+	// for that reason.
+	OtherHistory map[string]string
 }
 
 // Judge checks an inventory against the hosts that can be reached. It changes nothing.
@@ -84,9 +87,42 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 		return v, err
 	}
 	if v.Undone, v.Source = s.gate.undone, s.gate.identity.Source(); v.Refusal == nil {
-		v.Missing, err = s.missingData(ctx)
+		if v.Missing, err = s.missingData(ctx); err == nil {
+			v.OtherHistory, err = s.otherHistories(ctx)
+		}
 	}
 	return v, err
+}
+
+// otherHistories describes the stopped servers that package safety would not start with their data. It asks the servers only
+// if the hosts have several histories.
+func (s *Session) otherHistories(ctx context.Context) (map[string]string, error) {
+	s.found = make(map[string]hostState)
+	histories := make(map[uint64]bool)
+	for _, m := range s.reached() {
+		for _, v := range m.servers {
+			h, err := m.readServer(ctx, v)
+			if err != nil {
+				return nil, err
+			}
+			if s.found[v.Name] = h; h.history != 0 {
+				histories[h.history] = true
+			}
+		}
+	}
+	if len(histories) < 2 {
+		return nil, nil
+	}
+	if err := s.compareRestored(ctx); err != nil {
+		return nil, err
+	}
+	facts, refused := s.facts(ctx), make(map[string]string)
+	for _, f := range facts {
+		if a := safety.Check(facts, safety.Step{Kind: safety.Start, Servers: []string{f.Name}}); !a.Safe() && f.Data == safety.Held && !f.Runs {
+			refused[f.Name] = a.Why
+		}
+	}
+	return refused, nil
 }
 
 // missingData describes the servers whose file system is missing. If no server has data, it describes all that had some.

@@ -40,7 +40,7 @@ func TestCheckRestore(t *testing.T) {
 func TestStartAfterPartOfRestore(t *testing.T) {
 	all := []safety.Server{server(1, "held history=7"), server(2, "held history=5"), server(3, "held history=5")}
 	got := safety.Check(all, safety.Step{Kind: safety.Start, Servers: []string{"zk1", "zk2", "zk3"}})
-	if !strings.HasPrefix(got.Why, "zk1 has data of another history than zk2") || !strings.Contains(got.Do, "after an interrupted zkctl restore, run that again") {
+	if !strings.HasPrefix(got.Why, "zk1 has data of another history than zk2") || !strings.HasPrefix(got.Do, "after an interrupted zkctl restore, run that again") {
 		t.Errorf("%+v", got)
 	}
 }

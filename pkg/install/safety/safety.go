@@ -260,7 +260,7 @@ func (e ensemble) otherHistories() Answer {
 			return e.restored(base.Restored)
 		}
 	}
-	return refuse("if "+base.Name+" has the right data, uninstall the others with zkctl uninstall --delete-data --only NAME, or move their version-2 away, and run the command again: an empty server copies the data; after an interrupted zkctl restore, run that again instead",
+	return refuse("after an interrupted zkctl restore, run that again; else, if "+base.Name+" has the right data, move version-2 of the others away, or delete it with zkctl uninstall --delete-data --only NAME, and run the command again: an empty server copies the data",
 		"%s %s data of another history than %s has: they cannot serve together", names(foreign), plural(len(foreign), "has", "have"), base.Name)
 }
 
