@@ -93,8 +93,12 @@ func (p *planner) findMove(ctx context.Context, v inventory.Server) (*move, erro
 	if note != nil {
 		return m, nil
 	}
-	for _, part := range m.parts { // data in the new directory, unless an earlier run copied it there
-		if slices.Contains(h.conf.dirs(), part.to) {
+	unfinished, err := readIfExists(ctx, p.m.host, moveNote(h.current))
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range m.parts { // data in the new directory, unless an earlier run copied it there, or the present data come from there
+		if slices.Contains(h.conf.dirs(), part.to) || slices.Contains(splitLines(string(unfinished)), part.kind+"="+part.to) {
 			continue
 		}
 		there, err := p.m.readData(ctx, []string{part.to})
@@ -234,7 +238,7 @@ func (c controller) finish(ctx context.Context) (notes []string, err error) {
 			continue // relocate has done it
 		}
 		aside, err := c.aside(ctx, p)
-		errs = append(errs, err)
+		errs = append(errs, err, removeFile(ctx, c.m.host, path.Join(p.from, path.Base(c.move.note)))) // of an unfinished move that this one has undone
 		if aside != "" {
 			notes = append(notes, fmt.Sprintf("the former %s are in %s; delete them when you no longer need them: rm -r %s", p.kind, aside, aside))
 		}
@@ -329,7 +333,7 @@ func (r *roller) finishMoves(ctx context.Context, starts []Start) {
 	defer cancel()
 	for _, st := range starts {
 		res := r.result(st.Server)
-		if st.do.move == nil || !st.do.move.copied || res.err != nil {
+		if st.do.move == nil || !st.do.move.copied || st.do.turn.failed { // another server of the machine may have failed
 			continue
 		}
 		if _, err := r.s.waitServing(ctx, st.do.v); err != nil {

@@ -231,3 +231,26 @@ func TestPutBackWithFormerPaths(t *testing.T) {
 		}
 	}
 }
+
+// A move can be taken back before the directories of the former data were renamed. They are an older copy, and no other data.
+func TestUnfinishedMoveIsTakenBack(t *testing.T) {
+	dir, ports := t.TempDir(), freePorts(t, 3)
+	inv := withoutService(t, dir, 1, ports)
+	uninstallAtEnd(t, inv)
+	install(t, inv, nil)
+	v := serverOf(t, inv, "zk1")
+	s := session(t, elsewhere(inv, filepath.Join(dir, "a"), filepath.Join(dir, "b")), nil)
+	plan := mustPlan(t, s)
+	plan.Hosts[0].Starts[0].do.turn.failed = true // the former files stay, as after an interruption
+	mustApply(t, s, plan)
+	if _, err := os.Stat(filepath.Join(v.Paths.DataDir, "version-2")); err != nil {
+		t.Fatal(err)
+	}
+	if err := createZnode(t, v, "/later"); err != nil {
+		t.Fatal(err)
+	}
+	install(t, inv, nil)
+	if !hasZnode(t, v, "/later") {
+		t.Error("the write after the move is lost")
+	}
+}

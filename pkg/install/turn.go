@@ -30,6 +30,7 @@ type turn struct {
 	moved   bool         // the data moved in this turn
 	stopped bool
 	started bool
+	failed  bool
 }
 
 // postpone makes late changes of those that a server would read at its next start, and returns them as its turn.
@@ -166,6 +167,7 @@ func (r *roller) launch(ctx context.Context, st Start) error {
 // for the user. If wait is true, it waits until the server serves again.
 func (r *roller) failed(ctx context.Context, st Start, cause error, wait bool) error {
 	t, v := st.do.turn, st.do.v
+	t.failed = true
 	if t.started && ctx.Err() != nil { // it is unknown whether the server works; the next run finds out
 		return cause
 	}
