@@ -289,7 +289,7 @@ func (h *fakeHost) command(cmd transport.Command) (out string, code int, err err
 			}
 		}
 		return "", 0, nil
-	case "/usr/local/bin/zkctl", "/srv/zk/bin/zkctl":
+	case "/usr/local/bin/zkctl", "/srv/zk/bin/zkctl", "/proc/42/exe":
 		if argv[1] == "server" && argv[2] == "stop" {
 			h.daemon, h.byRoot = false, false
 			return "", 0, nil

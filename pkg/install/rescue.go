@@ -107,6 +107,9 @@ func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) 
 	}
 	start := &p.out.Starts[len(p.out.Starts)-1]
 	start.Restart, start.Why, start.Empty, start.do.stray = false, "", false, false
+	if found.conf.file == "" && len(p.s.levels) > 0 { // as in the zoo.cfg that is written
+		start.do.rec.TLS = p.s.levels[0][v.Name]
+	}
 	started := start.do.rec.Started
 	c := controller{m: p.m, v: was, systemd: p.m.systemd(v)}
 	p.add(v.Name, fmt.Sprintf("write the data up to 0x%x from the memory of server %s to %s, and stop it", state.zxid, v.Name, dirs), func(ctx context.Context) error {

@@ -219,4 +219,10 @@ func TestUnusableCertificates(t *testing.T) {
 	e.exits(t, 0, "tls", "rotate", "--due", "--yes")
 	e.exits(t, 0, "tls", "status")
 	e.exits(t, 0, "leader", "move", "--yes")
+
+	// A rescue replaces a key that was deleted with all other files of its server.
+	must(t, os.Rename(filepath.Join(e.home, ".zkctl/local/zk1"), filepath.Join(t.TempDir(), "moved")))
+	e.awaitStatus(t, "files-gone (error)", 1)
+	e.exits(t, 0, "restart", "--rescue", "--yes")
+	says(t, e.exits(t, 0, "install", "--yes").stdout, "nothing to do")
 }
