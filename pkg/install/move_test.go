@@ -175,14 +175,23 @@ func withoutService(t *testing.T, dir string, n int, ports []int) *inventory.Inv
 	return parse(t, localText(dir, n, ports, "")+"purge: {enabled: false}\nservice: {manager: builtin, atBoot: false, profile: false}\n")
 }
 
-// A server keeps its data when its zoo.cfg moves too, whether it runs or not.
-func TestBaseDirMoves(t *testing.T) {
+// TestOtherPaths changes the paths of one installation in several ways, and returns to the first ones each time.
+func TestOtherPaths(t *testing.T) {
 	ports := freePorts(t, 3)
-	first, second := withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports)
+	first, second, bad := withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports)
 	second.Paths.Binary = first.Paths.Binary
+	bad.Config = bad.Config.With(inventory.Config{{Key: "clientPortAddress", Value: "127.0.0.2"}})
+	dir := t.TempDir()
 	uninstallAtEnd(t, first)
-	uninstallAtEnd(t, second)
+	uninstallAtEnd(t, second) // in case that the test fails while the server is there
 	install(t, first, nil)
+	t.Run("baseDir", func(t *testing.T) { baseDirMoves(t, first, second) })
+	t.Run("put back", func(t *testing.T) { putBackWithFormerPaths(t, first, bad) })
+	t.Run("unfinished move", func(t *testing.T) { unfinishedMoveIsTakenBack(t, first, dir) })
+}
+
+// A server keeps its data when its zoo.cfg moves too, whether it runs or not.
+func baseDirMoves(t *testing.T, first, second *inventory.Inventory) {
 	v := serverOf(t, first, "zk1")
 	if err := createZnode(t, v, "/kept"); err != nil {
 		t.Fatal(err)
@@ -210,12 +219,7 @@ func TestBaseDirMoves(t *testing.T) {
 }
 
 // A server that fails in its turn starts again with the command line that it had, also in a second attempt.
-func TestPutBackWithFormerPaths(t *testing.T) {
-	ports := freePorts(t, 3)
-	inv, bad := withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports)
-	bad.Config = bad.Config.With(inventory.Config{{Key: "clientPortAddress", Value: "127.0.0.2"}})
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+func putBackWithFormerPaths(t *testing.T, inv, bad *inventory.Inventory) {
 	v, m := serverOf(t, inv, "zk1"), session(t, inv, nil).machines[0]
 	before, err := m.process(t.Context(), v)
 	if err != nil || !slices.Contains(before.argv, logFile(v)) {
@@ -233,11 +237,7 @@ func TestPutBackWithFormerPaths(t *testing.T) {
 }
 
 // A move can be taken back before the directories of the former data were renamed. They are an older copy, and no other data.
-func TestUnfinishedMoveIsTakenBack(t *testing.T) {
-	dir, ports := t.TempDir(), freePorts(t, 3)
-	inv := withoutService(t, dir, 1, ports)
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+func unfinishedMoveIsTakenBack(t *testing.T, inv *inventory.Inventory, dir string) {
 	v := serverOf(t, inv, "zk1")
 	s := session(t, elsewhere(inv, filepath.Join(dir, "a"), filepath.Join(dir, "b")), nil)
 	plan := mustPlan(t, s)
