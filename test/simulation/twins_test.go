@@ -207,6 +207,11 @@ func (w *world) clone(s *server) {
 func (w *world) settleTwins() {
 	for _, twin := range w.twins {
 		w.sawIf(twin.place.Serving, "twin: serves before its successor")
+		// The twin has become the only voter, and its successor has no data. To stop the twin would be to start a new ensemble.
+		if slices.Equal(w.inForce().Voters, []zab.Sid{twin.sid}) && lastOf(w.servers[twin.sid-1].written) == 0 && lastOf(twin.written) != 0 {
+			w.undecided = true
+			return
+		}
 		if twin.peer != nil && !twin.retired() {
 			twin.crash(faultdisk.All)
 		}
