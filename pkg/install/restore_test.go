@@ -1,6 +1,8 @@
 package install
 
 import (
+	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // An ensemble starts with a snapshot that was restored on two of its three servers, as described in docs/recovery.md.
@@ -89,5 +92,15 @@ func TestVerdictAfterPartOfRestore(t *testing.T) {
 	v, err := Judge(t.Context(), Options{Inventory: f.inventory(t, 3), Connect: f.connect})
 	if err != nil || len(v.OtherHistory) != 1 || v.OtherHistory["zk1"] == "" {
 		t.Errorf("got %+v, %v", v, err)
+	}
+	// The same while a host is down.
+	_, err = Judge(t.Context(), Options{Inventory: f.inventory(t, 3), Connect: func(ctx context.Context, v inventory.Server, why string) (transport.Host, error) {
+		if v.Name == "zk3" {
+			return nil, errors.New("not connected")
+		}
+		return f.connect(ctx, v, why)
+	}})
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -190,7 +190,7 @@ func (s *Session) statusAtInventory(ctx context.Context, v inventory.Server) fou
 	if v.Connection == inventory.ConnectLocal {
 		return askServer(ctx, askTimeout, v, localEndpoint(v))
 	}
-	if m == nil {
+	if m == nil || m.host == nil && !m.local { // Judge keeps the machines that it cannot reach
 		return askServer(ctx, directTimeout, v, ClientEndpoint(v))
 	}
 	if m.local {
