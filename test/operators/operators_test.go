@@ -15,7 +15,7 @@ var (
 	first    = flag.Uint64("operators.first", 1, "the first seed")
 	seeds    = flag.Uint64("operators.seeds", 2, "number of seeds")
 	steps    = flag.Int("operators.steps", 15, "steps of a seed")
-	parallel = flag.Int("operators.parallel", 6, "seeds that run at the same time")
+	parallel = flag.Int("operators.parallel", 4, "seeds that run at the same time")
 	chatty   = flag.Bool("operators.chatty", false, "print the steps of all seeds, with the output of all commands")
 )
 

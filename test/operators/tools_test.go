@@ -62,7 +62,7 @@ func newTools(t *testing.T) *tools {
 const prepareHosts = `set -e
 rm -f /etc/rcS.d/S* /etc/rc2.d/S*
 sed -i 's/^UsePAM.*/UsePAM no/' /etc/ssh/sshd_config
-printf 'KexAlgorithms curve25519-sha256\nHostKey /etc/ssh/ssh_host_ed25519_key\nSetEnv GOMAXPROCS=1\n' >>/etc/ssh/sshd_config
+printf 'KexAlgorithms curve25519-sha256\nHostKey /etc/ssh/ssh_host_ed25519_key\nSetEnv GOMAXPROCS=1 GOGC=400\n' >>/etc/ssh/sshd_config
 sed -i '/^root:/s,/bin/bash,/bin/sh,' /etc/passwd
 
 cat >/usr/local/bin/sha256sum <<'END'

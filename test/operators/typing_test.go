@@ -44,7 +44,7 @@ func (w *world) run(line string) result {
 	defer cancel()
 	cmd := w.tb.Controller().Command(ctx, "/bin/sh", "-c", line)
 	cmd.Dir = w.dir
-	cmd.Env = []string{"HOME=" + w.tb.Home(), "USER=root", "GOMAXPROCS=1", "PATH=" + w.tools.releases[w.release] + ":" + w.dir + "/bin:/usr/bin:/bin"}
+	cmd.Env = []string{"HOME=" + w.tb.Home(), "USER=root", "GOMAXPROCS=1", "GOGC=400", "PATH=" + w.tools.releases[w.release] + ":" + w.dir + "/bin:/usr/bin:/bin"}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, nothing asks for a password
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var stdout, stderr bytes.Buffer
