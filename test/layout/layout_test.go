@@ -15,12 +15,18 @@ import (
 
 const module = "github.com/zkctl/zkctl/"
 
+// common returns the packages that all others may import.
+func common() []string { return []string{"internal/limit", "internal/quote", "internal/userfile"} }
+
 // may lists, for each package, which packages of this module it may import. A
 // package that is not listed may import anything below cmd.
 func may() map[string][]string {
 	return map[string][]string{
 		"inventory":             {"pkg/authority", "pkg/spelling", "pkg/textfile"},
 		"internal/epoch":        {},
+		"internal/limit":        {},
+		"internal/quote":        {},
+		"internal/userfile":     {},
 		"templates":             {},
 		"pkg/four-letter":       {"pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
 		"pkg/client":            {"pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
@@ -161,6 +167,7 @@ func TestImports(t *testing.T) {
 			case !ours:
 			case strings.HasPrefix(below, "cmd/") || strings.HasPrefix(below, "test/") && !strings.HasPrefix(name, "test/"):
 				t.Errorf("%s imports %s: nothing imports commands, and only tests import test", name, below)
+			case slices.Contains(common(), below) && !slices.Contains(common(), name):
 			case listed && !slices.Contains(want, below):
 				t.Errorf("%s imports %s, which the plan does not foresee: move the code, or change the plan here and in docs/design.md", name, below)
 			}
