@@ -106,7 +106,7 @@ type Client struct {
 	password  []byte
 	timeout   time.Duration
 	answered  time.Time // when the newest request that got an answer was sent
-	lastZxid  int64
+	lastZxid  int64     // of the last answer; all events up to it have arrived
 	auth      []Auth
 	queue     []*call // to send, in order
 	watches   watches
@@ -172,6 +172,16 @@ func (c *Client) Session() Session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Session{ID: c.id, Timeout: c.timeout, Server: c.server, State: c.state}
+}
+
+// Chroot returns the path of the servers that is the root for this client, or "".
+func (c *Client) Chroot() string { return c.chroot }
+
+// LastZxid returns the last change that the server had at its last answer.
+func (c *Client) LastZxid() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastZxid
 }
 
 // LastAnswer returns when the newest request that a server has answered was sent. Pings count as requests.

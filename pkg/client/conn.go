@@ -235,10 +235,11 @@ func (k *conn) answered(h proto.ReplyHeader) (r *call, last bool, err error) {
 		*list = nil
 	}
 	k.c.heard(r.at)
-	if h.Zxid > 0 {
+	if h.Zxid > 0 && h.Xid != proto.XidAuth { // that answer may overtake events
 		k.c.lastZxid = h.Zxid
 	}
 	k.ending = k.ending || h.Err == proto.ErrUnimplemented
+	k.c.watches.stay = k.c.watches.stay || r.op == proto.OpRemoveWatches && h.Err == proto.ErrUnimplemented
 	if r.auth != nil && h.Err == proto.OK {
 		k.c.auth = append(k.c.auth, *r.auth)
 	}

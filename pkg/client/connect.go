@@ -29,6 +29,8 @@ const (
 	// maxLosses is how many connections may end during a read before it fails. The read may be the reason, for example if its
 	// answer is too large.
 	maxLosses = 5
+	// defaultMaxRequest is the default of the servers' jute.maxbuffer.
+	defaultMaxRequest = 0xfffff
 )
 
 // run keeps the client connected until its session ends.
@@ -104,7 +106,12 @@ func (c *Client) serve(k *conn, h *hosts) {
 		h.connected = time.Time{} // the server is fine
 	}
 	for _, r := range lost {
-		r.finish(&unanswered{err: fmt.Errorf("%w: %w", ErrConnectionLost, k.err), write: r.write})
+		err := fmt.Errorf("%w: %w", ErrConnectionLost, k.err)
+		if size := len(r.frame) - 4; size > defaultMaxRequest {
+			err = fmt.Errorf("%w: it has %d bytes, and servers close the connection above jute.maxbuffer, by default %d (%w)",
+				ErrTooLarge, size, defaultMaxRequest, err)
+		}
+		r.finish(&unanswered{err: err, write: r.write})
 	}
 }
 

@@ -37,6 +37,8 @@ var (
 	ErrNotConnected = errors.New("no connection to a server")
 	// ErrConnectionLost is wrapped when the connection was lost after a write was sent.
 	ErrConnectionLost = errors.New("the connection was lost")
+	// ErrTooLarge is wrapped in addition if the request was larger than servers accept by default.
+	ErrTooLarge = errors.New("the request is probably too large")
 	// ErrMaybeWritten is true for the errors of writes whose result is unknown: the request was sent, but no answer came.
 	// The change may have been made, or may still be made. Read the znode to find out.
 	ErrMaybeWritten = errors.New("the write may have happened")

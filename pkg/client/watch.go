@@ -88,6 +88,14 @@ func (w *Watch) Err() error {
 	return w.err
 }
 
+// Ended reports whether the watch has ended, even if its event was not taken yet. Servers send an event before any answer
+// that shows its change. So if a one-time watch has not ended after an answer, its znode was unchanged at that answer.
+func (w *Watch) Ended() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.over
+}
+
 // Close ends the watch. It does not wait for the server.
 func (w *Watch) Close() {
 	w.mu.Lock()
@@ -178,7 +186,8 @@ func (p *pathWatches) empty() bool {
 // watches are all watches of a client, by path. Client.mu guards them.
 type watches struct {
 	paths     map[string]*pathWatches
-	recursive int // how many watches are recursive
+	recursive int  // how many watches are recursive
+	stay      bool // the servers cannot remove watches, and close the connection when they are asked to
 }
 
 func (t *watches) at(path string) *pathWatches {
@@ -279,11 +288,11 @@ func (t *watches) requests(zxid int64) (list []proto.SetWatches) {
 	return list
 }
 
-// event passes an event from the server to the watches.
+// event passes an event from the server to the watches. It does not raise lastZxid: further events of the same transaction
+// may be lost with the connection, and the next server repeats only those after lastZxid.
 func (c *Client) event(zxid int64, e proto.WatcherEvent) {
 	zxid = max(zxid, 0)
 	c.mu.Lock()
-	c.lastZxid = max(c.lastZxid, zxid)
 	list := c.watches.fired(e)
 	c.mu.Unlock()
 	for _, w := range list {
@@ -318,7 +327,7 @@ func (c *Client) removeWatch(w *Watch) {
 	r := newCall(proto.OpRemoveWatches, 8+len(w.path))
 	r.frame = proto.PathMode{Path: w.path, Mode: anyWatch}.Append(r.frame)
 	r.done = make(chan struct{})
-	if c.conn != nil { // another server will not learn of the watch
+	if c.conn != nil && !c.watches.stay { // another server will not learn of the watch
 		c.enqueueLocked(r)
 	}
 }
