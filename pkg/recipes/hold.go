@@ -25,7 +25,7 @@ type Hold struct {
 	renewed func(time.Time)
 	lost    chan struct{}
 	stop    context.CancelFunc
-	stopped chan struct{}
+	running sync.WaitGroup
 
 	mu      sync.Mutex
 	until   time.Time
@@ -35,23 +35,61 @@ type Hold struct {
 
 // hold starts to watch over a lock that the client has got.
 func hold(ctx context.Context, c *client.Client, nodes []string, o Options) (*Hold, error) {
-	h := &Hold{c: c, nodes: nodes, renewed: o.Renewed, lost: make(chan struct{}), stopped: make(chan struct{})}
-	stat, err := c.Stat(ctx, nodes[0])
-	if err != nil {
-		return nil, err
-	}
-	h.token = stat.Czxid
-	// The lock may have been free long ago, and the session may have ended since.
-	for err = h.confirm(ctx); lostAnswer(ctx, err); {
-		err = h.confirm(ctx)
-	}
-	if err != nil {
-		return nil, err
-	}
+	h := &Hold{c: c, nodes: nodes, renewed: o.Renewed, lost: make(chan struct{})}
 	alive, stop := context.WithCancel(context.Background())
 	h.stop = stop
-	go h.keep(alive)
+	watches := make([]*client.Watch, len(nodes))
+	var err error
+	for i := 0; i < len(nodes) && err == nil; i++ {
+		var stat client.Stat
+		if stat, watches[i], err = c.StatW(ctx, nodes[i]); i == 0 {
+			h.token = stat.Czxid
+		}
+	}
+	if err == nil { // the lock may have been free long ago, and the session may have ended since
+		for err = h.confirm(ctx); lostAnswer(ctx, err); {
+			err = h.confirm(ctx)
+		}
+	}
+	if err != nil {
+		for _, w := range watches {
+			if w != nil {
+				w.Close()
+			}
+		}
+		stop()
+		return nil, err
+	}
+	h.running.Go(func() { h.keep(alive) })
+	for i, w := range watches {
+		h.running.Go(func() { h.watch(alive, nodes[i], w) })
+	}
 	return h, nil
+}
+
+// watch reports the loss of the lock as soon as one of its znodes is deleted.
+func (h *Hold) watch(ctx context.Context, node string, w *client.Watch) {
+	for w != nil {
+		select {
+		case <-ctx.Done():
+			return // the deletion of the znode ends the watch; Close would cost the connection to a server of version 3.4
+		case e, ok := <-w.Events():
+			if !ok {
+				return // keep reports the end of the session
+			}
+			if e.Type == client.EventDeleted {
+				h.lose(ErrDeleted, true)
+				return
+			}
+		}
+		var err error
+		for _, w, err = h.c.StatW(ctx, node); errors.Is(err, client.ErrConnectionLost); {
+			_, w, err = h.c.StatW(ctx, node)
+		}
+		if errors.Is(err, client.ErrNoNode) {
+			h.lose(ErrDeleted, true)
+		}
+	}
 }
 
 // Token returns a number for fencing. It is greater than those of all earlier holders that exclude this one. It is the zxid
@@ -89,7 +127,7 @@ func (h *Hold) Err() error {
 // Release gives the lock back. If the servers do not answer, it returns an error, and the lock ends with the session.
 func (h *Hold) Release() error {
 	h.stop()
-	<-h.stopped
+	h.running.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	if err := remove(ctx, h.c, h.nodes); err != nil && h.c.Err() == nil {
@@ -100,7 +138,6 @@ func (h *Hold) Release() error {
 
 // keep confirms the session until the lock is lost or given back.
 func (h *Hold) keep(ctx context.Context) {
-	defer close(h.stopped)
 	for {
 		timeout := h.Timeout()
 		pause := time.NewTimer(min(timeout/6, time.Until(h.Until().Add(-timeout/3))))
@@ -154,7 +191,9 @@ func (h *Hold) confirm(ctx context.Context) error {
 	}
 	timeout := min(before, h.c.Session().Timeout)
 	h.mu.Lock()
-	h.until, h.timeout = sent.Add(timeout), timeout
+	if h.cause == nil {
+		h.until, h.timeout = sent.Add(timeout), timeout
+	}
 	until := h.until
 	h.mu.Unlock()
 	if h.renewed != nil {
@@ -163,12 +202,17 @@ func (h *Hold) confirm(ctx context.Context) error {
 	return nil
 }
 
+// lose ends the lock. If over is set, another client may have it already.
 func (h *Hold) lose(cause error, over bool) {
 	h.mu.Lock()
-	h.cause = cause
+	defer h.mu.Unlock()
 	if now := time.Now(); over && h.until.After(now) {
 		h.until = now
 	}
-	h.mu.Unlock()
+	if h.cause != nil {
+		return
+	}
+	h.cause = cause
+	h.stop()
 	close(h.lost)
 }

@@ -3,6 +3,8 @@ package recipes
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +13,10 @@ import (
 
 // ErrTaken is returned with [Options].Try when another client holds the lock.
 var ErrTaken = errors.New("the lock is taken")
+
+// ErrNumbersUsedUp is wrapped when the znode of a lock has had 2^31 children. Further numbers are negative or repeat, so they
+// cannot order the requests. Delete the znode while nobody uses it.
+var ErrNumbersUsedUp = errors.New("its sequence numbers are used up")
 
 // Options describe a request for a lock.
 type Options struct {
@@ -72,15 +78,24 @@ func (q *queuer) wait(ctx context.Context, try bool) error {
 		if err != nil && !errors.Is(err, client.ErrNoNode) {
 			return err
 		}
-		before, found := blocker(contenders(children), q.id, q.shared)
+		list := contenders(children)
+		before, found := blocker(list, q.id, q.shared)
+		own := q.own(children)
 		switch {
 		case !found:
 			if err := q.join(ctx); err != nil {
 				return err
 			}
 			continue
+		case slices.ContainsFunc(list, func(c contender) bool { return c.id == q.id && !c.ordered() }):
+			return fmt.Errorf("%s: %w", q.path, ErrNumbersUsedUp)
+		case len(own) != len(q.names): // somebody has deleted one, so some libraries would not wait for this request
+			if err := remove(ctx, q.c, own); err != nil {
+				return err
+			}
+			continue
 		case before == "":
-			q.nodes = q.own(children)
+			q.nodes = own
 			return nil
 		case try:
 			return ErrTaken
@@ -181,7 +196,8 @@ func remove(ctx context.Context, c *client.Client, nodes []string) error {
 
 // lostAnswer reports whether a write should be examined or repeated, because the connection was lost before its answer.
 func lostAnswer(ctx context.Context, err error) bool {
-	return err != nil && ctx.Err() == nil && errors.Is(err, client.ErrMaybeWritten) && errors.Is(err, client.ErrConnectionLost)
+	return err != nil && ctx.Err() == nil && errors.Is(err, client.ErrMaybeWritten) && errors.Is(err, client.ErrConnectionLost) &&
+		!errors.Is(err, client.ErrTooLarge)
 }
 
 // awaitDeletion waits until a znode does not exist. It may return earlier.

@@ -19,25 +19,30 @@ type Member struct {
 	Since   time.Time // by the clock of the leader
 }
 
-// Members returns the entries below path, sorted by name.
+// Members returns the entries below path, sorted by name. If they change while they are read, it starts again, up to 20 times
+// for up to 1,000 entries.
 func Members(ctx context.Context, c *client.Client, path string) ([]Member, error) {
-	names, _, err := c.Children(ctx, path)
-	if err != nil {
-		return nil, err
-	}
-	var out []Member
-	for _, name := range names {
-		data, stat, err := c.Get(ctx, join(path, name))
-		if errors.Is(err, client.ErrNoNode) {
-			continue
-		}
+	for attempt := 1; ; attempt++ {
+		names, _, err := c.Children(ctx, path)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, newMember(name, data, stat))
+		var out []Member
+		listed, changed := c.LastZxid(), false
+		for _, name := range names {
+			data, stat, err := c.Get(ctx, join(path, name))
+			if err == nil {
+				out = append(out, newMember(name, data, stat))
+			} else if !errors.Is(err, client.ErrNoNode) {
+				return nil, err
+			}
+			changed = changed || err != nil || stat.Mzxid > listed
+		}
+		if !changed || attempt == 20 || len(names) > 1000 { // a long list may never be read without a change
+			sortMembers(out)
+			return out, nil
+		}
 	}
-	sortMembers(out)
-	return out, nil
 }
 
 func newMember(name string, data []byte, stat client.Stat) Member {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"encoding/hex"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -47,7 +48,7 @@ func dashed(id string) string {
 
 // contenderName matches the znodes of the lock recipes of Curator, kazoo, go-zookeeper and ZooKeeper itself. The server
 // appends the number.
-var contenderName = regexp.MustCompile(`^(?:(?:_c_([0-9a-fA-F-]+)-)?(lock-|latch-|__READ__|__WRIT__)|([0-9a-f]{32})(__lock__|__rlock__)|x-[0-9]+-)(-?[0-9]{10})$`)
+var contenderName = regexp.MustCompile(`^(?:(?:_c_([0-9a-fA-F-]+)-)?(lock-|latch-|__READ__|__WRIT__)|([0-9a-f]{32})(__lock__|__rlock__)|x-[0-9]+-)(-[0-9]{9,10}|[0-9]{10})$`)
 
 // contender is a znode of a request.
 type contender struct {
@@ -56,6 +57,10 @@ type contender struct {
 	shared bool
 	number int64
 }
+
+// ordered reports whether the number is greater than all earlier ones. A server's counter stays at the greatest number, and
+// requests that arrive together get negative ones.
+func (c contender) ordered() bool { return c.number >= 0 && c.number < math.MaxInt32 }
 
 // contenders finds the znodes of requests among the children of a lock, in the order in which they get the lock.
 func contenders(children []string) []contender {

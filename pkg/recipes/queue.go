@@ -1,8 +1,10 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -55,6 +57,40 @@ func Queue(ctx context.Context, c *client.Client, path string) ([]Request, error
 	}
 	list, err := requests(ctx, c, path+semaphoreQueue, contenders(waiting), 1)
 	return append(out, list...), err
+}
+
+// Unknown returns the znodes at path that [Queue] leaves out: children with other names, and path itself if it is ephemeral.
+// Recipes of programs such as Solr and Kafka make them. The oldest is first. Ahead and Shared are not set.
+func Unknown(ctx context.Context, c *client.Client, path string) ([]Request, error) {
+	children, stat, err := c.Children(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	var nodes []string
+	if stat.EphemeralOwner != 0 {
+		nodes = append(nodes, path)
+	}
+	for _, name := range children {
+		if !contenderName.MatchString(name) && !leaseName.MatchString(name) {
+			nodes = append(nodes, join(path, name))
+		}
+	}
+	var out []Request
+	for _, node := range nodes {
+		r, err := describe(ctx, c, node)
+		if errors.Is(err, client.ErrNoAuth) {
+			stat, err = c.Stat(ctx, node)
+			r = Request{Node: node, Session: stat.EphemeralOwner, Token: stat.Czxid, Since: stat.Created()}
+		}
+		switch {
+		case err == nil:
+			out = append(out, r)
+		case !errors.Is(err, client.ErrNoNode):
+			return nil, err
+		}
+	}
+	slices.SortFunc(out, func(a, b Request) int { return cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(a.Node, b.Node)) })
+	return out, nil
 }
 
 // requests describes the requests with these znodes. ahead is added to those before each one.
