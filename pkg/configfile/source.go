@@ -14,9 +14,9 @@ type Source struct {
 	c       *client.Client
 	changed chan struct{}
 
-	mu     sync.Mutex
-	round  int
-	values map[request]*value
+	mu          sync.Mutex // held by Render
+	values      map[request]value
+	noMultiRead bool // the server is older than 3.6
 }
 
 // request is what a template asks for.
@@ -25,98 +25,115 @@ type request struct {
 	path     string
 }
 
-// value is the answer to a request. It is current until its watch has an event.
-type value struct {
+// answer is the result of a request.
+type answer struct {
 	data  []byte
 	names []string
-	err   error
+	err   error // nil, or that the znode does not exist
+	zxid  int64 // of the last change; 0 if the znode does not exist
+}
+
+// value is an answer that is current until its watch ends.
+type value struct {
+	answer
 	watch *client.Watch
-	stale bool
-	round int // in which it was used last
 }
 
 // NewSource returns the znodes of a client.
 func NewSource(c *client.Client) *Source {
-	return &Source{c: c, changed: make(chan struct{}, 1), values: make(map[request]*value)}
+	return &Source{c: c, changed: make(chan struct{}, 1), values: make(map[request]value)}
 }
 
 // Changed returns a channel that gets a value after a used znode has changed.
 func (s *Source) Changed() <-chan struct{} { return s.changed }
 
-// Render executes the templates. The results have the same order. If one fails, the error is returned with the results of
-// none, and the source still watches the znodes that were read.
+// maxAttempts limits how often one call of Render reads the znodes that change.
+const maxAttempts = 500
+
+var errUnsteady = errors.New("the znodes change faster than they can be read together")
+
+// Render executes the templates, all with the same state of the tree. The results have the same order. If one fails, the
+// error is returned with the results of none, and the source still watches the znodes that were read.
 func (s *Source) Render(ctx context.Context, templates []*Template) ([][]byte, error) {
 	s.mu.Lock()
-	s.round++
-	s.mu.Unlock()
-	var results [][]byte
-	var errs []error
-	for _, t := range templates {
-		text, err := t.execute(&reader{ctx, s})
-		results, errs = append(results, text), append(errs, err)
+	defer s.mu.Unlock()
+	busy := make(map[request]bool)
+	for range maxAttempts {
+		v, err := s.snapshot(ctx, busy)
+		if err != nil {
+			return nil, err
+		}
+		if v == nil {
+			continue
+		}
+		var results [][]byte
+		var errs []error
+		for _, t := range templates {
+			text, err := t.execute(&reader{ctx, v})
+			results, errs = append(results, text), append(errs, err)
+		}
+		for r := range s.values {
+			if !v.used[r] {
+				s.forget(r)
+			}
+		}
+		if v.mixed {
+			continue
+		}
+		if err := errors.Join(errs...); err != nil {
+			return nil, err
+		}
+		return results, nil
 	}
-	s.forget()
-	if err := errors.Join(errs...); err != nil {
-		return nil, err
-	}
-	return results, nil
+	return nil, errUnsteady
 }
 
-// forget removes the znodes that no template has used in this round.
-func (s *Source) forget() {
-	s.mu.Lock()
-	var unused []*client.Watch
-	for r, v := range s.values {
-		if v.round != s.round {
-			unused = append(unused, v.watch)
-			delete(s.values, r)
+func (s *Source) forget(r request) {
+	if v, ok := s.values[r]; ok {
+		v.watch.Close()
+		delete(s.values, r)
+	}
+}
+
+// maxRequests is the number of requests under way at once.
+const maxRequests = 256
+
+// load reads values anew, and returns the first error. Those that fail are forgotten.
+func (s *Source) load(ctx context.Context, requests []request) (first error) {
+	for batch := range slices.Chunk(requests, maxRequests) {
+		values, errs := make([]value, len(batch)), make([]error, len(batch))
+		var group sync.WaitGroup
+		for i, r := range batch {
+			group.Go(func() { values[i], errs[i] = s.fetch(ctx, r) })
+		}
+		group.Wait()
+		for i, r := range batch {
+			if s.forget(r); errs[i] == nil {
+				s.values[r] = values[i]
+				go s.await(values[i].watch)
+			} else if first == nil {
+				first = errs[i]
+			}
 		}
 	}
-	s.mu.Unlock()
-	for _, w := range unused {
-		w.Close()
-	}
-}
-
-// read returns what r asks for. The error is in the value if the znode does not exist; others end the template.
-func (s *Source) read(ctx context.Context, r request) (*value, error) {
-	s.mu.Lock()
-	v := s.values[r]
-	if v != nil && !v.stale {
-		v.round = s.round
-		s.mu.Unlock()
-		return v, nil
-	}
-	round := s.round
-	s.mu.Unlock()
-
-	v, err := s.fetch(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	s.mu.Lock()
-	v.round = round
-	s.values[r] = v
-	s.mu.Unlock()
-	go s.await(v)
-	return v, nil
+	return first
 }
 
 // fetch reads a znode and sets a watch, also if it does not exist.
-func (s *Source) fetch(ctx context.Context, r request) (v *value, err error) {
+func (s *Source) fetch(ctx context.Context, r request) (value, error) {
 	for {
-		v = new(value)
+		var v value
+		var stat client.Stat
 		if r.children {
-			v.names, _, v.watch, v.err = s.c.ChildrenW(ctx, r.path)
+			v.names, stat, v.watch, v.err = s.c.ChildrenW(ctx, r.path)
 			slices.Sort(v.names)
+			v.zxid = stat.Pzxid
 		} else {
-			v.data, _, v.watch, v.err = s.c.GetW(ctx, r.path)
-		}
-		if v.err == nil {
-			return v, nil
+			v.data, stat, v.watch, v.err = s.c.GetW(ctx, r.path)
+			v.zxid = stat.Mzxid
 		}
 		if !errors.Is(v.err, client.ErrNoNode) {
-			return nil, v.err // also without permission: no watch would tell that the ACL has changed
+			return v, v.err // also without permission: no watch would tell that the ACL has changed
 		}
 		_, w, err := s.c.StatW(ctx, r.path)
 		switch {
@@ -124,21 +141,18 @@ func (s *Source) fetch(ctx context.Context, r request) (v *value, err error) {
 			w.Close()
 			continue
 		case w == nil:
-			return nil, err
+			return v, err
 		}
 		v.watch = w
 		return v, nil
 	}
 }
 
-// await marks a value as stale after the event of its watch.
-func (s *Source) await(v *value) {
-	if _, ok := <-v.watch.Events(); !ok {
+// await reports the event of a watch.
+func (s *Source) await(w *client.Watch) {
+	if _, ok := <-w.Events(); !ok {
 		return // it is not used any more, or the session has ended
 	}
-	s.mu.Lock()
-	v.stale = true
-	s.mu.Unlock()
 	select {
 	case s.changed <- struct{}{}:
 	default:

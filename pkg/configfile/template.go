@@ -3,7 +3,6 @@ package configfile
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"os"
 	"path"
@@ -23,6 +22,8 @@ import (
 //	tree PATH           all znodes below it, as entries whose .Name is the path from there
 //	env NAME            an environment variable
 //	parseJSON, toJSON, split, join, replace, trim, lower, upper, contains, hasPrefix, hasSuffix
+//
+// Numbers from parseJSON keep their digits, and can be compared with any number. Printing null is an error.
 type Template struct{ t *template.Template }
 
 // An Entry is a znode of a list.
@@ -30,7 +31,12 @@ type Entry struct{ Name, Data string }
 
 // ParseTemplate parses a template. name is for error messages.
 func ParseTemplate(name, text string) (*Template, error) {
-	t, err := template.New(name).Option("missingkey=error").Funcs((&reader{}).functions()).Parse(text)
+	t, err := template.New(name).Option("missingkey=error").Funcs(printers()).Funcs((&reader{}).functions()).Parse(text)
+	if err == nil {
+		for _, defined := range t.Templates() {
+			checkPrints(defined.Root)
+		}
+	}
 	return &Template{t}, err
 }
 
@@ -46,7 +52,7 @@ func (t *Template) execute(r *reader) ([]byte, error) {
 // reader has the functions of templates.
 type reader struct {
 	ctx context.Context
-	s   *Source
+	v   *view
 }
 
 func (r *reader) functions() template.FuncMap {
@@ -56,15 +62,21 @@ func (r *reader) functions() template.FuncMap {
 		"split": strings.Split, "join": strings.Join, "replace": strings.ReplaceAll, "trim": strings.TrimSpace,
 		"lower": strings.ToLower, "upper": strings.ToUpper,
 		"contains": strings.Contains, "hasPrefix": strings.HasPrefix, "hasSuffix": strings.HasSuffix,
+		"eq": equal,
+		"ne": comparison("ne", func(order int) bool { return order != 0 }),
+		"lt": comparison("lt", func(order int) bool { return order < 0 }),
+		"le": comparison("le", func(order int) bool { return order <= 0 }),
+		"gt": comparison("gt", func(order int) bool { return order > 0 }),
+		"ge": comparison("ge", func(order int) bool { return order >= 0 }),
 	}
 }
 
 func (r *reader) get(path string) (string, error) {
-	v, err := r.s.read(r.ctx, request{path: path})
+	a, err := r.v.read(r.ctx, request{path: path})
 	if err != nil {
 		return "", err
 	}
-	return string(v.data), v.err
+	return string(a[0].data), a[0].err
 }
 
 func (r *reader) getOr(path, otherwise string) (string, error) {
@@ -84,27 +96,27 @@ func (r *reader) exists(path string) (bool, error) {
 }
 
 func (r *reader) ls(path string) ([]string, error) {
-	v, err := r.s.read(r.ctx, request{children: true, path: path})
-	switch {
-	case err != nil:
+	a, err := r.v.read(r.ctx, request{children: true, path: path})
+	if err != nil {
 		return nil, err
-	case errors.Is(v.err, client.ErrNoNode):
-		return nil, nil
 	}
-	return v.names, v.err
+	return a[0].names, nil
 }
 
 func (r *reader) members(dir string) (list []Entry, err error) {
 	names, err := r.ls(dir)
-	for _, name := range names {
-		data, err := r.get(path.Join(dir, name))
-		if errors.Is(err, client.ErrNoNode) {
-			continue // it was deleted in between
+	if err != nil {
+		return nil, err
+	}
+	requests := make([]request, len(names))
+	for i, name := range names {
+		requests[i].path = path.Join(dir, name)
+	}
+	answers, err := r.v.read(r.ctx, requests...)
+	for i, a := range answers {
+		if a.err == nil { // else it was deleted in between, and the view is not used
+			list = append(list, Entry{names[i], string(a.data)})
 		}
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, Entry{name, data})
 	}
 	return list, err
 }
@@ -122,14 +134,4 @@ func (r *reader) tree(dir string) (list []Entry, err error) {
 		}
 	}
 	return list, err
-}
-
-func parseJSON(text string) (v any, err error) {
-	err = json.Unmarshal([]byte(text), &v)
-	return v, err
-}
-
-func toJSON(v any) (string, error) {
-	b, err := json.Marshal(v)
-	return string(b), err
 }

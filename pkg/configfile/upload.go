@@ -9,10 +9,10 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -31,10 +31,17 @@ type Upload struct {
 	Changes []Change
 	Same    int      // how many znodes are equal already
 	Skipped []string // files whose names start with a dot
+	// Ephemerals have no file, but are not pruned, because they belong to live sessions. Their parents stay too.
+	Ephemerals []string
+	// Files is the number of files that were read.
+	Files int
+
+	equal []Change // files that are equal to their znodes, with their versions
+	size  int      // of all files, in bytes
 }
 
 // PlanUpload compares a file with the znode at to, or the files in a directory with the znodes below. With prune, it deletes
-// znodes that have no file.
+// znodes that have no file, except for ephemerals and their parents.
 func PlanUpload(ctx context.Context, c *client.Client, file, to string, prune bool) (*Upload, error) {
 	u := new(Upload)
 	info, err := os.Stat(file)
@@ -43,9 +50,9 @@ func PlanUpload(ctx context.Context, c *client.Client, file, to string, prune bo
 	}
 	want := make(map[string][]byte)
 	if !info.IsDir() {
-		want[to], err = os.ReadFile(file)
+		want[to], err = u.readFile(file)
 	} else {
-		err = u.readDirectory(file, to, want)
+		err = u.readDirectory(file, to, want, []fs.FileInfo{info})
 	}
 	if err != nil {
 		return nil, err
@@ -59,7 +66,7 @@ func PlanUpload(ctx context.Context, c *client.Client, file, to string, prune bo
 		}
 	}
 	if prune && info.IsDir() {
-		if err := u.prune(ctx, c, to, want); err != nil {
+		if _, err := u.prune(ctx, c, to, want); err != nil {
 			return nil, err
 		}
 	}
@@ -74,37 +81,49 @@ func PlanUpload(ctx context.Context, c *client.Client, file, to string, prune bo
 
 var order = map[string]int{"delete": 0, "create": 1, "set": 2}
 
-// readDirectory adds the files in a directory. A directory becomes a znode without data.
-func (u *Upload) readDirectory(dir, to string, want map[string][]byte) error {
-	return filepath.WalkDir(dir, func(file string, e fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(dir, file)
-		if err != nil {
-			return err
-		}
-		if rel != "." && strings.HasPrefix(e.Name(), ".") {
+func (u *Upload) readFile(file string) ([]byte, error) {
+	data, err := limit.ReadFile(file, limit.Data)
+	u.Files++
+	if u.size += len(data); u.size > limit.Data {
+		return nil, fmt.Errorf("the files up to %s are %w", file, limit.Exceeded(limit.Data))
+	}
+	return data, err
+}
+
+// readDirectory adds the files in a directory, and follows symbolic links. A directory becomes a znode without data. around
+// has the directories in which it is.
+func (u *Upload) readDirectory(dir, to string, want map[string][]byte, around []fs.FileInfo) error {
+	want[to] = nil
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		file, node := strings.TrimSuffix(dir, "/")+"/"+e.Name(), path.Join(to, e.Name())
+		if strings.HasPrefix(e.Name(), ".") {
 			u.Skipped = append(u.Skipped, file)
-			if e.IsDir() {
-				return fs.SkipDir
-			}
-			return nil
+			continue
 		}
-		node := path.Join(to, filepath.ToSlash(rel))
-		if err := client.CheckPath(node); err != nil {
+		if err := cmp.Or(client.CheckPath(node), limit.CheckPath(node)); err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
-		if e.IsDir() {
-			want[node] = nil
-			return nil
+		info, err := os.Stat(file)
+		switch {
+		case err != nil:
+		case info.Mode().IsRegular():
+			want[node], err = u.readFile(file)
+		case !info.IsDir():
+			err = fmt.Errorf("%s is neither a file nor a directory", file)
+		case slices.ContainsFunc(around, func(o fs.FileInfo) bool { return os.SameFile(o, info) }):
+			err = fmt.Errorf("%s is a link to a directory that contains it", file)
+		default:
+			err = u.readDirectory(file, node, want, append(around, info))
 		}
-		data, err := os.ReadFile(file)
-		if want[node] = data; data == nil {
-			want[node] = []byte{}
+		if err != nil {
+			return err
 		}
-		return err
-	})
+	}
+	return nil
 }
 
 // compare adds the change that gives a znode its data. nil means that it only has to exist.
@@ -115,38 +134,42 @@ func (u *Upload) compare(ctx context.Context, c *client.Client, node string, dat
 		u.Changes = append(u.Changes, Change{Path: node, What: "create", Size: len(data), data: data})
 	case err != nil:
 		return err
-	case data == nil || bytes.Equal(now, data):
+	case data == nil:
 		u.Same++
+	case bytes.Equal(now, data):
+		u.Same++
+		u.equal = append(u.equal, Change{Path: node, version: stat.Version})
 	default:
 		u.Changes = append(u.Changes, Change{Path: node, What: "set", Size: len(data), data: data, version: stat.Version})
 	}
 	return nil
 }
 
-// prune deletes the znodes below dir that have no file.
-func (u *Upload) prune(ctx context.Context, c *client.Client, dir string, want map[string][]byte) error {
-	names, _, err := c.Children(ctx, dir)
+// prune deletes the znodes at and below node that have no file. It reports whether node stays.
+func (u *Upload) prune(ctx context.Context, c *client.Client, node string, want map[string][]byte) (bool, error) {
+	names, stat, err := c.Children(ctx, node)
 	if errors.Is(err, client.ErrNoNode) {
-		return nil
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	_, stays := want[node]
+	if stat.EphemeralOwner != 0 && !stays {
+		u.Ephemerals = append(u.Ephemerals, node)
+		return true, nil
 	}
 	for _, name := range names {
-		node := path.Join(dir, name)
-		if err := u.prune(ctx, c, node, want); err != nil {
-			return err
-		}
-		if _, ok := want[node]; ok {
-			continue
-		}
-		stat, err := c.Stat(ctx, node)
-		if errors.Is(err, client.ErrNoNode) {
-			continue
-		}
+		kept, err := u.prune(ctx, c, path.Join(node, name), want)
 		if err != nil {
-			return err
+			return false, err
 		}
+		stays = stays || kept
+	}
+	if !stays {
 		u.Changes = append(u.Changes, Change{Path: node, What: "delete", version: stat.Version})
 	}
-	return err
+	return stays, nil
 }
 
 // Apply makes all changes in one transaction. It fails if one of the znodes has changed since the plan was made.
@@ -154,7 +177,7 @@ func (u *Upload) Apply(ctx context.Context, c *client.Client) error {
 	var ops []client.Op
 	size := 0
 	for _, change := range u.Changes {
-		size += len(change.Path) + len(change.data) + 64
+		size += len(c.Chroot()) + len(change.Path) + len(change.data) + 64
 		switch change.What {
 		case "create":
 			ops = append(ops, client.CreateOp(change.Path, change.data))
@@ -164,10 +187,15 @@ func (u *Upload) Apply(ctx context.Context, c *client.Client) error {
 			ops = append(ops, client.DeleteOp(change.Path, change.version))
 		}
 	}
+	// Without these checks, two uploads that each change another file would leave a mixture.
+	for _, same := range u.equal {
+		if size += len(c.Chroot()) + len(same.Path) + 17; size < maxTransaction {
+			ops = append(ops, client.CheckOp(same.Path, same.version))
+		}
+	}
 	_, err := c.Multi(ctx, ops...)
-	if errors.Is(err, client.ErrConnectionLost) && size > maxTransaction {
-		return fmt.Errorf("%w; the files have %d bytes, and by default a server accepts %d in one transaction (jute.maxbuffer): upload fewer at once",
-			err, size, maxTransaction)
+	if errors.Is(err, client.ErrTooLarge) {
+		return fmt.Errorf("%w; upload fewer files at once", err)
 	}
 	return err
 }

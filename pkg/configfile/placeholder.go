@@ -1,0 +1,84 @@
+package configfile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/template"
+	"text/template/parse"
+)
+
+// Go prints "<no value>" or "<nil>" for null, and "%!d(string=x)" for a wrong format. A service would take such a placeholder
+// for a setting, so the template fails instead.
+
+// printName is the function that ends each action which prints.
+const printName = "printable"
+
+var errNull = errors.New(`the value is null or missing; test it with "if", give a default with "or", or print it with toJSON`)
+
+// checkPrints appends printName to each action below n that prints its value.
+func checkPrints(n parse.Node) {
+	switch n := n.(type) {
+	case *parse.ListNode:
+		if n != nil {
+			for _, item := range n.Nodes {
+				checkPrints(item)
+			}
+		}
+	case *parse.IfNode:
+		checkPrints(&n.BranchNode)
+	case *parse.RangeNode:
+		checkPrints(&n.BranchNode)
+	case *parse.WithNode:
+		checkPrints(&n.BranchNode)
+	case *parse.BranchNode:
+		checkPrints(n.List)
+		checkPrints(n.ElseList)
+	case *parse.ActionNode:
+		if len(n.Pipe.Decl) == 0 {
+			last := n.Pipe.Cmds[0].Copy().(*parse.CommandNode) // it has the position for errors
+			last.Args = []parse.Node{parse.NewIdentifier(printName).SetPos(n.Pos)}
+			n.Pipe.Cmds = append(n.Pipe.Cmds, last)
+		}
+	}
+}
+
+// hasNull reports whether v is or contains null.
+func hasNull(v any) bool {
+	switch v := v.(type) {
+	case []any:
+		return slices.ContainsFunc(v, hasNull)
+	case map[string]any:
+		return hasNull(slices.Collect(maps.Values(v)))
+	}
+	return v == nil
+}
+
+// printers returns printName, and replacements for the functions of text/template that make text of values.
+func printers() template.FuncMap {
+	checked := func(format func(...any) string) func(...any) (string, error) {
+		return func(values ...any) (string, error) {
+			if hasNull(values) {
+				return "", errNull
+			}
+			return format(values...), nil
+		}
+	}
+	return template.FuncMap{
+		printName: checked(fmt.Sprint), "print": checked(fmt.Sprint), "println": checked(fmt.Sprintln), "printf": printf,
+		"html": checked(template.HTMLEscaper), "js": checked(template.JSEscaper), "urlquery": checked(template.URLQueryEscaper),
+	}
+}
+
+func printf(format string, values ...any) (string, error) {
+	if hasNull(values) {
+		return "", errNull
+	}
+	text := fmt.Sprintf(format, values...)
+	if strings.Contains(text, "%!") && !strings.Contains(format+fmt.Sprint(values...), "%!") {
+		return "", fmt.Errorf("the format %q does not fit its values: %.80s", format, text)
+	}
+	return text, nil
+}
