@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
+	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 // Members is the output of config and reconfig as JSON.
@@ -155,12 +156,12 @@ func reconfig(ctx context.Context, s *command.Session, a command.Args) error {
 		if a.Has("members") {
 			return command.Usagef("--members and --file exclude each other")
 		}
-		data, err := os.ReadFile(file)
+		data, err := limit.ReadFile(file, limit.Data)
 		if err != nil {
 			return fmt.Errorf("read the members: %w", err)
 		}
 		var lines []string
-		for line := range strings.Lines(string(data)) {
+		for line := range strings.Lines(string(textfile.Decode(data))) {
 			if line = strings.TrimSpace(line); strings.HasPrefix(line, "server.") {
 				lines = append(lines, line)
 			}

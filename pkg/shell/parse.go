@@ -14,11 +14,11 @@ import (
 func Split(line string) ([]string, error) {
 	var words []string
 	for {
-		line = strings.TrimLeftFunc(line, unicode.IsSpace)
+		line = strings.TrimLeftFunc(line, isSpace)
 		if line == "" {
 			return words, nil
 		}
-		end := strings.IndexFunc(line, unicode.IsSpace)
+		end := strings.IndexFunc(line, isSpace)
 		if quote := line[0]; quote == '"' || quote == '\'' {
 			if end = strings.IndexByte(line[1:], quote); end < 0 {
 				return nil, command.Usagef("the quote %c is not closed: %s", quote, line)
@@ -34,6 +34,9 @@ func Split(line string) ([]string, error) {
 		line = line[end:]
 	}
 }
+
+// isSpace reports whether a character separates words. As in zkCli.sh, spaces outside of ASCII belong to the word.
+func isSpace(r rune) bool { return r == ' ' || r >= '\t' && r <= '\r' }
 
 // Parse separates the options from the arguments of a command. Options may be anywhere. One-letter options without a value
 // can be joined, as in -se, and a value can follow its option directly, as in -v3 and -v=3. Negative numbers and all words after

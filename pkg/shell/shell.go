@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 	"github.com/zkctl/zkctl/pkg/spelling"
@@ -74,14 +75,14 @@ func (s *Shell) say(format string, args ...any) {
 func RunScript(ctx context.Context, cfg Config) (err error) {
 	s := newShell(cfg)
 	defer func() { err = errors.Join(err, s.link.close()) }()
-	lines := bufio.NewReader(cfg.In)
+	lines, err := scriptLines(cfg.In)
+	if err != nil {
+		return err
+	}
 	var first error
-	for number := 1; ; number++ {
-		line, readErr := lines.ReadString('\n')
-		if readErr != nil && !errors.Is(readErr, io.EOF) {
-			return readErr
-		}
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+	number := 1
+	for ; lines.Scan(); number++ {
+		if line := strings.TrimFunc(lines.Text(), isSpace); line != "" && line[0] != '#' {
 			switch err := s.run(ctx, line); {
 			case errors.Is(err, errQuit):
 				return first
@@ -94,10 +95,24 @@ func RunScript(ctx context.Context, cfg Config) (err error) {
 				}
 			}
 		}
-		if readErr != nil {
-			return first
-		}
 	}
+	switch err := lines.Err(); {
+	case errors.Is(err, bufio.ErrTooLong):
+		return &LineError{Line: number, Err: limit.Exceeded(limit.Data)}
+	case err != nil:
+		return &LineError{Line: number, Err: err}
+	}
+	return first
+}
+
+// RunCommand runs the one command that words hold.
+func RunCommand(ctx context.Context, cfg Config, words []string) error {
+	s := newShell(cfg)
+	err := s.runWords(ctx, "", words)
+	if errors.Is(err, errQuit) {
+		err = nil
+	}
+	return errors.Join(err, s.link.close())
 }
 
 // A LineError is the error of a command in a script.
@@ -118,6 +133,11 @@ func (s *Shell) run(ctx context.Context, line string) error {
 	if err != nil || len(words) == 0 {
 		return err
 	}
+	return s.runWords(ctx, line, words)
+}
+
+// runWords runs the words of a line.
+func (s *Shell) runWords(ctx context.Context, line string, words []string) error {
 	c, ok := find(s.commands, words[0])
 	if !ok {
 		return s.unknown(words[0])

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -74,7 +74,7 @@ func input(ctx context.Context, s *command.Session, a command.Args) (data []byte
 	file, fromFile := a.Options["from"]
 	switch {
 	case fromFile && file != "-":
-		data, err = os.ReadFile(file)
+		data, err = limit.ReadFile(file, limit.Data)
 	case fromFile && s.In == nil:
 		return nil, nil, command.Usagef("--from -: standard input has the commands; name a file")
 	case fromFile:
@@ -102,7 +102,7 @@ func readAll(ctx context.Context, r io.Reader) ([]byte, error) {
 	}
 	got := make(chan answer, 1)
 	go func() {
-		data, err := io.ReadAll(r)
+		data, err := limit.ReadAll(r, limit.Data)
 		got <- answer{data, err}
 	}()
 	select {
@@ -175,6 +175,9 @@ func create(ctx context.Context, s *command.Session, a command.Args) error {
 	}
 	if err != nil {
 		return err
+	}
+	if err := limit.CheckPath(path); err != nil {
+		return command.Usagef("%w", err)
 	}
 	data, rest, err := input(ctx, s, a)
 	if err != nil {

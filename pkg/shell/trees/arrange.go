@@ -4,12 +4,17 @@ import (
 	"fmt"
 	"path"
 	"slices"
+
+	"github.com/zkctl/zkctl/internal/limit"
 )
 
 // arrange sorts the znodes of a file, adds the missing parents, and notes the children of each.
 func arrange(list []*entry) ([]*entry, error) {
 	known := make(map[string]*entry, len(list)+1)
 	for _, e := range list {
+		if err := limit.CheckPath(e.path); err != nil {
+			return nil, fmt.Errorf("%.200s: %w", e.at, err)
+		}
 		if other := known[e.path]; other != nil {
 			return nil, fmt.Errorf("%s: %s is there already, at %s", e.at, e.path, other.at)
 		}
@@ -34,6 +39,11 @@ func arrange(list []*entry) ([]*entry, error) {
 		if e.path != "/" {
 			parent := known[path.Dir(e.path)]
 			parent.kids = append(parent.kids, path.Base(e.path))
+		}
+	}
+	for _, e := range list {
+		if !e.stated {
+			e.counter = guessCounter(e.kids)
 		}
 	}
 	return list, nil

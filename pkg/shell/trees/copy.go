@@ -7,6 +7,7 @@ import (
 	"io"
 	"path"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -21,10 +22,10 @@ func copyCommand() command.Command {
 		Name: "cp", Args: "SOURCE DESTINATION", Usage: "copy znodes, also to another ensemble",
 		Help: "DESTINATION is the path of the copy itself, not of its parent. The copy has the data and the ACLs. Ephemeral" +
 			" znodes are left out. Containers and znodes with a TTL become persistent, since servers do not tell clients " +
-			"what they are.\n\n" + placesHelp,
+			"what they are.\n\n" + countersHelp + "\n\n" + placesHelp,
 		Example: "cp -r zk9:2181:/app /app",
 		JSON:    []any{transferred{}},
-		Options: []command.Option{{Name: "r", Usage: "copy everything below SOURCE, too"}, forceOption, parentsOption},
+		Options: []command.Option{{Name: "r", Usage: "copy everything below SOURCE, too"}, forceOption, parentsOption, countersOption},
 		MinArgs: 2, MaxArgs: 2,
 		Patient: true,
 		Run:     runCopy,
@@ -38,6 +39,7 @@ type transfer struct {
 	depth    int // 0 copies a single znode, and -1 everything below it
 	force    bool
 	parents  bool
+	counters counterMode
 	exists   bool // there is something at dst
 	// touch writes the data of existing znodes even if it is the same, so that they get a new version.
 	touch bool
@@ -51,11 +53,17 @@ type transfer struct {
 func newTransfer(s *command.Session, a command.Args) (*transfer, error) {
 	t := &transfer{s: s, depth: -1, force: a.Has("force"), parents: a.Has("p")}
 	var err error
+	if t.counters, err = parseCounterMode(a); err != nil {
+		return nil, err
+	}
 	if t.src, err = parsePlace(a.At(0)); err != nil {
 		return nil, err
 	}
 	if t.dst, err = parsePlace(a.At(1)); err != nil {
 		return nil, err
+	}
+	if err := limit.CheckPath(t.dst.path); err != nil {
+		return nil, command.Usagef("%w", err)
 	}
 	return t, nil
 }
@@ -99,8 +107,8 @@ func (t *transfer) state() string {
 }
 
 // prepare examines both ends before anything is written.
-func (t *transfer) prepare(ctx context.Context) error {
-	ctx, cancel := soon(ctx)
+func (t *transfer) prepare(patient context.Context) error {
+	ctx, cancel := soon(patient)
 	defer cancel()
 	if t.depth != 0 {
 		if err := apart(ctx, t.src, t.dst); err != nil {
@@ -114,26 +122,21 @@ func (t *transfer) prepare(ctx context.Context) error {
 	if ephemeral(stat) {
 		return fmt.Errorf("%s is ephemeral: it belongs to session %s and ends with it", t.src.typed, sessionText(stat.EphemeralOwner))
 	}
-	t.exists, err = examine(ctx, t.dst, t.parents)
-	if err != nil {
+	var missing string
+	switch t.exists, missing, err = find(ctx, t.dst); {
+	case err != nil:
 		return err
-	}
-	if t.exists && !t.force && !emptyRoot(ctx, t.dst) {
+	case missing != "" && !t.parents:
+		return fmt.Errorf("%s: %w: its parent %s is missing; -p creates it", t.dst.typed, client.ErrNoNode, missing)
+	case t.exists && !t.force && !emptyRoot(ctx, t.dst):
 		return fmt.Errorf("%s: %w; --force overwrites it, and keeps the znodes below it that the source lacks", t.dst.typed, client.ErrNodeExists)
 	}
-	return nil
-}
-
-// examine reports whether a destination exists. If it does not, its parent has to, or is created if parents is set.
-func examine(ctx context.Context, dst place, parents bool) (bool, error) {
-	exists, missing, err := find(ctx, dst)
-	switch {
-	case err != nil || missing == "":
-		return exists, err
-	case !parents:
-		return false, fmt.Errorf("%s: %w: its parent %s is missing; -p creates it", dst.typed, client.ErrNoNode, missing)
+	if err := t.checkCounters(patient); err != nil || missing == "" {
+		return err
 	}
-	return false, createParents(ctx, dst.c, missing)
+	ctx, cancel = soon(patient)
+	defer cancel()
+	return createParents(ctx, t.dst.c, missing)
 }
 
 // find reports whether a destination exists, and otherwise its parent if that is missing, too.
@@ -189,7 +192,8 @@ func (t *transfer) copy(ctx context.Context) error {
 		if t.copied != nil {
 			t.copied(from)
 		}
-		c := changeOf(below(t.dst.path, from.path), old, from)
+		c := t.changeOf(old, from)
+		w.keepCounter(c.path, from.counter)
 		c.data = c.data || t.touch && old != nil
 		if c.none() {
 			return nil
@@ -198,7 +202,16 @@ func (t *transfer) copy(ctx context.Context) error {
 	})
 	err = w.finish(ctx, err)
 	t.out, t.ephemerals = w.done, from.ephemerals
+	from.warnIfChanged(t.s.Err)
 	return err
+}
+
+// changeOf returns the change that copies a znode of the source. old is the one at the destination, or nil.
+func (t *transfer) changeOf(old, from *entry) change {
+	if t.counters == resetCounters {
+		from.counter = 0
+	}
+	return changeOf(below(t.dst.path, from.path), old, from)
 }
 
 // transferred is what cp and mv have done, for programs.

@@ -19,12 +19,12 @@ import (
 func diffCommand() command.Command {
 	return command.Command{
 		Name: "diff", Args: "OLD NEW", Usage: "compare two trees, in ensembles or exported files",
-		Help: "Shows added, removed and changed data and ACLs. The exit status is 0 if there is no difference, and 1 if " +
+		Help: "Shows added, removed and changed data and ACLs, and znodes that would repeat sequence numbers of the other tree. The exit status is 0 if there is no difference, and 1 if " +
 			"there is one. Ephemeral znodes are left out.\n\n" + placesHelp +
 			" The same is true for an exported file: app.json or //tmp/app.json.",
 		Example: "diff app.json /app",
 		JSON:    []any{difference{}},
-		Options: []command.Option{{Name: "q", Usage: "show only which znodes differ"}},
+		Options: []command.Option{{Name: "q", Usage: "show only which znodes differ"}, maxSizeOption},
 		MinArgs: 2, MaxArgs: 2,
 		Patient: true,
 		Run:     runDiff,
@@ -35,7 +35,7 @@ func diffCommand() command.Command {
 const maxText = 128 << 10
 
 // openTree returns a tree that is named by a path, a place or a file.
-func openTree(ctx context.Context, s *command.Session, arg string, seen *progress) (*source, func(), error) {
+func openTree(ctx context.Context, s *command.Session, a command.Args, arg string, seen *progress) (*source, func(), error) {
 	nothing := func() {}
 	absolute := strings.HasPrefix(arg, "//")
 	p, err := parsePlace(arg)
@@ -43,7 +43,7 @@ func openTree(ctx context.Context, s *command.Session, arg string, seen *progres
 		if absolute {
 			arg = arg[1:]
 		}
-		list, err := readExport(s.In, arg)
+		list, err := readExport(s.In, arg, a)
 		return fromList(list), nothing, err
 	}
 	if err != nil {
@@ -90,20 +90,22 @@ type difference struct {
 	Change string `json:"change"` // added, removed or changed
 	Data   bool   `json:"data,omitempty"`
 	ACL    bool   `json:"acl,omitempty"`
-	Old    *side  `json:"old,omitempty"`
-	New    *side  `json:"new,omitempty"`
+	// Counter is set if one side would repeat sequence numbers that the other has used.
+	Counter bool  `json:"counter,omitempty"`
+	Old     *side `json:"old,omitempty"`
+	New     *side `json:"new,omitempty"`
 }
 
 func runDiff(ctx context.Context, s *command.Session, a command.Args) error {
 	if a.At(0) == "-" && a.At(1) == "-" {
 		return command.Usagef("only one of both can be the standard input")
 	}
-	old, closeOld, err := openTree(ctx, s, a.At(0), newProgress(s.Err, "compared"))
+	old, closeOld, err := openTree(ctx, s, a, a.At(0), newProgress(s.Err, "compared"))
 	defer closeOld()
 	if err != nil {
 		return err
 	}
-	current, closeCurrent, err := openTree(ctx, s, a.At(1), newProgress(io.Discard, ""))
+	current, closeCurrent, err := openTree(ctx, s, a, a.At(1), newProgress(io.Discard, ""))
 	defer closeCurrent()
 	if err != nil {
 		return err
@@ -153,12 +155,12 @@ func compareEntries(old, current *entry) difference {
 		return difference{Path: old.path, Change: "removed"}
 	}
 	d := difference{Path: old.path}
-	if old.implied || current.implied {
-		return d
+	d.Counter = repeatsNumbers(current, old) || repeatsNumbers(old, current) && nextNumber(old.stat) < guessCounter(old.kids)
+	if !old.implied && !current.implied {
+		d.Data = !bytes.Equal(old.data, current.data)
+		d.ACL = old.acl != nil && current.acl != nil && !sameACL(old.acl, current.acl)
 	}
-	d.Data = !bytes.Equal(old.data, current.data)
-	d.ACL = old.acl != nil && current.acl != nil && !sameACL(old.acl, current.acl)
-	if d.Data || d.ACL {
+	if d.Data || d.ACL || d.Counter {
 		d.Change = "changed"
 	}
 	return d
@@ -174,6 +176,9 @@ func (d difference) print(out printer, old, current *entry) error {
 	}
 	if d.ACL {
 		fmt.Fprintf(out, "changed ACL of %s: %s -> %s\n", name, out.text(strings.Join(aclTexts(old.acl), " ")), out.text(strings.Join(aclTexts(current.acl), " ")))
+	}
+	if d.Counter {
+		fmt.Fprintf(out, "changed next sequence number of %s: %d -> %d\n", name, old.next(), current.next())
 	}
 	if !d.Data {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/userfile"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
@@ -105,15 +106,15 @@ func writeExport(ctx context.Context, s *command.Session, root, format string, w
 	if n == 0 {
 		return 0, 0, fmt.Errorf("%s is ephemeral: it ends with its session, and is not exported", root)
 	}
+	from.warnIfChanged(s.Err)
 	return n, len(from.ephemerals), x.end()
 }
 
-// An output is a file that appears under its name when it is complete, or the standard output.
+// An output is a file that gets its content when that is complete, or the standard output.
 type output struct {
 	*bufio.Writer
-	name string
-	temp *os.File // nil for the standard output and for files that cannot be replaced, such as pipes
-	pipe *os.File
+	draft *userfile.Draft // nil for the standard output and for pipes
+	pipe  *os.File
 }
 
 func create(stdout io.Writer, name string, replace bool) (*output, error) {
@@ -136,45 +137,28 @@ func create(stdout io.Writer, name string, replace bool) (*output, error) {
 	case !replace:
 		return nil, fmt.Errorf("%s: %w; --force replaces it", name, fs.ErrExist)
 	}
-	if target, err := filepath.EvalSymlinks(name); err == nil {
-		name = target // keep the link
-	}
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+"-*")
+	draft, err := userfile.New(name)
 	if err != nil {
-		var p *fs.PathError
-		if errors.As(err, &p) {
-			err = p.Err // the name of the temporary file tells nothing
-		}
-		return nil, fmt.Errorf("create %s: %w", name, err)
+		return nil, err
 	}
-	return &output{Writer: bufio.NewWriter(f), name: name, temp: f}, nil
+	return &output{Writer: bufio.NewWriter(draft), draft: draft}, nil
 }
 
 func (o *output) finish() error {
-	if err := o.Flush(); err != nil {
+	switch err := o.Flush(); {
+	case err != nil:
 		return err
-	}
-	if o.pipe != nil {
+	case o.pipe != nil:
 		return o.pipe.Close()
+	case o.draft != nil:
+		return o.draft.Commit(0o600)
 	}
-	if o.temp == nil {
-		return nil
-	}
-	err := o.temp.Sync()
-	if err = errors.Join(err, o.temp.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(o.temp.Name(), o.name); err != nil {
-		return err
-	}
-	o.temp = nil
 	return nil
 }
 
 // discard removes a file that was not finished.
 func (o *output) discard() {
-	if o.temp != nil {
-		_ = o.temp.Close()
-		_ = os.Remove(o.temp.Name())
+	if o.draft != nil {
+		o.draft.Discard()
 	}
 }

@@ -49,6 +49,11 @@ func TestBadFiles(t *testing.T) {
 		{"missing comma", head + `{"path": "/"}` + "\n" + `{"path": "/a"}]}`, "f:3: invalid character"},
 		{"not UTF-8", head + "{\"path\": \"/\xff\"}]}", "f:2: this is not UTF-8"},
 		{"unknown field", head + `{"path": "/", "dta": "x"}]}`, `f:2: json: unknown field "dta"`},
+		{"object as data", head + `{"path": "/", "data": {"size": 3}}]}`, `f:2: "data" must be text in quotes`},
+		{"text as ACL", head + `{"path": "/", "acl": "world:anyone:r"}]}`, `f:2: "acl" must be a list in brackets`},
+		{"a znode alone", `{"path": "/db", "data": "x"}`, `f:1: this is no export of zkctl: want {"zkctlExport": 1`},
+		{"negative counter", head + `{"path": "/", "counter": -1}]}`, "f:2: /: the counter -1 is not between"},
+		{"deep path", head + `{"path": "` + strings.Repeat("/a", 30000) + `"}]}`, `f:2: the path "/a/a/a`},
 		{"no path", head + `{"data": "x"}]}`, `f:2: the znode has no "path"`},
 		{"bad path", head + `{"path": "/"},` + "\n" + `{"path": "/a/"}]}`, `f:3: bad arguments: "/a/" is not a path`},
 		{"twice", head + `{"path": "/a"},` + "\n" + `{"path": "/a"}]}`, "f:3: /a is there already, at f:2"},
@@ -66,7 +71,7 @@ func TestBadFiles(t *testing.T) {
 		{"tar: beside the tree", string(tarOf(t, "a/%znodes.json", `{"zkctlExport":1}`, "b/c", "")), "f: b/c: it is not in a"},
 		{"tar: bad list", string(tarOf(t, "%znodes.json", `{"zkctlExport":1,"x":2}`)), `f: %znodes.json: json: unknown field "x"`},
 	} {
-		list, err := parseExport("f", []byte(c.text))
+		list, err := parse([]byte(c.text))
 
 		if err == nil || !strings.HasPrefix(err.Error(), c.want) {
 			t.Errorf("%s: got %v and %d znodes, want the error %q", c.name, err, len(list), c.want)
@@ -76,7 +81,7 @@ func TestBadFiles(t *testing.T) {
 
 // TestHandmadeTar reads what tar makes of an edited directory.
 func TestHandmadeTar(t *testing.T) {
-	list, err := parseExport("f", tarOf(t,
+	list, err := parse(tarOf(t,
 		"./", "", "./app/", "", "./app/.git/config", "x", "./app/%znodes.json", `{"zkctlExport":1,"acl":["world:anyone:r"],"acls":{"/b":["digest:u:h=:a"],"/gone":["ip:::1:r"]},"noData":["/n","/full"]}`,
 		"./app/b", "1", "./app/d/", "", "./app/d/%value", "2", "./app/e/f", "3", "./app/n", "", "./app/full", "4"))
 	if err != nil {
@@ -108,7 +113,7 @@ func FuzzParseExport(f *testing.F) {
 	f.Add(tarOf(f, "a/", "", "a/%value", "1", "a/%2Eb", "2", "%znodes.json", `{"zkctlExport":1,"noData":["/"]}`))
 	f.Add(tarOf(f, strings.Repeat("x", 200)+"%+/y", "1", "pax%3A", ""))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		list, err := parseExport("f", data)
+		list, err := parse(data)
 		if err != nil {
 			return
 		}
@@ -131,15 +136,17 @@ func FuzzParseExport(f *testing.F) {
 			}
 		}
 		for _, written := range [][]byte{text.Bytes(), archive.Bytes()} {
-			again, err := parseExport("f", written)
+			again, err := parse(written)
 			if err != nil {
 				t.Fatalf("%v\n%q", err, written)
 			}
 			if !slices.EqualFunc(list, again, func(a, b *entry) bool {
-				return a.path == b.path && bytes.Equal(a.data, b.data) && (a.data == nil) == (b.data == nil) && sameACL(a.acl, b.acl)
+				return a.path == b.path && bytes.Equal(a.data, b.data) && (a.data == nil) == (b.data == nil) && sameACL(a.acl, b.acl) && a.counter == b.counter
 			}) {
 				t.Fatalf("the znodes differ after writing them:\n%q", written)
 			}
 		}
 	})
 }
+
+func parse(data []byte) ([]*entry, error) { return parseExport("f", data, 1<<20) }

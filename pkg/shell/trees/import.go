@@ -3,8 +3,10 @@ package trees
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -14,7 +16,7 @@ func importCommand() command.Command {
 		Name: "import", Args: "FILE PATH", Usage: "create and change znodes as an exported file has them",
 		Help: "FILE is a file of export, - for the standard input, or a directory into which a tar file was extracted. The " +
 			"whole file is checked before anything is written. Znodes that have the wanted data and ACL already are not " +
-			"written.",
+			"written.\n\n" + countersHelp,
 		Example: "import --dry-run app.json /app",
 		JSON:    []any{imported{}, importStep{}},
 		Options: []command.Option{
@@ -23,6 +25,7 @@ func importCommand() command.Command {
 			{Name: "prune", Usage: "delete znodes below PATH that the file lacks"},
 			{Name: "yes", Usage: "do not ask before znodes are deleted"},
 			{Name: "p", Usage: "create missing parents of PATH"},
+			countersOption, maxSizeOption,
 		},
 		MinArgs: 2, MaxArgs: 2,
 		Patient: true,
@@ -34,6 +37,7 @@ func importCommand() command.Command {
 type importPlan struct {
 	write      []change
 	remove     []change
+	counters   []shortfall
 	overwrites int
 	same       int
 	extra      int // znodes that the file lacks, and that stay
@@ -44,9 +48,21 @@ func runImport(ctx context.Context, s *command.Session, a command.Args) error {
 	if err != nil {
 		return err
 	}
-	list, err := readExport(s.In, a.At(0))
+	if err := limit.CheckPath(root); err != nil {
+		return command.Usagef("%w", err)
+	}
+	counters, err := parseCounterMode(a)
 	if err != nil {
 		return err
+	}
+	list, err := readExport(s.In, a.At(0), a)
+	if err != nil {
+		return err
+	}
+	if counters == resetCounters {
+		for _, e := range list {
+			e.counter = 0
+		}
 	}
 	dst := place{typed: root, path: root, c: s.Client}
 	exists, missing, err := find(ctx, dst)
@@ -60,12 +76,18 @@ func runImport(ctx context.Context, s *command.Session, a command.Args) error {
 	if err != nil {
 		return err
 	}
+	if err := checkSteps(plan.counters, counters); err != nil {
+		return err
+	}
 	if a.Has("dry-run") {
 		return plan.print(s)
 	}
 	if plan.overwrites > 0 && !a.Has("force") {
 		return fmt.Errorf("%s would be overwritten: %s; --force does it, and --dry-run shows all changes",
 			count(plan.overwrites, "znode"), strings.Join(plan.examples(), ", "))
+	}
+	if err := rehearseSteps(ctx, s.Client, plan.counters); err != nil {
+		return err
 	}
 	if n := len(plan.remove); n > 0 && !a.Has("yes") && s.Confirm != nil {
 		if err := s.Confirm(ctx, fmt.Sprintf("Delete %s below %s that %s lacks?", count(n, "znode"), root, a.At(0))); err != nil {
@@ -87,6 +109,7 @@ func planImport(ctx context.Context, s *command.Session, list []*entry, root str
 	}
 	p := new(importPlan)
 	var extra []*entry
+	var counted []change // unchanged znodes with a counter
 	err := join(fromList(list), old, func(to, from *entry) error {
 		if to == nil {
 			from.data = nil
@@ -99,7 +122,9 @@ func planImport(ctx context.Context, s *command.Session, list []*entry, root str
 		}
 		switch {
 		case c.none():
-			p.same++
+			if p.same++; to.counter > 0 {
+				counted = append(counted, c)
+			}
 			return nil
 		case from != nil:
 			p.overwrites++
@@ -107,6 +132,7 @@ func planImport(ctx context.Context, s *command.Session, list []*entry, root str
 		p.write = append(p.write, c)
 		return nil
 	})
+	p.counters = shortfalls(slices.Concat(p.write, counted))
 	if prune {
 		p.remove = deletions(root, extra, old.ephemerals)
 	}
@@ -131,10 +157,12 @@ func (p *importPlan) examples() (list []string) {
 // importStep is a change for programs.
 type importStep struct {
 	Path   string `json:"path"`
-	Change string `json:"change"` // create, overwrite or delete
+	Change string `json:"change"` // create, overwrite, delete or counter
 	Data   bool   `json:"data,omitempty"`
 	ACL    bool   `json:"acl,omitempty"`
 	Bytes  int    `json:"bytes"`
+	// Counter is the number that the next sequential child will get.
+	Counter int64 `json:"counter,omitempty"`
 }
 
 func stepOf(c change) importStep {
@@ -151,6 +179,8 @@ func (i importStep) note() string {
 	switch {
 	case i.Change == "delete":
 		return ""
+	case i.Change == "counter":
+		return fmt.Sprintf(" (the next sequence number becomes %d)", i.Counter)
 	case i.ACL && i.Data:
 		return " (" + size(int64(i.Bytes)) + ", and the ACL)"
 	case i.ACL:
@@ -163,16 +193,18 @@ func (i importStep) note() string {
 func (p *importPlan) print(s *command.Session) error {
 	out := newPrinter(s)
 	list := array{w: out}
-	for _, changes := range [][]change{p.write, p.remove} {
-		for _, c := range changes {
-			step := stepOf(c)
-			if !s.JSON {
-				fmt.Fprintf(out, "%s %s%s\n", step.Change, out.text(c.path), step.note())
-				continue
-			}
-			if err := list.add(step); err != nil {
-				return err
-			}
+	var steps []importStep
+	for _, c := range slices.Concat(p.write, p.remove) {
+		steps = append(steps, stepOf(c))
+	}
+	for _, c := range p.counters {
+		steps = append(steps, importStep{Path: c.path, Change: "counter", Counter: c.counter})
+	}
+	for _, step := range steps {
+		if !s.JSON {
+			fmt.Fprintf(out, "%s %s%s\n", step.Change, out.text(step.Path), step.note())
+		} else if err := list.add(step); err != nil {
+			return err
 		}
 	}
 	if s.JSON {
@@ -188,6 +220,9 @@ func (p *importPlan) print(s *command.Session) error {
 
 func (p *importPlan) summary(t totals) string {
 	text := fmt.Sprintf("created: %d, overwritten: %d, deleted: %d, unchanged: %d", t.Created, t.Changed, t.Deleted, p.same)
+	if len(p.counters) > 0 {
+		text += fmt.Sprintf(", counters raised: %d", len(p.counters))
+	}
 	if p.extra > 0 {
 		text += fmt.Sprintf(", only on the servers: %d", p.extra)
 	}
@@ -201,7 +236,7 @@ type imported struct {
 }
 
 func (p *importPlan) apply(ctx context.Context, s *command.Session) error {
-	w := &writer{c: s.Client, seen: newProgress(s.Err, "written")}
+	w := &writer{c: s.Client, seen: newProgress(s.Err, "written"), counters: p.counters}
 	var err error
 	for _, changes := range [][]change{p.write, p.remove} {
 		for _, c := range changes {

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"unicode/utf8"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 // exportVersion is the version of the file formats. Later versions of zkctl read older ones.
@@ -22,6 +24,8 @@ type znodeLine struct {
 	Data   *string  `json:"data,omitempty"`
 	Base64 *string  `json:"base64,omitempty"`
 	ACL    []string `json:"acl,omitempty"` // the file's acl if it is missing
+	// Counter is the number of the next sequential child. Without it, the names of the children tell it.
+	Counter int64 `json:"counter,omitempty"`
 }
 
 // An exporter writes a tree into a file.
@@ -51,7 +55,7 @@ func newJSONExporter(w io.Writer, from string) (*jsonExporter, error) {
 }
 
 func (x *jsonExporter) add(e *entry) error {
-	line := znodeLine{Path: &e.path}
+	line := znodeLine{Path: &e.path, Counter: e.counter}
 	if e.data != nil {
 		text := string(e.data)
 		if isText(e.data) {
@@ -92,7 +96,7 @@ type jsonParser struct {
 
 // parseJSON reads a JSON file. Errors have the name of the file and the line.
 func parseJSON(name string, text []byte) ([]*entry, error) {
-	p := &jsonParser{name: name, text: bytes.TrimPrefix(text, []byte("\ufeff"))}
+	p := &jsonParser{name: name, text: textfile.Decode(text)}
 	if !utf8.Valid(p.text) {
 		return nil, p.fail(invalidAt(p.text), errors.New("this is not UTF-8"))
 	}
@@ -192,11 +196,13 @@ func (p *jsonParser) field(key string) (err error) {
 		}
 	case "znodes":
 		return p.znodes()
+	case "path", "data", "base64":
+		err = errNoExport // a znode without the file around it
 	default:
 		err = fmt.Errorf("%q is unknown here; want zkctlExport, from, acl or znodes", key)
 	}
 	if err != nil {
-		return p.fail(at, err)
+		return p.fail(at, explainType(err))
 	}
 	return nil
 }
@@ -232,7 +238,7 @@ func parseZnode(raw []byte) (*entry, error) {
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&z); err != nil {
-		return nil, err
+		return nil, explainType(err)
 	}
 	if z.Path == nil {
 		return nil, errors.New(`the znode has no "path"`)
@@ -253,6 +259,11 @@ func parseZnode(raw []byte) (*entry, error) {
 		}
 		e.data = data
 	}
+	if z.Counter != 0 {
+		if err := e.stateCounter(z.Counter); err != nil {
+			return nil, err
+		}
+	}
 	if z.ACL != nil {
 		acl, err := parseACL(z.ACL)
 		if err != nil {
@@ -261,4 +272,28 @@ func parseZnode(raw []byte) (*entry, error) {
 		e.acl = acl
 	}
 	return e, nil
+}
+
+// explainType replaces the error for a value of the wrong kind, which would name Go's types.
+func explainType(err error) error {
+	var wrong *json.UnmarshalTypeError
+	if !errors.As(err, &wrong) {
+		return err
+	}
+	what, want := "this value", "an object in braces"
+	if wrong.Field != "" {
+		what = fmt.Sprintf("%q", wrong.Field)
+	}
+	switch wrong.Type.Kind() {
+	case reflect.String:
+		want = "text in quotes"
+	case reflect.Int, reflect.Int64:
+		want = "a whole number"
+	case reflect.Slice:
+		want = "a list in brackets"
+	}
+	if wrong.Field == "data" {
+		want += `, such as "{\"size\": 3}"`
+	}
+	return fmt.Errorf("%s must be %s, not a JSON %s", what, want, wrong.Value)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"strings"
 
@@ -25,6 +26,10 @@ type entry struct {
 	at   string       // where it is in a file, such as "a.json:12"
 	// implied is set if a file has only znodes below it. It is created without data if it is missing, and else stays as it is.
 	implied bool
+	// counter is the lowest number that a sequential child of a copy may get; 0 if any will do.
+	counter int64
+	stated  bool // the file has the counter
+	live    bool // it is from a server
 }
 
 // ephemeral reports whether the znode ends with a session.
@@ -44,7 +49,7 @@ type loader struct {
 }
 
 func (l *loader) add(ctx context.Context, z *znode) error {
-	l.batch = append(l.batch, &entry{path: z.path, kids: z.kids, stat: z.stat})
+	l.batch = append(l.batch, &entry{path: z.path, kids: z.kids, stat: z.stat, counter: counterOf(z.stat, z.kids), live: true})
 	if l.data {
 		l.bytes += int(z.stat.DataLength)
 	}
@@ -107,6 +112,15 @@ type source struct {
 	// ephemerals are the znodes that were left out because they end with a session. The list is complete after the last
 	// entry.
 	ephemerals []string
+	// changed counts the znodes that were created or written after the walk had begun.
+	changed int
+}
+
+// warnIfChanged says that the entries may not be one state of the tree.
+func (s *source) warnIfChanged(w io.Writer) {
+	if s.changed > 0 {
+		fmt.Fprintf(w, "warning: %s changed while the tree was read, so the result may mix older and newer data\n", count(s.changed, "znode"))
+	}
 }
 
 // errStop ends a walk early.
@@ -116,9 +130,12 @@ var errStop = errors.New("stop")
 func fromServer(ctx context.Context, c *client.Client, root string, depth int, p *progress) *source {
 	s := new(source)
 	s.entries = func(yield func(*entry, error) bool) {
-		s.ephemerals = nil
+		s.ephemerals, s.changed = nil, 0
+		var begun int64
 		l := &loader{c: c, data: true, acl: true, visit: func(e *entry) error {
-			e.path = within(root, e.path)
+			if e.path = within(root, e.path); e.stat.Mzxid > begun {
+				s.changed++
+			}
 			if !yield(e, nil) {
 				return errStop
 			}
@@ -126,7 +143,9 @@ func fromServer(ctx context.Context, c *client.Client, root string, depth int, p
 		}}
 		system := false
 		err := walk(ctx, c, root, depth, func(z *znode) error {
-			p.add(1)
+			if p.add(1); z.depth == 0 {
+				begun = c.LastZxid()
+			}
 			// The servers create /zookeeper without a transaction. Below a chroot, it is a znode as any other.
 			system = system || root == "/" && z.path == "/zookeeper" && z.stat.Czxid == 0
 			switch {

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -15,12 +16,12 @@ import (
 func moveCommand() command.Command {
 	return command.Command{
 		Name: "mv", Args: "SOURCE DESTINATION", Usage: "move a tree of znodes, also to another ensemble",
-		Help: "A tree of up to 700 KiB moves within an ensemble in one transaction. A larger one, or one that goes to " +
+		Help: "A tree of up to 700 KiB and 1,000 znodes moves within an ensemble in one transaction; each step for a counter counts as a znode. A larger one, or one that goes to " +
 			"another ensemble, is copied and compared; then the source is deleted, unless it was changed meanwhile. " +
 			"Ephemeral znodes cannot be moved: they stay, with their parents. See cp for the rest.\n\n" + placesHelp,
 		Example: "mv /app /app-old",
 		JSON:    []any{transferred{}},
-		Options: []command.Option{forceOption, parentsOption},
+		Options: []command.Option{forceOption, parentsOption, countersOption},
 		MinArgs: 2, MaxArgs: 2,
 		Patient: true,
 		Run:     runMove,
@@ -87,15 +88,13 @@ func (t *transfer) moveAtOnce(ctx context.Context) (bool, error) {
 		if from == nil {
 			return nil
 		}
-		c := changeOf(below(t.dst.path, from.path), old, from)
+		c := t.changeOf(old, from)
 		moved = append(moved, from)
 		total += c.size() + change{path: below(t.src.path, from.path)}.size()
 		if total > maxTransaction || len(moved) > maxOps || c.from != nil && c.acl {
 			return errLarge
 		}
-		if !c.none() {
-			changes = append(changes, c)
-		}
+		changes = append(changes, c)
 		return nil
 	})
 	if errors.Is(err, errLarge) {
@@ -104,15 +103,27 @@ func (t *transfer) moveAtOnce(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	var steps []change
+	znodes := int64(len(moved))
+	for _, s := range shortfalls(changes) {
+		if znodes += s.steps; znodes > maxOps {
+			return false, nil
+		}
+		steps, total = append(steps, change{path: s.path, steps: s.steps}), total+int(s.steps)*stepSize(s.path)
+	}
+	if total > maxTransaction {
+		return false, nil
+	}
 	// The children are created in the same transaction, so the ACLs are the final ones from the start.
 	for _, c := range changes {
-		c.to.kids = nil
+		c.to.kids, c.to.counter = nil, 0
 	}
-	w := &writer{c: t.dst.c, seen: silent, batch: append(changes, deletions(t.src.path, moved, from.ephemerals)...)}
+	changes = slices.DeleteFunc(changes, change.none)
+	w := &writer{c: t.dst.c, seen: silent, batch: slices.Concat(changes, deletions(t.src.path, moved, from.ephemerals), steps)}
 	err = w.flush(ctx)
 	var op *client.Error
-	if errors.Is(err, client.ErrNoAuth) && errors.As(errors.Unwrap(err), &op) && op.Op == "create" {
-		return false, nil // a copied ACL does not permit to create children; copy deals with that
+	if errors.Is(err, client.ErrNoAuth) && errors.As(errors.Unwrap(err), &op) && (op.Op == "create" || path.Base(op.Path) == stepName) {
+		return false, nil // a copied ACL does not permit to create or delete children; copy deals with that
 	}
 	if errors.Is(err, client.ErrMaybeWritten) {
 		return false, fmt.Errorf("%w\nthe tree is either still at %s or complete at %s", err, t.src.typed, t.dst.typed)
@@ -206,7 +217,11 @@ func (t *transfer) rehearseDelete(ctx context.Context) error {
 
 // interrupted adds to an error what exists where, and how to go on.
 func (t *transfer) interrupted(err error, source string) error {
-	return fmt.Errorf("%w\n%s; %s\nto continue: mv --force %s %s", err, t.state(), source, t.src.typed, t.dst.typed)
+	words := []string{"mv", "--force", t.src.typed, t.dst.typed}
+	if t.counters != "" {
+		words = append(words, "--counters", string(t.counters))
+	}
+	return fmt.Errorf("%w\n%s; %s\nto continue: %s", err, t.state(), source, quote.Words(words...))
 }
 
 // verify returns an error if the copy differs from the source.

@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -86,22 +87,32 @@ func inside(path, root string) bool {
 	return root == "/" || path == root || strings.HasPrefix(path, root+"/")
 }
 
+// whole returns the path as the servers know it.
+func (p place) whole() string { return below(cmp.Or(p.c.Chroot(), "/"), p.path) }
+
 // apart returns an error if one place is inside the other, in an ensemble that has two names. The same znode has the same stat.
 func apart(ctx context.Context, src, dst place) error {
-	outer := src.path
-	if inside(src.path, dst.path) {
-		outer = dst.path
-	} else if !inside(dst.path, src.path) {
+	from, to := src.whole(), dst.whole()
+	outer := from
+	if inside(from, to) {
+		outer = to
+	} else if !inside(to, from) {
 		return nil
 	}
-	if src.path == dst.path || src.c == dst.c {
+	if from == to || src.c == dst.c {
 		return nil // a copy onto itself changes nothing, and contains knows the rest
+	}
+	for _, c := range []*client.Client{src.c, dst.c} {
+		if len(c.Chroot()) > len(outer) { // both clients must see the znode
+			outer = c.Chroot()
+		}
 	}
 	var stats [2]client.Stat
 	for i, c := range []*client.Client{src.c, dst.c} {
-		err := c.Sync(ctx, outer)
+		own := within(cmp.Or(c.Chroot(), "/"), outer)
+		err := c.Sync(ctx, own)
 		if err == nil {
-			stats[i], err = c.Stat(ctx, outer)
+			stats[i], err = c.Stat(ctx, own)
 		}
 		if errors.Is(err, client.ErrNoNode) {
 			return nil

@@ -10,10 +10,32 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
+var maxSizeOption = command.Option{Name: "max-size", Value: "SIZE", Usage: "read a file of up to this size (default 1g)"}
+
 // readExport reads an exported tree: a JSON or tar file, also compressed, or the directory into which a tar file was extracted.
-func readExport(stdin io.Reader, name string) ([]*entry, error) {
+func readExport(stdin io.Reader, name string, a command.Args) (list []*entry, err error) {
+	most := int64(limit.Export)
+	if text, ok := a.Options[maxSizeOption.Name]; ok {
+		if most, err = parseSize(text); err != nil {
+			return nil, command.Usagef("--max-size %s: %w", text, err)
+		}
+	}
+	if list, err = readUpTo(stdin, name, most); errors.Is(err, limit.ErrExceeded) {
+		err = fmt.Errorf("%w; --max-size raises it, and zkctl then needs several times as much memory", err)
+	}
+	return list, err
+}
+
+func readUpTo(stdin io.Reader, name string, most int64) ([]*entry, error) {
+	if name == "-" && stdin == nil {
+		return nil, command.Usagef("standard input has the commands; name a file")
+	}
 	var r io.Reader
 	if name == "-" {
 		name, r = "standard input", stdin
@@ -24,23 +46,23 @@ func readExport(stdin io.Reader, name string) ([]*entry, error) {
 		}
 		defer f.Close()
 		if info, err := f.Stat(); err == nil && info.IsDir() {
-			return readDirectory(name)
+			return readDirectory(name, most)
 		}
 		r = f
 	}
-	data, err := io.ReadAll(r)
+	data, err := limit.ReadAll(r, most)
 	if err == nil && bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
-		data, err = unpack(data)
+		data, err = unpack(data, most)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return parseExport(name, data)
+	return parseExport(name, data, most)
 }
 
-func parseExport(name string, data []byte) ([]*entry, error) {
+func parseExport(name string, data []byte, most int64) ([]*entry, error) {
 	if len(data) > 262 && string(data[257:262]) == "ustar" {
-		return parseTar(name, bytes.NewReader(data))
+		return parseTar(name, bytes.NewReader(data), most)
 	}
 	if len(bytes.TrimSpace(data)) == 0 {
 		return nil, fmt.Errorf("%s is empty", name)
@@ -48,17 +70,18 @@ func parseExport(name string, data []byte) ([]*entry, error) {
 	return parseJSON(name, data)
 }
 
-func unpack(data []byte) ([]byte, error) {
+func unpack(data []byte, most int64) ([]byte, error) {
 	r, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
 		return nil, err
 	}
-	return io.ReadAll(r)
+	return limit.ReadAll(r, most)
 }
 
-func readDirectory(root string) ([]*entry, error) {
-	s := &fileSet{name: root}
-	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
+func readDirectory(root string, most int64) ([]*entry, error) {
+	s := &fileSet{name: root, left: most}
+	// With a slash at its end, root may be a symbolic link.
+	err := filepath.WalkDir(strings.TrimSuffix(root, "/")+"/", func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -70,9 +93,12 @@ func readDirectory(root string) ([]*entry, error) {
 		}
 		var data []byte
 		if !d.IsDir() {
-			if data, err = os.ReadFile(name); err != nil {
+			if data, err = limit.ReadFile(name, s.left); errors.Is(err, limit.ErrExceeded) {
+				return fmt.Errorf("%s is %w", root, limit.Exceeded(most))
+			} else if err != nil {
 				return err
 			}
+			s.left -= int64(len(data))
 		}
 		relative, err := filepath.Rel(root, name)
 		if err == nil {
@@ -94,5 +120,5 @@ func hintFile(err error, typed string) error {
 	if _, missing := os.Stat(typed); missing != nil || !strings.HasPrefix(typed, "/") {
 		return err
 	}
-	return errors.Join(err, fmt.Errorf("for the file %s, write /%s", typed, typed))
+	return errors.Join(err, fmt.Errorf("for the file %s, write %s", typed, quote.Word("/"+typed)))
 }

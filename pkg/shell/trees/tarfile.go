@@ -11,7 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 // znodeList is the content of listFile: what files cannot tell about znodes.
@@ -21,6 +23,8 @@ type znodeList struct {
 	ACL     []string            `json:"acl"`    // of all znodes that are not in ACLs
 	ACLs    map[string][]string `json:"acls"`   // by path
 	NoData  []string            `json:"noData"` // znodes whose data is missing, which is not the same as empty
+	// Counters has the numbers of the next sequential children, by path.
+	Counters map[string]int64 `json:"counters,omitempty"`
 }
 
 // tarExporter writes a file for each znode with its data. A znode with children is a directory, and its data is in valueFile.
@@ -40,6 +44,7 @@ type tarDir struct {
 func newTarExporter(w io.Writer, from string) *tarExporter {
 	return &tarExporter{w: tar.NewWriter(w), list: znodeList{
 		Version: exportVersion, From: from, ACL: aclTexts(client.WorldACL()), ACLs: map[string][]string{}, NoData: []string{},
+		Counters: map[string]int64{},
 	}}
 }
 
@@ -49,6 +54,9 @@ func (x *tarExporter) add(e *entry) error {
 	}
 	if e.data == nil {
 		x.list.NoData = append(x.list.NoData, e.path)
+	}
+	if e.counter > 0 {
+		x.list.Counters[e.path] = e.counter
 	}
 	name := ""
 	if e.path != "/" {
@@ -100,6 +108,7 @@ type fileSet struct {
 	files []diskFile
 	root  string // the directory with listFile
 	list  *diskFile
+	left  int64 // bytes that may still be read
 }
 
 type diskFile struct {
@@ -109,8 +118,8 @@ type diskFile struct {
 }
 
 // parseTar reads a tar file, also one that was made by tar or by git archive from the extracted files.
-func parseTar(name string, r io.Reader) ([]*entry, error) {
-	s := &fileSet{name: name}
+func parseTar(name string, r io.Reader, most int64) ([]*entry, error) {
+	s := &fileSet{name: name, left: most}
 	t := tar.NewReader(r)
 	for {
 		h, err := t.Next()
@@ -126,6 +135,9 @@ func parseTar(name string, r io.Reader) ([]*entry, error) {
 		case tar.TypeReg, tar.TypeDir:
 		default:
 			return nil, fmt.Errorf("%s: %s is neither a file nor a directory", name, h.Name)
+		}
+		if s.left -= h.Size; s.left < 0 { // a sparse file is larger than its archive
+			return nil, fmt.Errorf("%s is %w", name, limit.Exceeded(most))
 		}
 		data, err := io.ReadAll(t)
 		if err == nil {
@@ -168,7 +180,7 @@ func (s *fileSet) entries() ([]*entry, error) {
 	for _, f := range s.files {
 		e, err := s.entry(f)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %s: %w", s.name, f.name, err)
+			return nil, fmt.Errorf("%s: %.200s: %w", s.name, f.name, err)
 		}
 		if e == nil {
 			continue
@@ -201,6 +213,9 @@ func (s *fileSet) entry(f diskFile) (*entry, error) {
 		if name, inside = strings.CutPrefix(name, s.root+"/"); !inside {
 			return nil, fmt.Errorf("it is not in %s, the directory with %s", s.root, listFile)
 		}
+	}
+	if err := limit.CheckPath(name); err != nil && len(name) > 4*limit.PathLength { // arrange checks the decoded path
+		return nil, err
 	}
 	parts := strings.Split(name, "/")
 	value := parts[len(parts)-1] == valueFile && !f.dir
@@ -236,10 +251,10 @@ func (s *fileSet) applyList(known map[string]*entry) error {
 		return nil
 	}
 	var list znodeList
-	d := json.NewDecoder(bytes.NewReader(s.list.data))
+	d := json.NewDecoder(bytes.NewReader(textfile.Decode(s.list.data)))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&list); err != nil {
-		return err
+		return explainType(err)
 	}
 	if list.Version != exportVersion {
 		return fmt.Errorf("this is format %d; this zkctl reads format %d", list.Version, exportVersion)
@@ -253,6 +268,16 @@ func (s *fileSet) applyList(known map[string]*entry) error {
 			known[p] = &entry{path: p, at: s.list.name}
 		case e != nil && len(e.data) == 0: // unless the file got data later
 			e.data, e.implied = nil, false
+		}
+	}
+	for p, counter := range list.Counters {
+		if known[p] == nil && p == "/" {
+			known[p] = &entry{path: p, implied: true, at: s.list.name}
+		}
+		if e := known[p]; e != nil { // the file may have been deleted
+			if err := e.stateCounter(counter); err != nil {
+				return err
+			}
 		}
 	}
 	var common []client.ACL

@@ -36,6 +36,7 @@ type change struct {
 	to   *entry // as it will be; nil to delete it
 	// data and acl tell what differs if it exists before and after.
 	data, acl bool
+	steps     int64 // if it is not 0, the change only raises the counter by so much
 }
 
 // changeOf compares a znode with the wanted one. Either may be nil.
@@ -64,7 +65,10 @@ func (c change) size() int {
 
 // restricted reports whether a new znode gets children for which its ACL may not have a permission.
 func (c change) restricted() bool {
-	return c.from == nil && c.to != nil && len(c.to.kids) > 0 && c.to.acl != nil && !hasIdentity(c.to.acl, "world:anyone:c")
+	if c.from != nil || c.to == nil || c.to.acl == nil {
+		return false
+	}
+	return len(c.to.kids) > 0 && !hasIdentity(c.to.acl, "world:anyone:c") || c.to.counter > 0 && !hasIdentity(c.to.acl, "world:anyone:cd")
 }
 
 // totals are the changes that a writer has made.
@@ -87,6 +91,8 @@ type writer struct {
 	size  int
 	world bool     // the client has no identity
 	later []change // ACLs to set at the end; transactions cannot do that
+
+	counters []shortfall // to raise at the end
 }
 
 func (w *writer) add(ctx context.Context, c change) error {
@@ -105,6 +111,8 @@ func (w *writer) ops(batch []change) []client.Op {
 	ops := make([]client.Op, 0, len(batch))
 	for _, c := range batch {
 		switch {
+		case c.steps > 0:
+			ops = stepOps(ops, c.path, c.steps)
 		case c.to == nil:
 			ops = append(ops, client.DeleteOp(c.path, c.from.stat.Version))
 		case c.from == nil:
@@ -125,6 +133,9 @@ func (w *writer) firstACL(c change) []client.ACL {
 		return c.to.acl
 	}
 	own := client.ACL{Perms: client.PermCreate | client.PermAdmin, ID: client.ID{Scheme: "auth"}}
+	if c.to.counter > 0 {
+		own.Perms |= client.PermDelete
+	}
 	if w.world {
 		own.ID = client.ID{Scheme: "world", ID: "anyone"}
 	}
@@ -198,6 +209,7 @@ func (w *writer) count(batch []change) {
 	w.seen.add(len(batch))
 	for _, c := range batch {
 		switch {
+		case c.steps > 0:
 		case c.to == nil:
 			w.done.Deleted++
 		case c.from == nil:
@@ -211,11 +223,14 @@ func (w *writer) count(batch []change) {
 	}
 }
 
-// finish makes the changes that wait, and sets the ACLs. It sets them also after an error and when ctx has ended: the znodes
-// must not stay open to others.
+// finish makes the changes that wait, and sets the counters and ACLs. It sets the ACLs also after an error and when ctx has
+// ended: the znodes must not stay open to others.
 func (w *writer) finish(ctx context.Context, err error) error {
 	if err == nil {
 		err = w.flush(ctx)
+	}
+	if err == nil {
+		err = w.raiseCounters(ctx)
 	}
 	ctx, cancel := soon(context.WithoutCancel(ctx))
 	defer cancel()
