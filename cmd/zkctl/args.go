@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -33,6 +34,50 @@ func flagsFirst(commands []*cli.Command, args []string) []string {
 	}
 	flags, rest := splitFlags(command.Flags, args[at:])
 	return slices.Concat(args[:at], flags, rest)
+}
+
+// namesFirst moves flags that precede the name of a command behind it: "zkctl znode --servers zk1 ls /" works too.
+func namesFirst(commands []*cli.Command, args []string) []string {
+	if len(args) < 2 || args[len(args)-1] == completionFlag {
+		return args
+	}
+	names, rest := args[:1:1], args[1:]
+	var flags []string
+	for len(commands) > 0 && len(rest) > 0 {
+		if c := find(commands, rest[0]); c != nil {
+			names, rest, commands = append(names, rest[0]), rest[1:], c.Subcommands
+			continue
+		}
+		name, _, hasValue := strings.Cut(strings.TrimLeft(rest[0], "-"), "=")
+		known := flagsBelow(commands)
+		if name = flagName(known, name); !strings.HasPrefix(rest[0], "-") || !hasFlag(known, name) {
+			return args
+		}
+		n := 1
+		if takes, optional := valueOf(known, name); takes && !optional && !hasValue && len(rest) > 1 {
+			n = 2
+		}
+		flags, rest = append(flags, rest[:n]...), rest[n:]
+	}
+	if len(commands) > 0 {
+		return args
+	}
+	return slices.Concat(names, flags, rest)
+}
+
+func flagsBelow(commands []*cli.Command) (flags []cli.Flag) {
+	for _, c := range commands {
+		flags = slices.Concat(flags, c.Flags, flagsBelow(c.Subcommands))
+	}
+	return flags
+}
+
+// flagName returns "servers" for the -server of zkCli.sh, and any other name as it is.
+func flagName(known []cli.Flag, name string) string {
+	if name == "server" && !hasFlag(known, name) && hasFlag(known, "servers") {
+		return "servers"
+	}
+	return name
 }
 
 // commandUsage is at the end of the ArgsUsage of commands that run another command.
@@ -87,7 +132,7 @@ func splitFlags(known []cli.Flag, args []string) (flags, rest []string) {
 		if a == "--" {
 			return append(flags, "--"), append(rest, args[i+1:]...)
 		}
-		if !strings.HasPrefix(a, "-") || a == "-" {
+		if !strings.HasPrefix(a, "-") || a == "-" || isNegativeNumber(a) {
 			rest = append(rest, a)
 			continue
 		}
@@ -96,6 +141,9 @@ func splitFlags(known []cli.Flag, args []string) (flags, rest []string) {
 			continue
 		}
 		name, _, hasValue := strings.Cut(strings.TrimLeft(a, "-"), "=")
+		if own := flagName(known, name); own != name {
+			a, name = strings.Replace(a, name, own, 1), own
+		}
 		takes, optional := valueOf(known, name)
 		switch {
 		case hasValue || !takes || i+1 == len(args):
@@ -110,7 +158,16 @@ func splitFlags(known []cli.Flag, args []string) (flags, rest []string) {
 			flags = append(flags, a)
 		}
 	}
+	if len(rest) > 0 && isNegativeNumber(rest[0]) {
+		flags = append(flags, "--")
+	}
 	return flags, rest
+}
+
+// isNegativeNumber reports whether an argument such as -1 is a number. No flag starts with a digit.
+func isNegativeNumber(a string) bool {
+	_, err := strconv.ParseFloat(a, 64)
+	return err == nil && len(a) > 1 && a[0] == '-' && a[1] >= '0' && a[1] <= '9'
 }
 
 func hasFlag(known []cli.Flag, name string) bool {

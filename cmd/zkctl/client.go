@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -56,7 +57,10 @@ func (f *clientFlags) config(env environment) (client.Config, error) {
 	if err != nil {
 		return client.Config{}, err
 	}
-	cfg := client.Config{Chroot: f.chroot}
+	cfg := client.Config{Chroot: cmp.Or(f.chroot, f.targets.chroot())}
+	if own := f.targets.chroot(); own != "" && own != cfg.Chroot {
+		return client.Config{}, usagef("--servers ends with %s, but --chroot is %s; give only one", own, f.chroot)
+	}
 	if creds.Scheme != "" {
 		cfg.Auth = []client.Auth{{Scheme: creds.Scheme, Data: creds.Secret}}
 	}
@@ -95,6 +99,7 @@ func clientStatus(err error) error {
 		err    error
 		status int
 	}{
+		{client.ErrTooLarge, exitFailed},
 		{client.ErrNoNode, exitNotFound},
 		{client.ErrNoAuth, exitNoPermission},
 		{client.ErrAuthFailed, exitNoPermission},

@@ -64,7 +64,7 @@ func pingCommand(env environment) *cli.Command {
 			o.auth.authFlag()),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("ping takes no argument; name servers with --servers %s", strings.Join(c.Args().Slice(), ","))
+				return usagef("ping takes no argument; name servers with --servers %s", shellWords([]string{strings.Join(c.Args().Slice(), ",")}))
 			}
 			if o.path == "" {
 				return usagef("--path is empty; / is the default")
@@ -88,7 +88,7 @@ func (o *pingOptions) run(ctx context.Context) error {
 	}
 	reports, errs := make([]pingReport, len(targets)), make([]error, len(targets))
 	each(targets, func(i int, t target) {
-		p := install.Ping{TLS: t.tls, Credentials: credentials, Parent: o.path, Count: o.count, Timeout: o.targets.timeout}
+		p := install.Ping{TLS: t.tls, Credentials: credentials, Parent: o.targets.whole(o.path), Count: o.count, Timeout: o.targets.timeout}
 		times, err := p.Run(ctx, t.address)
 		reports[i] = pingReport{Server: t.name, Address: t.address}
 		if err != nil {

@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 // reconfigOptions are the flags of reconfig.
@@ -64,11 +65,11 @@ func (o *reconfigOptions) credentials() (install.Credentials, error) {
 	if o.authFile == "" {
 		return install.Credentials{}, nil
 	}
-	text, err := os.ReadFile(o.authFile)
+	text, err := limit.ReadFile(o.authFile, limit.Data)
 	if err != nil {
 		return install.Credentials{}, &problem.Problem{Op: "read credentials", Err: err}
 	}
-	scheme, secret, ok := strings.Cut(strings.TrimRight(string(text), "\r\n"), ":")
+	scheme, secret, ok := strings.Cut(strings.TrimRight(string(textfile.Decode(text)), "\r\n"), ":")
 	if !ok || scheme == "" || strings.ContainsAny(scheme, " \n\t") {
 		return install.Credentials{}, &problem.Problem{Op: "read credentials", Err: fmt.Errorf("%s has no scheme and credentials", o.authFile),
 			Do: "write one line such as digest:super:PASSWORD"}

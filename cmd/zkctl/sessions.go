@@ -85,6 +85,7 @@ func (o *sessionsOptions) run(ctx context.Context) error {
 	if err := errors.Join(checkPath("--path", o.path), o.checkKill()); err != nil {
 		return err
 	}
+	o.path = o.targets.whole(o.path)
 	servers, err := o.servers()
 	if err != nil {
 		return err

@@ -18,22 +18,35 @@ func shellCommand(env environment) *cli.Command {
 	keepGoing := false
 	return &cli.Command{
 		Name: "shell", Category: groupUse, Usage: "a shell for znodes, with the commands of zkCli.sh",
+		ArgsUsage: "[HOST:PORT,...] [COMMAND...]",
 		Description: "Type help for the commands. Tab completes them, their options and paths. Ctrl-C ends a command, Ctrl-D the shell.\n\n" +
-			"zkctl shell < FILE runs the commands of a file. It stops at the first that fails, and has its exit status.\n\n" +
+			"zkctl shell < FILE runs the commands of a file. It stops at the first that fails, and has its exit status. " +
+			"With a command as arguments, it runs only that one; write -- before a command with options.\n\n" +
 			"Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "keep-going", Aliases: []string{"k"}, Usage: "in a file: report failures and go on", Destination: &keepGoing},
 		}, f.flags()...),
 		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return usagef("shell takes no arguments; zkctl znode %s runs one command", shellWords(c.Args().Slice()))
+			words := c.Args().Slice()
+			if len(words) > 0 && f.targets.servers.Value() == nil && f.targets.inventories.Value() == nil && namesServers(words[0]) {
+				if err := f.targets.servers.Set(words[0]); err != nil {
+					return err
+				}
+				words = words[1:]
 			}
-			return runShell(c.Context, env, f, keepGoing)
+			return runShell(c.Context, env, f, keepGoing, words)
 		},
 	}
 }
 
-func runShell(ctx context.Context, env environment, f *clientFlags, keepGoing bool) error {
+// namesServers reports whether the first argument of zkctl shell is a connect string, as for Kafka's zookeeper-shell.sh. A
+// single name without a dot or a port is taken for a command.
+func namesServers(arg string) bool {
+	hosts, _, _ := strings.Cut(arg, "/")
+	return hosts == "localhost" || strings.ContainsAny(hosts, ":,.")
+}
+
+func runShell(ctx context.Context, env environment, f *clientFlags, keepGoing bool, words []string) error {
 	// Mistakes in the flags are reported at once, although the session opens in the background.
 	own, err := f.config(env)
 	if err != nil {
@@ -48,6 +61,9 @@ func runShell(ctx context.Context, env environment, f *clientFlags, keepGoing bo
 		Open: func(ctx context.Context, servers string, onState func(client.State)) (*client.Client, error) {
 			return f.another(ctx, env, servers, onState)
 		},
+	}
+	if len(words) > 0 {
+		return znodeError(shell.RunCommand(ctx, cfg, words))
 	}
 	if env.stdin != nil && term.IsTerminal(int(env.stdin.Fd())) && cfg.Terminal {
 		return shell.Interactive(context.WithoutCancel(ctx), cfg) // Ctrl-C ends only a command

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -111,11 +112,48 @@ func (f *targetFlags) targets(env environment) (ensemble string, targets []targe
 	return "", targets, f.tls.apply(targets)
 }
 
+// splitChroot separates the addresses in connect strings, such as zk1:2181,zk2:2181/kafka, from the path at their end. The path
+// may be repeated after each address.
+func splitChroot(lists []string) (addresses []string, chroot string, err error) {
+	for s := range strings.SplitSeq(strings.Join(lists, ","), ",") {
+		address, path, _ := strings.Cut(strings.TrimSpace(s), "/")
+		if path = strings.TrimRight("/"+path, "/"); path != "" {
+			if address == "" || client.CheckPath(path) != nil {
+				return nil, "", usagef("--servers %s: not host:port or host:port/path", s)
+			}
+			if chroot != "" && chroot != path {
+				return nil, "", usagef("--servers has the paths %s and %s; write one at the end, as in zk1:2181,zk2:2181/kafka", chroot, path)
+			}
+			chroot = path
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses, chroot, nil
+}
+
+// chroot returns the path at the end of --servers, or "". It matters only to commands that name znodes.
+func (f *targetFlags) chroot() string {
+	_, chroot, _ := splitChroot(f.servers.Value()) // targets reports the error
+	return chroot
+}
+
+// whole returns a znode of the command line as the servers know it. "" stays empty.
+func (f *targetFlags) whole(znode string) string {
+	if znode == "" || f.chroot() == "" {
+		return znode
+	}
+	return strings.TrimSuffix(f.chroot()+znode, "/")
+}
+
 // parseServers reads host:port,... as often as it was given.
 func parseServers(lists []string) ([]target, error) {
+	addresses, _, err := splitChroot(lists)
+	if err != nil {
+		return nil, err
+	}
 	var out []target
 	seen := map[string]bool{}
-	for _, s := range strings.Split(strings.Join(lists, ","), ",") {
+	for _, s := range addresses {
 		if s = strings.TrimSpace(s); s == "" {
 			continue
 		}

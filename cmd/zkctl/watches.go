@@ -50,7 +50,7 @@ func watchesCommand(env environment) *cli.Command {
 			if err := checkPath("watches", c.Args().First()); err != nil {
 				return err
 			}
-			return o.run(c.Context, c.Args().First())
+			return o.run(c.Context, o.targets.whole(c.Args().First()))
 		},
 	}
 }
