@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/guard"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -45,12 +48,12 @@ func (e exitError) Error() string { return fmt.Sprintf("exit status %d", int(e))
 
 // run is the whole program: it returns the exit status.
 func run(ctx context.Context, args []string, env environment) int {
-	if len(args) == 2 && args[1] == guardCommand {
-		return runGuard(env.stdin)
+	if len(args) == 3 && args[1] == guard.Argument {
+		return guard.Main(args[2])
 	}
 	app := newApp(env)
 	ctx = withInvocation(ctx, args)
-	args, command := splitCommand(app.Commands, args)
+	args, command := splitCommand(app.Commands, namesFirst(app.Commands, args))
 	err := app.RunContext(withCommand(ctx, command), flagsFirst(app.Commands, args))
 	var code exitError
 	var by signaled
@@ -150,7 +153,7 @@ func prepare(path string, c *cli.Command) {
 	action := c.Action
 	c.Action = func(ctx *cli.Context) error {
 		for _, a := range ctx.Args().Slice() {
-			if strings.HasPrefix(a, "-") && a != "-" {
+			if strings.HasPrefix(a, "-") && a != "-" && !takesData(path) {
 				return usagef("%s: flag %s is after an argument: put flags first", ctx.Command.FullName(), a)
 			}
 		}
@@ -159,13 +162,39 @@ func prepare(path string, c *cli.Command) {
 	}
 }
 
+// takesData reports whether the arguments of a command may start with a dash, as the data of a znode may.
+func takesData(path string) bool {
+	return strings.HasPrefix(path, "zkctl znode ") || path == "zkctl shell"
+}
+
+// badValue matches the error of package flag for a value that is no number or duration.
+var badValue = regexp.MustCompile(`^invalid value "(.*)" for flag -(\S+): parse error$`)
+
+// explainValue returns a better error for a duration that cannot be read.
+func explainValue(c *cli.Context, err error) error {
+	m := badValue.FindStringSubmatch(err.Error())
+	if m == nil || c.Command == nil {
+		return err
+	}
+	for _, f := range c.Command.Flags {
+		if _, ok := f.(*cli.DurationFlag); !ok || !slices.Contains(f.Names(), m[2]) {
+			continue
+		}
+		if isDuration(m[1] + "s") {
+			return fmt.Errorf("--%s %s: a time needs a unit, as in %[2]ss or %[2]sms", m[2], m[1])
+		}
+		return fmt.Errorf("--%s %s: not a time such as 500ms, 5s, 10m or 24h", m[2], m[1])
+	}
+	return err
+}
+
 func onUsageError(c *cli.Context, err error, _ bool) error {
 	if name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -"); unknown {
 		if s := similarFlag(c, name); s != "" {
 			err = fmt.Errorf("%w; did you mean --%s?", err, s)
 		}
 	}
-	return usageError{fmt.Errorf("%w (see %s --help)", err, commandPath(c))}
+	return usageError{fmt.Errorf("%w (see %s --help)", explainValue(c, err), commandPath(c))}
 }
 
 // similarFlag returns the long flag of the command that is most similar to name, or "".

@@ -58,17 +58,12 @@ func electCommand(env environment) *cli.Command {
 const againPause = time.Second
 
 func (o *electOptions) runCommand(ctx context.Context, path string, argv []string) error {
-	s, err := newSupervisor(argv)
+	s, err := newSupervisor(o.env, argv)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	g, err := startGuard()
-	if err != nil {
-		return err
-	}
-	defer g.close()
-	request := recipes.Options{Data: newHolder(argv).data(), Renewed: g.renew}
+	request := recipes.Options{Data: newHolder(argv).data(), Renewed: s.renew}
 	for again := false; ; again = true {
 		c, hold, err := s.acquire(ctx, 0, func(ctx context.Context, later bool) (*client.Client, error) {
 			return reopen(ctx, o.env, &o.client, o.timeout, again || later)
@@ -76,10 +71,11 @@ func (o *electOptions) runCommand(ctx context.Context, path string, argv []strin
 			return recipes.Lead(ctx, c, path, request)
 		})
 		if err != nil {
-			return clientStatus(err)
+			return lockFailed(path, err)
 		}
+		warnOfUnknown(ctx, o.env, c, path)
 		notifySystemd(o.env, sd.SdNotifyReady)
-		status, err := s.run(hold, g, "ZKCTL_LOCK_TOKEN="+strconv.FormatInt(hold.Token(), 10), "ZKCTL_LOCK_PATH="+path)
+		status, err := s.run(hold, "ZKCTL_LOCK_TOKEN="+strconv.FormatInt(hold.Token(), 10), "ZKCTL_LOCK_PATH="+path)
 		closeClient(o.env, c)
 		var lost lostError
 		var by signaled

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/user"
 	"strconv"
@@ -16,6 +14,8 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/recipes"
@@ -85,7 +85,8 @@ func lockCommand(env environment) *cli.Command {
 		ArgsUsage: "ls PATH | PATH " + commandUsage,
 		Description: "Exits with the status of the command, or 128 plus the number of the signal that ended it. The own statuses are 8 if the lock is taken " +
 			"(with --try or --wait), 9 if the lock was lost and the command ended, 126 and 127 if the command cannot be run, and those of zkctl --help.\n\n" +
-			"The command gets SIGTERM when no quorum has answered for two thirds of the session timeout, and SIGKILL before another client can get the lock. " +
+			"The command and all its descendants get SIGTERM when no quorum has answered for two thirds of the session timeout, " +
+			"and SIGKILL before another client can get the lock. Descendants also end when the command does. " +
 			"In its environment, ZKCTL_LOCK_TOKEN is a number that is greater for each later holder.\n\n" +
 			"Locks exclude those of Curator and kazoo at the same path.\n\n" +
 			"lock ls shows who holds the lock and who waits for it.",
@@ -128,11 +129,11 @@ func commandPathArgument(c *cli.Context, what string) (string, error) {
 	path, argv := c.Args().First(), commandOf(c.Context)
 	switch {
 	case c.NArg() > 1:
-		return "", usagef("%s: write -- before the command: zkctl %s %s -- %s", what, what, path, shellWords(c.Args().Tail()))
+		return "", usagef("%s: write -- before the command: zkctl %s %s -- %s", what, what, quote.Word(path), shellWords(c.Args().Tail()))
 	case path == "":
 		return "", usagef("%s: name the path of a znode and a command: zkctl %s /path -- COMMAND", what, what)
 	case len(argv) == 0:
-		return "", usagef("%s %s: name a command: zkctl %s %s -- COMMAND", what, path, what, path)
+		return "", usagef("%s %s: name a command: zkctl %s %s -- COMMAND", what, path, what, quote.Word(path))
 	}
 	return path, checkNode(what, path)
 }
@@ -142,21 +143,19 @@ func checkNode(what, path string) error {
 	if err := client.CheckPath(path); err != nil || path == "/" {
 		return usagef("%s %s: the path of a znode, like /jobs/backup", what, path)
 	}
+	if err := limit.CheckPath(path); err != nil {
+		return usagef("%s: %w", what, err)
+	}
 	return nil
 }
 
 func (o *lockOptions) runCommand(ctx context.Context, path string, argv []string) error {
-	s, err := newSupervisor(argv)
+	s, err := newSupervisor(o.env, argv)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	g, err := startGuard()
-	if err != nil {
-		return err
-	}
-	defer g.close()
-	request := recipes.Options{Data: newHolder(argv).data(), Try: o.try || o.skip, Renewed: g.renew}
+	request := recipes.Options{Data: newHolder(argv).data(), Try: o.try || o.skip, Renewed: s.renew}
 	c, hold, err := s.acquire(ctx, o.wait, func(ctx context.Context, again bool) (*client.Client, error) {
 		return reopen(ctx, o.env, &o.client, o.timeout, again)
 	}, func(ctx context.Context, c *client.Client) (*recipes.Hold, error) {
@@ -175,9 +174,10 @@ func (o *lockOptions) runCommand(ctx context.Context, path string, argv []string
 		return lockFailed(path, err)
 	}
 	defer closeClient(o.env, c)
+	warnOfUnknown(ctx, o.env, c, path)
 	free := time.Now().Add(o.atLeast)
 	notifySystemd(o.env, sd.SdNotifyReady)
-	status, err := s.run(hold, g, "ZKCTL_LOCK_TOKEN="+strconv.FormatInt(hold.Token(), 10), "ZKCTL_LOCK_PATH="+path)
+	status, err := s.run(hold, "ZKCTL_LOCK_TOKEN="+strconv.FormatInt(hold.Token(), 10), "ZKCTL_LOCK_PATH="+path)
 	notifySystemd(o.env, sd.SdNotifyStopping)
 	if rest := time.Until(free); err == nil && rest > 0 {
 		err = s.wait(context.WithoutCancel(ctx), pause(rest))
@@ -202,7 +202,10 @@ func finished(what string, status int, err error) error {
 // lockFailed selects the exit status for a lock that was not acquired.
 func lockFailed(path string, err error) error {
 	if errors.Is(err, recipes.ErrTaken) || errors.Is(err, errWaited) {
-		return statusError{&problem.Problem{Err: fmt.Errorf("lock %s: %w", path, err), Do: "zkctl lock ls " + path + " shows who holds it"}, exitTaken}
+		return statusError{&problem.Problem{Err: fmt.Errorf("lock %s: %w", path, err), Do: "zkctl lock ls " + quote.Word(path) + " shows who holds it"}, exitTaken}
+	}
+	if errors.Is(err, recipes.ErrNumbersUsedUp) {
+		return &problem.Problem{Err: err, Do: "use another path, or delete that znode while nobody holds the lock; tokens keep growing"}
 	}
 	return clientStatus(err)
 }
@@ -297,84 +300,4 @@ func closeClient(env environment, c *client.Client) {
 	if err := c.Close(); err != nil {
 		fmt.Fprintf(env.stderr, "zkctl: %v; what it held is free after the session timeout\n", err)
 	}
-}
-
-// queueReport is an element of what lock ls and elect who print with -o json and -o yaml, a list in the order in which the requests get
-// the lock.
-type queueReport struct {
-	Holds   bool   `json:"holds"`
-	Shared  bool   `json:"shared"`
-	Ahead   int    `json:"ahead"` // requests that must end before this one gets the lock
-	Host    string `json:"host,omitempty"`
-	PID     int    `json:"pid,omitempty"`
-	User    string `json:"user,omitempty"`
-	Command string `json:"command,omitempty"`
-	// Data is what another client has written, such as the identifier of a kazoo lock.
-	Data    string    `json:"data,omitempty"`
-	Since   time.Time `json:"since"` // when it asked for the lock, by the clock of the leader
-	Session string    `json:"session"`
-	Znode   string    `json:"znode"`
-	Token   int64     `json:"token"`
-}
-
-// showQueue prints who holds a lock and who waits for it.
-func showQueue(c *cli.Context, what string, f *clientFlags, env environment, format output) error {
-	if len(commandOf(c.Context)) > 0 || c.NArg() != 2 {
-		return usagef("%s takes one path", what)
-	}
-	path := c.Args().Get(1)
-	if err := checkNode(what, path); err != nil {
-		return err
-	}
-	session, err := f.open(c.Context, env, 0, nil)
-	if err != nil {
-		return clientStatus(err)
-	}
-	defer session.Close()
-	ctx, cancel := context.WithTimeout(c.Context, f.targets.timeout)
-	defer cancel()
-	list, err := recipes.Queue(ctx, session, path)
-	if err != nil {
-		return clientStatus(err)
-	}
-	out := make([]queueReport, len(list))
-	for i, r := range list {
-		out[i] = newQueueReport(r)
-	}
-	return format.print(env.stdout, out, func(w io.Writer) error { return printQueue(w, env.screen(), out) })
-}
-
-func newQueueReport(r recipes.Request) queueReport {
-	out := queueReport{Holds: r.Ahead == 0, Shared: r.Shared, Ahead: r.Ahead, Since: r.Since.UTC(), Session: fmt.Sprintf("0x%x", r.Session), Znode: r.Node, Token: r.Token}
-	var h holder
-	if json.Unmarshal(r.Data, &h) == nil && h.Host != "" {
-		out.Host, out.PID, out.User, out.Command = h.Host, h.PID, h.User, h.Command
-	} else {
-		out.Data = string(r.Data)
-	}
-	return out
-}
-
-func printQueue(w io.Writer, to screen, list []queueReport) error {
-	if len(list) == 0 {
-		_, err := fmt.Fprintln(w, "free")
-		return err
-	}
-	t := &table{columns: []column{{title: "STATE"}, {title: "SINCE", right: true}, {title: "HOST"}, {title: "PID", right: true}, {title: "USER", drop: 1}, {title: "COMMAND"}}}
-	for _, r := range list {
-		state, tone := fmt.Sprintf("waits for %d", r.Ahead), toneNone
-		if r.Holds {
-			state, tone = "holds", toneGood
-		}
-		if r.Shared {
-			state += ", shared"
-		}
-		pid := ""
-		if r.PID != 0 {
-			pid = strconv.Itoa(r.PID)
-		}
-		t.add(tone, state, age(r.Since), plainText(r.Host), pid, plainText(r.User), plainText(cmp.Or(r.Command, r.Data)))
-	}
-	_, err := t.write(w, to)
-	return err
 }

@@ -26,7 +26,7 @@ import (
 
 // TestMain makes the test binary usable as zkctl in the scripts.
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"zkctl": main})
+	testscript.Main(m, map[string]func(){"zkctl": main, "lock-guard": main})
 }
 
 // TestScripts runs the scripts in testdata/script, each in its own directory. In addition to the

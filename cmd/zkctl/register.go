@@ -4,19 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/guard"
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
-	"github.com/zkctl/zkctl/pkg/recipes/process"
 )
 
 type registerOptions struct {
@@ -49,7 +49,7 @@ func registerCommand(env environment) *cli.Command {
 			path, argv := c.Args().First(), commandOf(c.Context)
 			switch {
 			case c.NArg() > 1:
-				return usagef("register: write -- before the command: zkctl register %s -- %s", path, shellWords(c.Args().Tail()))
+				return usagef("register: write -- before the command: zkctl register %s -- %s", quote.Word(path), shellWords(c.Args().Tail()))
 			case path == "":
 				return usagef("register: name the path of the list: zkctl register /services/web --data ADDRESS")
 			case argv != nil && len(argv) == 0:
@@ -76,7 +76,7 @@ func registerCommand(env environment) *cli.Command {
 }
 
 func (o *registerOptions) runCommand(ctx context.Context, path string, argv []string) error {
-	s, err := newSupervisor(argv)
+	s, err := newSupervisor(o.env, argv)
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (o *registerOptions) runCommand(ctx context.Context, path string, argv []st
 	} else {
 		go keep()
 		var status int
-		status, err = s.run(nil, nil)
+		status, err = s.run(nil)
 		err = finished("", status, err)
 	}
 	notifySystemd(o.env, sd.SdNotifyStopping)
@@ -152,17 +152,7 @@ func (o *registerOptions) keep(ctx context.Context, entry recipes.Registration, 
 
 // healthy runs the check.
 func (o *registerOptions) healthy(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, o.every)
-	defer cancel()
-	check := exec.CommandContext(ctx, "/bin/sh", "-c", o.check)
-	check.SysProcAttr = process.EndsWithParent()
-	check.SysProcAttr.Setpgid = true
-	check.Cancel = func() error { return syscall.Kill(-check.Process.Pid, syscall.SIGKILL) }
-	check.WaitDelay = time.Second
-	out, err := check.CombinedOutput()
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("no result in %v", o.every)
-	}
+	out, err := o.runCheck(ctx)
 	if err == nil {
 		return nil
 	}
@@ -171,6 +161,45 @@ func (o *registerOptions) healthy(ctx context.Context) error {
 		line = ": " + line
 	}
 	return fmt.Errorf("the check failed: %w%s", err, line)
+}
+
+// runCheck runs the check and returns the start of its output. None of its processes stays.
+func (o *registerOptions) runCheck(ctx context.Context) ([]byte, error) {
+	in, err := os.Open(os.DevNull)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	check, err := guard.Start(guard.Command{Path: "/bin/sh", Args: []string{"sh", "-c", o.check}, Env: os.Environ(), Files: []*os.File{in, w, w}})
+	if err := errors.Join(err, w.Close()); err != nil {
+		return nil, err
+	}
+	output := make(chan []byte, 1)
+	go func() {
+		start, _ := io.ReadAll(io.LimitReader(r, 1000))
+		_, _ = io.Copy(io.Discard, r)
+		output <- start
+	}()
+	select {
+	case status := <-check.Ended:
+		if status.Signaled() {
+			err = fmt.Errorf("signal: %v", status.Signal())
+		} else if status.ExitStatus() != 0 {
+			err = exitError(status.ExitStatus())
+		}
+	case <-time.After(o.every):
+		err = fmt.Errorf("no result in %v", o.every)
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	}
+	check.Kill()
+	_ = r.SetReadDeadline(time.Now().Add(time.Second)) // a process of another user may keep the pipe
+	return <-output, err
 }
 
 // registrationState tells the user and systemd about the entry.

@@ -5,17 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
 	"os/signal"
-	"runtime"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/zkctl/zkctl/internal/guard"
 	"github.com/zkctl/zkctl/pkg/recipes"
 	"github.com/zkctl/zkctl/pkg/recipes/process"
 )
@@ -33,14 +36,16 @@ type supervisor struct {
 	argv    []string
 	signals chan os.Signal
 	ending  syscall.Signal // the last signal that asked the command to end; 0 if there was none
+	stderr  io.Writer
+	running atomic.Pointer[guard.Process]
 }
 
 // endings are the signals that end zkctl while no command runs.
 var endings = []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT}
 
 // newSupervisor finds the program of a command. argv can be empty if there is no command.
-func newSupervisor(argv []string) (*supervisor, error) {
-	s := &supervisor{argv: argv, signals: make(chan os.Signal, 16)}
+func newSupervisor(env environment, argv []string) (*supervisor, error) {
+	s := &supervisor{argv: argv, stderr: env.stderr, signals: make(chan os.Signal, 16)}
 	if len(argv) > 0 {
 		program, err := exec.LookPath(argv[0])
 		if errors.Is(err, fs.ErrPermission) {
@@ -107,63 +112,59 @@ func (s *supervisor) wait(ctx context.Context, do func(context.Context) error) e
 	return err
 }
 
-// child is a running command. It is the leader of its own process group.
-type child struct {
-	pid     int
-	stopped chan syscall.Signal
-	ended   chan syscall.WaitStatus
-}
+// guardMargin is how long before the end of the session the guard kills the command.
+const guardMargin = 100 * time.Millisecond
 
 // start runs the command with additional variables in its environment.
-func (s *supervisor) start(environment []string, t *terminal) (*child, error) {
-	attr := &os.ProcAttr{Env: append(os.Environ(), environment...), Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Sys: process.EndsWithParent()}
-	attr.Sys.Setpgid = true
-	if t.handed {
-		attr.Sys.Foreground, attr.Sys.Ctty = true, int(t.file.Fd())
+func (s *supervisor) start(hold *recipes.Hold, environment []string, t *terminal) (*guard.Process, error) {
+	command := guard.Command{Path: s.program, Args: s.argv, Env: withVariables(environment), Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Foreground: t.handed}
+	if hold != nil {
+		command.Deadline = hold.Until().Add(-guardMargin)
 	}
-	c := &child{stopped: make(chan syscall.Signal, 1), ended: make(chan syscall.WaitStatus, 1)}
-	started := make(chan error)
-	go func() {
-		// The kernel takes the end of this thread for the end of the parent.
-		runtime.LockOSThread()
-		p, err := os.StartProcess(s.program, s.argv, attr)
-		if err == nil {
-			c.pid = p.Pid
-			_ = p.Release() // wait reports a stopped command, too
-		}
-		started <- err
-		if err == nil {
-			c.wait()
-		}
-	}()
-	if err := <-started; err != nil {
+	c, err := guard.Start(command)
+	switch {
+	case errors.Is(err, syscall.ETIMEDOUT) && hold != nil:
+		return nil, lostError{cmp.Or(hold.Err(), recipes.ErrInDanger)}
+	case err != nil:
+		t.take()
 		return nil, statusError{fmt.Errorf("run %s: %w", s.argv[0], err), exitNotExecutable}
+	}
+	if s.running.Store(c); hold != nil {
+		s.renew(hold.Until())
 	}
 	return c, nil
 }
 
-func (c *child) wait() {
-	for {
-		var status syscall.WaitStatus
-		_, err := syscall.Wait4(c.pid, &status, syscall.WUNTRACED, nil)
-		switch {
-		case errors.Is(err, syscall.EINTR):
-		case err == nil && status.Stopped():
-			c.stopped <- status.StopSignal()
-		default:
-			c.ended <- status
-			return
-		}
+// withVariables returns the environment of this process with other values for some variables. Those of an outer zkctl lock
+// must not stay in the list, because programs differ in which of two values they use.
+func withVariables(variables []string) []string {
+	return (&exec.Cmd{Env: append(os.Environ(), variables...)}).Environ()
+}
+
+// renew is called with the time until which the session exists.
+func (s *supervisor) renew(until time.Time) {
+	if c := s.running.Load(); c != nil {
+		c.SetDeadline(until.Add(-guardMargin))
 	}
 }
 
-// signal sends a signal to all processes of the command.
-func (c *child) signal(sig os.Signal) { _ = syscall.Kill(-c.pid, sig.(syscall.Signal)) }
+// terminate asks all processes of the command to end. Stopped ones must continue for that.
+func terminate(c *guard.Process) {
+	c.SignalAll(syscall.SIGTERM)
+	c.SignalAll(syscall.SIGCONT)
+}
 
-// terminate asks the command to end. A stopped one must continue for that.
-func (c *child) terminate(sig os.Signal) {
-	c.signal(sig)
-	c.signal(syscall.SIGCONT)
+// kill kills all processes of the command, and reports those that go on.
+func (s *supervisor) kill(c *guard.Process) {
+	c.Kill()
+	select {
+	case <-c.Gone:
+	case <-time.After(2 * time.Second):
+		if left := c.Left(); len(left) > 0 {
+			fmt.Fprintf(s.stderr, "zkctl: waiting for processes of the command that SIGKILL has not ended: %s; they may belong to another user, as with sudo\n",
+				strings.Trim(fmt.Sprint(left), "[]"))
+		}
+	}
 }
 
 // passed are the signals that go on to the command, in addition to endings.
@@ -171,17 +172,16 @@ var passed = []os.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH, sys
 
 // run runs the command and returns its exit status, or the error signaled. hold is the lock that the command needs, or nil.
 // If it is lost, the command is ended, and the error is a lostError.
-func (s *supervisor) run(hold *recipes.Hold, g *guard, environment ...string) (int, error) {
+func (s *supervisor) run(hold *recipes.Hold, environment ...string) (int, error) {
 	t := openTerminal()
 	defer t.close()
 	signal.Notify(s.signals, passed...)
 	defer s.onlyEndings()
-	c, err := s.start(environment, t)
+	c, err := s.start(hold, environment, t)
 	if err != nil {
 		return 0, err
 	}
-	g.watch(c.pid)
-	defer g.release()
+	defer s.running.Store(nil)
 	defer t.take()
 	var lost <-chan struct{}
 	if hold != nil {
@@ -192,29 +192,30 @@ func (s *supervisor) run(hold *recipes.Hold, g *guard, environment ...string) (i
 		select {
 		case <-lost:
 			lost, kill = nil, time.After(time.Until(lastMoment(hold)))
-			c.terminate(syscall.SIGTERM)
+			terminate(c)
 		case <-kill:
-			c.signal(syscall.SIGKILL)
-		case sig := <-c.stopped:
+			s.kill(c)
+		case sig := <-c.Stopped:
 			if (sig == syscall.SIGTTIN || sig == syscall.SIGTTOU) && t.ours() {
-				t.give(c.pid)
-				c.signal(syscall.SIGCONT)
+				t.give(c.Pid)
+				c.Signal(syscall.SIGCONT)
 				continue
 			}
 			s.suspend(hold, c, t)
 		case sig := <-s.signals:
 			switch sig {
 			case syscall.SIGTSTP:
-				c.signal(syscall.SIGSTOP) // c.stopped reports it
+				c.Signal(syscall.SIGSTOP) // c.Stopped reports it
 			case syscall.SIGCONT:
 				s.resume(hold, c, t)
 			case syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGWINCH:
-				c.signal(sig)
+				c.Signal(sig.(syscall.Signal))
 			default:
 				s.ending = sig.(syscall.Signal)
-				c.terminate(sig)
+				c.Signal(s.ending)
+				c.Signal(syscall.SIGCONT)
 			}
-		case status := <-c.ended:
+		case status := <-c.Ended:
 			s.finish(hold, c)
 			if t.interrupted(status) {
 				s.ending = syscall.SIGINT
@@ -256,7 +257,7 @@ func (s *supervisor) onlyEndings() {
 func lastMoment(hold *recipes.Hold) time.Time { return hold.Until().Add(-hold.Timeout() / 12) }
 
 // suspend stops zkctl as its command was stopped, with the other processes of its job. It returns after it continues.
-func (s *supervisor) suspend(hold *recipes.Hold, c *child, t *terminal) {
+func (s *supervisor) suspend(hold *recipes.Hold, c *guard.Process, t *terminal) {
 	t.take()
 	if process.Controlled() { // else nobody could continue it, for example in a container
 		_ = syscall.Kill(0, syscall.SIGSTOP)
@@ -266,26 +267,25 @@ func (s *supervisor) suspend(hold *recipes.Hold, c *child, t *terminal) {
 }
 
 // resume lets a stopped command continue if it still has its lock.
-func (s *supervisor) resume(hold *recipes.Hold, c *child, t *terminal) {
+func (s *supervisor) resume(hold *recipes.Hold, c *guard.Process, t *terminal) {
 	if hold != nil && time.Now().After(lastMoment(hold)) {
-		c.signal(syscall.SIGKILL)
+		c.Kill()
 		return
 	}
 	if t.handed && t.ours() {
-		t.give(c.pid)
+		t.give(c.Pid)
 	}
-	c.signal(syscall.SIGCONT)
+	c.Signal(syscall.SIGCONT)
 }
 
-// finish ends the processes that the command has left in its group. They get a moment to end by themselves.
-func (s *supervisor) finish(hold *recipes.Hold, c *child) {
+// finish ends the processes that the command has left, and waits for them. They get a moment to end by themselves.
+func (s *supervisor) finish(hold *recipes.Hold, c *guard.Process) {
 	gone := func(patience time.Duration) bool {
-		for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-			if errors.Is(syscall.Kill(-c.pid, 0), syscall.ESRCH) {
+		for end := time.Now().Add(patience); time.Now().Before(end) && (hold == nil || time.Now().Before(lastMoment(hold))); {
+			select {
+			case <-c.Gone:
 				return true
-			}
-			if hold != nil && time.Now().After(lastMoment(hold)) {
-				return false
+			case <-time.After(10 * time.Millisecond):
 			}
 		}
 		return false
@@ -293,9 +293,23 @@ func (s *supervisor) finish(hold *recipes.Hold, c *child) {
 	if gone(time.Second) {
 		return
 	}
-	c.terminate(syscall.SIGTERM)
-	if !gone(5 * time.Second) {
-		c.signal(syscall.SIGKILL)
+	if left := c.Left(); len(left) > 0 && s.ending == 0 && (hold == nil || hold.Err() == nil) {
+		fmt.Fprintf(s.stderr, "zkctl: the command has ended; ending the processes that it has left: %s\n", strings.Trim(fmt.Sprint(left), "[]"))
+	}
+	if terminate(c); gone(5 * time.Second) {
+		return
+	}
+	s.kill(c)
+	for {
+		select {
+		case <-c.Gone:
+			return
+		case sig := <-s.signals:
+			if slices.Contains(endings, sig) { // the user does not want to wait
+				s.ending = sig.(syscall.Signal)
+				return
+			}
+		}
 	}
 }
 

@@ -24,6 +24,7 @@ func may() map[string][]string {
 	return map[string][]string{
 		"inventory":             {"pkg/authority", "pkg/spelling", "pkg/textfile"},
 		"internal/epoch":        {},
+		"internal/guard":        {"pkg/recipes/process"},
 		"internal/limit":        {},
 		"internal/quote":        {},
 		"internal/userfile":     {},
@@ -32,8 +33,8 @@ func may() map[string][]string {
 		"pkg/client":            {"pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
 		"pkg/clients":           {"pkg/four-letter"},
 		"pkg/shell/command":     {"pkg/client"},
-		"pkg/shell/trees":       {"pkg/client", "pkg/plaintext", "pkg/shell/command"},
-		"pkg/shell":             {"pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling"},
+		"pkg/shell/trees":       {"pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/textfile"},
+		"pkg/shell":             {"pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling", "pkg/textfile"},
 		"pkg/recipes":           {"pkg/client"},
 		"pkg/bench":             {"pkg/client", "pkg/server/jute", "pkg/server/proto"},
 		"pkg/configfile":        {"pkg/client"},

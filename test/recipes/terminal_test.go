@@ -62,8 +62,8 @@ func TestTerminal(t *testing.T) {
 
 	// The script ends with its command, whether that reads from the terminal or not.
 	for _, command := range []string{"sleep 1000", "cat"} {
-		enter("clear; bash -c 'lock sh -c \"echo started; " + command + "\"; echo wrong'")
-		shows("^started$")
+		enter("clear; bash -c 'lock sh -c \"echo started " + command + "; " + command + "\"; echo wrong'")
+		shows("^started " + command + "$") // the screen may still show the last round
 		if command == "cat" {
 			enter("typed")
 			shows("^typed\ntyped$")
