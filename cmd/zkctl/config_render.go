@@ -1,22 +1,18 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/configfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/server/storage/disk"
+	"github.com/zkctl/zkctl/pkg/shell"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
@@ -39,7 +35,9 @@ type renderedFile struct {
 	name     string // "-" is standard output
 }
 
-const configRenderHelp = `Fills Go templates with znodes, writes the files, and runs COMMAND, if there is one, when a file has changed. Goes on until it is ended, with the last good files during an outage.
+const configRenderHelp = `Fills Go templates with znodes, writes the files, and runs COMMAND, if there is one, when a file has changed. Goes on until it is ended, with the last good files during an outage. All files show the same state of the tree.
+
+A COMMAND that fails is repeated, also by the next run. One that takes more than 10s is reported, but not ended: --timeout is only for the servers.
 
 A TEMPLATE such as nginx.conf.tmpl is for nginx.conf. With TEMPLATE:FILE the file has another name; - is standard output.
 
@@ -86,9 +84,9 @@ func parseRendered(arg string) (f renderedFile, err error) {
 		to = strings.TrimSuffix(strings.TrimSuffix(from, ".tmpl"), ".tpl")
 	}
 	if from == "" || to == "" || to == from {
-		return f, usagef("%s: which file is it for? Write %s:FILE", arg, from)
+		return f, usagef("%s: which file is it for? Write %s:FILE", arg, quote.Word(from))
 	}
-	text, err := os.ReadFile(from)
+	text, err := limit.ReadFile(from, limit.Data)
 	if err != nil {
 		return f, &problem.Problem{Op: "read the template", Err: err}
 	}
@@ -108,9 +106,9 @@ func (o *configRenderOptions) run(ctx context.Context) error {
 		}
 		source := configfile.NewSource(c)
 		if o.once {
-			err = o.round(ctx, source)
+			err = o.round(ctx, c, source)
 		} else {
-			err = o.follow(ctx, source, c.Done())
+			err = o.follow(ctx, c, source)
 		}
 		_ = c.Close() // nobody waits for its end
 		if o.once || ctx.Err() != nil {
@@ -123,10 +121,10 @@ func (o *configRenderOptions) run(ctx context.Context) error {
 const firstReload, maxReload = time.Second, time.Minute
 
 // follow updates the files after each change until the session has ended.
-func (o *configRenderOptions) follow(ctx context.Context, source *configfile.Source, ended <-chan struct{}) error {
+func (o *configRenderOptions) follow(ctx context.Context, c *client.Client, source *configfile.Source) error {
 	pause, ready := firstReload, false
 	for {
-		err := o.round(ctx, source)
+		err := o.round(ctx, c, source)
 		if ctx.Err() != nil {
 			return nil // it was asked to end
 		}
@@ -145,7 +143,7 @@ func (o *configRenderOptions) follow(ctx context.Context, source *configfile.Sou
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-ended:
+		case <-c.Done():
 			return nil
 		case <-again:
 		case <-source.Changed():
@@ -159,96 +157,23 @@ func (o *configRenderOptions) follow(ctx context.Context, source *configfile.Sou
 }
 
 // round renders the templates, writes the files that have changed, and runs the reload command if that is due.
-func (o *configRenderOptions) round(ctx context.Context, source *configfile.Source) error {
+func (o *configRenderOptions) round(ctx context.Context, c *client.Client, source *configfile.Source) error {
+	reading := ctx
 	if o.once {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, o.client.targets.timeout)
-		defer cancel()
+		var stop context.CancelFunc
+		reading, stop = shell.WhileConnected(ctx, c, o.client.targets.timeout)
+		defer stop()
 	}
 	templates := make([]*configfile.Template, len(o.files))
 	for i, f := range o.files {
 		templates[i] = f.template
 	}
-	texts, err := source.Render(ctx, templates)
+	texts, err := source.Render(reading, templates)
 	if err != nil {
 		return clientStatus(err)
 	}
-	changed := make(map[int]string) // the real names of the files
-	for i, f := range o.files {
-		if f.name == "-" {
-			if _, err := o.env.stdout.Write(texts[i]); err != nil {
-				return err
-			}
-			continue
-		}
-		name, err := filepath.EvalSymlinks(f.name)
-		if errors.Is(err, fs.ErrNotExist) {
-			name, err = f.name, nil
-		}
-		var old []byte
-		if err == nil {
-			old, err = os.ReadFile(name)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return &problem.Problem{Op: "compare " + f.name, Err: err}
-		}
-		if err != nil || !bytes.Equal(old, texts[i]) {
-			changed[i] = name
-		}
+	if err := o.update(ctx, texts); err != nil {
+		return err
 	}
-	for i, name := range changed {
-		if err := o.test(ctx, name, texts[i]); err != nil {
-			return err
-		}
-	}
-	for i, name := range changed {
-		if err := replaceFile(name, texts[i]); err != nil {
-			return &problem.Problem{Op: "write " + o.files[i].name, Err: err}
-		}
-		fmt.Fprintf(o.env.stderr, "wrote %s\n", plainText(o.files[i].name))
-		o.pending = len(o.reload) > 0
-	}
-	if !o.pending {
-		return nil
-	}
-	if err := o.command(ctx, o.reload, nil); err != nil {
-		return fmt.Errorf("the files were written, but the command failed: %w", err)
-	}
-	o.pending = false
-	return nil
-}
-
-// replaceFile writes a file, which keeps its mode and owner.
-func replaceFile(name string, text []byte) error {
-	if _, err := os.Stat(name); err == nil {
-		return disk.WriteAtomicLike(disk.OS{}, name, text, name)
-	}
-	return disk.WriteAtomic(disk.OS{}, name, text, 0o644)
-}
-
-// test runs the check for a new file.
-func (o *configRenderOptions) test(ctx context.Context, name string, text []byte) error {
-	if o.check == "" {
-		return nil
-	}
-	next := name + ".new" // in the same directory, where relative names in it are right
-	if err := os.WriteFile(next, text, 0o600); err != nil {
-		return &problem.Problem{Op: "write the file for --check", Err: err}
-	}
-	defer os.Remove(next)
-	if err := o.command(ctx, []string{"sh", "-c", o.check}, []string{"NEW=" + next, "FILE=" + name}); err != nil {
-		return &problem.Problem{Op: "check the new " + name, Err: err, Do: "the old file stays; correct the template or the znodes"}
-	}
-	return nil
-}
-
-// command runs a command, whose output is that of zkctl.
-func (o *configRenderOptions) command(ctx context.Context, argv, environment []string) error {
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env = append(os.Environ(), environment...)
-	cmd.Stdout, cmd.Stderr = o.env.stderr, o.env.stderr
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%s: %w", shellWords(argv), err)
-	}
-	return nil
+	return o.reloadIfDue(ctx)
 }

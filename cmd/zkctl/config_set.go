@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/configfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/shell"
 )
 
 type configSetOptions struct {
@@ -17,6 +18,7 @@ type configSetOptions struct {
 	client clientFlags
 	prune  bool
 	dryRun bool
+	yes    bool
 }
 
 func configSetCommand(env environment) *cli.Command {
@@ -24,9 +26,11 @@ func configSetCommand(env environment) *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "upload a file, or a directory, in one transaction", ArgsUsage: "PATH FILE|DIRECTORY",
 		Description: "Gives the znode PATH the data of a file, byte for byte. Of a directory, each file becomes a znode below PATH; names that start with a dot " +
-			"are skipped. Readers see either all old or all new data. If somebody else changes one of the znodes at the same time, nothing is uploaded.",
+			"are skipped. Readers see either all old or all new data. If somebody else changes one of the znodes at the same time, nothing is uploaded.\n\n" +
+			"--prune keeps ephemeral znodes and their parents. It asks first on a terminal. Without one, it needs --yes if the directory has no files.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "prune", Usage: "delete znodes below PATH that have no file", Destination: &o.prune},
+			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask before znodes are deleted", Destination: &o.yes},
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the changes", Destination: &o.dryRun},
 		}, o.client.flags()...),
 		Action: func(c *cli.Context) error {
@@ -47,6 +51,8 @@ func (o *configSetOptions) upload(ctx context.Context, path, file string) error 
 		return err
 	}
 	defer c.Close()
+	ctx, stop := shell.WhileConnected(ctx, c, o.client.targets.timeout)
+	defer stop()
 	u, err := configfile.PlanUpload(ctx, c, file, path, o.prune)
 	if err != nil {
 		return err
@@ -54,9 +60,15 @@ func (o *configSetOptions) upload(ctx context.Context, path, file string) error 
 	for _, name := range u.Skipped {
 		fmt.Fprintf(o.env.stderr, "skipped %s\n", plainText(name))
 	}
+	for _, node := range u.Ephemerals {
+		fmt.Fprintf(o.env.stderr, "kept the ephemeral znode %s\n", plainText(node))
+	}
 	if len(u.Changes) > 0 && !o.dryRun {
+		if err := o.approve(ctx, u, path, file); err != nil {
+			return err
+		}
 		err := u.Apply(ctx, c)
-		if errors.Is(err, client.ErrBadVersion) || errors.Is(err, client.ErrNodeExists) || errors.Is(err, client.ErrNoNode) {
+		if errors.Is(err, client.ErrBadVersion) || errors.Is(err, client.ErrNotEmpty) || errors.Is(err, client.ErrNodeExists) || errors.Is(err, client.ErrNoNode) {
 			return &problem.Problem{Op: "upload " + file, Err: err, Do: "somebody else has changed these znodes at the same time; repeat the command if yours is right"}
 		}
 		if err != nil {
@@ -75,4 +87,24 @@ func (o *configSetOptions) upload(ctx context.Context, path, file string) error 
 		fmt.Fprintln(o.env.stdout, "nothing to change")
 	}
 	return nil
+}
+
+// approve asks before znodes are deleted. Scripts have always pruned without --yes, so they need it only to delete everything.
+func (o *configSetOptions) approve(ctx context.Context, u *configfile.Upload, path, dir string) error {
+	deleted := 0
+	for _, change := range u.Changes {
+		if change.What == "delete" {
+			deleted++
+		}
+	}
+	if deleted == 0 || o.yes {
+		return nil
+	}
+	if u.Files == 0 {
+		return confirm(ctx, o.env, plainText(fmt.Sprintf("%s has no files. Delete the znodes below %s (%d)?", dir, path, deleted)))
+	}
+	if o.env.stdin == nil || !isTerminal(o.env.stdin) {
+		return nil
+	}
+	return confirm(ctx, o.env, plainText(fmt.Sprintf("Delete the znodes below %s that %s lacks (%d)?", path, dir, deleted)))
 }
