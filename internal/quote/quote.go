@@ -3,6 +3,7 @@ package quote
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -16,7 +17,7 @@ func Word(text string) string {
 	switch {
 	case text != "" && strings.Trim(text, plain) == "":
 		return text
-	case utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsGraphic(r) }):
+	case utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 	}
 	var b strings.Builder
@@ -31,10 +32,54 @@ func Word(text string) string {
 }
 
 // Words quotes each word, and joins them with spaces.
-func Words(words ...string) string {
+func Words(words ...string) string { return join(words, Word) }
+
+// Path is [Word] for the name of a file that is not the value of a flag. A name that would be read as a flag gets "./".
+func Path(name string) string {
+	if strings.HasPrefix(name, "-") {
+		name = "./" + name
+	}
+	return Word(name)
+}
+
+// Paths quotes each name with [Path], and joins them with spaces.
+func Paths(names ...string) string { return join(names, Path) }
+
+// Operand is [Word] for a word that no flags follow, such as the host of ssh. If it would be read as a flag, "--" comes
+// before it.
+func Operand(text string) string {
+	if strings.HasPrefix(text, "-") {
+		return "-- " + Word(text)
+	}
+	return Word(text)
+}
+
+// Remote is [Words] for the command of ssh, which two shells read: the user's, and that of the host.
+func Remote(words ...string) string {
+	return join(words, func(w string) string { return Word(Word(w)) })
+}
+
+// Script is [Words] for text that /bin/sh may run. Not every sh reads $'\n', so all characters stay as they are.
+func Script(words ...string) string {
+	return join(words, func(w string) string {
+		if w != "" && strings.Trim(w, plain) == "" {
+			return w
+		}
+		return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
+	})
+}
+
+func join(words []string, quote func(string) string) string {
 	quoted := make([]string, len(words))
 	for i, w := range words {
-		quoted[i] = Word(w)
+		quoted[i] = quote(w)
 	}
 	return strings.Join(quoted, " ")
 }
+
+// field matches a word that begins with quotes as [Word] writes them, or any other word.
+var field = regexp.MustCompile(`\$?'[^'\pC\p{Zl}\p{Zp}]*'(?:\\''[^'\pC\p{Zl}\p{Zp}]*')*[^\s\v\x{85}\pZ]*|[^\s\v\x{85}\pZ]+`)
+
+// Fields is like [strings.Fields], but does not split the words that [Word] has quoted. It is for wrapping sentences that
+// contain commands. An apostrophe inside a word begins no quotation.
+func Fields(text string) []string { return field.FindAllString(text, -1) }
