@@ -230,7 +230,11 @@ func (m *model) findingText(f doctor.Finding, width int) []line {
 		}
 	}
 	for _, c := range f.Commands {
-		out = append(out, line{{"  type: ", toneNone}, {m.text(c), toneBold}})
+		command := line{{"  type: ", toneNone}, {m.text(c), toneBold}}
+		if command.width() > width || m.text(c) != c { // cut or escaped, it would be another command
+			command = line{{"  type: (zkctl doctor shows this command)", toneNone}}
+		}
+		out = append(out, command)
 	}
 	return out
 }
