@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -53,7 +54,7 @@ func (f *targetFlags) selected(env environment) (selection, error) {
 		for _, t := range targets {
 			addresses = append(addresses, t.address)
 		}
-		s.flag = "--servers " + strings.Join(addresses, ",")
+		s.flag = "--servers " + quote.Word(strings.Join(addresses, ","))
 		return s, err
 	}
 	s.flag = inventoryArgs(paths)
@@ -110,7 +111,7 @@ func (f *targetFlags) configured(file string) (selection, error) {
 	if err != nil {
 		return selection{}, err
 	}
-	s := selection{here: cfg, own: -1, flag: "--servers " + own.address}
+	s := selection{here: cfg, own: -1, flag: "--servers " + quote.Word(own.address)}
 	for _, m := range cfg.Servers {
 		if s.own < 0 && (m.ID == cfg.MyID || cfg.MyID == 0 && isHere(m)) {
 			s.own = len(s.targets)

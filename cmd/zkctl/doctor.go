@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
@@ -76,7 +77,7 @@ func doctorCommand(env environment) *cli.Command {
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.onePassword}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("doctor takes no arguments; name the inventory with -i, or servers with --servers %s", strings.Join(c.Args().Slice(), ","))
+				return usagef("doctor takes no arguments; name the inventory with -i, or servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
 			return o.run(c.Context)
 		},
@@ -261,10 +262,11 @@ func there(s *inventory.Server) string {
 	if s.SSH.Port != 0 && s.SSH.Port != 22 {
 		words += "-p " + strconv.Itoa(s.SSH.Port) + " "
 	}
+	login := s.SSH.Address
 	if s.SSH.User != "" {
-		words += s.SSH.User + "@"
+		login = s.SSH.User + "@" + login
 	}
-	words += s.SSH.Address
+	words += quote.Operand(login)
 	if sudo {
 		words += " sudo"
 	}
@@ -326,7 +328,7 @@ func writeParagraph(w io.Writer, label, text string) {
 	}
 	const width = 78
 	line := label
-	for i, word := range strings.Fields(text) {
+	for i, word := range quote.Fields(text) {
 		if i > 0 && len(line)+1+len(word) > width {
 			fmt.Fprintf(w, "  %s\n", line)
 			line = "  " + word

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"gopkg.in/natefinch/lumberjack.v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -90,14 +91,14 @@ func advise(err error, cfg *config.Config) error {
 	var differs *pipeline.DigestMismatchError
 	switch {
 	case errors.As(err, &differs) && !cfg.Distributed():
-		dirs := strings.Join(dataDirs(cfg), " ")
+		dirs := quote.Paths(dataDirs(cfg)...)
 		return &problem.Problem{Op: "serve", Err: err,
 			Do: "zkctl txnlog verify " + dirs + ", and zkctl snapshot verify " + dirs + "; start it again, and restore a backup if zkctl status still says tree-differs"}
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &problem.Problem{Op: "start", Err: err, Do: "stop that process, or set another port in " + cfg.File}
 	case errors.Is(err, syscall.ENOSPC):
 		return &problem.Problem{Op: "keep the log", Err: err,
-			Do: "free space on the file systems of dataDir and dataLogDir (zkctl purge --dry-run --config " + cfg.File + " shows what may go), then start again"}
+			Do: "free space on the file systems of dataDir and dataLogDir (zkctl purge --dry-run --config " + quote.Word(cfg.File) + " shows what may go), then start again"}
 	}
 	return damaged(err, cfg)
 }
@@ -121,7 +122,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	defer closeLog()
 	pid, err := daemon.Hold(o.pidFile)
 	if err != nil {
-		return &problem.Problem{Op: "start", Err: err, Do: "zkctl server stop --config " + o.config + ", or restart"}
+		return &problem.Problem{Op: "start", Err: err, Do: "zkctl server stop --config " + quote.Word(o.config) + ", or restart"}
 	}
 	stopRescue := func() {}
 	defer func() {
@@ -310,7 +311,7 @@ func (o *serverOptions) changeLevel(name string) error {
 		return err
 	}
 	if pid == 0 {
-		return &problem.Problem{Op: "change the log level", Err: errors.New("no server runs with " + path), Do: "zkctl server start --log-level " + name}
+		return &problem.Problem{Op: "change the log level", Err: errors.New("no server runs with " + path), Do: "zkctl server start --log-level " + quote.Word(name)}
 	}
 	if err := os.WriteFile(filepath.Join(filepath.Dir(o.pidFile), levelFile), []byte(name+"\n"), 0o644); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -47,6 +48,6 @@ func writeNew(env environment, file string, text []byte) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(env.stderr, "wrote %s; edit it, then: zkctl install -i %s\n", file, file)
+	_, err = fmt.Fprintf(env.stderr, "wrote %s; edit it, then: zkctl install -i %s\n", file, quote.Word(file))
 	return err
 }

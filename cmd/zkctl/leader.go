@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -51,7 +52,7 @@ func leaderCommand(env environment) *cli.Command {
 				}
 			}
 			if c.Args().Present() {
-				return usagef("leader takes no arguments but move; name servers with --servers %s", strings.Join(c.Args().Slice(), ","))
+				return usagef("leader takes no arguments but move; name servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
 			return o.run(c.Context)
 		},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -78,7 +79,7 @@ func (o *serverOptions) environmentWords() string {
 	var b strings.Builder
 	for _, name := range append([]string{autocreateOff}, flagVariables()...) {
 		if value := o.env.getenv(name); value != "" {
-			b.WriteString(name + "=" + shellWords([]string{value}) + " ")
+			b.WriteString(name + "=" + quote.Script(value) + " ")
 		}
 	}
 	return b.String()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/purge"
@@ -136,7 +137,7 @@ func purgeCommand(env environment) *cli.Command {
 			}
 			switch {
 			case c.Args().Present():
-				return usagef("purge takes no arguments; name the zoo.cfg with --config %s", c.Args().First())
+				return usagef("purge takes no arguments; name the zoo.cfg with --config %s", quote.Word(c.Args().First()))
 			case hosts && c.IsSet("config"):
 				return usagef("--config and -i exclude each other")
 			case hosts:

@@ -12,12 +12,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -370,22 +370,11 @@ func serverPrintCmd(env environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			_, err = io.WriteString(o.env.stdout, o.environmentWords()+shellWords(argv)+"\n")
+			_, err = io.WriteString(o.env.stdout, o.environmentWords()+quote.Script(argv...)+"\n")
 			return err
 		},
 	}
 }
 
 // shellWords joins words so that a shell reads them as they are.
-func shellWords(argv []string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:=@,+"
-	out := make([]string, len(argv))
-	for i, a := range argv {
-		if a != "" && strings.Trim(a, plain) == "" {
-			out[i] = a
-		} else {
-			out[i] = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(out, " ")
-}
+func shellWords(argv []string) string { return quote.Words(argv...) }

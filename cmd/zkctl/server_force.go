@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -79,7 +80,7 @@ func (o *forceOptions) force(c *cli.Context) error {
 	case errors.Is(err, storage.ErrCorrupt):
 		return forceError(err, "use the data of another server, or restore a backup")
 	case errors.Is(err, inspect.ErrInUse):
-		return forceError(err, "zkctl server stop --config "+o.config)
+		return forceError(err, "zkctl server stop --config "+quote.Word(o.config))
 	case errors.Is(err, inspect.ErrNoHistory):
 		return forceError(err, "run the command on a server that has data; zkctl server replaced lists the replaced data of this one")
 	case errors.Is(err, fs.ErrPermission):

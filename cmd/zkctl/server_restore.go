@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/internal/epoch"
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -88,7 +89,7 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	case errors.As(err, new(usageError)):
 		return err
 	case errors.Is(err, inspect.ErrInUse):
-		return fail(err, "zkctl server stop --config "+o.config)
+		return fail(err, "zkctl server stop --config "+quote.Word(o.config))
 	case errors.Is(err, backup.ErrDamaged):
 		return backupError(err)
 	case errors.Is(err, fs.ErrPermission):
@@ -98,7 +99,7 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	}
 	return o.output.print(o.env.stdout, r, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "Restored the backup: the history ends with %v.\n"+
-			"The former data are set aside; to undo this: zkctl server replaced restore %s --config %s --yes\nNow: %s\n", r.Last, r.Former, r.Config, r.Next)
+			"The former data are set aside; to undo this: zkctl server replaced restore %s --config %s --yes\nNow: %s\n", r.Last, quote.Word(r.Former), quote.Word(r.Config), r.Next)
 		return err
 	})
 }

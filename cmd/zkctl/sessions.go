@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -66,7 +67,7 @@ func sessionsCommand(env environment) *cli.Command {
 			&cli.StringFlag{Name: "session", Usage: "`ID` only this session (0x...), with all its znodes", Destination: &o.id}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("sessions takes no argument; --path %s shows who owns the znodes there", c.Args().First())
+				return usagef("sessions takes no argument; --path %s shows who owns the znodes there", quote.Word(c.Args().First()))
 			}
 			return o.run(c.Context)
 		},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -102,7 +103,7 @@ func statusCommand(env environment) *cli.Command {
 			&cli.GenericFlag{Name: "watch", Aliases: []string{"w"}, Value: &o.watch, Usage: "`INTERVAL` repeat every INTERVAL, or every 2s without one"}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("status takes no arguments; name servers with --servers %s", strings.Join(c.Args().Slice(), ","))
+				return usagef("status takes no arguments; name servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
 			return o.run(c.Context)
 		},
@@ -289,7 +290,8 @@ func (s *survey) tryElse() []string {
 		out = append(out, do)
 	}
 	if remote != nil {
-		out = append(out, fmt.Sprintf("if only SSH gets through to it, ask there: ssh %s %s server status --config %s", remote.SSH.Address, remote.Paths.Binary, remote.ConfigFile()))
+		out = append(out, fmt.Sprintf("if only SSH gets through to it, ask there: ssh %s %s", quote.Operand(remote.SSH.Address),
+			quote.Remote(remote.Paths.Binary, "server", "status", "--config", remote.ConfigFile())))
 	}
 	return out
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
@@ -63,7 +64,7 @@ func supportBundleCommand(env environment) *cli.Command {
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.onePassword}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("support-bundle takes no arguments; name the file with -o %s", c.Args().First())
+				return usagef("support-bundle takes no arguments; name the file with -o %s", quote.Word(c.Args().First()))
 			}
 			return o.run(c.Context)
 		},

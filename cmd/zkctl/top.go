@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/clients"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -49,7 +50,7 @@ func topCommand(env environment) *cli.Command {
 			&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Usage: "`N` with --batch: end after N times", Destination: &o.count, Action: inRange("count", 1, 0)}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return usagef("top takes no arguments; name servers with --servers %s", strings.Join(c.Args().Slice(), ","))
+				return usagef("top takes no arguments; name servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
 			if err := o.check(); err != nil {
 				return err

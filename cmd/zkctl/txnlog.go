@@ -17,6 +17,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -387,7 +388,7 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 	}
 	r, err := inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: c.Args().Slice(), DryRun: o.dryRun, Now: time.Now()})
 	if r == nil {
-		return &problem.Problem{Op: "txnlog cut", Err: err, Do: "zkctl txnlog verify " + c.Args().First() + "; nothing was changed"}
+		return &problem.Problem{Op: "txnlog cut", Err: err, Do: "zkctl txnlog verify " + quote.Path(c.Args().First()) + "; nothing was changed"}
 	}
 	if file := o.env.zooCfgOf(c.Args().First()); file != "" && !o.dryRun && r.Snapshots+r.Logs+len(r.Shortened) > 0 {
 		recordHere(c.Context, o.env, file, fmt.Sprintf("cut %s after %v", counted(int(r.Lost), "transaction"), r.Zxid), err)

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/quote"
 )
 
 // ShellOn returns how a shell command is run as root on the host with an address, such as "ssh zk3 sudo". If that is this
@@ -15,7 +17,7 @@ func ShellOn(address, here string) string {
 	if ip := net.ParseIP(host); err != nil || host == "" || host == "localhost" || ip.IsLoopback() {
 		return here
 	}
-	return "ssh " + host + " sudo"
+	return "ssh " + quote.Operand(host) + " sudo"
 }
 
 // login returns the command that logs in to the host of the server, or "" if that is this host.
@@ -26,11 +28,20 @@ func (s Server) login() string {
 	return strings.TrimSuffix(s.There, " sudo")
 }
 
-// on returns a shell command that runs on the host of the server.
+// quoted is a part of a command that has its quotes already.
+type quoted string
+
+// on returns a shell command that runs on the host of the server. Each argument of type string becomes one word.
 func (s Server) on(format string, args ...any) string {
+	args = slices.Clone(args)
+	for i, a := range args {
+		if text, ok := a.(string); ok {
+			args[i] = quote.Path(text)
+		}
+	}
 	command := fmt.Sprintf(format, args...)
-	if strings.HasPrefix(s.There, "ssh ") && strings.ContainsAny(command, `|;&"$*`) {
-		command = "'" + strings.ReplaceAll(command, "'", `'\''`) + "'"
+	if strings.HasPrefix(s.There, "ssh ") && strings.ContainsAny(command, `|;&"$*'`) {
+		command = quote.Word(command) // two shells read it: this one, and that of the host
 	}
 	return strings.TrimSpace(s.There + " " + command)
 }
@@ -102,7 +113,21 @@ func (s Server) script(name string) string { return path.Join(path.Dir(s.Host.Bi
 
 // edit returns the command that edits a file on the host of the server.
 func (s Server) edit(file string) string {
-	return strings.Replace(s.on("vi %s", file), "ssh ", "ssh -t ", 1) // an editor needs a terminal
+	command := s.on("vi %s", file)
+	if rest, ok := strings.CutPrefix(command, "ssh "); ok {
+		return "ssh -t " + rest // an editor needs a terminal
+	}
+	return command
+}
+
+// write returns the command that writes a plain word into a file on the host of the server. The redirection needs a shell
+// of its own, which runs as root.
+func (s Server) write(word, file string) string {
+	script := "echo " + word + " >" + quote.Script(file)
+	if quote.Word(file) == file {
+		return s.on("sh -c %s", quoted(`"`+script+`"`))
+	}
+	return s.on("sh -c %s", script)
 }
 
 // log returns the command that shows the end of the server's log.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+
+	"github.com/zkctl/zkctl/internal/quote"
 )
 
 // noSpace is the free space in bytes below which a server cannot work: its log grows by 64 MiB at a time.
@@ -215,9 +217,9 @@ func (m MyID) Number() int {
 // numbered returns the commands that write the number of a server into its myid.
 func (s Server) numbered() []string {
 	if m := s.Host.MyID; m.Want > 0 {
-		return []string{s.on("sh -c \"echo %d >%s\"", m.Want, m.File)}
+		return []string{s.write(strconv.Itoa(m.Want), m.File)}
 	}
-	return []string{s.on("grep ^server %s", s.Host.Config.File), s.on("sh -c \"echo N >%s\"", s.Host.MyID.File)}
+	return []string{s.on("grep ^server %s", s.Host.Config.File), s.write("N", s.Host.MyID.File)}
 }
 
 // configInvalid: the server refuses its zoo.cfg.
@@ -280,7 +282,7 @@ func dataCorrupt(f Facts, s Server) (Finding, bool) {
 		found.Commands = append(found.Commands, f.start(s))
 	case s.Host.MyID.Listed == nil:
 		found.Advice = "restore a backup, or see docs/recovery.md"
-		found.Commands = []string{s.on("%s snapshot verify %s", s.zkctl(), strings.Join(s.Host.DataDirs, " "))}
+		found.Commands = []string{s.on("%s snapshot verify %s", s.zkctl(), quoted(quote.Paths(s.Host.DataDirs...)))}
 	default:
 		found.Advice = "while the others have a quorum, let the server copy their data"
 		found.Commands = []string{s.on("%s server rejoin --config %s --yes", s.zkctl(), s.Host.Config.File), f.start(s)}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
@@ -135,7 +136,7 @@ func (c client) from() string {
 	if c.Address == "" {
 		return ""
 	}
-	return " --from " + c.Address
+	return " --from " + quote.Word(c.Address)
 }
 
 // heaviest returns the session for which of is greatest.
@@ -149,4 +150,6 @@ func heaviest(s Server, of func(fourletter.HeavySession) int64) (out client) {
 }
 
 // ask returns the flag that names the servers for commands that ask them.
-func (f Facts) ask(s Server) string { return cmp.Or(f.Network, "--servers "+s.Status.Address) }
+func (f Facts) ask(s Server) string {
+	return cmp.Or(f.Network, "--servers "+quote.Word(s.Status.Address))
+}

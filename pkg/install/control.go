@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -343,7 +344,7 @@ func (c controller) startUnit(ctx context.Context) error {
 	if line := lastError(said); line != "" {
 		err = fmt.Errorf("%s: %w", line, err)
 	}
-	return &problem.Problem{Op: "start", On: c.v.Name, Err: err, Do: hostAdvice(lastAdvice(said)) + "see " + logFile(c.v) + " on that host, or journalctl -u " + name}
+	return &problem.Problem{Op: "start", On: c.v.Name, Err: err, Do: hostAdvice(lastAdvice(said)) + "see " + logFile(c.v) + " on that host, or journalctl -u " + quote.Word(name)}
 }
 
 // stop stops the server, however it was started. It does nothing if the server does not run.
@@ -354,7 +355,7 @@ func (c controller) stop(ctx context.Context) error {
 	if c.systemd && c.m.facts.Systemd {
 		name := c.m.installed(c.v).Service.Name
 		if err := c.m.run(ctx, "systemctl", "stop", name+".service"); err != nil && !c.stray {
-			return &problem.Problem{Op: "stop", On: c.v.Name, Err: err, Do: "journalctl -u " + name + " on the host"}
+			return &problem.Problem{Op: "stop", On: c.v.Name, Err: err, Do: "journalctl -u " + quote.Word(name) + " on the host"}
 		}
 		if !c.stray {
 			return nil

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -279,7 +280,7 @@ func (s *Session) earlierFinding(v inventory.Server, e *earlier) Finding {
 	}
 	if e.server != "" { // if this is the same server, its ports are in use, so that an installation fails
 		f.Outcome = Warn
-		f.Remedy = fmt.Sprintf("if %[1]s is the new name of %[2]s, write %[2]s into the inventory again and run zkctl rename %[2]s %[1]s -i FILE, which moves the data; otherwise remove %[2]s with zkctl remove first", v.Name, e.server)
+		f.Remedy = fmt.Sprintf("if %[1]s is the new name of %[2]s, write %[2]s into the inventory again and run zkctl rename %[2]s %[1]s -i FILE, which moves the data; otherwise remove %[2]s with zkctl remove first", v.Name, quote.Word(e.server))
 		return f
 	}
 	lines := fmt.Sprintf("paths: {dataDir: %s, dataLogDir: %s}", e.conf.dataDir, e.conf.dataLogDir)
@@ -291,7 +292,7 @@ func (s *Session) earlierFinding(v inventory.Server, e *earlier) Finding {
 		stop = " (stop that server first)"
 	}
 	f.Remedy = fmt.Sprintf("to use this data, add %[2]q to host %[1]s in the inventory and run with --take-over%[3]s; to start without it and leave it where it is, add --ignore-data %[4]s",
-		v.Name, lines, stop, e.conf.dataDir)
+		v.Name, lines, stop, quote.Word(e.conf.dataDir))
 	return f
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -196,7 +197,7 @@ func (i *inspector) disk(ctx context.Context) error {
 func (i *inspector) freeSpace(host string, space, inodes []string) {
 	kib, err := strconv.ParseInt(space[3], 10, 64)
 	if err != nil {
-		i.find(host, Warn, "check by hand: df -k "+space[5], "the free space of %s is unknown (df prints %q)", space[5], space[3])
+		i.find(host, Warn, "check by hand: df -k "+quote.Path(space[5]), "the free space of %s is unknown (df prints %q)", space[5], space[3])
 		return
 	}
 	free := kib << 10

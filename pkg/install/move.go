@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -240,7 +241,7 @@ func (c controller) finish(ctx context.Context) (notes []string, err error) {
 		aside, err := c.aside(ctx, p)
 		errs = append(errs, err, removeFile(ctx, c.m.host, path.Join(p.from, path.Base(c.move.note)))) // of an unfinished move that this one has undone
 		if aside != "" {
-			notes = append(notes, fmt.Sprintf("the former %s are in %s; delete them when you no longer need them: rm -r %s", p.kind, aside, aside))
+			notes = append(notes, fmt.Sprintf("the former %s are in %s; delete them when you no longer need them: rm -r %s", p.kind, aside, quote.Path(aside)))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {

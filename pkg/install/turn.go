@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -232,7 +233,7 @@ func (r *roller) putBack(ctx context.Context, st Start, again bool) error {
 		err = restore()
 	}
 	for _, dir := range left {
-		r.s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "its data moved back; delete the copy when you no longer need it: rm -r " + dir})
+		r.s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "its data moved back; delete the copy when you no longer need it: rm -r " + quote.Path(dir)})
 	}
 	if err != nil || !again {
 		return err

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
@@ -53,7 +54,7 @@ func (s *Server) checkTree(r *storage.Recovered) (fuzzy bool, err error) {
 		return false, d
 	}
 	s.conditions.Set(condition.TreeDiffers, d.Error()+"; the server uses this tree, as no other server has the state",
-		"zkctl txnlog verify "+s.dirText()+" shows the first difference; then restore a backup, or correct the data")
+		"zkctl txnlog verify "+quote.Paths(s.dirs()...)+" shows the first difference; then restore a backup, or correct the data")
 	return false, nil
 }
 

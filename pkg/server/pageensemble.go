@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
@@ -184,7 +185,7 @@ func (x *surveyed) judge(s *Server, before *surveyed) {
 		}
 		f.Servers = append(f.Servers, server)
 	}
-	f.Network = "--servers " + strings.Join(addresses, ",")
+	f.Network = "--servers " + quote.Word(strings.Join(addresses, ","))
 	f.CountVoters()
 	if before != nil && x.at.Sub(before.at) < time.Minute && len(before.statuses) == len(x.statuses) && f.Busy() {
 		for i := range f.Servers { // who was busy a moment ago, too, is

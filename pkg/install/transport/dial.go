@@ -180,7 +180,7 @@ func (h *hop) dial(ctx context.Context) (net.Conn, error) {
 	conn, err := dialer.DialContext(ctx, h.network, h.addr())
 	if err != nil {
 		return nil, &problem.Problem{Op: "connect", On: h.on, Err: err,
-			Do: fmt.Sprintf("check that ssh -p %s %s@%s works, and fix address and ssh port in the inventory%s", h.port, h.user, h.host, h.remark())}
+			Do: fmt.Sprintf("check that %s works, and fix address and ssh port in the inventory%s", h.byHand(), h.remark())}
 	}
 	return conn, nil
 }
@@ -317,7 +317,7 @@ func (d *Dialer) handshake(ctx context.Context, conn *watchedConn, h *hop, clock
 		return nil, &problem.Problem{Op: "connect", On: h.on, Err: fmt.Errorf("%s: %w", h.addr(), err),
 			Do: "update the SSH server on the host, or allow one of its algorithms in the ssh config, such as: HostKeyAlgorithms +ssh-rsa"}
 	case h.command != nil:
-		return nil, &problem.Problem{Op: "connect", On: h.on, Err: err, Do: fmt.Sprintf("check that ssh -p %s %s@%s works%s", h.port, h.user, h.host, h.remark())}
+		return nil, &problem.Problem{Op: "connect", On: h.on, Err: err, Do: fmt.Sprintf("check that %s works%s", h.byHand(), h.remark())}
 	}
 	return nil, &problem.Problem{Op: "connect", On: h.on, Err: fmt.Errorf("%s: %w", h.addr(), err), Do: "check that an SSH server uses this port"}
 }
@@ -331,6 +331,6 @@ func (l *login) denied(err error) error {
 	if len(l.tried) > 0 {
 		p.Err = fmt.Errorf("%w (%s)", p.Err, strings.Join(l.tried, "; "))
 	}
-	p.Do = fmt.Sprintf("check that ssh -p %s %s@%s works; load the key with ssh-add, or name it under ssh.identityFiles%s", l.hop.port, l.hop.user, l.hop.host, l.hop.remark())
+	p.Do = fmt.Sprintf("check that %s works; load the key with ssh-add, or name it under ssh.identityFiles%s", l.hop.byHand(), l.hop.remark())
 	return p
 }

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/quote"
 )
 
 // hop is one login on the way to a host, with all settings resolved.
@@ -298,4 +300,9 @@ func (h *hop) remark() string {
 		text += "; " + strings.Join(h.doubts, "; ")
 	}
 	return text
+}
+
+// byHand returns the command with which the user can try the login.
+func (h *hop) byHand() string {
+	return "ssh -p " + quote.Word(h.port) + " " + quote.Operand(h.user+"@"+h.host)
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/zkctl/zkctl/internal/quote"
 )
 
 // A Code identifies a condition in scripts, alerts and documents. Its name and its meaning
@@ -160,4 +162,4 @@ func (r *Registry) List() []Condition {
 }
 
 // line joins the lines of a text, since the word envi has one line for each condition.
-func line(text string) string { return strings.Join(strings.Fields(text), " ") }
+func line(text string) string { return strings.Join(quote.Fields(text), " ") }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -106,16 +107,16 @@ func (id *Identity) pull() string { return "zkctl inventory pull " + id.Source()
 
 // Source returns the arguments for zkctl inventory pull that name a host with the newest revision.
 func (id *Identity) Source() string {
-	source, newest := id.servers[0].login(), 0
+	source, newest := quote.Word(id.servers[0].login()), 0
 	for _, v := range id.servers {
 		for _, in := range id.Own[v.Name] {
 			n := len(in.Revisions)
 			if n == 0 || in.Revisions[n-1].Number <= newest || id.ID != "" && in.EnsembleID != id.ID {
 				continue
 			}
-			source, newest = v.login(), in.Revisions[n-1].Number
+			source, newest = quote.Word(v.login()), in.Revisions[n-1].Number
 			if len(id.Others[v.Machine()]) > 0 {
-				source += " --ensemble " + in.EnsembleID
+				source += " --ensemble " + quote.Word(in.EnsembleID)
 			}
 			if id.ID == "" { // the hosts belong to different ensembles
 				return source

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/quote"
 )
 
 // dirsOf compares the directories with those in a zoo.cfg.
@@ -87,7 +89,7 @@ func (c comparison) logsMissing(data, logs Dir) Difference {
 			do = append(do, fmt.Sprintf("if %s has the logs of this server, %s", d.Path, c.setPaths(data, d)))
 		}
 	}
-	do = append(do, fmt.Sprintf("if there are none, install into other directories with --ignore-data %s, and load the newest snapshot with zkctl restore", data.Path))
+	do = append(do, fmt.Sprintf("if there are none, install into other directories with --ignore-data %s, and load the newest snapshot with zkctl restore", quote.Word(data.Path)))
 	return refuse(strings.Join(do, "; "), "%s has snapshots up to zxid 0x%x, but %s has no transaction log: the server would start without any later write",
 		data.Path, data.Zxid, logs.Path)
 }

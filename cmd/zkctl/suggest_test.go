@@ -1,0 +1,51 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+const (
+	oddName   = "/a$(touch x) `b`;  it's \"so\""
+	oddQuoted = "'/a$(touch x) `b`;  it'\\''s \"so\"'"
+)
+
+func TestUsageErrorsQuoteArguments(t *testing.T) {
+	for command, flag := range map[string]string{
+		"sessions": "--path", "doctor": "--servers", "status": "--servers", "top": "--servers", "leader": "--servers",
+		"purge": "--config", "support-bundle": "-o",
+	} {
+		var out strings.Builder
+		status := run(t.Context(), []string{"zkctl", command, oddName}, environment{stdout: &out, stderr: &out, getenv: func(string) string { return "" }})
+		if status != exitUsage || !strings.Contains(out.String(), flag+" "+oddQuoted) {
+			t.Errorf("%s exits %d: %s", command, status, &out)
+		}
+	}
+}
+
+func TestAdviceQuotesNames(t *testing.T) {
+	written := filepath.Join(t.TempDir(), "zoo.cfg")
+	if err := os.WriteFile(written, []byte("# Written by zkctl for server `a` of ensemble $(b).\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var wrapped strings.Builder
+	writeParagraph(&wrapped, "try: ", strings.Repeat("word ", 9)+"zkctl recover -i "+oddQuoted)
+	for _, c := range [][2]string{
+		{nextCommand(oddName), "zkctl server start --config " + oddQuoted},
+		{nextCommand(written), "--only '`a`' -i hosts.yaml, where the inventory of '$(b)' is"},
+		{problem.Remedy(advise(syscall.ENOSPC, &config.Config{File: oddName})), "--config " + oddQuoted},
+		{there(&inventory.Server{SSH: inventory.Login{User: `corp\ops`, Address: "zk1"}}), `ssh 'corp\ops@zk1' sudo`},
+		{wrapped.String(), oddQuoted},
+	} {
+		if !strings.Contains(c[0], c[1]) {
+			t.Errorf("%s\nlacks %s", c[0], c[1])
+		}
+	}
+}
