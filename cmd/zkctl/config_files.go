@@ -73,6 +73,33 @@ func (o *configRenderOptions) update(ctx context.Context, texts [][]byte) error 
 	return nil
 }
 
+// checkTargets refuses a file that is also a template, or that two templates would write.
+func checkTargets(files []renderedFile) error {
+	whole := func(name string) string { // an error appears again when the file is written
+		if abs, err := filepath.Abs(name); err == nil {
+			name = abs
+		}
+		if target, err := userfile.Resolve(name); err == nil {
+			return target
+		}
+		return name
+	}
+	for i, f := range files {
+		if info, err := os.Stat(f.name); f.name == "-" || err == nil && !info.Mode().IsRegular() {
+			continue
+		}
+		for j, other := range files {
+			switch target := whole(f.name); {
+			case target == whole(other.from):
+				return usagef("%s would overwrite the template %s; name another file", f.name, other.from)
+			case j < i && other.name != "-" && target == whole(other.name):
+				return usagef("the templates %s and %s are both for the file %s", other.from, f.from, f.name)
+			}
+		}
+	}
+	return nil
+}
+
 // hasText reports whether a file has this text, and returns its mode or that for a new one.
 func hasText(name string, text []byte) (bool, fs.FileMode, error) {
 	info, err := os.Stat(name)

@@ -32,6 +32,7 @@ type configRenderOptions struct {
 // renderedFile is a file and its template.
 type renderedFile struct {
 	template *configfile.Template
+	from     string // the file of the template
 	name     string // "-" is standard output
 }
 
@@ -41,9 +42,11 @@ A COMMAND that fails is repeated, also by the next run. One that takes more than
 
 A TEMPLATE such as nginx.conf.tmpl is for nginx.conf. With TEMPLATE:FILE the file has another name; - is standard output.
 
-Functions: get PATH, getOr PATH DEFAULT, exists PATH, ls PATH, members PATH and tree PATH (entries with .Name and .Data), env, split, join, replace, trim, lower, upper, contains, hasPrefix, hasSuffix, parseJSON, toJSON. Example: {{range members "/services/web"}}server {{.Data}};{{end}}
+Functions: get PATH, getOr PATH DEFAULT, exists PATH, ls PATH, members PATH and tree PATH (entries with .Name and .Data), env, split, join, replace, trim, lower, upper, contains, hasPrefix, hasSuffix, parseJSON, toJSON. The text or list comes first, as in split .Data ",".
 
-With --check, no file is replaced unless the check succeeds for all new ones. It finds the new text in the file $NEW, and the name of the file in $FILE: --check 'haproxy -c -f $NEW'.`
+Example: {{range members "/services/web"}}server {{.Data}};{{end}}
+
+With --check, no file is replaced unless the check succeeds for all new ones. It finds the new text in the file $NEW, and the name of the file in $FILE: --check 'haproxy -c -f "$NEW"'.`
 
 func configRenderCommand(env environment) *cli.Command {
 	o := &configRenderOptions{env: env}
@@ -72,6 +75,9 @@ func configRenderCommand(env environment) *cli.Command {
 				}
 				o.files = append(o.files, f)
 			}
+			if err := checkTargets(o.files); err != nil {
+				return err
+			}
 			return o.run(c.Context)
 		},
 	}
@@ -94,7 +100,7 @@ func parseRendered(arg string) (f renderedFile, err error) {
 	if err != nil {
 		return f, &problem.Problem{Err: err, Do: "fix the template; zkctl config render --help lists the functions"}
 	}
-	return renderedFile{t, to}, nil
+	return renderedFile{t, from, to}, nil
 }
 
 // run keeps the files up to date. It opens another session when one has expired.

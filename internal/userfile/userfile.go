@@ -103,7 +103,10 @@ func (d *Draft) Commit(mode fs.FileMode) error {
 
 // overwrite copies the draft into the file. It adds the new end first, so a full disk leaves the old content.
 func (d *Draft) overwrite() error {
-	f, err := os.OpenFile(d.target, os.O_WRONLY, 0)
+	f, err := os.OpenFile(d.target, os.O_WRONLY|syscall.O_NONBLOCK, 0)
+	if errors.Is(err, syscall.ENXIO) {
+		return fmt.Errorf("nobody reads from it: %w", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -87,6 +87,24 @@ func withNumbers(v any) any {
 	return v
 }
 
+// join is [strings.Join], also for a list of a JSON text.
+func join(list any, separator string) (string, error) {
+	switch list := list.(type) {
+	case []string:
+		return strings.Join(list, separator), nil
+	case []any:
+		if hasNull(list) {
+			return "", errNull
+		}
+		texts := make([]string, len(list))
+		for i, item := range list {
+			texts[i] = fmt.Sprint(item)
+		}
+		return strings.Join(texts, separator), nil
+	}
+	return "", fmt.Errorf("%s is no list", describe(list))
+}
+
 func toJSON(v any) (string, error) {
 	b, err := json.Marshal(v)
 	return string(b), err

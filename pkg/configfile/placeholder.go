@@ -14,7 +14,7 @@ import (
 // for a setting, so the template fails instead.
 
 // printName is the function that ends each action which prints.
-const printName = "printable"
+const printName = "print"
 
 var errNull = errors.New(`the value is null or missing; test it with "if", give a default with "or", or print it with toJSON`)
 
@@ -56,7 +56,7 @@ func hasNull(v any) bool {
 	return v == nil
 }
 
-// printers returns printName, and replacements for the functions of text/template that make text of values.
+// printers returns replacements for the functions of text/template that make text of values.
 func printers() template.FuncMap {
 	checked := func(format func(...any) string) func(...any) (string, error) {
 		return func(values ...any) (string, error) {
@@ -67,7 +67,7 @@ func printers() template.FuncMap {
 		}
 	}
 	return template.FuncMap{
-		printName: checked(fmt.Sprint), "print": checked(fmt.Sprint), "println": checked(fmt.Sprintln), "printf": printf,
+		printName: checked(fmt.Sprint), "println": checked(fmt.Sprintln), "printf": printf,
 		"html": checked(template.HTMLEscaper), "js": checked(template.JSEscaper), "urlquery": checked(template.URLQueryEscaper),
 	}
 }

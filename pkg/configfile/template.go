@@ -59,7 +59,7 @@ func (r *reader) functions() template.FuncMap {
 	return template.FuncMap{
 		"get": r.get, "getOr": r.getOr, "exists": r.exists, "ls": r.ls, "members": r.members, "tree": r.tree,
 		"env": os.Getenv, "parseJSON": parseJSON, "toJSON": toJSON,
-		"split": strings.Split, "join": strings.Join, "replace": strings.ReplaceAll, "trim": strings.TrimSpace,
+		"split": strings.Split, "join": join, "replace": strings.ReplaceAll, "trim": strings.TrimSpace,
 		"lower": strings.ToLower, "upper": strings.ToUpper,
 		"contains": strings.Contains, "hasPrefix": strings.HasPrefix, "hasSuffix": strings.HasSuffix,
 		"eq": equal,

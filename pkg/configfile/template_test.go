@@ -18,6 +18,8 @@ func TestJSONValues(t *testing.T) {
 		`{{printf "%d %.0f %5s %x %.2f %d %v" .big .big .port .port .ratio .exp .id}}`:            "1048576 1048576  8080 1f90 0.10 1000 9007199254740993",
 		`{{if .zero}}a{{end}}{{if .none}}b{{end}}{{if .null}}c{{end}}{{if .ratio}}d{{end}}`:       "d",
 		`{{or .null "default"}} {{index .list .zero}} {{$x := .null}}{{with $x}}{{.}}{{end}}done`: "default 7 done",
+		`{{join .list ","}} {{join (split "a b" " ") "-"}} {{or (index . "nope") 80}}`:            "7,8.50 a-b 80",
+		`{{join .holes ","}}`:                   "error: null or missing",
 		`{{.null}}`:                             "error: null or missing",
 		`{{index . "nope"}}`:                    "error: null or missing",
 		`{{.nope}}`:                             "error: no entry for key",
