@@ -155,6 +155,9 @@ func (o *lockOptions) runCommand(ctx context.Context, path string, argv []string
 		return err
 	}
 	defer s.close()
+	if o.env.getenv("ZKCTL_LOCK_PATH") == path && !o.shared && o.slots == 0 && !o.try && !o.skip {
+		fmt.Fprintf(o.env.stderr, "zkctl: warning: an outer zkctl holds %s; if that is in the same ensemble, this one waits for it without end\n", plainText(path))
+	}
 	request := recipes.Options{Data: newHolder(argv).data(), Try: o.try || o.skip, Renewed: s.renew}
 	c, hold, err := s.acquire(ctx, o.wait, func(ctx context.Context, again bool) (*client.Client, error) {
 		return reopen(ctx, o.env, &o.client, o.timeout, again)

@@ -125,6 +125,9 @@ func (s *supervisor) start(hold *recipes.Hold, environment []string, t *terminal
 	switch {
 	case errors.Is(err, syscall.ETIMEDOUT) && hold != nil:
 		return nil, lostError{cmp.Or(hold.Err(), recipes.ErrInDanger)}
+	case errors.Is(err, syscall.ENOENT): // newSupervisor has found the file
+		err = fmt.Errorf("its interpreter does not exist (%w); check the first line, which must not end as on Windows", err)
+		fallthrough
 	case err != nil:
 		t.take()
 		return nil, statusError{fmt.Errorf("run %s: %w", s.argv[0], err), exitNotExecutable}

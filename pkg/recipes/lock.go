@@ -231,6 +231,8 @@ func ensure(ctx context.Context, c *client.Client, path string) error {
 			if err := ensure(ctx, c, path[:strings.LastIndexByte(path, '/')]); err != nil {
 				return err
 			}
+		case errors.Is(err, client.ErrNoNode) && c.Chroot() != "":
+			return fmt.Errorf("%w: the chroot %s does not exist; create it first", err, c.Chroot())
 		case !lostAnswer(ctx, err):
 			return err
 		}
