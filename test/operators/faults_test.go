@@ -114,13 +114,17 @@ func (w *world) spareFor(c *cluster) *host {
 
 // bootNewDisk boots a host that has got another disk.
 func (w *world) bootNewDisk(h *host, owner *cluster) {
+	w.noteNewDisk(h, owner)
+	must(w.t, h.Boot(w.t.Context()))
+}
+
+func (w *world) noteNewDisk(h *host, owner *cluster) {
 	h.used, h.unmounted = true, false
 	h.owner.Store(owner)
 	w.forget(h)
 	for _, c := range w.clusters {
 		c.writers[h.index].givenUp.Store(false)
 	}
-	must(w.t, h.Boot(w.t.Context()))
 }
 
 // forget notes that a host may no longer have the data that it was seen with.
@@ -135,11 +139,15 @@ func (w *world) cloneHost(c *cluster) {
 	original, clone := w.victim(c), w.emptyHost()
 	w.tell("%s boots with a copy of the disk of %s", clone.Name, original.Name)
 	must(w.t, original.CloneTo(w.t.Context(), clone.Host))
-	w.bootNewDisk(clone, c)
+	w.noteNewDisk(clone, c)
 	clone.unmounted = original.unmounted
 	for _, c := range w.clusters {
-		c.writers[clone.index].givenUp.Store(c.writers[original.index].givenUp.Load())
+		// The copy of a single server has nobody to keep it out. docs/recovery.md says so.
+		was := c.writers[original.index]
+		alone := c.current().voters() == 1 && slices.Contains(w.members(c), original) || was.mode(w.t.Context()) == "standalone"
+		c.writers[clone.index].givenUp.Store(alone || was.givenUp.Load())
 	}
+	must(w.t, clone.Boot(w.t.Context()))
 	w.afterFault(clone)
 }
 
