@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
 
@@ -34,7 +35,7 @@ func (s *survey) lastEvents() (election, purge, noLeader *timelineEntry) {
 // writeLast prints the last election and the last purge.
 func (s *survey) writeLast(w io.Writer) {
 	election, purge, noLeader := s.lastEvents()
-	if noLeader != nil && s.Leader < 0 {
+	if noLeader != nil && s.Leader < 0 && s.Verdict != fourletter.Healthy { // a standalone server needs no leader
 		fmt.Fprintf(w, "  no leader since %s: %s\n", ago(noLeader.Time), printable(oneLine(noLeader.Text+": "+noLeader.Cause)))
 	}
 	if election != nil {

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/server/events"
 )
 
 func TestStatusComparesWithTheLeadersList(t *testing.T) {
@@ -33,6 +35,18 @@ func TestStatusComparesWithTheLeadersList(t *testing.T) {
 		s.judge(s.Statuses())
 		if got := strings.Join(s.Reasons, "; "); (s.Verdict == fourletter.Healthy) != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: %s: %s", name, s.Verdict, got)
+		}
+	}
+}
+
+// After zkctl recover, the last election event of a standalone server is the loss of its leader.
+func TestStandaloneServerMissesNoLeader(t *testing.T) {
+	for state, want := range map[fourletter.State]bool{fourletter.Serving: false, fourletter.NotServing: true} {
+		status := serving(fourletter.ModeStandalone, 1<<32)
+		status.State, status.Events = state, []events.Event{{Time: time.Now(), Kind: events.NoLeader}}
+		var out strings.Builder
+		if testSurvey("orders", 1, status).writeLast(&out); strings.Contains(out.String(), "no leader since") != want {
+			t.Errorf("%v: %q", state, out.String())
 		}
 	}
 }
