@@ -11,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
@@ -39,7 +40,7 @@ type job struct {
 func startJob(t *testing.T, args ...string) *job {
 	t.Helper()
 	j := &job{Cmd: zkctl(t, append(args, "--", "sh", "-c", scattering)...)}
-	j.Dir, j.Stderr = t.TempDir(), &j.stderr
+	j.Dir, j.Stderr, j.WaitDelay = t.TempDir(), &j.stderr, time.Second // a process that is left keeps the pipe
 	must(t, errors.Join(os.WriteFile(filepath.Join(j.Dir, "stay"), nil, 0o600), j.Start()))
 	ensemble.Eventually(t, "the processes of the job", func() bool { j.pids = numbersIn(filepath.Join(j.Dir, "pids")); return len(j.pids) == 4 })
 	j.guard = numbersIn(filepath.Join(j.Dir, "guard"))[0]
