@@ -19,7 +19,7 @@ import (
 
 const (
 	stepName = ".zkctl-counter"
-	// maxSteps is the number of steps that a command makes without being asked. They add about 200 MB to the servers' logs.
+	// maxSteps is the number of steps that a command makes without being asked. They add at least 100 MB to the servers' logs.
 	maxSteps = 1_000_000
 )
 
