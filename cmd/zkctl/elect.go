@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
@@ -75,7 +74,7 @@ func (o *electOptions) runCommand(ctx context.Context, path string, argv []strin
 		}
 		warnOfUnknown(ctx, o.env, c, path)
 		notifySystemd(o.env, sd.SdNotifyReady)
-		status, err := s.run(hold, "ZKCTL_LOCK_TOKEN="+strconv.FormatInt(hold.Token(), 10), "ZKCTL_LOCK_PATH="+path)
+		status, err := s.run(hold, lockVariables(hold, path)...)
 		closeClient(o.env, c)
 		var lost lostError
 		var by signaled

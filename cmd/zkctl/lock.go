@@ -180,12 +180,17 @@ func (o *lockOptions) runCommand(ctx context.Context, path string, argv []string
 	warnOfUnknown(ctx, o.env, c, path)
 	free := time.Now().Add(o.atLeast)
 	notifySystemd(o.env, sd.SdNotifyReady)
-	status, err := s.run(hold, "ZKCTL_LOCK_TOKEN="+strconv.FormatInt(hold.Token(), 10), "ZKCTL_LOCK_PATH="+path)
+	status, err := s.run(hold, lockVariables(hold, path)...)
 	notifySystemd(o.env, sd.SdNotifyStopping)
 	if rest := time.Until(free); err == nil && rest > 0 {
 		err = s.wait(context.WithoutCancel(ctx), pause(rest))
 	}
 	return finished("the lock "+path, status, err)
+}
+
+// lockVariables returns the environment variables that tell a command about its lock.
+func lockVariables(hold *recipes.Hold, path string) []string {
+	return []string{"ZKCTL_LOCK_TOKEN=" + strconv.FormatInt(hold.Token(), 10), "ZKCTL_LOCK_PATH=" + path}
 }
 
 // finished returns the error for the end of a command.
