@@ -31,6 +31,8 @@ type program struct {
 	env []string
 	// system has system properties for the servers, each as name=value.
 	system []string
+	// config has further keys of zoo.cfg for everywhere.
+	config map[string]string
 }
 
 // run is like try, but fails the test if the program fails.

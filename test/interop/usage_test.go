@@ -3,6 +3,7 @@ package interop
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -28,7 +29,8 @@ func everywhere(t *testing.T, p program, test func(t *testing.T, e *ensemble.Ens
 	}{{"standalone", 1, ensemble.Zkctl}, {"ensemble", 3, ensemble.Zkctl}, {"apache", 1, ensemble.Java}} {
 		t.Run(of.name, func(t *testing.T) {
 			o := options(of.servers)
-			o.Launch = p.launch(of.kind(t))
+			o.Launch, o.Config = p.launch(of.kind(t)), maps.Collect(maps.All(o.Config))
+			maps.Copy(o.Config, p.config)
 			test(t, ensemble.Start(t, o))
 		})
 	}
@@ -309,7 +311,8 @@ func TestUsageLeaderRace(t *testing.T) {
 // Solr stores several megabytes in a znode, with a higher jute.maxbuffer. This
 // data has to be replicated between the servers and to survive a restart.
 func TestUsageLargeState(t *testing.T) {
-	p := program{system: []string{"jute.maxbuffer=5000000"}}
+	// On a busy machine, these megabytes take longer than the usual syncLimit of 2 s.
+	p := program{system: []string{"jute.maxbuffer=5000000"}, config: map[string]string{"syncLimit": "100"}}
 	everywhere(t, p, func(t *testing.T, e *ensemble.Ensemble) {
 		state := bytes.Repeat([]byte("0123456789abcdef"), 250_000)
 		r := openRaw(t, e.Addr(1), rawTimeout)
