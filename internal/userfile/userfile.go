@@ -76,13 +76,18 @@ func refused(err error) bool {
 func (d *Draft) Target() string { return d.target }
 
 // Commit gives the file the content of the draft, in one step if it can be replaced. Otherwise it is overwritten. The file
-// gets the mode. It keeps its owner if this user may set that, and else its group if possible.
-func (d *Draft) Commit(mode fs.FileMode) error {
+// keeps its owner if this user may set that, and else its group if possible.
+func (d *Draft) Commit(mode fs.FileMode) error { return d.commit(mode, false) }
+
+// CommitPrivate is Commit for content that only this user may read. It does not overwrite a file of another user.
+func (d *Draft) CommitPrivate() error { return d.commit(0o600, true) }
+
+func (d *Draft) commit(mode fs.FileMode, private bool) error {
 	info, err := os.Stat(d.target)
 	if err == nil && (!info.Mode().IsRegular() || filepath.Dir(d.Name()) != filepath.Dir(d.target)) {
-		return d.overwrite()
+		return d.overwrite(private)
 	}
-	if err == nil {
+	if err == nil && !private {
 		if st, ok := info.Sys().(*syscall.Stat_t); ok && d.Chown(int(st.Uid), int(st.Gid)) != nil {
 			_ = d.Chown(-1, int(st.Gid))
 		}
@@ -91,7 +96,7 @@ func (d *Draft) Commit(mode fs.FileMode) error {
 		return err
 	}
 	if err := os.Rename(d.Name(), d.target); refused(err) {
-		return d.overwrite()
+		return d.overwrite(private)
 	} else if err != nil {
 		return err
 	}
@@ -102,7 +107,7 @@ func (d *Draft) Commit(mode fs.FileMode) error {
 }
 
 // overwrite copies the draft into the file. It adds the new end first, so a full disk leaves the old content.
-func (d *Draft) overwrite() error {
+func (d *Draft) overwrite(private bool) error {
 	f, err := os.OpenFile(d.target, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, syscall.ENXIO) {
 		return fmt.Errorf("nobody reads from it: %w", err)
@@ -119,6 +124,14 @@ func (d *Draft) overwrite() error {
 	if !old.Mode().IsRegular() {
 		_, err := io.Copy(f, io.NewSectionReader(d, 0, next.Size()))
 		return err
+	}
+	if private {
+		if st, ok := old.Sys().(*syscall.Stat_t); ok && int(st.Uid) != os.Geteuid() {
+			return fmt.Errorf("%s cannot be replaced, and belongs to another user, who could read it; name another file", d.target)
+		}
+		if err := f.Chmod(0o600); err != nil {
+			return err
+		}
 	}
 	common := min(old.Size(), next.Size())
 	if _, err := io.Copy(io.NewOffsetWriter(f, common), io.NewSectionReader(d, common, next.Size()-common)); err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 )
 
@@ -31,5 +32,27 @@ func TestCommit(t *testing.T) {
 		if _, err := New(name); err == nil {
 			t.Errorf("%s was accepted", name)
 		}
+	}
+}
+
+// TestCommitPrivate replaces a file that everybody can read. Under root, it also belongs to another user.
+func TestCommitPrivate(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	err := os.WriteFile(file, nil, 0o644)
+	if os.Geteuid() == 0 {
+		err = errors.Join(err, os.Chown(file, 1, 1))
+	}
+	d, failed := New(file)
+	if err = errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+	defer d.Discard()
+	err = d.CommitPrivate()
+	info, failed := os.Stat(file)
+	if err = errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+	if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != os.Geteuid() || info.Mode() != 0o600 {
+		t.Errorf("the file has the mode %v and the owner %d", info.Mode(), owner)
 	}
 }

@@ -212,11 +212,11 @@ for dir in rw ro; do
 	TEXT=short "$0" config render --once t:$dir/f $1 -- sh -c 'cat $0/f >>loaded' $dir
 	"$0" znode export --force / $dir/f $1
 done
-cat loaded; grep -c zkctlExport one two; ls -A rw tmp`
+cat loaded; grep -c zkctlExport one two; stat -c %a one two; ls -A rw tmp`
 	cmd := endsWithTest(exec.CommandContext(t.Context(), "unshare", "-rm", "sh", "-c", script, ensemble.Binary(t), "--servers="+e.ConnectString()))
 	var stderr strings.Builder
 	cmd.Dir, cmd.Stderr = t.TempDir(), &stderr
-	if out, err := cmd.Output(); err != nil || string(out) != "short\nshort\none:1\ntwo:1\nrw:\nf\n\ntmp:\n" {
+	if out, err := cmd.Output(); err != nil || string(out) != "short\nshort\none:1\ntwo:1\n600\n600\nrw:\nf\n\ntmp:\n" {
 		t.Errorf("%v\n%s%s", err, out, &stderr)
 	}
 }

@@ -124,6 +124,9 @@ func create(stdout io.Writer, name string, replace bool) (*output, error) {
 	info, err := os.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		if _, err := os.Lstat(name); err == nil && !replace {
+			return nil, fmt.Errorf("%s is a link to a file that does not exist; --force creates that", name)
+		}
 	case err != nil:
 		return nil, err
 	case info.IsDir():
@@ -151,7 +154,7 @@ func (o *output) finish() error {
 	case o.pipe != nil:
 		return o.pipe.Close()
 	case o.draft != nil:
-		return o.draft.Commit(0o600)
+		return o.draft.CommitPrivate()
 	}
 	return nil
 }
