@@ -303,6 +303,11 @@ func (s *supervisor) finish(hold *recipes.Hold, c *guard.Process) {
 		return
 	}
 	s.kill(c)
+	for len(s.signals) > 0 { // they came before the user knew that processes are left
+		if sig := <-s.signals; slices.Contains(endings, sig) {
+			s.ending = sig.(syscall.Signal)
+		}
+	}
 	for {
 		select {
 		case <-c.Gone:

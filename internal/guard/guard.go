@@ -189,13 +189,13 @@ func (p *Process) SetDeadline(t time.Time) { p.tell(uptimeAt(t), false) }
 // Kill kills all processes of the command.
 func (p *Process) Kill() {
 	p.tell(1, true)
-	p.SignalAll(syscall.SIGKILL) // the guard may be suspended
-	if !p.gone() {
-		_ = syscall.Kill(p.guard, syscall.SIGCONT)
-	}
+	p.SignalAll(syscall.SIGKILL) // without waiting for the guard
 }
 
 func (p *Process) tell(until time.Duration, last bool) {
+	if !p.gone() {
+		_ = syscall.Kill(p.guard, syscall.SIGCONT) // a suspended guard would miss the deadline, and block the write
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.killed {

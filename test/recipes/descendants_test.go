@@ -90,10 +90,13 @@ func TestDescendantsEndFirst(t *testing.T) {
 		"its parent is told": func(j *job) error { return syscall.Kill(j.guard, syscall.SIGTERM) },
 		"zkctl is killed":    func(j *job) error { return syscall.Kill(-j.Process.Pid, syscall.SIGKILL) },
 		"zkctl is suspended": func(j *job) error { return j.Process.Signal(syscall.SIGSTOP) },
-		"guard is killed":    func(j *job) error { return syscall.Kill(j.guard, syscall.SIGKILL) },
+		"guard is suspended": func(j *job) error {
+			return errors.Join(syscall.Kill(j.guard, syscall.SIGSTOP), os.Remove(filepath.Join(j.Dir, "stay")))
+		},
+		"guard is killed": func(j *job) error { return syscall.Kill(j.guard, syscall.SIGKILL) },
 	} {
 		for _, command := range []string{"lock", "elect", "register"} {
-			if command == "register" && name == "zkctl is suspended" { // the command does not depend on the entry
+			if command == "register" && strings.HasSuffix(name, "is suspended") { // its command has no deadline
 				continue
 			}
 			test := func(t *testing.T) {
