@@ -82,12 +82,26 @@ func (h *Hold) watch(ctx context.Context, node string, w *client.Watch) {
 				return
 			}
 		}
-		var err error
-		for _, w, err = h.c.StatW(ctx, node); errors.Is(err, client.ErrConnectionLost); {
-			_, w, err = h.c.StatW(ctx, node)
-		}
-		if errors.Is(err, client.ErrNoNode) {
+		w = h.watchAgain(ctx, node)
+	}
+}
+
+// watchAgain sets the next watch on a znode of the lock. It returns nil if the lock has ended.
+func (h *Hold) watchAgain(ctx context.Context, node string) *client.Watch {
+	for {
+		_, w, err := h.c.StatW(ctx, node)
+		switch {
+		case err == nil:
+			return w
+		case errors.Is(err, client.ErrNoNode):
+			w.Close()
 			h.lose(ErrDeleted, true)
+			return nil
+		}
+		select { // the server may have too many requests
+		case <-ctx.Done():
+			return nil
+		case <-time.After(100 * time.Millisecond):
 		}
 	}
 }
