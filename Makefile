@@ -36,7 +36,8 @@ test-deps: ## what the tests need beside Go (Debian packages), when root
 	@bash test/deps.sh
 
 race: ## the packages, and servers under kills, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 go test -race -short -p 3 -skip Interrupt -timeout 40m ./pkg/... ./internal/... ./inventory/... ./templates/...
+	@# The skipped tests of pkg/install repeat an installation dozens of times. make test runs them.
+	CGO_ENABLED=1 go test -race -short -p 3 -skip 'Interrupt(ion|ed|edRest.*)$$' -timeout 40m ./pkg/... ./internal/... ./inventory/... ./templates/...
 	CGO_ENABLED=1 go build -race -o bin/zkctl-race ./cmd/zkctl
 	rm -f bin/race.*
 	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race go test -count=1 -timeout 10m -skip TestNemesis ./test/checker/...
