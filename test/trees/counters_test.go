@@ -1,15 +1,22 @@
 package trees
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
+	"github.com/zkctl/zkctl/pkg/shell/trees"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -74,9 +81,9 @@ func TestCountersGoOn(t *testing.T) {
 			}
 
 			u.must("cp", "-r", "-counters=reset", "/src", "/reset")
-			for _, trees := range [][]string{{"/src", "/reset"}, {"/reset", "/src"}} {
-				if out, err := u.run("diff", trees[0], trees[1]); !errors.Is(err, command.Status(1)) || !strings.Contains(out, "changed next sequence number of /log: ") {
-					t.Errorf("diff %v: %v\n%s", trees, err, out)
+			for _, pair := range [][]string{{"/src", "/reset"}, {"/reset", "/src"}} {
+				if out, err := u.run("diff", pair[0], pair[1]); !errors.Is(err, command.Status(1)) || !strings.Contains(out, "changed next sequence number of /log: ") {
+					t.Errorf("diff %v: %v\n%s", pair, err, out)
 				}
 			}
 			if _, err := u.run("cp", "-r", "-force", "/src", "/reset"); !errors.Is(err, client.ErrNoAuth) || !strings.HasPrefix(err.Error(), "nothing was changed") {
@@ -126,4 +133,44 @@ func TestLargeCounter(t *testing.T) {
 		}
 	}
 	u.must("mv", "-counters=reset", "/src", "/copy")
+}
+
+// writeSpy is a connection that shows each write to a function first.
+type writeSpy struct {
+	net.Conn
+	see func([]byte)
+}
+
+func (s writeSpy) Write(b []byte) (int, error) {
+	s.see(b)
+	return s.Conn.Write(b)
+}
+
+// TestExportOfChangingTree writes a znode after the export has listed its parent.
+func TestExportOfChangingTree(t *testing.T) {
+	e := start(t, nil)
+	other := newUser(t, e, client.Config{})
+	other.create("/app")
+	other.create("/app/child")
+	var armed atomic.Bool
+	u := newUser(t, e, client.Config{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		nc, err := new(net.Dialer).DialContext(ctx, network, address)
+		return writeSpy{nc, func(request []byte) {
+			if bytes.Contains(request, []byte("/app/child")) && armed.Swap(false) {
+				if _, err := other.c.Set(other.ctx, "/app/child", []byte("new"), client.AnyVersion); err != nil {
+					t.Error(err)
+				}
+			}
+		}}, err
+	}})
+	all := trees.Commands()
+	export := all[slices.IndexFunc(all, func(c command.Command) bool { return c.Name == "export" })]
+	for _, changes := range []bool{false, true} {
+		armed.Store(changes)
+		var said strings.Builder
+		u.check(export.Run(u.ctx, &command.Session{Client: u.c, Out: io.Discard, Err: &said}, command.Args{Rest: []string{"/app", "-"}}))
+		if strings.Contains(said.String(), "1 znode changed while the tree was read") != changes {
+			t.Errorf("with a change: %t; export says %q", changes, said.String())
+		}
+	}
 }
