@@ -89,7 +89,7 @@ func (o *configSetOptions) upload(ctx context.Context, path, file string) error 
 	return nil
 }
 
-// approve asks before znodes are deleted. Scripts have always pruned without --yes, so they need it only to delete everything.
+// approve asks before znodes are deleted. A script needs --yes only to delete everything.
 func (o *configSetOptions) approve(ctx context.Context, u *configfile.Upload, path, dir string) error {
 	deleted := 0
 	for _, change := range u.Changes {

@@ -1,7 +1,7 @@
 // Package e2e tests zkctl the way users run it: the real binary runs on a
 // controller and connects to real hosts over real SSH, and ZooKeeper clients
 // connect to the servers that it installed. The hosts are those of
-// test/testbed, once with systemd as process 1 and once without; the tests are
+// test/testbed, with systemd as process 1 or without; the tests are
 // skipped if the hosts cannot be booted.
 //
 //	go test -v ./test/e2e -both                            everything
