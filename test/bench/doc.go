@@ -4,6 +4,7 @@
 //	go run ./test/bench                                    # print the figures
 //	go run ./test/bench -docs docs                         # also write the page
 //	go run ./test/bench -parts table -duration 2s -warmup 1s
+//	go run ./test/bench -parts failover -docs docs         # write only this section again
 //	go run ./test/bench -from bin/benchmarks.json -docs docs   # write the page again, without measuring
 //
 // The servers run as processes on loopback, each with its own directory below
@@ -11,5 +12,6 @@
 // zkctl bench. They alternate between both kinds of servers in short rounds, so
 // that other work on the machine slows down both. Apache's server comes from
 // Debian's packages (default-jre-headless, libzookeeper-java) and is skipped if
-// they are not installed. No test depends on the figures.
+// they are not installed. Version 3.9 is fetched from Debian's archive, unless
+// -apache installed is given. No test depends on the figures.
 package main

@@ -33,6 +33,8 @@ type figures struct {
 	Snapshot       curve // latency in ms by percentile
 	// These have the processor time of a request in µs.
 	Connections, Watches, Znodes curve
+
+	Sections []section // of the parts that write their own text
 }
 
 // machine describes where the figures are from.
@@ -49,6 +51,8 @@ type machine struct {
 type optionsUsed struct {
 	Duration, Warmup time.Duration
 	Rounds           int
+	Arguments        []string // of the command
+	SomeParts        bool     // other parts were left out or have failed
 }
 
 // row is a line of the table.

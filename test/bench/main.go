@@ -36,6 +36,9 @@ type options struct {
 	mostApache       int // the same for Apache's server, whose heap is limited
 	docs, json, from string
 	withJava         bool
+	apache           string   // "3.9" or "installed"
+	binary           string   // of zkctl; "" to build it
+	arguments        []string // the flags that decide what is measured
 }
 
 // part is a group of measurements.
@@ -77,12 +80,22 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.IntVar(&o.znodes, "znodes", 1000000, "number of znodes for the parts restart and snapshot")
 	f.IntVar(&o.most, "most-znodes", 10000000, "largest number of znodes for the part znodes")
 	f.IntVar(&o.mostApache, "most-znodes-apache", 1000000, "the same for Apache's server, which has a heap of 1 GB")
-	f.StringVar(&o.docs, "docs", "", "write benchmarks.md and its charts to this directory")
+	f.StringVar(&o.docs, "docs", "", "write benchmarks.md and its charts to this directory; with -parts, only their sections")
 	f.StringVar(&o.json, "json", "", "write the figures to this file")
 	f.StringVar(&o.from, "from", "", "read the figures from this file instead of measuring")
 	f.BoolVar(&o.withJava, "java", true, "measure Apache's server too")
+	f.StringVar(&o.apache, "apache", apache39, "the version of Apache's server: 3.9, which is fetched from Debian's archive, or installed")
+	f.StringVar(&o.binary, "zkctl", "", "measure this executable instead of building the checkout")
 	if err := f.Parse(args); err != nil {
 		return o, err
+	}
+	f.Visit(func(given *flag.Flag) {
+		if !slices.Contains([]string{"docs", "json", "from", "zkctl"}, given.Name) {
+			o.arguments = append(o.arguments, "-"+given.Name+"="+given.Value.String())
+		}
+	})
+	if o.apache != apache39 && o.apache != apacheInstalled {
+		return o, fmt.Errorf("-apache %s: use %s or %s", o.apache, apache39, apacheInstalled)
 	}
 	o.parts = strings.Split(chosen, ",")
 	for _, name := range o.parts {
@@ -92,6 +105,9 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	}
 	if f.NArg() > 0 || o.duration <= 0 || o.warmup < 0 || o.rounds < 1 || o.znodes < 1 || o.most < 1 || o.mostApache < 1 {
 		return o, errors.New("unknown arguments, or values that are not above 0; see -help")
+	}
+	if o.docs != "" {
+		return o, checkWholeSections(o.parts)
 	}
 	return o, nil
 }
@@ -114,6 +130,8 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		}
 	} else if f, err = measure(ctx, o, errOut); ctx.Err() != nil {
 		return context.Cause(ctx)
+	} else if f.Machine.Date == "" { // no part has run
+		return err
 	}
 	return errors.Join(err, write(o, f, out)) // a part that failed does not lose the others
 }
@@ -137,7 +155,16 @@ func write(o options, f figures, out io.Writer) error {
 		_, err := out.Write(page)
 		return err
 	}
-	return errors.Join(os.WriteFile(filepath.Join(o.docs, "benchmarks.md"), page, 0o644), f.writeCharts(filepath.Join(o.docs, chartDir)))
+	file := filepath.Join(o.docs, "benchmarks.md")
+	if f.Options.SomeParts {
+		old, err := os.ReadFile(file)
+		if err == nil {
+			page = []byte(mergePage(string(old), string(page), f.origin()))
+		} else if !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	return errors.Join(os.WriteFile(file, page, 0o644), f.writeCharts(filepath.Join(o.docs, chartDir)))
 }
 
 // suite is a run of the measurements.
@@ -161,27 +188,29 @@ func measure(ctx context.Context, o options, log io.Writer) (figures, error) {
 		return figures{}, err
 	}
 	defer os.RemoveAll(dir)
-	ours, err := zkctl(ctx, dir)
+	ours, err := zkctl(ctx, dir, o.binary)
 	if err != nil {
 		return figures{}, err
 	}
 	s := &suite{o: o, dir: dir, launchers: []namedLauncher{{nameZkctl, ours}}, log: log}
 	if o.withJava {
-		if apache, err := java(); err != nil {
+		if apache, err := java(o.apache); err != nil {
 			fmt.Fprintln(log, err)
 		} else {
 			s.launchers = append(s.launchers, namedLauncher{nameApache, apache})
 		}
 	}
 	s.figures.Machine = describeMachine(dir)
-	s.figures.Options = optionsUsed{Duration: o.duration, Warmup: o.warmup, Rounds: o.rounds}
+	s.figures.Options = optionsUsed{Duration: o.duration, Warmup: o.warmup, Rounds: o.rounds, Arguments: o.arguments}
 	var errs []error
 	for _, p := range parts() {
 		if !slices.Contains(o.parts, p.name) || ctx.Err() != nil {
+			s.figures.Options.SomeParts = true
 			continue
 		}
 		began := time.Now()
 		if err := p.measure(s, ctx); err != nil {
+			s.figures.Options.SomeParts = true
 			s.progress("%s has failed: %v", p.name, err)
 			errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
 			continue

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"math"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -52,6 +54,33 @@ func TestPage(t *testing.T) {
 	page, err = new(figures).page() // nothing was measured
 	if err != nil || strings.Contains(string(page), "svg") || strings.Contains(string(page), "| load |") {
 		t.Errorf("%v\n%s", err, page)
+	}
+}
+
+func TestSomePartsKeepOtherSections(t *testing.T) {
+	o := options{docs: t.TempDir()}
+	written := func(f figures) string {
+		t.Helper()
+		if err := write(o, f, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+		page, err := os.ReadFile(filepath.Join(o.docs, "benchmarks.md"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(page)
+	}
+	whole := written(sample())
+	f := figures{Machine: machine{Date: "2026-03-04", Apache: "3.9.3"}, Options: optionsUsed{SomeParts: true, Arguments: []string{"-parts=new"}}}
+	for _, text := range []string{"first", "second"} {
+		f.Sections = []section{{"New", text}}
+		want := strings.Replace(whole, "\n## Method", "\n## New\n\n"+text+"\n\n"+f.origin()+"\n\n## Method", 1)
+		if got := written(f); got != want || !strings.Contains(got, "3.9.3:\n`go run ./test/bench -parts=new`") {
+			t.Errorf("got:\n%s\nwant:\n%s", got, want)
+		}
+	}
+	if _, err := parse([]string{"-parts", "idle", "-docs", o.docs}, io.Discard); err == nil {
+		t.Error("one part may replace the table of three")
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/bench"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/ensemble"
 )
 
 // patience limits the time of every wait.
@@ -23,12 +24,14 @@ const patience = 5 * time.Minute
 // A launcher returns the command that runs a server with a zoo.cfg.
 type launcher func(config string) *exec.Cmd
 
-// zkctl builds the command from this checkout and returns its launcher.
-func zkctl(ctx context.Context, dir string) (launcher, error) {
-	path := filepath.Join(dir, "zkctl")
-	build := exec.CommandContext(ctx, "go", "build", "-o", path, "./cmd/zkctl")
-	if out, err := build.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("build zkctl (run this in the top folder of the checkout): %w\n%s", err, out)
+// zkctl returns the launcher of the executable at path. If path is "", it builds this checkout in dir.
+func zkctl(ctx context.Context, dir, path string) (launcher, error) {
+	if path == "" {
+		path = filepath.Join(dir, "zkctl")
+		build := exec.CommandContext(ctx, "go", "build", "-o", path, "./cmd/zkctl")
+		if out, err := build.CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("build zkctl (run this in the top folder of the checkout): %w\n%s", err, out)
+		}
 	}
 	return func(config string) *exec.Cmd {
 		return exec.Command(path, "server", "start-foreground", "--config", config)
@@ -38,8 +41,14 @@ func zkctl(ctx context.Context, dir string) (launcher, error) {
 // errNoJava is the reason why Apache's server is not measured.
 var errNoJava = errors.New("the server of Apache is not measured: apt-get install default-jre-headless libzookeeper-java")
 
-// java returns a launcher for Apache's server from Debian's jars.
-func java() (launcher, error) {
+// The values of -apache.
+const (
+	apache39        = "3.9"
+	apacheInstalled = "installed"
+)
+
+// java returns a launcher for a version of Apache's server from Debian's jars.
+func java(version string) (launcher, error) {
 	const dir = "/usr/share/java/"
 	if _, err := exec.LookPath("java"); err != nil {
 		return nil, fmt.Errorf("%w (%w)", errNoJava, err)
@@ -56,9 +65,16 @@ func java() (launcher, error) {
 			return nil, fmt.Errorf("%w (%w)", errNoJava, err)
 		}
 	}
+	classPath := strings.Join(path, ":")
+	if version == apache39 {
+		var err error
+		if classPath, err = ensemble.ReleaseClassPath(ensemble.Line39, classPath); err != nil {
+			return nil, fmt.Errorf("the server of Apache is not measured: cannot fetch %s, try -apache %s: %w", apache39, apacheInstalled, err)
+		}
+	}
 	return func(config string) *exec.Cmd {
 		return exec.Command("java", "-Xmx1g", "-Dzookeeper.admin.enableServer=false", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-			"-cp", strings.Join(path, ":"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
+			"-cp", classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
 	}, nil
 }
 

@@ -189,6 +189,16 @@ func JavaOf(t testing.TB, release string, properties ...string) Launcher {
 	}
 }
 
+// ReleaseClassPath returns the class path with the jars of another Debian
+// release, as [ReleaseJars] fetches them, for programs that are not tests.
+func ReleaseClassPath(release, path string) (string, error) {
+	dir, err := unpackRelease(release)
+	if err != nil {
+		return "", err
+	}
+	return releasePath(dir, path), nil
+}
+
 // releasePath puts a release's own jars before the machine's. jute's jar comes
 // first, because the Class-Path of zookeeper.jar names the machine's.
 func releasePath(dir, path string) string {
