@@ -49,6 +49,7 @@ const (
 	SessionsExpired Code = "sessions-expired"
 	ManyWatches     Code = "many-watches"
 	ManyEphemerals  Code = "many-ephemerals"
+	SequenceLimit   Code = "sequence-limit"
 
 	InventoryOutdated Code = "inventory-outdated"
 	InventoryMismatch Code = "inventory-mismatch"
@@ -100,6 +101,7 @@ func catalogue() map[Code]about {
 		Flapping:        {Warning, "clients wait while there is no leader, or connect to another server"},
 		SessionsExpired: {Warning, "the clients lost their ephemeral znodes, and with them locks and registrations"},
 		ManyWatches:     {Warning, "watches need memory, and a client sends all of them again when it connects to another server"},
+		SequenceLimit:   {Warning, "at 2147483647 the numbers of sequential children stop growing, which breaks locks and queues"},
 		ManyEphemerals:  {Warning, "the end of the session deletes all of them in one transaction, which delays other clients. Apache's servers fail if it exceeds jute.maxbuffer"},
 
 		InventoryOutdated: {Warning, "zkctl install would undo these changes, and other findings may only follow from the old file"},

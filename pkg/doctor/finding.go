@@ -51,7 +51,7 @@ func checks() []func(Facts) []Finding {
 	return []func(Facts) []Finding{
 		noQuorum, gate, twoLeaders, sameID, down, conditions, cutOff, outside, memberLists,
 		fragile, flapping, diskFilling, diskSpace, slowSyncs, purge,
-		expiredSessions, lag, requests, connections, openFiles, largeData, watches, ephemerals,
+		expiredSessions, lag, requests, connections, openFiles, largeData, watches, ephemerals, counters,
 		clocks, certificates, versions, openPorts, inventory,
 	}
 }

@@ -94,7 +94,7 @@ func openFiles(f Facts) []Finding {
 	return out
 }
 
-// largeData: a write or an answer had nearly the size that a packet may have.
+// largeData: a write or an answer had nearly the size that a packet may have, or an answer had more.
 func largeData(f Facts) []Finding {
 	var out []Finding
 	for _, s := range f.Servers {
@@ -109,12 +109,17 @@ func largeData(f Facts) []Finding {
 			{"max_proposal_size", "a write", "store large data elsewhere, and only its location in a znode", true},
 			{"max_client_response_size", "an answer", "split znodes with long lists of children or large data", false},
 		} {
-			if n := int64(s.Metrics[m.metric]); n*100 >= limit*nearLimit && n <= limit { // above it, the limit was another one
-				out = append(out, Finding{
-					Code: LargeData, On: s.Name, What: fmt.Sprintf("%s had %s since the start of the server, and %s are allowed (jute.maxbuffer)", m.what, size(n), size(limit)),
-					Advice: m.do, Commands: commands(cmp.Or(s.largest(m.writes), f.word(fourletter.Mntr, s))),
-				})
+			n := int64(s.Metrics[m.metric])
+			if n*100 < limit*nearLimit || n > limit && m.writes { // a larger write shows that the limit is another one
+				continue
 			}
+			what := fmt.Sprintf("%s had %s since the start of the server, and %s are allowed (jute.maxbuffer)", m.what, size(n), size(limit))
+			if n > limit { // servers send answers of any size
+				what = fmt.Sprintf("%s had %s since the start of the server, and Java clients refuse more than %s unless their jute.maxbuffer is larger", m.what, size(n), size(limit))
+			}
+			out = append(out, Finding{
+				Code: LargeData, On: s.Name, What: what, Advice: m.do, Commands: commands(cmp.Or(s.largest(m.writes), f.word(fourletter.Mntr, s))),
+			})
 		}
 	}
 	return out

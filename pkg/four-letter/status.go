@@ -78,6 +78,8 @@ type Status struct {
 	Events []events.Event
 	// Heavy are sessions that hold extraordinarily much, from the envi of zkctl's servers.
 	Heavy []HeavySession
+	// Counters are the sequence counters that are closest to their end, likewise.
+	Counters []Counter
 	// EnviErr is the error of envi; otherwise nil.
 	EnviErr error
 
@@ -158,6 +160,8 @@ func (s *Status) takeEnvi(a EnviAnswer) {
 			s.Events = append(s.Events, e)
 		} else if h, ok := ParseHeavySession(p.Key, p.Value); ok {
 			s.Heavy = append(s.Heavy, h)
+		} else if c, ok := parseCounter(p.Key, p.Value); ok {
+			s.Counters = append(s.Counters, c)
 		}
 	}
 	s.judgeExpiry()

@@ -265,7 +265,7 @@ const absent = "<NA>"
 
 // envi has Java's keys in Java's order, since scripts look for them (Environment.java).
 // Keys without a meaning here have the value [absent]. Go's version, the conditions,
-// the last events and sessions that hold extraordinarily much follow.
+// the last events, sessions that hold extraordinarily much and high sequence counters follow.
 func (w *words) envi() fourletter.EnviAnswer {
 	var a fourletter.EnviAnswer
 	add := func(key, value string) { a.Pairs = append(a.Pairs, fourletter.Pair{Key: key, Value: value}) }
@@ -299,6 +299,9 @@ func (w *words) envi() fourletter.EnviAnswer {
 	}
 	for _, h := range w.heavySessions() {
 		add(h.Pair())
+	}
+	for i, c := range w.highCounters() {
+		add(c.Pair(i))
 	}
 	return a
 }

@@ -272,6 +272,8 @@ func notCaused() map[doctor.Code]string {
 	return map[doctor.Code]string{
 		doctor.Flapping: unsteady, doctor.SessionsExpired: unsteady, doctor.ManyWatches: unsteady, doctor.ManyEphemerals: unsteady,
 
+		doctor.SequenceLimit: "it needs a billion creates, or a prepared snapshot: TestSequenceCounters in test/limits",
+
 		doctor.InventoryOutdated: identity, doctor.InventoryMismatch: identity, doctor.DataMissing: identity,
 
 		doctor.Code(condition.TreeDiffers):  "the server repairs itself within seconds, and only a bug or damaged memory causes it: TestWrongTreeIsReplaced in test/ensemble",

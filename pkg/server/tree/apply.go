@@ -152,6 +152,9 @@ func (t *Tree) raise(parent Node, cversion int32, zxid int64) {
 	if cversion > have {
 		x := t.editExtra(parent.ref)
 		x.cversion, x.pzxid = cversion, zxid
+		if isHigh(cversion) && !isHigh(have) {
+			t.noteCounter(t.parent.path)
+		}
 		t.parent.outdated = true
 	}
 }

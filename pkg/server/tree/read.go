@@ -239,6 +239,9 @@ func (d *reader) node(data []byte, keep bool, stored []byte) error {
 		Czxid: long(8), Mzxid: long(16), Ctime: long(24), Mtime: long(32),
 		Version: short(40), Cversion: short(44), Aversion: short(48), Owner: long(52), Pzxid: long(60),
 	}
+	if isHigh(p.Cversion) {
+		d.t.noteCounter(d.path)
+	}
 	err := d.attach(data, keep, &p, d.useACL(long(0)))
 	d.whole = err == nil
 	return err

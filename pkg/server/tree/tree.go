@@ -38,6 +38,7 @@ type Tree struct {
 	containers     owned
 	ttls           owned
 	quotas         map[string]struct{} // paths of znodes with a limit
+	highCounters   map[string]struct{} // see noteCounter
 }
 
 // session is an entry of the session table; timeout is in ms.

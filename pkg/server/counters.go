@@ -1,0 +1,28 @@
+package server
+
+import (
+	"cmp"
+	"slices"
+
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/server/tree"
+)
+
+// maxCounters limits the sequence counters in envi.
+const maxCounters = 20
+
+// highCounters returns the sequence counters that are closest to their end, the highest first.
+func (w *words) highCounters() (list []fourletter.Counter) {
+	if !w.s.pipeline.Serving() {
+		return nil
+	}
+	w.s.pipeline.View(func(t *tree.Tree) {
+		for path, n := range t.HighCounters() {
+			list = append(list, fourletter.Counter{Path: path, Next: n.StoredCVersion(), Created: n.Ctime()})
+		}
+	})
+	slices.SortFunc(list, func(a, b fourletter.Counter) int {
+		return cmp.Or(cmp.Compare(uint32(b.Next), uint32(a.Next)), cmp.Compare(a.Path, b.Path))
+	})
+	return list[:min(len(list), maxCounters)]
+}
