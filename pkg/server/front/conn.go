@@ -97,6 +97,9 @@ func (c *conn) run(ctx context.Context) {
 	}
 	if c.s.cfg.IsWord(string(head[:])) {
 		c.stage.Store(stageAsking)
+		if c.answerLongWord(string(head[:]), r) {
+			return
+		}
 		if answer := c.s.cfg.Word(string(head[:]), r); answer != nil {
 			c.answerWord(r, answer)
 		}

@@ -55,6 +55,9 @@ type Config struct {
 	// Word answers a four-letter word. It can read more bytes of the client from more. If
 	// it returns nil, the connection is closed without an answer.
 	Word func(word string, more io.Reader) []byte
+	// LongWord is asked before Word. It returns a function that writes an answer which may be too
+	// long for memory, or nil to leave the word to Word. LongWord itself may be nil.
+	LongWord func(word string, more io.Reader) func(io.Writer) error
 	// Logger receives the messages for operators.
 	Logger *slog.Logger
 }

@@ -1,0 +1,34 @@
+package front
+
+import (
+	"bufio"
+	"io"
+	"time"
+)
+
+// wordBuffer is the part of a long answer that is in memory at a time.
+const wordBuffer = 64 << 10
+
+// answerLongWord answers a word with [Config.LongWord], and reports false if that does not know it.
+func (c *conn) answerLongWord(word string, r io.Reader) bool {
+	if c.s.cfg.LongWord == nil {
+		return false
+	}
+	write := c.s.cfg.LongWord(word, r)
+	if write == nil {
+		return false
+	}
+	out := bufio.NewWriterSize(wordWriter{c}, wordBuffer)
+	if write(out) == nil && out.Flush() == nil {
+		c.answerWord(r, nil)
+	}
+	return true
+}
+
+// A wordWriter gives the client writeTimeout for each piece of an answer.
+type wordWriter struct{ c *conn }
+
+func (w wordWriter) Write(p []byte) (int, error) {
+	_ = w.c.nc.SetWriteDeadline(time.Now().Add(writeTimeout))
+	return w.c.nc.Write(p)
+}
