@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"math"
 	"net"
 	"time"
 
@@ -14,6 +15,9 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
+
+// maxReply is the largest answer that commands accept: the most that the protocol can carry.
+const maxReply = math.MaxInt32
 
 // clientFlags are the flags of commands that use the ensemble as a client: which servers, with which credentials.
 type clientFlags struct {
@@ -57,7 +61,7 @@ func (f *clientFlags) config(env environment) (client.Config, error) {
 	if err != nil {
 		return client.Config{}, err
 	}
-	cfg := client.Config{Chroot: cmp.Or(f.chroot, f.targets.chroot())}
+	cfg := client.Config{Chroot: cmp.Or(f.chroot, f.targets.chroot()), MaxReply: maxReply}
 	if own := f.targets.chroot(); own != "" && own != cfg.Chroot {
 		return client.Config{}, usagef("--servers ends with %s, but --chroot is %s; give only one", own, f.chroot)
 	}
@@ -95,6 +99,10 @@ func (e statusError) Unwrap() error { return e.error }
 
 // clientStatus selects the exit status for an error of a client.
 func clientStatus(err error) error {
+	if errors.Is(err, client.ErrReplyTooLarge) {
+		const do = "run the command on a host of the ensemble. zkctl snapshot dump lists znodes from the files there, without a request"
+		return statusError{&problem.Problem{Err: err, Do: do}, exitFailed}
+	}
 	for _, s := range []struct {
 		err    error
 		status int

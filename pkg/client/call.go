@@ -50,6 +50,9 @@ func (c *Client) do(ctx context.Context, r *call) (*jute.Decoder, error) {
 	}
 	select {
 	case <-r.done:
+		if r.write && errors.Is(r.err, ErrReplyTooLarge) {
+			return nil, &unanswered{err: r.err, write: true}
+		}
 		if r.err != nil {
 			return nil, r.err
 		}

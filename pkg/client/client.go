@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -40,7 +41,8 @@ type Config struct {
 	// ReadOnly accepts a server without a quorum, which serves only reads, while there is no other one. A session that began
 	// there is replaced by another one, with the same watches, as soon as a server has a quorum.
 	ReadOnly bool
-	// MaxReply is the largest answer accepted, in bytes; the default is [DefaultMaxReply].
+	// MaxReply is the largest answer accepted, in bytes; the default is [DefaultMaxReply]. A request with a larger one
+	// fails with [ErrReplyTooLarge].
 	MaxReply int
 	// Dial connects to an address; the default is that of [net.Dialer]. TLS is added to its connection.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -92,6 +94,8 @@ type Client struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	done   chan struct{} // closed when the session and all goroutines have ended
+
+	pieces atomic.Int64 // see Progress
 
 	mu      sync.Mutex
 	state   State

@@ -2,10 +2,10 @@ package client
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync"
@@ -134,9 +134,9 @@ func (k *conn) readAll(patience time.Duration) {
 			k.fail(err)
 			return
 		}
-		frame, err := k.readFrame()
+		frame, tooLarge, err := k.readAnswer(patience)
 		if err == nil {
-			err = k.handle(frame)
+			err = k.handle(frame, tooLarge)
 		}
 		if err != nil {
 			k.fail(err)
@@ -145,25 +145,8 @@ func (k *conn) readAll(patience time.Duration) {
 	}
 }
 
-func (k *conn) readFrame() ([]byte, error) {
-	var head [4]byte
-	if _, err := io.ReadFull(k.r, head[:]); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = errors.New("the server closed the connection")
-		}
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(head[:])
-	if size > uint32(k.c.cfg.MaxReply) {
-		return nil, fmt.Errorf("the server sent an answer of %d bytes; this client accepts %d", size, k.c.cfg.MaxReply)
-	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(k.r, frame)
-	return frame, err
-}
-
-// handle processes one frame from the server.
-func (k *conn) handle(frame []byte) error {
+// handle processes one frame from the server. If tooLarge is set, the frame has only its header.
+func (k *conn) handle(frame []byte, tooLarge error) error {
 	var h proto.ReplyHeader
 	d := jute.NewDecoder(frame)
 	if h.Decode(d); d.Err() != nil {
@@ -173,7 +156,7 @@ func (k *conn) handle(frame []byte) error {
 	case proto.XidEvent:
 		var e proto.WatcherEvent
 		if e.Decode(d); d.Err() != nil {
-			return d.Err()
+			return cmp.Or(tooLarge, d.Err())
 		}
 		k.c.event(h.Zxid, e)
 		return nil
@@ -183,7 +166,7 @@ func (k *conn) handle(frame []byte) error {
 	case proto.XidSetWatches:
 		return h.Err.Err()
 	}
-	r, last, err := k.answered(h)
+	r, last, err := k.answered(h, tooLarge)
 	if err != nil {
 		return err
 	}
@@ -191,7 +174,7 @@ func (k *conn) handle(frame []byte) error {
 		k.c.cancel(ErrClosed)
 	}
 	r.reply = frame[proto.ReplyHeaderSize:]
-	r.finish(h.Err.Err())
+	r.finish(cmp.Or(tooLarge, h.Err.Err()))
 	if last {
 		return errUnknownRequest
 	}
@@ -219,7 +202,7 @@ var errUnknownRequest = errors.New("the server has refused an unknown request")
 
 // answered removes the call that h answers from those pending, and registers its watch. It reports whether the connection
 // ends with this answer.
-func (k *conn) answered(h proto.ReplyHeader) (r *call, last bool, err error) {
+func (k *conn) answered(h proto.ReplyHeader, tooLarge error) (r *call, last bool, err error) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
 	list := &k.pending
@@ -244,7 +227,7 @@ func (k *conn) answered(h proto.ReplyHeader) (r *call, last bool, err error) {
 		k.c.auth = append(k.c.auth, *r.auth)
 	}
 	if r.watch != nil {
-		k.c.watches.arrived(r, h.Err.Err())
+		k.c.watches.arrived(r, cmp.Or(tooLarge, h.Err.Err()))
 	}
 	return r, k.ending && len(k.pending)+len(k.auths) == 0, nil
 }

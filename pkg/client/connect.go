@@ -111,6 +111,9 @@ func (c *Client) serve(k *conn, h *hosts) {
 			err = fmt.Errorf("%w: it has %d bytes, and servers close the connection above jute.maxbuffer, by default %d (%w)",
 				ErrTooLarge, size, defaultMaxRequest, err)
 		}
+		if cut, ok := errors.AsType[*cutAnswer](k.err); ok && cut.size > DefaultMaxReply && !r.write {
+			err = fmt.Errorf("%w for the server or the network: %w", ErrReplyTooLarge, err)
+		}
 		r.finish(&unanswered{err: err, write: r.write})
 	}
 }

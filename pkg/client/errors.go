@@ -39,6 +39,9 @@ var (
 	ErrConnectionLost = errors.New("the connection was lost")
 	// ErrTooLarge is wrapped in addition if the request was larger than servers accept by default.
 	ErrTooLarge = errors.New("the request is probably too large")
+	// ErrReplyTooLarge is wrapped if an answer is larger than [Config.MaxReply], or if the connections keep ending within
+	// one above [DefaultMaxReply]. Test for it first: as for all lost answers, [ErrConnectionLost] is wrapped too.
+	ErrReplyTooLarge = errors.New("the answer is too large")
 	// ErrMaybeWritten is true for the errors of writes whose result is unknown: the request was sent, but no answer came.
 	// The change may have been made, or may still be made. Read the znode to find out.
 	ErrMaybeWritten = errors.New("the write may have happened")

@@ -95,6 +95,9 @@ func TestLargeAnswer(t *testing.T) {
 	if !errors.Is(err, client.ErrConnectionLost) || errors.Is(err, client.ErrMaybeWritten) || !strings.Contains(err.Error(), "accepts 1000") {
 		t.Errorf("read with an answer that is too large: %v", err)
 	}
+	if !errors.Is(err, client.ErrReplyTooLarge) || c.Session().State != client.Connected {
+		t.Errorf("%v; the client is %v", err, c.Session().State)
+	}
 	if _, err := c.Stat(ctx, "/large"); err != nil {
 		t.Errorf("afterwards: %v", err)
 	}

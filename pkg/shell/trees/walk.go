@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
 )
@@ -44,7 +45,7 @@ func walk(ctx context.Context, c *client.Client, root string, depth int, visit f
 	head := &item{znode: znode{path: root, last: true}}
 	for head != nil {
 		batch := unlisted(head)
-		group, cancel := soon(ctx)
+		group, cancel := whileArriving(ctx, c)
 		err := parallel(len(batch), func(i int) error { return batch[i].list(group, c, depth) })
 		cancel()
 		if err != nil {
@@ -63,6 +64,26 @@ func walk(ctx context.Context, c *client.Client, root string, depth int, visit f
 		}
 	}
 	return nil
+}
+
+// whileArriving is like [soon], but waits longer while a large answer arrives, such as a long list of children.
+func whileArriving(ctx context.Context, c *client.Client) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	go func() {
+		for before := c.Progress(); ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(patience):
+			}
+			now := c.Progress()
+			if now == before {
+				cancel(errPatience)
+			}
+			before = now
+		}
+	}()
+	return ctx, func() { cancel(nil) }
 }
 
 // unlisted returns the next items that are to be listed.
