@@ -21,19 +21,19 @@ import (
 )
 
 // Limits for the queued output of one client, in bytes. Above softQueue its requests wait.
-// Events and large replies can still exceed hardQueue: the next frame then closes the
-// connection.
+// Events cannot wait: if they add more than hardQueue to that, the connection is closed. The
+// size of one answer is not limited.
 const (
 	softQueue = 1 << 20
 	hardQueue = 128 << 20
 )
 
 const (
-	readBuffer   = 4 << 10
-	keepBuffer   = 16 << 10  // larger buffers are not reused
-	writePiece   = 256 << 10 // the client must receive this much in writeTimeout
-	writeTimeout = 60 * time.Second
-	wordLinger   = time.Second // how long to wait for further bytes after a four-letter word
+	readBuffer = 4 << 10
+	keepBuffer = 16 << 10    // larger buffers are not reused
+	keepParts  = 64          // nor are longer lists of parts
+	maxDirect  = 256 << 10   // the most that Write sends itself
+	wordLinger = time.Second // how long to wait for further bytes after a four-letter word
 )
 
 // The stages of a connection.
@@ -56,21 +56,23 @@ type conn struct {
 
 	deadline time.Time // for reads; only for the reader
 
-	stage  atomic.Int32     // one of the stages
-	direct *nonblock.Writer // nil with TLS
+	stage    atomic.Int32     // one of the stages
+	direct   *nonblock.Writer // nil with TLS
+	progress progress
 
 	mu            sync.Mutex
 	changed       sync.Cond // after a write, and when closing or failed is set
-	buf           []byte    // queued frames
-	spare         []byte    // an empty buffer to replace buf
-	sending       int       // bytes that are being written, and not in buf any more
-	counted       int64     // this connection's part of Server.output
-	countedSince  time.Time // when counted became positive
-	writeDeferred bool      // the reader will call flush
-	writing       bool      // a goroutine is writing, or will
-	closing       bool      // close the connection after buf was written
-	failed        bool      // writes are impossible
-	resume        func()    // to be called when the output is not full any more; may be nil
+	queued        batch
+	sending       batch // what is being written
+	spare         batch // empty, to replace queued
+	counted       int64 // this connection's part of outputLimit.bytes
+	countedExcess int64 // and of outputLimit.excess
+	turn          turn
+	writeDeferred bool   // the reader will call flush
+	writing       bool   // a goroutine is writing, or will
+	closing       bool   // close the connection after the output was written
+	failed        bool   // writes are impossible
+	resume        func() // to be called when the output is not full any more; may be nil
 }
 
 func newConn(s *Server, nc net.Conn, ip netip.Addr) *conn {
@@ -119,8 +121,7 @@ func (c *conn) run(ctx context.Context) {
 // such as a newline: if unread bytes remain when the connection is closed, TCP discards the
 // answer.
 func (c *conn) answerWord(r io.Reader, answer []byte) {
-	_ = c.nc.SetWriteDeadline(time.Now().Add(writeTimeout))
-	_, err := c.nc.Write(answer)
+	err := c.send(answer)
 	c.s.answered(c)
 	if err != nil {
 		return
@@ -271,7 +272,7 @@ func (c *conn) readLarge(r io.Reader, n int) ([]byte, error) {
 }
 
 // pause delays the next request while the server has too many outstanding requests, or
-// while the client does not read its answers.
+// while its answers wait for the client or for memory.
 func (c *conn) pause() error {
 	if limit := c.s.cfg.OutstandingLimit; limit > 0 && c.s.p.Crowded(limit) {
 		c.flush()
@@ -280,13 +281,13 @@ func (c *conn) pause() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.outputFull() && !c.closing && !c.failed {
+	for c.mustPause() {
 		c.writeDeferred = false
 		c.startWriter()
 		c.mu.Unlock()
 		c.pc.Work()
 		c.mu.Lock()
-		if c.outputFull() && !c.closing && !c.failed {
+		if c.mustPause() {
 			c.changed.Wait()
 		}
 	}
@@ -303,15 +304,19 @@ func (c *conn) Frame(f func([]byte) []byte) {
 	if c.closing || c.failed {
 		return
 	}
-	at := len(c.buf)
-	if at > hardQueue {
-		c.s.p.Stats().Guards.SlowReadersClosed.Add(1)
+	q := &c.queued
+	if c.countedExcess > hardQueue {
 		c.fail()
+		go c.countSlowReader("the client is too far behind with its watch events") // the tree may be locked
 		return
 	}
-	c.buf = f(append(c.buf, 0, 0, 0, 0))
-	binary.BigEndian.PutUint32(c.buf[at:], uint32(len(c.buf)-at-4))
-	if len(c.buf) > minCounted {
+	at, before, full := len(q.buf), q.size(), c.outputFull()
+	q.buf = f(append(q.buf, 0, 0, 0, 0))
+	binary.BigEndian.PutUint32(q.buf[at:], uint32(q.size()-before-4))
+	if full {
+		q.excess += len(q.buf) - at
+	}
+	if full || len(q.buf) > minCounted {
 		c.updateCounted()
 	}
 	c.startWriter()
@@ -328,7 +333,7 @@ func (c *conn) Close() {
 
 // startWriter starts a writer if one is needed; c.mu is locked.
 func (c *conn) startWriter() {
-	if c.writing || c.writeDeferred || c.failed || len(c.buf) == 0 && !c.closing {
+	if c.writing || c.writeDeferred || c.failed || len(c.queued.buf) == 0 && !c.closing {
 		return
 	}
 	c.writing = true
@@ -356,7 +361,7 @@ func (c *conn) deferWrites() {
 func (c *conn) flush() {
 	c.mu.Lock()
 	c.writeDeferred = false
-	if c.writing || c.failed || len(c.buf) == 0 {
+	if c.writing || c.failed || len(c.queued.buf) == 0 {
 		c.mu.Unlock()
 		return
 	}
@@ -374,33 +379,40 @@ func (c *conn) flush() {
 // write returns true; otherwise it resets writing.
 func (c *conn) write() (more bool) {
 	c.mu.Lock()
-	out := c.buf
-	c.buf, c.spare, c.sending = c.spare, nil, len(out)
+	rest := c.take()
+	if len(c.sending.parts) > 0 {
+		pieces := c.sending.pieces()
+		c.mu.Unlock()
+		return c.written(c.send(pieces...))
+	}
 	c.mu.Unlock()
-	rest := out
 	var err error
 	if c.direct != nil {
 		var n int
-		n, err = c.direct.Write(out)
-		rest = out[n:]
+		n, err = c.direct.Write(rest)
+		rest = rest[n:]
 	}
-	if err == nil {
+	if err == nil && len(rest) > 0 {
 		err = c.send(rest)
 	}
-	return c.written(out, err)
+	return c.written(err)
 }
 
-// written handles the end of a write of out. If there is more output, written returns true;
+// take starts a write of the queued output, and returns its buffer; c.mu is locked.
+func (c *conn) take() []byte {
+	c.sending, c.queued, c.spare = c.queued, c.spare, batch{}
+	return c.sending.buf
+}
+
+// written handles the end of a write. If there is more output, written returns true;
 // otherwise it resets writing.
-func (c *conn) written(out []byte, err error) (more bool) {
+func (c *conn) written(err error) (more bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sending = 0
-	if c.counted > 0 {
+	counted := c.counted > 0 || c.sending.shared > 0
+	c.spare = c.sending.release()
+	if counted {
 		c.updateCounted()
-	}
-	if cap(out) <= keepBuffer {
-		c.spare = out[:0]
 	}
 	if err != nil {
 		c.fail()
@@ -410,8 +422,12 @@ func (c *conn) written(out []byte, err error) (more bool) {
 		go c.resume()
 		c.resume = nil
 	}
-	if len(c.buf) > 0 && !c.failed {
+	if len(c.queued.buf) > 0 && !c.failed {
 		return true
+	}
+	if c.progress.busy.Load() != 0 {
+		c.progress.busy.Store(0)
+		c.progress.unread.Store(0)
 	}
 	c.writing = false
 	if c.closing || c.failed {
@@ -420,26 +436,19 @@ func (c *conn) written(out []byte, err error) (more bool) {
 	return false
 }
 
-// send writes b in pieces, each with its own timeout.
-func (c *conn) send(b []byte) error {
-	for len(b) > 0 {
-		n := min(len(b), writePiece)
-		_ = c.nc.SetWriteDeadline(time.Now().Add(writeTimeout))
-		if _, err := c.nc.Write(b[:n]); err != nil {
-			return err
-		}
-		b = b[n:]
-	}
-	return nil
-}
-
 // fail closes the connection without writing the queued output; c.mu is locked.
 func (c *conn) fail() {
-	c.failed = true
-	c.buf, c.sending = nil, 0
-	c.updateCounted()
+	c.dropOutput()
 	_ = c.raw.Close()
 	c.changed.Broadcast()
+}
+
+// dropOutput drops the output, and all that follows; c.mu is locked.
+func (c *conn) dropOutput() {
+	c.failed = true
+	c.queued.release()
+	c.sending.release()
+	c.updateCounted()
 }
 
 // waitWritten returns when the output that was queued before Close has been written, or
@@ -451,6 +460,5 @@ func (c *conn) waitWritten() {
 	for c.writing {
 		c.changed.Wait()
 	}
-	c.failed, c.buf = true, nil
-	c.updateCounted()
+	c.dropOutput()
 }

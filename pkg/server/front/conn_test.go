@@ -19,7 +19,7 @@ func TestCloseAfterEnd(t *testing.T) {
 	c.Close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.writing || len(c.buf) > 0 {
-		t.Errorf("a writer was started: %t, %d bytes are queued", c.writing, len(c.buf))
+	if c.writing || c.queued.size() > 0 {
+		t.Errorf("a writer was started: %t, %d bytes are queued", c.writing, c.queued.size())
 	}
 }

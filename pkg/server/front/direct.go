@@ -15,24 +15,23 @@ func (c *conn) writeDirectly() {
 // Write implements [pipeline.Writer].
 func (c *conn) Write() {
 	c.mu.Lock()
-	if c.failed || c.closing || len(c.buf) == 0 || len(c.buf) > writePiece {
+	if q := &c.queued; c.failed || c.closing || len(q.buf) == 0 || len(q.buf) > maxDirect || len(q.parts) > 0 {
 		c.mu.Unlock()
 		go c.writeAll()
 		return
 	}
-	out := c.buf
-	c.buf, c.spare, c.sending = c.spare, nil, len(out)
+	out := c.take()
 	c.mu.Unlock()
 	n, err := c.direct.Write(out)
 	if n < len(out) && err == nil { // the client is slow
 		go func() {
-			if c.written(out, c.send(out[n:])) {
+			if c.written(c.send(out[n:])) {
 				c.writeAll()
 			}
 		}()
 		return
 	}
-	if c.written(out, err) {
+	if c.written(err) {
 		go c.writeAll()
 	}
 }

@@ -39,8 +39,8 @@ type Config struct {
 	// OutstandingLimit is the number of outstanding requests above which the server does
 	// not read from connections that wait for an answer (globalOutstandingLimit).
 	OutstandingLimit int
-	// MaxQueued limits the bytes that are queued for clients that do not read, over all
-	// connections. Default 256 MiB.
+	// MaxQueued limits the memory of unsent answers in bytes, over all connections. Large
+	// answers wait for it. Default 256 MiB.
 	MaxQueued int64
 	// Backlog is how many connections may wait to be accepted
 	// (clientPortListenBacklog); if less than 1, the system's default.
@@ -60,13 +60,17 @@ type Config struct {
 	LongWord func(word string, more io.Reader) func(io.Writer) error
 	// Logger receives the messages for operators.
 	Logger *slog.Logger
+
+	// stallLimit is how long a connection may make no progress while MaxQueued is exceeded.
+	stallLimit time.Duration
 }
 
 // A Server is a listening client port.
 type Server struct {
-	cfg Config
-	p   *pipeline.Pipeline
-	wg  sync.WaitGroup
+	cfg    Config
+	p      *pipeline.Pipeline
+	wg     sync.WaitGroup
+	opened time.Time
 
 	handshakes atomic.Int64 // TLS handshakes in progress
 
@@ -90,7 +94,7 @@ func Listen(ctx context.Context, cfg Config, p *pipeline.Pipeline) (*Server, err
 	}
 	return &Server{
 		cfg: cfg, p: p, ln: ln, conns: make(map[*conn]struct{}), perIP: make(map[netip.Addr]int), reserveAbove: p.ReserveAbove(),
-		output: newOutputLimit(cfg.MaxQueued),
+		output: newOutputLimit(cfg.MaxQueued), opened: time.Now(),
 	}, nil
 }
 
@@ -141,7 +145,7 @@ func (s *Server) Serve(ctx context.Context) error {
 		s.closeAll()
 	})
 	defer unhook()
-	s.wg.Go(func() { s.closeSlowReaders(ctx) })
+	s.wg.Go(func() { s.superviseOutput(ctx) })
 	err := s.accept(ctx)
 	cancel()
 	s.closeAll()

@@ -317,8 +317,8 @@ func TestSlowReader(t *testing.T) {
 	s.mu.Lock()
 	for x := range s.conns {
 		x.mu.Lock()
-		if len(x.buf) > 2*softQueue {
-			t.Errorf("%d bytes are queued", len(x.buf))
+		if x.queued.size() > 2*softQueue {
+			t.Errorf("%d bytes are queued", x.queued.size())
 		}
 		x.mu.Unlock()
 	}

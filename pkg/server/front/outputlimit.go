@@ -1,40 +1,76 @@
 package front
 
 import (
-	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// The output for clients that do not read is limited for each connection (softQueue,
-// hardQueue) and for all together (Config.MaxQueued). Above half of the total limit, requests
-// wait at a smaller queue than softQueue. Above the total limit, the slowest of the
-// connections with the largest queues are closed.
+// Unsent output is limited for each connection (softQueue, hardQueue) and for all together
+// (Config.MaxQueued). The total counts what only the output keeps in memory: large values and
+// lists of children are free while the tree has them, and count once after their znode has changed.
+//
+//   - Above a quarter of the limit, memory is scarce. Large answers are created in turn, as others
+//     are sent, and requests wait at a smaller queue. See turns.go.
+//   - At the limit, connections that make no progress are closed. See slowreaders.go.
+//   - Events cannot wait. Connections that fall far behind with them are closed, too.
 const (
 	defaultQueued    = 256 << 20
-	crowdedSoftQueue = softQueue / 8
-	minCounted       = 64 << 10 // smaller queues do not count for the total
+	crowdedSoftQueue = softQueue / 8 // replaces softQueue above half of the limit
+	minCounted       = 16 << 10      // smaller queues do not count for the total, and never wait
 )
 
 // An outputLimit counts the bytes that are queued for all clients.
 type outputLimit struct {
-	max      int64
-	bytes    atomic.Int64
-	exceeded chan struct{} // receives a value when bytes exceeds max; buffered
+	max    int64
+	bytes  atomic.Int64  // in the connections' own buffers
+	excess atomic.Int64  // the part of bytes that is batch.excess
+	level  atomic.Int64  // the total above which large answers wait
+	wake   chan struct{} // makes superviseOutput check; buffered
+
+	nwaiting atomic.Int64 // len(waiting)
+	mu       sync.Mutex   // locked after conn.mu
+	waiting  []waiter     // the oldest first
+
+	lastTurn time.Duration // or when the level changed; only for superviseOutput
 }
 
 func newOutputLimit(limit int64) *outputLimit {
 	if limit <= 0 {
 		limit = defaultQueued
 	}
-	return &outputLimit{max: limit, exceeded: make(chan struct{}, 1)}
+	q := &outputLimit{max: limit, wake: make(chan struct{}, 1)}
+	q.level.Store(q.step())
+	return q
 }
 
-// outputFull reports whether so much output is queued that the client's next request must
-// wait; c.mu is locked.
+// step returns the lowest level, and the amount by which it rises.
+func (q *outputLimit) step() int64 { return q.max / 4 }
+
+func (q *outputLimit) signal() {
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
+// outputBytes returns the total.
+func (s *Server) outputBytes() int64 { return s.output.bytes.Load() + s.p.OutdatedBytes() }
+
+// mustPause reports whether the client's next request must not be read yet; c.mu is locked.
+func (c *conn) mustPause() bool {
+	if c.closing || c.failed {
+		return false
+	}
+	unsent := max(c.queued.size(), (c.queued.size()+c.sending.size())/2)
+	return c.turn != noTurn || unsent > minCounted && (unsent > softQueue || c.s.outputBytes() > c.s.output.step())
+}
+
+// outputFull reports whether the connection's own buffers are so large that even the reads that
+// were received already must wait; c.mu is locked.
 func (c *conn) outputFull() bool {
-	unsent := max(len(c.buf), (len(c.buf)+c.sending)/2)
-	return unsent > crowdedSoftQueue && (unsent > softQueue || c.s.output.bytes.Load() > c.s.output.max/2)
+	unsent := max(len(c.queued.buf), (len(c.queued.buf)+len(c.sending.buf))/2)
+	return unsent > crowdedSoftQueue && (unsent > softQueue || c.s.outputBytes() > c.s.output.max/2)
 }
 
 // Full implements [pipeline.Backpressure].
@@ -51,70 +87,19 @@ func (c *conn) Full(resume func()) bool {
 
 // updateCounted updates the connection's share of the total; c.mu is locked.
 func (c *conn) updateCounted() {
-	now := int64(len(c.buf) + c.sending)
+	q := c.s.output
+	now, excess := int64(len(c.queued.buf)+len(c.sending.buf)), int64(c.queued.excess+c.sending.excess)
 	if now < minCounted {
 		now = 0
 	}
-	if now == c.counted {
-		return
+	if excess != c.countedExcess {
+		q.excess.Add(excess - c.countedExcess)
+		c.countedExcess = excess
 	}
-	if c.counted == 0 {
-		c.countedSince = time.Now()
-	}
-	q := c.s.output
-	bytes := q.bytes.Add(now - c.counted)
+	q.bytes.Add(now - c.counted)
+	shrunk := now <= c.counted
 	c.counted = now
-	if bytes > q.max {
-		select {
-		case q.exceeded <- struct{}{}:
-		default:
-		}
+	if shrunk && q.nwaiting.Load() > 0 || c.s.outputBytes() > q.max {
+		q.signal()
 	}
-}
-
-// closeSlowReaders closes the slowest clients whenever the total exceeds its limit.
-func (s *Server) closeSlowReaders(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.output.exceeded:
-		}
-		for s.output.bytes.Load() > s.output.max && s.closeSlowest() {
-		}
-	}
-}
-
-// closeSlowest closes one connection: of those with at least half of the largest queue, the
-// one whose client has been slow for the longest time. It reports false if there is none.
-func (s *Server) closeSlowest() bool {
-	s.mu.Lock()
-	var most int64
-	for c := range s.conns {
-		c.mu.Lock()
-		most = max(most, c.counted)
-		c.mu.Unlock()
-	}
-	var slowest *conn
-	var since time.Time
-	for c := range s.conns {
-		c.mu.Lock()
-		if c.counted > 0 && c.counted >= most/2 && (slowest == nil || c.countedSince.Before(since)) {
-			slowest, since = c, c.countedSince
-		}
-		c.mu.Unlock()
-	}
-	s.mu.Unlock()
-	if slowest == nil {
-		return false
-	}
-	slowest.mu.Lock()
-	defer slowest.mu.Unlock()
-	if slowest.counted == 0 {
-		return true // the client has read its output in the meantime
-	}
-	s.p.Stats().Guards.SlowReadersClosed.Add(1)
-	s.cfg.Logger.Warn("connection closed", "client", slowest.nc.RemoteAddr().String(), "why", "the client does not read its answers, and too much output is queued for all clients", "bytes", slowest.counted)
-	slowest.fail()
-	return true
 }

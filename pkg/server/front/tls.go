@@ -51,7 +51,7 @@ func (c *conn) open(ctx context.Context) (*bufio.Reader, error) {
 	case err != nil:
 		return nil, err
 	case secure:
-		return c.handshake(ctx, &peeked{c.raw, r})
+		return c.handshake(ctx, &peeked{patientConn{c.raw, c}, r})
 	case t.Unify:
 		return r, nil
 	}

@@ -139,6 +139,7 @@ func (p *Pipeline) fire(res *tree.Result) {
 		p.fire(&res.Parts[i])
 	}
 	for _, e := range res.Events {
+		p.shared.changed(e.Type, e.Path)
 		fired := 0
 		p.watches.Trigger(e.Type, e.Path, func(c *Conn) {
 			fired++

@@ -17,10 +17,15 @@ func (c *Conn) full() bool {
 	if c.backpressure == nil || !c.backpressure.Full(c.resume) {
 		return false
 	}
-	// These requests wait for their own client, and must not delay other clients.
+	c.stall()
+	return true
+}
+
+// stall stops counting the queue as outstanding: it waits for the output, and must not delay
+// other clients. c.mu is locked.
+func (c *Conn) stall() {
 	c.stalled = true
 	c.p.requestsDone(int64(len(c.queue)))
-	return true
 }
 
 // unstall counts the queue as outstanding again; c.mu is locked.

@@ -52,10 +52,13 @@ type Conn struct {
 	progress   sync.Cond     // WaitAnswered must check again
 	done       chan struct{} // closed with the connection
 
-	arriving     atomic.Pointer[arrival] // the large request that is being read
-	throttled    atomic.Int32            // requests in the throttle
-	backpressure Backpressure            // out, if it implements that
-	dropRequests bool                    // the throttle has dropped a request; only for its goroutine
+	arriving      atomic.Pointer[arrival] // the large request that is being read
+	throttled     atomic.Int32            // requests in the throttle
+	backpressure  Backpressure            // out, if it implements that
+	delayer       Delayer                 // likewise
+	sharer        Sharer                  // likewise
+	sharedInFrame int                     // bytes; only for the function that is passed to out.Frame
+	dropRequests  bool                    // the throttle has dropped a request; only for its goroutine
 
 	// Only for the goroutine that calls Request: it will call Work; it must, because it has
 	// submitted a write; and it may wait for the disk then.
@@ -79,6 +82,8 @@ var (
 func (p *Pipeline) NewConn(out Output, client Client) *Conn {
 	c := &Conn{p: p, out: out, remote: client.Remote, secure: client.Secure, peer: client.identity(), opened: time.Now(), done: make(chan struct{})}
 	c.backpressure, _ = out.(Backpressure)
+	c.delayer, _ = out.(Delayer)
+	c.sharer, _ = out.(Sharer)
 	c.progress.L = &c.mu
 	c.identify()
 	c.stat.latency.reset()
@@ -246,7 +251,7 @@ func kindOf(op proto.Op) opKind {
 	return unknownOp
 }
 
-// read answers at once if the queue is empty, and queues the request otherwise.
+// read answers at once if the queue is empty and the output has room, and queues the request otherwise.
 func (c *Conn) read(req *request) error {
 	c.mu.Lock()
 	if c.closed.Load() {
@@ -272,7 +277,9 @@ func (c *Conn) read(req *request) error {
 	defer c.p.mu.RUnlock()
 	c.p.reading.Add(1)
 	defer c.p.reading.Add(-1)
-	c.answer(req)
+	if !c.queueIfMustWait(req) {
+		c.answer(req)
+	}
 	return nil
 }
 

@@ -89,6 +89,7 @@ type Pipeline struct {
 	writes     *workqueue.Queue[prepItem]
 	preparing  *leaderTerm // nil unless this server leads; only for the handler of writes
 	answers    answers
+	shared     sharedTable
 
 	differs atomic.Pointer[DigestMismatchError] // why clients are not served any more; nil while the tree is right
 	leader  atomic.Int64                        // sid of the current leader, or of the last one

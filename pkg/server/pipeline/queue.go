@@ -212,7 +212,7 @@ func (c *Conn) next() (request, bool) {
 		return request{}, false
 	}
 	req := c.queue[0]
-	if req.outcome == nil && (!req.reads() || c.full()) {
+	if req.outcome == nil && (!req.reads() || c.mustWait(&c.queue[0])) {
 		return request{}, false
 	}
 	c.queue[0] = request{}

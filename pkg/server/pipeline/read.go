@@ -139,7 +139,7 @@ func (c *Conn) getData(d *jute.Decoder) (body, error) {
 		c.p.watches.Add(r.Path, c, watch.Data)
 	}
 	c.p.readBytes(r.Path, len(n.SharedData()))
-	return func(b []byte) []byte { return n.Stat().Append(jute.AppendBuffer(b, n.SharedData())) }, nil
+	return func(b []byte) []byte { return n.Stat().Append(c.appendData(b, r.Path, n)) }, nil
 }
 
 func (c *Conn) getChildren(op proto.Op, d *jute.Decoder) (body, error) {
@@ -160,7 +160,7 @@ func (c *Conn) getChildren(op proto.Op, d *jute.Decoder) (body, error) {
 		c.p.m.ChildrenMisses.Inc()
 	}
 	return func(b []byte) []byte {
-		b = n.AppendChildren(b)
+		b = c.appendChildren(b, r.Path, n)
 		if op == proto.OpGetChildren2 {
 			b = n.Stat().Append(b)
 		}
@@ -202,8 +202,9 @@ func (c *Conn) multiRead(d *jute.Decoder) (body, error) {
 			return func(b []byte) []byte { return proto.AppendMultiHeader(b, -1, true, -1) }, proto.ErrMarshalling
 		}
 	}
-	const header, errorSize = 9, 13 // errorSize includes the header
-	nodes, codes, size := make([]tree.Node, len(ops)), make([]proto.Code, len(ops)), header
+	const errorSize = multiHeaderSize + 4
+	nodes, codes, size := make([]tree.Node, len(ops)), make([]proto.Code, len(ops)), multiHeaderSize
+	shared := 0
 	for i, op := range ops {
 		n, err := c.readable(op.Body.(*proto.PathWatch).Path)
 		if err == nil && size > c.p.maxMultiRead() {
@@ -213,24 +214,28 @@ func (c *Conn) multiRead(d *jute.Decoder) (body, error) {
 			size += errorSize
 			continue
 		}
-		size += header + partSize(op.Op, n)
+		size += multiHeaderSize + partSize(op.Op, n)
+		shared += c.sharedSize(op.Op, n)
 	}
 	return func(b []byte) []byte {
-		b = slices.Grow(b, size)
+		b = slices.Grow(b, size-shared)
 		for i, op := range ops {
-			switch n := nodes[i]; {
+			switch n, path := nodes[i], op.Body.(*proto.PathWatch).Path; {
 			case codes[i] != proto.OK:
 				b = appendMultiError(b, codes[i])
 			case op.Op == proto.OpGetData:
 				b = proto.AppendMultiHeader(b, op.Op, false, proto.OK)
-				b = n.Stat().Append(jute.AppendBuffer(b, n.SharedData()))
+				b = n.Stat().Append(c.appendData(b, path, n))
 			default:
-				b = n.AppendChildren(proto.AppendMultiHeader(b, op.Op, false, proto.OK))
+				b = c.appendChildren(proto.AppendMultiHeader(b, op.Op, false, proto.OK), path, n)
 			}
 		}
 		return proto.AppendMultiHeader(b, -1, true, -1)
 	}, nil
 }
+
+// multiHeaderSize is the size in bytes of the header of each result in a multiRead.
+const multiHeaderSize = 9
 
 // maxMultiRead returns the size in bytes after which a multiRead answers the remaining
 // operations with errors.
@@ -254,6 +259,11 @@ func (c *Conn) getEphemerals(d *jute.Decoder) (body, error) {
 	if d.Err() != nil {
 		return nil, d.Err()
 	}
+	found := c.ephemerals(prefix)
+	return func(b []byte) []byte { return jute.AppendStrings(b, found) }, nil
+}
+
+func (c *Conn) ephemerals(prefix string) []string {
 	if strings.TrimSpace(prefix) == "" || prefix == "/" {
 		prefix = ""
 	}
@@ -263,7 +273,7 @@ func (c *Conn) getEphemerals(d *jute.Decoder) (body, error) {
 			found = append(found, path)
 		}
 	}
-	return func(b []byte) []byte { return jute.AppendStrings(b, found) }, nil
+	return found
 }
 
 func (c *Conn) getAllChildrenNumber(d *jute.Decoder) (body, error) {

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"slices"
 	"sort"
+	"sync"
 	"sync/atomic"
 
 	"github.com/zkctl/zkctl/pkg/server/jute"
@@ -22,8 +23,9 @@ const fewChildren = 8
 // childNames is where readers put the listing of a znode with many children. A change of the
 // children in a later epoch replaces it, because readers of the snapshot may still use it.
 type childNames struct {
-	epoch   uint32
-	listing atomic.Pointer[listing]
+	epoch    uint32
+	listing  atomic.Pointer[listing]
+	renewing sync.Mutex // locked by the reader that creates a listing
 }
 
 // listing holds the names of the children at the time it was made, and the changes since
@@ -84,8 +86,10 @@ func (n Node) listing(names uint32) *listing {
 	return n.renewListing(c)
 }
 
-// renewListing creates a listing. Concurrent readers may each do so; the result is the same.
+// renewListing creates a listing. Concurrent readers wait for it, and share it.
 func (n Node) renewListing(c *childNames) *listing {
+	c.renewing.Lock()
+	defer c.renewing.Unlock()
 	l := c.listing.Load()
 	if l == nil {
 		l = n.sorted()
@@ -247,6 +251,15 @@ func (n Node) AppendChildren(b []byte) []byte {
 		b = jute.AppendBuffer(b, name)
 	}
 	return b
+}
+
+// SharedChildren returns what [Node.AppendChildren] appends after the count, without a copy, or
+// nil if there are only few children. The bytes never change, and the caller may keep them.
+func (n Node) SharedChildren() []byte {
+	if names := n.extra().names; names != 0 {
+		return n.listing(names).names
+	}
+	return nil
 }
 
 // ChildrenCached reports whether the sorted names of the children are cached. cacheable is
