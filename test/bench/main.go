@@ -59,6 +59,8 @@ func parts() []part {
 		{"watches", "CPU of requests, by the number of watches", (*suite).measureWatches},
 		{"connections", "CPU of requests, by the number of connections", (*suite).measureConnections},
 		{"znodes", "CPU of requests, by the number of znodes", (*suite).measureZnodes},
+		{"herd", "memory while 2,000 clients list the same children over a link of 1 Gbit/s; the link needs root", (*suite).measureHerd},
+		{"values", "CPU of requests with values of 100 KB and 1 MB", (*suite).measureValues},
 	}
 }
 
