@@ -2,7 +2,8 @@ package storage
 
 import (
 	"encoding/binary"
-	"hash/adler32"
+
+	"github.com/zkctl/zkctl/pkg/server/storage/internal/adler32"
 )
 
 const (

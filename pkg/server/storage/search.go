@@ -4,8 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/adler32"
 	"io"
+
+	"github.com/zkctl/zkctl/pkg/server/storage/internal/adler32"
 )
 
 // findValidRecord looks for a valid record after damage in a file without a mark, as Apache servers

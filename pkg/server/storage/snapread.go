@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/adler32"
 	"io"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
+	"github.com/zkctl/zkctl/pkg/server/storage/internal/adler32"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
 

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"hash/adler32"
 	"io"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
+	"github.com/zkctl/zkctl/pkg/server/storage/internal/adler32"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
 
