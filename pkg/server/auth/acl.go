@@ -56,6 +56,10 @@ func (p *Policy) matches(id proto.ID, ids []proto.ID) bool {
 	return false
 }
 
+// maxEntries limits the entries that "auth" in an ACL may add up to. No transaction of 2 MiB
+// has room for as many.
+const maxEntries = 1 << 17
+
 // Fix returns the ACL to store for the one in a create or setACL request. It removes
 // duplicates, and then replaces "auth" by the client's own identities. It returns
 // [proto.ErrInvalidACL] if an id is invalid for its scheme.
@@ -67,17 +71,19 @@ func (p *Policy) Fix(acl []proto.ACL, ids []proto.ID) ([]proto.ACL, error) {
 		return acl, nil
 	}
 	out := make([]proto.ACL, 0, len(acl))
-	for i, e := range acl {
-		if slices.Contains(acl[:i], e) {
+	seen := make(map[proto.ACL]bool)
+	for _, e := range acl {
+		if seen[e] {
 			continue
 		}
+		seen[e] = true
 		s, offered := p.schemes[e.ID.Scheme]
 		switch {
 		case isAnyone(e.ID), offered && s.valid(e.ID.ID):
 			out = append(out, e)
 		case e.ID.Scheme == "auth":
 			n := len(out)
-			if out = p.appendCreators(out, e.Perms, ids); n == len(out) {
+			if out = p.appendCreators(out, e.Perms, ids); n == len(out) || len(out) > maxEntries {
 				return nil, proto.ErrInvalidACL
 			}
 		default:
