@@ -83,7 +83,7 @@ func TestPacketLimits(t *testing.T) {
 		{"data too long", jute.AppendInt(ping[:12:12], 1<<20+1), errWire},
 		{"data of negative length", jute.AppendInt(ping[:12:12], -2), errWire},
 		{"data cut short", append(jute.AppendInt(ping[:12:12], 1<<20), 1, 2), io.ErrUnexpectedEOF},
-		{"too many identities", jute.AppendInt(ping[:16:16], maxIDs+1), errWire},
+		{"too many identities", jute.AppendInt(ping[:16:16], 1<<20/idMemory+1), errWire},
 		{"scheme too long", jute.AppendInt(jute.AppendInt(ping[:16:16], 1), 1<<30), errWire},
 	}
 	for _, tt := range tests {

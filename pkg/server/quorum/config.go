@@ -66,7 +66,7 @@ type Config struct {
 	History     History // reads the log again for learners that lag further; nil: they get a snapshot
 	ForceSnap   bool    // every learner gets a snapshot (zookeeper.forceSnapshotSync)
 	ReadOnly    bool    // let the machine serve reads while no leader is found (readonlymode.enabled)
-	MaxPacket   int     // bytes of data in a packet of the quorum port; default 64 MiB
+	MaxPacket   int     // bytes of data in a packet from a learner; default 64 MiB
 	QueueBytes  int     // limit on the queue of a learner before it is dropped, eight times as high during its snapshot; default 128 MiB
 
 	Logger  *slog.Logger     // default: none

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"math"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -18,7 +19,10 @@ func (p *Peer) startLink(l *link, first ...zab.Packet) {
 			}
 		})
 	}
+	// A learner accepts whatever the leader has logged. Otherwise it could never join again.
+	limit := math.MaxInt32
 	if p.place.Role == zab.Leading {
+		limit = p.cfg.MaxPacket
 		key := sidKey(l.sid)
 		l.queued = func(n int, waited time.Duration) {
 			p.cfg.Metrics.LearnerQueue.Observe(key, int64(n))
@@ -27,7 +31,7 @@ func (p *Peer) startLink(l *link, first ...zab.Packet) {
 	}
 	ended := func(err error) { p.inbox.put(func() { p.drop(l, err) }) }
 	p.running.Go(func() { ended(l.write(p.ctx)) })
-	p.running.Go(func() { ended(p.read(l)) })
+	p.running.Go(func() { ended(p.read(l, limit)) })
 	for _, in := range first {
 		p.step(l, in)
 	}
@@ -35,7 +39,7 @@ func (p *Peer) startLink(l *link, first ...zab.Packet) {
 
 // read passes the packets of a link to the loop until the link ends. It helps with the work
 // that they cause before it waits for more.
-func (p *Peer) read(l *link) error {
+func (p *Peer) read(l *link, limit int) error {
 	helping := false
 	leave := func() {
 		if helping {
@@ -48,7 +52,7 @@ func (p *Peer) read(l *link) error {
 		if !wholePacket(l.in) {
 			leave()
 		}
-		in, err := readPacket(l.in, p.cfg.MaxPacket)
+		in, err := readPacket(l.in, limit)
 		if err != nil {
 			return err
 		}

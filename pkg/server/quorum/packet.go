@@ -113,8 +113,8 @@ func wholePacket(r *bufio.Reader) bool {
 	return true
 }
 
-// maxIDs is the maximum number of identities of one client.
-const maxIDs = 1024
+// idMemory is what an identity needs beside its texts, in bytes.
+const idMemory = 32
 
 // readIDs reads an authinfo vector.
 func readIDs(r *bufio.Reader, limit int) ([]proto.ID, error) {
@@ -124,8 +124,8 @@ func readIDs(r *bufio.Reader, limit int) ([]proto.ID, error) {
 		return nil, err
 	case n == -1:
 		return nil, nil
-	case n < 0 || n > maxIDs:
-		return nil, fmt.Errorf("%w: %d identities, at most %d are allowed", errWire, n, maxIDs)
+	case n < 0 || int(n) > limit/idMemory:
+		return nil, fmt.Errorf("%w: %d identities, at most %d are allowed", errWire, n, limit/idMemory)
 	}
 	ids := []proto.ID{}
 	for range n {
