@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -174,7 +176,7 @@ func (s *Server) storageOptions() storage.Options {
 		DataDir: c.DataDir, LogDir: c.DataLogDir,
 		NoAutoCreate: !c.DBAutocreate, Member: c.Distributed(), NoMakeDirs: !c.DatadirAutocreate,
 		PreAllocKB: c.PreAllocSize, ForceSync: c.ForceSync, FsyncWarn: c.FsyncWarningThreshold, CheckEvery: c.TickTime,
-		TrustEmpty: c.SnapshotTrustEmpty, MaxRecord: 2 * c.JuteMaxBuffer, WindowCount: c.CommitLogCount, WindowBytes: int64(windowBytes(c)),
+		TrustEmpty: c.SnapshotTrustEmpty, MaxRecord: maxTxn(c), WindowCount: c.CommitLogCount, WindowBytes: int64(windowBytes(c)),
 		Compression: storage.Compression(c.SnapshotCompression),
 		Tree:        tree.Options{ExtendedTypes: c.ExtendedTypesEnabled, Emulate353TTL: c.Emulate353TTLNodes},
 		Logger:      s.log, Metrics: s.metrics,
@@ -347,6 +349,12 @@ func (s *Server) watchFailure(ctx context.Context) error {
 // gigabyte.
 func windowBytes(c *config.Config) int { return max(64<<20, 4*c.JuteMaxBuffer) }
 
+// maxTxn returns the length of the longest transaction that an Apache server with these settings
+// reads (BinaryInputArchive.java, checkLength).
+func maxTxn(c *config.Config) int {
+	return min(c.JuteMaxBuffer+cmp.Or(c.JuteExtraSize, c.JuteMaxBuffer), math.MaxInt32)
+}
+
 func (s *Server) self() zab.Sid {
 	if s.cfg.Distributed() {
 		return zab.Sid(s.cfg.MyID)
@@ -370,6 +378,7 @@ func (s *Server) pipelineConfig() pipeline.Config {
 		ConnThrottle:    c.ConnThrottle,
 		RequestThrottle: c.RequestThrottle,
 		RequestMemory:   max(64<<20, 4*int64(c.JuteMaxBuffer)),
+		MaxTxn:          maxTxn(c),
 		Logger:          s.log, Metrics: s.metrics,
 		Audit: s.audit, AuditUser: s.auditUser,
 	}

@@ -107,6 +107,9 @@ type Config struct {
 	// JuteMaxBuffer is the largest packet accepted, in bytes. Key jute.maxbuffer.
 	// Default 0xfffff, at least 1024 here. Source: BinaryInputArchive.java.
 	JuteMaxBuffer int
+	// JuteExtraSize is how many bytes longer than JuteMaxBuffer a transaction may be. Key
+	// jute.maxbuffer.extrasize. Default JuteMaxBuffer, at least 1024.
+	JuteExtraSize int
 	// SessionlessTimeout ends connections on which no session was asked for. Key
 	// nio.sessionlessCnxnTimeout, in ms. Default 10 s. Source: NIOServerCnxnFactory.java.
 	SessionlessTimeout time.Duration

@@ -37,7 +37,7 @@ func notApplicable() []ineffective {
 			"leader.ackLoggingFrequency", "follower.skipLearnerRequestToNextProcessor", "messageTracker.",
 			"forward_learner_requests_to_commit_processor_disabled", "request_throttler.shutdownTimeout",
 			"metricsProvider.numWorkerThreads", "metricsProvider.maxQueueSize", "metricsProvider.workerShutdownTimeoutMs", "leaderConnectDelayDuringRetryMs", "learner.",
-			"follower.nodelay", "leader.nodelay", "jute.maxbuffer.extrasize", "quorumCnxnTimeoutMs",
+			"follower.nodelay", "leader.nodelay", "quorumCnxnTimeoutMs",
 			"ssl.sslProvider", "ssl.context.supplier.class", "ssl.quorum.context.supplier.class",
 		}},
 		{"logging is set with the flags --log-file, --log-format and --log-level", []string{

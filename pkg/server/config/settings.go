@@ -76,6 +76,7 @@ func clientSettings() []setting {
 		millis("maxSessionTimeout", -1, func(c *Config) *time.Duration { return &c.MaxSessionTimeout }),
 		javaBool("clientTcpKeepAlive", func(c *Config) *bool { return &c.ClientTCPKeepAlive }),
 		orDefault(number("jute.maxbuffer", 1024, math.MaxInt32, func(c *Config) *int { return &c.JuteMaxBuffer })),
+		atLeast(number("jute.maxbuffer.extrasize", 1024, math.MaxInt32, func(c *Config) *int { return &c.JuteExtraSize }), func(c *Config) { c.JuteExtraSize = 1024 }),
 	}
 }
 
@@ -307,7 +308,7 @@ func parseNumber(v string, lo, hi int64) (int64, *complaint) {
 // Long.getLong: they take hexadecimal (0x, #) and octal numbers (0) as well.
 func javaIntegers() []string {
 	return []string{
-		"jute.maxbuffer", "snapCount", "snapSizeLimitInKb", "txnLogSizeLimitInKb", "fsync.warningthresholdms", "globalOutstandingLimit", "maxCnxns",
+		"jute.maxbuffer", "jute.maxbuffer.extrasize", "snapCount", "snapSizeLimitInKb", "txnLogSizeLimitInKb", "fsync.warningthresholdms", "globalOutstandingLimit", "maxCnxns",
 		"znode.container.checkIntervalMs", "znode.container.maxPerMinute", "znode.container.maxNeverUsedIntervalMs",
 		"electionPortBindRetry", "fastleader.minNotificationInterval", "fastleader.maxNotificationInterval",
 		"leader.maxConcurrentSnapSyncs", "leader.maxConcurrentDiffSyncs", "netty.server.outstandingHandshake.limit", "nio.sessionlessCnxnTimeout",

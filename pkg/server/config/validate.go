@@ -16,6 +16,9 @@ func (r *reader) complete() {
 	if c.DataLogDir == "" {
 		c.DataLogDir = c.DataDir
 	}
+	if c.JuteExtraSize == 0 {
+		c.JuteExtraSize = c.JuteMaxBuffer
+	}
 	if c.MinSessionTimeout == unset {
 		c.MinSessionTimeout = 2 * c.TickTime
 	}

@@ -35,9 +35,10 @@ type Op struct {
 	Version   *int32   `json:"version,omitempty"` // the new version of the data or ACL; for check the required version
 	ACL       []string `json:"acl,omitempty"`     // scheme:id:permissions
 	Timeout   int32    `json:"timeout_ms,omitempty"`
-	Deletes   []string `json:"deletes,omitempty"` // ephemerals deleted with the session
-	Error     string   `json:"error,omitempty"`   // why the request failed
-	Parts     []Op     `json:"parts,omitempty"`   // of a multi
+	Deletes   []string `json:"deletes,omitempty"`  // ephemerals deleted with the session
+	Unlisted  bool     `json:"unlisted,omitempty"` // there were too many to list
+	Error     string   `json:"error,omitempty"`    // why the request failed
+	Parts     []Op     `json:"parts,omitempty"`    // of a multi
 }
 
 // newEntry describes a record. It includes data only if withData is true.
@@ -74,7 +75,7 @@ func newOp(typ proto.Op, body txn.Body, withData bool) Op {
 	case *txn.CreateSession:
 		o.Timeout = b.Timeout
 	case *txn.CloseSession:
-		o.Deletes = b.Paths
+		o.Deletes, o.Unlisted = b.Paths, b.Omitted
 	case *txn.Error:
 		o.Error = b.Code.Error()
 	case *txn.Multi:
@@ -171,6 +172,9 @@ func (o *Op) String() string {
 	}
 	for _, p := range o.Deletes {
 		add("-%s", quotePath(p))
+	}
+	if o.Unlisted {
+		add("(too many ephemerals to list)")
 	}
 	if o.Error != "" {
 		add("%s", o.Error)

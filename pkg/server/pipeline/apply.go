@@ -105,6 +105,7 @@ func (p *Pipeline) applyTxns(ts []*txn.Txn, bytes int) *DigestMismatchError {
 		p.auditClosed(t, &res)
 	}
 	p.applied.Store(p.tree.LastZxid())
+	p.resumeWrites()
 	p.countBatch(len(ts))
 	p.countForSnapshot(len(ts), bytes)
 	p.countApplied(ts)

@@ -30,11 +30,28 @@ func (c *Conn) ids() []proto.ID {
 	return c.auth
 }
 
-// addIDs adds identities to the connection.
-func (c *Conn) addIDs(ids []proto.ID) {
+// Limits for the identities of a connection. A follower sends all of them with each write, and a
+// leader of an earlier release drops a follower that sends more than 1,024.
+const (
+	maxIDs     = 1024
+	maxIDBytes = 128 << 10
+)
+
+var errManyIDs = fmt.Errorf("a connection may have %d identities with %d bytes in total", maxIDs, maxIDBytes)
+
+// addIDs adds identities to the connection, unless they exceed its limits.
+func (c *Conn) addIDs(ids []proto.ID) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.auth = auth.Add(c.auth, ids...)
+	all, bytes := auth.Add(c.auth, ids...), 0
+	for _, id := range all {
+		bytes += len(id.Scheme) + len(id.ID)
+	}
+	if len(all) > maxIDs || bytes > maxIDBytes {
+		return errManyIDs
+	}
+	c.auth = all
+	return nil
 }
 
 // mayRequest reports whether the client is sufficiently authenticated to send requests.
@@ -65,6 +82,9 @@ func (c *Conn) authenticate(req *request) error {
 	if a.Scheme == auth.SchemeEnsemble {
 		c.p.countEnsemble(a.Auth, err)
 	}
+	if err == nil {
+		err = c.addIDs(ids)
+	}
 	switch {
 	case errors.Is(err, auth.ErrOtherEnsemble):
 		return err
@@ -73,7 +93,6 @@ func (c *Conn) authenticate(req *request) error {
 		c.reply(req, proto.ErrAuthFailed, 0, nil)
 		return fmt.Errorf("auth with scheme %q: %w", a.Scheme, err)
 	}
-	c.addIDs(ids)
 	c.reply(req, proto.OK, 0, nil)
 	return nil
 }
@@ -93,10 +112,12 @@ func (c *Conn) saslStep(req *request) error {
 		return nil
 	}
 	answer, ids, err := c.sasl.Step(token)
+	if err == nil {
+		err = c.addIDs(ids)
+	}
 	policy := c.p.cfg.Auth
 	switch {
 	case err == nil:
-		c.addIDs(ids)
 	case policy.KeepsFailedSASL():
 		c.p.log.Warn("SASL authentication failed; the client stays connected (allowSaslFailedClients)", "client", c.remote, "err", err)
 	default:

@@ -35,6 +35,9 @@ type changes struct {
 	digester tree.Digester
 }
 
+// keepChanges is the number of changes whose memory is used again.
+const keepChanges = 10000
+
 // dropApplied removes the changes that have been applied, and returns their number.
 func (c *changes) dropApplied(applied int64) int {
 	n := 0
@@ -48,6 +51,9 @@ func (c *changes) dropApplied(applied int64) int {
 	c.order = c.order[n:]
 	if len(c.order) == 0 {
 		c.order = nil // release the memory of the applied ones
+	}
+	if len(c.order) == 0 && n > keepChanges { // a map does not shrink
+		c.byPath, c.replaced = make(map[string]*change), nil
 	}
 	return n
 }

@@ -63,8 +63,11 @@ type Config struct {
 	RequestThrottle config.RequestThrottle
 	// RequestMemory limits the total size, in bytes, of all requests of more than 4 KiB
 	// that have not been answered. A request that exceeds it is read later.
-	// Default 64 MiB.
+	// Default 64 MiB. A leader's outstanding proposals have about half as many bytes at most.
 	RequestMemory int64
+	// MaxTxn is the length in bytes of the longest transaction that a leader proposes. A write
+	// that needs more gets BADARGUMENTS. The default is what an Apache server reads by default.
+	MaxTxn int
 	// Auth authenticates clients and checks ACLs; nil means [auth.Default].
 	Auth *auth.Policy
 	// EagerACL checks ACLs before a write is sent to the leader, which checks them again

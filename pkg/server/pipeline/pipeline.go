@@ -88,6 +88,8 @@ type Pipeline struct {
 	broken     bool // applying has failed, and nothing more is applied; only for its handler
 	writes     *workqueue.Queue[prepItem]
 	preparing  *leaderTerm // nil unless this server leads; only for the handler of writes
+	delayed    []prepItem  // they wait for room in the window; likewise
+	windowFull atomic.Bool // see room
 	answers    answers
 	shared     sharedTable
 

@@ -44,6 +44,9 @@ type preparer struct {
 	next      int64        // zxid of the next transaction
 	digests   bool         // add the tree's digest to transactions
 	noPaths   bool         // omit the paths from closeSession transactions
+	maxTxn    int          // see Config.MaxTxn
+	before    mark         // the changes before the last transaction
+	tooLong   int64        // the session of a write that was too long, until that is logged
 }
 
 // errUnreadable means that a request's body cannot be decoded for its operation.
@@ -59,15 +62,14 @@ var errUnreadable = errors.New("malformed request")
 func (p *preparer) prepare(w *write) *txn.Txn {
 	t := &txn.Txn{Header: txn.Header{ClientID: w.Session, Cxid: w.Cxid, Zxid: p.next, Time: p.now(), Type: w.Op}}
 	p.next++
-	m := p.changes.mark()
+	p.before = p.changes.mark()
 	body, err := p.body(w, t)
 	if err != nil {
-		p.changes.undo(m)
+		p.fail(t, err)
 		if w.ownClient && errors.Is(err, errUnreadable) {
 			p.next--
 			return nil
 		}
-		t.Type, t.Body = proto.OpError, &txn.Error{Code: codeOf(err)}
 		return t
 	}
 	t.Body = body
@@ -75,6 +77,15 @@ func (p *preparer) prepare(w *write) *txn.Txn {
 		t.Digest = &txn.Digest{Version: txn.DigestVersion, Tree: p.changes.digest}
 	}
 	return t
+}
+
+// fail reverts the changes of the last transaction, and turns it into an error.
+func (p *preparer) fail(t *txn.Txn, err error) {
+	p.changes.undo(p.before)
+	t.Type, t.Body, t.Digest = proto.OpError, &txn.Error{Code: codeOf(err)}, nil
+	if errors.Is(err, errTooLong) {
+		p.tooLong = t.ClientID
+	}
 }
 
 // codeOf returns the code that a client receives for err.
@@ -276,6 +287,7 @@ func (p *preparer) multi(w *write, t *txn.Txn) (txn.Body, error) {
 	}
 	m := p.changes.mark()
 	var failed bool
+	acls := 0 // bytes; they are counted here because they could exceed the memory before the end
 	body := &txn.Multi{Parts: make([]txn.Part, 0, len(w.ops))}
 	for _, op := range w.ops {
 		part := txn.Part{Type: proto.OpError, Body: &txn.Error{Code: proto.ErrRuntimeInconsistency}}
@@ -288,6 +300,9 @@ func (p *preparer) multi(w *write, t *txn.Txn) (txn.Body, error) {
 				part.Body = &txn.Error{Code: codeOf(err)}
 			} else {
 				part = txn.Part{Type: sub.Type, Body: b}
+			}
+			if acls += aclBytes(b); acls > p.maxTxn {
+				return nil, errTooLong
 			}
 		}
 		body.Parts = append(body.Parts, part)
@@ -340,51 +355,21 @@ func createInMulti(op proto.Op, r *proto.CreateRequest) (proto.Op, error) {
 	return op, nil
 }
 
-// closeSession deletes the session's ephemerals, including those of outstanding proposals.
-func (p *preparer) closeSession(w *write, t *txn.Txn) (txn.Body, error) {
-	p.sessions.SetClosing(w.Session)
-	paths := p.changes.ephemerals(w.Session, p.kinds)
-	for _, path := range paths {
-		if n, err := p.changes.get(path); err == nil {
-			p.remove(n, t)
-		}
-	}
-	if p.noPaths {
-		return new(txn.CloseSession), nil
-	}
-	return &txn.CloseSession{Paths: paths, HasPaths: true}, nil
-}
-
-// ephemerals returns the future ephemerals of a session, in the order of their creation.
-func (c *changes) ephemerals(session int64, kinds tree.Options) []string {
-	paths := []string{}
-	if kinds.KindOf(session) != tree.Ephemeral {
-		return paths // for example 0, the owner of all persistent znodes
-	}
-	c.hold()
-	for _, path := range c.tree.Ephemerals(session) {
-		if _, changed := c.byPath[path]; !changed {
-			paths = append(paths, path)
-		}
-	}
-	for _, ch := range c.order {
-		if c.byPath[ch.path] == ch && !ch.deleted && ch.owner() == session {
-			paths = append(paths, ch.path)
-		}
-	}
-	return paths
-}
-
 // remove records the deletion of n, and the change of its parent.
 func (p *preparer) remove(n *change, t *txn.Txn) {
 	parent, _ := parentOf(n.path)
-	if up, err := p.changes.get(parent); err == nil {
+	p.removeChildren(parent, 1, t)
+	p.changes.edit(t.Zxid, n, func(c *change) { c.deleted = true })
+}
+
+// removeChildren records that a znode has n children less.
+func (p *preparer) removeChildren(path string, n int32, t *txn.Txn) {
+	if up, err := p.changes.get(path); err == nil {
 		p.changes.edit(t.Zxid, up, func(c *change) {
-			c.children--
+			c.children -= n
 			c.stored.Pzxid = max(c.stored.Pzxid, t.Zxid)
 		})
 	}
-	p.changes.edit(t.Zxid, n, func(c *change) { c.deleted = true })
 }
 
 func (p *preparer) delete(r *proto.PathVersion, w *write, t *txn.Txn) (txn.Body, error) {

@@ -1,8 +1,10 @@
 package pipeline
 
 import (
+	"cmp"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -13,6 +15,7 @@ import (
 type prepItem struct {
 	begin  *leaderTerm
 	end    bool
+	resume bool // no work; the window has room again
 	write  write
 	conn   *Conn // the client's connection, if it is connected to this server
 	queued int64 // ns on the pipeline's clock
@@ -20,23 +23,47 @@ type prepItem struct {
 
 // A leaderTerm is what prepareItems needs for one term.
 type leaderTerm struct {
-	epoch int64
-	prep  *preparer
+	epoch  int64
+	prep   *preparer
+	stop   <-chan struct{} // closed when the term ends
+	window window
+}
+
+func (t *leaderTerm) ended() bool {
+	select {
+	case <-t.stop:
+		return true
+	default:
+		return false
+	}
 }
 
 func (p *Pipeline) newPreparer(t *term) *leaderTerm {
 	prep := &preparer{
 		auth: p.cfg.Auth, quotas: p.newQuotas(), sessions: t.sessions, local: t.local, self: p.cfg.Self,
-		kinds: p.kinds(), digests: p.cfg.Digests, noPaths: p.cfg.NoClosePaths,
+		kinds: p.kinds(), digests: p.cfg.Digests, noPaths: p.cfg.NoClosePaths, maxTxn: cmp.Or(p.cfg.MaxTxn, 2*jute.DefaultMaxBuffer),
 		now: func() int64 { return time.Now().UnixMilli() }, monotonic: p.monotonic, next: int64(t.Next),
 	}
 	prep.changes.byPath, prep.changes.lock = make(map[string]*change), preparerLock{p}
-	return &leaderTerm{epoch: t.Epoch, prep: prep}
+	return &leaderTerm{epoch: t.Epoch, prep: prep, stop: t.stop}
 }
 
 // prepareItems handles the items of p.writes.
 func (p *Pipeline) prepareItems(items []prepItem) {
-	p.m.PrepQueueSize.Observe(int64(len(items)))
+	p.m.PrepQueueSize.Observe(int64(len(p.delayed) + len(items)))
+	if len(p.delayed) == 0 {
+		p.delayed = append([]prepItem(nil), p.prepareInOrder(items)...)
+		return
+	}
+	all := append(p.delayed, items...)
+	p.delayed = p.prepareInOrder(all)
+	if clear(all[:len(all)-len(p.delayed)]); len(p.delayed) == 0 {
+		p.delayed = nil
+	}
+}
+
+// prepareInOrder handles items, and returns those that must wait for room in the window.
+func (p *Pipeline) prepareInOrder(items []prepItem) []prepItem {
 	for len(items) > 0 {
 		switch it := &items[0]; {
 		case it.begin != nil:
@@ -50,20 +77,26 @@ func (p *Pipeline) prepareItems(items []prepItem) {
 			p.forgetChanges(p.preparing)
 			p.preparing = nil
 			items = items[1:]
-		case p.preparing == nil:
-			items = items[1:] // a write of a term that has ended
+		case it.resume, p.preparing == nil, p.preparing.ended():
+			items = items[1:] // no write, or one of a term that has ended
 		default:
-			items = items[p.prepareBatch(p.preparing, items):]
+			room := p.room(p.preparing)
+			if room <= 0 {
+				return items
+			}
+			items = items[p.prepareBatch(p.preparing, items, room):]
 		}
 	}
+	return nil
 }
 
 // txnRoom is the usual difference in bytes between a transaction and the body of its
 // request: header, digest, and the counters that replace those of the request.
 const txnRoom = txn.HeaderSize + 32
 
-// prepareBatch handles the writes at the front of items and returns their number.
-func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem) int {
+// prepareBatch handles the writes at the front of items and returns their number. It stops
+// after the one whose transaction uses up the room, in bytes.
+func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int {
 	n, start := 0, p.clock()
 	for n < len(items) && n < applyBatch && items[n].batched() {
 		n++
@@ -72,21 +105,25 @@ func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem) int {
 	outstanding := len(cur.prep.changes.order)
 	out := make([]zab.Proposal, 0, n)
 	var unreadable *prepItem
-	for n = 0; n < cap(out); {
+	bytes := 0
+	for n = 0; n < cap(out) && bytes < room; {
 		t := p.prepare(cur.prep, &items[n].write)
 		if t == nil {
 			unreadable = &items[n]
 			n++
 			break
 		}
-		out = append(out, zab.Proposal{Zxid: zab.Zxid(t.Zxid), Data: t.Append(make([]byte, 0, len(items[n].write.Body)+txnRoom))})
+		data := cur.prep.encode(t, &items[n].write)
+		out, bytes = append(out, zab.Proposal{Zxid: zab.Zxid(t.Zxid), Data: data}), bytes+len(data)
 		n++
 	}
 	cur.prep.changes.release()
 	cur.prep.quotas.logWarnings()
+	p.logTooLong(cur.prep)
 	p.m.ChangesQueued.Add(int64(len(cur.prep.changes.order) - outstanding))
 	p.countPrepared(items[:n], start)
 	if len(out) > 0 {
+		cur.window.add(int64(out[len(out)-1].Zxid), bytes)
 		start := time.Now()
 		p.consensus.Propose(cur.epoch, out)
 		p.m.ProposeTime.ObserveN((time.Since(start) / time.Duration(len(out))).Milliseconds(), len(out))
@@ -133,7 +170,7 @@ func (p *Pipeline) refuseUnreadable(cur *leaderTerm, it *prepItem) {
 // batched reports whether the item is a write that the preparer can handle without the
 // order.
 func (it *prepItem) batched() bool {
-	return it.begin == nil && !it.end && it.write.Op != proto.OpSync && it.write.Op != proto.OpReconfig
+	return it.begin == nil && !it.end && !it.resume && it.write.Op != proto.OpSync && it.write.Op != proto.OpReconfig
 }
 
 // requestSync asks the consensus to report when all current proposals have been committed.

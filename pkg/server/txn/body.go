@@ -109,9 +109,16 @@ func (c *CreateSession) decode(d *jute.Decoder, _ proto.Op)   { c.Timeout = d.In
 type CloseSession struct {
 	Paths    []string
 	HasPaths bool
+	// Omitted is for a transaction without HasPaths whose list would be too long. Its body is
+	// the null vector. Apache's servers would take the digest for a missing body, and log all
+	// paths that an empty list lacks.
+	Omitted bool
 }
 
 func (c *CloseSession) appendTo(b []byte, _ proto.Op) []byte {
+	if c.Omitted {
+		return jute.AppendStrings(b, nil)
+	}
 	if !c.HasPaths {
 		return b
 	}
@@ -128,7 +135,8 @@ func (c *CloseSession) decode(d *jute.Decoder, _ proto.Op) {
 	if d.Len() == 0 || d.Len() == digestSize && isDigest(*d) {
 		return
 	}
-	c.Paths, c.HasPaths = d.Strings(), true
+	c.Paths = d.Strings()
+	c.HasPaths, c.Omitted = c.Paths != nil, c.Paths == nil
 }
 
 // isDigest reports whether the next value is the digest's version. It works on a copy of
