@@ -40,6 +40,9 @@ func (s *Server) runWithFiles(ctx context.Context) error {
 	if s.cfg.PurgeInterval > 0 {
 		wg.Go(func() { s.purgeLoop(writing) })
 	}
+	if s.cfg.PurgeInterval > 0 || s.opts.ScheduledPurge != nil {
+		wg.Go(func() { s.purgeWhenFilling(writing) })
+	}
 	defer wg.Wait()
 	go watchFiles(writing, s.store, max(s.cfg.TickTime/2, time.Millisecond), stop) // not waited for, because the disk may hang
 	err := s.runConsensus(writing)

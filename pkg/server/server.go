@@ -50,6 +50,9 @@ type Options struct {
 	// Events records what happens to the server; nil records nothing. The caller closes it
 	// after Run.
 	Events *events.Log
+	// ScheduledPurge returns the number of snapshots that a purge outside of the server keeps, or
+	// 0 if none is scheduled. The server then also purges while its disk fills. It may be nil.
+	ScheduledPurge func(context.Context) int
 }
 
 // A Server is one ZooKeeper server, standalone or in an ensemble.
