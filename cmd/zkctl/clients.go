@@ -127,8 +127,7 @@ func (o *clientsOptions) run(ctx context.Context) error {
 		case o.writers:
 			return o.writeWriters(w, to, busy, all, len(missing) == 0, match)
 		case len(list) == 0:
-			_, err := fmt.Fprintln(w, "no clients")
-			return err
+			return none(w, "clients", missing)
 		}
 		return o.writeTable(w, to, clientTable(rows, busy), len(list))
 	}

@@ -102,6 +102,9 @@ func (o *sessionsOptions) run(ctx context.Context) error {
 		return o.id != "" && s.ID != id || o.from != "" && (s.Client == nil || !match(s.Client.Address)) || o.path != "" && !owns(s, o.path)
 	})
 	if o.kill.whom != "" {
+		if _, err := o.doomed(slices.Clone(list)); err != nil && len(missing) > 0 { // it may be on one of these
+			return errors.Join(err, o.explain(missing))
+		}
 		return o.close(ctx, servers, list, len(missing) == 0)
 	}
 	slices.SortStableFunc(list, sessionOrder(o.sort))
@@ -114,6 +117,8 @@ func (o *sessionsOptions) run(ctx context.Context) error {
 	return o.finish(missing, func(to screen) error {
 		return o.output.print(o.env.stdout, report, func(w io.Writer) error {
 			switch {
+			case len(list) == 0 && !complete && (o.path == "" || o.from != ""): // every server knows all ephemerals
+				return none(w, "sessions", missing)
 			case len(list) == 0 && o.path != "":
 				_, err := fmt.Fprintf(w, "nobody has an ephemeral znode or a lock at %s\n", plainText(o.path))
 				return err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/watchquery"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -181,30 +181,25 @@ func (o *usageOptions) writeTable(w io.Writer, to screen, t *table, total int) e
 
 // fromFilter returns the function that tests addresses for --from.
 func (o *usageOptions) fromFilter() (func(address string) bool, error) {
-	text := strings.TrimSpace(o.from)
-	if text == "" {
-		return func(string) bool { return true }, nil
+	match, err := watchquery.From(o.from)
+	if err != nil {
+		return nil, usagef("--from %w", err)
 	}
-	if network, err := netip.ParsePrefix(text); err == nil {
-		return func(address string) bool { ip, ok := ipOf(address); return ok && network.Contains(ip) }, nil
-	}
-	if whole, err := netip.ParseAddrPort(text); err == nil {
-		return func(address string) bool {
-			a, err := netip.ParseAddrPort(address)
-			return err == nil && a.Port() == whole.Port() && a.Addr().Unmap() == whole.Addr().Unmap()
-		}, nil
-	}
-	if only, err := netip.ParseAddr(strings.Trim(text, "[]")); err == nil {
-		return func(address string) bool { ip, ok := ipOf(address); return ok && ip == only.Unmap() }, nil
-	}
-	return nil, usagef("--from %s: an IP address, with a port (10.0.0.5:41234) or a mask (10.0.0.0/24)", o.from)
+	return match, nil
 }
 
-// ipOf returns the IP address of a client. Java servers write IPv6 addresses with and without brackets.
-func ipOf(address string) (netip.Addr, bool) {
-	host := address[:max(0, strings.LastIndexByte(address, ':'))]
-	ip, err := netip.ParseAddr(strings.Trim(host, "[]"))
-	return ip.WithZone("").Unmap(), err == nil
+// none prints that there is nothing of a kind, as far as the servers have told.
+func none(w io.Writer, what string, missing []clients.Missing) error {
+	if len(missing) == 0 {
+		_, err := fmt.Fprintln(w, "no "+what)
+		return err
+	}
+	names := make([]string, len(missing))
+	for i, m := range missing {
+		names[i] = m.Server
+	}
+	_, err := fmt.Fprintf(w, "unknown: %s did not answer, and the other servers have none\n", strings.Join(names, ", "))
+	return err
 }
 
 // plainText makes a string from a client or a server safe for a terminal: what is not printable is shown with its number.

@@ -1,16 +1,17 @@
 package main
 
 import (
-	"cmp"
+	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
-	"sync"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/watchquery"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -19,6 +20,8 @@ import (
 type watchesReport struct {
 	Watches []watchReport   `json:"watches"`
 	Missing []missingReport `json:"missing"` // servers that did not tell their watches
+	Partial []string        `json:"partial"` // servers that do not tell the watches of getChildren
+	Total   int             `json:"total"`   // the selected watches, also those beyond --top
 }
 
 // watchReport is one watch.
@@ -27,6 +30,7 @@ type watchReport struct {
 	Session string `json:"session"`
 	Server  string `json:"server"`
 	Address string `json:"address,omitempty"` // ip:port of the client, if known
+	Kind    string `json:"kind,omitempty"`    // data, children, persistent or recursive, if known
 }
 
 type watchesOptions struct{ usageOptions }
@@ -38,8 +42,8 @@ func watchesCommand(env environment) *cli.Command {
 		Name: "watches", Category: groupOnCall, Usage: "show who watches which znodes", ArgsUsage: "[PATH]",
 		Description: "Without PATH, counts the watches by path, or with --sort session by session. With PATH, names the clients " +
 			"that watch the znodes at or below it.\n\n" +
-			"Servers tell the watches of exists and getData. They do not tell those of getChildren, nor persistent ones.\n\n" +
-			"With an inventory, it asks the AdminServers over SSH if the whitelist hides the words wchc and wchp, as it does by default.\n\n" + usageDescription(sorts),
+			"The servers of zkctl count and filter their watches themselves. Those of Apache ZooKeeper send all, but none of getChildren.\n\n" +
+			"With an inventory, it asks the AdminServers over SSH if the whitelist hides the words wchc and wchp, as it does by default. Counts by session need only cons and wchs.\n\n" + usageDescription(sorts),
 		Flags: append(o.flags(sorts),
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.acceptNew},
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.onePassword}),
@@ -56,97 +60,83 @@ func watchesCommand(env environment) *cli.Command {
 }
 
 func (o *watchesOptions) run(ctx context.Context, znode string) error {
-	match, err := o.fromFilter()
-	if err != nil {
+	if _, err := o.fromFilter(); err != nil {
 		return err
 	}
 	servers, err := o.servers()
 	if err != nil {
 		return err
 	}
-	var wg sync.WaitGroup
-	addresses := make(map[fourletter.SessionID]string)
-	wg.Go(func() {
-		connected, _ := clients.Clients(ctx, servers) // without cons, the addresses are missing
-		for _, c := range connected {
-			addresses[c.Session.ID] = c.Address
-		}
-	})
-	list, missing := clients.Watches(ctx, servers)
+	q := watchquery.Query{
+		Path: znode, From: strings.TrimSpace(o.from), Top: o.top, BySession: o.sort == "session",
+		Count: znode == "" && o.output != outputJSON && o.output != outputYAML,
+	}
+	answers, missing := clients.QueryWatches(ctx, servers, q.ForEach(len(servers)))
 	missing = o.askOnHosts(ctx, fourletter.Wchc, missing, func(hidden []clients.Server) []clients.Missing {
-		more, missing := clients.Watches(ctx, hidden)
-		list = append(list, more...)
+		more, missing := clients.QueryWatches(ctx, hidden, q.ForEach(len(servers)))
+		answers = append(answers, more...)
 		return missing
 	})
-	slices.SortStableFunc(list, func(a, b clients.Watch) int {
-		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Session, b.Session))
-	})
-	wg.Wait()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	list = slices.DeleteFunc(list, func(x clients.Watch) bool {
-		return o.from != "" && !match(addresses[x.Session]) || znode != "" && !below(x.Path, znode)
-	})
-	if o.sort == "session" {
-		slices.SortStableFunc(list, func(a, b clients.Watch) int { return cmp.Compare(a.Session, b.Session) })
+	report := watchesReport{Watches: []watchReport{}, Missing: missingReports(missing), Partial: []string{}}
+	var results []watchquery.Result
+	var untold int64
+	for _, a := range answers {
+		results, untold = append(results, a.Result), untold+a.Untold
+		if a.Partial {
+			report.Partial = append(report.Partial, a.Server)
+		}
 	}
-	report := watchesReport{Watches: []watchReport{}, Missing: missingReports(missing)}
-	for _, x := range shown(&o.usageOptions, list) {
-		report.Watches = append(report.Watches, watchReport{Path: x.Path, Session: x.Session.String(), Server: x.Server, Address: addresses[x.Session]})
+	all := q.Merge(results)
+	report.Total = all.Totals.Watches
+	if o.output == outputJSON || o.output == outputYAML {
+		for _, x := range all.Rows {
+			report.Watches = append(report.Watches, watchReport{Path: x.Path, Session: sessionOf(x), Server: x.Server, Address: x.Address, Kind: x.Kind})
+		}
 	}
 	return o.finish(missing, func(to screen) error {
-		return o.output.print(o.env.stdout, report, func(w io.Writer) error {
+		err := o.output.print(o.env.stdout, report, func(w io.Writer) error {
 			switch {
-			case len(list) == 0:
-				_, err := fmt.Fprintln(w, "no watches")
-				return err
-			case znode != "":
-				return o.writeWatchers(w, to, list, addresses)
-			case o.sort == "session":
-				return o.writeCounts(w, to, list, addresses, func(x clients.Watch) string { return x.Session.String() })
+			case len(all.Rows) == 0 && untold > 0:
+				return none(w, "watches of exists and getData", missing)
+			case len(all.Rows) == 0:
+				return none(w, "watches", missing)
 			}
-			return o.writeCounts(w, to, list, addresses, func(x clients.Watch) string { return x.Path })
+			b := bufio.NewWriter(w)
+			return errors.Join(o.writeTable(b, to, watchTable(to, q, all.Rows), all.Totals.Rows), b.Flush())
 		})
+		if servers := strings.Join(report.Partial, ", "); untold > 0 {
+			fmt.Fprintf(o.env.stderr, "zkctl: about %d watches are not shown: the version of %s does not tell those of getChildren\n", untold, servers)
+		} else if servers != "" && len(all.Rows) == 0 {
+			fmt.Fprintf(o.env.stderr, "zkctl: the version of %s does not tell the watches of getChildren\n", servers)
+		}
+		return err
 	})
 }
 
-// writeWatchers prints each watch with its client.
-func (o *watchesOptions) writeWatchers(w io.Writer, to screen, list []clients.Watch, addresses map[fourletter.SessionID]string) error {
-	t := &table{columns: []column{{title: "PATH"}, {title: "SESSION"}, {title: "CLIENT"}, {title: "SERVER", drop: 1}}}
-	for _, x := range shown(&o.usageOptions, list) {
-		t.add(toneNone, shortPath(to, 44, x.Path), x.Session.String(), plainText(addresses[x.Session]), x.Server)
-	}
-	return o.writeTable(w, to, t, len(list))
-}
+func sessionOf(x watchquery.Row) string { return fourletter.SessionID(x.Session).String() }
 
-// writeCounts prints the number of watches for each path or session, the greatest first.
-func (o *watchesOptions) writeCounts(w io.Writer, to screen, list []clients.Watch, addresses map[fourletter.SessionID]string, key func(clients.Watch) string) error {
-	type group struct {
-		first clients.Watch
-		n     int
+// watchTable has each watch with its client, or the number of watches of each path or session.
+func watchTable(to screen, q watchquery.Query, rows []watchquery.Row) *table {
+	count := column{title: "WATCHES", right: true}
+	t := &table{columns: []column{count, {title: "PATH"}}}
+	switch {
+	case !q.Count:
+		t.columns = []column{{title: "PATH"}, {title: "SESSION"}, {title: "CLIENT"}, {title: "SERVER", drop: 1}, {title: "KIND", drop: 2}}
+	case q.BySession:
+		t.columns = []column{count, {title: "SESSION"}, {title: "CLIENT"}, {title: "SERVER"}}
 	}
-	byKey := make(map[string]*group)
-	var groups []*group
-	for _, x := range list {
-		g := byKey[key(x)]
-		if g == nil {
-			g = &group{first: x}
-			byKey[key(x)], groups = g, append(groups, g)
-		}
-		g.n++
-	}
-	slices.SortStableFunc(groups, func(a, b *group) int { return most(a.n, b.n) })
-	t := &table{columns: []column{{title: "WATCHES", right: true}, {title: "PATH"}}}
-	if o.sort == "session" {
-		t.columns = []column{{title: "WATCHES", right: true}, {title: "SESSION"}, {title: "CLIENT"}, {title: "SERVER"}}
-	}
-	for _, g := range shown(&o.usageOptions, groups) {
-		if o.sort == "session" {
-			t.add(toneNone, strconv.Itoa(g.n), g.first.Session.String(), plainText(addresses[g.first.Session]), g.first.Server)
-		} else {
-			t.add(toneNone, strconv.Itoa(g.n), shortPath(to, 9, g.first.Path))
+	for _, x := range rows {
+		switch {
+		case !q.Count:
+			t.add(toneNone, shortPath(to, 44, x.Path), sessionOf(x), plainText(x.Address), x.Server, plainText(x.Kind))
+		case q.BySession:
+			t.add(toneNone, strconv.Itoa(x.Count), sessionOf(x), plainText(x.Address), x.Server)
+		default:
+			t.add(toneNone, strconv.Itoa(x.Count), shortPath(to, 9, x.Path))
 		}
 	}
-	return o.writeTable(w, to, t, len(groups))
+	return t
 }

@@ -12,11 +12,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/watchquery"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
-
-// maxAdminAnswer limits an answer in bytes, like that of a word.
-const maxAdminAnswer = 64 << 20
 
 // An adminAnswer has the fields of the commands cons, dump and wchc of an AdminServer
 // (Commands.java). Sessions are signed decimal numbers.
@@ -27,6 +26,8 @@ type adminAnswer struct {
 	Expiry  map[string][]int64  `json:"expiry_time_to_session_ids"`
 	Owners  map[string][]string `json:"session_id_to_ephemeral_paths"`
 	Watched map[string][]string `json:"session_id_to_watched_paths"`
+
+	watchquery.Result // of a query for watches
 
 	// Of busy, which only zkctl's servers have.
 	CountedMS    int64         `json:"counted_ms"`
@@ -89,12 +90,16 @@ func (s Server) CloseSession(ctx context.Context, id fourletter.SessionID, autho
 }
 
 func (s Server) askAdmin(ctx context.Context, method, url, authorization string) (*adminAnswer, error) {
+	watch := func(r io.Reader) io.Reader { return r }
 	if timeout := s.Client.Timeout; timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
+		var stop func()
+		ctx, watch, stop = limit.Paced(ctx, timeout)
+		defer stop()
 	}
-	a, err := s.sendAdmin(ctx, method, url, authorization)
+	a, err := s.sendAdmin(ctx, method, url, authorization, watch)
+	if err != nil && ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
 	if err != nil {
 		return nil, &AdminError{url, err}
 	}
@@ -111,7 +116,7 @@ func (s Server) adminClient() *http.Client {
 	return &http.Client{Transport: way, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-func (s Server) sendAdmin(ctx context.Context, method, url, authorization string) (*adminAnswer, error) {
+func (s Server) sendAdmin(ctx context.Context, method, url, authorization string, watch func(io.Reader) io.Reader) (*adminAnswer, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return nil, err
@@ -125,9 +130,13 @@ func (s Server) sendAdmin(ctx context.Context, method, url, authorization string
 	}
 	defer resp.Body.Close()
 	a := new(adminAnswer)
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAdminAnswer)).Decode(a); err != nil {
+	body := &io.LimitedReader{R: watch(resp.Body), N: limit.Answer}
+	if err := json.NewDecoder(body).Decode(a); err != nil {
 		if resp.StatusCode != http.StatusOK {
 			return nil, fmt.Errorf("status %s", resp.Status)
+		}
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil, fmt.Errorf("the answer was cut after %d bytes", limit.Answer-body.N)
 		}
 		return nil, fmt.Errorf("the answer is not that of an AdminServer: %w", err)
 	}

@@ -179,7 +179,7 @@ func TestFindings(t *testing.T) {
 		"connections":      {func(f *Facts) { f.Servers[0].Clients["10.0.0.9"] = 55 }, NearConnLimit, "zk1", "10.0.0.9 has 55 connections, and may have 60", "zkctl 4lw -i hosts.yaml cons"},
 		"open files":       {func(f *Facts) { f.Servers[0].Metrics["open_file_descriptor_count"] = 65000 }, NearFileLimit, "zk1", "65000", "zkctl 4lw -i hosts.yaml cons"},
 		"large write":      {func(f *Facts) { f.Servers[0].Metrics["max_proposal_size"] = 1000000 }, LargeData, "zk1", "a write had 977KiB", "ssh zk1 sudo /usr/local/bin/zkctl txnlog stats /var/lib/zkctl/zkdata"},
-		"too large answer": {func(f *Facts) { f.Servers[0].Metrics["max_client_response_size"] = 70 << 20 }, LargeData, "zk1", "an answer had 70MiB", "ssh zk1 sudo /usr/local/bin/zkctl snapshot stats /data"},
+		"too large answer": {func(f *Facts) { f.Servers[0].Metrics["max_client_response_size"] = 70 << 20 }, LargeData, "zk1", "an answer had 70MiB", "ssh zk1 sudo /usr/local/bin/zkctl snapshot stats /var/lib/zkctl/zkdata"},
 		"sequence counter": {func(f *Facts) {
 			f.Servers[1].Status.Counters = []fourletter.Counter{{Path: "/queue", Next: 2_000_000_000}}
 		}, SequenceLimit, "", "/queue is at 2000000000, which is 93%", "zkctl znode stat -i hosts.yaml /queue"},

@@ -1,6 +1,7 @@
 package fourletter
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -13,13 +14,14 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 )
 
 const (
 	defaultTimeout = 5 * time.Second
 	defaultPort    = "2181"
-	maxAnswer      = 64 << 20 // in bytes; a dump of a million sessions is smaller
+	maxAnswer      = 64 << 20 // in bytes, for the words that do not list connections, sessions or watches
 )
 
 // Client sends words to servers. The zero Client does not use TLS. It can be used from many
@@ -28,8 +30,10 @@ type Client struct {
 	// TLS is the TLS configuration; nil means a plain connection. An empty ServerName is
 	// replaced by the host of the server. A certificate without alternative names is valid for
 	// its common name, like those of many Java servers.
-	TLS     *tls.Config
-	Timeout time.Duration // for the connection and the answer, if ctx has no deadline; 0 means 5 s
+	TLS *tls.Config
+	// Timeout limits the connection and the answer, if ctx has no deadline; 0 means 5 s. It starts
+	// again with every 256 KiB of an answer.
+	Timeout time.Duration
 }
 
 // AskError is the error of a word, with the server and a remedy.
@@ -57,22 +61,25 @@ func Ask(ctx context.Context, address, word string) ([]byte, error) {
 // the default port is 2181. An error is an [AskError]. It wraps [ErrBadWord], [ErrNotWhitelisted],
 // [ErrNotServing], [ErrEmpty] or an error of the network.
 func (c Client) Ask(ctx context.Context, address, word string) ([]byte, error) {
+	return c.ask(ctx, address, word, word)
+}
+
+// AskWith is Ask for a word that a line with its argument follows.
+func (c Client) AskWith(ctx context.Context, address, word, argument string) ([]byte, error) {
+	return c.ask(ctx, address, word, word+" "+argument+"\n")
+}
+
+func (c Client) ask(ctx context.Context, address, word, request string) ([]byte, error) {
 	if !isWord(word) {
 		return nil, &AskError{word, address, ErrBadWord, "write one of " + strings.Join(Words(), ", ")}
 	}
 	address = WithPort(address)
-	if _, ok := ctx.Deadline(); !ok {
-		timeout := c.Timeout
-		if timeout == 0 {
-			timeout = defaultTimeout
-		}
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
-		defer cancel()
-	}
-	answer, err := c.exchange(ctx, address, word)
-	if err == nil {
+	answer, err := c.exchange(ctx, address, word, request)
+	if err == nil && len(answer) < 2*len(NotServingAnswer) {
 		err = refusal(string(answer))
+	}
+	if err == nil && isCut(word, answer) {
+		err = fmt.Errorf("%w: %w after %d bytes", ErrFormat, errCut, len(answer))
 	}
 	if err != nil {
 		return nil, &AskError{word, address, err, c.advice(word, address, err)}
@@ -93,9 +100,18 @@ func WithPort(address string) string {
 	return net.JoinHostPort(strings.Trim(address, "[]"), defaultPort)
 }
 
-func (c Client) exchange(ctx context.Context, address, word string) ([]byte, error) {
-	conn, err := c.Dial(ctx, address)
-	if c.TLS != nil && ctx.Err() == nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
+func (c Client) exchange(ctx context.Context, address, word, request string) ([]byte, error) {
+	dialing, watch := ctx, func(r io.Reader) io.Reader { return r }
+	if _, ok := ctx.Deadline(); !ok {
+		timeout := cmp.Or(c.Timeout, defaultTimeout)
+		var stopDial, stop func()
+		dialing, stopDial = context.WithTimeout(ctx, timeout)
+		defer stopDial()
+		ctx, watch, stop = limit.Paced(ctx, timeout)
+		defer stop()
+	}
+	conn, err := c.Dial(dialing, address)
+	if c.TLS != nil && dialing.Err() == nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
 		return nil, ErrEmpty // a port without TLS closes the connection during the handshake
 	}
 	if err != nil {
@@ -105,7 +121,7 @@ func (c Client) exchange(ctx context.Context, address, word string) ([]byte, err
 	// If ctx is cancelled, closing the connection ends a read.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	answer, err := converse(conn, word)
+	answer, err := converse(conn, watch(conn), word, request)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -129,14 +145,18 @@ func (c Client) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", address)
 }
 
-func converse(conn net.Conn, word string) ([]byte, error) {
-	if _, err := io.WriteString(conn, word); err != nil {
+func converse(w io.Writer, r io.Reader, word, request string) ([]byte, error) {
+	if _, err := io.WriteString(w, request); err != nil {
 		return nil, err
 	}
-	answer, err := io.ReadAll(io.LimitReader(conn, maxAnswer+1))
+	most := maxAnswer
+	if isList(word) || request != word {
+		most = limit.Answer
+	}
+	answer, err := io.ReadAll(io.LimitReader(r, int64(most)+1))
 	switch {
-	case len(answer) > maxAnswer:
-		return nil, fmt.Errorf("%w: it is longer than %d bytes", ErrFormat, maxAnswer)
+	case len(answer) > most:
+		return nil, fmt.Errorf("%w: it is longer than %d bytes", ErrFormat, most)
 	case len(answer) > 0 && (err == nil || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.ErrUnexpectedEOF)):
 		return answer, nil // a server that closes early may reset the connection after its answer
 	case err != nil && !errors.Is(err, syscall.ECONNRESET):
@@ -158,6 +178,10 @@ func (c Client) advice(word, address string, err error) string {
 	switch {
 	case errors.Is(err, ErrNotWhitelisted):
 		return fmt.Sprintf("add 4lw.commands.whitelist=srvr,%s (or *) to zoo.cfg on %s and restart the server there", word, host)
+	case errors.Is(err, errCut):
+		return fmt.Sprintf("ask again; if the answer is cut again, look at the log of the server on %s", host)
+	case errors.Is(err, context.DeadlineExceeded) && isList(word) && !errors.As(err, new(*net.OpError)):
+		return "raise --timeout: a server with many clients, ephemerals or watches needs time to list them"
 	case errors.Is(err, ErrNotServing):
 		return "look at the other servers of the ensemble: without a majority none of them serves"
 	case errors.Is(err, ErrEmpty) && c.TLS == nil:

@@ -1,8 +1,11 @@
 package fourletter
 
 import (
+	"bufio"
 	"fmt"
 	"io"
+	"iter"
+	"slices"
 	"strings"
 	"time"
 )
@@ -53,29 +56,48 @@ type DumpAnswer struct {
 
 // Write prints the answer to dump in the form of 3.5 and later.
 func (a DumpAnswer) Write(w io.Writer) error {
-	var b strings.Builder
+	sessions, paths := make([]int64, len(a.Ephemerals)), make(map[int64][]string)
+	for i, s := range a.Ephemerals {
+		sessions[i], paths[int64(s.ID)] = int64(s.ID), s.Paths
+	}
+	return a.WriteWith(w, sessions, func(id int64) iter.Seq[string] { return slices.Values(paths[id]) })
+}
+
+// WriteWith is Write for ephemerals that are read while they are written. It ignores a.Ephemerals.
+func (a DumpAnswer) WriteWith(w io.Writer, owners []int64, paths func(owner int64) iter.Seq[string]) error {
+	b := bufio.NewWriter(w)
 	b.WriteString("SessionTracker dump:\n")
 	if a.HasLocal {
 		b.WriteString("Local ")
-		writeSets(&b, a.LocalSets)
+		writeSets(b, a.LocalSets)
 	}
 	if a.Learner {
-		fmt.Fprintf(&b, "Global Sessions(%d):\n", len(a.Global))
+		fmt.Fprintf(b, "Global Sessions(%d):\n", len(a.Global))
 		for _, s := range a.Global {
-			fmt.Fprintf(&b, "%s\t%dms\n", s.ID, s.Timeout.Milliseconds())
+			fmt.Fprintf(b, "%s\t%dms\n", s.ID, s.Timeout.Milliseconds())
 		}
 	} else {
 		if a.HasLocal {
 			b.WriteString("Global ")
 		}
-		writeSets(&b, a.Sets)
+		writeSets(b, a.Sets)
 	}
-	a.writeEphemerals(&b)
-	a.writeConnections(&b)
-	return flush(w, &b)
+	fmt.Fprintf(b, "ephemeral nodes dump:\nSessions with Ephemerals (%d):\n", len(owners))
+	for _, id := range owners {
+		fmt.Fprintf(b, "%s:\n", SessionID(id))
+		for path := range paths(id) {
+			b.WriteByte('\t')
+			b.WriteString(path)
+			if err := b.WriteByte('\n'); err != nil {
+				return err
+			}
+		}
+	}
+	a.writeConnections(b)
+	return b.Flush()
 }
 
-func writeSets(b *strings.Builder, sets []SessionSet) {
+func writeSets(b *bufio.Writer, sets []SessionSet) {
 	sessions := 0
 	for _, set := range sets {
 		sessions += len(set.Sessions)
@@ -89,17 +111,7 @@ func writeSets(b *strings.Builder, sets []SessionSet) {
 	}
 }
 
-func (a DumpAnswer) writeEphemerals(b *strings.Builder) {
-	fmt.Fprintf(b, "ephemeral nodes dump:\nSessions with Ephemerals (%d):\n", len(a.Ephemerals))
-	for _, s := range a.Ephemerals {
-		fmt.Fprintf(b, "%s:\n", s.ID)
-		for _, path := range s.Paths {
-			fmt.Fprintf(b, "\t%s\n", path)
-		}
-	}
-}
-
-func (a DumpAnswer) writeConnections(b *strings.Builder) {
+func (a DumpAnswer) writeConnections(b *bufio.Writer) {
 	if !a.HasConnections {
 		return
 	}
@@ -138,7 +150,9 @@ func ParseDump(answer []byte) (DumpAnswer, error) {
 	}
 	if s.accept("Connections dump:") {
 		a.HasConnections = true
-		a.Connections = s.connectionSets()
+		if s.more() { // servers with Netty list none
+			a.Connections = s.connectionSets()
+		}
 	}
 	if s.more() {
 		s.fail(s.peek())

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/watchquery"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -56,6 +57,7 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "system_properties", Aliases: []string{"sysp"}, Run: data(a.properties)},
 		{Name: "top_writers", Aliases: []string{"busy"}, NeedsServer: true, Run: data(a.topWriters)},
 		{Name: "voting_view", NeedsServer: true, Run: data(a.votingView)},
+		{Name: watchquery.Command, Aliases: []string{watchquery.Word}, NeedsServer: true, Run: a.watchQuery},
 		{Name: "watch_summary", Aliases: []string{"wchs"}, NeedsServer: true, Run: data(a.watchSummary)},
 		{Name: "watches", Aliases: []string{"wchc"}, NeedsServer: true, Run: data(a.watches)},
 		{Name: "watches_by_path", Aliases: []string{"wchp"}, NeedsServer: true, Run: data(a.watchesByPath)},
@@ -151,19 +153,6 @@ func (a *adminServer) dirs(admin.Request) admin.Response {
 		return admin.Response{Error: err.Error()}
 	}
 	return admin.Response{Data: admin.Object{{Name: "datadir_size", Value: data}, {Name: "logdir_size", Value: logs}}}
-}
-
-func (a *adminServer) dump() admin.Object {
-	expiry, owners := admin.Object{}, admin.Object{}
-	buckets, _ := a.w.s.pipeline.ExpiryBuckets()
-	local, _ := a.w.s.pipeline.LocalExpiryBuckets()
-	for _, b := range append(buckets, local...) {
-		expiry.Add(strconv.FormatInt(b.At, 10), b.IDs)
-	}
-	for _, e := range a.w.dump().Ephemerals {
-		owners.Add(strconv.FormatInt(int64(e.ID), 10), e.Paths)
-	}
-	return admin.Object{{Name: "expiry_time_to_session_ids", Value: expiry}, {Name: "session_id_to_ephemeral_paths", Value: owners}}
 }
 
 func (a *adminServer) environment() (out admin.Object) {
@@ -353,26 +342,6 @@ func (a *adminServer) clientAddress() string {
 func (a *adminServer) watchSummary() admin.Object {
 	c := a.w.s.pipeline.WatchCounts()
 	return admin.Object{{Name: "num_connections", Value: c.Watchers}, {Name: "num_paths", Value: c.Paths}, {Name: "num_total_watches", Value: c.Watches}}
-}
-
-func (a *adminServer) watches() admin.Object {
-	out := admin.Object{}
-	for _, s := range a.w.watchesBySession() {
-		out.Add(strconv.FormatInt(int64(s.ID), 10), s.Paths)
-	}
-	return admin.Object{{Name: "session_id_to_watched_paths", Value: out}}
-}
-
-func (a *adminServer) watchesByPath() admin.Object {
-	out := admin.Object{}
-	for _, p := range a.w.watchesByPath() {
-		ids := make([]int64, 0, len(p.Sessions))
-		for _, id := range p.Sessions {
-			ids = append(ids, int64(id))
-		}
-		out.Add(p.Path, ids)
-	}
-	return admin.Object{{Name: "path_to_session_ids", Value: out}}
 }
 
 // zabState shows the state of a member in the protocol.

@@ -83,31 +83,7 @@ func (w *words) hash() (a fourletter.HashAnswer) {
 	return a
 }
 
-func (w *words) watchesBySession() []fourletter.SessionPaths {
-	var out []fourletter.SessionPaths
-	for id, paths := range w.s.pipeline.WatchedPaths() {
-		slices.Sort(paths)
-		out = append(out, fourletter.SessionPaths{ID: fourletter.SessionID(id), Paths: paths})
-	}
-	slices.SortFunc(out, func(a, b fourletter.SessionPaths) int { return cmp.Compare(a.ID, b.ID) })
-	return out
-}
-
-func (w *words) watchesByPath() []fourletter.PathSessions {
-	byPath := make(map[string][]fourletter.SessionID)
-	for id, paths := range w.s.pipeline.WatchedPaths() {
-		for _, path := range paths {
-			byPath[path] = append(byPath[path], fourletter.SessionID(id))
-		}
-	}
-	var out []fourletter.PathSessions
-	for _, path := range slices.Sorted(maps.Keys(byPath)) {
-		slices.Sort(byPath[path])
-		out = append(out, fourletter.PathSessions{Path: path, Sessions: byPath[path]})
-	}
-	return out
-}
-
+// dump returns the answer to dump without the ephemerals.
 func (w *words) dump() fourletter.DumpAnswer {
 	a := fourletter.DumpAnswer{HasConnections: true}
 	a.Learner = w.mode() != fourletter.ModeLeader && w.mode() != fourletter.ModeStandalone
@@ -115,18 +91,14 @@ func (w *words) dump() fourletter.DumpAnswer {
 	if _, a.HasLocal = w.s.pipeline.LocalSessions(); a.HasLocal {
 		a.LocalSets = sessionSets(w.s.pipeline.LocalExpiryBuckets())
 	}
-	w.s.pipeline.View(func(t *tree.Tree) {
-		for id, timeout := range t.Sessions {
-			if a.Learner {
+	if a.Learner {
+		w.s.pipeline.View(func(t *tree.Tree) {
+			for id, timeout := range t.Sessions {
 				a.Global = append(a.Global, fourletter.SessionTimeout{ID: fourletter.SessionID(id), Timeout: time.Duration(timeout) * time.Millisecond})
 			}
-			if paths := t.Ephemerals(id); len(paths) > 0 {
-				a.Ephemerals = append(a.Ephemerals, fourletter.SessionPaths{ID: fourletter.SessionID(id), Paths: paths})
-			}
-		}
-	})
+		})
+	}
 	slices.SortFunc(a.Global, func(a, b fourletter.SessionTimeout) int { return cmp.Compare(a.ID, b.ID) })
-	slices.SortFunc(a.Ephemerals, func(a, b fourletter.SessionPaths) int { return cmp.Compare(a.ID, b.ID) })
 	a.Connections = w.connectionSets()
 	return a
 }

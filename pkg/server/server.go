@@ -398,7 +398,7 @@ func (s *Server) frontConfig() front.Config {
 		MaxPerIP: c.MaxClientCnxns, MaxConns: c.MaxCnxns, MaxFrame: c.JuteMaxBuffer,
 		SilentTimeout: c.SessionlessTimeout, OutstandingLimit: s.outstandingLimit(), Backlog: c.ClientPortListenBacklog,
 		KeepAlive: c.ClientTCPKeepAlive,
-		IsWord:    s.words.known, Word: s.words.answer, Logger: s.log,
+		IsWord:    s.words.known, Word: s.words.answer, LongWord: s.words.longAnswer, Logger: s.log,
 	}
 }
 

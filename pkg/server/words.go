@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/zkctl/zkctl/internal/watchquery"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
@@ -33,12 +34,15 @@ const defaultTraceMask = 0o462
 
 // known implements front.Config.IsWord.
 func (w *words) known(word string) bool {
-	return word == fourletter.Busy || slices.Contains(fourletter.Words(), word)
+	return word == fourletter.Busy || word == watchquery.Word || slices.Contains(fourletter.Words(), word)
 }
 
 // allows reports whether the whitelist has a word. A server that tells the ephemerals of each session may also tell its
-// writes.
+// writes, and one that lists its watches may also count them.
 func (w *words) allows(word string) bool {
+	if word == watchquery.Word {
+		return w.allows(fourletter.Wchc) || w.allows(fourletter.Wchp)
+	}
 	return slices.Contains(w.allowed, word) || slices.Contains(w.allowed, "*") || word == fourletter.Busy && w.allows(fourletter.Dump)
 }
 
@@ -131,12 +135,6 @@ func (w *words) print(word string, out io.Writer) error {
 	case fourletter.Wchs:
 		c := w.s.pipeline.WatchCounts()
 		return fourletter.WchsAnswer{Connections: int64(c.Watchers), Paths: int64(c.Paths), Total: int64(c.Watches)}.Write(out)
-	case fourletter.Wchc:
-		return fourletter.WchcAnswer{Sessions: w.watchesBySession()}.Write(out)
-	case fourletter.Wchp:
-		return fourletter.WchpAnswer{Paths: w.watchesByPath()}.Write(out)
-	case fourletter.Dump:
-		return w.dump().Write(out)
 	case fourletter.Hash:
 		return w.hash().Write(out)
 	case fourletter.Busy:

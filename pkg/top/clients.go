@@ -213,7 +213,8 @@ type sessionAnswer struct {
 	nodes    []string          // its ephemerals
 	locks    []clients.Request // held and waited for
 	err      error             // why the two are not known
-	watched  []string
+	watched  []string          // the first paths of its watches
+	watches  int
 	watchErr error
 }
 

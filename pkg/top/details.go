@@ -200,24 +200,25 @@ func (p *page) held(a *sessionAnswer) {
 			p.add("", "%s (%s)", r.Lock, state)
 		}
 		p.add("ephemerals", "%d", len(a.nodes))
-		p.list(a.nodes)
+		p.list(a.nodes, len(a.nodes))
 	}
 	if a.watchErr != nil {
 		p.problem("watches", a.watchErr)
 		return
 	}
-	p.add("watches", "%d", len(a.watched))
-	p.list(a.watched)
+	p.add("watches", "%d", a.watches)
+	p.list(a.watched, a.watches)
 }
 
 // longList is how many paths are shown.
 const longList = 100
 
-func (p *page) list(paths []string) {
+// list adds the first paths of so many.
+func (p *page) list(paths []string, all int) {
 	for _, path := range paths[:min(len(paths), longList)] {
 		p.add("", "%s", path)
 	}
-	if more := len(paths) - longList; more > 0 {
+	if more := all - longList; more > 0 {
 		p.add("", "and %d more", more)
 	}
 }

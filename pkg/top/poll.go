@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/watchquery"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -265,12 +266,14 @@ func sessionOf(ctx context.Context, id fourletter.SessionID, knows, home clients
 			a.locks = append(a.locks, r)
 		}
 	}
-	watches, err := home.Watches(ctx)
-	a.watchErr = err
-	for _, s := range watches {
-		if s.ID == id {
-			a.watched = slices.Sorted(slices.Values(s.Paths))
-		}
+	q := watchquery.Query{Session: uint64(id), Top: longList}
+	results, missing := clients.QueryWatches(ctx, []clients.Server{home}, q)
+	if len(missing) > 0 {
+		a.watchErr = missing[0].Err
+	}
+	a.watches = results[0].Totals.Watches
+	for _, r := range results[0].Rows {
+		a.watched = append(a.watched, r.Path)
 	}
 	a.at = time.Now()
 	return a

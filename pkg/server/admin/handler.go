@@ -171,9 +171,25 @@ func (h *handler) write(w http.ResponseWriter, r *http.Request, name string, res
 			out[len(out)-1].Value = response.Error
 		}
 	}
-	text := out.String()
 	w.Header().Set("Content-Type", "application/json")
+	if slices.ContainsFunc(out, Member.isLong) {
+		w.WriteHeader(status)
+		_ = out.write(patientWriter{w, http.NewResponseController(w)}) // the client may have disconnected
+		return
+	}
+	text := out.String()
 	w.Header().Set("Content-Length", strconv.Itoa(len(text)))
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, text) // the client may have disconnected
+}
+
+// A patientWriter gives the client bodyTimeout for each piece of a long answer, instead of for all of it.
+type patientWriter struct {
+	w       io.Writer
+	control *http.ResponseController
+}
+
+func (p patientWriter) Write(b []byte) (int, error) {
+	_ = p.control.SetWriteDeadline(time.Now().Add(bodyTimeout)) // without support for deadlines, the timeout remains
+	return p.w.Write(b)
 }
