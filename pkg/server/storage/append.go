@@ -38,6 +38,7 @@ func (s *Store) Append(records []Record) error {
 			return s.fail(fmt.Errorf("begin log file: %w", err))
 		}
 	}
+	s.seg.records += int64(len(records))
 	added := LogVolume{Txns: int64(len(records)), Bytes: int64(len(s.buf) - before)}
 	if len(s.buf) >= writeStep {
 		if err := s.write(); err != nil {
@@ -149,6 +150,7 @@ func (s *Store) syncLog() error {
 		return s.fail(fmt.Errorf("sync log: %w", err))
 	}
 	s.countSync(time.Since(start), g.path)
+	g.dropCache()
 	return nil
 }
 

@@ -27,6 +27,11 @@ const (
 	// longestOf is the number of batches after which the longest one is forgotten, at the latest
 	// after twice as many.
 	longestOf = 64
+	// cacheStep is how much of a log of large records stays in the page cache at least, and how much
+	// is dropped at once.
+	cacheStep = 8 << 20
+	// largeRecord is the average length from which records are large.
+	largeRecord = 32 << 10
 )
 
 // segment is the log file that is currently written.
@@ -46,6 +51,9 @@ type segment struct {
 	header  int64      // from of the mark in the header; 0 if that does not have the key yet
 	longest [2]int64   // length of the longest batch, among the last ones and among those before
 	batches int        // number of the last ones
+
+	cached  int64 // dropCache has decided on everything before this offset
+	records int64 // appended since then
 
 	markBuf [markSize]byte
 	zeros   []byte
@@ -129,6 +137,19 @@ func (g *segment) sync(b []byte) error {
 	g.pos, g.synced, g.kept = end, end, m
 	g.forgetLongest()
 	return g.writeMark(placedMark{mark{from: end}, otherPlace(m.at)})
+}
+
+// dropCache frees the cached pages of large records that are durable. They would soon fill the page
+// cache, and the kernel reuses freed pages at a lower cost than it finds others.
+func (g *segment) dropCache() {
+	end := g.synced/cacheStep*cacheStep - cacheStep
+	if end <= g.cached {
+		return
+	}
+	if end-g.cached >= g.records*largeRecord {
+		disk.DropCache(g.file, g.cached, end-g.cached)
+	}
+	g.cached, g.records = end, 0
 }
 
 // keepMark makes sure that a durable mark remains after records up to end. Only if they are longer

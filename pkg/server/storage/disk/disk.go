@@ -55,6 +55,13 @@ func WriteBack(f File, off, n int64) error {
 	return nil
 }
 
+// DropCache tells the system that a part of a file will probably not be read. It may do nothing.
+func DropCache(f File, off, n int64) {
+	if f, ok := f.(interface{ dropCache(off, n int64) }); ok {
+		f.dropCache(off, n)
+	}
+}
+
 // FS is a file system. Errors satisfy errors.Is with the values of io/fs,
 // such as fs.ErrNotExist. It is safe for concurrent use.
 type FS interface {

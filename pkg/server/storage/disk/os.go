@@ -160,6 +160,8 @@ func (o *osFile) writeBack(off, n int64) error {
 	return nil
 }
 
+func (o *osFile) dropCache(off, n int64) { dropCache(o.f, off, n) }
+
 // syncLike gives the file the mode and, if this user may set it, the owner of another file. It
 // makes them and the contents durable.
 func (o *osFile) syncLike(other string) error {

@@ -28,6 +28,9 @@ func writeBack(f *os.File, off, n int64) error {
 	return nil // not every system and sandbox has this call
 }
 
+// dropCache frees the clean pages of a part of a file. If that fails, they only stay in memory.
+func dropCache(f *os.File, off, n int64) { _ = unix.Fadvise(int(f.Fd()), off, n, unix.FADV_DONTNEED) }
+
 // retry repeats a system call that a signal interrupted.
 func retry(call func() error) error {
 	for {
