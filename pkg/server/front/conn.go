@@ -29,11 +29,12 @@ const (
 )
 
 const (
-	readBuffer = 4 << 10
-	keepBuffer = 16 << 10    // larger buffers are not reused
-	keepParts  = 64          // nor are longer lists of parts
-	maxDirect  = 256 << 10   // the most that Write sends itself
-	wordLinger = time.Second // how long to wait for further bytes after a four-letter word
+	largeBuffer = 2 << 20 // see readLarge
+	readBuffer  = 4 << 10
+	keepBuffer  = 16 << 10    // larger buffers are not reused
+	keepParts   = 64          // nor are longer lists of parts
+	maxDirect   = 256 << 10   // the most that Write sends itself
+	wordLinger  = time.Second // how long to wait for further bytes after a four-letter word
 )
 
 // The stages of a connection.
@@ -250,14 +251,17 @@ func (c *conn) readBody(r *bufio.Reader, head [4]byte, buf []byte) ([]byte, erro
 	return buf[:n], err
 }
 
-// readLarge reserves memory for a large frame and reads it. The buffer grows as the bytes
-// arrive.
-func (c *conn) readLarge(r io.Reader, n int) ([]byte, error) {
+// readLarge reserves memory for a large frame and reads it. The buffer is allocated when the
+// frame has begun to arrive. Beyond largeBuffer, it grows as the bytes arrive.
+func (c *conn) readLarge(r *bufio.Reader, n int) ([]byte, error) {
 	if err := c.pc.Reserve(n, func() { _ = c.nc.Close() }); err != nil {
 		return nil, err
 	}
 	c.setDeadline(cmp.Or(c.pc.SessionTimeout(), c.s.cfg.SilentTimeout)) // Reserve may have waited
-	frame := make([]byte, min(n, 4*readBuffer))
+	if _, err := r.Peek(min(n, readBuffer)); err != nil {
+		return nil, err
+	}
+	frame := make([]byte, min(n, largeBuffer))
 	for have := 0; ; {
 		if _, err := io.ReadFull(r, frame[have:]); err != nil {
 			return nil, err

@@ -3,7 +3,6 @@ package front
 import (
 	"bufio"
 	"io"
-	"time"
 )
 
 // wordBuffer is the part of a long answer that is in memory at a time.
@@ -25,10 +24,12 @@ func (c *conn) answerLongWord(word string, r io.Reader) bool {
 	return true
 }
 
-// A wordWriter gives the client writeTimeout for each piece of an answer.
+// A wordWriter gives the client as much time as for the answers to requests.
 type wordWriter struct{ c *conn }
 
 func (w wordWriter) Write(p []byte) (int, error) {
-	_ = w.c.nc.SetWriteDeadline(time.Now().Add(writeTimeout))
-	return w.c.nc.Write(p)
+	if err := w.c.send(p); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }

@@ -92,7 +92,7 @@ func (p *Pipeline) applyTxns(ts []*txn.Txn, bytes int) *DigestMismatchError {
 		if i%turnAfter == 0 {
 			p.tree.PrefetchWritten(ts[i:min(i+turnAfter, len(ts))])
 		}
-		res := p.tree.Apply(t)
+		res := p.tree.ApplyShared(t)
 		if differs := p.checkDigest(t); differs != nil {
 			if !p.digestsAreWrong(differs) {
 				return differs

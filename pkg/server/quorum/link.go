@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/nonblock"
+	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -106,9 +107,12 @@ func (c *timedConn) Read(b []byte) (int, error) {
 
 // Write writes b in pieces, each within the timeout.
 func (c *timedConn) Write(b []byte) (int, error) {
-	written := 0
+	written, size := 0, 4*linkBuffer
+	if c.bulk.Load() {
+		size = linkBuffer // its progress must be reported often
+	}
 	for {
-		piece := b[written:min(len(b), written+linkBuffer)]
+		piece := b[written:min(len(b), written+size)]
 		_ = c.SetWriteDeadline(c.deadline())
 		n, err := c.Conn.Write(piece)
 		c.noteProgress(n)
@@ -182,7 +186,7 @@ func (o *outbound) put(item outItem, bound int) bool {
 		return true
 	}
 	if bound > 0 {
-		item.counted = packetOverhead + len(item.packet.data)
+		item.counted = packetOverhead + item.packet.dataSize()
 		if o.bytes > 0 && o.bytes+item.counted > bound {
 			return false
 		}
@@ -239,7 +243,7 @@ func (o *outbound) begin() (b outBatch, ok bool) {
 	}
 	size := 0
 	for i := range o.items {
-		size += packetOverhead + len(o.items[i].packet.data)
+		size += packetOverhead + o.items[i].packet.dataSize()
 		if o.items[i].snapshot != nil || o.items[i].catchUp != nil || size > linkBuffer {
 			o.signal()
 			return b, false
@@ -371,7 +375,13 @@ func (l *link) writeItem(ctx context.Context, w *bufio.Writer, item outItem, scr
 	if written, err := l.writeLog(w, item); written || err != nil {
 		return scratch, err
 	}
-	scratch = item.packet.append(scratch)
+	// w keeps its first error, and passes large data on without a copy.
+	p := &item.packet
+	scratch = p.appendHead(scratch)
+	_, _ = w.Write(scratch)
+	_, _ = w.Write(p.data)
+	_, _ = w.Write(p.more)
+	scratch = proto.AppendIDs(scratch[:0], p.auth)
 	if _, err := w.Write(scratch); err != nil {
 		return scratch, err
 	}

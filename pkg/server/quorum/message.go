@@ -190,8 +190,13 @@ func toZab(p packet) (zab.Packet, bool, error) {
 // session | int cxid | int op | body. Its authinfo has the identities of the client.
 func requestPacket(r Request) packet {
 	b := jute.AppendInt(jute.AppendLong(nil, r.Session), r.Cxid)
-	b = append(jute.AppendInt(b, int32(r.Op)), r.Body...)
-	return packet{kind: typeRequest, zxid: -1, data: b, auth: r.Auth}
+	p := packet{kind: typeRequest, zxid: -1, data: jute.AppendInt(b, int32(r.Op)), auth: r.Auth}
+	if len(r.Body) > linkBuffer {
+		p.more = r.Body
+	} else {
+		p.data = append(p.data, r.Body...)
+	}
+	return p
 }
 
 // parseRequest parses a REQUEST packet.

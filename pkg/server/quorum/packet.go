@@ -49,6 +49,7 @@ type packet struct {
 	kind packetType
 	zxid int64
 	data []byte // nil is the null buffer
+	more []byte // is sent as the end of data, which saves a copy; nil in received packets
 	auth []proto.ID
 }
 
@@ -57,9 +58,19 @@ const packetOverhead = 20
 
 // append appends the packet to b.
 func (p packet) append(b []byte) []byte {
-	b = jute.AppendLong(jute.AppendInt(b, int32(p.kind)), p.zxid)
-	return proto.AppendIDs(jute.AppendBuffer(b, p.data), p.auth)
+	return proto.AppendIDs(append(append(p.appendHead(b), p.data...), p.more...), p.auth)
 }
+
+// appendHead appends what comes before the bytes of the data.
+func (p packet) appendHead(b []byte) []byte {
+	b = jute.AppendLong(jute.AppendInt(b, int32(p.kind)), p.zxid)
+	if p.data == nil {
+		return jute.AppendInt(b, -1)
+	}
+	return jute.AppendInt(b, int32(p.dataSize()))
+}
+
+func (p packet) dataSize() int { return len(p.data) + len(p.more) }
 
 // readPacket reads the next packet. Limit is the maximum size in bytes of the data, and of
 // each part of authinfo. Memory is allocated only as the bytes arrive. If the stream ends
@@ -175,23 +186,25 @@ func next(r *bufio.Reader, n int) ([]byte, error) {
 
 // readBytes reads n bytes, or nil if n is -1.
 func readBytes(r io.Reader, n int32, limit int) ([]byte, error) {
-	const atOnce = 1 << 20 // do not allocate more than this because of a length alone
+	const atOnce = 2 << 20 // do not allocate more than this because of a length alone
 	switch {
 	case n == -1:
 		return nil, nil
 	case n < 0 || int(n) > limit:
 		return nil, fmt.Errorf("%w: length %d, at most %d is allowed", errWire, n, limit)
 	}
-	b := make([]byte, 0, min(int(n), atOnce))
-	for len(b) < int(n) {
-		from := len(b)
-		to := min(int(n), max(2*from, atOnce))
-		b = append(b, make([]byte, to-from)...)
-		if _, err := io.ReadFull(r, b[from:]); err != nil {
+	b := make([]byte, min(int(n), atOnce))
+	for have := 0; ; {
+		if _, err := io.ReadFull(r, b[have:]); err != nil {
 			return nil, noEOF(err)
 		}
+		if have = len(b); have == int(n) {
+			return b, nil
+		}
+		more := make([]byte, min(int(n), 2*have))
+		copy(more, b)
+		b = more
 	}
-	return b, nil
 }
 
 // noEOF replaces io.EOF, since the end of the stream within a packet is an error.

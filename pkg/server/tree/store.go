@@ -14,6 +14,8 @@ type store struct {
 	hashed                             uint32 // znodes in the hash table
 
 	longNumbers, aclNumbers, namesNumbers numbers
+
+	adopts bool // see Tree.ApplyShared
 }
 
 func newStore(o Options) store {

@@ -137,7 +137,7 @@ func (s *store) putData(b []byte, at int, data []byte, keep bool) {
 	case data == nil:
 		n = nullText
 	case at+len(data) > textMax:
-		if !keep {
+		if !keep && !s.adopts {
 			data = bytes.Clone(data)
 		}
 		n = longText

@@ -1,0 +1,23 @@
+package tree
+
+import "github.com/zkctl/zkctl/pkg/server/txn"
+
+// The tree keeps the buffer of a transaction only if the value is nearly all of it.
+const (
+	minAdopted     = 64 << 10 // bytes of the value
+	maxAdoptedPath = 1 << 10
+)
+
+// ApplyShared is [Tree.Apply] for a transaction whose bytes never change, and have a buffer of
+// their own. The tree keeps a large value without a copy.
+func (t *Tree) ApplyShared(x *txn.Txn) Result {
+	switch b := x.Body.(type) {
+	case *txn.SetData:
+		t.adopts = len(b.Data) >= minAdopted && len(b.Path) <= maxAdoptedPath
+	case *txn.Create:
+		t.adopts = len(b.Data) >= minAdopted && len(b.Path) <= maxAdoptedPath
+	}
+	r := t.Apply(x)
+	t.adopts = false
+	return r
+}
