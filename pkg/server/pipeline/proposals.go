@@ -18,7 +18,7 @@ var errTooLong = fmt.Errorf("%w: the transaction is too long", proto.ErrBadArgum
 // encode returns the bytes of t, which prepare has just returned for w. If they are too many,
 // it reverts the changes, and returns an error transaction instead.
 func (p *preparer) encode(t *txn.Txn, w *write) []byte {
-	data := t.Append(make([]byte, 0, len(w.Body)+txnRoom))
+	data := t.Encode(len(w.Body) + txnRoom)
 	if len(data) <= p.maxTxn {
 		return data
 	}
