@@ -38,6 +38,7 @@ type aclTable struct {
 	// is nil if there was no such znode.
 	closed *aclEntry
 	key    []byte // reused for the encoding of an ACL
+	bytes  int64  // memory of all entries but open
 }
 
 func newACLTable(s *store) aclTable {
@@ -66,6 +67,7 @@ func (t *aclTable) use(s *store, list []proto.ACL) *aclEntry {
 }
 
 func (t *aclTable) insert(s *store, e *aclEntry) {
+	t.bytes += aclBytes(e.list)
 	e.index = s.aclNumbers.take()
 	s.access.set(s.epoch, e.index, e)
 	t.byID = t.byID.own(s.epoch)
@@ -96,6 +98,7 @@ func (t *aclTable) forget(s *store, e *aclEntry) {
 	}
 	s.access.set(s.epoch, e.index, nil)
 	s.aclNumbers.put(e.index)
+	t.bytes -= aclBytes(e.list)
 	t.byID = t.byID.own(s.epoch)
 	t.byID.remove(s.epoch, e.key())
 	if e != t.closed {
@@ -132,6 +135,15 @@ func (t *aclTable) load(s *store, id int64, list []proto.ACL) *aclEntry {
 		t.byACL[k] = e
 	}
 	return e
+}
+
+// aclBytes estimates the memory of an entry with its list, and its keys in the tables.
+func aclBytes(list []proto.ACL) int64 {
+	n := 128
+	for _, a := range list {
+		n += 52 + 2*(len(a.ID.Scheme)+len(a.ID.ID))
+	}
+	return int64(n)
 }
 
 func isOpen(list []proto.ACL) bool {

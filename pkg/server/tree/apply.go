@@ -36,6 +36,9 @@ type Event struct {
 // x, but it keeps its ACLs.
 func (t *Tree) Apply(x *txn.Txn) Result {
 	t.renew(t.current.Load())
+	if t.crowded() {
+		t.makeRoom()
+	}
 	r := t.apply(&x.Header, x.Body)
 	if !t.replaying || digestKept(x.Zxid) {
 		t.rehashParent()

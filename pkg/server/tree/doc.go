@@ -1,7 +1,7 @@
 // Package tree implements the replicated state of a ZooKeeper server: the hierarchy of
 // znodes with their ACLs, the table of global sessions and their ephemerals, quotas, and
 // the digest of all znodes. [Tree.Apply] applies a transaction; nothing else changes the
-// tree while a server runs.
+// znodes while a server runs.
 //
 // # Memory
 //
@@ -9,7 +9,10 @@
 // garbage collector has nothing to do with them, and a znode with 100 bytes needs 200
 // (memory.go, text.go). A hash table finds a znode by its path (lookup.go). In a large tree, that
 // mostly means to wait for memory, so [Prefetch] does it for many znodes together.
-// The tree has room for 32 GB of names and data up to 2 KB; longer data is not limited.
+//
+// A page is freed with its last slot. [Tree.Compact] moves znodes out of pages with many free
+// slots, a few at a time (compact.go, move.go). [Tree.Usage] reports the memory, and the limit for
+// names and data of up to 2 KB (usage.go). Longer data is not limited.
 //
 // # Concurrency
 //

@@ -33,7 +33,7 @@ func TTLOwner(ttl int64) (int64, bool) {
 	return int64(ttlMask | uint64(ttl)), true
 }
 
-// Options determine how stored owners are interpreted.
+// Options determine how stored owners are interpreted, and how large a tree can become.
 type Options struct {
 	// ExtendedTypes is zookeeper.extendedTypesEnabled: owners that start with
 	// 0xff are times to live. Without it they are sessions, as in Apache.
@@ -42,6 +42,9 @@ type Options struct {
 	// ExtendedTypes: every negative owner but [ContainerOwner] is a time to
 	// live, as release 3.5.3 wrote it.
 	Emulate353TTL bool
+	// Capacity is the size in bytes of all pages for names and for data of up to 2 KB. 0 means
+	// the greatest one, 32 GiB. See [Usage.MaxPaged].
+	Capacity int64
 }
 
 // KindOf returns the kind that a stored owner stands for.

@@ -27,8 +27,8 @@ type memory struct {
 // processor's cache. Larger pages take longer to copy after a snapshot.
 const pageRecords = 512
 
-// record is a znode. Its number never changes. Name and data are in a text. What few znodes
-// have is in an extra.
+// record is a znode. Only compaction changes its number. Name and data are in a text. What
+// few znodes have is in an extra.
 type record struct {
 	parent       uint32
 	older, newer uint32 // siblings, in the order of creation

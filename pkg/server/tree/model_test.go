@@ -213,7 +213,8 @@ func (r *txnGenerator) next() *txn.Txn {
 }
 
 // TestAgainstModel applies random transactions to the tree and to the model. It also keeps
-// snapshots and checks at the end that they still match the model at their time.
+// snapshots and checks at the end that they still match the model at their time. With odd seeds,
+// a compaction runs all the time.
 func TestAgainstModel(t *testing.T) {
 	type past struct {
 		snap *Snapshot
@@ -223,10 +224,15 @@ func TestAgainstModel(t *testing.T) {
 		r := &txnGenerator{Rand: rand.New(rand.NewSource(seed))}
 		tr, m := New(Options{}), newModel()
 		var pasts []past
+		moved := 0
 		for step := range 2000 {
 			x := r.next()
 			if got, want := tr.Apply(x).Code, m.apply(x.Header, x.Body); got != want {
 				t.Fatalf("seed %d step %d: %v is %v, want %v", seed, step, x.Type, got, want)
+			}
+			if seed%2 == 1 && step%3 == 0 {
+				n, _ := tr.Compact(Forced)
+				moved += n
 			}
 			switch step % 100 {
 			case 0:
@@ -237,6 +243,9 @@ func TestAgainstModel(t *testing.T) {
 				}
 				check(t, tr)
 			}
+		}
+		if seed%2 == 1 && moved == 0 {
+			t.Errorf("seed %d: compaction has moved nothing", seed)
 		}
 		roundTrip(t, tr)
 		for _, p := range pasts {
@@ -279,7 +288,7 @@ func TestReplayAll(t *testing.T) {
 	}
 }
 
-// TestSnapshotsWhileWriting writes snapshots without a lock while the tree changes. It
+// TestSnapshotsWhileWriting writes snapshots without a lock while the tree changes and is compacted. It
 // checks their digests, and is meant to run with the race detector.
 func TestSnapshotsWhileWriting(t *testing.T) {
 	tr := New(Options{})
@@ -311,6 +320,9 @@ func TestSnapshotsWhileWriting(t *testing.T) {
 	for range 5000 {
 		mu.Lock()
 		tr.Apply(r.next())
+		if r.Intn(4) == 0 {
+			tr.Compact(Forced)
+		}
 		mu.Unlock()
 	}
 	wg.Wait()

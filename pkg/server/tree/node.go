@@ -2,6 +2,7 @@ package tree
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -180,12 +181,15 @@ func (n Node) walk(path []byte, visit func(path []byte, n Node) bool) {
 }
 
 // path returns the path of a znode, "" for the root.
-func (m *memory) path(i uint32) string {
-	size := 0
+func (m *memory) path(i uint32) string { return view(m.appendPath(nil, i)) }
+
+// appendPath appends the path of a znode to b.
+func (m *memory) appendPath(b []byte, i uint32) []byte {
+	size := len(b)
 	for r := m.record(i); r.parent != 0; r = m.record(r.parent) {
 		size += 1 + len(m.name(r))
 	}
-	b := make([]byte, size)
+	b = slices.Grow(b, size-len(b))[:size]
 	for r := m.record(i); r.parent != 0; r = m.record(r.parent) {
 		name := m.name(r)
 		size -= len(name)
@@ -193,5 +197,5 @@ func (m *memory) path(i uint32) string {
 		size--
 		b[size] = '/'
 	}
-	return string(b)
+	return b
 }

@@ -101,11 +101,14 @@ type allocator struct {
 	words   uint32          // in free, for each page
 	free    table[uint64]   // a bit for each slot
 	owned   pageSet         // pages that no snapshot has
+
+	space      // of the slots
+	copied int // pages that writable has created or copied
 }
 
 // class is a size of slots.
 type class struct {
-	size    uint32 // of a slot; its unit depends on the pages
+	size    uint32 // of a slot, in bytes
 	slots   uint32 // in a page
 	current uint32 // the page whose slots are used next; 0 at first
 	partial uint32 // the first of the other pages of which an eighth is free; 0 if there is none
@@ -137,6 +140,7 @@ func (a *allocator) take(number uint8, epoch uint32) (page, slot uint32) {
 		p = a.pages.item(c.current)
 	}
 	p.left--
+	a.live += int64(c.size)
 	first := c.current * a.words
 	i := first
 	for a.free.at(i) == 0 {
@@ -157,8 +161,9 @@ func (a *allocator) another(number uint8) uint32 {
 	}
 	page := a.numbers.take()
 	if page > a.limit {
-		panic("tree: too many znodes for the references between them; see doc.go")
+		panic(errCapacity) // a leader without this limit has accepted too much
 	}
+	a.held += int64(c.size * c.slots)
 	a.owned.remove(page)
 	a.pages.set(0, page, pageInfo{class: number, left: uint16(c.slots)})
 	for i := range a.words {
@@ -178,6 +183,7 @@ func (a *allocator) put(page, slot uint32) (empty bool) {
 	c := &a.classes[p.class]
 	*a.free.item(page*a.words + slot/64) |= 1 << (slot % 64)
 	p.left++
+	a.live -= int64(c.size)
 	if page == c.current {
 		return false
 	}
@@ -187,6 +193,7 @@ func (a *allocator) put(page, slot uint32) (empty bool) {
 			a.unlist(c, page)
 		}
 		a.numbers.put(page)
+		a.held -= int64(c.size * c.slots)
 		return true
 	}
 	if left == c.enough() {
@@ -198,6 +205,21 @@ func (a *allocator) put(page, slot uint32) (empty bool) {
 	}
 	return false
 }
+
+// inUse reports whether a slot is reserved. The page must have existed at some time.
+func (a *allocator) inUse(page, slot uint32) bool {
+	return a.free.at(page*a.words+slot/64)>>(slot%64)&1 == 0
+}
+
+// isPartial reports whether a page is in the list of partial pages.
+func (a *allocator) isPartial(page uint32) bool {
+	p := a.pages.item(page)
+	c := &a.classes[p.class]
+	return page != c.current && uint32(p.left) >= c.enough()
+}
+
+// pageCount returns the number of pages that exist.
+func (a *allocator) pageCount() uint32 { return a.numbers.last - uint32(len(a.numbers.free)) }
 
 // unlist removes a page from the list of partial pages.
 func (a *allocator) unlist(c *class, page uint32) {
@@ -218,6 +240,7 @@ func writable[P any](t *table[*P], a *allocator, page, epoch uint32) *P {
 	if a.owned.has(page, epoch) {
 		return t.at(page)
 	}
+	a.copied++
 	p := new(P)
 	if int(page>>chunkBits) < len(t.chunks) {
 		if old := t.at(page); old != nil {

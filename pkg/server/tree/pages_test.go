@@ -48,12 +48,18 @@ func pagesOf[P any](t table[*P]) int {
 func checkMemory(t testing.TB, tr *Tree) {
 	t.Helper()
 	extras, longs, names := 0, 0, 0
+	textBytes, longBytes := 0, 0
 	tr.node(tr.root).walk(nil, func(_ []byte, n Node) bool {
 		if n.r.extra != 0 {
 			extras++
 		}
 		if n.extra().names != 0 {
 			names++
+		}
+		text := tr.text(n.r.text)
+		textBytes += int(tr.textSlots.classes[classOfSize(textSize(text))].size)
+		if name, data := longsOf(text); name != 0 || data != 0 {
+			longBytes += len(tr.longs.at(name)) + len(tr.longs.at(data))
 		}
 		for _, at := range []int{0, 2} { // lengths of name and data
 			if binary.LittleEndian.Uint16(tr.text(n.r.text)[at:]) == longText {
@@ -62,6 +68,7 @@ func checkMemory(t testing.TB, tr *Tree) {
 		}
 		return true
 	})
+	checkLinks(t, tr)
 	inUse := func(n numbers) int { return int(n.last) - len(n.free) }
 	for _, c := range []struct {
 		what      string
@@ -72,6 +79,10 @@ func checkMemory(t testing.TB, tr *Tree) {
 		{"texts", tr.textSlots.used(), tr.nodes},
 		{"znodes in the hash table", int(tr.hashed), tr.nodes - 1},
 		{"long names and data", inUse(tr.longNumbers), longs},
+		{"bytes of texts", int(tr.textSlots.live), textBytes},
+		{"bytes of longs", int(tr.longSizes.live), longBytes},
+		{"bytes in pages of records", int(tr.recordSlots.held), pagesOf(tr.records) * pageRecords * int(recordBytes)},
+		{"pages of texts", int(tr.textSlots.pageCount()), pagesOf(tr.texts)},
 		{"lists of names", inUse(tr.namesNumbers), names},
 	} {
 		if c.got != c.want {

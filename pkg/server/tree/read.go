@@ -255,6 +255,9 @@ func (d *reader) attach(data []byte, keep bool, p *Persisted, acl *aclEntry) err
 	if !ok {
 		return fmt.Errorf("%w: not a path", ErrMalformed)
 	}
+	if d.t.textSlots.pageCount() >= d.t.textSlots.limit {
+		return errCapacity
+	}
 	parent, err := d.parentAt(parentPath)
 	if err != nil {
 		return err

@@ -14,18 +14,19 @@ type store struct {
 	hashed                             uint32 // znodes in the hash table
 
 	longNumbers, aclNumbers, namesNumbers numbers
+	longSizes                             longSizes
 
 	adopts bool // see Tree.ApplyShared
 }
 
 func newStore(o Options) store {
-	records := class{size: 1, slots: pageRecords}
+	slots := func(size uint32) class { return class{size: size, slots: pageRecords} }
 	const pages = 1<<32/pageRecords - 1
 	s := store{
 		memory:      &memory{epoch: 1, opts: o, seed: maphash.MakeSeed(), nbuckets: minBuckets},
-		recordSlots: newAllocator(pages, records), extraSlots: newAllocator(pages, records),
-		textSlots:   newAllocator(1<<32/pageUnits-1, textClasses()...),
-		bucketSlots: newAllocator(pages, records), spillSlots: newAllocator(pages, records),
+		recordSlots: newAllocator(pages, slots(recordBytes)), extraSlots: newAllocator(pages, slots(extraBytes)),
+		textSlots:   newAllocator(o.textPages(), textClasses()...),
+		bucketSlots: newAllocator(pages, slots(bucketBytes)), spillSlots: newAllocator(pages, slots(bucketBytes)),
 	}
 	s.editBucket(0) // creates the page
 	return s

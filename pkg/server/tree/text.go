@@ -171,21 +171,23 @@ func (s *store) setData(i uint32, data []byte) {
 func (s *store) addLong(b []byte) uint32 {
 	i := s.longNumbers.take()
 	s.longs.set(s.epoch, i, b)
+	s.longSizes.add(len(b))
 	return i
 }
 
 func (s *store) dropLong(i uint32) {
+	s.longSizes.remove(len(s.longs.at(i)))
 	s.longs.set(s.epoch, i, nil)
 	s.longNumbers.put(i)
 }
 
 func (s *store) dropText(i uint32) {
-	b := s.text(i)
-	if binary.LittleEndian.Uint16(b) == longText {
-		s.dropLong(binary.LittleEndian.Uint32(b[textHead:]))
+	name, data := longsOf(s.text(i))
+	if name != 0 {
+		s.dropLong(name)
 	}
-	if binary.LittleEndian.Uint16(b[2:]) == longText {
-		s.dropLong(binary.LittleEndian.Uint32(b[dataStart(b):]))
+	if data != 0 {
+		s.dropLong(data)
 	}
 	s.dropTextSlot(i)
 }

@@ -23,6 +23,7 @@ type Tree struct {
 	lastZxid  int64
 	replaying bool // see Replay
 
+	sweep    sweep // see Compact
 	parent   lastParent
 	written  []string // used by PrefetchWritten
 	acls     aclTable

@@ -2,8 +2,15 @@ package tree
 
 import "unsafe"
 
+// The sizes of the elements of pages.
+const (
+	recordBytes = uint32(unsafe.Sizeof(record{}))
+	extraBytes  = uint32(unsafe.Sizeof(extra{}))
+	bucketBytes = uint32(unsafe.Sizeof(bucket{}))
+)
+
 // view returns b as a string without a copy. The string may be used only while b does not
-// change: in this package, during a call that does not keep it.
+// change: during a call that does not keep it, or for ever if nothing else has b.
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // The functions below return a part of an array without reading its first element. An index
