@@ -10,6 +10,8 @@ packages=(
   libcurator-recipes-java libcurator-discovery-java
   # logins with other shells, and with one-time codes for sudo
   csh tcsh libpam-google-authenticator
+  # the alert rules
+  promtool:prometheus
   # the web page
   chromium
   # completions, and the live view in a terminal

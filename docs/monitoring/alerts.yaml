@@ -12,9 +12,19 @@ groups:
           summary: "{{ $labels.instance }} does not answer"
           description: "zkctl status shows the ensemble; on the host, zkctl server status and the log say more."
 
+      - alert: ZooKeeperAllServersDown
+        expr: max by (job) (up{job="zookeeper"}) == 0 or absent(up{job="zookeeper"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "no server of {{ $labels.job }} answers"
+          description: "zkctl doctor says why. If the servers run, Prometheus does not reach or discover them."
+
+      # Apache's servers show no quorum_size while they look for a leader.
       - alert: ZooKeeperNoLeader
         expr: >-
-          max by (job) (quorum_size{job="zookeeper"})
+          max by (job) (max_over_time(quorum_size{job="zookeeper"}[1d]))
+          and on (job) max by (job) (up{job="zookeeper"}) == 1
           unless on (job) count by (job) (leader_uptime{job="zookeeper"})
         for: 1m
         labels: {severity: critical}
@@ -171,6 +181,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot compare its tree: the leader's digests do not fit the leader's own tree"
           description: "Some releases of Apache ZooKeeper compute them wrongly. zkctl status says what to do."
+
+      - alert: ZooKeeperMemoryLow
+        expr: condition_memory_low{job="zookeeper"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near its memory limit"
+          description: "zkctl status says which limit it is, and what to do."
+
+      - alert: ZooKeeperMemoryFull
+        expr: condition_memory_full{job="zookeeper"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is at its memory limit: writes that add to the tree are refused"
+          description: "Reads and deletions work. Delete znodes, or raise memoryLimitInMb. zkctl status says more."
 
       - alert: ZooKeeperSnapshotsFail
         expr: increase(snapshot_error_count{job="zookeeper"}[1h]) > 0

@@ -1,0 +1,151 @@
+package monitoring
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// series maps "SERVER METRIC", with an optional label, to its values for each minute, in promtool's notation.
+type series map[string]string
+
+// healthy returns the series of three voters and an observer. zk1 leads.
+func healthy() series {
+	s := series{"zk1 leader_uptime": "0+60000x20", "zk1 synced_followers": "2x20", "zk1 synced_non_voting_followers": "0x20", "zk1 synced_observers": "1x20"}
+	for _, server := range []string{"zk1", "zk2", "zk3", "zk4"} {
+		for name, values := range map[string]string{
+			"up": "1x20", "quorum_size": "3x20", "looking_count": "1x20", "fsynctime_sum": "0+500x20", "fsynctime_count": "0+100x20",
+			"data_dir_free_bytes": "50x20", "data_dir_total_bytes": "100x20", "data_log_dir_free_bytes": "50x20", "data_log_dir_total_bytes": "100x20",
+			`readlatency quantile="0.99"`: "2x20", `updatelatency quantile="0.99"`: "20x20", "outstanding_requests": "10x20",
+			"digest_mismatches_count": "0x20", "snapshot_error_count": "0x20", "connection_rejected": "3x20", "stale_sessions_expired": "0+1x20",
+			"open_file_descriptor_count": "100x20", "max_file_descriptor_count": "1000x20", "condition_memory_low": "0x20", "condition_memory_full": "0x20",
+		} {
+			s[server+" "+name] = values
+		}
+	}
+	return s
+}
+
+// end ends the series that start with one of the prefixes after five minutes. A server without series is down.
+func end(prefixes ...string) series {
+	s := series{}
+	for key := range healthy() {
+		if !slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) }) {
+			continue
+		}
+		if s[key] = strings.Replace(healthy()[key], "x20", "x4 stale", 1); strings.HasSuffix(key, " up") {
+			s[key] = "1x4 0x15"
+		}
+	}
+	return s
+}
+
+func (s series) with(other series) series {
+	maps.Copy(s, other)
+	return s
+}
+
+// A situation has the series that differ from healthy ones, and all alerts that fire after 20 minutes.
+type situation struct {
+	name    string
+	changed series
+	alerts  string // NAME:SEVERITY, without the prefix ZooKeeper
+}
+
+func situations() []situation {
+	leadership := []string{"zk1 leader", "zk1 synced"}
+	noTargets := end("zk")
+	for _, server := range []string{"zk1", "zk2", "zk3", "zk4"} {
+		noTargets[server+" up"] = "1x4 stale"
+	}
+	list := []situation{
+		{"healthy", nil, ""},
+		{"a short restart", series{"zk2 up": "1x19 0"}, ""},
+		{"a follower is down", end("zk2").with(series{"zk1 synced_followers": "2x4 1x15"}), "ServerDown:warning FollowersMissing:warning"},
+		{"all servers are down", end("zk"), "ServerDown:warning AllServersDown:critical"},
+		{"no server is discovered", noTargets, "AllServersDown:critical"},
+		{"a majority is down", end("zk1", "zk2"), "ServerDown:warning NoLeader:critical"},
+		{"a majority is down, and Apache's servers show no gauges", end("zk1", "zk2", "zk3 quorum", "zk4 quorum"), "ServerDown:warning NoLeader:critical"},
+		{"the servers do not reach each other", end(leadership...), "NoLeader:critical"},
+		{"a standalone server", end(append(leadership, "zk1 quorum")...).with(series{"zk1 quorum_size": "_", "zk2 quorum_size": "_", "zk3 quorum_size": "_", "zk4 quorum_size": "_"}), ""},
+		{"two leaders", series{"zk2 leader_uptime": "0+60000x20"}, "TwoLeaders:critical"},
+		{"an observer is missing", series{"zk1 synced_observers": "1x4 0x15"}, "ObserversMissing:warning"},
+		{"elections", series{"zk2 looking_count": "0+1x20"}, "Elections:warning"},
+		{"a slow disk", series{"zk2 fsynctime_sum": "0+20000x20"}, "SlowDisk:warning"},
+		{"dataDir fills", series{"zk2 data_dir_free_bytes": "5x20"}, "DiskFills:warning"},
+		{"dataLogDir fills", series{"zk2 data_log_dir_free_bytes": "5x20"}, "DiskFills:warning"},
+		{"slow reads", series{`zk2 readlatency quantile="0.99"`: "200x20"}, "SlowReads:warning"},
+		{"slow writes", series{`zk2 updatelatency quantile="0.99"`: "900x20"}, "SlowWrites:warning"},
+		{"requests wait", series{"zk2 outstanding_requests": "900x20"}, "RequestsPileUp:warning"},
+		{"a digest differs", series{"zk2 digest_mismatches_count": "0x15 1x4"}, "DigestMismatch:critical"},
+		{"a snapshot fails", series{"zk2 snapshot_error_count": "0x15 1x4"}, "SnapshotsFail:warning"},
+		{"connections are refused", series{"zk2 connection_rejected": "0+5x20"}, "ConnectionsRefused:warning"},
+		{"sessions expire", series{"zk1 stale_sessions_expired": "0+200x20"}, "SessionsExpire:warning"},
+		{"few file descriptors", series{"zk2 open_file_descriptor_count": "900x20"}, "FileDescriptors:warning"},
+		{"a quota", series{`zk1 quota_exceeded_error_per_namespace key="app"`: "0+1x20"}, "QuotaExceeded:warning"},
+		{"memory is low for a minute", series{"zk2 condition_memory_low": "0x18 1 1"}, ""},
+	}
+	for name, alert := range map[string]string{
+		"tree_differs": "TreeDiffers:critical", "files_gone": "FilesGone:critical", "kept_out": "KeptOut:critical",
+		"foreign_server": "ForeignServer:warning", "duplicate_server": "DuplicateServer:warning", "waits_for_voters": "WaitsForVoters:critical",
+		"certificate_expires": "CertificateExpires:warning", "certificate_invalid": "CertificateInvalid:critical",
+		"digests_unfit": "DigestsUnfit:warning", "memory_low": "MemoryLow:warning", "memory_full": "MemoryFull:critical",
+	} {
+		list = append(list, situation{"condition " + name, series{"zk2 condition_" + name: "0x9 1x10"}, alert})
+	}
+	return list
+}
+
+// test returns a test in the format of promtool.
+func (s situation) test() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "- name: %q\n  interval: 1m\n  input_series:\n", s.name)
+	for key, values := range healthy().with(s.changed) {
+		f := append(strings.Fields(key), "")
+		fmt.Fprintf(&b, "  - {series: '%s{job=\"zookeeper\",instance=%q,%s}', values: %s}\n", f[1], f[0], f[2], values)
+	}
+	b.WriteString("  promql_expr_test:\n  - expr: 'group by (alertname, severity) (ALERTS{alertstate=\"firing\"})'\n    eval_time: 20m\n    exp_samples:\n")
+	for alert := range strings.FieldsSeq(s.alerts) {
+		name, severity, _ := strings.Cut(alert, ":")
+		fmt.Fprintf(&b, "    - {labels: '{alertname=\"ZooKeeper%s\",severity=%q}', value: 1}\n", name, severity)
+	}
+	return b.String()
+}
+
+// TestRules lets Prometheus evaluate the rules in each situation. Each rule must fire in one of them.
+func TestRules(t *testing.T) {
+	rules, err := filepath.Abs(filepath.Join(docs, "alerts.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(rules)
+	if err != nil {
+		t.Fatal(err)
+	}
+	tests := fmt.Sprintf("rule_files: [%q]\nevaluation_interval: 1m\ntests:\n", rules)
+	for _, s := range situations() {
+		tests += s.test()
+	}
+	for _, alert := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(string(text), -1) {
+		if !strings.Contains(tests, `alertname="`+alert[1]+`"`) {
+			t.Errorf("%s fires in no situation", alert[1])
+		}
+	}
+	tool, err := exec.LookPath("promtool")
+	if err != nil {
+		t.Skip("no promtool here (test/deps.sh installs it)")
+	}
+	file := filepath.Join(t.TempDir(), "tests.yaml")
+	if err := os.WriteFile(file, []byte(tests), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command(tool, "test", "rules", file).CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
