@@ -135,7 +135,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	defer cancel()
 	go watchLevel(ctx, level, filepath.Join(filepath.Dir(o.pidFile), levelFile), log)
 	var srv *server.Server
-	srv = server.New(cfg, server.Options{Version: o.env.build.server(), Logger: log, Events: record, ScheduledPurge: newPurgeSchedule(o.config).keep, Ready: func() {
+	srv = server.New(cfg, server.Options{Version: o.env.build.server(), Logger: log, Events: record, OwnProcess: true, ScheduledPurge: newPurgeSchedule(o.config).keep, Ready: func() {
 		if !cfg.Distributed() {
 			awaitAlive(ctx, srv, log) // an ensemble's server waits for the others instead
 		}

@@ -19,6 +19,7 @@ const (
 	ErrInvalidACL          = proto.ErrInvalidACL          // the ACL is empty, or has an identity that the server refuses
 	ErrBadArguments        = proto.ErrBadArguments        // the path or another argument is invalid
 	ErrQuotaExceeded       = proto.ErrQuotaExceeded       // a hard quota does not allow it
+	ErrSystem              = proto.ErrSystem              // the server cannot do it; for a write, a zkctl leader is usually at its memory limit
 	ErrNotReadOnly         = proto.ErrNotReadOnly         // the server has no quorum and serves only reads
 	ErrUnimplemented       = proto.ErrUnimplemented       // the server does not know the operation, or does not allow it
 	ErrNoWatcher           = proto.ErrNoWatcher           // there is no such watch

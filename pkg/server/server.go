@@ -53,6 +53,9 @@ type Options struct {
 	// ScheduledPurge returns the number of snapshots that a purge outside of the server keeps, or
 	// 0 if none is scheduled. The server then also purges while its disk fills. It may be nil.
 	ScheduledPurge func(context.Context) int
+	// OwnProcess means that the process runs nothing but this server. The server then sets the
+	// memory limit of the garbage collector, and starts a collection when its tree has shrunk.
+	OwnProcess bool
 }
 
 // A Server is one ZooKeeper server, standalone or in an ensemble.
@@ -84,6 +87,7 @@ type Server struct {
 	conditions *condition.Registry // the problems of this server
 	record     recorder
 	space      []*diskSpace
+	memory     *memoryWatch
 
 	quorumSASL *quorum.SASL  // nil without SASL between servers
 	quorumKeys *tlsconf.Keys // of the ports between servers; nil without TLS
@@ -111,6 +115,7 @@ type consensus interface {
 // New returns a Server for a valid configuration whose myid has been read.
 func New(cfg *config.Config, opts Options) *Server {
 	s := &Server{cfg: cfg, opts: opts, log: opts.Logger, start: time.Now(), metrics: metrics.New(), conditions: condition.New(opts.Logger), record: recorder{log: opts.Events}, space: diskSpaces(cfg)}
+	s.memory = newMemoryWatch(s)
 	if cfg.Admin.Enabled && cfg.Admin.PageEnabled {
 		s.samples = newSampler()
 	}
@@ -255,6 +260,7 @@ func (s *Server) serve(outer context.Context) error {
 	if !s.started {
 		s.record.begin(s.opts.Version, s.members())
 	}
+	s.memory.check() // the limit applies from the first write
 	s.pipeline.Start(s.consensus)
 	var wg sync.WaitGroup
 	run := func(name string, f func(context.Context) error) {
@@ -282,6 +288,7 @@ func (s *Server) serve(outer context.Context) error {
 		run("copy", s.copying.watch)
 	}
 	run("pipeline", s.watchFailure)
+	run("memory", s.memory.run)
 	run("pauses", s.watchPauses)
 	run("events", s.watchEvents)
 	for _, d := range s.space {
@@ -350,7 +357,7 @@ func (s *Server) watchFailure(ctx context.Context) error {
 // windowBytes limits the size of the committed transactions that are kept for slow
 // learners, in addition to their number: 500 of the largest ones would need half a
 // gigabyte.
-func windowBytes(c *config.Config) int { return max(64<<20, 4*c.JuteMaxBuffer) }
+func windowBytes(c *config.Config) int { return max(32<<20, 4*c.JuteMaxBuffer) }
 
 // maxTxn returns the length of the longest transaction that an Apache server with these settings
 // reads (BinaryInputArchive.java, checkLength).

@@ -33,6 +33,7 @@ func explain(err error, path string) error {
 		{client.ErrInvalidACL, "Acl is not valid: " + path},
 		{client.ErrNoChildrenEphemeral, "Ephemerals cannot have children: " + path},
 		{client.ErrQuotaExceeded, "Quota exceeded: " + path},
+		{client.ErrSystem, "System error (zkctl status shows whether the leader is at its memory limit): " + path},
 		{client.ErrNotReadOnly, "The server has no quorum and serves only reads; not changed: " + path},
 		{client.ErrUnimplemented, "The server is too old for this, or does not allow it: " + path},
 	} {

@@ -126,6 +126,8 @@ func may() map[string][]string {
 		"pkg/server/workqueue": {},
 		"pkg/server/nonblock":  {},
 		"pkg/server/periodic":  {},
+
+		"pkg/server/internal/memlimit": {},
 	}
 }
 

@@ -89,6 +89,7 @@ func paths() []string {
 		"members: joined with an empty directory", "members: came back with old data", "members: starts with an old list", "members: starts with the list of the data directory", "members: list not written",
 		"members: reinstalled", "members: history set aside", "members: rejoined", "members: got an empty disk", "members: voted first with the leader's history",
 		"twin: of a replaced server", "twin: a copy of a running server", "twin: a copy from before a restart", "twin: refused", "twin: serves before its successor",
+		"compaction: between transactions", "compaction: during a snapshot for a learner", "compaction: during a snapshot to the disk",
 		"purge: files removed", "purge: nothing to remove", "purge: power lost during a purge", "replaced: restored",
 	}
 }

@@ -505,6 +505,9 @@ func (s *server) commit(ps []zab.Proposal) {
 		s.answerSyncs(s.sid, p.Zxid)
 		s.whenBased(func() { s.pipe.Commit([]zab.Proposal{p}) })
 		s.applied = p.Zxid
+		if s.compacts {
+			s.compact("compaction: between transactions")
+		}
 		s.demand(s.mayCommit(p))
 		s.demand(s.history.commit(s.sid, p, s.log, s.place))
 	}
@@ -532,6 +535,7 @@ func (s *server) fill(to *snapshot) {
 	var b bytes.Buffer
 	snap, err := s.pipe.Snapshot()
 	if err == nil {
+		s.compact("compaction: during a snapshot for a learner")
 		_, err = snap.WriteTo(&b)
 	}
 	if err != nil || zab.Zxid(snap.Zxid()) != lastOf(to.history) {

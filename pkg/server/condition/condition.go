@@ -44,6 +44,10 @@ const (
 	// CertificateInvalid: a TLS certificate that this server uses, or that of its authority, has
 	// expired or is not valid yet.
 	CertificateInvalid Code = "certificate-invalid"
+	// MemoryLow: this server is near a memory limit: that of its configuration, its cgroup, the machine or the tree.
+	MemoryLow Code = "memory-low"
+	// MemoryFull: this server leads, and refuses writes that add to the tree because it is at its memory limit.
+	MemoryFull Code = "memory-full"
 )
 
 // StopDuplicate begins [Condition.Do] of a server that is KeptOut because another one has its id.
@@ -52,8 +56,8 @@ const StopDuplicate = "stop this server and keep it from starting at boot"
 // gravities returns the gravity of every code.
 func gravities() map[Code]Gravity {
 	return map[Code]Gravity{
-		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error, CertificateInvalid: Error,
-		DigestsUnfit: Warning, ForeignServer: Warning, DuplicateServer: Warning, CertificateExpires: Warning,
+		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error, CertificateInvalid: Error, MemoryFull: Error,
+		DigestsUnfit: Warning, ForeignServer: Warning, DuplicateServer: Warning, CertificateExpires: Warning, MemoryLow: Warning,
 	}
 }
 

@@ -259,6 +259,9 @@ type Config struct {
 	Emulate353TTLNodes bool
 	// EnforceQuota refuses writes beyond a hard quota. Default false. Source: ZooKeeperServer.java.
 	EnforceQuota bool
+	// MemoryLimitInMb is the memory of the server in MiB. Near it, the leader refuses writes that add
+	// to the tree. Key memoryLimitInMb, which Apache does not have. Default 0: no write is refused.
+	MemoryLimitInMb int64
 
 	// Monitoring.
 

@@ -32,8 +32,29 @@ func limitSettings() []setting {
 		orDefault(number("largeRequestThreshold", anyInt, math.MaxInt32, func(c *Config) *int { return &req(c).LargeThreshold })),
 		orDefault(number("largeRequestMaxBytes", 1, math.MaxInt32, func(c *Config) *int { return &req(c).LargeMaxBytes })),
 		javaBool("enforceQuota", func(c *Config) *bool { return &c.EnforceQuota }),
+		memoryLimit("memoryLimitInMb"),
 		orDefault(millis("nio.sessionlessCnxnTimeout", 1, func(c *Config) *time.Duration { return &c.SessionlessTimeout })),
 	}
+}
+
+// leastMemoryInMb is the lowest memory limit with which a server can work.
+const leastMemoryInMb = 64
+
+// memoryLimit is a number of MiB, or 0.
+func memoryLimit(name string) setting {
+	s := number(name, 0, math.MaxInt32, func(c *Config) *int64 { return &c.MemoryLimitInMb })
+	parse := s.set
+	s.set = func(c *Config, v string) *complaint {
+		bad := parse(c, v)
+		if bad == nil && c.MemoryLimitInMb > 0 && c.MemoryLimitInMb < leastMemoryInMb {
+			bad = &complaint{problem: v + tooSmall}
+		}
+		if bad != nil {
+			bad.do = fmt.Sprintf("write a number of MiB from %d on, such as 4096, or 0 for no limit", leastMemoryInMb)
+		}
+		return bad
+	}
+	return s
 }
 
 // ratio is a number with a fraction.

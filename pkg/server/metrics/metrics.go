@@ -28,6 +28,10 @@ type Metrics struct {
 	// Guards counts the actions of limits and protections.
 	Guards Guards
 
+	// Memory.
+	CompactionMoves Counter `zk:"tree_compaction_moves"` // parts of znodes that were moved to free their pages
+	MemoryRefused   Counter `zk:"memory_refused_writes"` // writes that would have added to a full tree
+
 	// Requests.
 	ReadLatency        Summary    `zk:"readlatency,advanced"`                // from receipt to reply
 	UpdateLatency      Summary    `zk:"updatelatency,advanced"`              // the same of writes
@@ -283,6 +287,7 @@ func GaugeNames() []string {
 		"quota_count_limit_per_namespace", "quota_bytes_limit_per_namespace",
 		"quota_count_usage_per_namespace", "quota_bytes_usage_per_namespace",
 		"data_dir_free_bytes", "data_dir_total_bytes", "data_log_dir_free_bytes", "data_log_dir_total_bytes",
+		"tree_live_bytes", "tree_held_bytes", "memory_live_bytes", "memory_held_bytes", "memory_limit_bytes",
 	}
 	for _, c := range condition.Codes() {
 		names = append(names, c.Metric())

@@ -19,6 +19,7 @@ type change struct {
 	acl      []proto.ACL
 	children int32
 	digest   uint64
+	grown    int64 // changes.grown after this change
 }
 
 // changes is the tree as it will be after all outstanding proposals have been applied: the
@@ -33,6 +34,8 @@ type changes struct {
 	replaced []*change // for each change since the last mark, the value that it replaced in byPath
 	digest   uint64    // of the whole future tree
 	digester tree.Digester
+	// grown is the sum of the growth of all changes, grownApplied that of the applied ones.
+	grown, grownApplied int64
 }
 
 // keepChanges is the number of changes whose memory is used again.
@@ -45,6 +48,7 @@ func (c *changes) dropApplied(applied int64) int {
 		if o := c.order[n]; c.byPath[o.path] == o {
 			delete(c.byPath, o.path)
 		}
+		c.grownApplied = c.order[n].grown
 		c.order[n] = nil
 		n++
 	}
@@ -78,7 +82,8 @@ func (c *changes) get(path string) (*change, error) {
 // put records a change by the proposal zxid. was is the previous state of the znode, nil
 // for a new one.
 func (c *changes) put(zxid int64, was, now *change) {
-	now.zxid = zxid
+	c.grown += growth(was, now)
+	now.zxid, now.grown = zxid, c.grown
 	if was != nil {
 		c.digest -= was.digest
 	}
@@ -109,12 +114,13 @@ func (c *changes) edit(zxid int64, was *change, f func(*change)) *change {
 type mark struct {
 	n      int
 	digest uint64
+	grown  int64
 }
 
 // mark starts a group of changes that can be undone together.
 func (c *changes) mark() mark {
 	c.replaced = c.replaced[:0]
-	return mark{n: len(c.order), digest: c.digest}
+	return mark{n: len(c.order), digest: c.digest, grown: c.grown}
 }
 
 // undo reverts all changes since m.
@@ -128,7 +134,7 @@ func (c *changes) undo(m mark) {
 		}
 	}
 	c.order = c.order[:m.n]
-	c.digest = m.digest
+	c.digest, c.grown = m.digest, m.grown
 }
 
 // setData replaces the data by bytes that nobody changes.

@@ -35,6 +35,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -67,6 +68,7 @@ type Pipeline struct {
 	tree       *tree.Tree
 	applied    atomic.Int64 // see Applied
 	replaced   atomic.Int64 // likewise
+	treeLimit  atomic.Int64 // see LimitTree
 	fuzzy      bool         // the tree may be newer than its zxid; see checkDigest
 	membership membership
 	writers    writers.Writers // counted with mu locked
@@ -138,6 +140,7 @@ func New(cfg Config, store *storage.Store, recovered *storage.Recovered) *Pipeli
 	}
 	p.bucket = newBucket(cfg.ConnThrottle, p.monotonic)
 	p.throttle = newThrottle(cfg.RequestThrottle, p)
+	p.treeLimit.Store(math.MaxInt64)
 	p.conns.init()
 	p.stats.Guards = &p.m.Guards
 	p.stats.Responses.reset()

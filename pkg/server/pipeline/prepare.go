@@ -35,6 +35,7 @@ type preparer struct {
 	changes   changes
 	auth      *auth.Policy
 	quotas    quotas
+	room      room
 	sessions  *tracker
 	local     *localTracker // of this server; nil if local sessions are disabled
 	self      zab.Sid
@@ -64,6 +65,9 @@ func (p *preparer) prepare(w *write) *txn.Txn {
 	p.next++
 	p.before = p.changes.mark()
 	body, err := p.body(w, t)
+	if err == nil {
+		err = p.checkRoom(w, body)
+	}
 	if err != nil {
 		p.fail(t, err)
 		if w.ownClient && errors.Is(err, errUnreadable) {

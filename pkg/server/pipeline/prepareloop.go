@@ -44,6 +44,7 @@ func (p *Pipeline) newPreparer(t *term) *leaderTerm {
 		kinds: p.kinds(), digests: p.cfg.Digests, noPaths: p.cfg.NoClosePaths, maxTxn: cmp.Or(p.cfg.MaxTxn, 2*jute.DefaultMaxBuffer),
 		now: func() int64 { return time.Now().UnixMilli() }, monotonic: p.monotonic, next: int64(t.Next),
 	}
+	prep.room = room{limit: &p.treeLimit, refused: &p.m.MemoryRefused}
 	prep.changes.byPath, prep.changes.lock = make(map[string]*change), preparerLock{p}
 	return &leaderTerm{epoch: t.Epoch, prep: prep, stop: t.stop}
 }

@@ -155,6 +155,7 @@ func (p *Pipeline) startBatch(prep *preparer, batch []prepItem) {
 	defer c.release()
 	c.start(p.tree)
 	p.m.ChangesRemoved.Add(int64(c.dropApplied(c.applied)))
+	prep.room.measure(p.tree.Usage(), c.grownApplied)
 	for i := range batch {
 		c.wantFor(&batch[i].write)
 	}

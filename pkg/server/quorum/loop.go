@@ -80,6 +80,7 @@ func NewPeer(cfg Config, log Log, machine Machine) (*Peer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("quorum: %w", err)
 	}
+	cfg.Window = nil // zab has these proposals, and drops them in time
 	p := &Peer{
 		cfg: cfg, log: cfg.Logger.With("sid", cfg.Self), machine: machine,
 		zab: z, links: map[zab.Sid]*link{}, members: cfg.membership(), history: cfg.History,

@@ -66,6 +66,7 @@ func New(c Config) (*Peer, error) {
 		members: &Membership{Ensemble: c.Ensemble, Version: c.Version, Addresses: c.Addresses, Text: c.Text},
 		origin:  c.Origin, foreign: map[Sid]uint64{}, lastVotes: map[Sid]Vote{},
 	}
+	p.cfg.Window = nil // the history has these proposals, and drops them in time
 	p.activate(c.InForce)
 	if c.Reconfig && c.Next != nil && c.Next.Version > p.members.Version {
 		p.next = []*Membership{c.Next}
