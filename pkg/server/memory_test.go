@@ -102,7 +102,7 @@ func TestCollections(t *testing.T) {
 func (r *running) gauge(t *testing.T, name string) int64 {
 	t.Helper()
 	text, err := fourletter.Ask(t.Context(), r.address, fourletter.Mntr)
-	_, rest, _ := strings.Cut(text, "zk_"+name+"\t")
+	_, rest, _ := strings.Cut(string(text), "zk_"+name+"\t")
 	value, _, _ := strings.Cut(rest, "\n")
 	n, bad := strconv.ParseInt(value, 10, 64)
 	if err != nil || bad != nil {

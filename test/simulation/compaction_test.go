@@ -1,14 +1,35 @@
 package simulation
 
-import "github.com/zkctl/zkctl/pkg/server/tree"
+import (
+	"io/fs"
+	"os"
+	"strings"
+	"sync/atomic"
 
-// compact does a step of a compaction that moves everything, because the trees are too small to need one. It uses
-// no random number, so known seeds keep their meaning. The step is only recorded if it has moved something.
-func (s *server) compact(what string) {
-	moves := &s.pipe.Metrics().CompactionMoves
-	before, writing := moves.Load(), s.pipe.WritesSnapshot()
-	s.pipe.Compact(tree.Forced)
-	moved := moves.Load() > before
-	s.sawIf(moved, what)
-	s.sawIf(moved && writing && s.pipe.WritesSnapshot(), "compaction: during a snapshot to the disk")
+	"github.com/zkctl/zkctl/pkg/server/pipeline"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
+	"github.com/zkctl/zkctl/pkg/server/tree"
+)
+
+// compact does a step of a compaction that moves everything, because the trees are too small to need one. It reports
+// whether something has moved. It uses no random number, so known seeds keep their meaning.
+func compact(p *pipeline.Pipeline) bool {
+	moves := &p.Metrics().CompactionMoves
+	before := moves.Load()
+	p.Compact(tree.Forced)
+	return moves.Load() > before
+}
+
+// A compactingDisk compacts the tree after a snapshot was taken, and before it is written.
+type compactingDisk struct {
+	disk.FS
+	pipe  atomic.Pointer[pipeline.Pipeline] // nil: nothing is compacted
+	moved atomic.Bool
+}
+
+func (d *compactingDisk) OpenFile(name string, flag int, perm fs.FileMode) (disk.File, error) {
+	if p := d.pipe.Load(); p != nil && flag&os.O_CREATE != 0 && strings.Contains(name, "snapshot") && compact(p) {
+		d.moved.Store(true)
+	}
+	return d.FS.OpenFile(name, flag, perm)
 }

@@ -29,6 +29,7 @@ type server struct {
 	host  zab.Sid    // its machine in routes and links: sid, unless it is a twin
 	rnd   *rand.Rand // for this server only
 	fd    *faultdisk.Disk
+	files *compactingDisk // fd, as the store uses it
 	store *storage.Store
 	pipe  *pipeline.Pipeline
 	peer  *zab.Peer // nil if the server is down
@@ -135,14 +136,16 @@ func (s *server) start() {
 	s.peer, s.place, s.down = peer, zab.RoleChange{}, make(chan struct{})
 	s.pipe.SetMembership(list.Text(), list.Version)
 	s.pipe.Start(s)
+	s.files.pipe.Store(s.pipe)
 	s.trace("%d starts at %s, epochs %v", s.host, c.LastZxid, c.Epochs)
 	s.collect()
 }
 
 func (s *server) recover() (*storage.Recovered, error) {
 	var err error
+	s.files = &compactingDisk{FS: s.fd}
 	s.store, err = storage.Open(storage.Options{
-		DataDir: dataDir, PreAllocKB: 4, ForceSync: true, WindowCount: s.config.WindowCount, FS: s.fd, Member: true,
+		DataDir: dataDir, PreAllocKB: 4, ForceSync: true, WindowCount: s.config.WindowCount, FS: s.files, Member: true,
 	})
 	if err != nil {
 		return nil, err
@@ -505,9 +508,7 @@ func (s *server) commit(ps []zab.Proposal) {
 		s.answerSyncs(s.sid, p.Zxid)
 		s.whenBased(func() { s.pipe.Commit([]zab.Proposal{p}) })
 		s.applied = p.Zxid
-		if s.compacts {
-			s.compact("compaction: between transactions")
-		}
+		s.sawIf(s.compacts && compact(s.pipe), "compaction: between transactions")
 		s.demand(s.mayCommit(p))
 		s.demand(s.history.commit(s.sid, p, s.log, s.place))
 	}
@@ -535,7 +536,7 @@ func (s *server) fill(to *snapshot) {
 	var b bytes.Buffer
 	snap, err := s.pipe.Snapshot()
 	if err == nil {
-		s.compact("compaction: during a snapshot for a learner")
+		s.sawIf(compact(s.pipe), "compaction: during a snapshot for a learner")
 		_, err = snap.WriteTo(&b)
 	}
 	if err != nil || zab.Zxid(snap.Zxid()) != lastOf(to.history) {
@@ -565,6 +566,7 @@ func (s *server) judge() {
 		s.fault("%d cannot go on: %v", s.sid, err)
 	default:
 	}
+	s.sawIf(s.files.moved.Swap(false), "compaction: during a snapshot to the disk")
 	s.judgeIdentity()
 	if n := s.pipe.Metrics().DigestMismatches.Load(); n > 0 {
 		s.fault("%d has %d digests that differ", s.sid, n)
