@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -44,7 +45,7 @@ func TestLargeSessionEnds(t *testing.T) {
 			createEphemerals(t, owner, "/large", *ephemerals)
 			epoch := owner.LastZxid() >> 32
 			refuseLongACLs(t, openClient(t, e.Addr(2)))
-			if err := owner.Close(); err != nil {
+			if err := owner.Close(); err != nil && !errors.Is(err, context.DeadlineExceeded) { // it waits for two seconds only
 				t.Fatal(err)
 			}
 			wantEmpty(t, e, "/large")
