@@ -2,6 +2,7 @@ package server
 
 import (
 	"math"
+	"runtime"
 	"os"
 	"syscall"
 	"time"
@@ -38,6 +39,7 @@ func (s *Server) gauges(g *metrics.Gauges) {
 		g.Int("open_file_descriptor_count", open)
 		g.Int("max_file_descriptor_count", limit)
 	}
+	g.Int("goroutines", int64(runtime.NumGoroutine()))
 	g.Int("outstanding_tls_handshake", s.handshakes())
 	g.Float("connection_drop_probability", s.pipeline.DropProbability())
 	for _, d := range s.space {

@@ -187,7 +187,7 @@ func maskMntr(text string) string {
 		known[n.Name] = !n.Key && !strings.HasPrefix(n.Name, "condition_")
 	}
 	for _, own := range []string{
-		"fsync_threshold_exceed_count", "slow_readers_closed", "slow_arrivals_closed",
+		"fsync_threshold_exceed_count", "slow_readers_closed", "slow_arrivals_closed", "goroutines",
 		"data_dir_free_bytes", "data_dir_total_bytes", "data_log_dir_free_bytes", "data_log_dir_total_bytes",
 		"tree_live_bytes", "tree_held_bytes", "tree_compaction_moves", "memory_live_bytes", "memory_held_bytes", "memory_limit_bytes", "memory_refused_writes",
 	} {

@@ -280,7 +280,7 @@ func GaugeNames() []string {
 		"outstanding_requests", "uptime", "znode_count", "watch_count", "ephemerals_count", "approximate_data_size",
 		"global_sessions", "local_sessions", "open_file_descriptor_count", "max_file_descriptor_count",
 		"last_client_response_size", "max_client_response_size", "min_client_response_size", "auth_failed_count",
-		"non_mtls_local_conn_count", "non_mtls_remote_conn_count",
+		"non_mtls_local_conn_count", "non_mtls_remote_conn_count", "goroutines",
 		"fsync_threshold_exceed_count", "connection_drop_probability", "outstanding_tls_handshake",
 		"quorum_size", "learners", "synced_followers", "synced_non_voting_followers", "synced_observers",
 		"pending_syncs", "leader_uptime", "last_proposal_size", "max_proposal_size", "min_proposal_size",

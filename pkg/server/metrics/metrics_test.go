@@ -181,6 +181,7 @@ func TestNamesLikeApache(t *testing.T) {
 	}
 	theirs := strings.Fields(string(text))
 	ours := map[string]string{
+		"goroutines":                   "in place of the threads of a JVM",
 		"fsync_threshold_exceed_count": "of 3.4 and 3.5, and of the AdminServer's server_stats",
 		"slow_readers_closed":          "a protection that only this server has",
 		"slow_arrivals_closed":         "likewise",
