@@ -14,14 +14,18 @@ ARCHS    ?= amd64 arm64
 DIST     ?= dist
 
 export CGO_ENABLED ?= 0
+# The program, the linters and the tests then use the same compiled packages.
+export GOFLAGS := -trimpath $(GOFLAGS)
+# Compilers and linters are faster with less garbage collection. Tests run without it.
+FAST := GOGC=400
 
-.PHONY: help build package demo test test-deps race lint e2e checker mutants nemesis operations operators findings bench fuzz golden cover clean simulate matrix
+.PHONY: help build package demo test test-deps race lint e2e checker mutants nemesis operations operators soak findings bench fuzz golden cover clean simulate matrix
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## bin/zkctl, static and stamped with its version
-	go build -trimpath -ldflags "$(LDFLAGS)" -o bin/zkctl ./cmd/zkctl
+	$(FAST) go build -trimpath -ldflags "$(LDFLAGS)" -o bin/zkctl ./cmd/zkctl
 
 package: ## dist/: archive, deb and rpm for each of ARCHS; one commit gives the same bytes anywhere
 	@VERSION='$(VERSION)' LDFLAGS="$(LDFLAGS)" SOURCE_DATE_EPOCH='$(SOURCE_DATE_EPOCH)' ARCHS='$(ARCHS)' DIST='$(DIST)' tools/package.sh
@@ -30,23 +34,25 @@ demo: build ## a three-server ensemble on this machine
 	bin/zkctl install -i inventory/local.yaml --yes
 
 test: test-deps ## all tests; installs what they need when root, else says what it skips
-	go test -count=1 -p 3 -timeout 80m ./test/interop ./test/e2e ./... # the longest first, so that others run beside them
+	go test -count=1 -vet=off -p 4 -timeout 80m ./test/interop ./test/e2e ./... # the longest first, so that others run beside them
 
 test-deps: ## what the tests need beside Go (Debian packages), when root
 	@bash test/deps.sh
 
+# These tests repeat one operation many times, on a single goroutine or with other processes. make test runs them.
+REPEATING := Interrupt(ion|ed|edRest.*)$$|^Test(Every(Crash|Operation|Step|Byte|Bit|Length).*|DiskFullAtEveryByte|Simulation|Operators|Histories.*|DataMove|GrowAndShrink|ReinstallWithNewAddresses)$$
+
 race: ## the packages, and servers under kills, under the race detector (needs a C compiler)
-	@# The skipped tests of pkg/install repeat an installation dozens of times. make test runs them.
-	CGO_ENABLED=1 go test -race -short -p 3 -skip 'Interrupt(ion|ed|edRest.*)$$' -timeout 40m ./pkg/... ./internal/... ./inventory/... ./templates/...
-	CGO_ENABLED=1 go build -race -o bin/zkctl-race ./cmd/zkctl
+	CGO_ENABLED=1 $(FAST) go build -race -o bin/zkctl-race ./cmd/zkctl
+	CGO_ENABLED=1 go test -race -short -vet=off -p 4 -skip '$(REPEATING)' -timeout 40m ./pkg/... ./internal/... ./inventory/... ./templates/...
 	rm -f bin/race.*
 	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race go test -count=1 -timeout 10m -skip TestNemesis ./test/checker/...
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
 
 lint: ## gofmt, vet, staticcheck
 	@files=$$(gofmt -l cmd internal pkg inventory templates test); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
-	go vet ./...
-	go tool -modfile=tools/go.mod staticcheck ./...
+	$(FAST) go vet ./...
+	$(FAST) go tool -modfile=tools/go.mod staticcheck ./...
 
 e2e: test-deps ## end to end on real hosts in network namespaces (root)
 	go test -timeout 0 -count=1 -v ./test/e2e/... -both
@@ -65,6 +71,10 @@ operations: test-deps ## install, remove, upgrade, restore and others, each inte
 operators: SEEDS := $(if $(filter file,$(origin SEEDS)),200,$(SEEDS))
 operators: test-deps ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (200; root)
 	go test -timeout 0 -count=1 -v ./test/operators -operators.seeds=$(SEEDS)
+
+soak: DURATION := $(if $(filter file,$(origin DURATION)),1h,$(DURATION))
+soak: ## changing values, sessions, watches and leaders for DURATION (1h): do memory, goroutines, files and disk use level off?
+	go test -timeout 0 -count=1 -v ./test/soak -soak.duration=$(DURATION) -soak.rounds=60 -soak.scale=20
 
 findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
 	go test -timeout 0 -count=1 -v ./test/findings -findings.all
