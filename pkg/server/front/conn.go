@@ -371,7 +371,9 @@ func (c *conn) flush() {
 	}
 	c.writing = true
 	c.mu.Unlock()
-	if c.write() {
+	if c.pc.Working() { // the writes of all clients would wait for this one
+		c.Write()
+	} else if c.write() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.writing = false

@@ -15,7 +15,7 @@ func (c *conn) writeDirectly() {
 // Write implements [pipeline.Writer].
 func (c *conn) Write() {
 	c.mu.Lock()
-	if q := &c.queued; c.failed || c.closing || len(q.buf) == 0 || len(q.buf) > maxDirect || len(q.parts) > 0 {
+	if q := &c.queued; c.direct == nil || c.failed || c.closing || len(q.buf) == 0 || len(q.buf) > maxDirect || len(q.parts) > 0 {
 		c.mu.Unlock()
 		go c.writeAll()
 		return

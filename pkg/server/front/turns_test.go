@@ -260,3 +260,22 @@ func TestEventsThatAreNotRead(t *testing.T) {
 	})
 	eventually(t, "no memory is counted", func() bool { return s.outputBytes() == 0 && s.output.excess.Load() == 0 })
 }
+
+// TestWriteAfterUnreadAnswer: a connection that waits for its client does not keep a write, which
+// those of all other clients would have to wait for.
+func TestWriteAfterUnreadAnswer(t *testing.T) {
+	s, _, conf := secure(t, func(c *Config) { c.TLS.Unify = true })
+	other := session(t, s, 60000)
+	other.create("/a", filled(1, large))
+	for n, stuck := range []*client{session(t, s, 60000), dialTLS(t, s, conf).session(60000)} {
+		path := fmt.Sprint("/after", n)
+		create := proto.CreateRequest{Path: path, ACL: proto.WorldAnyone()}.Append(nil, proto.OpCreate)
+		stuck.narrow(s).raw(append(stuck.request(proto.OpGetData, getData("/a")), stuck.request(proto.OpCreate, create)...))
+		eventually(t, "the write is applied", func() bool {
+			other.raw(other.request(proto.OpExists, getData(path)))
+			code, _ := other.reply(other.xid)
+			return code == proto.OK
+		})
+		other.must(proto.OpSetData, setData("/", nil))
+	}
+}

@@ -166,6 +166,9 @@ func (c *Conn) recheckPause() {
 // for anything. The requests are then often executed by that goroutine, which is faster.
 func (c *Conn) WillWork() { c.willWork = c.p.throttle == nil }
 
+// Working reports whether the goroutine that calls Request must call Work before it waits.
+func (c *Conn) Working() bool { return c.working }
+
 // Work executes the writes that Request has submitted, unless others do so already.
 func (c *Conn) Work() {
 	if c.working {
