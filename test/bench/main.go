@@ -61,6 +61,7 @@ func parts() []part {
 		{"znodes", "CPU of requests, by the number of znodes", (*suite).measureZnodes},
 		{"herd", "memory while 2,000 clients list the same children over a link of 1 Gbit/s; the link needs root", (*suite).measureHerd},
 		{"values", "CPU of requests with values of 100 KB and 1 MB", (*suite).measureValues},
+		{"memory", "resident memory after values grew or were deleted, and latencies during compaction", (*suite).measureMemory},
 	}
 }
 

@@ -38,11 +38,17 @@ func TestJavaClient(t *testing.T) { javaClient(t, "JavaClient").compare(t) }
 // cClient compiles the C client program.
 func cClient(t *testing.T) program {
 	t.Helper()
+	return compileC(t, "client.c")
+}
+
+// compileC compiles a program for Apache's C library.
+func compileC(t *testing.T, source string) program {
+	t.Helper()
 	gcc, binary := need(t, "gcc", cPackages), filepath.Join(t.TempDir(), "client")
 	if _, err := os.Stat("/usr/include/zookeeper/zookeeper.h"); err != nil {
 		t.Skipf("%v: apt-get install %s", err, cPackages)
 	}
-	out, err := exec.Command(gcc, "-Wall", "-DTHREADED", "-o", binary, "testdata/client.c", "-lzookeeper_mt", "-lpthread").CombinedOutput()
+	out, err := exec.Command(gcc, "-Wall", "-DTHREADED", "-o", binary, "testdata/"+source, "-lzookeeper_mt", "-lpthread").CombinedOutput()
 	if err != nil {
 		t.Fatalf("gcc: %v\n%s", err, out)
 	}

@@ -10,11 +10,16 @@ const (
 	python        = "/usr/bin/python3" // Debian's Python can import Debian's packages
 )
 
-func TestKazoo(t *testing.T) {
+func needKazoo(t *testing.T) {
+	t.Helper()
 	need(t, python, kazooPackages)
 	if err := exec.Command(python, "-c", "import kazoo").Run(); err != nil {
 		t.Skipf("no kazoo: apt-get install %s", kazooPackages)
 	}
+}
+
+func TestKazoo(t *testing.T) {
+	needKazoo(t)
 	t.Run("operations", program{name: "kazoo", args: []string{python, "testdata/kazoo_operations.py"}}.compare)
 	t.Run("recipes", program{name: "kazoo recipes", args: []string{python, "testdata/kazoo_recipes.py"}}.compare)
 }

@@ -1,0 +1,55 @@
+package interop
+
+import (
+	"os/exec"
+	"slices"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/test/ensemble"
+)
+
+// Each client writes until the server refuses it for lack of memory, and must keep its connection and its session.
+func TestMemoryLimit(t *testing.T) {
+	for name, prepare := range map[string]func(*testing.T) program{
+		"Java": func(t *testing.T) program { return javaClient(t, "FullClient") },
+		"C":    func(t *testing.T) program { return compileC(t, "full.c") },
+		"kazoo": func(t *testing.T) program {
+			needKazoo(t)
+			return program{args: []string{python, "testdata/kazoo_full.py"}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			args := prepare(t).args
+			o := options(1)
+			o.Config["memoryLimitInMb"], o.Config["forceSync"] = "64", "no"
+			e := ensemble.Start(t, o)
+			c := openClient(t, e.Addr(1))
+			out, err := exec.CommandContext(t.Context(), args[0], append(args[1:], e.Addr(1))...).Output()
+			if want := "create -1\nmulti -1\nsession kept\n"; err != nil || string(out) != want {
+				t.Fatalf("%v:\n%swant:\n%s", err, out, want)
+			}
+			reported := func(code condition.Code) bool {
+				return slices.ContainsFunc(e.Status(1).Conditions, func(c condition.Condition) bool { return c.Code == code })
+			}
+			ensemble.Eventually(t, "memory-full", func() bool { return reported(condition.MemoryFull) })
+			if name != "kazoo" { // the rest does not depend on the client
+				return
+			}
+			names, _, err := c.Children(t.Context(), "/")
+			for _, name := range names[:len(names)/2] {
+				if err == nil {
+					err = c.Delete(t.Context(), "/"+name, client.AnyVersion)
+				}
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			ensemble.Eventually(t, "the end of the conditions", func() bool { return !reported(condition.MemoryFull) && !reported(condition.MemoryLow) })
+			if _, err := c.Create(t.Context(), "/again", nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
