@@ -187,6 +187,9 @@ func (t *table) add(tone tone, cells ...string) {
 // write prints the table and returns the titles of the columns that did not fit.
 func (t *table) write(w io.Writer, s screen) (dropped []string, err error) {
 	shown, dropped := t.fit(s.width)
+	if len(t.rows) > longTable {
+		return dropped, t.writeLong(w, s, shown)
+	}
 	var buf bytes.Buffer
 	if err := t.render(&buf, shown); err != nil {
 		return nil, err

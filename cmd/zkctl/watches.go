@@ -1,13 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -33,10 +32,16 @@ type watchReport struct {
 	Kind    string `json:"kind,omitempty"`    // data, children, persistent or recursive, if known
 }
 
-type watchesOptions struct{ usageOptions }
+// watchesPatience is how long a server that runs may take to count or list its watches, unless --timeout is given.
+const watchesPatience = time.Minute
+
+type watchesOptions struct {
+	usageOptions
+	patience time.Duration
+}
 
 func watchesCommand(env environment) *cli.Command {
-	o := &watchesOptions{usageOptions{env: env}}
+	o := &watchesOptions{usageOptions: usageOptions{env: env}}
 	sorts := []string{"path", "session"}
 	return &cli.Command{
 		Name: "watches", Category: groupOnCall, Usage: "show who watches which znodes", ArgsUsage: "[PATH]",
@@ -53,6 +58,9 @@ func watchesCommand(env environment) *cli.Command {
 			}
 			if err := checkPath("watches", c.Args().First()); err != nil {
 				return err
+			}
+			if o.patience = watchesPatience; c.IsSet("timeout") {
+				o.patience = o.targets.timeout
 			}
 			return o.run(c.Context, o.targets.whole(c.Args().First()))
 		},
@@ -71,9 +79,9 @@ func (o *watchesOptions) run(ctx context.Context, znode string) error {
 		Path: znode, From: strings.TrimSpace(o.from), Top: o.top, BySession: o.sort == "session",
 		Count: znode == "" && o.output != outputJSON && o.output != outputYAML,
 	}
-	answers, missing := clients.QueryWatches(ctx, servers, q.ForEach(len(servers)))
+	answers, missing := clients.QueryWatches(ctx, servers, q.ForEach(len(servers)), o.patience)
 	missing = o.askOnHosts(ctx, fourletter.Wchc, missing, func(hidden []clients.Server) []clients.Missing {
-		more, missing := clients.QueryWatches(ctx, hidden, q.ForEach(len(servers)))
+		more, missing := clients.QueryWatches(ctx, hidden, q.ForEach(len(servers)), o.patience)
 		answers = append(answers, more...)
 		return missing
 	})
@@ -104,8 +112,7 @@ func (o *watchesOptions) run(ctx context.Context, znode string) error {
 			case len(all.Rows) == 0:
 				return none(w, "watches", missing)
 			}
-			b := bufio.NewWriter(w)
-			return errors.Join(o.writeTable(b, to, watchTable(to, q, all.Rows), all.Totals.Rows), b.Flush())
+			return o.writeTable(w, to, watchTable(to, q, all.Rows), all.Totals.Rows)
 		})
 		if servers := strings.Join(report.Partial, ", "); untold > 0 {
 			fmt.Fprintf(o.env.stderr, "zkctl: about %d watches are not shown: the version of %s does not tell those of getChildren\n", untold, servers)

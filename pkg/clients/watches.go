@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/watchquery"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -21,10 +22,20 @@ type WatchResult struct {
 	Untold  int64
 }
 
-// QueryWatches runs a query on all servers. The results are in their order.
-func QueryWatches(ctx context.Context, servers []Server, q watchquery.Query) ([]WatchResult, []Missing) {
-	return each(servers, func(s Server) (WatchResult, error) {
-		r, err := s.askQuery(ctx, q)
+// QueryWatches runs a query on all servers. The results are in their order. A server that has answered srvr gets at least
+// patience for its watches.
+func QueryWatches(ctx context.Context, servers []Server, q watchquery.Query, patience time.Duration) ([]WatchResult, []Missing) {
+	return each(servers, func(s Server) (r WatchResult, err error) {
+		text, err := s.Client.Ask(ctx, s.Address, fourletter.Srvr)
+		if err != nil && !errors.Is(err, fourletter.ErrNotWhitelisted) {
+			return r, err
+		}
+		s.Client.Timeout = max(s.Client.Timeout, patience)
+		// A server that does not know the word takes it for a length, and logs that as an error.
+		err = errNoQuery
+		if srvr, _ := fourletter.ParseSrvr(text); strings.Contains(srvr.Version, "-zkctl-") {
+			r, err = s.askQuery(ctx, q)
+		}
 		if errors.Is(err, errNoQuery) {
 			r, err = s.runQuery(ctx, q)
 		}
@@ -44,17 +55,7 @@ var errNoQuery = errors.New("the server does not run queries")
 
 // askQuery lets the server filter and count.
 func (s Server) askQuery(ctx context.Context, q watchquery.Query) (r WatchResult, err error) {
-	// A server that does not know the word takes it for a length, and logs that as an error.
-	text, err := s.Client.Ask(ctx, s.Address, fourletter.Srvr)
-	if errors.Is(err, fourletter.ErrNotWhitelisted) {
-		return r, errNoQuery
-	} else if err != nil {
-		return r, err
-	}
-	if srvr, err := fourletter.ParseSrvr(text); err != nil || !strings.Contains(srvr.Version, "-zkctl-") {
-		return r, errNoQuery
-	}
-	text, err = s.Client.AskWith(ctx, s.Address, watchquery.Word, q.Encode())
+	text, err := s.Client.AskWith(ctx, s.Address, watchquery.Word, q.Encode())
 	switch {
 	case errors.Is(err, fourletter.ErrNotWhitelisted) && s.Admin != "":
 		answer, err := s.askAdmin(ctx, http.MethodGet, s.Admin+"/"+watchquery.Command+"?"+q.Encode(), "")

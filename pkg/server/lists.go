@@ -152,8 +152,10 @@ func (a *adminServer) watches() admin.Object {
 
 func (a *adminServer) watchesByPath() admin.Object {
 	var paths iter.Seq[admin.Member] = func(yield func(admin.Member) bool) {
-		for path, ids := range a.w.s.pipeline.WatchesByPath() {
-			if !yield(admin.Member{Name: path, Value: ids}) {
+		var path string
+		var ids []int64
+		for path, ids = range a.w.s.pipeline.WatchesByPath() {
+			if !yield(admin.Member{Name: path, Value: &ids}) {
 				return
 			}
 		}
@@ -169,11 +171,15 @@ func (a *adminServer) watchQuery(r admin.Request) admin.Response {
 	}
 	var t watchquery.Totals
 	var rows iter.Seq[admin.Object] = func(yield func(admin.Object) bool) {
-		t = q.Run(a.w.watchRows, func(x watchquery.Row) bool {
-			return yield(admin.Object{
-				{Name: "count", Value: x.Count}, {Name: "path", Value: x.Path}, {Name: "session_id", Value: x.Session},
-				{Name: "address", Value: x.Address}, {Name: "kind", Value: x.Kind},
-			})
+		var x watchquery.Row
+		var count int64
+		row := admin.Object{
+			{Name: "count", Value: &count}, {Name: "path", Value: &x.Path}, {Name: "session_id", Value: &x.Session},
+			{Name: "address", Value: &x.Address}, {Name: "kind", Value: &x.Kind},
+		}
+		t = q.Run(a.w.watchRows, func(next watchquery.Row) bool {
+			x, count = next, int64(next.Count)
+			return yield(row)
 		})
 	}
 	var totals iter.Seq[admin.Member] = func(yield func(admin.Member) bool) { // runs after rows

@@ -267,7 +267,7 @@ func sessionOf(ctx context.Context, id fourletter.SessionID, knows, home clients
 		}
 	}
 	q := watchquery.Query{Session: uint64(id), Top: longList}
-	results, missing := clients.QueryWatches(ctx, []clients.Server{home}, q)
+	results, missing := clients.QueryWatches(ctx, []clients.Server{home}, q, 0)
 	if len(missing) > 0 {
 		a.watchErr = missing[0].Err
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"html"
@@ -174,7 +175,7 @@ func (h *handler) write(w http.ResponseWriter, r *http.Request, name string, res
 	w.Header().Set("Content-Type", "application/json")
 	if slices.ContainsFunc(out, Member.isLong) {
 		w.WriteHeader(status)
-		_ = out.write(patientWriter{w, http.NewResponseController(w)}) // the client may have disconnected
+		_ = out.write(bufio.NewWriterSize(patientWriter{w, http.NewResponseController(w)}, 64<<10)) // the client may have disconnected
 		return
 	}
 	text := out.String()

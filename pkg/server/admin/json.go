@@ -3,7 +3,6 @@ package admin
 import (
 	"bufio"
 	"fmt"
-	"io"
 	"iter"
 	"math"
 	"slices"
@@ -17,7 +16,8 @@ type Object []Member
 
 // A Member has a name and a value: nil, bool, string, int, int32, int64, uint64, float64,
 // Object, []Object, []string or []int64. Long answers use an iter.Seq of Member (an object), of
-// Object or of string, which runs while the answer is sent.
+// Object or of string, which runs while the answer is sent. Its elements may have a *string, *int64
+// or *[]int64, so that a million of them leave no garbage.
 type Member struct {
 	Name  string
 	Value any
@@ -30,12 +30,12 @@ func (o *Object) Add(name string, value any) { *o = append(*o, Member{name, valu
 // " between name and value, and arrays on one line, except for objects inside them.
 func (o Object) String() string {
 	var b strings.Builder
-	_ = o.write(&b) // a Builder never fails
+	_ = o.write(bufio.NewWriter(&b)) // a Builder never fails
 	return b.String()
 }
 
-func (o Object) write(to io.Writer) error {
-	w := writer{b: bufio.NewWriter(to)}
+func (o Object) write(to *bufio.Writer) error {
+	w := writer{b: to}
 	w.object(o)
 	return w.b.Flush()
 }
@@ -51,8 +51,9 @@ func (m Member) isLong() bool {
 
 // A writer writes JSON; depth is the number of enclosing objects.
 type writer struct {
-	b     *bufio.Writer
-	depth int
+	b      *bufio.Writer
+	depth  int
+	digits [20]byte
 }
 
 func (w *writer) newline() {
@@ -68,29 +69,59 @@ func (w *writer) failed() bool {
 	return err != nil
 }
 
-func (w *writer) object(o Object) { w.members(slices.Values(o)) }
+func (w *writer) object(o Object) {
+	for i, m := range o {
+		w.member(m, i == 0)
+	}
+	w.endObject(len(o) == 0)
+}
 
 func (w *writer) members(all iter.Seq[Member]) {
-	before := byte('{')
-	w.depth++
+	empty := true
 	for m := range all {
-		if w.failed() {
+		w.member(m, empty)
+		if empty = false; w.failed() {
 			break
 		}
-		w.b.WriteByte(before)
-		before = ','
-		w.newline()
-		w.text(m.Name)
-		w.b.WriteString(" : ")
-		w.value(m.Value)
 	}
-	w.depth--
-	if before == '{' {
+	w.endObject(empty)
+}
+
+func (w *writer) member(m Member, first bool) {
+	if first {
+		w.b.WriteByte('{')
+		w.depth++
+	} else {
+		w.b.WriteByte(',')
+	}
+	w.newline()
+	w.text(m.Name)
+	w.b.WriteString(" : ")
+	w.value(m.Value)
+}
+
+func (w *writer) endObject(empty bool) {
+	if empty {
 		w.b.WriteString("{ }")
 		return
 	}
+	w.depth--
 	w.newline()
 	w.b.WriteByte('}')
+}
+
+func (w *writer) number(n int64) { w.b.Write(strconv.AppendInt(w.digits[:0], n, 10)) }
+
+func (w *writer) numbers(list []int64) {
+	w.b.WriteByte('[')
+	for i, n := range list {
+		if i > 0 {
+			w.b.WriteByte(',')
+		}
+		w.b.WriteByte(' ')
+		w.number(n)
+	}
+	w.b.WriteString(" ]")
 }
 
 func (w *writer) value(v any) {
@@ -118,7 +149,13 @@ func (w *writer) value(v any) {
 	case iter.Seq[string]:
 		array(w, v, w.text)
 	case []int64:
-		array(w, slices.Values(v), func(n int64) { w.b.WriteString(strconv.FormatInt(n, 10)) })
+		w.numbers(v)
+	case *[]int64:
+		w.numbers(*v)
+	case *int64:
+		w.number(*v)
+	case *string:
+		w.text(*v)
 	default:
 		w.text(fmt.Sprint(v))
 	}
@@ -154,7 +191,12 @@ func javaDouble(v float64) string {
 // text writes a string. Invalid UTF-8 becomes the replacement character.
 func (w *writer) text(s string) {
 	w.b.WriteByte('"')
-	for _, r := range s {
+	plain := 0
+	for plain < len(s) && s[plain] >= ' ' && s[plain] <= '~' && s[plain] != '"' && s[plain] != '\\' {
+		plain++
+	}
+	w.b.WriteString(s[:plain])
+	for _, r := range s[plain:] {
 		switch {
 		case r == '"' || r == '\\':
 			w.b.WriteByte('\\')
