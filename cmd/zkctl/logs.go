@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -150,7 +151,7 @@ func (o *logsOptions) read(ctx context.Context, r *readers, sources []install.Lo
 	if !o.since.at.IsZero() {
 		lines = maxLogLines
 	}
-	lists := make([][]logEntry, 2*len(sources))
+	lists, cut := make([][]logEntry, 2*len(sources)), make([]bool, len(sources))
 	errs := r.each(func(i int, host transport.Host, v inventory.Server) error {
 		from := o.since.at
 		if !from.IsZero() {
@@ -162,6 +163,7 @@ func (o *logsOptions) read(ctx context.Context, r *readers, sources []install.Lo
 				return err
 			}
 			r.zones[i] = part.Zone
+			cut[i] = lines == maxLogLines && bytes.Count(part.Text, []byte("\n")) >= lines
 			lists[2*i] = r.corrected(i, parseLog(v.Name, part, lineTime))
 		}
 		if sources[i].Unit != "" {
@@ -173,6 +175,11 @@ func (o *logsOptions) read(ctx context.Context, r *readers, sources []install.Lo
 		}
 		return nil
 	})
+	for i := range sources {
+		if cut[i] && !slices.ContainsFunc(lists[2*i], func(e logEntry) bool { return !e.time.IsZero() && e.time.Before(o.since.at) }) {
+			fmt.Fprintf(o.env.stderr, "zkctl: warning: only the last %d lines of %s were read; the earlier ones are in %s there\n", lines, r.servers[i].Name, sources[i].File)
+		}
+	}
 	return mergeLogs(lists...), errs
 }
 

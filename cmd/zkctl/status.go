@@ -306,6 +306,8 @@ func (s *survey) notes() []string {
 		}
 		if errors.Is(m.MntrErr, fourletter.ErrNotWhitelisted) {
 			blind = append(blind, s.targets[i].name)
+		} else if m.MntrErr != nil {
+			out = append(out, fmt.Sprintf("data size and uptime of %s are not known: %v", s.targets[i].name, m.MntrErr))
 		}
 		if errors.Is(m.EnviErr, fourletter.ErrNotWhitelisted) && m.State == fourletter.NotServing {
 			silent = append(silent, s.targets[i].name)

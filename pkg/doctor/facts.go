@@ -26,10 +26,11 @@ type Server struct {
 	ID     int                // 0 if unknown
 	Voter  bool               // a participant, as far as known
 
-	Members  string             // its member list; "" if unknown
-	Metrics  map[string]float64 // the values of mntr, without the prefix zk_
-	Clients  map[string]int     // number of connections by client address; nil if unknown
-	MaxConns int                // connections that one address may have; 0 if there is no limit or it is unknown
+	Members    string             // its member list; "" if unknown
+	Metrics    map[string]float64 // the values of mntr, without the prefix zk_
+	Clients    map[string]int     // number of connections by client address; nil if unknown
+	ClientsErr error              // why Clients is nil
+	MaxConns   int                // connections that one address may have; 0 if there is no limit or it is unknown
 
 	// There is how a shell command is run on the host: "ssh zk3 sudo", "sudo" or "".
 	There  string
@@ -215,6 +216,7 @@ func (f Facts) Notes() []string {
 		if s.Inside {
 			notes = append(notes, fmt.Sprintf("the client port of %s is not reachable from here, so the server was asked on its host", s.Name))
 		}
+		notes = append(notes, s.unanswered()...)
 		switch {
 		case s.Host == nil || s.Status.State == fourletter.Unreachable && s.Host.Err != nil:
 		case s.Host.Err != nil:

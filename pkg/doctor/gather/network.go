@@ -34,7 +34,10 @@ func Network(ctx context.Context, t Target, timeout time.Duration) doctor.Server
 	}
 	wg.Go(func() { s.Status = client.Status(ctx, t.Address) })
 	ask(fourletter.Conf, func(answer []byte) { conf, _ = fourletter.ParseConf(answer) })
-	ask(fourletter.Cons, func(answer []byte) { s.Clients = clients(answer) })
+	wg.Go(func() {
+		answer, err := client.Ask(ctx, t.Address, fourletter.Cons)
+		s.Clients, s.ClientsErr = clients(answer), err
+	})
 	ask(fourletter.Mntr, func(answer []byte) { s.Metrics = metrics(answer) })
 	wg.Wait()
 	AddConf(&s, conf)

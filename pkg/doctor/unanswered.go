@@ -1,0 +1,23 @@
+package doctor
+
+import "fmt"
+
+// unanswered says what was not checked because a server that serves did not answer a word.
+func (s Server) unanswered() (notes []string) {
+	if !s.Serves() {
+		return nil
+	}
+	for _, word := range []struct {
+		err  error
+		what string
+	}{
+		{s.Status.MntrErr, "load, watches and open files"},
+		{s.Status.EnviErr, "events, large sessions and sequence counters"},
+		{s.ClientsErr, "connections"},
+	} {
+		if word.err != nil {
+			notes = append(notes, fmt.Sprintf("the %s of %s were not checked: %v", word.what, s.Name, word.err))
+		}
+	}
+	return notes
+}
