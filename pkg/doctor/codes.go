@@ -135,6 +135,10 @@ func conditionWhy(c condition.Code) string {
 		return "it may have lost writes, so it does not vote until it has copied the data of the others"
 	case condition.CertificateInvalid:
 		return "its present connections last, but it cannot make new ones, so the next election may end the service"
+	case condition.MemoryLow:
+		return "all servers have the same znodes, so they may reach their limits at the same time"
+	case condition.MemoryFull:
+		return "clients cannot create znodes, so they cannot take locks or register themselves"
 	case condition.DigestsUnfit:
 		return "this server cannot notice if its data differs from the leader's"
 	}

@@ -144,7 +144,7 @@ func (s *suite) afterChurn(ctx context.Context, g *group, load churn) (cells str
 	var slowest [2]float64
 	var moves [2]int64
 	for i := range slowest {
-		if moves[i], err = g.figure(ctx, "zk_tree_compaction_moves"); err != nil {
+		if moves[i], err = g.figure(ctx, "tree_compaction_moves"); err != nil {
 			return "", err
 		}
 		r, err := probe.Run(ctx, bench.Load{Kind: bench.Get, Rate: probeRate, Duration: s.o.duration})
@@ -161,7 +161,7 @@ func (s *suite) afterChurn(ctx context.Context, g *group, load churn) (cells str
 		}
 		resident = max(resident, n)
 	}
-	data, err := g.figure(ctx, "zk_approximate_data_size")
+	data, err := g.figure(ctx, "approximate_data_size")
 	return fmt.Sprintf("%d MB | %d MB | %d MB | %s ms, %s ms | %s", data/1e6, 100+3*data/1e6, resident/1e6,
 		figure(slowest[0]), figure(slowest[1]), count(int(moves[1]-moves[0]))), err
 }
