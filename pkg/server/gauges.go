@@ -2,8 +2,8 @@ package server
 
 import (
 	"math"
-	"runtime"
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 
