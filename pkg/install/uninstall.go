@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
@@ -25,7 +26,25 @@ func (s *Session) PlanUninstall(ctx context.Context, deleteData bool) (Plan, err
 	if deleteData {
 		kind = safety.Delete
 	}
-	return s.plan(ctx, job{uninstallSteps(deleteData), []safety.Kind{kind}})
+	plan, err := s.plan(ctx, job{uninstallSteps(deleteData), []safety.Kind{kind}})
+	if err != nil || !deleteData {
+		return plan, err
+	}
+	return plan, s.checkDeletable(plan)
+}
+
+// checkDeletable refuses to delete data on a file system that is missing. They would remain, and return with the next mount.
+func (s *Session) checkDeletable(plan Plan) error {
+	var errs []error
+	for _, h := range plan.Hosts {
+		for _, name := range h.Servers {
+			if text := s.missingMount(name); text != "" {
+				errs = append(errs, &problem.Problem{Op: "delete the data of", On: name, Err: errors.New(text),
+					Do: "mount it again. If the disk is lost, uninstall this server without --delete-data"})
+			}
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func (p *planner) stop(ctx context.Context, v inventory.Server) error {

@@ -156,7 +156,7 @@ func disksNotMounted(t *testing.T, w *world) {
 	for _, h := range hosts {
 		execIn(t, h, "umount /data")
 	}
-	w.refused(t, inv, "/data, which is not mounted", "install -y", "plan")
+	w.refused(t, inv, "/data, which is not mounted", "install -y", "plan", "uninstall -y --delete-data")
 	found := w.exits(t, 4, "doctor", "-i", inv).stdout
 	says(t, found, "data-missing", "mount -a")
 	saysNot(t, found, "zkctl install", "zkctl start")
