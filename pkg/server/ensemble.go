@@ -35,7 +35,7 @@ func (s *Server) quorumConfig(r *storage.Recovered) quorum.Config {
 		CnxTimeout: c.CnxTimeout, ListenOnAllIPs: c.QuorumListenOnAllIPs, Membership: c.Membership(),
 		Epochs: zab.Epochs(r.Epochs), LastZxid: zab.Zxid(r.LastZxid), Rejoin: r.Rejoin,
 		Empty: r.Empty, MayFound: c.DBAutocreate, Origin: zab.Origin(r.Origin), NewDatabase: newDatabase(r), KeepOrigin: s.keepOrigin,
-		WindowCount: c.CommitLogCount, WindowBytes: windowBytes(c), MaxPacket: windowBytes(c), QueueBytes: 2 * windowBytes(c),
+		WindowCount: c.CommitLogCount, WindowBytes: windowBytes(c), MaxPacket: int(requestMemory(c)), QueueBytes: 2 * int(requestMemory(c)),
 		ReadOnly: c.ReadOnlyModeEnabled, BindTries: c.ElectionPortBindRetry, NotifyMin: c.MinNotificationInterval,
 		SASL: s.quorumSASL, TLS: s.quorumTLS(), History: s.history(), ForceSnap: c.ForceSnapshotSync,
 		Logger: s.log, Metrics: s.metrics, Conditions: s.conditions, Moved: s.record.moved,

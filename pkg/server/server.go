@@ -359,6 +359,10 @@ func (s *Server) watchFailure(ctx context.Context) error {
 // gigabyte.
 func windowBytes(c *config.Config) int { return max(32<<20, 4*c.JuteMaxBuffer) }
 
+// requestMemory returns the memory for large requests. The outstanding proposals may have half as
+// many bytes, and the queue of a learner twice as many.
+func requestMemory(c *config.Config) int64 { return max(64<<20, 4*int64(c.JuteMaxBuffer)) }
+
 // maxTxn returns the length of the longest transaction that an Apache server with these settings
 // reads (BinaryInputArchive.java, checkLength).
 func maxTxn(c *config.Config) int {
@@ -387,7 +391,7 @@ func (s *Server) pipelineConfig() pipeline.Config {
 		LeaderIdle: !c.LeaderServes, EnforceQuota: c.EnforceQuota,
 		ConnThrottle:    c.ConnThrottle,
 		RequestThrottle: c.RequestThrottle,
-		RequestMemory:   max(64<<20, 4*int64(c.JuteMaxBuffer)),
+		RequestMemory:   requestMemory(c),
 		MaxTxn:          maxTxn(c),
 		Logger:          s.log, Metrics: s.metrics,
 		Audit: s.audit, AuditUser: s.auditUser,
