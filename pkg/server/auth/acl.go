@@ -56,9 +56,8 @@ func (p *Policy) matches(id proto.ID, ids []proto.ID) bool {
 	return false
 }
 
-// maxEntries limits the entries that "auth" in an ACL may add up to. No transaction of 2 MiB
-// has room for as many.
-const maxEntries = 1 << 17
+// maxEntries limits the entries of an ACL. Earlier releases cannot read a snapshot with more.
+const maxEntries = 1 << 16
 
 // Fix returns the ACL to store for the one in a create or setACL request. It removes
 // duplicates, and then replaces "auth" by the client's own identities. It returns
@@ -83,10 +82,13 @@ func (p *Policy) Fix(acl []proto.ACL, ids []proto.ID) ([]proto.ACL, error) {
 			out = append(out, e)
 		case e.ID.Scheme == "auth":
 			n := len(out)
-			if out = p.appendCreators(out, e.Perms, ids); n == len(out) || len(out) > maxEntries {
+			if out = p.appendCreators(out, e.Perms, ids); n == len(out) {
 				return nil, proto.ErrInvalidACL
 			}
 		default:
+			return nil, proto.ErrInvalidACL
+		}
+		if len(out) > maxEntries {
 			return nil, proto.ErrInvalidACL
 		}
 	}

@@ -402,3 +402,16 @@ func TestEnforce(t *testing.T) {
 		t.Error("allowSaslFailedClients has no effect")
 	}
 }
+
+func TestEntriesOfACLAreLimited(t *testing.T) {
+	list := make([]proto.ACL, maxEntries+1)
+	for i := range list {
+		list[i] = acl(int32(i), "world", "anyone")
+	}
+	if got, err := Default().Fix(list[:maxEntries], nil); err != nil || len(got) != maxEntries {
+		t.Errorf("at the limit: %d entries, %v", len(got), err)
+	}
+	if _, err := Default().Fix(list, nil); err != proto.ErrInvalidACL {
+		t.Errorf("above the limit: %v", err)
+	}
+}

@@ -19,7 +19,7 @@ var ErrMalformed = errors.New("malformed snapshot")
 const (
 	readStep   = 1 << 16 // most bytes allocated before they are read
 	maxLoadACL = 1 << 62 // highest ACL id taken from a snapshot
-	maxACLs    = 1 << 16 // entries of one ACL
+	maxACLs    = 1 << 27 // entries of one ACL; no transaction has room for more
 )
 
 // Read reads the stream that [Snapshot.WriteTo] and Java servers write, up to its
