@@ -128,10 +128,14 @@ func (s *server) start() {
 		s.refused(err)
 		return
 	}
+	var memory int64
+	if s.narrow {
+		memory = 2
+	}
 	s.pipe = pipeline.New(pipeline.Config{
 		Self: s.sid, TickTime: 4 * tick, MinSessionTimeout: 20 * tick, MaxSessionTimeout: 200 * tick,
 		SnapCount: 16, Jitter: s.rnd.Int63n, Digests: true, Logger: slog.New(slog.DiscardHandler),
-		Reconfigure: s.reconfigure(), Auth: s.auth,
+		Reconfigure: s.reconfigure(), Auth: s.auth, RequestMemory: memory,
 	}, s.store, r)
 	s.peer, s.place, s.down = peer, zab.RoleChange{}, make(chan struct{})
 	s.pipe.SetMembership(list.Text(), list.Version)

@@ -104,7 +104,7 @@ func newWorld(seed int64, trace func(string, ...any)) *world {
 		sid := zab.Sid(i + 1)
 		w.servers = append(w.servers, &server{world: w, sid: sid, host: sid, fd: faultdisk.New(), rnd: rand.New(rand.NewSource(seed<<8 + int64(sid)))})
 	}
-	w.duplicates, w.compacts = seed%3 == 0, seed%5 == 0
+	w.duplicates, w.compacts, w.narrow = seed%3 == 0, seed%5 == 0, seed%11 == 4
 	var clock int64
 	for i := range 3 {
 		w.clients = append(w.clients, &client{world: w, id: i, clock: &clock})

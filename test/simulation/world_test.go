@@ -34,6 +34,7 @@ type world struct {
 	reached    map[string]int // what the run has reached
 	faults     []string       // broken promises
 	duplicates bool           // the run has twins
+	narrow     bool           // a leader has room for one outstanding proposal, and delays other writes
 	compacts   bool           // the servers compact their trees with every commit
 	healing    bool           // the faults have ended
 
