@@ -102,7 +102,7 @@ func ofState() []mutant {
 	const digest = pipeline + "/digest.go"
 	return []mutant{
 		{"ephemerals outlive their session", "pkg/server/tree/apply.go", "for _, path := range t.Ephemerals(h.ClientID) {", "for _, path := range t.Ephemerals(0) {", "./pkg/server/tree", "."},
-		{"the digest of a parent is not updated", tree + "/apply.go", "cversion, zxid\n\t\tt.parent.outdated = true", "cversion, zxid", tree, "^TestAgainstModel$"},
+		{"the digest of a parent is not updated", tree + "/apply.go", "t.parent.path)\n\t\t}\n\t\tt.parent.outdated = true", "t.parent.path)\n\t\t}", tree, "^TestAgainstModel$"},
 		{"the log of digests lacks changes of a parent", tree + "/apply.go", " || digestKept(x.Zxid)", "", tree, "^TestReplayAll$"},
 		{"a session outlives its close", "pkg/server/tree/apply.go", "t.removeSession(h.ClientID)\n}", "}", "./pkg/server/tree", "."},
 		{"new data replaces that in a snapshot", tree + "/text.go", "s.textSlots.owned.has(r.text/pageUnits, s.epoch) && ", "", tree, "^TestAgainstModel$"},
