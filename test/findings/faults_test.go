@@ -268,11 +268,13 @@ func hostFaults() []fault {
 // notCaused has the codes without an entry in the table: why they cannot be caused here, and the tests that cover them.
 func notCaused() map[doctor.Code]string {
 	const identity = "it needs more hosts, or disks to unmount: TestIdentity in test/e2e"
+	const memory = "it needs a full tree, and has no command to run: TestDoctorReportsMemory in test/limits"
 	const unsteady = "it needs five elections or many thousand znodes: TestDoctorFindsUnsteady in test/ensemble"
 	return map[doctor.Code]string{
 		doctor.Flapping: unsteady, doctor.SessionsExpired: unsteady, doctor.ManyWatches: unsteady, doctor.ManyEphemerals: unsteady,
 
-		doctor.SequenceLimit: "it needs a billion creates, or a prepared snapshot: TestSequenceCounters in test/limits",
+		doctor.SequenceLimit:             "it needs a billion creates, or a prepared snapshot: TestSequenceCounters in test/limits",
+		doctor.Code(condition.MemoryLow): memory, doctor.Code(condition.MemoryFull): memory,
 
 		doctor.InventoryOutdated: identity, doctor.InventoryMismatch: identity, doctor.DataMissing: identity,
 
