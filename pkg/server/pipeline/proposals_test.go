@@ -152,14 +152,20 @@ func TestDelayedWritesEndWithTheTerm(t *testing.T) {
 }
 
 func TestIdentitiesAreLimited(t *testing.T) {
-	for _, tt := range []struct{ nameBytes, accepted int }{{5, maxIDs - 1}, {50 << 10, 2}} { // one identity is the address
+	// The connection has its address, and the given number of other identities. Two more fit.
+	for _, tt := range []struct{ others, nameBytes int }{{maxIDs - 3, 5}, {0, 50 << 10}} {
 		c := leader(t, nil).connect()
-		n := 0
-		for n <= maxIDs && c.auth("digest", fmt.Sprintf("%0*d:secret", tt.nameBytes, n)) == proto.OK {
-			n++
+		others := make([]proto.ID, tt.others)
+		for i := range others {
+			others[i] = proto.ID{Scheme: "sasl", ID: fmt.Sprint(i)}
 		}
-		if n != tt.accepted {
-			t.Errorf("%d names of %d bytes were accepted, want %d", n, tt.nameBytes, tt.accepted)
+		if err := c.c.addIDs(others); err != nil {
+			t.Fatal(err)
+		}
+		for i, want := range []proto.Code{proto.OK, proto.OK, proto.ErrAuthFailed} {
+			if got := c.auth("digest", fmt.Sprintf("%0*d:secret", tt.nameBytes, i)); got != want {
+				t.Errorf("%+v, identity %d: %v, want %v", tt, i, got, want)
+			}
 		}
 	}
 }
