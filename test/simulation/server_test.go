@@ -512,7 +512,10 @@ func (s *server) commit(ps []zab.Proposal) {
 		s.answerSyncs(s.sid, p.Zxid)
 		s.whenBased(func() { s.pipe.Commit([]zab.Proposal{p}) })
 		s.applied = p.Zxid
-		s.sawIf(s.compacts && compact(s.pipe), "compaction: between transactions")
+		if s.compacts {
+			synctest.Wait() // otherwise it would race with the apply goroutine, and a seed could not be repeated
+			s.sawIf(compact(s.pipe), "compaction: between transactions")
+		}
 		s.demand(s.mayCommit(p))
 		s.demand(s.history.commit(s.sid, p, s.log, s.place))
 	}
