@@ -92,12 +92,15 @@ func (c *Conn) reply(req *request, code proto.Code, zxid int64, body func([]byte
 func (c *Conn) send(req *request, code proto.Code, zxid int64, body func([]byte) []byte) {
 	c.out.Frame(func(b []byte) []byte {
 		at := len(b)
-		c.sharedInFrame = 0
 		b = proto.ReplyHeader{Xid: req.replyXid(code), Zxid: zxid, Err: code}.Append(b)
 		if body != nil {
 			b = body(b)
 		}
-		c.p.responded(len(b) - at + c.sharedInFrame)
+		size := len(b) - at
+		if c.sharer != nil { // other outputs may create several frames at the same time
+			size, c.sharedInFrame = size+c.sharedInFrame, 0
+		}
+		c.p.responded(size)
 		return b
 	})
 	latency := c.p.clock() - req.received

@@ -13,7 +13,7 @@ import (
 // tree's memory. Shorter ones are cheaper to copy.
 const minShared = 8 << 10
 
-// A Sharer is an [Output] that can send bytes without copying them.
+// A Sharer is an [Output] that can send bytes without copying them. It creates one frame at a time.
 type Sharer interface {
 	// Share inserts s into a frame. Only the function that was passed to Frame may call it,
 	// with the current length of its buffer as at. The output releases s when it has sent or
