@@ -2,9 +2,12 @@ package takeover
 
 import (
 	"cmp"
+	"net/netip"
 	"path"
 	"slices"
 	"strconv"
+
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // configs returns the zoo.cfg of the old server. It returns several if it is not clear which one was in use.
@@ -48,7 +51,17 @@ func (c comparison) sharesPorts(old Config) bool {
 	if self, ok := ownLine(old.Members(), was); ok {
 		return c.sameHost(self, c.Server, true) && self.Addresses[0].QuorumPort == c.Server.Ports.Quorum
 	}
-	return old.Get("clientPort") == strconv.Itoa(c.Server.Ports.Client)
+	return old.Get("clientPort") == strconv.Itoa(c.Server.Ports.Client) && !c.listensElsewhere(old)
+}
+
+// listensElsewhere reports whether a server's client port is on another IP address of the host. The usual loopback
+// address does not count: a server that only local clients use has it.
+func (c comparison) listensElsewhere(old Config) bool {
+	host := old.Get("clientPortAddress")
+	if _, err := netip.ParseAddr(host); err != nil || host == "127.0.0.1" || host == "::1" {
+		return false
+	}
+	return !c.sameHost(config.Server{Addresses: []config.Address{{Host: host}}}, c.Server, true)
 }
 
 // outdated reports whether the data contradicts a zoo.cfg. The unused file of a package often names the usual data
