@@ -12,7 +12,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zkctl/zkctl/internal/guard"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -46,12 +45,8 @@ type exitError int
 
 func (e exitError) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 
-// run is the whole program: it returns the exit status.
-func run(ctx context.Context, args []string, env environment) int {
-	if len(args) == 3 && args[1] == guard.Argument {
-		return guard.Main(args[2])
-	}
-	app := newApp(env)
+// runApp runs the command that args name, prints its error, and returns the exit status.
+func runApp(ctx context.Context, app *cli.App, args []string, env environment) int {
 	ctx = withInvocation(ctx, args)
 	args, command := splitCommand(app.Commands, namesFirst(app.Commands, args))
 	err := app.RunContext(withCommand(ctx, command), flagsFirst(app.Commands, args))
@@ -94,7 +89,8 @@ const (
 	groupOther  = "Other"
 )
 
-func newApp(env environment) *cli.App {
+// assemble returns the program with these commands.
+func assemble(env environment, commands []*cli.Command) *cli.App {
 	app := &cli.App{
 		Name:      "zkctl",
 		Usage:     "run a ZooKeeper ensemble on your own machines",
@@ -106,8 +102,8 @@ func newApp(env environment) *cli.App {
 		Description: "Exit statuses: 0 done and healthy, 1 the command failed, 2 the command line is " +
 			"wrong, 3 done, but not all is well, 4 the ensemble does not serve. Commands that use an ensemble: " +
 			"5 the znode does not exist, 6 no permission, 7 no server answered.",
-		Commands: commands(env),
-		// Errors are printed by run, in one place.
+		Commands: commands,
+		// Errors are printed by runApp, in one place.
 		ExitErrHandler:       func(*cli.Context, error) {},
 		OnUsageError:         onUsageError,
 		Suggest:              true,

@@ -22,7 +22,7 @@ const maxReply = math.MaxInt32
 // clientFlags are the flags of commands that use the ensemble as a client: which servers, with which credentials.
 type clientFlags struct {
 	targets targetFlags
-	auth    reconfigOptions // only for its --auth-file
+	auth    authFlags
 	chroot  string
 }
 

@@ -17,7 +17,8 @@ import (
 
 // hostChange is a command that changes one host of a running ensemble, and its entry in the inventory.
 type hostChange struct {
-	reconfigOptions
+	hostOptions
+	authFlags
 	question string // such as "Remove %s?"
 	newName  string // of the host after the change; "" if it stays the same
 

@@ -18,7 +18,7 @@ import (
 type killOptions struct {
 	whom string // a session or an address
 	yes  bool
-	auth reconfigOptions // only for its --auth-file
+	auth authFlags
 }
 
 const killDescription = "--kill closes a session, or all of a client address, which deletes their ephemerals and locks. " +

@@ -50,10 +50,10 @@ func (o *leaderOptions) moveLeader(c *cli.Context, to []string) error {
 		name = to[0]
 	}
 	report := &leaderMoveReport{}
-	return h.run(c.Context, report, func(s *hostSession) error { return h.moveLeader(c.Context, s, name, report) })
+	return h.run(c.Context, report, func(s *hostSession) error { return handOver(c.Context, h, s, name, report) })
 }
 
-func (o *hostOptions) moveLeader(ctx context.Context, s *hostSession, to string, report *leaderMoveReport) (err error) {
+func handOver(ctx context.Context, o *hostOptions, s *hostSession, to string, report *leaderMoveReport) (err error) {
 	if report.LeaderMove, err = s.PlanLeader(ctx, to); err != nil {
 		report.Leader = report.From
 		return fmt.Errorf("nothing was changed: %w", err)

@@ -8,20 +8,35 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"syscall"
+
+	"github.com/zkctl/zkctl/internal/guard"
+	"github.com/zkctl/zkctl/pkg/program"
+	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
 // The linker sets these variables (see the Makefile). Empty ones are filled in from
 // Go's build information.
 var version, commit, date string
 
+// stamp shows the version of this program to readers of its file: see program.Read.
+var stamp = program.Stamp{Mark: program.Mark, Version: &version, Commit: &commit, Date: &date, DataFormat: storage.Format}
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	info, _ := debug.ReadBuildInfo()
 	env := environment{
 		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv,
-		build: newBuild(info),
+		build: newBuild(&stamp, info),
 	}
 	code := run(ctx, os.Args, env)
 	stop()
 	os.Exit(code)
+}
+
+// run is the whole program: it returns the exit status.
+func run(ctx context.Context, args []string, env environment) int {
+	if len(args) == 3 && args[1] == guard.Argument {
+		return guard.Main(args[2])
+	}
+	return runApp(ctx, newApp(env), args, env)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-func manCommand(env environment) *cli.Command {
+func manCommand(env environment, newApp func(environment) *cli.App) *cli.Command {
 	return &cli.Command{
 		Name: "man", Category: groupOther, Usage: "write the manual pages to a directory", ArgsUsage: "DIRECTORY",
 		Description: "For example to ~/.local/share/man/man1, where man finds them. There is a page for zkctl and one for each of its commands.",
@@ -23,7 +23,7 @@ func manCommand(env environment) *cli.Command {
 				return err
 			}
 			var errs []error
-			for name, page := range manPages(env) {
+			for name, page := range manPages(env, newApp(env)) {
 				errs = append(errs, os.WriteFile(filepath.Join(dir, name+".1"), []byte(page), 0o644))
 			}
 			return errors.Join(errs...)
@@ -32,8 +32,7 @@ func manCommand(env environment) *cli.Command {
 }
 
 // manPages returns the manual pages by name, with the same texts as --help.
-func manPages(env environment) map[string]string {
-	app := newApp(env)
+func manPages(env environment, app *cli.App) map[string]string {
 	pages := make(map[string]string)
 	top := newManPage(env, "zkctl", app.Usage)
 	top.section("SYNOPSIS")

@@ -123,12 +123,12 @@ func tlsRotate(env environment) *cli.Command {
 				return usagef("tls rotate takes no argument; name the inventory with -i")
 			}
 			report := &rotateReport{}
-			return o.run(c.Context, report, func(s *hostSession) error { return o.rotate(c.Context, s, report, due) })
+			return o.run(c.Context, report, func(s *hostSession) error { return rotate(c.Context, o, s, report, due) })
 		},
 	}
 }
 
-func (o *hostOptions) rotate(ctx context.Context, s *hostSession, report *rotateReport, due bool) (err error) {
+func rotate(ctx context.Context, o *hostOptions, s *hostSession, report *rotateReport, due bool) (err error) {
 	if report.Plan, err = s.PlanCertificates(ctx, due); err != nil {
 		return fmt.Errorf("nothing was changed:\n%w", err)
 	}

@@ -46,7 +46,7 @@ type pingOptions struct {
 	output  output
 	count   int
 	path    string
-	auth    reconfigOptions // only for its --auth-file
+	auth    authFlags
 }
 
 func pingCommand(env environment) *cli.Command {

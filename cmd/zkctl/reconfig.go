@@ -18,8 +18,11 @@ import (
 // reconfigOptions are the flags of reconfig.
 type reconfigOptions struct {
 	hostOptions
-	authFile string
+	authFlags
 }
+
+// authFlags holds the flag --auth-file.
+type authFlags struct{ authFile string }
 
 // reconfigReport is the output of reconfig with -o json and yaml.
 type reconfigReport struct {
@@ -56,12 +59,12 @@ func reconfigCommand(env environment) *cli.Command {
 	}
 }
 
-func (o *reconfigOptions) authFlag() cli.Flag {
+func (o *authFlags) authFlag() cli.Flag {
 	return &cli.StringFlag{Name: "auth-file", Usage: "`FILE` credentials (default $ZKCTL_AUTH_FILE)", EnvVars: []string{"ZKCTL_AUTH_FILE"}, TakesFile: true, Destination: &o.authFile}
 }
 
 // credentials reads the file of --auth-file.
-func (o *reconfigOptions) credentials() (install.Credentials, error) {
+func (o *authFlags) credentials() (install.Credentials, error) {
 	if o.authFile == "" {
 		return install.Credentials{}, nil
 	}

@@ -20,11 +20,8 @@ const compatible = "3.9.3"
 // build identifies this zkctl. The commit and its date are empty if they are not known.
 type build struct{ version, commit, date string }
 
-// stamp shows the version of this program to readers of its file: see program.Read.
-var stamp = program.Stamp{Mark: program.Mark, Version: &version, Commit: &commit, Date: &date, DataFormat: storage.Format}
-
 // newBuild returns the build that the linker and Go describe.
-func newBuild(info *debug.BuildInfo) build {
+func newBuild(stamp *program.Stamp, info *debug.BuildInfo) build {
 	return build{version: *stamp.Version, commit: *stamp.Commit, date: *stamp.Date}.complete(info)
 }
 
