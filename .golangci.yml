@@ -45,7 +45,7 @@ linters:
             - {pkg: log/slog, desc: errors and Status tell}
             - {pkg: math/rand, desc: chance is handed in with Config.Jitter}
         tables:
-          files: ["**/cmd/zkctl/*.go", "!**/render*.go"]
+          files: ["**/cmd/zkctl/**/*.go", "!**/render*.go"]
           deny:
             - {pkg: github.com/olekukonko/tablewriter, desc: render.go is the one place}
   exclusions:

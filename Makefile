@@ -98,7 +98,7 @@ fuzz: ## each fuzz target for FUZZTIME
 	    echo "== $$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$pkg; done; done
 
 golden: ## rewrite the golden files from what the code does now; read the diff
-	go test ./templates ./cmd/zkctl -update
+	go test ./templates ./cmd/zkctl $(patsubst %/testdata/golden,./%,$(wildcard cmd/zkctl/internal/*/testdata/golden)) -update
 	go test ./pkg/server/zab -rewrite
 	go test ./test/conformance -update # needs Java, and the archive for 3.9
 

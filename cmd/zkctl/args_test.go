@@ -3,10 +3,12 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 )
 
 func TestArrange(t *testing.T) {
-	app := newApp(environment{getenv: func(string) string { return "" }})
+	app := newApp(cmdutil.Environment{Getenv: func(string) string { return "" }})
 	for in, want := range map[string]string{
 		"zkctl":                                "zkctl",
 		"zkctl --help":                         "zkctl --help",
@@ -29,14 +31,14 @@ func TestArrange(t *testing.T) {
 		"zkctl 4lw ruok -i":                            "zkctl 4lw -i ruok",
 		"zkctl 4lw r -i --generate-bash-completion":    "zkctl 4lw r -i --generate-bash-completion",
 	} {
-		if got := strings.Join(flagsFirst(app.Commands, strings.Fields(in)), " "); got != want {
+		if got := strings.Join(cmdutil.FlagsFirst(app.Commands, strings.Fields(in)), " "); got != want {
 			t.Errorf("%s\n is %s\nnot %s", in, got, want)
 		}
 	}
 }
 
 func TestSplitCommand(t *testing.T) {
-	app := newApp(environment{getenv: func(string) string { return "" }})
+	app := newApp(cmdutil.Environment{Getenv: func(string) string { return "" }})
 	for _, c := range []struct{ in, own, command string }{
 		{"zkctl lock /x -- ls -la", "zkctl lock /x", "ls -la"},
 		{"zkctl lock /x --wait 5s -- git diff -- -x", "zkctl lock /x --wait 5s", "git diff -- -x"},
@@ -44,17 +46,9 @@ func TestSplitCommand(t *testing.T) {
 		{"zkctl 4lw -- -x", "zkctl 4lw -- -x", ""},
 		{"zkctl -- lock /x", "zkctl -- lock /x", ""},
 	} {
-		own, command := splitCommand(app.Commands, strings.Fields(c.in))
+		own, command := cmdutil.SplitCommand(app.Commands, strings.Fields(c.in))
 		if got := strings.Join(own, " "); got != c.own || strings.Join(command, " ") != c.command {
 			t.Errorf("%s: %q and %q", c.in, own, command)
-		}
-	}
-}
-
-func TestNearest(t *testing.T) {
-	for in, want := range map[string]string{"srrv": "srvr", "sttas": "stat", "RUOK": "ruok", "mnt": "mntr", "xyzzy": "", "": ""} {
-		if got := nearest(in, sendable()); got != want {
-			t.Errorf("%q: %q, want %q", in, got, want)
 		}
 	}
 }

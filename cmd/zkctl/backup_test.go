@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/pkg/backup"
 )
 
@@ -13,7 +14,7 @@ const sampleSnapshot = "../../pkg/server/storage/testdata/apache-3.9/version-2/s
 
 func TestBackupFiles(t *testing.T) {
 	r, dir := noTerminal{t, t.TempDir()}, t.TempDir()
-	out, _ := r.zkctl(exitOK, "backup", "list", dir)
+	out, _ := r.zkctl(cmdutil.ExitOK, "backup", "list", dir)
 	match(t, "list of nothing", out, `^no backup in `)
 	when := time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 	file, _, err := backup.Write(t.Context(), dir, sampleSnapshot, backup.Manifest{Ensemble: "shop", Time: when, Server: "zk2"})
@@ -24,12 +25,12 @@ func TestBackupFiles(t *testing.T) {
 	if err := os.WriteFile(bad, []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, _ = r.zkctl(exitOK, "backup", "list", dir)
+	out, _ = r.zkctl(cmdutil.ExitOK, "backup", "list", dir)
 	match(t, "list", out, `^damaged .* shop-20261221T120000Z-a.tar.gz$`, `^2026-12-22 .* shop +0xa +11 .*B  shop-20261222T120000Z-a.tar.gz$`)
-	out, errOut := r.zkctl(exitFailed, "backup", "verify", file, bad)
+	out, errOut := r.zkctl(cmdutil.ExitFailed, "backup", "verify", file, bad)
 	match(t, "verify", out, `^.*-20261222T120000Z-a.tar.gz: valid; 11 znodes at 0xa, `)
 	match(t, "verify", errOut, `^zkctl: read the backup: .*-20261221T120000Z-a.tar.gz: it is not a complete backup: its end is missing$`, `^  try: use another backup`)
-	out, errOut = r.zkctl(exitOK, "backup", "verify", "-q", file)
+	out, errOut = r.zkctl(cmdutil.ExitOK, "backup", "verify", "-q", file)
 	if out+errOut != "" {
 		t.Errorf("not quiet: %s%s", out, errOut)
 	}
@@ -40,16 +41,16 @@ func TestBackupFiles(t *testing.T) {
 		want   string
 		args   []string
 	}{
-		{exitUsage, "name the directory for the backup with --to", []string{"backup", "-i", "hosts.yaml"}},
-		{exitUsage, `"/backup" is neither verify nor list; the directory for a backup is named with --to`, []string{"backup", "/backup"}},
-		{exitUsage, "backup verify takes no flag --to", []string{"backup", "--to", dir, "verify", file}},
-		{exitUsage, "backup verify: name backup files", []string{"backup", "verify"}},
-		{exitUsage, "--keep 0: at least 1", []string{"backup", "--to", dir, "--keep", "0"}},
-		{exitFailed, "create the directory, or check whether its disk is mounted", []string{"backup", "-i", "hosts.yaml", "--to", missing}},
-		{exitUsage, "which hosts?", []string{"restore", file}},
-		{exitUsage, "name one backup", []string{"restore", "-i", "hosts.yaml"}},
-		{exitFailed, "nothing was changed: .*it is not a complete backup", []string{"restore", "-i", "hosts.yaml", bad}},
-		{exitFailed, "nothing was changed: .*no such file", []string{"restore", "-i", "hosts.yaml", missing}},
+		{cmdutil.ExitUsage, "name the directory for the backup with --to", []string{"backup", "-i", "hosts.yaml"}},
+		{cmdutil.ExitUsage, `"/backup" is neither verify nor list; the directory for a backup is named with --to`, []string{"backup", "/backup"}},
+		{cmdutil.ExitUsage, "backup verify takes no flag --to", []string{"backup", "--to", dir, "verify", file}},
+		{cmdutil.ExitUsage, "backup verify: name backup files", []string{"backup", "verify"}},
+		{cmdutil.ExitUsage, "--keep 0: at least 1", []string{"backup", "--to", dir, "--keep", "0"}},
+		{cmdutil.ExitFailed, "create the directory, or check whether its disk is mounted", []string{"backup", "-i", "hosts.yaml", "--to", missing}},
+		{cmdutil.ExitUsage, "which hosts?", []string{"restore", file}},
+		{cmdutil.ExitUsage, "name one backup", []string{"restore", "-i", "hosts.yaml"}},
+		{cmdutil.ExitFailed, "nothing was changed: .*it is not a complete backup", []string{"restore", "-i", "hosts.yaml", bad}},
+		{cmdutil.ExitFailed, "nothing was changed: .*no such file", []string{"restore", "-i", "hosts.yaml", missing}},
 	} {
 		_, errOut := r.zkctl(tc.status, tc.args...)
 		match(t, "zkctl", errOut, tc.want)
@@ -66,17 +67,17 @@ func TestServerRestore(t *testing.T) {
 	if err := os.CopyFS(filepath.Join(dir, "data"), os.DirFS("../../pkg/server/storage/testdata/apache-3.8")); err != nil {
 		t.Fatal(err)
 	}
-	_, errOut := r.zkctl(exitUsage, "server", "restore", "--config", cfg, sampleSnapshot)
+	_, errOut := r.zkctl(cmdutil.ExitUsage, "server", "restore", "--config", cfg, sampleSnapshot)
 	match(t, "without --yes", errOut, "confirm with --yes")
 	changes := filepath.Join(dir, "changes.log")
 	if err := os.WriteFile(filepath.Join(dir, "zkctl.json"), []byte(`{"server":"zk1","changes":"`+changes+`"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, _ := r.zkctl(exitOK, "server", "restore", "--config", cfg, "--yes", sampleSnapshot)
+	out, _ := r.zkctl(cmdutil.ExitOK, "server", "restore", "--config", cfg, "--yes", sampleSnapshot)
 	text, _ := os.ReadFile(changes)
 	match(t, "changes.log", string(text), `"result":"done","change":"server restore"}$`)
 	match(t, "restore", out, `^Restored the backup: the history ends with 0x[0-9a-f]+.$`, `zkctl server replaced restore replaced-`, `^Now: zkctl server start`)
-	out, _ = r.zkctl(exitOK, "server", "replaced", "--config", cfg)
+	out, _ = r.zkctl(cmdutil.ExitOK, "server", "replaced", "--config", cfg)
 	match(t, "replaced", out, ` a backup of snapshot.a of .* was restored$`)
 	left, err := filepath.Glob(filepath.Join(dir, "data", ".zkctl*"))
 	if err != nil || len(left) > 0 {

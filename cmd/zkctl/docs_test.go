@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 )
 
 // pages returns the documentation, by file name.
@@ -104,7 +106,7 @@ func checkCommand(app *cli.App, line string) error {
 
 // The commands and flags in the documentation must exist.
 func TestDocumentedCommands(t *testing.T) {
-	app := newApp(environment{getenv: func(string) string { return "" }})
+	app := newApp(cmdutil.Environment{Getenv: func(string) string { return "" }})
 	checked := 0
 	for page, text := range pages(t) {
 		for i, lines := range documented(text) {

@@ -1,18 +1,13 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"regexp"
 	"slices"
-	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/pkg/doctor"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // Each code of a finding has an entry in docs/findings.md, and each entry has a code.
@@ -37,7 +32,7 @@ func TestSuggestedCommandsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	app := newApp(environment{getenv: func(string) string { return "" }})
+	app := newApp(cmdutil.Environment{Getenv: func(string) string { return "" }})
 	checked := 0
 	for _, m := range regexp.MustCompile(`(?m)^(?:ssh \S+ sudo /usr/local/bin/)?zkctl( .*)$`).FindAllSubmatch(text, -1) {
 		checked++
@@ -47,16 +42,5 @@ func TestSuggestedCommandsExist(t *testing.T) {
 	}
 	if checked < 10 {
 		t.Errorf("only %d commands were found", checked)
-	}
-}
-
-// Who may not read the zoo.cfg of this host is told to use sudo, and not to correct the file.
-func TestUnreadConfig(t *testing.T) {
-	denied := unreadConfig(fmt.Errorf("read configuration: %w", &fs.PathError{Op: "open", Path: "/etc/zkctl/zoo.cfg", Err: syscall.EACCES}), "fix the file")
-	if do := problem.Remedy(denied); !strings.Contains(do, "sudo") {
-		t.Error(do)
-	}
-	if do := problem.Remedy(unreadConfig(errors.New("line 3 is wrong"), "fix the file")); do != "fix the file" {
-		t.Error(do)
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 )
 
 // TestForegroundTakesFileAsArgument starts and stops a server like "zkServer.sh start-foreground
@@ -27,7 +29,7 @@ func TestForegroundTakesFileAsArgument(t *testing.T) {
 	defer cancel()
 	status := make(chan int, 1)
 	go func() {
-		env := environment{stdout: w, stderr: w, getenv: func(name string) string { return vars[name] }}
+		env := cmdutil.Environment{Stdout: w, Stderr: w, Getenv: func(name string) string { return vars[name] }}
 		status <- run(ctx, []string{"zkctl", "server", "start-foreground", file}, env)
 		w.Close()
 	}()
@@ -38,7 +40,7 @@ func TestForegroundTakesFileAsArgument(t *testing.T) {
 			cancel()
 		}
 	}
-	if code := <-status; code != exitOK || !strings.Contains(said.String(), "msg=stopped") {
+	if code := <-status; code != cmdutil.ExitOK || !strings.Contains(said.String(), "msg=stopped") {
 		t.Errorf("exit status %d:\n%s", code, said.String())
 	}
 	if want := `SERVER_JVMFLAGS: maxCnxns: "-x-" is not a whole number, so the default is used`; !strings.Contains(said.String(), want) {

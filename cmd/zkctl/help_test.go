@@ -6,14 +6,16 @@ import (
 	"unicode/utf8"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 )
 
 // TestHelpFitsTheTerminal checks that no line of any help is wider than a terminal of 80 columns.
 func TestHelpFitsTheTerminal(t *testing.T) {
-	app := newApp(environment{getenv: func(string) string { return "" }})
+	app := newApp(cmdutil.Environment{Getenv: func(string) string { return "" }})
 	check := func(name, help string) {
 		for line := range strings.Lines(help) {
-			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > helpWidth {
+			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > cmdutil.HelpWidth {
 				t.Errorf("%s: %d columns: %s", name, n, line)
 			}
 		}

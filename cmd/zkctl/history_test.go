@@ -8,28 +8,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/pkg/install"
 )
-
-func TestInvocationHidesSecrets(t *testing.T) {
-	for _, tc := range []struct{ typed, want string }{
-		{"install -i hosts.yaml --yes", "zkctl install -i hosts.yaml --yes"},
-		{"server start -Dzookeeper.ssl.keyStore.password=x=y z.cfg", "zkctl server start '-Dzookeeper.ssl.keyStore.password=(hidden)' z.cfg"},
-		{"server start --define=DigestAuthenticationProvider.superDigest=super:x", "zkctl server start '--define=DigestAuthenticationProvider.superDigest=(hidden)'"},
-		{"backup https://ann:pw@store.example/zk --same-password", "zkctl backup 'https://(hidden)@store.example/zk' --same-password"},
-	} {
-		if got := invoked(withInvocation(t.Context(), append([]string{"/bin/zkctl"}, strings.Fields(tc.typed)...))).String(); got != tc.want {
-			t.Errorf("%s\nis recorded as %s", tc.typed, got)
-		}
-	}
-}
 
 // zkctl history merges the records of all hosts and keeps the entries of a run together. A command on one host adds
 // its own entry.
 func TestHistory(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	inv := writeLocal(t, r.home, "local.yaml", "")
-	out, _ := r.zkctl(exitOK, "history", "-i", inv)
+	out, _ := r.zkctl(cmdutil.ExitOK, "history", "-i", inv)
 	match(t, "without records", out, `^no changes are recorded$`)
 
 	base := filepath.Join(r.home, "zkctl")
@@ -60,11 +48,11 @@ func TestHistory(t *testing.T) {
   no end is recorded on zk2: zkctl still runs, was killed or lost the connection
 `
 	for _, tc := range []struct{ flags, want string }{{"", first + second}, {" -n 1", second}, {" --only zk1", strings.Join(strings.SplitAfter(first, "\n")[:2], "")}} {
-		if out, _ := r.zkctl(exitOK, strings.Fields("history -i "+inv+tc.flags)...); out != tc.want {
+		if out, _ := r.zkctl(cmdutil.ExitOK, strings.Fields("history -i "+inv+tc.flags)...); out != tc.want {
 			t.Errorf("history%s prints\n%s", tc.flags, out)
 		}
 	}
-	_, errOut := r.zkctl(exitUsage, "history", "-i", inv, "--only", "zk9")
+	_, errOut := r.zkctl(cmdutil.ExitUsage, "history", "-i", inv, "--only", "zk9")
 	match(t, "unknown host", errOut, `--only zk9: the inventory has zk1, zk2, zk3`)
 
 	conf := filepath.Join(r.home, "zoo.cfg")
@@ -73,9 +61,9 @@ func TestHistory(t *testing.T) {
 		os.WriteFile(conf, []byte("dataDir="+r.home+"\nclientPort=1\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	r.zkctl(exitFailed, "server", "force-new-ensemble", "--config", conf, "--yes")
-	r.zkctl(exitFailed, "server", "replaced", "--config", conf) // only lists, so it is not recorded
-	out, _ = r.zkctl(exitOK, "history", "-i", inv, "-n", "1", "-o", "json")
+	r.zkctl(cmdutil.ExitFailed, "server", "force-new-ensemble", "--config", conf, "--yes")
+	r.zkctl(cmdutil.ExitFailed, "server", "replaced", "--config", conf) // only lists, so it is not recorded
+	out, _ = r.zkctl(cmdutil.ExitOK, "history", "-i", inv, "-n", "1", "-o", "json")
 	var entries []install.HistoryEntry
 	if err := json.Unmarshal([]byte(out), &entries); err != nil || len(entries) != 1 || entries[0].Host != "zk3" || entries[0].Result != install.HistoryFailed ||
 		!strings.Contains(entries[0].Error, "names no other server") || entries[0].Command != "zkctl server force-new-ensemble --config "+conf+" --yes" {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 )
 
 // The commands that change a host refuse mistakes before they connect, and leave the inventory as it is.
@@ -24,19 +26,19 @@ func TestHostChangeMistakes(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{"remove zk1", exitUsage, `which hosts\? name an inventory with -i`},
-		{"remove -i " + inv, exitUsage, "remove takes one host"},
-		{"remove zk1 zk2 -i " + inv, exitUsage, "remove takes one host"},
-		{"remove zk9 -i " + inv, exitFailed, `remove zk9: the inventory has no such host\n +try: name one of zk1, zk2, zk3`},
-		{"remove zk1 -i " + one, exitFailed, "zk1 is the only host of this file\n(.*\n)*.*zkctl uninstall"},
-		{"remove zk1 -i " + inv + " --yes", exitFailed, "remove zk1: it is not installed|not installed yet: zk2, zk3"},
-		{"replace zk1 --address= -i " + inv, exitUsage, "--address is empty"},
-		{"replace zk1 --address a/b -i " + inv, exitFailed, "the inventory would not be valid"},
-		{"rename zk1 -i " + inv, exitUsage, "rename takes the name of a host and its new name"},
-		{"rename zk1 zk1 -i " + inv, exitUsage, "zk1 has that name already"},
-		{"rename zk1 zk2 -i " + inv, exitFailed, `two hosts have the name "zk2"`},
-		{"rename zk1 a:b -i " + inv, exitFailed, "the inventory would not be valid"},
-		{"rename zk1 a -i " + inv + " --yes", exitFailed, "rename zk1: it is not installed"},
+		{"remove zk1", cmdutil.ExitUsage, `which hosts\? name an inventory with -i`},
+		{"remove -i " + inv, cmdutil.ExitUsage, "remove takes one host"},
+		{"remove zk1 zk2 -i " + inv, cmdutil.ExitUsage, "remove takes one host"},
+		{"remove zk9 -i " + inv, cmdutil.ExitFailed, `remove zk9: the inventory has no such host\n +try: name one of zk1, zk2, zk3`},
+		{"remove zk1 -i " + one, cmdutil.ExitFailed, "zk1 is the only host of this file\n(.*\n)*.*zkctl uninstall"},
+		{"remove zk1 -i " + inv + " --yes", cmdutil.ExitFailed, "remove zk1: it is not installed|not installed yet: zk2, zk3"},
+		{"replace zk1 --address= -i " + inv, cmdutil.ExitUsage, "--address is empty"},
+		{"replace zk1 --address a/b -i " + inv, cmdutil.ExitFailed, "the inventory would not be valid"},
+		{"rename zk1 -i " + inv, cmdutil.ExitUsage, "rename takes the name of a host and its new name"},
+		{"rename zk1 zk1 -i " + inv, cmdutil.ExitUsage, "zk1 has that name already"},
+		{"rename zk1 zk2 -i " + inv, cmdutil.ExitFailed, `two hosts have the name "zk2"`},
+		{"rename zk1 a:b -i " + inv, cmdutil.ExitFailed, "the inventory would not be valid"},
+		{"rename zk1 a -i " + inv + " --yes", cmdutil.ExitFailed, "rename zk1: it is not installed"},
 	} {
 		out, errOut := r.zkctl(tc.code, strings.Fields(tc.args)...)
 		match(t, tc.args, errOut, tc.stderr)

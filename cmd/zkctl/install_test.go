@@ -17,6 +17,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/setup"
 )
 
 // noTerminal runs zkctl without a terminal, as in a script, with the given home directory.
@@ -36,7 +39,7 @@ func (r noTerminal) zkctl(want int, args ...string) (stdout, stderr string) {
 }
 
 func (r noTerminal) run(stdout, stderr io.Writer, args ...string) int {
-	env := environment{stdout: stdout, stderr: stderr, build: build{version: "test"}, getenv: func(key string) string {
+	env := cmdutil.Environment{Stdout: stdout, Stderr: stderr, Build: cmdutil.Build{Version: "test"}, Getenv: func(key string) string {
 		return map[string]string{"HOME": r.home, "NO_COLOR": "1"}[key]
 	}}
 	return run(context.Background(), append([]string{"zkctl"}, args...), env)
@@ -91,58 +94,58 @@ func writeLocal(t *testing.T, dir, name, config string) string {
 func TestInstallWithoutTerminal(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	exe, inv := realZkctl(t), writeLocal(t, r.home, "local.yaml", "")
-	t.Cleanup(func() { r.zkctl(exitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })
+	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })
 
-	out, _ := r.zkctl(exitOK, "plan", "-i", inv, "--binary", exe)
+	out, _ := r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe)
 	match(t, "plan", out, `^[0-9]+ of [0-9]+ checks passed$`, `^zk1, zk2 and zk3$`, `^  create .*/{name}/conf/zoo.cfg \([0-9]+ lines\): clientPort=[0-9]+ on zk1, `, `/myid \(1 line\): 1 on zk1, 2 on zk2, 3 on zk3$`, `^  start each server$`, `^31 changes; --diff`)
-	out, _ = r.zkctl(exitOK, "plan", "-i", inv, "--binary", exe, "--diff")
+	out, _ = r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe, "--diff")
 	match(t, "plan --diff", out, `^  zk1: write .*/zk1/conf/zoo.cfg \(\+[0-9]+ -0 lines\)$`, `^      \+dataDir=`, `^  start server zk3$`, `^31 changes$`)
 	if _, err := os.Stat(filepath.Join(r.home, "zkctl")); err == nil {
 		t.Error("plan changed something")
 	}
-	_, errOut := r.zkctl(exitFailed, "install", "-i", inv, "--binary", exe)
+	_, errOut := r.zkctl(cmdutil.ExitFailed, "install", "-i", inv, "--binary", exe)
 	match(t, "without --yes", errOut, `^zkctl: install: nothing was changed: there is no terminal to ask on$`, `^  try: add --yes`)
 
-	out, errOut = r.zkctl(exitOK, "install", "-i", inv, "--binary", exe, "--yes")
+	out, errOut = r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
 	match(t, "install", out, `^HOST +ADDRESS +ID +ROLE`, `^zk1 +127.0.0.1:[0-9]+ +1 +(leader|follower)`, `HEALTHY`)
 	match(t, "progress", errOut, `^apply +zk2: write .*myid`, `^start +zk3: start server zk3$`, `^verify +every server serves$`)
 	if strings.Contains(out+errOut, "\x1b") {
 		t.Error("escape sequences in a pipe")
 	}
-	out, _ = r.zkctl(exitOK, "install", "-i", inv, "--binary", exe)
+	out, _ = r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe)
 	match(t, "second install", out, `^nothing to do$`, `HEALTHY`)
-	out, _ = r.zkctl(exitOK, "upgrade", "-i", inv, "--binary", exe)
+	out, _ = r.zkctl(cmdutil.ExitOK, "upgrade", "-i", inv, "--binary", exe)
 	match(t, "upgrade", out, `^nothing to do: every host has zkctl [^ ]+`, `HEALTHY`)
-	out, _ = r.zkctl(exitOK, "rollback", "-i", inv, "--dry-run", "-o", "json")
+	out, _ = r.zkctl(cmdutil.ExitOK, "rollback", "-i", inv, "--dry-run", "-o", "json")
 	match(t, "rollback", out, `"installed": {`, `"changed": false`)
 	r.planWithoutQuorum(exe, inv)
 	r.withUnreachableHost(exe, inv)
 
-	out, errOut = r.zkctl(exitOK, "restart", "-i", inv, "--only", "zk2", "--yes")
+	out, errOut = r.zkctl(cmdutil.ExitOK, "restart", "-i", inv, "--only", "zk2", "--yes")
 	match(t, "restart", out+errOut, `^  restart server zk2 \(requested\)$`, `^start +zk2: serves as (follower|leader)$`)
-	out, _ = r.zkctl(exitOK, "stop", "-i", inv, "--only", "zk1", "--dry-run")
+	out, _ = r.zkctl(cmdutil.ExitOK, "stop", "-i", inv, "--only", "zk1", "--dry-run")
 	match(t, "stop --dry-run", out, `^  stop server zk1$`)
-	r.zkctl(exitOK, "start", "-i", inv, "--yes")
-	r.zkctl(exitOK, "stop", "-i", inv, "--only", "zk1", "--yes")
-	r.zkctl(exitDegraded, "status", "-i", inv)
-	out, _ = r.zkctl(exitOK, "install", "-i", inv, "--binary", exe, "--yes", "-o", "json")
-	var report installReport
+	r.zkctl(cmdutil.ExitOK, "start", "-i", inv, "--yes")
+	r.zkctl(cmdutil.ExitOK, "stop", "-i", inv, "--only", "zk1", "--yes")
+	r.zkctl(cmdutil.ExitDegraded, "status", "-i", inv)
+	out, _ = r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes", "-o", "json")
+	var report setup.InstallReport
 	if err := json.Unmarshal([]byte(out), &report); err != nil || !report.Changed || report.Status == nil || report.Status.Verdict != "healthy" ||
 		len(report.Result.Hosts) != 1 || len(report.Result.Hosts[0].Done) != 1 {
 		t.Errorf("as json: %v\n%s", err, out)
 	}
 	testLog(t, report.Log)
 
-	out, _ = r.zkctl(exitOK, "uninstall", "-i", inv, "--yes")
+	out, _ = r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes")
 	match(t, "uninstall", out, `its data and logs are still there`)
-	out, _ = r.zkctl(exitOK, "history", "-i", inv)
+	out, _ = r.zkctl(cmdutil.ExitOK, "history", "-i", inv)
 	match(t, "history", out, `^2.* zkctl install -i \S+ --binary \S+ --yes$`, `zk3: start server zk3$`, ` zkctl restart -i \S+ --only zk2 --yes$`, ` zkctl uninstall -i \S+ --yes$`, `zk1: stop server zk1$`)
 	if strings.Contains(out, "no end is recorded") || strings.Contains(out, "zkctl server") {
 		t.Errorf("history has incomplete runs, or commands that were part of one:\n%s", out)
 	}
-	out, _ = r.zkctl(exitOK, "uninstall", "-i", inv)
+	out, _ = r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv)
 	match(t, "second uninstall", out, `^nothing to do$`)
-	_, errOut = r.zkctl(exitFailed, "start", "-i", inv)
+	_, errOut = r.zkctl(cmdutil.ExitFailed, "start", "-i", inv)
 	match(t, "start of nothing", errOut, `^zkctl: start zk1: it is not installed: `, `^  start zk3: it is not installed`, `^  try: zkctl install`)
 }
 
@@ -159,11 +162,11 @@ func (r noTerminal) withUnreachableHost(exe, inv string) {
 	if err := os.WriteFile(away, text, 0o644); err != nil {
 		r.t.Fatal(err)
 	}
-	_, errOut := r.zkctl(exitFailed, "install", "-i", away, "--binary", exe, "--yes")
+	_, errOut := r.zkctl(cmdutil.ExitFailed, "install", "-i", away, "--binary", exe, "--yes")
 	match(r.t, "install", errOut, `^connect +zk3: connect: FAILED`, `^  try: to go on without zk3, .* add --only zk1 --only zk2$`)
-	_, errOut = r.zkctl(exitDegraded, "install", "-i", away, "--binary", exe, "--only", "zk1")
+	_, errOut = r.zkctl(cmdutil.ExitDegraded, "install", "-i", away, "--binary", exe, "--only", "zk1")
 	match(r.t, "install --only", errOut, `^zk3 could not be reached`)
-	out, errOut := r.zkctl(exitDegraded, "start", "-i", away)
+	out, errOut := r.zkctl(cmdutil.ExitDegraded, "start", "-i", away)
 	match(r.t, "start", out+errOut, `^nothing to do$`, `^zk3 could not be reached`, `HEALTHY`)
 }
 
@@ -193,10 +196,10 @@ func (r noTerminal) planWithoutQuorum(exe, inv string) {
 		}
 	}
 	signal(syscall.SIGSTOP)
-	defer awaitStatus(exitOK)
+	defer awaitStatus(cmdutil.ExitOK)
 	defer signal(syscall.SIGCONT)
-	awaitStatus(exitNotServing)
-	out, _ := r.zkctl(exitNotServing, "plan", "-i", inv, "--binary", exe)
+	awaitStatus(cmdutil.ExitNotServing)
+	out, _ := r.zkctl(cmdutil.ExitNotServing, "plan", "-i", inv, "--binary", exe)
 	match(r.t, "plan without a quorum", out, `^the hosts are as the inventory says, but the ensemble does not serve$`, `^  zk1 logged last: .*level=`, `NOT SERVING`)
 	if strings.Contains(out, "nothing to do") {
 		r.t.Errorf("there is said to be nothing to do:\n%s", out)
@@ -228,22 +231,22 @@ func TestSetupMistakes(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{"install", exitUsage, `which hosts\? name an inventory with -i`},
-		{"install -i " + inv + " extra", exitUsage, "install takes no argument"},
-		{"upgrade -i " + inv + " extra", exitUsage, "upgrade takes no argument"},
-		{"rollback -i " + inv, exitFailed, `replace zkctl on this machine: it is not installed: .*/bin/zkctl does not exist`},
-		{"install -i " + inv + " --parallel 0", exitUsage, "--parallel 0: at least 1"},
-		{"install -i " + inv + " --only zk9", exitFailed, `the inventory has no host "zk9"`},
-		{"install -i " + inv + " --only zk1,zk9", exitFailed, `the inventory has no host "zk9"`},
-		{"restart -i " + inv + " --dryrun", exitUsage, `not defined: -dryrun; did you mean --dry-run\? \(see zkctl restart --help\)`},
-		{"install -i " + inv + " --binary " + bad, exitFailed, "it is not a Linux executable"},
-		{"install -i " + bad, exitFailed, `bad.yaml:2:17: unknown key "adress"`},
-		{"install -i " + r.home + "/none.yaml", exitFailed, "none.yaml: no such file"},
-		{"inventory check -i " + bad, exitFailed, `did you mean address\?`},
-		{"inventory schema x", exitUsage, "takes no argument"},
-		{"init http://x", exitUsage, "is a URL"},
-		{"init -f " + inv, exitFailed, "the file exists"},
-		{"uninstall -i " + inv + " -o xml", exitUsage, "one of table, json, yaml"},
+		{"install", cmdutil.ExitUsage, `which hosts\? name an inventory with -i`},
+		{"install -i " + inv + " extra", cmdutil.ExitUsage, "install takes no argument"},
+		{"upgrade -i " + inv + " extra", cmdutil.ExitUsage, "upgrade takes no argument"},
+		{"rollback -i " + inv, cmdutil.ExitFailed, `replace zkctl on this machine: it is not installed: .*/bin/zkctl does not exist`},
+		{"install -i " + inv + " --parallel 0", cmdutil.ExitUsage, "--parallel 0: at least 1"},
+		{"install -i " + inv + " --only zk9", cmdutil.ExitFailed, `the inventory has no host "zk9"`},
+		{"install -i " + inv + " --only zk1,zk9", cmdutil.ExitFailed, `the inventory has no host "zk9"`},
+		{"restart -i " + inv + " --dryrun", cmdutil.ExitUsage, `not defined: -dryrun; did you mean --dry-run\? \(see zkctl restart --help\)`},
+		{"install -i " + inv + " --binary " + bad, cmdutil.ExitFailed, "it is not a Linux executable"},
+		{"install -i " + bad, cmdutil.ExitFailed, `bad.yaml:2:17: unknown key "adress"`},
+		{"install -i " + r.home + "/none.yaml", cmdutil.ExitFailed, "none.yaml: no such file"},
+		{"inventory check -i " + bad, cmdutil.ExitFailed, `did you mean address\?`},
+		{"inventory schema x", cmdutil.ExitUsage, "takes no argument"},
+		{"init http://x", cmdutil.ExitUsage, "is a URL"},
+		{"init -f " + inv, cmdutil.ExitFailed, "the file exists"},
+		{"uninstall -i " + inv + " -o xml", cmdutil.ExitUsage, "one of table, json, yaml"},
 	} {
 		out, errOut := r.zkctl(tc.code, strings.Fields(tc.args)...)
 		match(t, tc.args, errOut, tc.stderr)
@@ -256,19 +259,19 @@ func TestSetupMistakes(t *testing.T) {
 func TestInitAndCheck(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	file := filepath.Join(r.home, "hosts.yaml")
-	_, errOut := r.zkctl(exitOK, "init", "-f", file, "10.1.1.1", "10.1.1.2")
+	_, errOut := r.zkctl(cmdutil.ExitOK, "init", "-f", file, "10.1.1.1", "10.1.1.2")
 	match(t, "init", errOut, `^wrote .*hosts.yaml; edit it, then: zkctl install -i `)
-	out, errOut := r.zkctl(exitOK, "inventory", "check", file)
+	out, errOut := r.zkctl(cmdutil.ExitOK, "inventory", "check", file)
 	match(t, "check", out, `^zk1 +1 +participant +10.1.1.1 +2181 +2888 +3888`, `the inventory is valid$`)
 	match(t, "check warns", errOut, `warning: .*even|warning: .*2 participants|warning: .*survive`)
-	out, _ = r.zkctl(exitOK, "inventory", "check", file, "-o", "json")
-	var report checkReport
+	out, _ = r.zkctl(cmdutil.ExitOK, "inventory", "check", file, "-o", "json")
+	var report setup.CheckReport
 	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Servers) != 2 || len(report.Warnings) == 0 {
 		t.Errorf("%v %s", err, out)
 	}
-	out, _ = r.zkctl(exitOK, "init", "10.1.1.1,10.1.1.2", "10.1.1.3") // as --servers takes them
+	out, _ = r.zkctl(cmdutil.ExitOK, "init", "10.1.1.1,10.1.1.2", "10.1.1.3") // as --servers takes them
 	match(t, "init with commas", out, `^    address: 10.1.1.1$`, `^    address: 10.1.1.2$`, `^    address: 10.1.1.3$`)
-	out, _ = r.zkctl(exitOK, "inventory", "schema")
+	out, _ = r.zkctl(cmdutil.ExitOK, "inventory", "schema")
 	if !json.Valid([]byte(out)) {
 		t.Error("the schema is no JSON")
 	}

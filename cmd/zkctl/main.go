@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"syscall"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/guard"
 	"github.com/zkctl/zkctl/pkg/program"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -24,9 +25,9 @@ var stamp = program.Stamp{Mark: program.Mark, Version: &version, Commit: &commit
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	info, _ := debug.ReadBuildInfo()
-	env := environment{
-		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv,
-		build: newBuild(&stamp, info),
+	env := cmdutil.Environment{
+		Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv,
+		Build: cmdutil.NewBuild(&stamp, info),
 	}
 	code := run(ctx, os.Args, env)
 	stop()
@@ -34,9 +35,9 @@ func main() {
 }
 
 // run is the whole program: it returns the exit status.
-func run(ctx context.Context, args []string, env environment) int {
+func run(ctx context.Context, args []string, env cmdutil.Environment) int {
 	if len(args) == 3 && args[1] == guard.Argument {
 		return guard.Main(args[2])
 	}
-	return runApp(ctx, newApp(env), args, env)
+	return cmdutil.Run(ctx, newApp(env), args, env)
 }

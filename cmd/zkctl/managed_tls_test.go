@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 )
 
 // The commands for TLS refuse mistakes before they connect, and leave the inventory as it is.
@@ -26,17 +28,17 @@ func TestManagedTLSMistakes(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{"tls enable", exitUsage, `which hosts\? name an inventory with -i`},
-		{"tls enable zk1 -i " + off, exitUsage, "tls enable takes no argument"},
-		{"tls enable -i " + own, exitFailed, "nothing was changed(.*\n)*.*ssl.keyStore.location contradicts tls.managed"},
-		{"tls disable -i " + port, exitFailed, "the inventory sets a port for clients with TLS\n +try: remove ports.secureClient as well"},
-		{"tls disable -i " + only, exitFailed, "its clients can only use TLS\n +try: remove ports.secureOnly"},
-		{"tls rotate -i " + off, exitFailed, "the inventory does not set tls.managed\n +try: zkctl tls enable"},
-		{"tls rotate zk1 -i " + off, exitUsage, "tls rotate takes no argument"},
-		{"tls status zk1 -i " + off, exitUsage, "tls status takes no argument"},
-		{"tls enabel -i " + off, exitUsage, `did you mean "enable"`},
-		{"server new-key " + filepath.Join(r.home, "none"), exitFailed, "no such file or directory"},
-		{"server new-certificate " + off, exitUsage, "is not a directory"},
+		{"tls enable", cmdutil.ExitUsage, `which hosts\? name an inventory with -i`},
+		{"tls enable zk1 -i " + off, cmdutil.ExitUsage, "tls enable takes no argument"},
+		{"tls enable -i " + own, cmdutil.ExitFailed, "nothing was changed(.*\n)*.*ssl.keyStore.location contradicts tls.managed"},
+		{"tls disable -i " + port, cmdutil.ExitFailed, "the inventory sets a port for clients with TLS\n +try: remove ports.secureClient as well"},
+		{"tls disable -i " + only, cmdutil.ExitFailed, "its clients can only use TLS\n +try: remove ports.secureOnly"},
+		{"tls rotate -i " + off, cmdutil.ExitFailed, "the inventory does not set tls.managed\n +try: zkctl tls enable"},
+		{"tls rotate zk1 -i " + off, cmdutil.ExitUsage, "tls rotate takes no argument"},
+		{"tls status zk1 -i " + off, cmdutil.ExitUsage, "tls status takes no argument"},
+		{"tls enabel -i " + off, cmdutil.ExitUsage, `did you mean "enable"`},
+		{"server new-key " + filepath.Join(r.home, "none"), cmdutil.ExitFailed, "no such file or directory"},
+		{"server new-certificate " + off, cmdutil.ExitUsage, "is not a directory"},
 	} {
 		before := r.files()
 		_, errOut := r.zkctl(tc.code, strings.Fields(tc.args)...)

@@ -8,6 +8,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/host"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/oncall"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/setup"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/use"
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -21,58 +27,58 @@ import (
 // also print their progress to stderr, one event per line.
 func jsonAnswers() map[string][]any {
 	answers := map[string][]any{
-		"4lw":                       {[]wordReport{}},
-		"backup":                    {backupReport{}, []verifiedBackup{}, []backup.Entry{}, install.Event{}},
-		"bench":                     {benchReport{}},
-		"clients":                   {clientsReport{}},
-		"doctor":                    {doctorReport{}},
-		"elect":                     {[]queueReport{}, holder{}},
-		"events":                    {[]timelineEntry{}},
+		"4lw":                       {[]oncall.WordReport{}},
+		"backup":                    {oncall.BackupReport{}, []oncall.VerifiedBackup{}, []backup.Entry{}, install.Event{}},
+		"bench":                     {use.BenchReport{}},
+		"clients":                   {oncall.ClientsReport{}},
+		"doctor":                    {oncall.DoctorReport{}},
+		"elect":                     {[]use.QueueReport{}, use.Holder{}},
+		"events":                    {[]health.TimelineEntry{}},
 		"history":                   {[]install.HistoryEntry{}},
-		"install":                   {installReport{}, install.Event{}},
-		"inventory check":           {checkReport{}},
+		"install":                   {setup.InstallReport{}, install.Event{}},
+		"inventory check":           {setup.CheckReport{}},
 		"inventory pull":            {install.Applied{}},
-		"leader":                    {leaderReport{}, leaderMoveReport{}, install.Event{}},
-		"lock":                      {[]queueReport{}, holder{}},
-		"members":                   {[]memberReport{}, memberChange{}},
-		"ping":                      {[]pingReport{}},
-		"plan":                      {installReport{}, install.Event{}},
-		"purge":                     {purgeReport{}, []hostPurge{}},
-		"reconfig":                  {reconfigReport{}, install.Event{}},
-		"remove":                    {hostChangeReport{}, install.Event{}},
-		"rename":                    {hostChangeReport{}, install.Event{}},
-		"replace":                   {hostChangeReport{}, install.Event{}},
-		"restart":                   {serviceReport{}, install.Event{}},
-		"recover":                   {recoverReport{}, install.Event{}},
-		"restore":                   {restoreReport{}, install.Event{}},
-		"rollback":                  {upgradeReport{}, install.Event{}},
+		"leader":                    {oncall.LeaderReport{}, oncall.LeaderMoveReport{}, install.Event{}},
+		"lock":                      {[]use.QueueReport{}, use.Holder{}},
+		"members":                   {[]use.MemberReport{}, use.MemberChange{}},
+		"ping":                      {[]oncall.PingReport{}},
+		"plan":                      {setup.InstallReport{}, install.Event{}},
+		"purge":                     {oncall.PurgeReport{}, []oncall.HostPurge{}},
+		"reconfig":                  {setup.ReconfigReport{}, install.Event{}},
+		"remove":                    {setup.HostChangeReport{}, install.Event{}},
+		"rename":                    {setup.HostChangeReport{}, install.Event{}},
+		"replace":                   {setup.HostChangeReport{}, install.Event{}},
+		"restart":                   {oncall.ServiceReport{}, install.Event{}},
+		"recover":                   {oncall.RecoverReport{}, install.Event{}},
+		"restore":                   {oncall.RestoreReport{}, install.Event{}},
+		"rollback":                  {setup.UpgradeReport{}, install.Event{}},
 		"server check":              {readiness.Report{}},
-		"server config":             {effectiveConfig{}},
-		"server force-new-ensemble": {forced{}},
-		"server rejoin":             {rejoined{}},
-		"server replaced":           {[]inspect.Replaced{}, restored{}},
-		"server restore":            {serverRestored{}},
-		"sessions":                  {sessionsReport{}},
+		"server config":             {host.EffectiveConfig{}},
+		"server force-new-ensemble": {host.Forced{}},
+		"server rejoin":             {host.Rejoined{}},
+		"server replaced":           {[]inspect.Replaced{}, host.Restored{}},
+		"server restore":            {host.ServerRestored{}},
+		"sessions":                  {oncall.SessionsReport{}},
 		"snapshot create":           {inspect.Created{}},
 		"snapshot diff":             {inspect.SnapshotDiff{}},
 		"snapshot dump":             {inspect.Znode{}, inspect.Session{}},
 		"snapshot stats":            {inspect.SnapshotStats{}},
 		"snapshot verify":           {inspect.SnapshotReport{}},
-		"start":                     {serviceReport{}, install.Event{}},
-		"status":                    {ensembleReport{}},
-		"stop":                      {serviceReport{}, install.Event{}},
-		"tls disable":               {installReport{}, install.Event{}},
-		"tls enable":                {installReport{}, install.Event{}},
-		"tls rotate":                {rotateReport{}, install.Event{}},
-		"tls status":                {tlsReport{}, install.Event{}},
+		"start":                     {oncall.ServiceReport{}, install.Event{}},
+		"status":                    {health.EnsembleReport{}},
+		"stop":                      {oncall.ServiceReport{}, install.Event{}},
+		"tls disable":               {setup.InstallReport{}, install.Event{}},
+		"tls enable":                {setup.InstallReport{}, install.Event{}},
+		"tls rotate":                {setup.RotateReport{}, install.Event{}},
+		"tls status":                {setup.TLSReport{}, install.Event{}},
 		"txnlog cut":                {inspect.CutReport{}},
 		"txnlog dump":               {inspect.Entry{}},
 		"txnlog stats":              {inspect.LogStats{}},
 		"txnlog verify":             {inspect.LogReport{}},
-		"uninstall":                 {uninstallReport{}, install.Event{}},
-		"upgrade":                   {upgradeReport{}, install.Event{}},
+		"uninstall":                 {setup.UninstallReport{}, install.Event{}},
+		"upgrade":                   {setup.UpgradeReport{}, install.Event{}},
 		"version":                   {program.Info{}},
-		"watches":                   {watchesReport{}},
+		"watches":                   {oncall.WatchesReport{}},
 	}
 	for _, c := range shell.Commands() { // they print JSON themselves
 		if c.JSON != nil {
@@ -96,7 +102,7 @@ func TestReleasedJSON(t *testing.T) {
 // TestJSONAnswersAreComplete compares jsonAnswers with the commands that have the flag -o json, and
 // with the types that this package passes to encoding/json.
 func TestJSONAnswersAreComplete(t *testing.T) {
-	app := newApp(environment{stdin: os.Stdin, stdout: io.Discard, stderr: io.Discard, getenv: func(string) string { return "" }})
+	app := newApp(cmdutil.Environment{Stdin: os.Stdin, Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})
 	listed := make(map[string]bool)
 	for command, answers := range jsonAnswers() {
 		for _, a := range answers {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/test/released"
 )
 
@@ -64,7 +65,7 @@ func flagLines(at, name string, f cli.Flag) []string {
 }
 
 func TestReleasedCommands(t *testing.T) {
-	app := newApp(environment{stdin: os.Stdin, stdout: io.Discard, stderr: io.Discard, getenv: func(string) string { return "" }})
+	app := newApp(cmdutil.Environment{Stdin: os.Stdin, Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }})
 	released.Check(t, releasedLists, "commands", "scripts and units that call zkctl", commandLines("zkctl", app.Commands))
 }
 
@@ -89,8 +90,8 @@ func TestReleasedExitStatuses(t *testing.T) {
 		{"snapshot diff of two that are equal", []string{"snapshot", "diff", older, older}},
 		{"snapshot diff of two that differ", []string{"snapshot", "diff", older, newer}},
 	} {
-		code := run(t.Context(), append([]string{"zkctl"}, c.args...), environment{
-			stdin: os.Stdin, stdout: io.Discard, stderr: io.Discard, getenv: func(string) string { return "" },
+		code := run(t.Context(), append([]string{"zkctl"}, c.args...), cmdutil.Environment{
+			Stdin: os.Stdin, Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" },
 		})
 		today = append(today, c.what+": "+strconv.Itoa(code))
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
@@ -65,7 +66,7 @@ func TestRejoinFromWrongTree(t *testing.T) {
 		force      bool
 		want       int
 	}{
-		{"wrong", []condition.Condition{wrong}, false, exitFailed},
+		{"wrong", []condition.Condition{wrong}, false, cmdutil.ExitFailed},
 		{"forced", []condition.Condition{wrong}, true, 0},
 		{"a warning", []condition.Condition{other}, false, 0},
 	} {
@@ -83,7 +84,7 @@ func TestRejoinFromWrongTree(t *testing.T) {
 				args = append(args, "--force")
 			}
 			var out, errs bytes.Buffer
-			code := run(t.Context(), args, environment{stdout: &out, stderr: &errs, getenv: func(string) string { return "" }})
+			code := run(t.Context(), args, cmdutil.Environment{Stdout: &out, Stderr: &errs, Getenv: func(string) string { return "" }})
 			if told := strings.Contains(errs.String(), "has a wrong tree itself: its tree is wrong"); code != c.want || told != (len(c.conditions) > 0 && c.conditions[0] == wrong) {
 				t.Errorf("exit status %d\n%s%s", code, &out, &errs)
 			}

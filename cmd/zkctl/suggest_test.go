@@ -7,6 +7,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/host"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/oncall"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -23,8 +27,8 @@ func TestUsageErrorsQuoteArguments(t *testing.T) {
 		"purge": "--config", "support-bundle": "-o",
 	} {
 		var out strings.Builder
-		status := run(t.Context(), []string{"zkctl", command, oddName}, environment{stdout: &out, stderr: &out, getenv: func(string) string { return "" }})
-		if status != exitUsage || !strings.Contains(out.String(), flag+" "+oddQuoted) {
+		status := run(t.Context(), []string{"zkctl", command, oddName}, cmdutil.Environment{Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }})
+		if status != cmdutil.ExitUsage || !strings.Contains(out.String(), flag+" "+oddQuoted) {
 			t.Errorf("%s exits %d: %s", command, status, &out)
 		}
 	}
@@ -36,12 +40,12 @@ func TestAdviceQuotesNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	var wrapped strings.Builder
-	writeParagraph(&wrapped, "try: ", strings.Repeat("word ", 9)+"zkctl recover -i "+oddQuoted)
+	oncall.WriteParagraph(&wrapped, "try: ", strings.Repeat("word ", 9)+"zkctl recover -i "+oddQuoted)
 	for _, c := range [][2]string{
-		{nextCommand(oddName), "zkctl server start --config " + oddQuoted},
-		{nextCommand(written), "--only '`a`' -i hosts.yaml, where the inventory of '$(b)' is"},
-		{problem.Remedy(advise(syscall.ENOSPC, &config.Config{File: oddName})), "--config " + oddQuoted},
-		{there(&inventory.Server{SSH: inventory.Login{User: `corp\ops`, Address: "zk1"}}), `ssh 'corp\ops@zk1' sudo`},
+		{host.NextCommand(oddName), "zkctl server start --config " + oddQuoted},
+		{host.NextCommand(written), "--only '`a`' -i hosts.yaml, where the inventory of '$(b)' is"},
+		{problem.Remedy(host.Advise(syscall.ENOSPC, &config.Config{File: oddName})), "--config " + oddQuoted},
+		{health.SudoThere(&inventory.Server{SSH: inventory.Login{User: `corp\ops`, Address: "zk1"}}), `ssh 'corp\ops@zk1' sudo`},
 		{wrapped.String(), oddQuoted},
 	} {
 		if !strings.Contains(c[0], c[1]) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/pki"
@@ -79,38 +80,38 @@ hosts: [{name: zk1, address: 127.0.0.1}]
 		status int
 		want   string // expected on standard output, or on standard error if the command fails
 	}{
-		{"status", [][]string{{"status"}, servers, client, {"--tls-ca", file("ca.pem")}}, exitOK, "ensemble: HEALTHY"},
-		{"leader", [][]string{{"leader"}, servers, client, {"--tls-ca", file("ca.pem")}}, exitOK, address},
-		{"4lw", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-ca", file("ca.pem")}}, exitOK, "imok"},
-		{"another name in the certificate", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-ca", file("ca.pem"), "--tls-server-name", "zk1.example"}}, exitOK, "imok"},
-		{"a name that is not in it", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-ca", file("ca.pem"), "--tls-server-name", "zk2"}}, exitFailed, "try: ask 127.0.0.1 by a name in its certificate"},
-		{"another authority", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-ca", file("other-ca.pem")}}, exitFailed, "try: name the authority that signed the server's certificate with --tls-ca FILE"},
-		{"the system's authorities", [][]string{{"4lw", "ruok"}, servers, client, {"--tls"}}, exitFailed, "--tls-ca FILE"},
-		{"believed", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-insecure-skip-verify"}}, exitOK, "imok"},
-		{"no certificate", [][]string{{"4lw", "ruok"}, servers, {"--tls-ca", file("ca.pem")}}, exitFailed, "name one with --tls-cert FILE and --tls-key FILE"},
-		{"a key without its certificate", [][]string{{"4lw", "ruok"}, servers, {"--tls-key", file("op.key")}}, exitFailed, "a TLS key needs its certificate"},
-		{"a file that is not there", [][]string{{"4lw", "ruok"}, servers, {"--tls-ca", file("none.pem")}}, exitFailed, "none.pem: no such file"},
-		{"without TLS", [][]string{{"4lw", "ruok"}, servers}, exitFailed, "--tls asks over TLS"},
-		{"status of an inventory", [][]string{{"status", "-i", file("hosts.yaml")}}, exitOK, "ensemble orders: HEALTHY"},
-		{"leader of an inventory", [][]string{{"leader", "-i", file("hosts.yaml")}}, exitOK, "zk1 " + address},
-		{"an inventory and another authority", [][]string{{"4lw", "ruok", "-i", file("hosts.yaml"), "--tls-ca", file("other-ca.pem")}}, exitFailed, "--tls-ca FILE"},
-		{"an inventory and no TLS", [][]string{{"4lw", "ruok", "-i", file("hosts.yaml"), "--tls=false"}}, exitFailed, "--tls asks over TLS"},
-		{"inventory check", [][]string{{"inventory", "check", file("hosts.yaml")}}, exitOK, fmt.Sprintf("%d (TLS)", port)},
-		{"server status", [][]string{{"server", "status", file("zoo.cfg")}}, exitOK, "Client SSL: true.\nMode: standalone"},
-		{"server status with a certificate of one's own", [][]string{{"server", "status", file("zoo.cfg")}, client, {"--tls-ca", file("ca.pem"), "--tls-server-name", "127.0.0.1"}}, exitOK, "Mode: standalone"},
-		{"4lw of a zoo.cfg", [][]string{{"4lw", "--config", file("zoo.cfg"), "ruok"}}, exitOK, "imok"},
-		{"4lw of two things", [][]string{{"4lw", "--config", file("zoo.cfg"), "ruok"}, servers}, exitUsage, "leave out --servers and -i"},
+		{"status", [][]string{{"status"}, servers, client, {"--tls-ca", file("ca.pem")}}, cmdutil.ExitOK, "ensemble: HEALTHY"},
+		{"leader", [][]string{{"leader"}, servers, client, {"--tls-ca", file("ca.pem")}}, cmdutil.ExitOK, address},
+		{"4lw", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-ca", file("ca.pem")}}, cmdutil.ExitOK, "imok"},
+		{"another name in the certificate", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-ca", file("ca.pem"), "--tls-server-name", "zk1.example"}}, cmdutil.ExitOK, "imok"},
+		{"a name that is not in it", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-ca", file("ca.pem"), "--tls-server-name", "zk2"}}, cmdutil.ExitFailed, "try: ask 127.0.0.1 by a name in its certificate"},
+		{"another authority", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-ca", file("other-ca.pem")}}, cmdutil.ExitFailed, "try: name the authority that signed the server's certificate with --tls-ca FILE"},
+		{"the system's authorities", [][]string{{"4lw", "ruok"}, servers, client, {"--tls"}}, cmdutil.ExitFailed, "--tls-ca FILE"},
+		{"believed", [][]string{{"4lw", "ruok"}, servers, client, {"--tls-insecure-skip-verify"}}, cmdutil.ExitOK, "imok"},
+		{"no certificate", [][]string{{"4lw", "ruok"}, servers, {"--tls-ca", file("ca.pem")}}, cmdutil.ExitFailed, "name one with --tls-cert FILE and --tls-key FILE"},
+		{"a key without its certificate", [][]string{{"4lw", "ruok"}, servers, {"--tls-key", file("op.key")}}, cmdutil.ExitFailed, "a TLS key needs its certificate"},
+		{"a file that is not there", [][]string{{"4lw", "ruok"}, servers, {"--tls-ca", file("none.pem")}}, cmdutil.ExitFailed, "none.pem: no such file"},
+		{"without TLS", [][]string{{"4lw", "ruok"}, servers}, cmdutil.ExitFailed, "--tls asks over TLS"},
+		{"status of an inventory", [][]string{{"status", "-i", file("hosts.yaml")}}, cmdutil.ExitOK, "ensemble orders: HEALTHY"},
+		{"leader of an inventory", [][]string{{"leader", "-i", file("hosts.yaml")}}, cmdutil.ExitOK, "zk1 " + address},
+		{"an inventory and another authority", [][]string{{"4lw", "ruok", "-i", file("hosts.yaml"), "--tls-ca", file("other-ca.pem")}}, cmdutil.ExitFailed, "--tls-ca FILE"},
+		{"an inventory and no TLS", [][]string{{"4lw", "ruok", "-i", file("hosts.yaml"), "--tls=false"}}, cmdutil.ExitFailed, "--tls asks over TLS"},
+		{"inventory check", [][]string{{"inventory", "check", file("hosts.yaml")}}, cmdutil.ExitOK, fmt.Sprintf("%d (TLS)", port)},
+		{"server status", [][]string{{"server", "status", file("zoo.cfg")}}, cmdutil.ExitOK, "Client SSL: true.\nMode: standalone"},
+		{"server status with a certificate of one's own", [][]string{{"server", "status", file("zoo.cfg")}, client, {"--tls-ca", file("ca.pem"), "--tls-server-name", "127.0.0.1"}}, cmdutil.ExitOK, "Mode: standalone"},
+		{"4lw of a zoo.cfg", [][]string{{"4lw", "--config", file("zoo.cfg"), "ruok"}}, cmdutil.ExitOK, "imok"},
+		{"4lw of two things", [][]string{{"4lw", "--config", file("zoo.cfg"), "ruok"}, servers}, cmdutil.ExitUsage, "leave out --servers and -i"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var out, errOut bytes.Buffer
-			env := environment{stdout: &out, stderr: &errOut, getenv: func(string) string { return "" }}
+			env := cmdutil.Environment{Stdout: &out, Stderr: &errOut, Getenv: func(string) string { return "" }}
 			args := []string{"zkctl"}
 			for _, a := range c.args {
 				args = append(args, a...)
 			}
 			status := run(t.Context(), args, env)
 			text := out.String()
-			if c.status != exitOK {
+			if c.status != cmdutil.ExitOK {
 				text = errOut.String()
 			}
 			if status != c.status || !strings.Contains(text, c.want) {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 )
 
 // runServer runs a server in this process, and returns its zoo.cfg and the port of its AdminServer.
@@ -28,7 +30,7 @@ func runServer(t *testing.T) (file string, port int) {
 	in, out := io.Pipe()
 	ended := make(chan int, 1)
 	go func() {
-		env := environment{stdout: out, stderr: out, getenv: func(string) string { return "" }}
+		env := cmdutil.Environment{Stdout: out, Stderr: out, Getenv: func(string) string { return "" }}
 		ended <- run(ctx, []string{"zkctl", "server", "start-foreground", file}, env)
 		out.Close()
 	}()
@@ -38,7 +40,7 @@ func runServer(t *testing.T) (file string, port int) {
 	go func() { _, _ = io.Copy(io.Discard, in) }()
 	t.Cleanup(func() {
 		cancel()
-		if code := <-ended; code != exitOK {
+		if code := <-ended; code != cmdutil.ExitOK {
 			t.Errorf("the server ended with status %d", code)
 		}
 	})
@@ -63,14 +65,14 @@ func inventoryOf(t *testing.T, dir string, files ...string) string {
 func TestWebForwards(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	file, port := runServer(t)
-	if out, _ := r.zkctl(exitOK, "web", "--config", file); out != fmt.Sprintf("http://127.0.0.1:%d/\n", port) {
+	if out, _ := r.zkctl(cmdutil.ExitOK, "web", "--config", file); out != fmt.Sprintf("http://127.0.0.1:%d/\n", port) {
 		t.Errorf("without an inventory: %s", out)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	in, out := io.Pipe()
 	ended := make(chan int, 1)
-	env := environment{stdout: out, stderr: io.Discard, build: build{version: "test"}, getenv: func(string) string { return "" }}
+	env := cmdutil.Environment{Stdout: out, Stderr: io.Discard, Build: cmdutil.Build{Version: "test"}, Getenv: func(string) string { return "" }}
 	go func() {
 		ended <- run(ctx, []string{"zkctl", "web", "-i", inventoryOf(t, r.home, file)}, env)
 		out.Close()
@@ -91,7 +93,7 @@ func TestWebForwards(t *testing.T) {
 	cancel()
 	select {
 	case code := <-ended:
-		if code != exitOK {
+		if code != cmdutil.ExitOK {
 			t.Errorf("exit status %d", code)
 		}
 	case <-time.After(30 * time.Second):
@@ -123,10 +125,10 @@ func TestWebWithoutPage(t *testing.T) {
 		if err := os.WriteFile(file, []byte("dataDir=/nowhere\nclientPort=2181\n"+text+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		if _, errOut := r.zkctl(exitFailed, "web", "-i", inventoryOf(t, r.home, file)); !strings.Contains(errOut, want) {
+		if _, errOut := r.zkctl(cmdutil.ExitFailed, "web", "-i", inventoryOf(t, r.home, file)); !strings.Contains(errOut, want) {
 			t.Errorf("%s: %s, want %q", text, errOut, want)
 		}
 	}
-	_, errOut := r.zkctl(exitUsage, "web", "--port", "70000")
+	_, errOut := r.zkctl(cmdutil.ExitUsage, "web", "--port", "70000")
 	match(t, "a wrong port", errOut, "--port 70000: 1 to 65535")
 }

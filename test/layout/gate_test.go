@@ -14,10 +14,10 @@ import (
 // has admitted the inventory. This test keeps a new command from opening connections of its own.
 func TestCommandsPassTheGate(t *testing.T) {
 	allowed := []string{
-		"host_options.go", "host_session.go", "purge_hosts.go", // they hand the connections to package install
+		"options.go", "session.go", "purge_hosts.go", // they hand the connections to package install
 		"doctor.go", "history.go", "inventory_pull.go", "readers.go", // they read logs and settings, but no data
 	}
-	connects := regexp.MustCompile(`install\.Connector\b|\.dialer\(|transport\.(NewDialer|Local)\(`)
+	connects := regexp.MustCompile(`install\.Connector\b|\.Dialer\(|transport\.(NewDialer|Local)\(`)
 	seen := 0
 	err := filepath.WalkDir("../../cmd", func(file string, d fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
@@ -26,7 +26,7 @@ func TestCommandsPassTheGate(t *testing.T) {
 		text, err := os.ReadFile(file)
 		if found := connects.Find(text); found != nil {
 			if seen++; !slices.Contains(allowed, d.Name()) {
-				t.Errorf("%s has %s: use hostOptions.run or install.EachServer, which check the inventory against the hosts", file, found)
+				t.Errorf("%s has %s: use hostrun.Options.Run or install.EachServer, which check the inventory against the hosts", file, found)
 			}
 		}
 		return err

@@ -131,6 +131,22 @@ func may() map[string][]string {
 	}
 }
 
+const commands = "cmd/zkctl/internal/"
+
+// level orders the packages of the command line. Each imports only lower ones, so no group of commands imports another.
+func level(name string) int {
+	if name == "cmd/zkctl" {
+		return 4
+	}
+	if i := slices.Index([]string{"cmdutil", "health", "hostrun"}, strings.TrimPrefix(name, commands)); i >= 0 {
+		return i
+	}
+	if name == commands+"datadir" {
+		return 1
+	}
+	return 3
+}
+
 type pkg struct {
 	ImportPath string
 	Doc        string
@@ -170,6 +186,10 @@ func TestImports(t *testing.T) {
 			below, ours := strings.CutPrefix(imp, module)
 			switch {
 			case !ours:
+			case strings.HasPrefix(below, commands):
+				if level(name) <= level(below) {
+					t.Errorf("%s imports %s: move what they share into cmdutil, health or hostrun", name, below)
+				}
 			case strings.HasPrefix(below, "cmd/") || strings.HasPrefix(below, "test/") && !strings.HasPrefix(name, "test/"):
 				t.Errorf("%s imports %s: nothing imports commands, and only tests import test", name, below)
 			case slices.Contains(common(), below) && !slices.Contains(common(), name):

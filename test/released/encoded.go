@@ -17,13 +17,26 @@ import (
 	"testing"
 )
 
-// EncodedTypes returns the types of all values that the package in the working
-// directory encodes as JSON: the arguments of encoding/json, and of the
+// EncodedTypes returns the types of all values that the packages in and below the
+// working directory encode as JSON: the arguments of encoding/json, and of the
 // functions in cmd/zkctl that call it.
 func EncodedTypes(t *testing.T) (names []string) {
 	t.Helper()
+	dirs, err := filepath.Glob("internal/*")
+	if err != nil {
+		t.Fatal(err)
+	}
 	files := token.NewFileSet()
-	paths, err := filepath.Glob("*.go")
+	imports := importer.ForCompiler(files, "gc", exportData(t))
+	for _, dir := range append(dirs, ".") {
+		names = append(names, encodedIn(t, dir, files, imports)...)
+	}
+	return names
+}
+
+func encodedIn(t *testing.T, dir string, files *token.FileSet, imports types.Importer) (names []string) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +52,7 @@ func EncodedTypes(t *testing.T) (names []string) {
 		parsed = append(parsed, f)
 	}
 	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue)}
-	if _, err := (&types.Config{Importer: importer.ForCompiler(files, "gc", exportData(t))}).Check("main", files, parsed, info); err != nil {
+	if _, err := (&types.Config{Importer: imports}).Check(dir, files, parsed, info); err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range parsed {
@@ -72,17 +85,17 @@ func encoded(info *types.Info, call *ast.CallExpr) ast.Expr {
 	switch {
 	case (name == "Encode" || name == "Marshal") && len(call.Args) == 1:
 		return call.Args[0]
-	case name == "print" && len(call.Args) == 3, (name == "printJSON" || name == "printYAML") && len(call.Args) == 2,
-		method && name == "run" && len(call.Args) == 3: // the report of a command that runs on hosts
+	case name == "Print" && len(call.Args) == 3, (name == "printJSON" || name == "PrintYAML") && len(call.Args) == 2,
+		method && name == "Run" && len(call.Args) == 3: // the report of a command that runs on hosts
 		return call.Args[1]
 	}
 	return nil
 }
 
-// exportData finds the export data of the packages that this one imports.
+// exportData finds the export data of the packages that these import.
 func exportData(t *testing.T) importer.Lookup {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export", ".")
+	cmd := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export", "./...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -1,0 +1,267 @@
+package cmdutil
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/spelling"
+)
+
+// Exit statuses, the same for every command.
+const (
+	ExitOK         = 0
+	ExitFailed     = 1 // the command failed
+	ExitUsage      = 2 // the command line is wrong
+	ExitDegraded   = 3 // done; not all is well, but the ensemble serves, or all of a log but its torn end was read
+	ExitNotServing = 4 // done; the ensemble does not serve
+)
+
+// Environment holds the inputs and outputs of a command apart from its arguments.
+type Environment struct {
+	Stdin          *os.File
+	Stdout, Stderr io.Writer
+	Getenv         func(string) string
+	Build          Build
+}
+
+// UsageError is a mistake in the command line.
+type UsageError struct{ Err error }
+
+func (e UsageError) Error() string { return e.Err.Error() }
+func (e UsageError) Unwrap() error { return e.Err }
+
+func Usagef(format string, args ...any) error { return UsageError{fmt.Errorf(format, args...)} }
+
+// ExitError ends the command with an exit status and without a message.
+type ExitError int
+
+func (e ExitError) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
+
+// Run runs the command that args name, prints its error, and returns the exit status.
+func Run(ctx context.Context, app *cli.App, args []string, env Environment) int {
+	ctx = withInvocation(ctx, args)
+	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, args))
+	err := app.RunContext(withCommand(ctx, command), FlagsFirst(app.Commands, args))
+	var code ExitError
+	var by Signaled
+	switch {
+	case err == nil:
+		return ExitOK
+	case errors.As(err, &code):
+		return int(code)
+	case errors.As(err, &by):
+		return by.exit()
+	}
+	PrintError(env.Stderr, err)
+	var usage UsageError
+	var own StatusError
+	switch {
+	case errors.As(err, &usage):
+		return ExitUsage
+	case errors.As(err, &own):
+		return own.Status
+	}
+	return ExitFailed
+}
+
+// PrintError prints an error and the remedies for the problems in it.
+func PrintError(w io.Writer, err error) {
+	fmt.Fprintf(w, "zkctl: %s\n", strings.ReplaceAll(err.Error(), "\n", "\n  "))
+	for _, do := range problem.Remedies(err) {
+		fmt.Fprintf(w, "  try: %s\n", do)
+	}
+}
+
+// The groups of the help, in the order shown.
+const (
+	GroupSetup  = "Set up an ensemble"
+	GroupOnCall = "On call"
+	GroupUse    = "Use an ensemble"
+	GroupHost   = "On one host"
+	GroupOther  = "Other"
+)
+
+// NewApp returns the program with these commands.
+func NewApp(env Environment, commands []*cli.Command) *cli.App {
+	app := &cli.App{
+		Name:      "zkctl",
+		Usage:     "run a ZooKeeper ensemble on your own machines",
+		UsageText: "zkctl COMMAND [flags]\n\nStart with: zkctl init > hosts.yaml, then zkctl install -i hosts.yaml",
+		Version:   env.Build.Version,
+		Writer:    env.Stdout,
+		ErrWriter: env.Stderr,
+		Reader:    env.Stdin,
+		Description: "Exit statuses: 0 done and healthy, 1 the command failed, 2 the command line is " +
+			"wrong, 3 done, but not all is well, 4 the ensemble does not serve. Commands that use an ensemble: " +
+			"5 the znode does not exist, 6 no permission, 7 no server answered.",
+		Commands: commands,
+		// Errors are printed by Run, in one place.
+		ExitErrHandler:       func(*cli.Context, error) {},
+		OnUsageError:         onUsageError,
+		Suggest:              true,
+		EnableBashCompletion: true,
+		BashComplete:         CompleteWords(nil),
+		// A path given with -i may hold a comma.
+		DisableSliceFlagSeparator: true,
+		HideVersion:               true,
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return unknownCommand(c)
+			}
+			return cli.ShowAppHelp(c)
+		},
+	}
+	for _, c := range app.Commands {
+		prepare(app.Name+" "+c.Name, c)
+	}
+	app.CustomAppHelpTemplate = appHelp(app)
+	return app
+}
+
+// prepare sets what commands do not inherit from the app: the help, completion and the handling of usage errors. It also
+// makes a command refuse flags after its arguments, which urfave/cli takes for arguments.
+func prepare(path string, c *cli.Command) {
+	c.OnUsageError = onUsageError
+	c.CustomHelpTemplate = commandHelp(path, c)
+	if c.BashComplete == nil {
+		c.BashComplete = CompleteWords(nil)
+	}
+	for _, sub := range c.Subcommands {
+		prepare(path+" "+sub.Name, sub)
+	}
+	if len(c.Subcommands) > 0 {
+		c.Action = func(ctx *cli.Context) error {
+			if ctx.Args().Present() {
+				return unknownCommand(ctx)
+			}
+			return cli.ShowSubcommandHelp(ctx)
+		}
+		return
+	}
+	action := c.Action
+	c.Action = func(ctx *cli.Context) error {
+		for _, a := range ctx.Args().Slice() {
+			if strings.HasPrefix(a, "-") && a != "-" && !takesData(path) {
+				return Usagef("%s: flag %s is after an argument: put flags first", ctx.Command.FullName(), a)
+			}
+		}
+		Invoked(ctx.Context).parsed(ctx)
+		return action(ctx)
+	}
+}
+
+// takesData reports whether the arguments of a command may start with a dash, as the data of a znode may.
+func takesData(path string) bool {
+	return strings.HasPrefix(path, "zkctl znode ") || path == "zkctl shell"
+}
+
+// badValue matches the error of package flag for a value that is no number or duration.
+var badValue = regexp.MustCompile(`^invalid value "(.*)" for flag -(\S+): parse error$`)
+
+// explainValue returns a better error for a duration that cannot be read.
+func explainValue(c *cli.Context, err error) error {
+	m := badValue.FindStringSubmatch(err.Error())
+	if m == nil || c.Command == nil {
+		return err
+	}
+	for _, f := range c.Command.Flags {
+		if _, ok := f.(*cli.DurationFlag); !ok || !slices.Contains(f.Names(), m[2]) {
+			continue
+		}
+		if isDuration(m[1] + "s") {
+			return fmt.Errorf("--%s %s: a time needs a unit, as in %[2]ss or %[2]sms", m[2], m[1])
+		}
+		return fmt.Errorf("--%s %s: not a time such as 500ms, 5s, 10m or 24h", m[2], m[1])
+	}
+	return err
+}
+
+func onUsageError(c *cli.Context, err error, _ bool) error {
+	if name, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -"); unknown {
+		if s := similarFlag(c, name); s != "" {
+			err = fmt.Errorf("%w; did you mean --%s?", err, s)
+		}
+	}
+	return UsageError{fmt.Errorf("%w (see %s --help)", explainValue(c, err), CommandPath(c))}
+}
+
+// similarFlag returns the long flag of the command that is most similar to name, or "".
+func similarFlag(c *cli.Context, name string) string {
+	if c.Command == nil || len(name) < 3 {
+		return ""
+	}
+	var names []string
+	for _, f := range c.Command.Flags {
+		names = append(names, f.Names()[0])
+	}
+	return Nearest(name, names)
+}
+
+// CommandPath is the command as it is typed, "zkctl server start".
+func CommandPath(c *cli.Context) string {
+	if c.Command == nil || c.Command.HelpName == "" {
+		return c.App.Name
+	}
+	return c.Command.HelpName
+}
+
+// unknownCommand returns the error for a command that does not exist, with a similar name if there is one.
+func unknownCommand(c *cli.Context) error {
+	list := c.App.Commands
+	if c.Command != nil && len(c.Command.Subcommands) > 0 {
+		list = c.Command.Subcommands
+	}
+	var names []string
+	for _, sub := range list {
+		if !sub.Hidden {
+			names = append(names, sub.Name)
+		}
+	}
+	name := c.Args().First()
+	if s := Nearest(name, names); s != "" {
+		return Usagef("no command %q; did you mean %q? (see %s --help)", name, s, CommandPath(c))
+	}
+	return Usagef("no command %q (see %s --help)", name, CommandPath(c))
+}
+
+// Nearest returns the most similar word, if it differs by at most two letters.
+func Nearest(word string, words []string) string { return spelling.Nearest(word, words, 2) }
+
+// Exit statuses for a command that cannot be run, as those of a shell.
+const (
+	ExitNotExecutable = 126
+	ExitNoProgram     = 127
+	ExitSignal        = 128 // plus the signal
+)
+
+// Signaled is the error of a command that a signal has ended.
+type Signaled struct {
+	syscall.Signal
+	Own bool // zkctl got the signal, too
+}
+
+func (s Signaled) Error() string { return "ended by the signal " + s.Signal.String() }
+
+// exit returns the exit status. A shell ends a script after Ctrl-C only if the program has died from the signal, and systemd
+// takes only that for a clean end after SIGTERM. So zkctl ends in that way if the signal was for it.
+func (s Signaled) exit() int {
+	if s.Own && os.Getpid() != 1 {
+		signal.Reset(s.Signal)
+		if syscall.Kill(os.Getpid(), s.Signal) == nil {
+			time.Sleep(time.Second)
+		}
+	}
+	return ExitSignal + int(s.Signal)
+}

@@ -1,0 +1,151 @@
+package cmdutil
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"math"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/pkg/client"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// maxReply is the largest answer that commands accept: the most that the protocol can carry.
+const maxReply = math.MaxInt32
+
+// ClientFlags are the flags of commands that use the ensemble as a client: which servers, with which credentials.
+type ClientFlags struct {
+	Targets TargetFlags
+	auth    AuthFlags
+	chroot  string
+}
+
+func (f *ClientFlags) Flags() []cli.Flag {
+	return append(f.Targets.Flags(), f.auth.AuthFlag(),
+		&cli.StringFlag{Name: "chroot", Usage: "`ZNODE` that is / for this command", Destination: &f.chroot})
+}
+
+// Open starts a session with the selected servers. They are those of hosts.yaml or of this host's zoo.cfg if no flag names
+// others. timeout is the session timeout to ask for, or 0.
+func (f *ClientFlags) Open(ctx context.Context, env Environment, timeout time.Duration, onState func(client.State)) (*client.Client, error) {
+	cfg, err := f.Config(env)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Timeout, cfg.OnState = timeout, onState
+	ctx, cancel := context.WithTimeout(ctx, f.Targets.Timeout)
+	defer cancel()
+	c, err := client.Open(ctx, cfg)
+	switch {
+	case errors.Is(err, client.ErrNotConnected):
+		err = &problem.Problem{Err: err, Do: "zkctl doctor examines the servers"}
+	case errors.Is(err, client.ErrAuthFailed):
+		err = &problem.Problem{Err: err, Do: "check the file of --auth-file"}
+	}
+	return c, err
+}
+
+// Config returns the configuration for the selected servers.
+func (f *ClientFlags) Config(env Environment) (client.Config, error) {
+	selected, err := f.Targets.Selected(env)
+	if err != nil {
+		return client.Config{}, err
+	}
+	creds, err := f.auth.Credentials()
+	if err != nil {
+		return client.Config{}, err
+	}
+	cfg := client.Config{Chroot: cmp.Or(f.chroot, f.Targets.chroot()), MaxReply: maxReply}
+	if own := f.Targets.chroot(); own != "" && own != cfg.Chroot {
+		return client.Config{}, Usagef("--servers ends with %s, but --chroot is %s; give only one", own, f.chroot)
+	}
+	if creds.Scheme != "" {
+		cfg.Auth = []client.Auth{{Scheme: creds.Scheme, Data: creds.Secret}}
+	}
+	settings := make(map[string]*tls.Config) // they differ in the name that is expected in the certificate
+	for _, t := range selected.Targets {
+		cfg.Servers = append(cfg.Servers, t.Address)
+		settings[t.Address] = t.TLS
+	}
+	cfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
+		return fourletter.Client{TLS: settings[address]}.Dial(ctx, address)
+	}
+	if err := client.CheckPath(f.chroot); f.chroot != "" && err != nil {
+		return client.Config{}, Usagef("--chroot: %w", err)
+	}
+	return cfg, nil
+}
+
+// Exit statuses of commands that use an ensemble as clients, in addition to the common ones.
+const (
+	ExitNotFound     = 5 // the znode does not exist
+	exitNoPermission = 6 // the ACL or the credentials do not allow it
+	exitUnreachable  = 7 // no server answered in time
+)
+
+// StatusError is an error that ends zkctl with its own exit status, after it was printed.
+type StatusError struct {
+	Err    error
+	Status int
+}
+
+func (e StatusError) Error() string { return e.Err.Error() }
+func (e StatusError) Unwrap() error { return e.Err }
+
+// ClientStatus selects the exit status for an error of a client.
+func ClientStatus(err error) error {
+	if errors.Is(err, client.ErrReplyTooLarge) {
+		const do = "run the command on a host of the ensemble. zkctl snapshot dump lists znodes from the files there, without a request"
+		return StatusError{&problem.Problem{Err: err, Do: do}, ExitFailed}
+	}
+	for _, s := range []struct {
+		err    error
+		status int
+	}{
+		{client.ErrTooLarge, ExitFailed},
+		{client.ErrNoNode, ExitNotFound},
+		{client.ErrNoAuth, exitNoPermission},
+		{client.ErrAuthFailed, exitNoPermission},
+		{client.ErrNotConnected, exitUnreachable},
+		{client.ErrConnectionLost, exitUnreachable},
+	} {
+		if errors.Is(err, s.err) {
+			return StatusError{err, s.status}
+		}
+	}
+	return err
+}
+
+// Another opens a session with another ensemble, see elsewhere. "" is the ensemble of the flags.
+func (f *ClientFlags) Another(ctx context.Context, env Environment, servers string, onState func(client.State)) (*client.Client, error) {
+	if servers == "" {
+		return f.Open(ctx, env, 0, onState)
+	}
+	other, err := f.Elsewhere(servers)
+	if err != nil {
+		return nil, err
+	}
+	return other.Open(ctx, env, 0, onState)
+}
+
+// Elsewhere returns the flags for another ensemble: an inventory file, or a connect string such as zk1:2181,zk2:2181/chroot.
+func (f *ClientFlags) Elsewhere(servers string) (*ClientFlags, error) {
+	other := &ClientFlags{auth: f.auth}
+	other.Targets.Timeout, other.Targets.TLS = f.Targets.Timeout, f.Targets.TLS
+	if strings.HasSuffix(servers, ".yaml") || strings.HasSuffix(servers, ".yml") {
+		return other, other.Targets.Inventories.Set(servers)
+	}
+	list, chroot, err := client.ParseServers(servers)
+	if err != nil {
+		return nil, Usagef("%q: write HOST:PORT,HOST:PORT, or the name of an inventory", servers)
+	}
+	other.chroot = chroot
+	return other, other.Targets.Servers.Set(strings.Join(list, ","))
+}

@@ -1,0 +1,39 @@
+package cmdutil
+
+import (
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/zkctl/zkctl/pkg/plaintext"
+)
+
+// Printable escapes the characters of a text from a server or its log that could control the terminal or change the
+// order of what it shows. Tabs and newlines stay.
+func Printable(text string) string {
+	unsafe := func(r rune) bool {
+		return r != '\t' && r != '\n' && (unicode.IsControl(r) || unicode.Is(unicode.Cf, r) || r == unicode.ReplacementChar)
+	}
+	if strings.IndexFunc(text, unsafe) < 0 {
+		return text
+	}
+	var b strings.Builder
+	for i, r := range text {
+		switch {
+		case r == unicode.ReplacementChar && !strings.HasPrefix(text[i:], string(r)): // a byte that is not UTF-8
+			fmt.Fprintf(&b, `\x%02x`, text[i])
+		case r < 0x100 && unsafe(r):
+			fmt.Fprintf(&b, `\x%02x`, r)
+		case unsafe(r) && r != unicode.ReplacementChar:
+			fmt.Fprintf(&b, `\u%04x`, r)
+		default:
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+func OneLine(text string) string { return strings.ReplaceAll(text, "\n", "; ") }
+
+// PlainText makes a string from a client or a server safe for a terminal: what is not printable is shown with its number.
+func PlainText(s string) string { return plaintext.Of(s) }

@@ -1,0 +1,330 @@
+package cmdutil
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/olekukonko/tablewriter"
+	"github.com/olekukonko/tablewriter/renderer"
+	"github.com/olekukonko/tablewriter/tw"
+	"github.com/urfave/cli/v2"
+	"golang.org/x/term"
+	"gopkg.in/yaml.v3"
+)
+
+// Output is the output format of a command, the value of -o.
+type Output string
+
+// The output formats. The fields of json and yaml are documented at the printed types.
+// Releases only add fields.
+const (
+	OutputTable Output = "table"
+	OutputJSON  Output = "json"
+	OutputYAML  Output = "yaml"
+)
+
+// Flag returns the flag -o. forms are the formats of the command; the first is the default.
+func (o *Output) Flag(forms ...Output) cli.Flag {
+	names := make([]string, len(forms))
+	for i, f := range forms {
+		names[i] = string(f)
+	}
+	list := strings.Join(names, ", ")
+	return &cli.StringFlag{
+		Name: "output", Aliases: []string{"o"}, Value: names[0], Destination: (*string)(o),
+		Usage: "`FORMAT` output format: " + list,
+		Action: func(_ *cli.Context, v string) error {
+			if !slices.Contains(names, v) {
+				return Usagef("-o %s: one of %s", v, list)
+			}
+			return nil
+		},
+	}
+}
+
+// Print writes value as json or yaml, or calls table.
+func (o Output) Print(w io.Writer, value any, table func(io.Writer) error) error {
+	var buf bytes.Buffer
+	var err error
+	switch o {
+	case OutputJSON:
+		err = printJSON(&buf, value)
+	case OutputYAML:
+		err = PrintYAML(&buf, value)
+	default:
+		err = table(&buf)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = w.Write(buf.Bytes())
+	return err
+}
+
+func printJSON(w io.Writer, value any) error {
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	if err := e.Encode(value); err != nil {
+		return err
+	}
+	_, err := Controls.WriteString(w, text.String())
+	return err
+}
+
+// Controls escapes the control characters that encoding/json leaves as they are. A terminal may execute them.
+var Controls = func() *strings.Replacer {
+	var pairs []string
+	for r := rune(0x7f); r < 0xa0; r++ {
+		pairs = append(pairs, string(r), fmt.Sprintf("\\u%04x", r))
+	}
+	return strings.NewReplacer(pairs...)
+}()
+
+// PrintYAML converts the value to JSON first, so that both have the same fields.
+func PrintYAML(w io.Writer, value any) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	var doc yaml.Node
+	if err := yaml.Unmarshal([]byte(Controls.Replace(string(text))), &doc); err != nil {
+		return err
+	}
+	plain(&doc)
+	e := yaml.NewEncoder(w)
+	e.SetIndent(2)
+	if err := e.Encode(&doc); err != nil {
+		return err
+	}
+	return e.Close()
+}
+
+// plain removes the braces and quotes of JSON that YAML does not need.
+func plain(n *yaml.Node) {
+	n.Style = 0
+	for _, sub := range n.Content {
+		plain(sub)
+	}
+}
+
+// Screen describes the output for a table.
+type Screen struct {
+	Width int  // in characters; 0: unlimited
+	Color bool // use escape sequences for colors
+	Live  bool // a terminal that can be redrawn
+}
+
+// Screen describes standard output. COLUMNS also sets the width in a pipe, because
+// watch(1) sets it.
+func (e Environment) Screen() Screen {
+	width, _ := strconv.Atoi(e.Getenv("COLUMNS"))
+	s := Screen{Width: max(width, 0)}
+	f, ok := e.Stdout.(*os.File)
+	if !ok || !term.IsTerminal(int(f.Fd())) {
+		return s
+	}
+	s.Live = e.Getenv("TERM") != "dumb"
+	s.Color = s.Live && e.Getenv("NO_COLOR") == ""
+	if w, _, err := term.GetSize(int(f.Fd())); err == nil && w > 0 {
+		s.Width = w
+	}
+	return s
+}
+
+// Tone is the color of a line. It only repeats information that the text has.
+type Tone string
+
+const (
+	ToneNone Tone = ""
+	ToneGood Tone = "\x1b[32m" // green
+	ToneWarn Tone = "\x1b[33m" // yellow
+	ToneBad  Tone = "\x1b[31m" // red
+	ToneLead Tone = "\x1b[1m"  // bold
+)
+
+// Paint colors text if the screen has colors.
+func (s Screen) Paint(t Tone, text string) string {
+	if !s.Color || t == ToneNone {
+		return text
+	}
+	return string(t) + text + "\x1b[0m"
+}
+
+// Column is one column of a table.
+type Column struct {
+	Title string
+	Right bool // align right, for numbers
+	Drop  int  // columns are left out on a narrow screen, the highest first; 0: never
+}
+
+// Table has no borders, two spaces between columns and "-" in empty cells, so that grep,
+// cut and awk can read it.
+type Table struct {
+	Columns []Column
+	Rows    [][]string
+	tones   []Tone
+}
+
+func (t *Table) Add(tone Tone, cells ...string) {
+	for i, c := range cells {
+		cells[i] = cmp.Or(c, "-")
+	}
+	t.Rows = append(t.Rows, cells)
+	t.tones = append(t.tones, tone)
+}
+
+// Write prints the table and returns the titles of the columns that did not fit.
+func (t *Table) Write(w io.Writer, s Screen) (dropped []string, err error) {
+	shown, dropped := t.fit(s.Width)
+	if len(t.Rows) > longTable {
+		return dropped, t.writeLong(w, s, shown)
+	}
+	var buf bytes.Buffer
+	if err := t.render(&buf, shown); err != nil {
+		return nil, err
+	}
+	lines := strings.Split(strings.TrimRight(buf.String(), "\n"), "\n")
+	for i, line := range lines {
+		line = strings.TrimRight(line, " ")
+		if i > 0 && i <= len(t.tones) {
+			line = s.Paint(t.tones[i-1], line)
+		}
+		if _, err := fmt.Fprintln(w, line); err != nil {
+			return nil, err
+		}
+	}
+	return dropped, nil
+}
+
+// fit returns the columns that fit into width, and the titles of the others.
+func (t *Table) fit(width int) (shown []int, dropped []string) {
+	room := make([]int, len(t.Columns))
+	total := -columnGap
+	for i, c := range t.Columns {
+		room[i] = utf8.RuneCountInString(c.Title)
+		for _, r := range t.Rows {
+			room[i] = max(room[i], utf8.RuneCountInString(r[i]))
+		}
+		total += room[i] + columnGap
+	}
+	gone := make([]bool, len(t.Columns))
+	for width > 0 && total > width {
+		next := -1
+		for i, c := range t.Columns {
+			if !gone[i] && c.Drop > 0 && (next < 0 || c.Drop > t.Columns[next].Drop) {
+				next = i
+			}
+		}
+		if next < 0 {
+			break
+		}
+		gone[next] = true
+		total -= room[next] + columnGap
+	}
+	for i, c := range t.Columns {
+		if gone[i] {
+			dropped = append(dropped, c.Title)
+		} else {
+			shown = append(shown, i)
+		}
+	}
+	return shown, dropped
+}
+
+const columnGap = 2
+
+func (t *Table) render(w io.Writer, shown []int) error {
+	pick := func(cell func(int) string) []string {
+		out := make([]string, len(shown))
+		for i, c := range shown {
+			out[i] = cell(c)
+		}
+		return out
+	}
+	align := make([]tw.Align, len(shown))
+	for i, c := range shown {
+		align[i] = tw.AlignLeft
+		if t.Columns[c].Right {
+			align[i] = tw.AlignRight
+		}
+	}
+	cells := tw.CellConfig{
+		Formatting: tw.CellFormatting{AutoFormat: tw.Off, AutoWrap: tw.WrapNone},
+		Alignment:  tw.CellAlignment{PerColumn: align},
+		Padding:    tw.CellPadding{Global: tw.Padding{Right: strings.Repeat(" ", columnGap), Overwrite: true}},
+	}
+	grid := tablewriter.NewTable(w,
+		tablewriter.WithConfig(tablewriter.Config{Header: cells, Row: cells}),
+		tablewriter.WithRenderer(renderer.NewBlueprint(tw.Rendition{
+			Borders:  tw.BorderNone,
+			Symbols:  tw.NewSymbols(tw.StyleNone),
+			Settings: tw.Settings{Lines: tw.LinesNone, Separators: tw.SeparatorsNone},
+		})))
+	grid.Header(pick(func(c int) string { return t.Columns[c].Title }))
+	for _, row := range t.Rows {
+		if err := grid.Append(pick(func(c int) string { return row[c] })); err != nil {
+			return err
+		}
+	}
+	return grid.Render()
+}
+
+// HumanBytes formats a size in at most four figures: 812B, 1.5KiB, 20MiB.
+func HumanBytes(n int64) string {
+	if n < 1024 {
+		return fmt.Sprintf("%dB", n)
+	}
+	v, unit := float64(n), ""
+	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB"} {
+		if v /= 1024; v < 1024 {
+			break
+		}
+	}
+	if v < 10 {
+		return fmt.Sprintf("%.1f%s", v, unit)
+	}
+	return fmt.Sprintf("%.0f%s", v, unit)
+}
+
+// HumanAge formats a duration in its two largest units: 12s, 5m12s, 3d4h.
+func HumanAge(d time.Duration) string {
+	s := int64(d / time.Second)
+	switch {
+	case s < 60:
+		return fmt.Sprintf("%ds", s)
+	case s < 3600:
+		return fmt.Sprintf("%dm%02ds", s/60, s%60)
+	case s < 86400:
+		return fmt.Sprintf("%dh%02dm", s/3600, s%3600/60)
+	}
+	return fmt.Sprintf("%dd%02dh", s/86400, s%86400/3600)
+}
+
+// Age is the time since a moment on a server's clock, which may be ahead of this one.
+func Age(since time.Time) string { return HumanAge(max(0, time.Since(since))) }
+
+// Counted formats a number of things.
+func Counted(n int, thing string) string {
+	if n == 1 {
+		return "1 " + thing
+	}
+	return fmt.Sprintf("%d %ss", n, thing)
+}
+
+func Files(n int) string {
+	if n == 1 {
+		return "1 file"
+	}
+	return strconv.Itoa(n) + " files"
+}

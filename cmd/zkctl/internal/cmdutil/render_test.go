@@ -1,0 +1,70 @@
+package cmdutil
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestHumanUnits(t *testing.T) {
+	for n, want := range map[int64]string{0: "0B", 1023: "1023B", 1024: "1.0KiB", 1536: "1.5KiB", 20 << 20: "20MiB", 3 << 30: "3.0GiB", 2 << 50: "2048TiB"} {
+		if got := HumanBytes(n); got != want {
+			t.Errorf("%d bytes: %s, want %s", n, got, want)
+		}
+	}
+	for d, want := range map[time.Duration]string{
+		0: "0s", 59 * time.Second: "59s", 61 * time.Second: "1m01s", 2*time.Hour + 5*time.Minute: "2h05m", 76 * time.Hour: "3d04h",
+	} {
+		if got := HumanAge(d); got != want {
+			t.Errorf("%v: %s, want %s", d, got, want)
+		}
+	}
+}
+
+// TestTable checks that the words in a table are unchanged, that nothing is wrapped, and that no
+// line ends with spaces.
+func TestTable(t *testing.T) {
+	grid := &Table{Columns: []Column{{Title: "Name"}, {Title: "n", Right: true}, {Title: "rest", Drop: 1}}}
+	grid.Add(ToneNone, "a_b.c", "1", "")
+	grid.Add(ToneBad, "zürich-1", "1000", strings.Repeat("long words ", 20)+"end")
+	var out bytes.Buffer
+	dropped, err := grid.Write(&out, Screen{})
+	if err != nil || dropped != nil {
+		t.Fatal(dropped, err)
+	}
+	want := "Name         n  rest\na_b.c        1  -\nzürich-1  1000  " + strings.Repeat("long words ", 20) + "end\n"
+	if out.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", out.String(), want)
+	}
+	out.Reset()
+	if dropped, err = grid.Write(&out, Screen{Width: 20, Color: true}); err != nil || len(dropped) != 1 || dropped[0] != "rest" {
+		t.Fatal(dropped, err)
+	}
+	if want := "Name         n\na_b.c        1\n\x1b[31mzürich-1  1000\x1b[0m\n"; out.String() != want {
+		t.Errorf("got:\n%q\nwant:\n%q", out.String(), want)
+	}
+}
+
+func TestEmptyTableShowsItsTitles(t *testing.T) {
+	var out bytes.Buffer
+	if _, err := (&Table{Columns: []Column{{Title: "A"}, {Title: "B"}}}).Write(&out, Screen{}); err != nil || out.String() != "A  B\n" {
+		t.Errorf("%q, %v", out.String(), err)
+	}
+}
+
+// TestYAMLHasTheFieldsOfJSON also checks that strings are quoted if they look like other types.
+func TestYAMLHasTheFieldsOfJSON(t *testing.T) {
+	var out bytes.Buffer
+	value := struct {
+		A string   `json:"a_b"`
+		N *int     `json:"n"`
+		L []string `json:"l"`
+	}{A: "0x10", L: []string{"true", "x: y"}}
+	if err := OutputYAML.Print(&out, value, nil); err != nil {
+		t.Fatal(err)
+	}
+	if want := "a_b: \"0x10\"\nn: null\nl:\n  - \"true\"\n  - 'x: y'\n"; out.String() != want {
+		t.Errorf("got:\n%s\nwant:\n%s", out.String(), want)
+	}
+}

@@ -1,0 +1,240 @@
+package cmdutil
+
+import (
+	"crypto/tls"
+	"errors"
+	"io/fs"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/clients"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// InventoryEnv is the environment variable with the default inventory. Several files are
+// separated by colons.
+const InventoryEnv = "ZKCTL_INVENTORY"
+
+// Target is a server to ask.
+type Target struct {
+	Name    string      // as the inventory calls it; the address without one
+	Address string      // host:port
+	TLS     *tls.Config // nil: asked without TLS
+	// Server is its entry in the inventory; nil with --servers.
+	Server    *inventory.Server
+	Inventory *inventory.Inventory // that has the entry
+}
+
+// Title names the target in messages and headings.
+func (t Target) Title() string {
+	if t.Name == t.Address {
+		return t.Address
+	}
+	return t.Name + " (" + t.Address + ")"
+}
+
+// Client asks the target, for at most timeout.
+func (t Target) Client(timeout time.Duration) fourletter.Client {
+	return fourletter.Client{Timeout: timeout, TLS: t.TLS}
+}
+
+// parallelAsks limits the number of servers that are asked at the same time.
+const parallelAsks = 64
+
+// Each runs do for every target, several at a time.
+func Each(targets []Target, do func(i int, t Target)) {
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, parallelAsks)
+	for i, t := range targets {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			do(i, t)
+		})
+	}
+	wg.Wait()
+}
+
+// TargetFlags are the flags that select the servers of a command.
+type TargetFlags struct {
+	Inventories cli.StringSlice
+	Servers     cli.StringSlice
+	Timeout     time.Duration
+	TLS         TLSFlags
+}
+
+func (f *TargetFlags) Flags() []cli.Flag {
+	return append([]cli.Flag{
+		InventoryFlag(&f.Inventories),
+		&cli.StringSliceFlag{Name: "servers", Usage: "`HOST:PORT,...` ask these servers; the default port is 2181", Destination: &f.Servers},
+		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` how long to wait for each answer", Value: 5 * time.Second, Destination: &f.Timeout, Action: Positive("timeout")},
+	}, f.TLS.Flags()...)
+}
+
+func InventoryFlag(to *cli.StringSlice) cli.Flag {
+	return &cli.StringSliceFlag{
+		Name: "inventory", Aliases: []string{"i"}, Destination: to, TakesFile: true,
+		Usage: "`FILE` inventory; repeatable (default $" + InventoryEnv + ")",
+	}
+}
+
+func Positive(name string) func(*cli.Context, time.Duration) error {
+	return func(_ *cli.Context, d time.Duration) error {
+		if d <= 0 {
+			return Usagef("--%s %v: must be greater than 0", name, d)
+		}
+		return nil
+	}
+}
+
+// Targets lists the servers, and names their ensemble when an inventory does.
+func (f *TargetFlags) Targets(env Environment) (ensemble string, targets []Target, err error) {
+	if f.Servers.Value() == nil {
+		if len(InventoryPaths(env, f.Inventories.Value())) == 0 {
+			return "", nil, Usagef("which servers? name an inventory with -i hosts.yaml or $%s, or servers with --servers host:2181,...", InventoryEnv)
+		}
+		return f.inventoryTargets(env)
+	}
+	if f.Inventories.Value() != nil {
+		return "", nil, Usagef("--servers and -i exclude each other")
+	}
+	if targets, err = ParseServers(f.Servers.Value()); err != nil {
+		return "", nil, err
+	}
+	return "", targets, f.TLS.apply(targets)
+}
+
+// splitChroot separates the addresses in connect strings, such as zk1:2181,zk2:2181/kafka, from the path at their end. The path
+// may be repeated after each address.
+func splitChroot(lists []string) (addresses []string, chroot string, err error) {
+	for s := range strings.SplitSeq(strings.Join(lists, ","), ",") {
+		address, path, _ := strings.Cut(strings.TrimSpace(s), "/")
+		if path = strings.TrimRight("/"+path, "/"); path != "" {
+			if address == "" || client.CheckPath(path) != nil {
+				return nil, "", Usagef("--servers %s: not host:port or host:port/path", s)
+			}
+			if chroot != "" && chroot != path {
+				return nil, "", Usagef("--servers has the paths %s and %s; write one at the end, as in zk1:2181,zk2:2181/kafka", chroot, path)
+			}
+			chroot = path
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses, chroot, nil
+}
+
+// chroot returns the path at the end of --servers, or "". It matters only to commands that name znodes.
+func (f *TargetFlags) chroot() string {
+	_, chroot, _ := splitChroot(f.Servers.Value()) // targets reports the error
+	return chroot
+}
+
+// Whole returns a znode of the command line as the servers know it. "" stays empty.
+func (f *TargetFlags) Whole(znode string) string {
+	if znode == "" || f.chroot() == "" {
+		return znode
+	}
+	return strings.TrimSuffix(f.chroot()+znode, "/")
+}
+
+// ParseServers reads host:port,... as often as it was given.
+func ParseServers(lists []string) ([]Target, error) {
+	addresses, _, err := splitChroot(lists)
+	if err != nil {
+		return nil, err
+	}
+	var out []Target
+	seen := map[string]bool{}
+	for _, s := range addresses {
+		if s = strings.TrimSpace(s); s == "" {
+			continue
+		}
+		address := fourletter.WithPort(s)
+		host, port, err := net.SplitHostPort(address)
+		if n, e := strconv.Atoi(port); err != nil || e != nil || n < 1 || n > 65535 || host == "" || strings.ContainsAny(host, " /=") {
+			return nil, Usagef("--servers %s: not host:port with a port of 1 to 65535", s)
+		}
+		if !seen[address] {
+			seen[address] = true
+			out = append(out, Target{Name: address, Address: address})
+		}
+	}
+	if len(out) == 0 {
+		return nil, Usagef("--servers names no server; write host:port,host:port")
+	}
+	return out, nil
+}
+
+func (f *TargetFlags) inventoryTargets(env Environment) (string, []Target, error) {
+	inv, servers, err := LoadServers(env, f.Inventories.Value())
+	if err != nil {
+		return "", nil, err
+	}
+	targets := make([]Target, len(servers))
+	for i := range servers {
+		s := &servers[i]
+		address, conf, err := f.TLS.Endpoint(s)
+		if err != nil {
+			return "", nil, err
+		}
+		targets[i] = Target{Name: s.Name, Address: address, TLS: conf, Server: s, Inventory: inv}
+	}
+	return servers[0].Ensemble, targets, nil
+}
+
+// LoadServers reads the inventory files, or those of the environment when there
+// are none.
+func LoadServers(env Environment, paths []string) (*inventory.Inventory, []inventory.Server, error) {
+	paths = InventoryPaths(env, paths)
+	if len(paths) == 0 {
+		return nil, nil, Usagef("which hosts? name an inventory with -i hosts.yaml or $%s", InventoryEnv)
+	}
+	inv, err := inventory.Load(InventoryOptions(env), paths...)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, &problem.Problem{Err: err, Do: "correct the path, or write a new inventory with zkctl init > hosts.yaml"}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	servers, err := inv.Resolve(nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(servers) == 0 {
+		return nil, nil, errors.New("the inventory has no hosts")
+	}
+	return inv, servers, nil
+}
+
+func InventoryOptions(env Environment) inventory.Options {
+	return inventory.Options{
+		Stdin:     env.Stdin,
+		LookupEnv: func(key string) (string, bool) { v := env.Getenv(key); return v, v != "" },
+		Home:      env.Getenv("HOME"),
+	}
+}
+
+func InventoryPaths(env Environment, paths []string) []string {
+	if len(paths) > 0 {
+		return paths
+	}
+	return slices.DeleteFunc(strings.Split(env.Getenv(InventoryEnv), ":"), func(p string) bool { return p == "" })
+}
+
+// Asked returns the target with its AdminServer, unless the port of that is 0.
+func (t Target) Asked(timeout time.Duration, admin int) clients.Server {
+	s := clients.Server{Name: t.Name, Address: t.Address, Client: t.Client(timeout)}
+	if host, _, err := net.SplitHostPort(t.Address); err == nil && admin != 0 {
+		s.Admin = "http://" + net.JoinHostPort(host, strconv.Itoa(admin)) + "/commands"
+	}
+	return s
+}

@@ -1,0 +1,93 @@
+package cmdutil
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/server/storage"
+)
+
+// Where zkServer.sh finds zoo.cfg.
+const (
+	cfgFileEnv = "ZOOCFG"
+	cfgDirEnv  = "ZOOCFGDIR"
+)
+
+// ZooCfg returns the zoo.cfg that the environment names, and whether it names one. A name
+// without a directory is in $ZOOCFGDIR, as for zkServer.sh.
+func (e Environment) ZooCfg() (path string, named bool) {
+	file, dir := e.Getenv(cfgFileEnv), e.Getenv(cfgDirEnv)
+	path = cmp.Or(file, "zoo.cfg")
+	if dir != "" && !strings.Contains(path, "/") {
+		path = filepath.Join(dir, path)
+	}
+	return path, file != "" || dir != ""
+}
+
+// FindClientPort sets the client port of this host's server from its line of the member list,
+// if zoo.cfg does not have it.
+func FindClientPort(cfg *config.Config) error {
+	_, err := cfg.ReadMyID()
+	if cfg.ClientPort != 0 || cfg.SecureClientPort != 0 {
+		return nil // whatever else is wrong
+	}
+	if err == nil {
+		return errors.New(cfg.File + " names no port for clients")
+	}
+	// Without access to myid, the port is known if all members have the same.
+	for _, s := range cfg.Servers {
+		if s.ClientPort == 0 || s.ClientHost != cfg.Servers[0].ClientHost || s.ClientPort != cfg.Servers[0].ClientPort {
+			return err
+		}
+		cfg.ClientPortAddress, cfg.ClientPort = s.ClientHost, s.ClientPort
+	}
+	return nil
+}
+
+// Faulty converts the error of an invalid configuration into a problem. If there is only
+// one fault, its remedy is that of the problem.
+func Faulty(op string, err error) error {
+	var faults config.Faults
+	if !errors.As(err, &faults) || len(faults) != 1 {
+		return &problem.Problem{Op: op, Err: err}
+	}
+	f := faults[0]
+	do := f.Do
+	f.Do = ""
+	return &problem.Problem{Op: op, Err: f, Do: do}
+}
+
+// ZooCfgOf returns the zoo.cfg of the server that uses a data directory, or "" if it is neither the one that the
+// environment names nor at the default place of an installation.
+func (e Environment) ZooCfgOf(dataDir string) string {
+	var files []string
+	if named, ok := e.ZooCfg(); ok {
+		files = append(files, named)
+	}
+	for _, pattern := range []string{"/etc/zkctl/zoo.cfg", "/etc/zkctl/*/zoo.cfg"} {
+		found, _ := filepath.Glob(pattern) // the patterns are valid
+		files = append(files, found...)
+	}
+	if filepath.Base(dataDir) == storage.VersionDir {
+		dataDir = filepath.Dir(dataDir)
+	}
+	is, err := os.Stat(dataDir)
+	if err != nil {
+		return ""
+	}
+	for _, file := range files {
+		cfg, _, _ := config.Load(file) // other mistakes in it do not matter
+		if cfg == nil {
+			continue
+		}
+		if has, err := os.Stat(cfg.DataDir); err == nil && os.SameFile(has, is) {
+			return file
+		}
+	}
+	return ""
+}

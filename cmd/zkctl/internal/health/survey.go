@@ -1,0 +1,510 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// EnsembleReport is the output of status with -o json and -o yaml. Releases add fields and
+// never rename or remove them.
+type EnsembleReport struct {
+	Ensemble   string            `json:"ensemble"`   // the inventory's name; "" with --servers
+	Conditions []conditionReport `json:"conditions"` // problems that servers report
+	Verdict    string            `json:"verdict"`    // healthy, degraded or not_serving
+	Reasons    []string          `json:"reasons"`    // why it is not healthy, the gravest first
+	Try        []string          `json:"try"`        // remedies for the reasons
+	Notes      []string          `json:"notes"`      // harmless oddities
+	Leader     *string           `json:"leader"`     // name of the server that leads; null when none answered
+	Servers    []serverReport    `json:"servers"`    // in the order of the inventory or of --servers
+	Findings   []FindingReport   `json:"findings"`   // what zkctl doctor finds without the hosts
+
+	LastElection *TimelineEntry `json:"last_election"` // null if no server reports one
+	LastPurge    *TimelineEntry `json:"last_purge"`    // likewise
+}
+
+// conditionReport is a condition that a server of zkctl's has set.
+type conditionReport struct {
+	Server  string `json:"server"`  // its name
+	Code    string `json:"code"`    // such as tree-differs; the list is in docs/operations.md
+	Gravity string `json:"gravity"` // error, with which the verdict is not healthy, or warning
+	Text    string `json:"text"`    // one sentence
+	Do      string `json:"do"`      // the remedy; may be ""
+}
+
+// serverReport is one server. Unknown values are null.
+type serverReport struct {
+	Name          string   `json:"name"`    // as the inventory calls it, else the address
+	Address       string   `json:"address"` // host:port that was asked
+	ID            *int     `json:"id"`      // the number in its myid
+	Role          *string  `json:"role"`    // leader, follower, observer, standalone or read-only
+	Leader        bool     `json:"leader"`  // leads the ensemble
+	NoVote        bool     `json:"no_vote"` // follows, and the leader's member list does not name it
+	State         string   `json:"state"`   // serving, not_serving, unreachable or unknown
+	Error         *string  `json:"error"`   // why it is not serving
+	Zxid          *string  `json:"zxid"`    // last transaction, in hexadecimal with 0x
+	Epoch         *uint32  `json:"epoch"`   // that of the zxid
+	Lag           *int64   `json:"lag"`     // transactions the leader was ahead; may be below 0, they are not asked in one instant
+	Connections   *int64   `json:"connections"`
+	Outstanding   *int64   `json:"outstanding"`    // requests that wait
+	LatencyMin    *int64   `json:"latency_min_ms"` // since the server's start, as the next two
+	LatencyAvg    *float64 `json:"latency_avg_ms"`
+	LatencyMax    *int64   `json:"latency_max_ms"`
+	Received      *int64   `json:"packets_received"`
+	Sent          *int64   `json:"packets_sent"`
+	Znodes        *int64   `json:"znodes"`
+	Ephemerals    *int64   `json:"ephemerals"` // this one and the next five need mntr in the whitelist
+	Watches       *int64   `json:"watches"`
+	DataBytes     *int64   `json:"data_bytes"` // paths and data of all znodes
+	UptimeSeconds *int64   `json:"uptime_seconds"`
+	Learners      *int64   `json:"learners"`         // of a leader: followers and observers connected to it
+	Synced        *int64   `json:"synced_followers"` // of a leader
+	Version       *string  `json:"version"`          // as the server writes it
+
+	DataDirFree     *int64 `json:"data_dir_free_bytes"` // in the file system of dataDir; Apache's servers do not report it and the next three
+	DataDirTotal    *int64 `json:"data_dir_total_bytes"`
+	DataLogDirFree  *int64 `json:"data_log_dir_free_bytes"`
+	DataLogDirTotal *int64 `json:"data_log_dir_total_bytes"`
+}
+
+// Survey is the state of an ensemble by the answers of its servers.
+type Survey struct {
+	Name    string
+	Flag    string // the flag that selects its servers; may be ""
+	Targets []cmdutil.Target
+	IDs     []int                // by target; 0 when not known
+	Lists   []string             // by target: its member list; "" if not known
+	Before  []*fourletter.Status // by target: the status at least a second earlier; nil if they were asked once
+	fourletter.Ensemble
+}
+
+// Ask asks all targets.
+func Ask(ctx context.Context, name string, targets []cmdutil.Target, timeout time.Duration) *Survey {
+	s := &Survey{Name: name, Targets: targets, IDs: make([]int, len(targets)), Lists: make([]string, len(targets))}
+	var wg sync.WaitGroup
+	wg.Go(func() { s.askMembers(ctx, timeout) })
+	statuses := make([]fourletter.Status, len(targets))
+	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
+		statuses[i] = t.Client(timeout).Status(ctx, t.Address)
+		statuses[i].Address = t.Title() // so that the reasons name it
+	})
+	wg.Wait()
+	s.Judge(statuses)
+	return s
+}
+
+// Judge evaluates the ensemble. The voters are those of the leader's member list: an inventory
+// may have servers that were never added, and --servers may name only some.
+func (s *Survey) Judge(statuses []fourletter.Status) {
+	voters := 0
+	for _, t := range s.Targets {
+		if t.Server != nil && t.Server.Role == inventory.Participant {
+			voters++
+		}
+	}
+	list, known := s.memberList(statuses)
+	if known {
+		if voters > 0 {
+			voters = len(list.Voters())
+		}
+		for i := range statuses {
+			_, listed := list.Server(int64(s.IDs[i]))
+			statuses[i].NoVote = statuses[i].Role == fourletter.ModeFollower && s.IDs[i] > 0 && !listed
+		}
+	}
+	if s.Ensemble = fourletter.Evaluate(statuses, voters); known && s.Leader >= 0 {
+		s.judgeMembers(list)
+	}
+}
+
+// memberList returns the newest member list of a leader.
+func (s *Survey) memberList(statuses []fourletter.Status) (newest config.Membership, ok bool) {
+	for i, st := range statuses {
+		if st.Role != fourletter.ModeLeader {
+			continue
+		}
+		if m, err := config.ParseMembership(s.Lists[i]); err == nil && len(m.Servers) > 0 && (!ok || m.Version > newest.Version) {
+			newest, ok = m, true
+		}
+	}
+	return newest, ok
+}
+
+// askMembers asks each server for its id and its member list. The inventory has the id of a
+// server that does not answer.
+func (s *Survey) askMembers(ctx context.Context, timeout time.Duration) {
+	cmdutil.Each(s.Targets, func(i int, t cmdutil.Target) {
+		if t.Server != nil {
+			s.IDs[i] = t.Server.ID
+		}
+		answer, err := t.Client(timeout).Ask(ctx, t.Address, fourletter.Conf)
+		if err != nil {
+			return // not in the whitelist, or Status has the error
+		}
+		conf, _ := fourletter.ParseConf(answer)
+		s.TakeConf(i, conf)
+	})
+}
+
+func (s *Survey) TakeConf(i int, conf fourletter.ConfAnswer) {
+	s.Lists[i] = conf.Membership
+	text, _ := conf.Get("serverId")
+	if id, err := strconv.Atoi(text); err == nil && id > 0 {
+		s.IDs[i] = id
+	}
+}
+
+// Exit is the error that ends the command with the status of the verdict.
+func (s *Survey) Exit() error {
+	if s.Verdict == fourletter.Healthy {
+		return nil
+	}
+	return cmdutil.ExitError(s.Verdict.ExitStatus())
+}
+
+// try returns the remedies without duplicates.
+func (s *Survey) try() []string {
+	var out []string
+	for _, c := range s.conditions() {
+		if c.Do != "" && !slices.Contains(out, c.Do) {
+			out = append(out, c.Do)
+		}
+	}
+	for _, do := range s.tryElse() {
+		if !slices.Contains(out, do) {
+			out = append(out, do)
+		}
+	}
+	return out
+}
+
+// conditions returns the problems that the servers report.
+func (s *Survey) conditions() []conditionReport {
+	out := []conditionReport{}
+	for i, m := range s.Members {
+		for _, c := range m.Conditions {
+			out = append(out, conditionReport{Server: s.Targets[i].Name, Code: string(c.Code), Gravity: string(c.Gravity), Text: c.Text, Do: c.Do})
+		}
+	}
+	return out
+}
+
+// tryElse returns the remedies apart from those of the conditions. It skips servers that do
+// not serve and report the reason as a condition.
+func (s *Survey) tryElse() []string {
+	var out []string
+	var remote *inventory.Server // one that did not answer here
+	for i, m := range s.Members {
+		if m.State == fourletter.NotServing && len(m.Conditions) > 0 {
+			continue
+		}
+		for _, do := range problem.Remedies(m.Err) {
+			if !slices.Contains(out, do) {
+				out = append(out, do)
+			}
+		}
+		t := s.Targets[i]
+		if remote == nil && m.State == fourletter.Unreachable && t.Server != nil && t.Server.Connection == inventory.ConnectSSH {
+			remote = t.Server
+		}
+	}
+	if s.Leader < 0 && s.Verdict == fourletter.Degraded && len(s.Members) > 0 {
+		do := "name all servers of the ensemble, with -i or --servers, to see the one that leads"
+		if s.Name != "" {
+			do = "the leader is not in the inventory: if it was taken out, run the command again that removes it from the ensemble (zkctl reconfig, or zkctl install without reconfigEnabled)"
+		}
+		out = append(out, do)
+	}
+	if remote != nil {
+		out = append(out, fmt.Sprintf("if only SSH gets through to it, ask there: ssh %s %s", quote.Operand(remote.SSH.Address),
+			quote.Remote(remote.Paths.Binary, "server", "status", "--config", remote.ConfigFile())))
+	}
+	return out
+}
+
+// notes names the servers without a vote, and the reasons for missing values in the table.
+func (s *Survey) notes() []string {
+	out := []string{}
+	var blind, silent []string
+	for i, m := range s.Members {
+		if m.NoVote {
+			out = append(out, s.Targets[i].Name+" has no vote: the ensemble's member list does not name it; zkctl reconfig adds it (zkctl install, where reconfigEnabled is not set)")
+		}
+		if errors.Is(m.MntrErr, fourletter.ErrNotWhitelisted) {
+			blind = append(blind, s.Targets[i].Name)
+		} else if m.MntrErr != nil {
+			out = append(out, fmt.Sprintf("data size and uptime of %s are not known: %v", s.Targets[i].Name, m.MntrErr))
+		}
+		if errors.Is(m.EnviErr, fourletter.ErrNotWhitelisted) && m.State == fourletter.NotServing {
+			silent = append(silent, s.Targets[i].Name)
+		}
+	}
+	if len(silent) > 0 {
+		out = append(out, "envi is not in 4lw.commands.whitelist of "+strings.Join(silent, ", ")+": zkctl servers report their problems there")
+	}
+	if len(blind) > 0 {
+		out = append(out, "mntr is not in 4lw.commands.whitelist of "+strings.Join(blind, ", ")+": data size and uptime are not known")
+	}
+	return out
+}
+
+// token replaces the spaces of a phrase for json.
+func token(phrase string) string { return strings.ReplaceAll(phrase, " ", "_") }
+
+func (s *Survey) Report() EnsembleReport {
+	r := EnsembleReport{
+		Ensemble: s.Name, Conditions: s.conditions(), Verdict: token(s.Verdict.String()), Reasons: s.Reasons, Try: s.try(), Notes: s.notes(),
+		Servers: make([]serverReport, len(s.Members)), Findings: []FindingReport{},
+	}
+	for _, f := range s.Findings() {
+		r.Findings = append(r.Findings, ReportFinding(f))
+	}
+	if r.Reasons == nil {
+		r.Reasons = []string{}
+	}
+	if r.Try == nil {
+		r.Try = []string{}
+	}
+	for i := range s.Members {
+		r.Servers[i] = s.Server(i)
+	}
+	r.LastElection, r.LastPurge, _ = s.lastEvents()
+	if s.Leader >= 0 {
+		r.Leader = &r.Servers[s.Leader].Name
+	}
+	return r
+}
+
+func (s *Survey) Server(i int) serverReport {
+	m, t := s.Members[i], s.Targets[i]
+	r := serverReport{Name: t.Name, Address: t.Address, Leader: m.Leader, NoVote: m.NoVote, State: token(m.State.String())}
+	if s.IDs[i] > 0 {
+		r.ID = &s.IDs[i]
+	}
+	if m.Err != nil {
+		r.Error = new(m.Err.Error())
+	}
+	if m.State != fourletter.Serving {
+		return r
+	}
+	r.Role, r.Version = &m.Role, &m.Version
+	r.Zxid, r.Epoch = new(m.Zxid.String()), new(m.Zxid.Epoch())
+	if m.LagKnown {
+		r.Lag = &m.Lag
+	}
+	r.Connections, r.Outstanding, r.Znodes = &m.Connections, &m.Outstanding, &m.NodeCount
+	r.LatencyMin, r.LatencyAvg, r.LatencyMax = &m.Latency.Min, &m.Latency.Avg, &m.Latency.Max
+	r.Received, r.Sent = &m.Received, &m.Sent
+	r.Ephemerals, r.Watches, r.DataBytes = known(m.Ephemerals), known(m.Watches), known(m.DataSize)
+	r.Learners, r.Synced = known(m.Followers), known(m.SyncedFollowers)
+	if d := m.DataDir; d != nil {
+		r.DataDirFree, r.DataDirTotal = &d.Free, &d.Total
+	}
+	if d := m.DataLogDir; d != nil {
+		r.DataLogDirFree, r.DataLogDirTotal = &d.Free, &d.Total
+	}
+	if m.Uptime >= 0 {
+		r.UptimeSeconds = known(int64(m.Uptime / time.Second))
+	}
+	return r
+}
+
+// known returns nil for a value that the server did not report.
+func known(n int64) *int64 {
+	if n == fourletter.Unknown {
+		return nil
+	}
+	return &n
+}
+
+// Write prints the reported problems, the table and the verdict.
+func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
+	conditions := s.conditions()
+	for _, c := range conditions {
+		t := cmdutil.ToneBad
+		if c.Gravity == string(condition.Warning) {
+			t = cmdutil.ToneWarn
+		}
+		fmt.Fprintln(w, to.Paint(t, fmt.Sprintf("%s: %s (%s): %s", c.Server, c.Code, c.Gravity, c.Text)))
+		if c.Do != "" {
+			fmt.Fprintf(w, "  try: %s\n", c.Do)
+		}
+	}
+	if len(conditions) > 0 {
+		fmt.Fprintln(w)
+	}
+	grid := s.table()
+	dropped, err := grid.Write(w, to)
+	if err != nil {
+		return err
+	}
+	noSpace := slices.Contains(dropped, freeColumn)
+	if noSpace { // a line below has the least
+		dropped = slices.DeleteFunc(dropped, func(title string) bool { return title == freeColumn })
+	}
+	if len(dropped) > 0 {
+		fmt.Fprintf(w, "(no room for %s; --wide shows them)\n", strings.Join(dropped, ", "))
+	}
+	fmt.Fprintln(w)
+	var short []string // the sentences stand above the table
+	for _, c := range conditions {
+		if c.Gravity != string(condition.Warning) {
+			short = append(short, c.Server+" reports "+c.Code)
+		}
+	}
+	if err := s.printVerdict(w, to, append(short, s.Reasons[len(short):]...), s.tryElse()); err != nil {
+		return err
+	}
+	if noSpace {
+		s.writeLeastSpace(w)
+	}
+	s.writeLast(w)
+	return s.writeFindings(w, to)
+}
+
+// WriteVerdict prints the verdict, its reasons and the remedies.
+func (s *Survey) WriteVerdict(w io.Writer, to cmdutil.Screen) error {
+	return s.printVerdict(w, to, s.Reasons, s.try())
+}
+
+func (s *Survey) printVerdict(w io.Writer, to cmdutil.Screen, reasons, try []string) error {
+	name := "ensemble"
+	if s.Name != "" {
+		name = "ensemble " + s.Name
+	}
+	verdict := [...]string{"HEALTHY", "DEGRADED, but serving", "NOT SERVING"}[s.Verdict]
+	verdictTone := [...]cmdutil.Tone{cmdutil.ToneGood, cmdutil.ToneWarn, cmdutil.ToneBad}[s.Verdict]
+	fmt.Fprintf(w, "%s: %s%s\n", name, to.Paint(verdictTone, verdict), s.summary())
+	for _, reason := range reasons {
+		fmt.Fprintf(w, "  - %s\n", reason)
+	}
+	for _, do := range try {
+		fmt.Fprintf(w, "  try: %s\n", do)
+	}
+	for _, note := range s.notes() {
+		fmt.Fprintf(w, "  note: %s\n", note)
+	}
+	return nil
+}
+
+// summary counts the servers that serve.
+func (s *Survey) summary() string {
+	serving := 0
+	for _, m := range s.Members {
+		if m.State == fourletter.Serving {
+			serving++
+		}
+	}
+	out := fmt.Sprintf(" (%d of %d servers serve", serving, len(s.Members))
+	if s.Leader >= 0 {
+		out += ", " + s.Targets[s.Leader].Name + " leads"
+	}
+	return out + ")"
+}
+
+func (s *Survey) table() *cmdutil.Table {
+	t := &cmdutil.Table{Columns: []cmdutil.Column{
+		{Title: "HOST"}, {Title: "ADDRESS", Drop: 1}, {Title: "ID", Right: true}, {Title: "ROLE"}, {Title: "STATE"},
+		{Title: "ZXID"}, {Title: "EPOCH", Right: true, Drop: 10}, {Title: "LAG", Right: true},
+		{Title: "CONN", Right: true, Drop: 2}, {Title: "OUTST", Right: true, Drop: 3}, {Title: "LATENCY", Right: true, Drop: 5},
+		{Title: "ZNODES", Right: true, Drop: 7}, {Title: "DATA", Right: true, Drop: 8}, {Title: "VERSION", Drop: 9}, {Title: "UPTIME", Right: true, Drop: 6},
+	}}
+	space := s.leastSpace() >= 0
+	if space {
+		t.Columns = append(t.Columns, cmdutil.Column{Title: freeColumn, Right: true, Drop: 4})
+	}
+	for i := range s.Members {
+		row := s.row(i)
+		if space {
+			row = append(row, s.freeSpace(i))
+		}
+		t.Add(s.tone(i), row...)
+	}
+	if s.Name == "" { // the address is the name
+		t.Columns = append(t.Columns[:1:1], t.Columns[2:]...)
+		t.Columns[0].Title = "SERVER"
+		for i, r := range t.Rows {
+			t.Rows[i] = append(r[:1:1], r[2:]...)
+		}
+	}
+	return t
+}
+
+func (s *Survey) tone(i int) cmdutil.Tone {
+	m := s.Members[i]
+	switch {
+	case m.State == fourletter.Unreachable:
+		return cmdutil.ToneBad
+	case m.State != fourletter.Serving, m.OtherEpoch, m.ReadOnly:
+		return cmdutil.ToneWarn
+	case m.Leader:
+		return cmdutil.ToneLead
+	}
+	return cmdutil.ToneNone
+}
+
+// row is the line of one server; the leader's role has a star.
+func (s *Survey) row(i int) []string {
+	m, t := s.Members[i], s.Targets[i]
+	id, state := "", m.State.String()
+	if s.IDs[i] > 0 {
+		id = strconv.Itoa(s.IDs[i])
+	}
+	if m.State != fourletter.Serving {
+		role := ""
+		if t.Server != nil {
+			role = string(t.Server.Role)
+		}
+		return []string{t.Name, t.Address, id, role, strings.ToUpper(state), "", "", "", "", "", "", "", "", "", ""}
+	}
+	role, lag, data, uptime := m.Role, "", "", ""
+	if m.Leader {
+		role += "*"
+	}
+	if m.LagKnown {
+		lag = strconv.FormatInt(m.Lag, 10)
+	}
+	if m.DataSize != fourletter.Unknown {
+		data = cmdutil.HumanBytes(m.DataSize)
+	}
+	if m.Uptime >= 0 {
+		uptime = cmdutil.HumanAge(m.Uptime)
+	}
+	latency := fmt.Sprintf("%d/%s/%d", m.Latency.Min, strconv.FormatFloat(m.Latency.Avg, 'f', -1, 64), m.Latency.Max)
+	return []string{
+		t.Name, t.Address, id, role, state, m.Zxid.String(), strconv.FormatUint(uint64(m.Zxid.Epoch()), 10), lag,
+		strconv.FormatInt(m.Connections, 10), strconv.FormatInt(m.Outstanding, 10), latency,
+		strconv.FormatInt(m.NodeCount, 10), data, shortVersion(m.Version), uptime,
+	}
+}
+
+// shortVersion removes the commit and the date: "3.8.0-<hash>, built on <date>".
+func shortVersion(v string) string {
+	v, _, _ = strings.Cut(v, ",")
+	if i := strings.LastIndexByte(v, '-'); i > 0 {
+		v = v[:i]
+	}
+	return v
+}
+
+// Leads returns the index of the leader or of the standalone server, -1 if there is none.
+func (s *Survey) Leads() int {
+	if s.Leader < 0 && len(s.Members) == 1 && s.Members[0].Role == fourletter.ModeStandalone {
+		return 0
+	}
+	return s.Leader
+}

@@ -1,0 +1,2 @@
+// Package host has the commands that run one server, or work with its files, on its own host.
+package host

@@ -1,0 +1,161 @@
+package hostrun
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// Options holds the flags of the commands that connect to the hosts of an inventory.
+type Options struct {
+	Env         cmdutil.Environment
+	Command     string // install, uninstall, ...; part of the log file's name
+	Inventories cli.StringSlice
+	Only        cli.StringSlice
+	Parallel    int
+	Timeout     time.Duration
+	AcceptNew   bool
+	OnePassword bool
+	breakLock   bool
+	revert      bool
+	EditsLater  bool // recover: only its plan tells whether the inventory is outdated
+	startEmpty  bool
+	Binary      string          // install and plan: the zkctl to install
+	TakeOver    bool            // install and plan
+	IgnoreData  cli.StringSlice // install and plan
+	Downgrade   bool            // install, plan and upgrade
+	Yes         bool
+	DryRun      bool
+	diff        bool                // install, plan and uninstall
+	SkipAway    bool                // start, stop, restart and reconfig: go on without hosts that cannot be reached
+	SuperUser   install.Credentials // replace
+	Output      cmdutil.Output
+
+	Edit   *inventory.Edit      // install and tls: a change of the inventory that is part of the plan; nil for none
+	Edited *inventory.Inventory // remove, replace and rename: the inventory after the change
+}
+
+func (o *Options) Flags() []cli.Flag {
+	return []cli.Flag{
+		cmdutil.InventoryFlag(&o.Inventories),
+		&cli.StringSliceFlag{Name: "only", Usage: "`NAME` work only on this host; repeatable", Destination: &o.Only},
+		&cli.IntFlag{Name: "parallel", Usage: "`N` work on at most N hosts at once", Value: 10, Destination: &o.Parallel, Action: func(_ *cli.Context, n int) error {
+			if n < 1 {
+				return cmdutil.Usagef("--parallel %d: at least 1", n)
+			}
+			return nil
+		}},
+		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` how long servers may take to serve", Value: 2 * time.Minute, Destination: &o.Timeout, Action: cmdutil.Positive("timeout")},
+		&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
+		&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword},
+		&cli.BoolFlag{Name: "break-lock", Usage: "take the locks on the hosts from another run", Destination: &o.breakLock},
+		revertFlag(&o.revert),
+		o.Output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+	}
+}
+
+func revertFlag(to *bool) cli.Flag {
+	return &cli.BoolFlag{Name: "revert", Usage: "go on although the inventory is outdated", Destination: to}
+}
+
+// OnlyHosts returns the names given with --only. One flag may have several, with commas.
+func (o *Options) OnlyHosts() []string {
+	var names []string
+	for _, value := range o.Only.Value() {
+		for name := range strings.SplitSeq(value, ",") {
+			names = append(names, strings.TrimSpace(name))
+		}
+	}
+	return names
+}
+
+func (o *Options) StartEmptyFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "start-empty", Usage: "start without data; refused if a server has any", Destination: &o.startEmpty}
+}
+
+func (o *Options) DowngradeFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "allow-downgrade", Usage: "replace a newer zkctl on the hosts", Destination: &o.Downgrade}
+}
+
+func (o *Options) YesFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask for confirmation", Destination: &o.Yes}
+}
+
+func (o *Options) DryRunFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show the plan and change nothing", Destination: &o.DryRun}
+}
+
+// UnaskedFlag returns --yes for a command that never asks, so that scripts can give it to every command.
+func UnaskedFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "accepted, but not needed: nothing is asked"}
+}
+
+func (o *Options) DiffFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "diff", Usage: "show each host's changes, and new files in full", Destination: &o.diff}
+}
+
+// ShowPlan prints a plan, in full if --diff was given.
+func (o *Options) ShowPlan(plan install.Plan) error {
+	switch {
+	case o.diff:
+		return printFullPlan(o.Env.Stdout, o.Env.Screen(), plan)
+	case hidesFiles(plan):
+		return printGroups(o.Env.Stdout, o.Env.Screen(), plan, "; --diff shows the new files")
+	}
+	return PrintPlan(o.Env.Stdout, o.Env.Screen(), plan)
+}
+
+func (o *Options) Dialer(c *cmdutil.Console, logger *slog.Logger) *transport.Dialer {
+	home := o.Env.Getenv("HOME")
+	opts := transport.Options{
+		Home: home, AgentSocket: o.Env.Getenv("SSH_AUTH_SOCK"),
+		ConfigFiles: []string{filepath.Join(home, ".ssh", "config"), "/etc/ssh/ssh_config"},
+		Prompter:    c.Prompter(o.OnePassword), AcceptNewHostKeys: o.AcceptNew, Logger: logger,
+	}
+	if u, err := user.Current(); err == nil {
+		opts.LocalUser = u.Username
+	}
+	return transport.NewDialer(opts)
+}
+
+// Owner describes this process in the lock files of the hosts.
+func Owner() install.Owner {
+	o := install.Owner{User: "unknown", PID: os.Getpid()}
+	if u, err := user.Current(); err == nil {
+		o.User = u.Username
+	}
+	if sudo := os.Getenv("SUDO_USER"); sudo != "" && os.Geteuid() == 0 {
+		o.User = sudo
+	}
+	if name, err := os.Hostname(); err == nil {
+		o.Host = name
+	}
+	return o
+}
+
+// ApproveByName is like approve for a change that loses data: the user must type the ensemble's name.
+func (o *Options) ApproveByName(ctx context.Context, s *Session, loss, ensemble string) error {
+	if o.Yes || !s.Console.Interactive() {
+		return o.Approve(ctx, s, loss)
+	}
+	answer, err := s.Console.Ask(ctx, fmt.Sprintf("%s To go ahead, type the ensemble's name (%s): ", loss, ensemble))
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if answer != ensemble {
+		return fmt.Errorf("nothing was changed: %q is not the ensemble's name", answer)
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package hostrun
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install"
+)
+
+// IsDown reports whether an ensemble does not serve. It returns false if a server answers but its whitelist hides its
+// state.
+func IsDown(e fourletter.Ensemble) bool {
+	mute := slices.ContainsFunc(e.Members, func(m fourletter.Member) bool { return m.State == fourletter.Mute })
+	return e.Verdict == fourletter.Down && !mute
+}
+
+// PrintPlan shows the changes, those of servers with equal changes together.
+func PrintPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
+	return printGroups(out, s, plan, "")
+}
+
+// printGroups is PrintPlan with a hint at the end.
+func printGroups(out io.Writer, s cmdutil.Screen, plan install.Plan, hint string) error {
+	if plan.Empty() {
+		_, err := fmt.Fprintln(out, "nothing to do")
+		return err
+	}
+	writeHere(out, s, plan)
+	for _, g := range groupPlan(plan) {
+		g.write(out, s)
+	}
+	for _, st := range plan.Then {
+		fmt.Fprintln(out, "\nwhen all servers serve:")
+		for _, g := range groupPlan(install.Plan{Hosts: st.Hosts}) {
+			g.write(out, s)
+		}
+	}
+	fmt.Fprintf(out, "\n%s%s\n", Changes(plan.Len()), hint)
+	return PrintNotes(out, s, plan.Notes)
+}
+
+// PrintNotes prints the risks of a plan.
+func PrintNotes(out io.Writer, s cmdutil.Screen, notes []string) error {
+	for _, n := range notes {
+		if _, err := fmt.Fprintln(out, s.Paint(cmdutil.ToneWarn, "note: "+n)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// printFullPlan shows the changes host by host, all files as diffs.
+func printFullPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
+	if plan.Empty() {
+		return PrintPlan(out, s, plan)
+	}
+	writeHere(out, s, plan)
+	hosts := slices.Clone(plan.Hosts)
+	for _, st := range plan.Then {
+		hosts = append(hosts, st.Hosts...)
+	}
+	for i, h := range hosts {
+		if i > 0 && i%len(plan.Hosts) == 0 {
+			fmt.Fprintln(out, "\nwhen all servers serve:")
+		}
+		fmt.Fprintf(out, "\n%s\n", s.Paint(cmdutil.ToneLead, h.Host))
+		if len(h.Changes)+len(h.Starts) == 0 {
+			fmt.Fprintln(out, "  nothing to do")
+		}
+		for _, c := range h.Changes {
+			fmt.Fprintf(out, "  %s\n", withServer(c.Server, h, c.What))
+			printDiff(out, s, c.Diff)
+		}
+		for _, st := range h.Starts {
+			fmt.Fprintf(out, "  %s\n", withServer("", h, st.What()))
+		}
+	}
+	fmt.Fprintf(out, "\n%s\n", Changes(plan.Len()))
+	return PrintNotes(out, s, plan.Notes)
+}
+
+// writeHere shows the changes on this machine.
+func writeHere(out io.Writer, s cmdutil.Screen, plan install.Plan) {
+	if len(plan.Here) == 0 {
+		return
+	}
+	fmt.Fprintf(out, "\n%s\n", s.Paint(cmdutil.ToneLead, "this machine"))
+	for _, c := range plan.Here {
+		fmt.Fprintf(out, "  %s\n", c.What)
+		printDiff(out, s, c.Diff)
+	}
+}
+
+// withServer adds the name of the server if the machine has several.
+func withServer(server string, h install.HostPlan, what string) string {
+	if server == "" || len(h.Servers) == 1 {
+		return what
+	}
+	return server + ": " + what
+}
+
+func printDiff(out io.Writer, s cmdutil.Screen, diff string) {
+	for line := range strings.Lines(diff) {
+		t := cmdutil.ToneNone
+		switch line[0] {
+		case '+':
+			t = cmdutil.ToneGood
+		case '-':
+			t = cmdutil.ToneBad
+		}
+		fmt.Fprintf(out, "      %s\n", s.Paint(t, strings.TrimSuffix(line, "\n")))
+	}
+}
+
+// Changes formats a number of changes.
+func Changes(n int) string { return cmdutil.Counted(n, "change") }

@@ -1,0 +1,222 @@
+package hostrun
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/plaintext"
+)
+
+// Report holds the fields that the reports of these commands have in common.
+type Report struct {
+	Ensemble   string `json:"ensemble"`
+	EnsembleID string `json:"ensembleId"`
+	Log        string `json:"log"` // path of the log of this run
+	Error      string `json:"error,omitempty"`
+
+	Unreachable []install.Unreachable `json:"unreachable,omitempty"` // hosts that the run continued without
+	Undoes      []install.Undo        `json:"undoes,omitempty"`      // revisions whose changes the inventory lacks
+}
+
+func (r *Report) common() *Report { return r }
+
+// Run connects to the hosts and calls steps, which fills in report. With -o json and -o yaml it prints the report.
+func (o *Options) Run(ctx context.Context, report interface{ common() *Report }, steps func(*Session) error) (err error) {
+	s, err := o.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	common := report.common()
+	common.Ensemble, common.Log, common.Unreachable = s.Servers()[0].Ensemble, s.logPath, s.Unreachable()
+	common.EnsembleID, common.Undoes = s.EnsembleID(), s.Undone()
+	if !o.EditsLater {
+		o.ShowUndone(s)
+	}
+	err = steps(s)
+	var status cmdutil.ExitError
+	if err != nil && !errors.As(err, &status) {
+		common.Error = err.Error()
+		s.Console.Say("log of this run: %s\n", s.logPath)
+	}
+	if o.Output != cmdutil.OutputTable {
+		err = errors.Join(err, o.Output.Print(o.Env.Stdout, report, nil))
+	}
+	return err
+}
+
+// ShowUndone says, before any plan, whose changes the inventory lacks.
+func (o *Options) ShowUndone(s *Session) {
+	if o.Output != cmdutil.OutputTable || len(s.Undone()) == 0 {
+		return
+	}
+	s.Console.Say("")
+	for _, u := range s.Undone() {
+		fmt.Fprintln(o.Env.Stdout, o.Env.Screen().Paint(cmdutil.ToneWarn, "outdated inventory: "+DescribeUndo(u)))
+		for _, change := range u.Changes {
+			fmt.Fprintf(o.Env.Stdout, "  %s\n", plaintext.Of(change))
+		}
+	}
+}
+
+func DescribeUndo(u install.Undo) string {
+	text := fmt.Sprintf("it would undo revision %d, which %s applied on %s UTC", u.Revision, u.Author, u.Time.UTC().Format(time.DateTime))
+	if u.Command != "" {
+		text += " with " + u.Command
+	}
+	return plaintext.Of(text)
+}
+
+// Session is a connection to the hosts, with the log and the progress output of one command.
+type Session struct {
+	*install.Session
+	env     cmdutil.Environment
+	Console *cmdutil.Console
+	logPath string
+	close   []func() error
+}
+
+// Close closes the connections and the log.
+func (s *Session) Close() error {
+	var errs []error
+	for _, f := range slices.Backward(s.close) {
+		errs = append(errs, f())
+	}
+	return errors.Join(errs...)
+}
+
+// open loads the inventory, opens the log and connects to the hosts.
+func (o *Options) open(ctx context.Context) (_ *Session, err error) {
+	inv, _, err := cmdutil.LoadServers(o.Env, o.Inventories.Value())
+	var unedited *inventory.Inventory
+	if err == nil && o.Edit != nil {
+		unedited = inv
+		inv, err = o.Edit.Load(cmdutil.InventoryOptions(o.Env))
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range inv.Warnings {
+		fmt.Fprintf(o.Env.Stderr, "warning: %s\n", w)
+	}
+	s := &Session{env: o.Env, Console: cmdutil.NewConsole(o.Env, o.Output)}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.Close())
+		}
+	}()
+	s.close = append(s.close, s.Console.Close)
+	logger, err := s.openLog(o.Command)
+	if err != nil {
+		return nil, err
+	}
+	opts := install.Options{
+		Inventory: inv, Only: o.OnlyHosts(), Parallel: o.Parallel, Timeout: o.Timeout, TakeOver: o.TakeOver,
+		StartEmpty: o.startEmpty, IgnoreData: o.IgnoreData.Value(), BreakLock: o.breakLock, SkipUnreachable: o.SkipAway, Owner: Owner(), Logger: logger,
+		Reporter: install.Reporters{s.Console, install.LogReporter{Logger: logger}},
+		Lock:     cmdutil.Invoked(ctx).ChangesHosts(o.Command), Command: cmdutil.Invoked(ctx).String(), Version: o.Env.Build.Version,
+		AllowDowngrade: o.Downgrade, Credentials: o.SuperUser, Edit: o.Edit,
+		Revert: o.revert, Unedited: unedited, Edited: o.Edited,
+	}
+	if o.Binary != "" {
+		if opts.Binary, err = install.OpenBinary(o.Binary); err != nil {
+			return nil, err
+		}
+		s.close = append(s.close, opts.Binary.Close)
+	}
+	dialer := o.Dialer(s.Console, logger)
+	s.close = append(s.close, dialer.Close)
+	opts.Connect = install.Connector{Dialer: dialer, Prompter: s.Console.Prompter(o.OnePassword)}.Connect
+	if s.Session, err = install.Open(ctx, opts); err != nil {
+		return nil, err
+	}
+	s.close = append(s.close, s.Session.Close)
+	return s, nil
+}
+
+// openLog creates the log of this run. Only its owner can read it.
+func (s *Session) openLog(command string) (*slog.Logger, error) {
+	dir := filepath.Join(s.env.Getenv("HOME"), ".zkctl", "log")
+	if state := s.env.Getenv("XDG_STATE_HOME"); filepath.IsAbs(state) {
+		dir = filepath.Join(state, "zkctl", "log")
+	}
+	fail := func(err error) (*slog.Logger, error) {
+		return nil, &problem.Problem{Op: "write the log of this run", Err: err, Do: "set XDG_STATE_HOME to a directory that you may write to"}
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fail(err)
+	}
+	name := fmt.Sprintf("%s-%s.log", time.Now().UTC().Format("20060102T150405.000Z"), command)
+	f, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return fail(err)
+	}
+	s.logPath = f.Name()
+	s.close = append(s.close, f.Close)
+	logger := slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	logger.Info("run", "command", command, "version", s.env.Build.Version, "commit", s.env.Build.Commit)
+	return logger, nil
+}
+
+// Approve asks the user for permission, unless --yes was given. Without a terminal it returns an error.
+func (o *Options) Approve(ctx context.Context, s *Session, question string) error {
+	if o.Yes {
+		return nil
+	}
+	if !s.Console.Interactive() {
+		return &problem.Problem{Op: o.Command, Err: errors.New("nothing was changed: there is no terminal to ask on"), Do: "add --yes to go ahead without asking"}
+	}
+	answer, err := s.Console.Ask(ctx, question+" [y/N] ")
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if a := strings.ToLower(answer); a != "y" && a != "yes" {
+		return errors.New("nothing was changed: the answer was not yes")
+	}
+	return nil
+}
+
+// Incomplete prints for each host what was done and what was not, and returns the error of a run that failed with err.
+func (o *Options) Incomplete(s *Session, result install.Result, err error) error {
+	for _, h := range result.Hosts {
+		s.Console.Say("%s: %d of %d changes done\n", h.Host, len(h.Done), len(h.Done)+len(h.NotDone))
+		if h.Error != "" {
+			s.Console.Say("  failed: %s\n", strings.ReplaceAll(h.Error, "\n", "\n  "))
+		}
+		for _, n := range h.NotDone {
+			s.Console.Say("  not done: %s\n", n)
+		}
+	}
+	return fmt.Errorf("not everything was done; fix this and run the command again:\n%w", err)
+}
+
+// Verify waits until the servers serve, and shows the status of the ensemble.
+func (o *Options) Verify(ctx context.Context, s *Session) (*health.EnsembleReport, error) {
+	ensemble, err := s.settled(ctx)
+	found, showErr := o.showStatus(ctx, s, ensemble)
+	return new(found.Report()), errors.Join(showErr, err)
+}
+
+// showStatus prints the status table of the ensemble, except with -o json and -o yaml.
+func (o *Options) showStatus(ctx context.Context, s *Session, e fourletter.Ensemble) (*health.Survey, error) {
+	found := health.SurveyOf(ctx, s.Servers(), e)
+	found.Flag = cmdutil.InventoryArgs(cmdutil.InventoryPaths(o.Env, o.Inventories.Value()))
+	if o.Output != cmdutil.OutputTable {
+		return found, nil
+	}
+	s.Console.Say("")
+	return found, found.Write(o.Env.Stdout, o.Env.Screen())
+}

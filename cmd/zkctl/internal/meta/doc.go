@@ -1,0 +1,2 @@
+// Package meta has the commands that describe zkctl itself: version, completion and man.
+package meta

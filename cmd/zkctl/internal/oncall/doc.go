@@ -1,0 +1,2 @@
+// Package oncall has the commands that examine, restart, back up and repair a running ensemble.
+package oncall

@@ -1,0 +1,290 @@
+package oncall
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/doctor"
+	"github.com/zkctl/zkctl/pkg/doctor/gather"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// DoctorReport is the output of doctor with -o json and -o yaml.
+type DoctorReport struct {
+	Ensemble string                 `json:"ensemble"` // the inventory's name; "" without one
+	Time     time.Time              `json:"time"`     // when the servers were asked
+	Findings []health.FindingReport `json:"findings"` // the most serious first
+	Notes    []string               `json:"notes"`    // what could not be checked
+}
+
+type doctorOptions struct {
+	hostrun.Options
+	targets   cmdutil.TargetFlags
+	connected *hostConnections // support-bundle: connections to the hosts; else nil
+}
+
+// DoctorCommand returns zkctl doctor.
+func DoctorCommand(env cmdutil.Environment) *cli.Command {
+	o := &doctorOptions{Options: hostrun.Options{Env: env, Command: "doctor"}}
+	return &cli.Command{
+		Name: "doctor", Category: cmdutil.GroupOnCall, Usage: "find out what is wrong, and what to do about it",
+		Description: "It asks the servers, and reads their hosts over SSH: logs, disks, units, files, ports, " +
+			"clocks and certificates. It changes nothing. The hosts need no zkctl, so it also " +
+			"examines Apache ZooKeeper. With --servers it only asks the servers. Without flags it uses " +
+			"hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
+			"Exits 0 without findings, 3 with some, and 4 when the ensemble does not serve.",
+		Flags: append(o.targets.Flags(), o.Output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
+			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword}),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("doctor takes no arguments; name the inventory with -i, or servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
+			}
+			return o.run(c.Context)
+		},
+	}
+}
+
+func (o *doctorOptions) run(ctx context.Context) error {
+	chosen, err := o.targets.Selected(o.Env)
+	if err != nil {
+		return err
+	}
+	facts := o.gather(ctx, chosen)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	findings := doctor.Diagnose(facts)
+	report := reportDoctor(chosen, facts, findings)
+	if err := o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error { return writeDiagnosis(w, o.Env.Screen(), report, len(facts.Servers)) }); err != nil {
+		return err
+	}
+	switch {
+	case len(findings) == 0:
+		return nil
+	case findings[0].Severity == doctor.Critical:
+		return cmdutil.ExitError(cmdutil.ExitNotServing)
+	}
+	return cmdutil.ExitError(cmdutil.ExitDegraded)
+}
+
+func reportDoctor(chosen cmdutil.Selection, facts doctor.Facts, findings []doctor.Finding) DoctorReport {
+	report := DoctorReport{Ensemble: chosen.Ensemble, Time: facts.At.UTC(), Findings: []health.FindingReport{}, Notes: facts.Notes()}
+	for _, f := range findings {
+		report.Findings = append(report.Findings, health.ReportFinding(f))
+	}
+	return report
+}
+
+// gather asks the servers and reads their hosts, all at the same time.
+func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) doctor.Facts {
+	facts := doctor.Facts{At: time.Now(), Network: chosen.Flag, Servers: make([]doctor.Server, len(chosen.Targets))}
+	hosts := make([]*doctor.Host, len(chosen.Targets))
+	var wg sync.WaitGroup
+	var gate doctor.Gate
+	asked := make(chan struct{}) // closed when all servers were asked
+	wg.Go(func() {
+		defer close(asked)
+		cmdutil.Each(chosen.Targets, func(i int, t cmdutil.Target) {
+			facts.Servers[i] = gather.Network(ctx, gather.Target{Name: t.Name, Address: t.Address, TLS: t.TLS}, o.targets.Timeout)
+		})
+	})
+	switch {
+	case chosen.Here != nil:
+		wg.Go(func() { hosts[chosen.Own] = o.readHere(ctx, chosen) })
+	case chosen.Targets[0].Server != nil:
+		facts.Inventory = chosen.Flag
+		wg.Go(func() {
+			gate = o.readHosts(ctx, chosen.Targets, hosts, func(i int, host transport.Host) {
+				<-asked
+				if s := &facts.Servers[i]; s.Status.State == fourletter.Unreachable {
+					if inside, ok := gather.Inside(ctx, host, s.Name, hosts[i]); ok {
+						*s, s.Inside = inside, true
+					}
+				}
+			})
+		})
+	}
+	wg.Wait()
+	facts.Gate = gate
+	for i, t := range chosen.Targets {
+		facts.Servers[i].Host = hosts[i]
+		if h := hosts[i]; h != nil && facts.Servers[i].ID == 0 {
+			facts.Servers[i].ID = h.MyID.Number()
+		}
+		if t.Server != nil {
+			facts.Servers[i].Voter = t.Server.Role == inventory.Participant
+			facts.Servers[i].There = health.SudoThere(t.Server)
+		} else if i == chosen.Own {
+			facts.Servers[i].There = health.SudoHere()
+		} else {
+			facts.Servers[i].There = doctor.ShellOn(t.Address, health.SudoHere())
+		}
+	}
+	facts.CountVoters()
+	if facts.Busy() {
+		o.askAgain(ctx, chosen.Targets, &facts)
+	}
+	return facts
+}
+
+// askAgain asks all servers for their status a second time, after a second.
+func (o *doctorOptions) askAgain(ctx context.Context, targets []cmdutil.Target, facts *doctor.Facts) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(time.Second):
+	}
+	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
+		s := &facts.Servers[i]
+		if s.Inside { // its address here was that of a forwarder
+			return
+		}
+		before := s.Status
+		s.Before, s.Status = &before, t.Client(o.targets.Timeout).Status(ctx, t.Address)
+	})
+}
+
+// readHere reads the files on this host, with the rights of the user.
+func (o *doctorOptions) readHere(ctx context.Context, chosen cmdutil.Selection) *doctor.Host {
+	binary, err1 := os.Executable()
+	file, err2 := filepath.Abs(chosen.Here.File)
+	if err := cmp.Or(err1, err2); err != nil {
+		return gather.Unread(err)
+	}
+	return gather.Host(ctx, transport.Local(chosen.Targets[chosen.Own].Name, nil), gather.Place{Config: file, Binary: binary, ID: int(chosen.Here.MyID)})
+}
+
+// readHosts reads the hosts of an inventory, each over one connection. It calls then for each server whose host was read.
+// It returns what the gate says about the inventory.
+func (o *doctorOptions) readHosts(ctx context.Context, targets []cmdutil.Target, hosts []*doctor.Host, then func(int, transport.Host)) doctor.Gate {
+	connections := make(map[string]transport.Host)
+	if c := o.connected; c != nil {
+		c.read(ctx, targets, hosts, then)
+		for i := 0; c.readers != nil && i < len(c.servers); i++ {
+			connections[c.servers[i].Machine()] = c.hosts[i]
+		}
+		return judgeInventory(ctx, targets[0].Inventory, connections)
+	}
+	var servers []inventory.Server
+	for _, t := range targets {
+		servers = append(servers, *t.Server)
+	}
+	console := cmdutil.NewConsole(o.Env, o.Output)
+	defer console.Close()
+	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
+	defer dialer.Close()
+	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	defer func() {
+		for _, host := range connections {
+			_ = host.Close() // nothing was changed
+		}
+	}()
+	for _, group := range byMachine(servers) {
+		wg.Go(func() {
+			name := servers[group[0]].Name
+			connected := console.During(install.PhaseConnect, name, "connect")
+			host, err := connect(ctx, servers[group[0]], name)
+			connected()
+			if err == nil {
+				mu.Lock()
+				connections[servers[group[0]].Machine()] = host
+				mu.Unlock()
+			}
+			for _, i := range group {
+				if err != nil {
+					hosts[i] = gather.Unread(err)
+					continue
+				}
+				examined := console.During(install.PhasePreflight, servers[i].Name, "examine the host")
+				if hosts[i] = gather.Host(ctx, host, gather.PlaceOf(servers[i], servers)); hosts[i].Err == nil {
+					then(i, host)
+				}
+				examined()
+			}
+		})
+	}
+	wg.Wait()
+	return judgeInventory(ctx, targets[0].Inventory, connections)
+}
+
+// writeDiagnosis prints the findings in at most 80 columns. Commands have lines of their own, and are never broken.
+func writeDiagnosis(w io.Writer, to cmdutil.Screen, r DoctorReport, servers int) error {
+	name := "ensemble"
+	if r.Ensemble != "" {
+		name = "ensemble " + r.Ensemble
+	}
+	for _, f := range r.Findings {
+		tone := cmdutil.ToneBad
+		if f.Severity == string(doctor.Warning) {
+			tone = cmdutil.ToneWarn
+		}
+		fmt.Fprintln(w, to.Paint(tone, fmt.Sprintf("%s: %s (%s)", cmp.Or(f.On, name), f.Code, f.Severity)))
+		WriteParagraph(w, "", f.What)
+		if f.Since != nil {
+			WriteParagraph(w, "since: ", fmt.Sprintf("%s UTC (%s ago)", f.Since.Format(time.DateTime), cmdutil.HumanAge(max(r.Time.Sub(*f.Since), 0))))
+		}
+		WriteParagraph(w, "why it matters: ", f.Why)
+		WriteParagraph(w, "try: ", f.Advice)
+		for _, c := range f.Commands {
+			fmt.Fprintf(w, "    %s\n", c)
+		}
+		fmt.Fprintln(w)
+	}
+	for _, note := range r.Notes {
+		WriteParagraph(w, "note: ", note)
+	}
+	if len(r.Findings) == 0 {
+		_, err := fmt.Fprintf(w, "%s: %s, %s examined\n", name, to.Paint(cmdutil.ToneGood, "no findings"), plural(servers, "server"))
+		return err
+	}
+	_, err := fmt.Fprintf(w, "%s: %s\n", name, plural(len(r.Findings), "finding"))
+	return err
+}
+
+func plural(n int, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return fmt.Sprintf("%d %ss", n, what)
+}
+
+// WriteParagraph prints a text with an indent of two, in lines of at most 80 columns.
+func WriteParagraph(w io.Writer, label, text string) {
+	if text == "" {
+		return
+	}
+	const width = 78
+	line := label
+	for i, word := range quote.Fields(text) {
+		if i > 0 && len(line)+1+len(word) > width {
+			fmt.Fprintf(w, "  %s\n", line)
+			line = "  " + word
+			continue
+		}
+		if i > 0 {
+			line += " "
+		}
+		line += word
+	}
+	fmt.Fprintf(w, "  %s\n", line)
+}

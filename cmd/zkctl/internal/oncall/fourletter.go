@@ -1,0 +1,157 @@
+package oncall
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// WordReport is one server's answer, an element of the list that 4lw prints with
+// -o json and -o yaml.
+type WordReport struct {
+	Name    string  `json:"name"`             // as the inventory calls it, else the address
+	Address string  `json:"address"`          // host:port that was asked
+	Answer  *string `json:"answer,omitempty"` // as the server wrote it
+	Error   *string `json:"error,omitempty"`  // why there is no answer
+}
+
+type wordOptions struct {
+	env     cmdutil.Environment
+	targets cmdutil.TargetFlags
+	output  cmdutil.Output
+	config  string // zoo.cfg of the server to ask on this host
+}
+
+// WordCommand returns zkctl 4lw.
+func WordCommand(env cmdutil.Environment) *cli.Command {
+	o := &wordOptions{env: env}
+	return &cli.Command{
+		Name: "4lw", Category: cmdutil.GroupOnCall, Usage: "send a four-letter word to servers and print the answers", ArgsUsage: "WORD",
+		Description: "Words: " + strings.Join(sendable(), " ") + "\n\n" +
+			"With several servers, each answer follows a line \"== NAME (HOST:PORT)\". " +
+			"Exits 1 when a server did not answer.",
+		Flags: append(o.targets.Flags(), o.output.Flag("text", cmdutil.OutputJSON, cmdutil.OutputYAML),
+			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` ask the server with this zoo.cfg on this host", Destination: &o.config, TakesFile: true}),
+		BashComplete: cmdutil.CompleteWords(sendable()),
+		Action: func(c *cli.Context) error {
+			word, err := parseWord(c.Args().Slice())
+			if err != nil {
+				return err
+			}
+			return o.run(c.Context, word)
+		},
+	}
+}
+
+// sendable returns the words that need no argument: all but stmk, which needs a mask.
+func sendable() []string {
+	var out []string
+	for _, w := range fourletter.Words() {
+		if w != fourletter.Stmk {
+			out = append(out, w)
+		}
+	}
+	return append(out, fourletter.Busy)
+}
+
+func parseWord(args []string) (string, error) {
+	words := sendable()
+	switch {
+	case len(args) == 0:
+		return "", cmdutil.Usagef("which word? one of %s", strings.Join(words, ", "))
+	case len(args) > 1:
+		return "", cmdutil.Usagef("one word at a time; %q is too many", strings.Join(args[1:], " "))
+	case slices.Contains(words, args[0]):
+		return args[0], nil
+	case args[0] == fourletter.Stmk:
+		return "", cmdutil.Usagef("stmk sets a trace mask, which zkctl does not offer")
+	}
+	if s := cmdutil.Nearest(args[0], words); s != "" {
+		return "", cmdutil.Usagef("no word %q; did you mean %q?", args[0], s)
+	}
+	return "", cmdutil.Usagef("no word %q; one of %s", args[0], strings.Join(words, ", "))
+}
+
+func (o *wordOptions) run(ctx context.Context, word string) error {
+	targets, err := o.findTargets()
+	if err != nil {
+		return err
+	}
+	answers, errs := o.ask(ctx, word, targets)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	reports := make([]WordReport, len(targets))
+	for i, t := range targets {
+		reports[i] = WordReport{Name: t.Name, Address: t.Address}
+		if errs[i] != nil {
+			reports[i].Error = new(errs[i].Error())
+		} else {
+			reports[i].Answer = &answers[i]
+		}
+	}
+	err = o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writeAnswers(w, targets, reports) })
+	return errors.Join(err, errors.Join(errs...))
+}
+
+// findTargets returns the servers to ask.
+func (o *wordOptions) findTargets() ([]cmdutil.Target, error) {
+	if o.config == "" {
+		_, targets, err := o.targets.Targets(o.env)
+		return targets, err
+	}
+	if o.targets.Servers.Value() != nil || o.targets.Inventories.Value() != nil {
+		return nil, cmdutil.Usagef("--config asks one server on this host: leave out --servers and -i")
+	}
+	cfg, _, err := config.Load(o.config)
+	if err != nil {
+		return nil, cmdutil.UnreadConfig(err, "fix "+o.config)
+	}
+	if err := cmdutil.FindClientPort(cfg); err != nil {
+		return nil, cmdutil.Faulty("find the port for clients", err)
+	}
+	t, err := o.targets.TLS.Local(cfg)
+	return []cmdutil.Target{t}, err
+}
+
+// ask asks all targets in parallel; answers and errs are in their order.
+func (o *wordOptions) ask(ctx context.Context, word string, targets []cmdutil.Target) (answers []string, errs []error) {
+	answers, errs = make([]string, len(targets)), make([]error, len(targets))
+	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
+		answer, err := t.Client(o.targets.Timeout).Ask(ctx, t.Address, word)
+		answers[i], errs[i] = string(answer), t.Explain(word, err)
+	})
+	return answers, errs
+}
+
+// writeAnswers prints the answers. With several servers each has a heading. The caller
+// prints the errors.
+func writeAnswers(w io.Writer, targets []cmdutil.Target, reports []WordReport) error {
+	for i, r := range reports {
+		if len(reports) > 1 {
+			if i > 0 {
+				fmt.Fprintln(w)
+			}
+			fmt.Fprintf(w, "== %s\n", targets[i].Title())
+		}
+		switch {
+		case r.Answer == nil && len(reports) > 1:
+			fmt.Fprintln(w, "(no answer)")
+		case r.Answer != nil:
+			io.WriteString(w, *r.Answer)
+			if !strings.HasSuffix(*r.Answer, "\n") { // ruok and isro
+				fmt.Fprintln(w)
+			}
+		}
+	}
+	return nil
+}

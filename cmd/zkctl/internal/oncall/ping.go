@@ -1,0 +1,180 @@
+package oncall
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/proto"
+)
+
+// PingReport is one server, an element of the list that ping prints with -o json and -o yaml. All times are in ms.
+type PingReport struct {
+	Server  string                `json:"server"`
+	Address string                `json:"address"`
+	Error   *string               `json:"error"` // why there are no times
+	Role    string                `json:"role,omitempty"`
+	Connect *float64              `json:"connect_ms"` // TCP and TLS
+	Session *float64              `json:"session_ms"` // to open a session, which is a write
+	Network *cmdutil.LatencyTimes `json:"network"`    // of empty requests
+	Read    *cmdutil.LatencyTimes `json:"read"`
+	Write   *cmdutil.LatencyTimes `json:"write"`
+	// Fsync is the server's own average for a sync of its log since its start; null if it does not tell.
+	Fsync *float64 `json:"fsync_avg_ms"`
+}
+
+type pingOptions struct {
+	env     cmdutil.Environment
+	targets cmdutil.TargetFlags
+	output  cmdutil.Output
+	count   int
+	path    string
+	auth    cmdutil.AuthFlags
+}
+
+// PingCommand returns zkctl ping.
+func PingCommand(env cmdutil.Environment) *cli.Command {
+	o := &pingOptions{env: env}
+	return &cli.Command{
+		Name: "ping", Category: cmdutil.GroupOnCall, Usage: "write and read through each server, and show where the time goes",
+		Description: "Creates an ephemeral znode through each server, reads and writes it, and shows the median and slow requests. " +
+			"NETWORK is the time of an empty request. A write takes longer than a read by the time of the leader, the quorum and their disks. " +
+			"FSYNC is each server's own average for its disk.\n\n" +
+			"The znode is created below --path, where the client needs the permission to create.\n\n" +
+			"Exits 3 when a server failed, and 1 when all did.",
+		Flags: append(o.targets.Flags(), o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			&cli.IntFlag{Name: "count", Usage: "`N` requests of each kind", Value: 50, Destination: &o.count, Action: cmdutil.InRange("count", 1, 100000)},
+			&cli.StringFlag{Name: "path", Usage: "`ZNODE` create the znode below this one", Value: "/", Destination: &o.path},
+			o.auth.AuthFlag()),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("ping takes no argument; name servers with --servers %s", cmdutil.ShellWords([]string{strings.Join(c.Args().Slice(), ",")}))
+			}
+			if o.path == "" {
+				return cmdutil.Usagef("--path is empty; / is the default")
+			}
+			if err := checkPath("--path", o.path); err != nil {
+				return err
+			}
+			return o.run(c.Context)
+		},
+	}
+}
+
+func (o *pingOptions) run(ctx context.Context) error {
+	credentials, err := o.auth.Credentials()
+	if err != nil {
+		return err
+	}
+	_, targets, err := o.targets.Targets(o.env)
+	if err != nil {
+		return err
+	}
+	reports, errs := make([]PingReport, len(targets)), make([]error, len(targets))
+	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
+		p := install.Ping{TLS: t.TLS, Credentials: credentials, Parent: o.targets.Whole(o.path), Count: o.count, Timeout: o.targets.Timeout}
+		times, err := p.Run(ctx, t.Address)
+		reports[i] = PingReport{Server: t.Name, Address: t.Address}
+		if err != nil {
+			errs[i] = o.explainPing(ctx, t, err)
+			reports[i].Error = new(errs[i].Error())
+			return
+		}
+		reports[i].fill(times)
+		reports[i].Role, reports[i].Fsync = askDisk(ctx, t, o.targets.Timeout)
+	})
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	failed := errors.Join(errs...)
+	if !slices.Contains(errs, nil) {
+		return failed
+	}
+	if err := o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writePings(w, o.env.Screen(), reports) }); err != nil {
+		return err
+	}
+	if failed == nil {
+		return nil
+	}
+	cmdutil.PrintError(o.env.Stderr, failed)
+	return cmdutil.ExitError(cmdutil.ExitDegraded)
+}
+
+// explainPing adds what to do. If the server does not serve, its answer to srvr says why.
+func (o *pingOptions) explainPing(ctx context.Context, t cmdutil.Target, err error) error {
+	do := "look at the log of the server"
+	var code proto.Code
+	switch {
+	case errors.Is(err, proto.ErrNoAuth), errors.Is(err, proto.ErrNoNode):
+		do = "name a znode below which the client may create others with --path, or credentials with --auth-file"
+	case errors.Is(err, proto.ErrAuthFailed):
+		do = "check the credentials in the file given with --auth-file"
+	case !errors.As(err, &code):
+		if _, reason := t.Client(o.targets.Timeout).Ask(ctx, t.Address, fourletter.Srvr); reason != nil && !errors.Is(reason, fourletter.ErrNotWhitelisted) {
+			return reason
+		}
+	}
+	return &problem.Problem{Op: "ping", On: t.Title(), Err: err, Do: do}
+}
+
+// askDisk returns the role of a server and its average time for a sync, if it tells them.
+func askDisk(ctx context.Context, t cmdutil.Target, timeout time.Duration) (role string, fsync *float64) {
+	text, err := t.Client(timeout).Ask(ctx, t.Address, fourletter.Mntr)
+	if err != nil {
+		return "", nil
+	}
+	mntr, err := fourletter.ParseMntr(text)
+	if err != nil {
+		return "", nil
+	}
+	role, _ = mntr.Get("server_state")
+	n, _ := mntr.Float("cnt_fsynctime")
+	if ms, ok := mntr.Float("avg_fsynctime"); ok && n > 0 {
+		fsync = &ms
+	}
+	return role, fsync
+}
+
+func (r *PingReport) fill(t install.PingTimes) {
+	times := func(t install.Times) *cmdutil.LatencyTimes {
+		at := func(p float64) float64 { return cmdutil.Milliseconds(t.Percentile(p)) }
+		return &cmdutil.LatencyTimes{P50: at(50), P90: at(90), P99: at(99), Max: at(100)}
+	}
+	r.Connect, r.Session = new(cmdutil.Milliseconds(t.Connect)), new(cmdutil.Milliseconds(t.Session))
+	r.Network, r.Read, r.Write = times(t.Network), times(t.Reads), times(t.Writes)
+}
+
+// writePings prints a line for each server that answered. The caller prints the errors.
+func writePings(w io.Writer, to cmdutil.Screen, reports []PingReport) error {
+	t := &cmdutil.Table{Columns: []cmdutil.Column{
+		{Title: "SERVER"}, {Title: "ROLE", Drop: 3}, {Title: "CONNECT", Right: true, Drop: 2}, {Title: "SESSION", Right: true, Drop: 1}, {Title: "NETWORK", Right: true},
+		{Title: "READ", Right: true}, {Title: "WRITE", Right: true}, {Title: "P90", Right: true}, {Title: "P99", Right: true}, {Title: "FSYNC", Right: true},
+	}}
+	for _, r := range reports {
+		if r.Error != nil {
+			t.Add(cmdutil.ToneBad, r.Server, "", "", "", "", "", "FAILED", "", "", "")
+			continue
+		}
+		fsync := ""
+		if r.Fsync != nil {
+			fsync = cmdutil.ShortMS(*r.Fsync)
+		}
+		t.Add(cmdutil.ToneNone, r.Server, cmdutil.PlainText(r.Role), cmdutil.ShortMS(*r.Connect), cmdutil.ShortMS(*r.Session), cmdutil.ShortMS(r.Network.P50), cmdutil.ShortMS(r.Read.P50),
+			cmdutil.ShortMS(r.Write.P50), cmdutil.ShortMS(r.Write.P90), cmdutil.ShortMS(r.Write.P99), fsync)
+	}
+	if _, err := t.Write(w, to); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(w, "(ms; NETWORK, READ and WRITE are medians, P90 and P99 are of the writes)")
+	return err
+}

@@ -1,0 +1,171 @@
+package oncall
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// HostPurge is one server's part of a purge with -i, an element of the list that
+// -o json and -o yaml print.
+type HostPurge struct {
+	Name  string       `json:"name"`  // as the inventory calls the host
+	Error *string      `json:"error"` // why the purge failed, wholly or in part; null when it did not
+	Purge *PurgeReport `json:"purge"` // null when the host gave no answer
+
+	err error
+}
+
+// onHosts runs zkctl purge on each host of the inventory. It continues when a host fails.
+func (o *purgeOptions) onHosts(ctx context.Context) error {
+	inv, servers, err := cmdutil.LoadServers(o.env, o.inventories.Value())
+	if err != nil {
+		return err
+	}
+	h := hostrun.Options{Env: o.env, AcceptNew: o.acceptNew}
+	console := cmdutil.NewConsole(o.env, o.output)
+	defer console.Close()
+	dialer := h.Dialer(console, slog.New(slog.DiscardHandler))
+	defer dialer.Close()
+	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(false)}.Connect
+	o.run = install.NewRun(hostrun.Owner(), o.env.Build.Version, cmdutil.Invoked(ctx).String())
+	results := make([]HostPurge, len(servers))
+	opts := install.Options{Inventory: inv, Owner: hostrun.Owner(), Revert: o.revert,
+		Connect: func(ctx context.Context, v inventory.Server, _ string) (transport.Host, error) {
+			defer console.During(install.PhaseConnect, v.Name, "connect")()
+			return connect(ctx, v, v.Name)
+		}}
+	err = install.EachServer(ctx, opts, func(ctx context.Context, v inventory.Server, host transport.Host, err error) {
+		r := HostPurge{Name: v.Name, err: err}
+		if err == nil {
+			defer console.During(install.PhaseApply, v.Name, "purge")()
+			r.Purge, r.err = o.onHost(ctx, host, v)
+		}
+		if r.err != nil {
+			r.Error = new(r.err.Error())
+		}
+		results[slices.IndexFunc(servers, func(o inventory.Server) bool { return o.Name == v.Name })] = r
+	})
+	if err != nil {
+		return err
+	}
+	console.Say("")
+	errs := []error{o.output.Print(o.env.Stdout, results, func(w io.Writer) error { return writeHostPurges(w, o.env.Screen(), results) })}
+	for _, r := range results {
+		errs = append(errs, r.err)
+	}
+	return errors.Join(errs...)
+}
+
+// byMachine groups the indexes of servers that share a machine.
+func byMachine(servers []inventory.Server) [][]int {
+	var groups [][]int
+	at := map[string]int{}
+	for i, s := range servers {
+		g, ok := at[s.Machine()]
+		if !ok {
+			g = len(groups)
+			at[s.Machine()] = g
+			groups = append(groups, nil)
+		}
+		groups[g] = append(groups[g], i)
+	}
+	return groups
+}
+
+// onHost runs zkctl purge on the host.
+func (o *purgeOptions) onHost(ctx context.Context, host transport.Host, s inventory.Server) (*PurgeReport, error) {
+	keep := cmp.Or(o.keep, s.Purge.Keep)
+	argv := []string{s.Paths.Binary, "purge", "--config", s.ConfigFile(), "--keep", strconv.Itoa(keep), "--output", string(cmdutil.OutputJSON)}
+	argv = append(argv, o.given...)
+	if o.dryRun {
+		argv = append(argv, "--dry-run")
+	}
+	result, err := host.Run(ctx, transport.Command{Argv: argv, Env: map[string]string{install.RunOf: o.run.Environment()}})
+	report := new(PurgeReport)
+	if e := json.Unmarshal(result.Stdout, report); e != nil {
+		report = nil
+		if err == nil {
+			err = fmt.Errorf("unexpected output of %s purge: %w", s.Paths.Binary, e)
+		}
+	}
+	return report, remoteProblem(s, err)
+}
+
+// remoteProblem converts the error output of zkctl on a host into an error.
+func remoteProblem(s inventory.Server, err error) error {
+	var exit *transport.ExitError
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, fs.ErrNotExist), errors.As(err, &exit) && exit.Code == 127:
+		return &problem.Problem{Op: "purge", On: s.Name, Err: fmt.Errorf("there is no %s", s.Paths.Binary), Do: "zkctl install puts it there; see zkctl plan"}
+	case exit == nil:
+		return &problem.Problem{Op: "purge", On: s.Name, Err: err}
+	}
+	said, do := parseError(string(exit.Stderr))
+	if said == "" {
+		return &problem.Problem{Op: "purge", On: s.Name, Err: err}
+	}
+	return &problem.Problem{Op: "purge", On: s.Name, Err: errors.New(said), Do: do}
+}
+
+// parseError parses the output of PrintError.
+func parseError(text string) (said, do string) {
+	var lines []string
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		switch try, ok := strings.CutPrefix(line, "try: "); {
+		case ok && do == "":
+			do = try
+		case !ok && line != "":
+			lines = append(lines, strings.TrimPrefix(strings.TrimPrefix(line, "zkctl: "), "purge: "))
+		}
+	}
+	return strings.Join(lines, "; "), do
+}
+
+// writeHostPurges prints one line per host. The caller prints the errors.
+func writeHostPurges(w io.Writer, to cmdutil.Screen, results []HostPurge) error {
+	t := &cmdutil.Table{Columns: []cmdutil.Column{
+		{Title: "HOST"}, {Title: "RESULT"}, {Title: "FILES", Right: true}, {Title: "FREED", Right: true}, {Title: "SKIPPED", Right: true}, {Title: "BROKEN", Right: true}, {Title: "DATA DIR", Drop: 1},
+	}}
+	for _, r := range results {
+		if r.Purge == nil {
+			t.Add(cmdutil.ToneBad, r.Name, "FAILED", "", "", "", "", "")
+			continue
+		}
+		p := r.Purge
+		result, tone := "purged", cmdutil.ToneNone
+		histories, freed := p.freed()
+		switch {
+		case r.err != nil:
+			result, tone = "FAILED IN PART", cmdutil.ToneBad
+		case p.Nothing != "" && histories == 0:
+			result = "nothing to purge"
+		case p.DryRun:
+			result = "would purge"
+		}
+		if len(p.Broken) > 0 && tone == cmdutil.ToneNone {
+			tone = cmdutil.ToneWarn
+		}
+		t.Add(tone, r.Name, result, strconv.Itoa(len(p.Removed)), cmdutil.HumanBytes(p.Bytes+freed), strconv.Itoa(len(p.Skipped)), strconv.Itoa(len(p.Broken)), p.DataDir)
+	}
+	_, err := t.Write(w, to)
+	return err
+}

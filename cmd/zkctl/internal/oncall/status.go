@@ -1,0 +1,73 @@
+package oncall
+
+import (
+	"context"
+	"io"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/internal/quote"
+)
+
+type statusOptions struct {
+	env     cmdutil.Environment
+	targets cmdutil.TargetFlags
+	output  cmdutil.Output
+	wide    bool
+	watch   watchInterval
+}
+
+// verdictStatuses explains the exit statuses of status and leader.
+const verdictStatuses = "Exits 0 when the ensemble is healthy, 3 when it serves but something is wrong, 4 when it does not serve"
+
+// StatusCommand returns zkctl status.
+func StatusCommand(env cmdutil.Environment) *cli.Command {
+	o := &statusOptions{env: env}
+	return &cli.Command{
+		Name: "status", Category: cmdutil.GroupOnCall, Usage: "show every server, and whether the ensemble is healthy",
+		Description: verdictStatuses + ". Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.",
+		Flags: append(o.targets.Flags(), o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			&cli.BoolFlag{Name: "wide", Usage: "show all columns, on a narrow terminal too", Destination: &o.wide},
+			&cli.GenericFlag{Name: "watch", Aliases: []string{"w"}, Value: &o.watch, Usage: "`INTERVAL` repeat every INTERVAL, or every 2s without one"}),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("status takes no arguments; name servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
+			}
+			return o.run(c.Context)
+		},
+	}
+}
+
+func (o *statusOptions) run(ctx context.Context) error {
+	chosen, err := o.targets.Selected(o.env)
+	if err != nil {
+		return err
+	}
+	survey := func(ctx context.Context) *health.Survey {
+		s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
+		s.Flag = chosen.Flag
+		return s
+	}
+	if o.watch > 0 {
+		return o.repeat(ctx, survey)
+	}
+	s := survey(ctx)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err := o.output.Print(o.env.Stdout, s.Report(), func(w io.Writer) error { return s.Write(w, o.screen()) }); err != nil {
+		return err
+	}
+	return s.Exit()
+}
+
+func (o *statusOptions) screen() cmdutil.Screen {
+	s := o.env.Screen()
+	if o.wide {
+		s.Width = 0
+	}
+	return s
+}

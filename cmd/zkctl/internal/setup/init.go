@@ -1,0 +1,55 @@
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// InitCommand returns zkctl init.
+func InitCommand(env cmdutil.Environment) *cli.Command {
+	var file string
+	return &cli.Command{
+		Name: "init", Category: cmdutil.GroupSetup, Usage: "write a commented example inventory", ArgsUsage: "[ADDRESS ...]",
+		Flags: []cli.Flag{&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "`FILE` write to this new file (default standard output)", Destination: &file, TakesFile: true}},
+		Action: func(c *cli.Context) error {
+			var text bytes.Buffer
+			addresses := strings.FieldsFunc(strings.Join(c.Args().Slice(), ","), func(r rune) bool { return r == ',' })
+			if err := inventory.Example(&text, addresses...); err != nil {
+				return cmdutil.UsageError{Err: err}
+			}
+			if file == "" {
+				_, err := env.Stdout.Write(text.Bytes())
+				return err
+			}
+			return writeNew(env, file, text.Bytes())
+		},
+	}
+}
+
+// writeNew writes a file that must not be there yet.
+func writeNew(env cmdutil.Environment, file string, text []byte) error {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		return &problem.Problem{Op: "write " + file, Err: errors.New("the file exists"), Do: "name another file, or remove that one"}
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(env.Stderr, "wrote %s; edit it, then: zkctl install -i %s\n", file, quote.Word(file))
+	return err
+}

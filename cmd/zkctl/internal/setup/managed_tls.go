@@ -1,0 +1,226 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// TLSCommand returns zkctl tls.
+func TLSCommand(env cmdutil.Environment) *cli.Command {
+	return &cli.Command{
+		Name: "tls", Category: cmdutil.GroupSetup, Usage: "switch TLS on, and renew its certificates",
+		Subcommands: []*cli.Command{tlsSwitch(env, true), tlsSwitch(env, false), tlsRotate(env), tlsStatus(env)},
+	}
+}
+
+// tlsSwitch returns the commands tls enable and tls disable. They change tls.managed in the inventory and install it.
+func tlsSwitch(env cmdutil.Environment, on bool) *cli.Command {
+	o := &installOptions{Options: hostrun.Options{Env: env, Command: "tls-disable"}}
+	c := &cli.Command{
+		Name: "disable", Usage: "go back to connections without TLS, without an outage",
+		Description: "This sets tls.managed: false in the inventory and installs it. The servers restart one after another, three times.\n\n" +
+			"The port for clients with TLS closes: move the clients first.",
+	}
+	if on {
+		o.Command = "tls-enable"
+		c.Name, c.Usage = "enable", "create certificates and switch TLS on, without an outage"
+		c.Description = "This sets tls.managed: true in the inventory and installs it. zkctl creates a certificate authority on this machine, " +
+			"beside the inventory. Each host creates its own key, which never leaves it.\n\n" +
+			"The servers restart one after another, three times: first they accept TLS, then they connect with it, and then they refuse other servers without it. " +
+			"Clients get a port with TLS. The port without it stays open until ports.secureOnly is set.\n\n" +
+			"If the command is interrupted, run it again, or zkctl install."
+	}
+	other := []string{"only", "take-over", "ignore-data", "start-empty"} // they are for other uses of install
+	c.Flags = append(slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(other, f.Names()[0]) }), o.YesFlag(), o.DryRunFlag())
+	c.Action = func(c *cli.Context) error {
+		if c.Args().Present() {
+			return cmdutil.Usagef("tls %s takes no argument; name the inventory with -i", c.Command.Name)
+		}
+		if err := o.switchTLS(on); err != nil {
+			return err
+		}
+		return o.run(c.Context)
+	}
+	return c
+}
+
+// switchTLS plans the change of the inventory, unless it was made already.
+func (o *installOptions) switchTLS(on bool) error {
+	paths := cmdutil.InventoryPaths(o.Env, o.Inventories.Value())
+	_, servers, err := cmdutil.LoadServers(o.Env, paths)
+	if err != nil || servers[0].TLS.IsManaged() == on {
+		return err
+	}
+	if at := slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Ports.OnlySecure() }); at >= 0 && !on {
+		return &problem.Problem{Op: "switch TLS off for", On: servers[at].Name, Err: errors.New("its clients can only use TLS"),
+			Do: "remove ports.secureOnly, run zkctl install, and move the clients to the port without TLS first"}
+	}
+	if o.Edit, err = inventory.EditManagedTLS(paths, on); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	after, err := o.Edit.Load(cmdutil.InventoryOptions(o.Env))
+	if err != nil {
+		return fmt.Errorf("nothing was changed: with tls.managed: %t, the inventory would not be valid:\n%w", on, err)
+	}
+	if servers, err = after.Resolve(nil); err != nil {
+		return err
+	}
+	if servers[0].TLS.IsManaged() != on {
+		return fmt.Errorf("nothing was changed: another file of the inventory overrides tls.managed; change it there by hand, and run zkctl install")
+	}
+	for _, v := range servers {
+		if _, set := v.Config.Get("ssl.keyStore.location"); v.Ports.SecureClient != 0 && !set {
+			return &problem.Problem{Op: "switch TLS off for", On: v.Name, Err: errors.New("the inventory sets a port for clients with TLS"), Do: "remove ports.secureClient as well"}
+		}
+	}
+	return nil
+}
+
+// tlsNotes returns what a plan that switches managed TLS means for clients.
+func tlsNotes(servers []inventory.Server, plan install.Plan) []string {
+	v := servers[0]
+	switch {
+	case len(plan.Then) == 0 && len(plan.Here) == 0:
+		return nil
+	case !v.TLS.IsManaged():
+		return []string{"the port for clients with TLS closes: move them to the port without TLS first"}
+	case v.Ports.OnlySecure():
+		return []string{fmt.Sprintf("clients need TLS, port %d and the file %s", v.Ports.SecureClient, v.TLS.CA)}
+	}
+	return []string{fmt.Sprintf("clients can use TLS on port %d with the file %s; port %d without TLS stays open until you set ports.secureOnly",
+		v.Ports.SecureClient, v.TLS.CA, v.Ports.Client)}
+}
+
+// RotateReport is the output of tls rotate with -o json and yaml.
+type RotateReport struct {
+	hostrun.Report
+	Plan    install.Plan    `json:"plan"`
+	Changed bool            `json:"changed"`
+	Result  *install.Result `json:"result,omitempty"` // absent if the plan was not carried out
+}
+
+func tlsRotate(env cmdutil.Environment) *cli.Command {
+	o := &hostrun.Options{Env: env, Command: "tls-rotate"}
+	due := false
+	return &cli.Command{
+		Name: "rotate", Usage: "create new keys and certificates; no server restarts",
+		Description: "Each host creates a new key, and the server uses it within seconds. With --due, only certificates with less " +
+			"than a third of their life left are renewed, so that the command can run every week from cron. zkctl install renews them too.",
+		Flags: append(o.Flags(), o.YesFlag(), o.DryRunFlag(),
+			&cli.BoolFlag{Name: "due", Usage: "renew only certificates that expire soon", Destination: &due}),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("tls rotate takes no argument; name the inventory with -i")
+			}
+			report := &RotateReport{}
+			return o.Run(c.Context, report, func(s *hostrun.Session) error { return rotate(c.Context, o, s, report, due) })
+		},
+	}
+}
+
+func rotate(ctx context.Context, o *hostrun.Options, s *hostrun.Session, report *RotateReport, due bool) (err error) {
+	if report.Plan, err = s.PlanCertificates(ctx, due); err != nil {
+		return fmt.Errorf("nothing was changed:\n%w", err)
+	}
+	if o.Output == cmdutil.OutputTable {
+		if err := o.ShowPlan(report.Plan); err != nil {
+			return err
+		}
+	}
+	if o.DryRun || report.Plan.Empty() {
+		return nil
+	}
+	if err := o.Approve(ctx, s, fmt.Sprintf("Make %s?", hostrun.Changes(report.Plan.Len()))); err != nil {
+		return err
+	}
+	began := time.Now()
+	result, err := s.Apply(ctx, report.Plan)
+	report.Result, report.Changed = &result, true
+	if err != nil {
+		return o.Incomplete(s, result, err)
+	}
+	s.Console.Say("done in %s\n", cmdutil.Stopwatch(began))
+	return nil
+}
+
+// TLSReport is the output of tls status with -o json and yaml.
+type TLSReport struct {
+	hostrun.Report
+	TLS install.TLSStatus `json:"tls"`
+}
+
+func tlsStatus(env cmdutil.Environment) *cli.Command {
+	o := &hostrun.Options{Env: env, Command: "tls-status", SkipAway: true}
+	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool {
+		return slices.ContainsFunc([]string{"only", "timeout", "break-lock", "revert"}, func(name string) bool { return slices.Contains(f.Names(), name) })
+	})
+	return &cli.Command{
+		Name: "status", Usage: "show which connections use TLS, and when certificates expire",
+		Description: "Exits 3 if a certificate must be renewed or cannot be used, or if the servers are not as the inventory says.",
+		Flags:       flags,
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("tls status takes no argument; name the inventory with -i")
+			}
+			report := &TLSReport{}
+			return o.Run(c.Context, report, func(s *hostrun.Session) (err error) {
+				if report.TLS, err = s.TLS(c.Context); err != nil {
+					return err
+				}
+				if o.Output == cmdutil.OutputTable {
+					err = writeTLS(env.Stdout, env.Screen(), report.TLS)
+				}
+				if err == nil && len(report.TLS.Warnings) > 0 {
+					err = cmdutil.ExitError(cmdutil.ExitDegraded)
+				}
+				return err
+			})
+		},
+	}
+}
+
+func writeTLS(w io.Writer, s cmdutil.Screen, status install.TLSStatus) error {
+	t := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "HOST"}, {Title: "BETWEEN SERVERS"}, {Title: "CLIENTS WITH TLS", Right: true}, {Title: "CERTIFICATE EXPIRES"}}}
+	date := func(at *time.Time) string {
+		if at == nil {
+			return "-"
+		}
+		return at.UTC().Format(time.DateOnly)
+	}
+	for _, v := range status.Servers {
+		port := "-"
+		if v.Port != 0 {
+			port = strconv.Itoa(v.Port)
+		}
+		if v.Fault != "" {
+			t.Add(cmdutil.ToneBad, v.Server, v.Between, port, "CANNOT BE USED")
+			continue
+		}
+		t.Add(cmdutil.ToneNone, v.Server, v.Between, port, date(v.Expires))
+	}
+	if _, err := t.Write(w, s); err != nil {
+		return err
+	}
+	if status.Authority != "" {
+		fmt.Fprintf(w, "\ncertificate authority: %s, expires %s\n", status.Authority, date(status.Expires))
+	} else if !status.Managed {
+		fmt.Fprintln(w, "\nzkctl does not manage the certificates; zkctl tls enable switches that on")
+	}
+	for _, warning := range status.Warnings {
+		fmt.Fprintln(w, s.Paint(cmdutil.ToneWarn, "warning: "+warning))
+	}
+	return nil
+}

@@ -1,0 +1,24 @@
+package setup
+
+import (
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+)
+
+// PlanCommand returns zkctl plan.
+func PlanCommand(env cmdutil.Environment) *cli.Command {
+	o := &installOptions{Options: hostrun.Options{Env: env, Command: "plan", DryRun: true}}
+	return &cli.Command{
+		Name: "plan", Category: cmdutil.GroupSetup, Usage: "show what install would change",
+		Description: installDescription,
+		Flags:       o.flags(),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("plan takes no argument; name the inventory with -i")
+			}
+			return o.run(c.Context)
+		},
+	}
+}

@@ -1,0 +1,41 @@
+package setup
+
+import (
+	"context"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install"
+)
+
+// RemoveCommand returns zkctl remove.
+func RemoveCommand(env cmdutil.Environment) *cli.Command {
+	o := newHostChange(env, "remove", "Remove %s?")
+	o.edit = inventory.RemoveHost
+	return &cli.Command{
+		Name: "remove", Category: cmdutil.GroupSetup, Usage: "remove a host from the running ensemble and from the inventory", ArgsUsage: "HOST",
+		Description: "The server stops, the others get a member list without it, one after another, " +
+			"and its installation is removed. Its data stays on the host. If another server " +
+			"has to take over the lead, that happens before the member lists change.\n\n" +
+			"A host that does not answer can be removed too. If the command is interrupted, " +
+			"run it again.\n\n" +
+			"Servers with reconfigEnabled need --auth-file, as for zkctl reconfig.",
+		Flags: o.flags(o.AuthFlag()),
+		Action: func(c *cli.Context) error {
+			if c.Args().Len() != 1 {
+				return cmdutil.Usagef("remove takes one host: zkctl remove HOST -i hosts.yaml")
+			}
+			creds, err := o.Credentials()
+			if err != nil {
+				return err
+			}
+			o.plan = func(ctx context.Context, s *hostrun.Session, name string, after *inventory.Inventory) (*install.HostChange, error) {
+				return s.PlanRemove(ctx, name, after, creds)
+			}
+			return o.run(c.Context, c.Args().First())
+		},
+	}
+}

@@ -1,0 +1,159 @@
+package use
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+	"golang.org/x/term"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/shell"
+	"github.com/zkctl/zkctl/pkg/shell/command"
+)
+
+// znodeOptions are the flags of one command of zkctl znode.
+type znodeOptions struct {
+	env     cmdutil.Environment
+	clients cmdutil.ClientFlags
+	output  cmdutil.Output
+	command command.Command
+}
+
+// ZnodeCommand returns zkctl znode.
+func ZnodeCommand(env cmdutil.Environment) *cli.Command {
+	group := &cli.Command{
+		Name: "znode", Category: cmdutil.GroupUse, Usage: "read and change znodes, with the commands of zkCli.sh",
+		Description: "Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host. zkctl shell keeps one session for many commands.\n\n" +
+			"Exit statuses: 5 if the znode does not exist, 6 without permission, 7 if no server answers.",
+	}
+	for _, c := range shell.Commands() {
+		group.Subcommands = append(group.Subcommands, (&znodeOptions{env: env, command: c}).cli())
+	}
+	return group
+}
+
+// cli describes the command to urfave/cli.
+func (o *znodeOptions) cli() *cli.Command {
+	c := o.command
+	out := &cli.Command{
+		Name: c.Name, Aliases: c.Aliases, Usage: c.Usage, ArgsUsage: c.Args, UseShortOptionHandling: true,
+		Description:  strings.TrimSpace(c.Help + "\n\nFor example: zkctl znode " + c.Example),
+		BashComplete: func(ctx *cli.Context) { o.complete(ctx) },
+		Action: func(ctx *cli.Context) error {
+			a := command.Args{Options: make(map[string]string), Rest: ctx.Args().Slice()}
+			for _, option := range c.Options {
+				if option.Value != "" && ctx.IsSet(option.Name) || ctx.Bool(option.Name) {
+					a.Options[option.Name] = ctx.String(option.Name)
+				}
+			}
+			return znodeError(o.run(ctx.Context, a))
+		},
+	}
+	if lower := strings.ToLower(c.Name); lower != c.Name {
+		out.Aliases = append(out.Aliases, lower) // zkctl shell ignores the letter case
+	}
+	for _, option := range c.Options {
+		if option.Value == "" {
+			out.Flags = append(out.Flags, &cli.BoolFlag{Name: option.Name, Usage: option.Usage})
+		} else {
+			out.Flags = append(out.Flags, &cli.StringFlag{Name: option.Name, Usage: "`" + option.Value + "` " + option.Usage})
+		}
+	}
+	if c.JSON != nil {
+		out.Flags = append(out.Flags, o.output.Flag("text", cmdutil.OutputJSON))
+	}
+	out.Flags = append(out.Flags, o.clients.Flags()...)
+	return out
+}
+
+// znodeError selects the exit status for the error of a command.
+func znodeError(err error) error {
+	var status command.Status
+	var usage command.UsageError
+	switch {
+	case errors.As(err, &status):
+		return cmdutil.ExitError(status)
+	case errors.As(err, &usage):
+		return cmdutil.UsageError{Err: err}
+	}
+	return cmdutil.ClientStatus(withRemedy(err, "name a file with credentials with --auth-file; zkctl znode getAcl PATH shows who may do what"))
+}
+
+// withRemedy adds a remedy to an error for missing permissions.
+func withRemedy(err error, do string) error {
+	if errors.Is(err, client.ErrNoAuth) {
+		return &problem.Problem{Err: err, Do: do}
+	}
+	return err
+}
+
+func (o *znodeOptions) run(ctx context.Context, a command.Args) error {
+	if err := shell.CheckCount(o.command, a); err != nil {
+		return err
+	}
+	if o.command.Name == "create" && a.Has("e") {
+		fmt.Fprintln(o.env.Stderr, "zkctl: the ephemeral znode ends with this command; zkctl shell keeps one")
+	}
+	c, err := o.clients.Open(ctx, o.env, 0, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = c.Close() }() // the session would expire by itself
+	limited := ctx
+	if !o.command.Patient {
+		var stop context.CancelFunc
+		limited, stop = shell.WhileConnected(ctx, c, o.clients.Targets.Timeout)
+		defer stop()
+	}
+	var watches []*client.Watch
+	s := &command.Session{
+		Client: c, Out: o.env.Stdout, Err: o.env.Stderr, Terminal: isTerminal(o.env.Stdout), JSON: o.output == cmdutil.OutputJSON,
+		Confirm: func(ctx context.Context, question string) error { return confirm(ctx, o.env, question) },
+		Watch:   func(_ string, w *client.Watch) { watches = append(watches, w) },
+		Unwatch: func(string) int { return 0 },
+		Open: func(ctx context.Context, servers string) (*client.Client, error) {
+			return o.clients.Another(ctx, o.env, servers, nil)
+		},
+	}
+	if o.env.Stdin != nil {
+		s.In = o.env.Stdin
+	}
+	if err := o.command.Run(limited, s, a); err != nil {
+		return err
+	}
+	for _, w := range watches {
+		if err := shell.PrintEvents(ctx, s, w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// confirm asks a question, and returns an error if the answer is not yes.
+func confirm(ctx context.Context, env cmdutil.Environment, question string) error {
+	c := cmdutil.NewConsole(env, cmdutil.OutputTable)
+	defer c.Close()
+	if !c.Interactive() {
+		return &problem.Problem{Err: fmt.Errorf("nothing was changed: there is no terminal to ask on: %s", question), Do: "add --yes to go ahead without asking"}
+	}
+	answer, err := c.Ask(ctx, question+" [y/N] ")
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if answer = strings.ToLower(answer); answer != "y" && answer != "yes" {
+		return errors.New("nothing was changed: the answer was not yes")
+	}
+	return nil
+}
