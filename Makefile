@@ -82,7 +82,7 @@ findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the 
 simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS
 	go test -timeout 0 -count=1 ./test/simulation/... -simulation.seeds $(SEEDS)
 
-matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, about an hour
+matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, about 90 minutes
 	go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestSessionKinds' ./test/interop -interop.matrix
 
 mutants: ## break the code on purpose, one way after the other: do the tests notice?
