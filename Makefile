@@ -97,8 +97,9 @@ fuzz: ## each fuzz target for FUZZTIME
 	  for f in $$(go test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "== $$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$pkg; done; done
 
-golden: ## rewrite the golden files from what the code does now; read the diff
+golden: ## rewrite the golden files and docs/reference from what the code does now; read the diff
 	go test ./templates ./cmd/zkctl $(patsubst %/testdata/golden,./%,$(wildcard cmd/zkctl/internal/*/testdata/golden)) -update
+	go test ./test/manual -update
 	go test ./pkg/server/zab -rewrite
 	go test ./test/conformance -update # needs Java, and the archive for 3.9
 

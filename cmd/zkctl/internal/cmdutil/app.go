@@ -21,11 +21,11 @@ import (
 
 // Exit statuses, the same for every command.
 const (
-	ExitOK         = 0
+	ExitOK         = 0 // done, and all is well
 	ExitFailed     = 1 // the command failed
 	ExitUsage      = 2 // the command line is wrong
-	ExitDegraded   = 3 // done; not all is well, but the ensemble serves, or all of a log but its torn end was read
-	ExitNotServing = 4 // done; the ensemble does not serve
+	ExitDegraded   = 3 // done, but not all is well, as with an ensemble that serves without one of its servers
+	ExitNotServing = 4 // the ensemble does not serve
 )
 
 // Environment holds the inputs and outputs of a command apart from its arguments.
@@ -105,7 +105,8 @@ func NewApp(env Environment, commands []*cli.Command) *cli.App {
 		Reader:    env.Stdin,
 		Description: "Exit statuses: 0 done and healthy, 1 the command failed, 2 the command line is " +
 			"wrong, 3 done, but not all is well, 4 the ensemble does not serve. Commands that use an ensemble: " +
-			"5 the znode does not exist, 6 no permission, 7 no server answered.",
+			"5 the znode does not exist, 6 no permission, 7 no server answered, 8 the lock is taken, 9 the lock was lost. " +
+			"lock, elect and register pass on the status of their command.",
 		Commands: commands,
 		// Errors are printed by Run, in one place.
 		ExitErrHandler:       func(*cli.Context, error) {},
@@ -241,9 +242,9 @@ func Nearest(word string, words []string) string { return spelling.Nearest(word,
 
 // Exit statuses for a command that cannot be run, as those of a shell.
 const (
-	ExitNotExecutable = 126
-	ExitNoProgram     = 127
-	ExitSignal        = 128 // plus the signal
+	ExitNotExecutable = 126 // the command of lock, elect or register cannot be run
+	ExitNoProgram     = 127 // the command of lock, elect or register was not found
+	ExitSignal        = 128 // plus the number of the signal that ended lock, elect, register or their command
 )
 
 // Signaled is the error of a command that a signal has ended.

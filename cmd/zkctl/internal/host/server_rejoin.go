@@ -63,8 +63,8 @@ func serverRejoin(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "rejoin", Usage: "replace damaged data with a copy from the leader", ArgsUsage: zooCfgArgs,
 		Description: "Moves the data of this stopped server to another directory, so that its next start " +
-			"copies the state of the leader. It deletes nothing. Use it for an empty or new " +
-			"disk too, after writing myid.\n\n" +
+			"copies the state of the leader. It deletes nothing. An empty or new disk " +
+			"does not need it: write myid, and start the server.\n\n" +
 			"The other servers must serve without this one. Until it has copied the state, this " +
 			"server takes no part in elections: it may have acknowledged writes that only one " +
 			"other server still has.",
