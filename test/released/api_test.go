@@ -1,104 +1,120 @@
 package released
 
 import (
-	"bytes"
-	"compress/gzip"
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-const module = "github.com/zkctl/zkctl"
+// TestReleasedGoAPI compares the packages that other programs may import with testdata/go-api.txt.
+func TestReleasedGoAPI(t *testing.T) {
+	api := describe(compiled(t))
+	check(t, "testdata", "go-api", "programs that import the package", api.lines, api.missing)
+}
 
-// apidiff runs golang.org/x/exp/cmd/apidiff on the module.
-func apidiff(t *testing.T, args ...string) string {
+// compiled returns the public packages, from the compiler's export data.
+func compiled(t *testing.T) []*types.Package {
 	t.Helper()
-	cmd := exec.Command("go", append([]string{"tool", "-modfile=tools/go.mod", "apidiff", "-m"}, args...)...)
+	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{if .GoFiles}}{{.ImportPath}} {{.Export}}{{end}}", "./pkg/...", "./inventory/...", "./templates/...")
 	cmd.Dir = filepath.Join("..", "..")
-	var stderr bytes.Buffer
+	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("apidiff: %v\n%s", err, stderr.String())
+		t.Fatalf("go list: %v\n%s", err, stderr.String())
 	}
-	return string(out)
-}
-
-// TestReleasedGoAPI compares the packages that other programs may import with
-// their export data in testdata/go-api.gz.
-func TestReleasedGoAPI(t *testing.T) {
-	const packed = "testdata/go-api.gz"
-	data := filepath.Join(t.TempDir(), "go-api")
-	if _, err := os.Stat(packed); err == nil || !*Add {
-		unpack(t, packed, data)
-		Fail(t, "testdata/exceptions.txt", "go-api", "programs that import the package", gone(apidiff(t, "-incompatible", data, module)))
+	files := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		files[path] = file
 	}
-	if *Add && !t.Failed() {
-		apidiff(t, "-w", data, module)
-		pack(t, data, packed)
-	}
-}
-
-// gone returns the changes in apidiff's output that break programs.
-func gone(report string) (all []string) {
-	public := regexp.MustCompile(`^- (\./(?:pkg/|inventory|templates).*)$`)
-	for line := range strings.Lines(report) {
-		if m := public.FindStringSubmatch(strings.TrimSpace(line)); m != nil {
-			all = append(all, m[1])
+	gc := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
+	var pkgs []*types.Package
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		if isPublic(path) {
+			p, err := gc.Import(path)
+			must(t, err)
+			pkgs = append(pkgs, p)
 		}
 	}
-	return all
+	return pkgs
 }
 
-func TestGone(t *testing.T) {
-	report := "- ./pkg/purge.Hold: removed\n- ./test/ensemble.Start: removed\n- ./inventory.Load: changed from func() to func(int)\n"
-	want := []string{"./pkg/purge.Hold: removed", "./inventory.Load: changed from func() to func(int)"}
-	if got := gone(report); !slices.Equal(got, want) {
-		t.Errorf("%q", got)
-	}
-}
+// imports holds the packages that a later one may import.
+type imports map[string]*types.Package
 
-func unpack(t *testing.T, from, to string) {
+func (m imports) Import(path string) (*types.Package, error) { return m[path], nil }
+
+// apiOf returns the API of packages of the form "path: source". "@" stands for the module.
+func apiOf(t *testing.T, sources []string) *goAPI {
 	t.Helper()
-	text, err := os.ReadFile(from)
-	if err != nil {
-		t.Fatal(err)
+	known, fset := imports{}, token.NewFileSet()
+	var pkgs []*types.Package
+	for _, source := range sources {
+		path, text, _ := strings.Cut(strings.ReplaceAll(source, "@", module), ":")
+		file, err := parser.ParseFile(fset, path, "package "+filepath.Base(path)+";"+text, 0)
+		must(t, err)
+		p, err := (&types.Config{Importer: known}).Check(module+path, fset, []*ast.File{file}, nil)
+		must(t, err)
+		known[p.Path()], pkgs = p, append(pkgs, p)
 	}
-	r, err := gzip.NewReader(bytes.NewReader(text))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if text, err = io.ReadAll(r); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(to, text, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	return describe(pkgs)
 }
 
-func pack(t *testing.T, from, to string) {
-	t.Helper()
-	text, err := os.ReadFile(from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var b bytes.Buffer
-	w, err := gzip.NewWriterLevel(&b, gzip.BestCompression)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Write(text); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(to, b.Bytes(), 0o644); err != nil {
-		t.Fatal(err)
+func TestReleasedGoAPINoticesBreaks(t *testing.T) {
+	const plan = "type Plan struct{ Size int }; func (Plan) Run() {}"
+	const facade = `pkg/a: import "@pkg/a/internal/b"; type Plan = b.Plan; func New() *Plan { return nil }`
+	defined := []string{"pkg/a: " + plan + "; func New() *Plan { return nil }"}
+	one := func(source string) []string { return []string{"pkg/a: " + source} }
+	for _, c := range []struct {
+		name          string
+		before, after []string
+		lost          string // the start of a missing line; "" if the change is compatible
+	}{
+		{"removed package", []string{"pkg/a:", "pkg/b:"}, []string{"pkg/a:"}, "pkg/b: package"},
+		{"package became internal", []string{"pkg/a/b: func F() {}"}, []string{"pkg/a/internal/b: func F() {}"}, "pkg/a/b: package"},
+		{"removed internal package", []string{"pkg/a/internal/b: func F() {}", "test/c: func F() {}"}, nil, ""},
+		{"removed function", one("func F() {}"), one(""), "pkg/a.F: func()"},
+		{"renamed parameter", one("func F(a []byte) {}"), one("func F(b []uint8) {}"), ""},
+		{"other parameter", one("func F([]int) {}"), one("func F(...int) {}"), "pkg/a.F: func([]int)"},
+		{"other constant", one("const C = 1"), one("const C = 2"), "pkg/a.C: const"},
+		{"other variable", one("var V int"), one("var V int64"), "pkg/a.V: var"},
+		{"other underlying type", one("type T int"), one("type T string"), "pkg/a.T: underlying"},
+		{"other constraint", one("func F[T any](T) {}"), one("func F[T comparable](T) {}"), "pkg/a.F: func["},
+		{"new field", one("type T struct{ A int }"), one("type T struct{ A, B int }"), ""},
+		{"not comparable", one("type T struct{}"), one("type T struct{ a []int }"), "pkg/a.T: comparable"},
+		{"field became promoted", one("type T struct{ A int }"), one("type T struct{ u }; type u struct{ A int }"), "pkg/a.T.A: field"},
+		{"removed promoted field", one("type T struct{ *u }; type u struct{ A int }"), one("type T struct{}"), "pkg/a.T.A: promoted"},
+		{"method became promoted", one(plan), one("type Plan struct{ Size int; u }; type u int; func (u) Run() {}"), ""},
+		{"method needs a pointer", one(plan), one("type Plan struct{ Size int }; func (*Plan) Run() {}"), "pkg/a.Plan.Run: method of values"},
+		{"larger interface", one("type I interface{ A() }"), one("type I interface{ A(); B() }"), "pkg/a.I: implemented by"},
+		{"larger closed interface", one("type I interface{ a() }"), one("type I interface{ a(); B() }"), ""},
+		{"field of an unexported result", one("var V t; type t struct{ A int }"), one("var V t; type t struct{}"), "_.t.A: field"},
+		{"moved to an internal package", defined, []string{"pkg/a/internal/b: " + plan, facade}, ""},
+		{"moved back", []string{"pkg/a/internal/b: " + plan, facade}, defined, ""},
+		{"moved and renamed", defined, []string{"pkg/b: type List struct{ Size, More int }; func (List) Run() {}", `pkg/a: import "@pkg/b"; type Plan = b.List; func New() *b.List { return nil }`}, ""},
+		{"moved without a field", defined, []string{"pkg/a/internal/b: type Plan struct{}; func (Plan) Run() {}", facade}, "pkg/a.Plan.Size: field"},
+		{"moved without a method", defined, []string{"pkg/a/internal/b: type Plan struct{ Size int }", facade}, "pkg/a.Plan.Run: func"},
+		{"moved without an alias", defined, []string{"pkg/a/internal/b: " + plan, `pkg/a: import "@pkg/a/internal/b"; func New() *b.Plan { return nil }`}, "pkg/a.Plan: type"},
+		{"alias became a type", one("type T int; type U = T"), one("type T int; type U int"), "pkg/a.U: type"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			after := apiOf(t, c.after)
+			missing := after.missing(apiOf(t, c.before).lines, after.lines)
+			found := slices.ContainsFunc(missing, func(line string) bool { return strings.HasPrefix(line, c.lost) })
+			if found != (c.lost != "") {
+				t.Errorf("missing %q, want %q", missing, c.lost)
+			}
+		})
 	}
 }

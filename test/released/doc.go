@@ -10,8 +10,8 @@
 //	make api-add
 //
 // adds new items. It never removes a line, and fails if an item is missing.
-// Items that were removed on purpose are listed in testdata/exceptions.txt with
-// the reason.
+// There are no exceptions. Where the Go APIs of 82bbaf7 and bddf668 contradict
+// each other, the list has that of bddf668, and CHANGELOG.md has the upgrade step.
 //
 // testdata/files holds files that released versions wrote. TestReleasedFiles and
 // TestReleasedInstallation open them, and TestWriteFiles creates them with the

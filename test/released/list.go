@@ -32,35 +32,31 @@ func Missing(released, today []string) []string {
 }
 
 // Check compares the released list in dir/name.txt with the current one, and
-// fails the test for each line that is missing and not listed as an exception.
-// The error message uses who for the users that this breaks.
+// fails the test for each line that is missing. The error message uses who for
+// the users that this breaks.
 func Check(t *testing.T, dir, name, who string, today []string) {
+	t.Helper()
+	check(t, dir, name, who, today, Missing)
+}
+
+// check is [Check] with another comparison than [Missing].
+func check(t *testing.T, dir, name, who string, today []string, missing func(from, list []string) []string) {
 	t.Helper()
 	path := filepath.Join(dir, name+".txt")
 	released := lines(t, path)
 	if len(released) == 0 && !*Add {
 		t.Fatalf("%s is empty", path)
 	}
-	Fail(t, filepath.Join(dir, "exceptions.txt"), name, who, Missing(released, today))
+	for _, line := range missing(released, today) {
+		t.Error(message(name, who, line))
+	}
 	if !*Add || t.Failed() {
 		return
 	}
-	all := slices.Concat(released, Missing(today, released))
+	all := slices.Concat(released, missing(today, released))
 	slices.Sort(all)
 	if err := os.WriteFile(path, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// Fail fails the test for each missing line that is not in exceptions, which
-// has entries of the form "list: line".
-func Fail(t *testing.T, exceptions, list, who string, missing []string) {
-	t.Helper()
-	allowed := lines(t, exceptions)
-	for _, line := range missing {
-		if !slices.Contains(allowed, list+": "+line) {
-			t.Error(message(list, who, line))
-		}
 	}
 }
 
