@@ -112,10 +112,10 @@ func may() map[string][]string {
 		"pkg/server/quorum": {
 			"pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/zab", "pkg/server/portuse",
 			"pkg/server/metrics", "pkg/server/condition", "pkg/server/auth/digestmd5", "pkg/server/config",
-			"pkg/server/workqueue", "pkg/server/nonblock", "pkg/server/periodic",
+			"pkg/server/workqueue", "pkg/server/nonblock", "pkg/server/periodic", "pkg/server/internal/oldmembers",
 		},
 		"pkg/server/membership": {
-			"pkg/server/config", "pkg/server/proto", "pkg/server/storage", "pkg/server/tree",
+			"pkg/server/config", "pkg/server/proto", "pkg/server/storage", "pkg/server/tree", "pkg/server/internal/oldmembers",
 		},
 		"pkg/server/pipeline": {
 			"pkg/server/config", "pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/tree", "pkg/server/watch",
@@ -127,7 +127,8 @@ func may() map[string][]string {
 		"pkg/server/nonblock":  {},
 		"pkg/server/periodic":  {},
 
-		"pkg/server/internal/memlimit": {},
+		"pkg/server/internal/memlimit":   {},
+		"pkg/server/internal/oldmembers": {"pkg/server/config", "pkg/server/zab"},
 	}
 }
 

@@ -23,6 +23,12 @@ type Membership struct {
 	Weights map[int64]int64
 	// Version is the zxid of the change that created the list; 0 for a list from zoo.cfg.
 	Version int64
+
+	// Members is the field of the former quorum.Membership. Package quorum reads it if Servers is
+	// empty, and the deprecated functions of package membership set it.
+	//
+	// Deprecated: use Servers.
+	Members []Server `json:"-"`
 }
 
 // maxMembershipText limits the length of a list. It is the default of jute.maxbuffer, so that every

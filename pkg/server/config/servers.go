@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
 // Role is the role of a server in the ensemble.
@@ -54,6 +56,16 @@ type Server struct {
 	// 0.0.0.0 if there is only a port.
 	ClientHost string
 	ClientPort int
+
+	// The other fields are those of the former quorum.Member. Package quorum reads them, and the
+	// deprecated functions of package membership set them.
+
+	// Deprecated: use ID.
+	Sid zab.Sid `json:"-"`
+	// Deprecated: use Addresses. Quorum[i] and Election[i] are host:port, with the same host.
+	Quorum, Election []string `json:"-"`
+	// Deprecated: use Role.
+	Observer bool `json:"-"`
 }
 
 // String returns the value of the server's line in the format of QuorumServer.toString: it always

@@ -9,14 +9,21 @@ import (
 // Zab returns the list in the form of the state machine.
 func (m Membership) Zab() *zab.Membership {
 	out := &zab.Membership{Version: zab.Zxid(m.Version), Text: m.Lines(), Addresses: map[zab.Sid]string{}}
-	for _, s := range m.Servers {
-		sid := zab.Sid(s.ID)
-		if s.Role == Observer {
+	add := func(sid zab.Sid, observer bool, addresses []string) {
+		if observer {
 			out.Observers = append(out.Observers, sid)
 		} else {
 			out.Voters = append(out.Voters, sid)
 		}
-		out.Addresses[sid] = strings.Join(s.QuorumAddresses(), "|")
+		out.Addresses[sid] = strings.Join(addresses, "|")
+	}
+	for _, s := range m.Servers {
+		add(zab.Sid(s.ID), s.Role == Observer, s.QuorumAddresses())
+	}
+	if len(m.Servers) == 0 {
+		for _, s := range m.Members {
+			add(s.Sid, s.Observer, s.Quorum)
+		}
 	}
 	if len(m.Groups) == 0 {
 		return out

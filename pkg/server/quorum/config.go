@@ -85,6 +85,24 @@ type Config struct {
 	DialRetry    time.Duration // pause between attempts to reach the leader [20 ms; Apache: 100]
 	SearchWait   time.Duration // how long to look for a leader before the log names the unreachable voters [5 s]
 	ReadOnlyWait time.Duration // how long to look for a leader before reads are served [2 s, or TickTime if that is more]
+
+	// Members is the whole ensemble. Either it or Membership.Servers is set.
+	//
+	// Deprecated: use Membership.Servers.
+	Members []Member
+	// Groups has the group of each voter, and Weights its weight; see zab.Ensemble.
+	//
+	// Deprecated: use Membership.Groups and Membership.Weights.
+	Groups, Weights map[zab.Sid]int64
+	// Text is the member list as servers send it to each other. It adds the client addresses of the
+	// servers, which Members does not have.
+	//
+	// Deprecated: use [config.ParseMembership] and Membership.
+	Text string
+	// Parse replaces [config.ParseMembership] for the list by which a leader leads.
+	//
+	// Deprecated: leave it nil.
+	Parse func(text string) (Membership, error)
 }
 
 // withDefaults returns c with defaults in place of zero fields.

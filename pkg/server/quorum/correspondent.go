@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
@@ -91,7 +90,7 @@ func (e *election) leadsBy(role zab.Role, text string) zab.Ensemble {
 	if role != zab.Leading || text == "" {
 		return zab.Ensemble{}
 	}
-	m, err := config.ParseMembership(text)
+	m, err := parse(e.cfg.Parse, text)
 	if err != nil {
 		e.log.Debug("a leader's member list cannot be read", "err", err)
 		return zab.Ensemble{}

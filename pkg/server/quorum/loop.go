@@ -72,8 +72,8 @@ type counters struct {
 // NewPeer creates a peer. It returns all errors of an invalid configuration, and
 // zab.ErrEpochs if the configuration contradicts the data on disk.
 func NewPeer(cfg Config, log Log, machine Machine) (*Peer, error) {
-	cfg = cfg.withDefaults()
-	if err := cfg.validate(); err != nil {
+	cfg, err := cfg.withDefaults().withoutDeprecated()
+	if err = errors.Join(err, cfg.validate()); err != nil {
 		return nil, fmt.Errorf("quorum: server %d: %w", cfg.Self, err)
 	}
 	z, err := zab.New(cfg.zab())

@@ -27,6 +27,16 @@ type Reconfig struct {
 	// still has it. An error of Activate counts as a failure of the disk.
 	Seen     func(config.Membership)
 	Activate func(config.Membership) error
+
+	// Version is that of the members with which the peer starts.
+	//
+	// Deprecated: use Config.Membership.Version.
+	Version zab.Zxid
+	// Parse replaces [config.ParseMembership]. Seen and Activate get its results. It must be safe for
+	// concurrent use.
+	//
+	// Deprecated: leave it nil.
+	Parse func(text string) (Membership, error)
 }
 
 // zabOf is [config.Membership.Zab] for a pointer that may be nil.
@@ -120,7 +130,7 @@ func (r *Reconfig) Read(text string, inForce zab.Zxid) (*zab.Membership, error) 
 	if err != nil || version <= inForce {
 		return &zab.Membership{Version: version}, err
 	}
-	m, err := config.ParseMembership(text)
+	m, err := parse(r.Parse, text)
 	if err != nil {
 		return nil, fmt.Errorf("%w: configuration of version %s: %w", errWire, version, err)
 	}
@@ -162,7 +172,7 @@ func (p *Peer) addMembers(out *zab.Packet, in packet, staged Staged) (err error)
 			text = string(in.data)
 		}
 		if text != "" {
-			if m, err := config.ParseMembership(text); err == nil { // otherwise it uses our members, like servers before 3.5
+			if m, err := parse(p.cfg.Parse, text); err == nil { // otherwise it uses our members, like servers before 3.5
 				out.Members = m.Zab()
 			}
 		}
@@ -207,7 +217,7 @@ func (p *Peer) parsed(m *zab.Membership) (config.Membership, bool) {
 	if m == nil {
 		return config.Membership{}, false
 	}
-	parsed, err := config.ParseMembership(withVersion(m))
+	parsed, err := parse(p.cfg.Reconfig.Parse, withVersion(m))
 	if err != nil { // unexpected, since it was parsed before
 		p.log.Error("configuration cannot be read", "version", m.Version.String(), "err", err)
 		return config.Membership{}, false
@@ -274,7 +284,7 @@ func (p *Peer) CheckReconfig(epoch int64, text string) error {
 	if p.cfg.Reconfig == nil {
 		return zab.ErrReconfig
 	}
-	m, err := config.ParseMembership(text)
+	m, err := parse(p.cfg.Reconfig.Parse, text)
 	if err != nil {
 		return err
 	}
