@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // serve answers words on a loopback port until the test ends: with what answer
@@ -76,20 +78,13 @@ func java(t *testing.T, dir string, whitelist ...string) string {
 	})
 }
 
-func freePort(t *testing.T) string {
-	t.Helper()
-	l := listen(t)
-	defer l.Close()
-	return l.Addr().String()
-}
-
 func TestAsk(t *testing.T) {
 	ctx := t.Context()
 	got, err := Ask(ctx, java(t, "3.8/leader"), Srvr)
 	if err != nil || string(got) != string(golden(t, "3.8/leader/srvr.txt")) {
 		t.Errorf("got %q, %v", got, err)
 	}
-	closed := freePort(t)
+	closed := freeport.Address(t)
 	tests := []struct {
 		name, address, word string
 		want                error
@@ -211,7 +206,7 @@ func TestStatus(t *testing.T) {
 }
 
 func TestAllKeepsOrder(t *testing.T) {
-	servers := []string{java(t, "3.8/follower"), freePort(t), java(t, "3.8/leader"), java(t, "3.8/observer")}
+	servers := []string{java(t, "3.8/follower"), freeport.Address(t), java(t, "3.8/leader"), java(t, "3.8/observer")}
 	all := Client{}.All(t.Context(), servers, 2)
 	var roles []string
 	for _, s := range all {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // buildDir contains the zkctl program for the tests. TestMain creates and removes it.
@@ -81,20 +81,7 @@ func versionOf(text string) string {
 	return `{"version": "v1.0.0"}`
 }
 
-// freePorts returns unused ports of 127.0.0.1.
-func freePorts(t *testing.T, n int) []int {
-	t.Helper()
-	var ports []int
-	for range n {
-		lis, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer lis.Close()
-		ports = append(ports, lis.Addr().(*net.TCPAddr).Port)
-	}
-	return ports
-}
+var freePorts = freeport.Many
 
 // localInventory returns an inventory of n servers on this machine, with all files below dir.
 func localInventory(t *testing.T, dir string, n int, ports []int, config string) *inventory.Inventory {

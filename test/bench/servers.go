@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/bench"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // patience limits the time of every wait.
@@ -89,7 +89,7 @@ type group struct {
 
 // start runs n servers below dir and waits until they serve. More lines can be added to their zoo.cfg.
 func start(ctx context.Context, name, dir string, launch launcher, n int, more string) (*group, error) {
-	ports, err := freePorts(3 * n)
+	ports, err := freeport.Take(3 * n)
 	if err != nil {
 		return nil, err
 	}
@@ -138,19 +138,6 @@ func writeConfig(dir string, ports []int, i, n int, more string) (string, error)
 	return config, errors.Join(
 		os.WriteFile(config, []byte(text), 0o600),
 		os.WriteFile(filepath.Join(dir, "myid"), []byte(strconv.Itoa(i+1)+"\n"), 0o600))
-}
-
-func freePorts(n int) ([]int, error) {
-	var ports []int
-	for range n {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			return nil, err
-		}
-		defer ln.Close()
-		ports = append(ports, ln.Addr().(*net.TCPAddr).Port)
-	}
-	return ports, nil
 }
 
 // await returns when every server serves.

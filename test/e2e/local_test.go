@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // localUser is a user on this machine without root and SSH.
@@ -62,25 +63,12 @@ func (d *localUser) run(ctx context.Context, t *testing.T, code int, text string
 	return r
 }
 
-// freePorts asks the kernel for unused ports.
-func freePorts(t *testing.T, n int) []int {
-	t.Helper()
-	var ports []int
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		must(t, err)
-		defer l.Close() // keep all listeners open until all ports are known
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
-	}
-	return ports
-}
-
 // demoInventory returns inventory/local.yaml with free ports.
 func demoInventory(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("../../inventory/local.yaml")
 	must(t, err)
-	ports := freePorts(t, 9)
+	ports := freeport.Many(t, 9)
 	changed := regexp.MustCompile(`(client|quorum|election): \d+`).ReplaceAllStringFunc(string(text), func(key string) string {
 		port := ports[0]
 		ports = ports[1:]

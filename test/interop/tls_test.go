@@ -8,10 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -19,6 +19,7 @@ import (
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -97,12 +98,7 @@ func (k *keyring) tls(identity string) *tls.Config {
 // one, and returns its number. If java is set, it is Apache's server.
 func secureServer(t *testing.T, java bool, keyStore, trustStore string, more map[string]string) (port string) {
 	t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ = net.SplitHostPort(lis.Addr().String())
-	lis.Close()
+	port = strconv.Itoa(freeport.One(t))
 	o := options(1)
 	o.Config = map[string]string{
 		"secureClientPort": port, "secureClientPortAddress": "127.0.0.1", "4lw.commands.whitelist": "*",

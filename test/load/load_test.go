@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -271,12 +273,7 @@ func TestCredentials(t *testing.T) {
 	}
 	server := file("server.pem", authority.Issue(t, pki.Request{Name: "server", Hosts: []string{"127.0.0.1"}}).StorePEM(t))
 	ca, users := file("ca.pem", authority.CertPEM()), file("ann", []byte("digest:ann:secret\n"))
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(lis.Addr().String())
-	_ = lis.Close()
+	port := strconv.Itoa(freeport.One(t))
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{
 		"secureClientPort": port, "secureClientPortAddress": "127.0.0.1", "ssl.clientAuth": "none",
 		"ssl.keyStore.location": server, "ssl.trustStore.location": ca,

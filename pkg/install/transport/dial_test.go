@@ -19,6 +19,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // The server has ecdsa and ed25519 keys, but known_hosts has only one of them (golang.org/issue/29286).
@@ -226,7 +227,7 @@ Host zk*
 		t.Errorf("the bastion was used")
 	}
 	// The error names a host behind the bastion that does not answer.
-	_, err = d.Dial(testContext(t), Target{Name: "zk9", Address: "zk9", Port: number(freePort(t))})
+	_, err = d.Dial(testContext(t), Target{Name: "zk9", Address: "zk9", Port: freeport.One(t)})
 	if err == nil || !strings.Contains(err.Error(), "zk9") || !strings.Contains(err.Error(), "through "+"127.0.0.1") {
 		t.Errorf("Dial = %v", err)
 	}
@@ -245,7 +246,7 @@ func TestDialErrors(t *testing.T) {
 		target Target
 		want   string
 	}{
-		{Target{Name: "zk1", Address: "127.0.0.1", Port: number(freePort(t))}, "connection refused"},
+		{Target{Name: "zk1", Address: "127.0.0.1", Port: freeport.One(t)}, "connection refused"},
 		{Target{Name: "zk1", Address: "127.0.0.1", Port: number(quietPort), ConnectTimeout: 50 * time.Millisecond}, "no answer within 50ms"},
 		{Target{Name: "zk1", Address: "loop"}, "more than 8 hosts"},
 		{Target{Name: "zk1", Address: "cmd"}, config + ":6): exit status 3: no way to cmd"},

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // greeter accepts connections on loopback, and sends hello to each.
@@ -39,7 +41,7 @@ func TestConnect(t *testing.T) {
 		if string(got) != "hello" || err != nil {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
-		if conn, err := Connect(testContext(t), h, "127.0.0.1:"+freePort(t)); err == nil {
+		if conn, err := Connect(testContext(t), h, freeport.Address(t)); err == nil {
 			conn.Close()
 			t.Errorf("%s: connected to a closed port", name)
 		}

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 const sampleConfig = `# comment
@@ -195,7 +196,7 @@ func TestConfigErrors(t *testing.T) {
 func TestConfigUnknownKeyword(t *testing.T) {
 	c := newClient(t)
 	config := filepath.Join(c.home, ".ssh", "config")
-	must(t, os.WriteFile(config, []byte("Host zk1\n HostNmae 127.0.0.1\n LocalCommand x\n BindInterface eth9\n HostbasedAuthentication no\nHostName 127.0.0.1\nPort "+freePort(t)+"\n"), 0o600))
+	must(t, os.WriteFile(config, []byte("Host zk1\n HostNmae 127.0.0.1\n LocalCommand x\n BindInterface eth9\n HostbasedAuthentication no\nHostName 127.0.0.1\nPort "+strconv.Itoa(freeport.One(t))+"\n"), 0o600))
 	c.opts.ConfigFiles = []string{config}
 	_, err := c.dial(t, Target{Address: "zk1"})
 	if do := problem.Remedy(err); !strings.Contains(do, "hostnmae ("+config+":2)") || !strings.Contains(do, "bindinterface ("+config+":4)") || strings.Contains(do, "localcommand") || strings.Contains(do, "hostbased") {
@@ -245,7 +246,7 @@ func TestConfigSuspiciousCharacters(t *testing.T) {
 		"HostName 127.0.0.1 # – ours –\nLocalCommand “x”\n": "",
 	} {
 		must(t, os.WriteFile(config, []byte(text), 0o600))
-		_, err := c.dial(t, Target{Address: "127.0.0.1", Port: number(freePort(t))})
+		_, err := c.dial(t, Target{Address: "127.0.0.1", Port: freeport.One(t)})
 		if do := problem.Remedy(err); err == nil || !strings.Contains(do, want) || want == "" && strings.Contains(do, "has") {
 			t.Errorf("%q: %v\n%s", text, err, do)
 		}

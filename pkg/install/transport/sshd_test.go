@@ -24,6 +24,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // sshServer is OpenSSH's sshd on an unused port of the loopback interface, with its own host keys.
@@ -114,7 +116,7 @@ func startSSHDBy(t *testing.T, by []string, keys []ssh.PublicKey, extra ...strin
 	}
 	conf = append(extra, conf...) // the first value of a setting counts
 	for attempt := 0; ; attempt++ {
-		s.port = freePort(t)
+		s.port = strconv.Itoa(freeport.One(t))
 		all := append(conf, "ListenAddress "+s.addr())
 		file := filepath.Join(dir, "sshd_config")
 		must(t, os.WriteFile(file, []byte(strings.Join(all, "\n")+"\n"), 0o600))
@@ -168,15 +170,6 @@ func must(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	return port
 }
 
 func newEd25519(t testing.TB) ed25519.PrivateKey {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // javaJars is the directory with the jars of Debian's ZooKeeper package.
@@ -33,7 +34,7 @@ func startJava(t *testing.T, dir string, snapshots int) (address string, stop fu
 	if _, err := os.Stat(javaJars + "/zookeeper.jar"); err != nil {
 		t.Skip("no Java ZooKeeper here; Debian's package zookeeper brings it")
 	}
-	port := freePort(t)
+	port := freeport.One(t)
 	cfg := filepath.Join(t.TempDir(), "zoo.cfg")
 	text := fmt.Sprintf("tickTime=500\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nsnapCount=%d\nadmin.enableServer=false\n4lw.commands.whitelist=*\n", dir, port, snapshots)
 	if err := os.WriteFile(cfg, []byte(text), 0o600); err != nil {
@@ -80,16 +81,6 @@ func keepJars(all []string) []string {
 		}
 	}
 	return jars
-}
-
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 // awaitServing waits until the server answers.
