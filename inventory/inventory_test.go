@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 func env(pairs ...string) func(string) (string, bool) {
@@ -373,10 +374,7 @@ func TestSchedule(t *testing.T) {
 
 // TestSchedulesAreSystemds checks with systemd-analyze, if it is installed, that systemd accepts the schedules.
 func TestSchedulesAreSystemds(t *testing.T) {
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("systemd-analyze is not installed")
-	}
+	analyze := need.Program(t, "systemd-analyze", "systemd")
 	args := []string{"calendar"}
 	for _, s := range []inventory.Schedule{"hourly", "daily", "weekly", "03:30", "*:15", "6h", "Sat..Mon 23:59", "*-*-1 04:00"} {
 		calendar, err := s.OnCalendar()

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata/golden")
@@ -240,10 +242,7 @@ func TestShellQuote(t *testing.T) {
 
 // TestUnitsVerify checks the units with systemd-analyze, if it is installed.
 func TestUnitsVerify(t *testing.T) {
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("systemd-analyze is not installed")
-	}
+	analyze := need.Program(t, "systemd-analyze", "systemd")
 	dir := t.TempDir()
 	p := purge()
 	for name, f := range map[string]func() ([]byte, error){

@@ -197,9 +197,7 @@ func TestNemesis(t *testing.T) {
 	if err := flags.check(); err != nil {
 		t.Fatal(err)
 	}
-	if err := testbed.Check(); err != nil {
-		t.Skip(err)
-	}
+	testbed.Need(t)
 	r := random(t)
 	f := newFleet(t, *flags.hosts, testbed.Flavour(*flags.init))
 	prepare(t, f, "/r", "/numbers", "/lock", "/guarded")

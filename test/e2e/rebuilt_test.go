@@ -2,13 +2,13 @@ package e2e
 
 import (
 	"bufio"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -73,10 +73,7 @@ func (w *world) lockToken(t *testing.T, hosts []*testbed.Host) int64 {
 // kazoo starts testdata/kazoo_writer.py. next waits for a line with a prefix, and returns the number after it, if any.
 func (w *world) kazoo(t *testing.T, hosts []*testbed.Host) (next func(prefix string) int64) {
 	t.Helper()
-	const python = "/usr/bin/python3"
-	if exec.Command(python, "-c", "import kazoo").Run() != nil {
-		t.Skip("no kazoo: apt-get install python3-kazoo")
-	}
+	python := need.Python(t, "kazoo", "python3-kazoo")
 	cmd := w.tb.Controller().Command(t.Context(), python, "testdata/kazoo_writer.py", clientAddresses(hosts))
 	in, err := cmd.StdinPipe()
 	must(t, err)

@@ -46,9 +46,7 @@ func boot(t *testing.T, flavour testbed.Flavour) *world {
 
 func bootHosts(t *testing.T, flavour testbed.Flavour, n int) *world {
 	t.Helper()
-	if err := testbed.Check(); err != nil {
-		t.Skip(err)
-	}
+	testbed.Need(t)
 	bin := binary(t)
 	began := time.Now()
 	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: n, Flavour: flavour, Dir: t.TempDir(), DiskSize: 4 << 30})

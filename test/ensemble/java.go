@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // javaPackages are the Debian packages of Apache's server and its dependencies.
@@ -18,14 +20,10 @@ const javaDir = "/usr/share/java"
 // Debian. It skips the test if they are not installed.
 func ClassPath(t testing.TB) string {
 	t.Helper()
-	if _, err := exec.LookPath("java"); err != nil {
-		t.Skipf("no java: apt-get install %s", javaPackages)
-	}
+	need.Program(t, "java", javaPackages)
 	names := []string{"zookeeper", "zookeeper-jute"}
 	for _, name := range names {
-		if _, err := os.Stat(filepath.Join(javaDir, name+".jar")); err != nil {
-			t.Skipf("%v: apt-get install %s", err, javaPackages)
-		}
+		need.File(t, filepath.Join(javaDir, name+".jar"), javaPackages)
 	}
 	names = append(names, "commons-cli", "commons-io", "jackson-annotations", "jackson-core", "jackson-databind", "jline",
 		"metrics-core", "netty-buffer", "netty-common", "netty-handler", "netty-transport", "netty-transport-native-epoll",

@@ -44,9 +44,7 @@ type world struct {
 // newWorld boots hosts for servers and the operator's machine.
 func newWorld(t *testing.T, servers int) *world {
 	t.Helper()
-	if err := testbed.Check(); err != nil {
-		t.Skip(err)
-	}
+	testbed.Need(t)
 	bin, began := ensemble.Binary(t), time.Now()
 	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: servers + 1, Flavour: testbed.Systemd, Dir: t.TempDir(), BootTimeout: patience, DiskSize: 4 << 30})
 	must(t, err)

@@ -1,12 +1,12 @@
 package interop
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // curatorPackages are the Debian packages for Curator. Their dependencies are
@@ -20,9 +20,7 @@ func curatorPath(t *testing.T) string {
 	paths := []string{ensemble.ClassPath(t)}
 	for _, name := range []string{"curator-client", "curator-framework", "curator-recipes", "curator-x-discovery", "guava"} {
 		jar := filepath.Join("/usr/share/java", name+".jar")
-		if _, err := os.Stat(jar); err != nil {
-			t.Skipf("%v: apt-get install %s", err, curatorPackages)
-		}
+		need.File(t, jar, curatorPackages)
 		paths = append(paths, jar)
 	}
 	return strings.Join(paths, ":")

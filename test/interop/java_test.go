@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // These are the Debian packages that the tests of Apache's clients need.
@@ -44,10 +45,8 @@ func cClient(t *testing.T) program {
 // compileC compiles a program for Apache's C library.
 func compileC(t *testing.T, source string) program {
 	t.Helper()
-	gcc, binary := need(t, "gcc", cPackages), filepath.Join(t.TempDir(), "client")
-	if _, err := os.Stat("/usr/include/zookeeper/zookeeper.h"); err != nil {
-		t.Skipf("%v: apt-get install %s", err, cPackages)
-	}
+	gcc, binary := need.Program(t, "gcc", cPackages), filepath.Join(t.TempDir(), "client")
+	need.File(t, "/usr/include/zookeeper/zookeeper.h", cPackages)
 	out, err := exec.Command(gcc, "-Wall", "-DTHREADED", "-o", binary, "testdata/"+source, "-lzookeeper_mt", "-lpthread").CombinedOutput()
 	if err != nil {
 		t.Fatalf("gcc: %v\n%s", err, out)
@@ -59,7 +58,7 @@ func TestCClient(t *testing.T) { cClient(t).compare(t) }
 
 // zkCli.sh runs each line separately. Times, zxids and log messages are masked.
 func TestZkCli(t *testing.T) {
-	script := need(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
+	script := need.Program(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
 	commands, err := os.ReadFile("testdata/zkcli.txt")
 	if err != nil {
 		t.Fatal(err)

@@ -1,8 +1,9 @@
 package interop
 
 import (
-	"os/exec"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 const (
@@ -12,10 +13,7 @@ const (
 
 func needKazoo(t *testing.T) {
 	t.Helper()
-	need(t, python, kazooPackages)
-	if err := exec.Command(python, "-c", "import kazoo").Run(); err != nil {
-		t.Skipf("no kazoo: apt-get install %s", kazooPackages)
-	}
+	need.Python(t, "kazoo", kazooPackages)
 }
 
 func TestKazoo(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // A line is a release line of Apache's server, with the Debian release that has
@@ -137,7 +138,7 @@ func debianArchive() (string, error) {
 // some that newer Java versions do not accept.
 func compile(t *testing.T, name, path, class string, others ...string) program {
 	t.Helper()
-	javac, classes := need(t, "javac", javacPackages), t.TempDir()
+	javac, classes := need.Program(t, "javac", javacPackages), t.TempDir()
 	args := []string{"-d", classes, "-sourcepath", classes, "-cp", path}
 	for _, source := range append(others, class) {
 		args = append(args, "testdata/"+source+".java")

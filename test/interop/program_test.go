@@ -215,13 +215,3 @@ func difference(want, got string) string {
 	}
 	return b.String()
 }
-
-// need skips the test if the command is not installed.
-func need(t *testing.T, command, packages string) string {
-	t.Helper()
-	path, err := exec.LookPath(command)
-	if err != nil {
-		t.Skipf("no %s: apt-get install %s", command, packages)
-	}
-	return path
-}

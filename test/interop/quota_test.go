@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // TestZkCliQuota sets, lists, exceeds and removes quotas with zkCli.sh. The
 // server enforces them.
 func TestZkCliQuota(t *testing.T) {
-	script := need(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
+	script := need.Program(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
 	const set = "create /q\nsetquota -n 3 /q\nlistquota /q\nsetquota -N 4 /q\nsetquota -B 20 /q\nlistquota /q\n" +
 		"create /q/a 12345\ncreate /q/b 12345\ncreate /q/c 12345\ncreate /q/d 12345\nlistquota /q\n" +
 		"set /q/a 1234567890\nset /q/a 12345678901\nset /q/a 1\nlistquota /q\nstat /q\n" +

@@ -7,6 +7,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // Clients that accept read-only mode can read when only one of three servers is
@@ -14,14 +15,11 @@ import (
 // watches.
 func TestReadOnlyClients(t *testing.T) {
 	t.Run("kazoo", func(t *testing.T) {
-		need(t, python, kazooPackages)
-		if err := exec.Command(python, "-c", "import kazoo").Run(); err != nil {
-			t.Skipf("no kazoo: apt-get install %s", kazooPackages)
-		}
+		need.Python(t, "kazoo", kazooPackages)
 		program{name: "kazoo", args: []string{python, "testdata/kazoo_readonly.py"}}.readOnly(t, "connected CONNECTED_RO\n")
 	})
 	t.Run("java", func(t *testing.T) {
-		javac, classes, path := need(t, "javac", javacPackages), t.TempDir(), ensemble.ClassPath(t)
+		javac, classes, path := need.Program(t, "javac", javacPackages), t.TempDir(), ensemble.ClassPath(t)
 		if out, err := exec.Command(javac, "-d", classes, "-cp", path, "testdata/JavaReadOnly.java").CombinedOutput(); err != nil {
 			t.Fatalf("javac: %v\n%s", err, out)
 		}

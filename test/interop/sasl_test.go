@@ -1,11 +1,11 @@
 package interop
 
 import (
-	"os/exec"
 	"slices"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 const saslPackages = "python3-kazoo python3-pure-sasl"
@@ -68,10 +68,7 @@ func (p program) sameAs(t *testing.T, o ensemble.Options, ours string) {
 }
 
 func TestKazooSASL(t *testing.T) {
-	need(t, python, saslPackages)
-	if err := exec.Command(python, "-c", "import kazoo, puresasl").Run(); err != nil {
-		t.Skipf("no kazoo or no puresasl: apt-get install %s", saslPackages)
-	}
+	need.Python(t, "kazoo, puresasl", saslPackages)
 	compareSASL(t, func(string) program {
 		return program{name: "kazoo with SASL", args: []string{python, "testdata/kazoo_sasl.py"}}
 	})
@@ -88,7 +85,7 @@ func TestJavaClientSASL(t *testing.T) {
 
 // zkCli.sh logs in with the JAAS file in its JVMFLAGS.
 func TestZkCliSASL(t *testing.T) {
-	script := need(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
+	script := need.Program(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
 	commands := []byte("whoami\ncreate /bob mine sasl:bob:cdrwa\ncreate /auth x auth::r\ngetAcl /bob\ngetAcl /auth\nget /bob\n" +
 		"create /bad x sasl:a@b@c:r\naddauth digest u:p\nwhoami\ncreate /two x auth::cdrwa\ngetAcl /two\nquit\n")
 	play := func(t *testing.T, o ensemble.Options, file string) string {

@@ -20,6 +20,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -199,10 +200,7 @@ func TestZkCliTLS(t *testing.T) {
 }
 
 func TestKazooTLS(t *testing.T) {
-	need(t, python, kazooPackages)
-	if err := exec.Command(python, "-c", "import kazoo").Run(); err != nil {
-		t.Skipf("no kazoo: apt-get install %s", kazooPackages)
-	}
+	need.Python(t, "kazoo", kazooPackages)
 	k := newKeyring(t)
 	want := "good -> /good 400000\nnoCertificate -> refused\nstranger -> refused\notherAuthority -> refused\n"
 	bothServers(t, want, func(t *testing.T, java bool) string {

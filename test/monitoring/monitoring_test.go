@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 const docs = "../../docs/monitoring"
@@ -183,10 +184,7 @@ func TestAlerts(t *testing.T) {
 
 // TestPromtool lets Prometheus' own tool look at the rules.
 func TestPromtool(t *testing.T) {
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("no promtool here (Debian: apt install prometheus)")
-	}
+	tool := need.Program(t, "promtool", "prometheus")
 	out, err := exec.Command(tool, "check", "rules", filepath.Join(docs, "alerts.yaml")).CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)

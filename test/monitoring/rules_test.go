@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // series maps "SERVER METRIC", with an optional label, to its values for each minute, in promtool's notation.
@@ -137,10 +139,7 @@ func TestRules(t *testing.T) {
 			t.Errorf("%s fires in no situation", alert[1])
 		}
 	}
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("no promtool here (test/deps.sh installs it)")
-	}
+	tool := need.Program(t, "promtool", "prometheus")
 	file := filepath.Join(t.TempDir(), "tests.yaml")
 	if err := os.WriteFile(file, []byte(tests), 0o600); err != nil {
 		t.Fatal(err)

@@ -37,9 +37,7 @@ type world struct {
 // newWorld boots hosts for servers and the operator's machine.
 func newWorld(t *testing.T, servers int) *world {
 	t.Helper()
-	if err := testbed.Check(); err != nil {
-		t.Skip(err)
-	}
+	testbed.Need(t)
 	bin := ensemble.Binary(t)
 	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: servers + 1, Flavour: testbed.Flavour(*boots), Dir: t.TempDir(), BootTimeout: patience})
 	must(t, err)

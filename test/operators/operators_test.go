@@ -22,9 +22,7 @@ var (
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
 func TestOperators(t *testing.T) {
-	if err := testbed.Check(); err != nil {
-		t.Skip(err)
-	}
+	testbed.Need(t)
 	tools := newTools(t)
 	total := newReach()
 	slots := make(chan struct{}, max(*parallel, 1))

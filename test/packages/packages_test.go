@@ -104,9 +104,7 @@ func checkSums(t *testing.T, dist string) {
 // installDeb installs the deb on one host, and from there an ensemble on three
 // hosts.
 func installDeb(t *testing.T, deb string) {
-	if err := testbed.Check(); err != nil {
-		t.Skip(err)
-	}
+	testbed.Need(t)
 	if _, err := exec.LookPath("dpkg"); err != nil {
 		t.Skip(err)
 	}

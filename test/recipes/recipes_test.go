@@ -18,6 +18,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/recipes/process"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
@@ -152,13 +153,9 @@ type program struct {
 
 func start(t *testing.T, name string, args ...string) *program {
 	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		t.Skip(err)
-	}
 	ctx, cancel := context.WithTimeout(t.Context(), 4*ensemble.Patience)
 	t.Cleanup(cancel)
-	p := &program{cmd: endsWithTest(exec.CommandContext(ctx, path, args...))}
+	p := &program{cmd: endsWithTest(exec.CommandContext(ctx, name, args...))}
 	p.cmd.Stderr = &p.stderr
 	out, err := p.cmd.StdoutPipe()
 	if err != nil {
@@ -194,20 +191,14 @@ func (p *program) begin(t *testing.T) {
 }
 
 func kazoo(t *testing.T) string {
-	const python = "/usr/bin/python3" // Debian's Python can import Debian's packages
-	if err := exec.Command(python, "-c", "import kazoo").Run(); err != nil {
-		t.Skip("no kazoo: apt-get install python3-kazoo")
-	}
-	return python
+	return need.Python(t, "kazoo", "python3-kazoo")
 }
 
 func curatorPath(t *testing.T) string {
 	paths := []string{ensemble.ClassPath(t)}
 	for _, name := range []string{"curator-client", "curator-framework", "curator-recipes", "guava"} {
 		jar := "/usr/share/java/" + name + ".jar"
-		if _, err := os.Stat(jar); err != nil {
-			t.Skipf("%v: apt-get install libcurator-recipes-java", err)
-		}
+		need.File(t, jar, "libcurator-recipes-java")
 		paths = append(paths, jar)
 	}
 	return strings.Join(paths, ":")

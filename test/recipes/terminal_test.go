@@ -8,14 +8,13 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // TestTerminal types into a shell: the command has the terminal, Ctrl-Z and fg work, and Ctrl-C also ends a script.
 func TestTerminal(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("tmux"); err != nil {
-		t.Skip("no tmux: apt-get install tmux")
-	}
+	need.Program(t, "tmux", "tmux")
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"maxSessionTimeout": "120000"}})
 	socket := t.TempDir() + "/tmux"
 	tmux := func(args ...string) string {

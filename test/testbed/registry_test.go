@@ -41,9 +41,7 @@ func crash(dir string) {
 // TestCrashLeavesNothing: when the process is killed, no process of its hosts
 // remains, and the next testbed removes everything else.
 func TestCrashLeavesNothing(t *testing.T) {
-	if err := Check(); err != nil {
-		t.Skip(err)
-	}
+	Need(t)
 	for _, flavour := range []Flavour{Plain, Systemd} {
 		t.Run(string(flavour), func(t *testing.T) { crashes(t, flavour) })
 	}
@@ -75,9 +73,7 @@ func crashes(t *testing.T, flavour Flavour) {
 
 // TestFailedBootLeavesNothing: a failed New removes everything that it created.
 func TestFailedBootLeavesNothing(t *testing.T) {
-	if err := Check(); err != nil {
-		t.Skip(err)
-	}
+	Need(t)
 	dir, before := t.TempDir(), held(t)
 	_, err := New(t.Context(), Options{Dir: dir, BootTimeout: time.Nanosecond})
 	if err == nil || !strings.Contains(err.Error(), "boot h1: not ready after 1ns") {

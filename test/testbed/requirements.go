@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // requirements returns the programs that a testbed uses, on the machine or on
@@ -47,20 +50,36 @@ func Requirements() []string {
 	return slices.Compact(pkgs)
 }
 
-// Check returns an error if this machine cannot boot hosts. The error says why,
-// and how to fix it. Tests use its text when they skip.
-func Check() error {
-	var errs []error
-	if os.Geteuid() != 0 {
-		errs = append(errs, errors.New("root is needed to make namespaces and mounts: run as root"))
-	}
-	var missing []string
+// missingPackages returns the Debian packages of the programs that are missing.
+func missingPackages() (missing []string) {
 	for _, r := range requirements() {
 		if _, err := lookPath(r.command); err != nil && !slices.Contains(missing, r.pkg) {
 			missing = append(missing, r.pkg)
 		}
 	}
-	if len(missing) > 0 {
+	return missing
+}
+
+// Need ends a test if this machine cannot boot hosts. Package need decides about
+// missing programs. Without root or cgroups, the test is skipped.
+func Need(t testing.TB) {
+	t.Helper()
+	if missing := missingPackages(); len(missing) > 0 {
+		need.Installed(t, errors.New("testbed: programs are missing"), strings.Join(missing, " "))
+	}
+	if err := Check(); err != nil {
+		t.Skip(err)
+	}
+}
+
+// Check returns an error if this machine cannot boot hosts. The error says why,
+// and how to fix it.
+func Check() error {
+	var errs []error
+	if os.Geteuid() != 0 {
+		errs = append(errs, errors.New("root is needed to make namespaces and mounts: run as root"))
+	}
+	if missing := missingPackages(); len(missing) > 0 {
 		errs = append(errs, fmt.Errorf("programs are missing: apt-get install -y %s", strings.Join(missing, " ")))
 	}
 	if root, err := cgroupRoot(); err != nil {

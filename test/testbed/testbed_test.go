@@ -21,9 +21,7 @@ import (
 // that nothing is left.
 func boot(t *testing.T, opts Options) *Testbed {
 	t.Helper()
-	if err := Check(); err != nil {
-		t.Skip(err)
-	}
+	Need(t)
 	opts.Dir = t.TempDir()
 	before := held(t)
 	tb, err := New(t.Context(), opts)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os/exec"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // A Terminal is a shell in tmux.
@@ -16,9 +18,7 @@ type Terminal struct {
 // Open starts a shell without configuration, with additional variables NAME=VALUE. The test is skipped without tmux.
 func Open(t *testing.T, columns, lines int, environment ...string) *Terminal {
 	t.Helper()
-	if _, err := exec.LookPath("tmux"); err != nil {
-		t.Skip("no tmux: apt-get install tmux")
-	}
+	need.Program(t, "tmux", "tmux")
 	w := &Terminal{t, t.TempDir() + "/tmux"}
 	args := []string{"-f", "/dev/null", "new-session", "-d", "-x", fmt.Sprint(columns), "-y", fmt.Sprint(lines), "env", "LC_ALL=C.UTF-8"}
 	w.Do(append(append(args, environment...), "bash", "--noprofile", "--norc")...)

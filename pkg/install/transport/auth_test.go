@@ -21,6 +21,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // fakePrompter is a Prompter with prepared answers.
@@ -135,7 +136,7 @@ func TestWrongPassphraseGoesOnToTheNextKey(t *testing.T) {
 // startAgent starts a real ssh-agent with the given keys.
 func startAgent(t *testing.T, keys ...any) string {
 	t.Helper()
-	program := lookTool(t, "ssh-agent", "openssh-client")
+	program := need.Program(t, "ssh-agent", "openssh-client")
 	dir, err := os.MkdirTemp("", "agent") // the path of a socket must be short
 	must(t, err)
 	socket := filepath.Join(dir, "s")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // The server has ecdsa and ed25519 keys, but known_hosts has only one of them (golang.org/issue/29286).
@@ -85,7 +86,7 @@ func TestChangedHostKey(t *testing.T) {
 			t.Fatalf("remedy %q", do)
 		}
 		if acceptNew { // the command in the remedy must work
-			lookTool(t, "ssh-keygen", "openssh-client")
+			need.Program(t, "ssh-keygen", "openssh-client")
 			if out, err := exec.Command("/bin/sh", "-c", command).CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s", command, err, out)
 			}

@@ -9,15 +9,17 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // codeHost returns a host on which the real sudo asks the user ops for the password and a one-time code, in the order
 // of the PAM modules. The codes are emergency codes of pam_google_authenticator. Each of them is valid once.
 func codeHost(t *testing.T, ask Prompter, sshd, sudoers string, modules ...string) Host {
 	t.Helper()
-	lookTool(t, "sudo", "sudo")
+	need.Program(t, "sudo", "sudo")
 	if found, _ := filepath.Glob("/usr/lib*/*/security/pam_google_authenticator.so"); len(found) == 0 {
-		t.Skip("pam_google_authenticator.so is not installed; on Debian it is in the package libpam-google-authenticator")
+		need.Installed(t, errors.New("no pam_google_authenticator.so"), "libpam-google-authenticator")
 	}
 	dir := t.TempDir()
 	codes := filepath.Join(dir, "codes")

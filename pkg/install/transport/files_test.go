@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // withFiles returns the beginning of a command line. The command that follows sees other contents in some files of this
@@ -15,7 +17,7 @@ func withFiles(t *testing.T, files map[string]string) []string {
 	if os.Geteuid() != 0 {
 		t.Skip("this needs root: it makes a mount namespace")
 	}
-	by := []string{lookTool(t, "unshare", "util-linux"), "--mount", "--propagation", "private", "/bin/sh", "-c",
+	by := []string{need.Program(t, "unshare", "util-linux"), "--mount", "--propagation", "private", "/bin/sh", "-c",
 		`while [ "$1" != -- ]; do mount --bind "$1" "$2" || exit; shift 2; done; shift; exec "$@"`, "sh"}
 	dir := t.TempDir()
 	for p, content := range files {

@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // The user may need longer to type the first passwords than the other hosts wait for a login (LoginGraceTime). No
@@ -75,7 +77,7 @@ func TestManyPasswords(t *testing.T) {
 
 // This is the same test with OpenSSH's server, with a direct connection and through a ProxyCommand.
 func TestLoginGraceTime(t *testing.T) {
-	program := lookTool(t, "ssh", "openssh-client")
+	program := need.Program(t, "ssh", "openssh-client")
 	for _, address := range []string{"127.0.0.1", "proxied"} {
 		t.Run(address, func(t *testing.T) {
 			t.Parallel()

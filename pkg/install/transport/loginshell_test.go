@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // This uses different login shells, whose startup files write output.
@@ -16,7 +18,7 @@ func TestLoginShells(t *testing.T) {
 		{"bsd-csh", "csh", ".cshrc"}, {"tcsh", "tcsh", ".tcshrc"}, {"fish", "fish", ".config/fish/config.fish"},
 	} {
 		t.Run(tt.shell, func(t *testing.T) {
-			shell := lookTool(t, tt.shell, tt.pkg)
+			shell := need.Program(t, tt.shell, tt.pkg)
 			by := withFiles(t, map[string]string{"/etc/passwd": "root:x:0:0:root:/root:" + shell + "\n" + string(mustRead(t, "/etc/passwd"))})
 			c := newClient(t)
 			s := startSSHDBy(t, by, []ssh.PublicKey{c.key.PublicKey()})

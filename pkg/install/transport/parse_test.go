@@ -21,6 +21,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 const sampleConfig = `# comment
@@ -48,7 +49,7 @@ Host *
 
 // The configuration must have the same meaning as for ssh itself.
 func TestConfigAsSSHReadsIt(t *testing.T) {
-	program := lookTool(t, "ssh", "openssh-client")
+	program := need.Program(t, "ssh", "openssh-client")
 	t.Setenv("ZK_KEYS", "/keys")
 	for name, text := range map[string]string{
 		"sample":                    sampleConfig,
@@ -206,7 +207,7 @@ func TestConfigUnknownKeyword(t *testing.T) {
 
 // These settings exist since OpenSSH 10.
 func TestConfigOfNewVersions(t *testing.T) {
-	lookTool(t, "ssh", "openssh-client")
+	need.Program(t, "ssh", "openssh-client")
 	file := filepath.Join(t.TempDir(), "config")
 	t.Setenv("ZK_USER", "ops")
 	for text, want := range map[string]string{

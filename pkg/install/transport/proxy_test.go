@@ -13,11 +13,12 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // The connection goes through a ProxyCommand. Here it is OpenSSH's client, as for a bastion.
 func TestProxyCommand(t *testing.T) {
-	program := lookTool(t, "ssh", "openssh-client")
+	program := need.Program(t, "ssh", "openssh-client")
 	c := newClient(t)
 	keys := []ssh.PublicKey{c.key.PublicKey()}
 	near, end := startSSHD(t, keys), startSSHD(t, keys)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // throughBastion returns a host behind a bastion. The extra lines are added to the configuration of both.
@@ -95,7 +96,7 @@ func TestNoSessions(t *testing.T) {
 
 // Files can be written to hosts with and without sftp. Large files use sftp if it is available.
 func TestLargeFiles(t *testing.T) {
-	server := lookTool(t, "../lib/openssh/sftp-server", "openssh-sftp-server")
+	server := need.File(t, "/usr/lib/openssh/sftp-server", "openssh-sftp-server")
 	used := filepath.Join(t.TempDir(), "used")
 	noted := filepath.Join(t.TempDir(), "sftp")
 	must(t, os.WriteFile(noted, []byte("#!/bin/sh\necho >>"+used+"\nexec "+server+"\n"), 0o755))

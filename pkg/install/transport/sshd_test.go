@@ -26,6 +26,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // sshServer is OpenSSH's sshd on an unused port of the loopback interface, with its own host keys.
@@ -63,23 +64,6 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// lookTool returns the path of a program. If it is not installed, it skips the test and names the package.
-func lookTool(t *testing.T, name, pkg string) string {
-	t.Helper()
-	for _, dir := range append(filepath.SplitList(os.Getenv("PATH")), "/usr/sbin", "/usr/bin") {
-		if p := filepath.Join(dir, name); isExecutable(p) {
-			return p
-		}
-	}
-	t.Skipf("%s is not installed; on Debian it is in the package %s", name, pkg)
-	return ""
-}
-
-func isExecutable(p string) bool {
-	fi, err := os.Stat(p)
-	return err == nil && fi.Mode().IsRegular() && fi.Mode()&0o111 != 0
-}
-
 // startSSHD starts sshd as the current user. The keys are authorized, and the extra lines are added to its
 // configuration.
 func startSSHD(t *testing.T, keys []ssh.PublicKey, extra ...string) *sshServer {
@@ -90,7 +74,7 @@ func startSSHD(t *testing.T, keys []ssh.PublicKey, extra ...string) *sshServer {
 // startSSHDBy starts sshd through another command, see withFiles.
 func startSSHDBy(t *testing.T, by []string, keys []ssh.PublicKey, extra ...string) *sshServer {
 	t.Helper()
-	sshd := lookTool(t, "sshd", "openssh-server")
+	sshd := need.Program(t, "sshd", "openssh-server")
 	if os.Geteuid() == 0 { // sshd needs this directory for its chroot; on Debian its service creates it
 		must(t, os.MkdirAll("/run/sshd", 0o755))
 	}

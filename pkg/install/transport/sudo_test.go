@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // The policy of sudo cannot be changed without changing this machine. These tests therefore put a script named sudo
@@ -168,7 +169,7 @@ func asNobody(t *testing.T) Host {
 	if os.Geteuid() != 0 {
 		t.Skip("this needs root: it becomes another user")
 	}
-	lookTool(t, "setpriv", "util-linux")
+	need.Program(t, "setpriv", "util-linux")
 	h, s := connected(t)
 	installSudo(t, s, fakeSudo, "setpriv --reuid=65534 --regid=65534 --clear-groups")
 	v, err := h.Root(testContext(t))

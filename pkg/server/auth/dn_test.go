@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 func oid(s ...int) asn1.ObjectIdentifier { return s }
@@ -96,13 +98,8 @@ func TestValidDN(t *testing.T) {
 
 // The JDK must give the same results.
 func TestNamesAsJava(t *testing.T) {
-	java, err := exec.LookPath("java")
-	if err != nil {
-		t.Skip("no java: apt-get install default-jdk-headless")
-	}
-	if _, err := exec.LookPath("javac"); err != nil {
-		t.Skip("no javac: apt-get install default-jdk-headless")
-	}
+	java := need.Program(t, "java", "default-jdk-headless")
+	need.Program(t, "javac", "default-jdk-headless")
 	var in strings.Builder
 	var want []string
 	ask := func(kind string, data []byte, answer string) {

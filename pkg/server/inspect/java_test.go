@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -11,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // javaTool runs a tool of Apache's on this machine's jars.
@@ -19,13 +19,9 @@ func javaTool(t *testing.T, class string, args ...string) string {
 	if testing.Short() {
 		t.Skip("each file starts a JVM")
 	}
-	if _, err := exec.LookPath("java"); err != nil {
-		t.Skip("no java here; Debian's packages libzookeeper-java and default-jre-headless bring the tools this test needs")
-	}
+	need.Program(t, "java", "default-jdk-headless")
 	const dir = "/usr/share/java/"
-	if _, err := os.Stat(dir + "zookeeper.jar"); err != nil {
-		t.Skip("no Java ZooKeeper here; Debian's package libzookeeper-java brings it")
-	}
+	need.File(t, dir+"zookeeper.jar", "libzookeeper-java")
 	path := ""
 	for _, jar := range []string{"zookeeper", "zookeeper-jute", "commons-cli", "commons-io", "slf4j-api", "slf4j-simple", "snappy-java", "metrics-core", "jackson-core", "jackson-databind", "jackson-annotations", "netty-common", "netty-handler", "netty-transport", "netty-buffer"} {
 		path += dir + jar + ".jar:"

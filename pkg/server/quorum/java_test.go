@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 	"github.com/zkctl/zkctl/pkg/server/zab"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // javaJars is the directory in which Debian installs libzookeeper-java and its
@@ -30,12 +31,8 @@ const javaJars = "/usr/share/java"
 // installed, it skips the test.
 func javaClassPath(t *testing.T) string {
 	t.Helper()
-	if _, err := exec.LookPath("java"); err != nil {
-		t.Skip("java is not installed: no mixed ensemble")
-	}
-	if _, err := os.Stat(filepath.Join(javaJars, "zookeeper.jar")); err != nil {
-		t.Skip("libzookeeper-java is not installed: no mixed ensemble: ", err)
-	}
+	need.Program(t, "java", "default-jdk-headless")
+	need.File(t, filepath.Join(javaJars, "zookeeper.jar"), "libzookeeper-java")
 	var jars []string
 	for _, name := range []string{
 		"zookeeper-jute", "zookeeper", "commons-cli", "commons-io", "jackson-annotations", "jackson-core", "jackson-databind",

@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // javaJars is the directory with the jars of Debian's ZooKeeper package.
@@ -28,12 +29,8 @@ const javaJars = "/usr/share/java"
 // called.
 func startJava(t *testing.T, dir string, snapshots int) (address string, stop func() string) {
 	t.Helper()
-	if _, err := exec.LookPath("java"); err != nil {
-		t.Skip("no java here; Debian's packages zookeeper and default-jre-headless bring the server this test needs")
-	}
-	if _, err := os.Stat(javaJars + "/zookeeper.jar"); err != nil {
-		t.Skip("no Java ZooKeeper here; Debian's package zookeeper brings it")
-	}
+	need.Program(t, "java", "default-jdk-headless")
+	need.File(t, javaJars+"/zookeeper.jar", "libzookeeper-java")
 	port := freeport.One(t)
 	cfg := filepath.Join(t.TempDir(), "zoo.cfg")
 	text := fmt.Sprintf("tickTime=500\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nsnapCount=%d\nadmin.enableServer=false\n4lw.commands.whitelist=*\n", dir, port, snapshots)

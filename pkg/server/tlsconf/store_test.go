@@ -16,6 +16,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -146,16 +147,9 @@ func run(t *testing.T, dir, name string, args ...string) {
 	}
 }
 
-func need(t *testing.T, program string) {
-	t.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		t.Skipf("%s is not there", program)
-	}
-}
-
 // Stores as keytool makes them, in both of its formats.
 func TestStoresOfKeytool(t *testing.T) {
-	need(t, "keytool")
+	need.Program(t, "keytool", "default-jdk-headless")
 	for _, kind := range []string{"JKS", "PKCS12"} {
 		t.Run(kind, func(t *testing.T) {
 			dir := t.TempDir()
@@ -171,7 +165,7 @@ func TestStoresOfKeytool(t *testing.T) {
 
 // Encrypted keys as openssl makes them.
 func TestEncryptedKeys(t *testing.T) {
-	need(t, "openssl")
+	need.Program(t, "openssl", "openssl")
 	id := pki.NewAuthority(t, "authority").Issue(t, pki.Request{Name: "zk1"})
 	for _, args := range [][]string{
 		{"-v2", "aes-256-cbc"}, {"-v2", "aes-128-cbc", "-v2prf", "hmacWithSHA512"}, {"-v2", "aes-192-cbc", "-v2prf", "hmacWithSHA1"},

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // A javaPeer is the JDK's side of a conversation.
@@ -18,13 +20,8 @@ type javaPeer struct {
 
 func startJava(t *testing.T, args ...string) *javaPeer {
 	t.Helper()
-	java, err := exec.LookPath("java")
-	if err != nil {
-		t.Skip("no java: apt-get install default-jdk-headless")
-	}
-	if _, err := exec.LookPath("javac"); err != nil {
-		t.Skip("no javac: apt-get install default-jdk-headless")
-	}
+	java := need.Program(t, "java", "default-jdk-headless")
+	need.Program(t, "javac", "default-jdk-headless")
 	cmd := exec.CommandContext(t.Context(), java, append([]string{"-Dfile.encoding=UTF-8", "testdata/Peer.java"}, args...)...)
 	in, err := cmd.StdinPipe()
 	if err != nil {

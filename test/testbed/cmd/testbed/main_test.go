@@ -26,9 +26,7 @@ func TestBadFlag(t *testing.T) {
 
 // TestCommands runs a session and checks the effect of each command.
 func TestCommands(t *testing.T) {
-	if err := testbed.Check(); err != nil {
-		t.Skip(err)
-	}
+	testbed.Need(t)
 	session := []struct{ order, want string }{
 		{"status", "h1 10.77.0.11 on"},
 		{"exec h1 hostname", "h1"},

@@ -1,0 +1,59 @@
+// Package need checks for the programs and files that test/deps.sh installs.
+//
+// A test without one of them is skipped. With CI=true it fails, so that a run cannot pass without its
+// tests. A test that needs something else, such as root or a feature of the kernel, calls t.Skip itself.
+package need
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+)
+
+// Installed ends the test if err is not nil. The error says that something of the Debian packages is
+// missing.
+func Installed(t testing.TB, err error, packages string) {
+	t.Helper()
+	switch {
+	case err == nil:
+	case os.Getenv("CI") == "true":
+		t.Fatalf("%v; CI=true allows no skip: run make test-deps as root, or apt-get install %s", err, packages)
+	default:
+		t.Skipf("%v: apt-get install %s", err, packages)
+	}
+}
+
+// Program returns the path of a program. It also looks where Debian has the programs for root.
+func Program(t testing.TB, name, packages string) string {
+	t.Helper()
+	path, err := exec.LookPath(name)
+	for _, dir := range []string{"/usr/sbin/", "/usr/bin/"} {
+		if err == nil {
+			break
+		}
+		if other, missing := exec.LookPath(dir + name); missing == nil {
+			path, err = other, nil
+		}
+	}
+	Installed(t, err, packages)
+	return path
+}
+
+// File checks that a file exists, and returns its path.
+func File(t testing.TB, path, packages string) string {
+	t.Helper()
+	_, err := os.Stat(path)
+	Installed(t, err, packages)
+	return path
+}
+
+// Python returns the path of Debian's Python, which must be able to import modules.
+func Python(t testing.TB, modules, packages string) string {
+	t.Helper()
+	const python = "/usr/bin/python3"
+	if err := exec.Command(python, "-c", "import "+modules).Run(); err != nil {
+		Installed(t, fmt.Errorf("%s cannot import %s: %w", python, modules, err), packages)
+	}
+	return python
+}
