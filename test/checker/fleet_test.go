@@ -15,6 +15,7 @@ import (
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -44,13 +45,10 @@ const (
 func newFleet(t *testing.T, hosts int, flavour testbed.Flavour) *fleet {
 	t.Helper()
 	bin := ensemble.Binary(t)
-	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: hosts, Flavour: flavour, Dir: t.TempDir(), DiskSize: 4 << 30, BootTimeout: fleetPatience})
-	if err != nil {
-		t.Fatal(err)
-	}
+	tb := harness.Boot(t, testbed.Options{Hosts: hosts, Flavour: flavour, DiskSize: 4 << 30, BootTimeout: fleetPatience})
 	f := &fleet{t: t, tb: tb, bin: bin, systemd: flavour == testbed.Systemd, inv: filepath.Join(t.TempDir(), "hosts.yaml"),
 		frozen: make(map[int]bool), stopped: make(map[int]bool), full: make(map[int]bool)}
-	t.Cleanup(f.close)
+	t.Cleanup(f.report)
 	var b strings.Builder
 	// With these settings, a server that is cut off is dropped after 2 s. Log
 	// files grow in small steps, so that a full disk is noticed immediately.
@@ -65,9 +63,8 @@ func newFleet(t *testing.T, hosts int, flavour testbed.Flavour) *fleet {
 	return f
 }
 
-// close removes the hosts. If the test failed, it logs the servers' output
-// first.
-func (f *fleet) close() {
+// report logs the servers' output if the test failed.
+func (f *fleet) report() {
 	if f.t.Failed() {
 		const script = `cat "$1" 2>/dev/null; ps -eo pid,stat,etime,args | grep '[z]kctl server'; tail -n 60 /var/log/zkctl/*
 command -v journalctl >/dev/null && journalctl -u 'zkctl*' -n 60 --no-pager -o short-iso-precise; :`
@@ -77,9 +74,6 @@ command -v journalctl >/dev/null && journalctl -u 'zkctl*' -n 60 --no-pager -o s
 				f.t.Logf("server %d (%v):\n%s", sid, err, out)
 			}
 		}
-	}
-	if err := f.tb.Close(); err != nil {
-		f.t.Error(err)
 	}
 }
 

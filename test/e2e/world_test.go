@@ -9,10 +9,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -28,6 +28,12 @@ const (
 // patience limits the time for anything that should happen soon.
 const patience = 90 * time.Second
 
+var (
+	must       = harness.Must
+	execIn     = harness.Exec
+	eventually = harness.Within(patience)
+)
+
 // world is a testbed with zkctl on its controller, as used by one scene.
 type world struct {
 	tb      *testbed.Testbed
@@ -35,7 +41,7 @@ type world struct {
 	bin     string // zkctl on the controller
 	home    string // home directory of the user who runs it
 	dir     string // for inventories
-	log     *transcript
+	log     *harness.Transcript
 }
 
 // boot boots the hosts of a test and removes them when the test ends.
@@ -46,33 +52,21 @@ func boot(t *testing.T, flavour testbed.Flavour) *world {
 
 func bootHosts(t *testing.T, flavour testbed.Flavour, n int) *world {
 	t.Helper()
-	testbed.Need(t)
-	bin := binary(t)
-	began := time.Now()
-	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: n, Flavour: flavour, Dir: t.TempDir(), DiskSize: 4 << 30})
-	must(t, err)
-	t.Cleanup(func() { must(t, tb.Close()) })
-	t.Logf("%d %s hosts booted in %v", n, flavour, time.Since(began).Round(time.Millisecond))
-	return &world{tb: tb, flavour: flavour, bin: bin, home: tb.Home()}
+	tb := harness.Boot(t, testbed.Options{Hosts: n, Flavour: flavour, DiskSize: 4 << 30})
+	return &world{tb: tb, flavour: flavour, bin: binary(t), home: tb.Home()}
 }
 
 // scene returns the world for one scene. When the scene ends, its network
 // faults are reverted, and if it failed, its transcript is printed.
 func (w *world) scene(t *testing.T) *world {
 	s := *w
-	s.dir, s.log = t.TempDir(), &transcript{began: time.Now()}
+	s.dir, s.log = t.TempDir(), &harness.Transcript{}
 	t.Cleanup(func() {
 		if t.Failed() || *chatty {
-			t.Log(s.log.String())
+			t.Log(s.log.Take())
 			t.Log(s.hostLogs())
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		must(t, s.tb.Heal(ctx))
-		for _, h := range s.tb.Hosts() {
-			must(t, h.Boot(ctx))
-			must(t, h.FreeDisk(ctx, "/var/lib"))
-		}
+		harness.Repair(t, s.tb)
 	})
 	return &s
 }
@@ -84,36 +78,7 @@ func (w *world) hostLogs() string {
 	const script = `ps -eo pid,ppid,user,etime,rss,args | grep '[z]kctl'; ls -l /etc/zkctl /var/lib/zkctl /var/lib/zkctl/*
 for f in /var/log/zkctl/* /var/lib/zkctl/zkdata/zkctl.log; do [ -e $f ] && { echo "== $f"; tail -n 40 "$f"; }; done
 command -v journalctl >/dev/null && journalctl -u 'zkctl*' -n 30 --no-pager -o short-iso-precise; :`
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
-	defer cancel()
-	var b strings.Builder
-	for _, h := range w.hosts() {
-		out, err := h.Exec(ctx, "sh", "-c", script)
-		fmt.Fprintf(&b, "==== %s (%v)\n%s\n", h.Name, err, out)
-	}
-	return b.String()
-}
-
-// transcript records the steps of a scene, which are printed if it fails. It is
-// safe for concurrent use.
-type transcript struct {
-	began time.Time
-	mu    sync.Mutex
-	b     strings.Builder
-}
-
-// Printf adds a paragraph. With this method, a transcript can be a client's
-// logger.
-func (l *transcript) Printf(format string, args ...any) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	fmt.Fprintf(&l.b, "%7.3f "+strings.TrimRight(format, "\n")+"\n", append([]any{time.Since(l.began).Seconds()}, args...)...)
-}
-
-func (l *transcript) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
+	return harness.Logs(w.hosts(), script)
 }
 
 // result is the output of a command and its exit status.
@@ -195,41 +160,6 @@ func saysNot(t *testing.T, text string, words ...string) {
 	}
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// eventually calls look until it returns no error. The interval between the
-// calls grows, because each call starts some processes.
-func eventually(t *testing.T, what string, look func() error) {
-	t.Helper()
-	deadline := time.After(patience)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 400*time.Millisecond) {
-		err := look()
-		if err == nil {
-			return
-		}
-		select {
-		case <-deadline:
-			t.Fatalf("%s: not within %v: %v", what, patience, err)
-		case <-time.After(pause):
-		}
-	}
-}
-
-// execIn runs a shell script on a host.
-func execIn(t *testing.T, h *testbed.Host, script string, args ...string) string {
-	t.Helper()
-	out, err := h.Exec(t.Context(), append([]string{"sh", "-c", script, "sh"}, args...)...)
-	if err != nil {
-		t.Fatalf("%s: %v", h.Name, err)
-	}
-	return strings.TrimSpace(out)
-}
-
 // serverPID returns the process ID of a host's server, or "" if none runs.
 func serverPID(t *testing.T, h *testbed.Host) string {
 	t.Helper()
@@ -289,22 +219,13 @@ while p=$(for d in /proc/[0-9]*; do case $(readlink $d/exe) in /usr/local/bin/zk
 rm -rf /etc/zkctl /var/lib/zkctl /var/lib/zkctl-host /var/log/zkctl /etc/profile.d/zkctl.sh /usr/local/bin/zkctl* \
   /etc/systemd/system/zkctl-* /etc/cron.d/zkctl-* /etc/init.d/zkctl-* /etc/rc?.d/*zkctl-*
 command -v systemctl >/dev/null && systemctl daemon-reload; :`
-	w.each(t, func(h *testbed.Host) error {
-		_, err := h.Exec(t.Context(), "sh", "-c", script)
-		return err
-	})
+	harness.ExecAll(t, w.hosts(), script)
 }
 
 // each calls do for all hosts concurrently.
 func (w *world) each(t *testing.T, do func(*testbed.Host) error) {
 	t.Helper()
-	errs := make([]error, len(w.hosts()))
-	var wg sync.WaitGroup
-	for i, h := range w.hosts() {
-		wg.Go(func() { errs[i] = do(h) })
-	}
-	wg.Wait()
-	must(t, errors.Join(errs...))
+	harness.Each(t, w.hosts(), do)
 }
 
 // installed makes sure that the hosts run a healthy ensemble, and returns its

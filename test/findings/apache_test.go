@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -66,7 +67,7 @@ func newApache(t *testing.T, r release) *world {
 		for _, h := range w.servers() {
 			for _, jar := range []string{"zookeeper.jar", "zookeeper-jute.jar"} {
 				if files, _ := filepath.Glob(jars + "/" + jar); len(files) > 0 { // 3.4 has one jar
-					w.copyIn(t, h, files[0], "/usr/share/java/"+jar, "644")
+					harness.CopyIn(t, h, files[0], "/usr/share/java/"+jar, "644")
 				}
 			}
 		}

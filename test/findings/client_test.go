@@ -1,32 +1,21 @@
 package findings
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net"
 	"testing"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // client returns a session with one of the servers on some hosts, from a machine beside the operator's.
 func (w *world) client(t *testing.T, hosts ...*testbed.Host) *zk.Conn {
 	t.Helper()
-	var servers []string
-	for _, h := range hosts {
-		servers = append(servers, h.Addr.String()+":2181")
-	}
-	conn, _, err := zk.Connect(servers, 10*time.Second, zk.WithLogger(w.log), zk.WithDialer(
-		func(network, address string, timeout time.Duration) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(context.Background(), min(timeout, 3*time.Second))
-			defer cancel()
-			return w.tb.Controller().Dial(ctx, network, address)
-		}))
-	must(t, err)
+	conn := harness.Connect(t, w.tb, w.log, hosts, 10*time.Second, 3*time.Second)
 	t.Cleanup(conn.Close)
 	return conn
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -250,7 +251,7 @@ func hostFaults() []fault {
 			s.inventory(t, map[string]string{"config": "maxSessionTimeout: 60000"})
 		}},
 		{code: doctor.MixedVersions, whole: true, cause: func(t *testing.T, s *scene) {
-			s.copyIn(t, s.operator, otherVersion(t), "/root/next", "755")
+			harness.CopyIn(t, s.operator, otherVersion(t), "/root/next", "755")
 			s.run(t, "zkctl upgrade --binary next --allow-downgrade --only "+s.h.Name+" -i hosts.yaml --yes")
 		}},
 		{code: doctor.CertExpires, cause: func(t *testing.T, s *scene) {

@@ -6,21 +6,26 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // patience limits the time for anything that should happen soon, on a busy machine.
 const patience = 3 * time.Minute
+
+var (
+	must       = harness.Must
+	execIn     = harness.Exec
+	eventually = harness.Within(patience)
+)
 
 // place says where the files of a server are.
 type place struct {
@@ -33,7 +38,7 @@ type world struct {
 	place
 	tb       *testbed.Testbed
 	operator *testbed.Host
-	log      *transcript
+	log      *harness.Transcript
 	target   string // the flag that names the ensemble
 	broken   bool   // there is no ensemble yet, or the last fault was not repaired
 	worn     bool   // the faults of the last hour were so many that a server counts as flapping
@@ -44,19 +49,12 @@ type world struct {
 // newWorld boots hosts for servers and the operator's machine.
 func newWorld(t *testing.T, servers int) *world {
 	t.Helper()
-	testbed.Need(t)
-	bin, began := ensemble.Binary(t), time.Now()
-	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: servers + 1, Flavour: testbed.Systemd, Dir: t.TempDir(), BootTimeout: patience, DiskSize: 4 << 30})
-	must(t, err)
-	t.Cleanup(func() { must(t, tb.Close()) })
-	w := &world{tb: tb, operator: tb.Host(servers), log: &transcript{}, target: "-i hosts.yaml", broken: true, place: place{
+	tb := harness.Boot(t, testbed.Options{Hosts: servers + 1, Flavour: testbed.Systemd, BootTimeout: patience, DiskSize: 4 << 30})
+	w := &world{tb: tb, log: &harness.Transcript{}, target: "-i hosts.yaml", broken: true, place: place{
 		config: "/etc/zkctl/zoo.cfg", data: "/var/lib/zkctl/zkdata", txns: "/var/lib/zkctl/zkdatalog", logFile: "/var/log/zkctl/zookeeper.log",
 		unit: func(h *testbed.Host) string { return "zkctl-" + h.Name },
 	}}
-	w.copyIn(t, w.operator, bin, "/usr/local/bin/zkctl", "755")
-	w.copyIn(t, w.operator, tb.KeyFile(), "/root/.ssh/id_ed25519", "600")
-	w.copyIn(t, w.operator, tb.KnownHosts(), "/root/.ssh/known_hosts", "600")
-	t.Logf("%d hosts booted in %v", servers+1, time.Since(began).Round(100*time.Millisecond))
+	w.operator = harness.Operator(t, tb, ensemble.Binary(t), "/usr/local/bin/zkctl")
 	return w
 }
 
@@ -77,16 +75,6 @@ func (w *world) others(without ...*testbed.Host) []*testbed.Host {
 	return out
 }
 
-// copyIn copies a file to a host.
-func (w *world) copyIn(t *testing.T, h *testbed.Host, from, to, mode string) {
-	t.Helper()
-	f, err := os.Open(from)
-	must(t, err)
-	defer f.Close()
-	_, err = h.ExecInput(t.Context(), f, "sh", "-c", `mkdir -p "${1%/*}" && cat >"$1" && chmod "$2" "$1"`, "sh", to, mode)
-	must(t, err)
-}
-
 // inventory writes hosts.yaml on the operator's machine. extra has further lines, by the name of a host, or "" for the top level
 // and "config" for the settings of all servers.
 func (w *world) inventory(t *testing.T, extra map[string]string) {
@@ -104,8 +92,7 @@ func (w *world) inventory(t *testing.T, extra map[string]string) {
 		}
 		fmt.Fprintf(&b, "  - {name: %s, address: %s%s}\n", h.Name, h.Addr, keys)
 	}
-	_, err := w.operator.ExecInput(t.Context(), strings.NewReader(b.String()), "sh", "-c", "cat >/root/hosts.yaml")
-	must(t, err)
+	harness.WriteFile(t, w.operator, strings.NewReader(b.String()), "/root/hosts.yaml", "644")
 }
 
 // install installs the ensemble of the inventory.
@@ -249,7 +236,7 @@ func (w *world) run(t *testing.T, line string) string {
 // report prints what happened if the test has failed. The next fault then needs a new ensemble.
 func (w *world) report(t *testing.T) {
 	t.Helper()
-	text := w.log.take()
+	text := w.log.Take()
 	if t.Failed() || *chatty {
 		t.Log(text + w.hostLogs())
 	}
@@ -259,9 +246,8 @@ func (w *world) report(t *testing.T) {
 // renew installs a new ensemble.
 func (w *world) renew(t *testing.T) {
 	t.Helper()
-	must(t, w.tb.Heal(t.Context()))
+	harness.Repair(t, w.tb)
 	for _, h := range w.servers() {
-		must(t, errors.Join(h.Boot(t.Context()), h.FreeDisk(t.Context(), "/var/lib")))
 		if w.apache {
 			w.removeApache(t, h)
 			continue
@@ -282,66 +268,6 @@ rm -rf /etc/zkctl /var/lib/zkctl /var/log/zkctl /etc/systemd/system/zkctl-*; sys
 // hostLogs returns the processes and the last lines of the logs of the hosts.
 func (w *world) hostLogs() string {
 	const script = `ps -eo pid,etime,stat,args | grep -E '[z]kctl|[j]ava' | cut -c1-150; ls -l "$2" "$2"/version-2 | tail -n 40; cat "$1"
-tail -n 30 "$3"; journalctl -u "$4" -n 20 --no-pager -o short-iso; :`
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	var b strings.Builder
-	for _, h := range w.servers() {
-		out, err := h.Exec(ctx, "sh", "-c", script, "sh", w.config, w.data, w.logFile, w.unit(h))
-		fmt.Fprintf(&b, "==== %s (%v)\n%s\n", h.Name, err, out)
-	}
-	return b.String()
-}
-
-// transcript records the commands of a test, which are printed if it fails.
-type transcript struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-// Printf adds a paragraph. With this method, a transcript can be a client's logger.
-func (l *transcript) Printf(format string, args ...any) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	fmt.Fprintf(&l.b, time.Now().UTC().Format("15:04:05.000 ")+strings.TrimRight(format, "\n")+"\n", args...)
-}
-
-// take returns the text and empties the transcript.
-func (l *transcript) take() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	defer l.b.Reset()
-	return l.b.String()
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// eventually calls look until it returns no error.
-func eventually(t *testing.T, what string, look func() error) {
-	t.Helper()
-	deadline := time.After(patience)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 400*time.Millisecond) {
-		err := look()
-		if err == nil {
-			return
-		}
-		select {
-		case <-deadline:
-			t.Fatalf("%s: not within %v: %v", what, patience, err)
-		case <-time.After(pause):
-		}
-	}
-}
-
-// execIn runs a shell script on a host.
-func execIn(t *testing.T, h *testbed.Host, script string, args ...string) string {
-	t.Helper()
-	out, err := h.Exec(t.Context(), append([]string{"sh", "-c", script, "sh"}, args...)...)
-	must(t, err)
-	return strings.TrimSpace(out)
+tail -n 30 "$3"; journalctl -u zookeeper -u 'zkctl-*' -n 20 --no-pager -o short-iso; :`
+	return harness.Logs(w.servers(), script, w.config, w.data, w.logFile)
 }

@@ -76,7 +76,7 @@ func (k *keyring) trust(name string, ca *pki.Authority) {
 // jks converts a PKCS12 store to Java's own format with keytool.
 func (k *keyring) jks(name string) string {
 	k.t.Helper()
-	keytool, to := need(k.t, "keytool", javacPackages), k.path(name+".jks")
+	keytool, to := need.Program(k.t, "keytool", javacPackages), k.path(name+".jks")
 	out, err := exec.Command(keytool, "-importkeystore", "-noprompt", "-srckeystore", k.path(name+".p12"), "-srcstoretype", "PKCS12", "-srcstorepass", storePassword,
 		"-destkeystore", to, "-deststoretype", "JKS", "-deststorepass", storePassword).CombinedOutput()
 	if err != nil {

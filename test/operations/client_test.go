@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path"
 	"slices"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -25,18 +25,7 @@ const (
 // connect creates a client on the controller for the servers of some hosts.
 func (w *world) connect(t *testing.T, hosts []*testbed.Host) *zk.Conn {
 	t.Helper()
-	var servers []string
-	for _, h := range hosts {
-		servers = append(servers, h.Addr.String()+":2181")
-	}
-	conn, _, err := zk.Connect(servers, sessionTimeout, zk.WithLogger(w.log), zk.WithDialer(
-		func(network, address string, timeout time.Duration) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(context.Background(), min(timeout, time.Second))
-			defer cancel()
-			return w.tb.Controller().Dial(ctx, network, address)
-		}))
-	must(t, err)
-	return conn
+	return harness.Connect(t, w.tb, w.log, hosts, sessionTimeout, time.Second)
 }
 
 // A write is a znode whose creation was acknowledged.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -119,7 +120,7 @@ func play(t *testing.T, w *world, op operation, f fault) {
 // write writes the inventory on the operator's machine.
 func (s *scene) write(t *testing.T, m members) {
 	t.Helper()
-	s.writeFile(t, strings.NewReader(m.text(s.world)), inventory, "600")
+	harness.WriteFile(t, s.operator, strings.NewReader(m.text(s.world)), inventory, "600")
 }
 
 // carryOut runs the commands of the operation, and interrupts and repeats one.
@@ -133,7 +134,7 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 	for i, command := range commands {
 		if i == hit {
 			s.interrupt(t, command, f, r)
-			s.repair(t)
+			harness.Repair(t, s.tb)
 		}
 		if i == hit && s.over(t, command) {
 			command = "install --yes" // it starts what the fault has stopped

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
 )
 
 // TestFirstVersion upgrades an ensemble that a released version installed, goes
@@ -31,8 +32,8 @@ func upgradeFrom(t *testing.T, commit string) {
 	t.Cleanup(func() { w.report(t) })
 	old := *w
 	old.program = "/root/zkctl-" + commit
-	w.copyIn(t, bin, old.program, "755")
-	w.writeFile(t, strings.NewReader(members{voters: []int{1, 2, 3}}.text(w)), inventory, "600")
+	harness.CopyIn(t, w.operator, bin, old.program, "755")
+	harness.WriteFile(t, w.operator, strings.NewReader(members{voters: []int{1, 2, 3}}.text(w)), inventory, "600")
 	old.ok(t, "install", "-i", inventory, "--yes")
 	w.runs(t, commit, true)
 	epoch := w.healthy(t).epoch(t)
@@ -85,7 +86,7 @@ func (w *world) output(t *testing.T, args ...string) []byte {
 func (w *world) pull(t *testing.T) string {
 	t.Helper()
 	const file = "/root/pulled.yaml"
-	w.writeFile(t, bytes.NewReader(w.output(t, "inventory", "pull", "root@"+w.servers()[1].Addr.String())), file, "600")
+	harness.WriteFile(t, w.operator, bytes.NewReader(w.output(t, "inventory", "pull", "root@"+w.servers()[1].Addr.String())), file, "600")
 	return file
 }
 
@@ -108,7 +109,7 @@ func (w *world) hasIdentity(t *testing.T, epoch int64, sameConfig bool) {
 	}
 
 	const foreign = "/root/staging.yaml"
-	w.writeFile(t, strings.NewReader(strings.Replace(members{voters: []int{1}}.text(w), "name: operations", "name: staging", 1)), foreign, "600")
+	harness.WriteFile(t, w.operator, strings.NewReader(strings.Replace(members{voters: []int{1}}.text(w), "name: operations", "name: staging", 1)), foreign, "600")
 	for _, command := range []string{"uninstall", "stop"} {
 		if code, out := w.zkctl(t, command, "-i", foreign, "--yes"); code != 1 || !strings.Contains(out, "operations") {
 			t.Errorf("%s with the inventory of another ensemble: exit status %d\n%s", command, code, out)

@@ -13,6 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
 )
 
 // A migration replaces three servers of Apache ZooKeeper on this machine.
@@ -88,7 +89,7 @@ func listing(t *testing.T, dir string) string {
 
 func (m migration) connect(t *testing.T, sid int) *zk.Conn {
 	t.Helper()
-	c, _, err := zk.Connect([]string{m.Addr(sid)}, sessionTimeout, zk.WithLogger(&transcript{}))
+	c, _, err := zk.Connect([]string{m.Addr(sid)}, sessionTimeout, zk.WithLogger(&harness.Transcript{}))
 	must(t, err)
 	t.Cleanup(c.Close)
 	eventually(t, "a session", func() error {

@@ -2,12 +2,8 @@ package operations
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -17,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -26,48 +23,32 @@ const (
 	inventory = "/root/hosts.yaml"
 )
 
+var (
+	must       = harness.Must
+	execIn     = harness.Exec
+	eventually = harness.Within(patience)
+)
+
 // world is a testbed whose last host is the operator's machine.
 type world struct {
 	tb       *testbed.Testbed
 	operator *testbed.Host
 	program  string // zkctl on the operator's machine
-	log      *transcript
+	log      *harness.Transcript
 }
 
 // newWorld boots hosts for servers and the operator's machine.
 func newWorld(t *testing.T, servers int) *world {
 	t.Helper()
-	testbed.Need(t)
-	bin := ensemble.Binary(t)
-	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: servers + 1, Flavour: testbed.Flavour(*boots), Dir: t.TempDir(), BootTimeout: patience})
-	must(t, err)
-	t.Cleanup(func() { must(t, tb.Close()) })
-	w := &world{tb: tb, operator: tb.Host(servers), program: "/root/zkctl", log: &transcript{}}
-	w.copyIn(t, bin, w.program, "755")
-	w.copyIn(t, tb.KeyFile(), "/root/.ssh/id_ed25519", "600")
-	w.copyIn(t, tb.KnownHosts(), "/root/.ssh/known_hosts", "600")
+	tb := harness.Boot(t, testbed.Options{Hosts: servers + 1, Flavour: testbed.Flavour(*boots), BootTimeout: patience})
+	w := &world{tb: tb, program: "/root/zkctl", log: &harness.Transcript{}}
+	w.operator = harness.Operator(t, tb, ensemble.Binary(t), w.program)
 	// Any change of the file makes it another program for an upgrade.
 	execIn(t, w.operator, "cp $1 $2 && echo next >>$2", w.program, next)
 	return w
 }
 
 func (w *world) servers() []*testbed.Host { return w.tb.Hosts()[:len(w.tb.Hosts())-1] }
-
-// copyIn copies a file to the operator's machine.
-func (w *world) copyIn(t *testing.T, from, to, mode string) {
-	t.Helper()
-	f, err := os.Open(from)
-	must(t, err)
-	defer f.Close()
-	w.writeFile(t, f, to, mode)
-}
-
-// writeFile writes a file on the operator's machine.
-func (w *world) writeFile(t *testing.T, text io.Reader, to, mode string) {
-	t.Helper()
-	_, err := w.operator.ExecInput(t.Context(), text, "sh", "-c", `cat >"$1" && chmod "$2" "$1"`, "sh", to, mode)
-	must(t, err)
-}
 
 // A run is a zkctl that runs on the operator's machine.
 type run struct {
@@ -264,120 +245,24 @@ func (w *world) wipe(t *testing.T, hosts []*testbed.Host) {
 while p=$(for d in /proc/[0-9]*; do case $(readlink $d/exe) in /usr/local/bin/zkctl*) echo ${d#/proc/} ;; esac; done); [ -n "$p" ]; do kill -9 $p 2>/dev/null; done
 rm -rf /etc/zkctl /var/lib/zkctl /srv/zk /var/log/zkctl /etc/profile.d/zkctl.sh /usr/local/bin/zkctl* /etc/cron.d/zkctl-* /etc/init.d/zkctl-* /etc/rc?.d/*zkctl-* /etc/systemd/system/zkctl-* /etc/systemd/system/*.wants/zkctl-*
 ! command -v systemctl >/dev/null || { systemctl daemon-reload && systemctl reset-failed; }`
-	each(t, hosts, func(ctx context.Context, h *testbed.Host) error {
-		_, err := h.Exec(ctx, "sh", "-c", script)
-		return err
-	})
-}
-
-// repair ends all faults.
-func (w *world) repair(t *testing.T) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience)
-	defer cancel()
-	must(t, w.tb.Heal(ctx))
-	must(t, w.operator.Boot(ctx))
-	each(t, w.servers(), func(ctx context.Context, h *testbed.Host) error {
-		return errors.Join(h.Boot(ctx), h.FreeDisk(ctx, "/var/lib"))
-	})
-}
-
-// each calls do for all hosts concurrently.
-func each(t *testing.T, hosts []*testbed.Host, do func(context.Context, *testbed.Host) error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience)
-	defer cancel()
-	errs := make([]error, len(hosts))
-	var wg sync.WaitGroup
-	for i, h := range hosts {
-		wg.Go(func() { errs[i] = do(ctx, h) })
-	}
-	wg.Wait()
-	must(t, errors.Join(errs...))
+	harness.ExecAll(t, hosts, script)
 }
 
 // report ends all faults. If the test has failed, it prints what zkctl said and
 // the logs of the hosts.
 func (w *world) report(t *testing.T) {
 	t.Helper()
-	text := w.log.take()
-	w.repair(t)
+	text := w.log.Take()
+	harness.Repair(t, w.tb)
 	if t.Failed() || *chatty {
-		t.Log(text + w.hostLogs(t))
+		t.Log(text + w.hostLogs())
 	}
 }
 
 // hostLogs returns the processes and the last lines of the logs of the hosts.
-func (w *world) hostLogs(t *testing.T) string {
+func (w *world) hostLogs() string {
 	const script = `ps -eo pid,etime,args | grep '[z]kctl'; ls -l /etc/zkctl /var/lib/zkctl/*; cat /etc/zkctl/zoo.cfg
 for f in /var/log/zkctl/*; do echo "== $f"; tail -n 60 "$f"; done
 ! command -v journalctl >/dev/null || journalctl -u 'zkctl-*' -n 60 --no-pager; :`
-	texts := make(map[string]string)
-	var mu sync.Mutex
-	each(t, w.servers(), func(ctx context.Context, h *testbed.Host) error {
-		out, err := h.Exec(ctx, "sh", "-c", script)
-		mu.Lock()
-		defer mu.Unlock()
-		texts[h.Name] = fmt.Sprintf("==== %s (%v)\n%s\n", h.Name, err, out)
-		return nil
-	})
-	var b strings.Builder
-	for _, h := range w.servers() {
-		b.WriteString(texts[h.Name])
-	}
-	return b.String()
-}
-
-// transcript records the steps of a test, which are printed if it fails.
-type transcript struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-// Printf adds a paragraph. With this method, a transcript can be a client's
-// logger.
-func (l *transcript) Printf(format string, args ...any) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	fmt.Fprintf(&l.b, time.Now().UTC().Format("15:04:05.000 ")+strings.TrimRight(format, "\n")+"\n", args...)
-}
-
-// take returns the text and empties the transcript.
-func (l *transcript) take() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	defer l.b.Reset()
-	return l.b.String()
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// eventually calls look until it returns no error.
-func eventually(t *testing.T, what string, look func() error) {
-	t.Helper()
-	deadline := time.After(patience)
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 400*time.Millisecond) {
-		err := look()
-		if err == nil {
-			return
-		}
-		select {
-		case <-deadline:
-			t.Fatalf("%s: not within %v: %v", what, patience, err)
-		case <-time.After(pause):
-		}
-	}
-}
-
-// execIn runs a shell script on a host.
-func execIn(t *testing.T, h *testbed.Host, script string, args ...string) string {
-	t.Helper()
-	out, err := h.Exec(t.Context(), append([]string{"sh", "-c", script, "sh"}, args...)...)
-	must(t, err)
-	return strings.TrimSpace(out)
+	return harness.Logs(w.servers(), script)
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -84,12 +85,10 @@ func (w *world) installed(l *layout) *testbed.Saved {
 // boot makes the testbed, and starts the writers.
 func (w *world) boot(l *layout, from *testbed.Saved) {
 	const spares = 3
-	tb, err := testbed.New(w.t.Context(), testbed.Options{
+	tb := harness.Boot(w.t, testbed.Options{
 		Hosts: l.offset + 3 + spares, Spare: spares, From: from, Prepare: w.tools.prepare,
 		Dir: diskDir(w.t), DiskSize: 8 << 30, NoSync: true, BootTimeout: patience,
 	})
-	must(w.t, err)
-	w.t.Cleanup(func() { must(w.t, tb.Close()) })
 	w.tb, w.hosts, w.twins = tb, nil, l.prod.dir == l.staging.dir
 	for i, h := range tb.Hosts() {
 		w.hosts = append(w.hosts, &host{Host: h, index: i, used: h.On()})

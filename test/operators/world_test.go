@@ -5,11 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -145,13 +145,5 @@ func (w *world) on(h *host) []*cluster {
 
 // each calls do for all hosts concurrently.
 func (w *world) each(hosts []*host, do func(*host) error) {
-	errs := make([]error, len(hosts))
-	var wg sync.WaitGroup
-	for i, h := range hosts {
-		wg.Go(func() { errs[i] = do(h) })
-	}
-	wg.Wait()
-	for _, err := range errs {
-		must(w.t, err)
-	}
+	harness.Each(w.t, hosts, do)
 }

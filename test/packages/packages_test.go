@@ -21,6 +21,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -104,13 +105,10 @@ func checkSums(t *testing.T, dist string) {
 // installDeb installs the deb on one host, and from there an ensemble on three
 // hosts.
 func installDeb(t *testing.T, deb string) {
-	testbed.Need(t)
 	if _, err := exec.LookPath("dpkg"); err != nil {
 		t.Skip(err)
 	}
-	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: 3, Dir: t.TempDir()})
-	must(t, err)
-	t.Cleanup(func() { must(t, tb.Close()) })
+	tb := harness.Boot(t, testbed.Options{Hosts: 3})
 	desk := tb.Host(0)
 	run := func(words ...string) string { // runs words as a user who is logged in on that host
 		t.Helper()
