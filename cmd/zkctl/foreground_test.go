@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // TestForegroundTakesFileAsArgument starts and stops a server like "zkServer.sh start-foreground
@@ -48,13 +48,4 @@ func TestForegroundTakesFileAsArgument(t *testing.T) {
 	}
 }
 
-// freePort returns an unused port of the loopback interface.
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
+var freePort = freeport.One

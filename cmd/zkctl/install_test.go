@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/setup"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // noTerminal runs zkctl without a terminal, as in a script, with the given home directory.
@@ -73,16 +73,8 @@ func writeLocal(t *testing.T, dir, name, config string) string {
 	t.Helper()
 	text := "name: shop\nconnection: local\npaths: {baseDir: '~/zkctl/{name}', binary: ~/zkctl/bin/zkctl}\nconfig:\n  clientPortAddress: 127.0.0.1\n  preAllocSize: 64\n" + config + "hosts:\n"
 	for i := range 3 {
-		var ports []any
-		for range 3 {
-			lis, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer lis.Close()
-			ports = append(ports, lis.Addr().(*net.TCPAddr).Port)
-		}
-		text += fmt.Sprintf("  - {name: zk%d, address: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}}\n", append([]any{i + 1}, ports...)...)
+		ports := freeport.Many(t, 3)
+		text += fmt.Sprintf("  - {name: zk%d, address: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}}\n", i+1, ports[0], ports[1], ports[2])
 	}
 	file := filepath.Join(dir, name)
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,7 +13,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,6 +21,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // TestMain makes the test binary usable as zkctl in the scripts.
@@ -54,7 +53,6 @@ func TestMain(m *testing.M) {
 //
 // Servers that still run at the end of a script are stopped with their pid files.
 func TestScripts(t *testing.T) {
-	p := &portPool{next: 20000 + os.Getpid()*37%8000}
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
 		UpdateScripts:       *golden.Update,
@@ -65,8 +63,7 @@ func TestScripts(t *testing.T) {
 			"exits": exits, "await": await, "field": field, "snapshots": snapshots,
 			"append": appendLine, "write": writeLines, "lock": lockFile, "installed": installed, "torn": tornLog, "flip": flipBit,
 			"create": createNodes, "has": hasNodes, "aside": newestAside, "session": keepSession,
-			"ports":    func(ts *testscript.TestScript, _ bool, names []string) { p.set(ts, names) },
-			"ensemble": func(ts *testscript.TestScript, _ bool, args []string) { p.ensemble(ts, args) },
+			"ports": setPorts, "ensemble": writeEnsemble,
 		},
 	})
 }
@@ -94,36 +91,19 @@ func stopServers(t testscript.T, dir string) {
 	})
 }
 
-// portPool returns unused ports, each only once. They are below the range from which the kernel
-// assigns ports to outgoing connections.
-type portPool struct {
-	mu   sync.Mutex
-	next int
+func takePort(ts *testscript.TestScript) int {
+	ports, err := freeport.Take(1)
+	ts.Check(err)
+	return ports[0]
 }
 
-func (p *portPool) take(ts *testscript.TestScript) int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for range 4000 {
-		p.next++
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p.next))
-		if err != nil {
-			continue
-		}
-		ts.Check(l.Close())
-		return p.next
-	}
-	ts.Fatalf("no free port")
-	return 0
-}
-
-func (p *portPool) set(ts *testscript.TestScript, names []string) {
+func setPorts(ts *testscript.TestScript, _ bool, names []string) {
 	for _, name := range names {
-		ts.Setenv(name, strconv.Itoa(p.take(ts)))
+		ts.Setenv(name, strconv.Itoa(takePort(ts)))
 	}
 }
 
-func (p *portPool) ensemble(ts *testscript.TestScript, args []string) {
+func writeEnsemble(ts *testscript.TestScript, _ bool, args []string) {
 	n, err := strconv.Atoi(args[0])
 	ts.Check(err)
 	var members, hosts, servers []string
@@ -133,8 +113,8 @@ func (p *portPool) ensemble(ts *testscript.TestScript, args []string) {
 		if len(args) > 1 && i == n-1 {
 			kind = args[1]
 		}
-		client[i] = p.take(ts)
-		q, e := p.take(ts), p.take(ts)
+		client[i] = takePort(ts)
+		q, e := takePort(ts), takePort(ts)
 		members = append(members, fmt.Sprintf("server.%d=127.0.0.1:%d:%d:%s", id, q, e, kind))
 		address := fmt.Sprintf("127.0.0.1:%d", client[i])
 		ts.Setenv(fmt.Sprintf("A%d", id), address)

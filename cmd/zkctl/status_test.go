@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // stopAfter cancels a context after mark was written n times.
@@ -54,11 +54,4 @@ func TestWatch(t *testing.T) {
 }
 
 // deadAddress returns an address of this machine at which no server listens.
-func deadAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
+var deadAddress = freeport.Address

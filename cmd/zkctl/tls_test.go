@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -20,12 +20,7 @@ import (
 // dir.
 func secureServer(t *testing.T, dir string) (port int) {
 	t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port = lis.Addr().(*net.TCPAddr).Port
-	lis.Close()
+	port = freeport.One(t)
 	ca := pki.NewAuthority(t, "authority")
 	pki.Write(t, dir, "ca.pem", ca.CertPEM())
 	pki.Write(t, dir, "other-ca.pem", pki.NewAuthority(t, "another authority").CertPEM())
