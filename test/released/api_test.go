@@ -6,10 +6,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"io"
 	"maps"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,23 +22,11 @@ func TestReleasedGoAPI(t *testing.T) {
 // compiled returns the public packages, from the compiler's export data.
 func compiled(t *testing.T) []*types.Package {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-export", "-deps", "-f", "{{if .GoFiles}}{{.ImportPath}} {{.Export}}{{end}}", "./pkg/...", "./inventory/...", "./templates/...")
-	cmd.Dir = filepath.Join("..", "..")
-	var stderr strings.Builder
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, stderr.String())
-	}
-	files := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		files[path] = file
-	}
-	gc := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
+	files := exportData(t, "../../pkg/...", "../../inventory/...", "../../templates/...")
+	gc := importer.ForCompiler(token.NewFileSet(), "gc", files.open)
 	var pkgs []*types.Package
 	for _, path := range slices.Sorted(maps.Keys(files)) {
-		if isPublic(path) {
+		if isPublic(path) && files[path] != "" {
 			p, err := gc.Import(path)
 			must(t, err)
 			pkgs = append(pkgs, p)

@@ -27,7 +27,7 @@ func EncodedTypes(t *testing.T) (names []string) {
 		t.Fatal(err)
 	}
 	files := token.NewFileSet()
-	imports := importer.ForCompiler(files, "gc", exportData(t))
+	imports := importer.ForCompiler(files, "gc", exportData(t, "./...").open)
 	for _, dir := range append(dirs, ".") {
 		names = append(names, encodedIn(t, dir, files, imports)...)
 	}
@@ -92,17 +92,22 @@ func encoded(info *types.Info, call *ast.CallExpr) ast.Expr {
 	return nil
 }
 
-// exportData finds the export data of the packages that these import.
-func exportData(t *testing.T) importer.Lookup {
+// exportFiles has the file with the compiler's export data for each import path.
+type exportFiles map[string]string
+
+func (e exportFiles) open(path string) (io.ReadCloser, error) { return os.Open(e[path]) }
+
+// exportData finds the export data of some packages, and of those that they import.
+func exportData(t *testing.T, patterns ...string) exportFiles {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export", "./...")
+	cmd := exec.Command("go", append([]string{"list", "-export", "-deps", "-json=ImportPath,Export"}, patterns...)...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("go list: %v\n%s", err, stderr.String())
 	}
-	at := make(map[string]string)
+	at := make(exportFiles)
 	for d := json.NewDecoder(bytes.NewReader(out)); ; {
 		var p struct{ ImportPath, Export string }
 		if err := d.Decode(&p); errors.Is(err, io.EOF) {
@@ -112,5 +117,5 @@ func exportData(t *testing.T) importer.Lookup {
 		}
 		at[p.ImportPath] = p.Export
 	}
-	return func(path string) (io.ReadCloser, error) { return os.Open(at[path]) }
+	return at
 }
