@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // places has the nodes of an inventory's values by path, such as hosts[1].ports.client.
@@ -380,7 +382,7 @@ func (t *Duration) decodeTree(d *decoder, n *node, path string) {
 	if !ok {
 		return
 	}
-	v, err := time.ParseDuration(text)
+	v, err := humanize.ParseDuration(text)
 	switch {
 	case err != nil:
 		hint := ""

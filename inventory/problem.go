@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // Position is a place in an inventory file. Line and Column start at 1, and Column counts characters. The zero Position
@@ -76,12 +78,7 @@ func (e *Error) Error() string {
 		b.WriteString(p.String())
 		b.WriteByte('\n')
 	}
-	if n := len(e.Problems); n != 1 {
-		fmt.Fprintf(&b, "%d faults in the inventory", n)
-	} else {
-		b.WriteString("1 fault in the inventory")
-	}
-	return b.String()
+	return b.String() + humanize.Count(len(e.Problems), "fault") + " in the inventory"
 }
 
 // report collects faults and warnings. It keeps only one of several equal messages for the same position.

@@ -111,7 +111,7 @@ func oneOrMany(item *jsonschema.Schema) *jsonschema.Schema {
 
 // JSONSchema describes a duration in Go's format.
 func (Duration) JSONSchema() *jsonschema.Schema {
-	return &jsonschema.Schema{Type: "string", Pattern: `^([0-9.]+(h|m|s|ms))+$`, Examples: []any{"10s", "1m30s"}}
+	return &jsonschema.Schema{Type: "string", Pattern: `^([0-9.]+(d|h|m|s|ms))+$`, Examples: []any{"10s", "1m30s"}}
 }
 
 // JSONSchema has the simple schedules as examples, which editors use for completion.

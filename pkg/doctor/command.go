@@ -182,18 +182,3 @@ func commands(list ...string) []string {
 	}
 	return out
 }
-
-// size formats bytes in at most four figures.
-func size(n int64) string {
-	v, unit := float64(n), "B"
-	for _, next := range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if v < 1024 {
-			break
-		}
-		v, unit = v/1024, next
-	}
-	if v < 10 && unit != "B" {
-		return fmt.Sprintf("%.1f%s", v, unit)
-	}
-	return fmt.Sprintf("%.0f%s", v, unit)
-}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -64,6 +65,6 @@ func counterFinding(c fourletter.Counter, now time.Time) (x Finding, ok bool) {
 		return x, percent >= counterHigh
 	}
 	left := time.Duration(float64(lived) * (float64(math.MaxInt32-c.Next) / float64(c.Next)))
-	x.What += fmt.Sprintf(". At its average rate so far, the numbers end in %s", age(left))
+	x.What += fmt.Sprintf(". At its average rate so far, the numbers end in %s", humanize.Age(left))
 	return x, percent >= counterHigh || left < counterSoon
 }

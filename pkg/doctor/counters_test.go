@@ -20,7 +20,7 @@ func TestCounterFinding(t *testing.T) {
 	}{
 		{1 << 30, 1000 * day, "", ""},
 		{1 << 30, time.Minute, "", ""},
-		{1 << 30, 100*day + time.Hour, "the numbers end in 100 days", ""},
+		{1 << 30, 100*day + time.Hour, "the numbers end in 100d", ""},
 		{1_600_000_000, 3000 * day, "74% of its limit", ""},
 		{math.MaxInt32 - 1, time.Minute, "99% of its limit", ""},
 		{math.MaxInt32, day, "has reached its limit", Error},

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // Limits of the findings about disks.
@@ -30,7 +32,7 @@ func diskFilling(f Facts) []Finding {
 			const advice = "delete old snapshots and logs, or use a larger disk"
 			found := Finding{Code: DiskFilling, On: s.Name, What: what, Advice: advice, Commands: commands(f.purge(s))}
 			if len(d.Largest) > 0 {
-				found.Advice += fmt.Sprintf(". The largest file is %s (%s)", d.Largest[0].Path, size(d.Largest[0].Size))
+				found.Advice += fmt.Sprintf(". The largest file is %s (%s)", d.Largest[0].Path, humanize.Size(d.Largest[0].Size))
 			}
 			if d.full() {
 				found.fullOf(d)
@@ -61,30 +63,17 @@ func (p Purge) soon() time.Duration {
 
 // filling says how full a disk is and until when it lasts, or "" if that is longer than soon.
 func (d Disk) filling(soon time.Duration) string {
-	what := fmt.Sprintf("%s has %s free of %s", d.Mount, size(d.Free), size(d.Size))
+	what := fmt.Sprintf("%s has %s free of %s", d.Mount, humanize.Size(d.Free), humanize.Size(d.Size))
 	if d.PerDay > 0 {
 		left := time.Duration(float64(d.Free) / float64(d.PerDay) * float64(24*time.Hour))
 		if left < soon && left >= 0 {
-			return fmt.Sprintf("%s, and is full in %s if the server writes as much as during the last day (%s)", what, age(left), size(d.PerDay))
+			return fmt.Sprintf("%s, and is full in %s if the server writes as much as during the last day (%s)", what, humanize.Age(left), humanize.Size(d.PerDay))
 		}
 	}
 	if d.full() || d.Free < lowBytes && d.Free*100 < d.Size*lowSpace {
 		return what
 	}
 	return ""
-}
-
-// age formats a duration in its largest unit.
-func age(d time.Duration) string {
-	switch {
-	case d < 2*time.Minute:
-		return fmt.Sprintf("%d seconds", int(d.Seconds()))
-	case d < 2*time.Hour:
-		return fmt.Sprintf("%d minutes", int(d.Minutes()))
-	case d < 48*time.Hour:
-		return fmt.Sprintf("%d hours", int(d.Hours()))
-	}
-	return fmt.Sprintf("%d days", int(d.Hours()/24))
 }
 
 // read returns the servers whose hosts were read.
@@ -128,9 +117,9 @@ func purge(f Facts) []Finding {
 		if p.Snapshots <= p.Keep+strayFiles && !p.Failed {
 			continue
 		}
-		what := fmt.Sprintf("there are %d snapshots. With their logs they take %s", p.Snapshots, size(p.Bytes))
+		what := fmt.Sprintf("there are %d snapshots. With their logs they take %s", p.Snapshots, humanize.Size(p.Bytes))
 		if p.Snapshots == 1 {
-			what = "there is 1 snapshot. With its log it takes " + size(p.Bytes)
+			what = "there is 1 snapshot. With its log it takes " + humanize.Size(p.Bytes)
 		}
 		found := Finding{Code: PurgeFails, On: s.Name, Commands: commands(f.purge(s))}
 		switch {

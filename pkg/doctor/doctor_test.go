@@ -151,7 +151,7 @@ func TestFindings(t *testing.T) {
 
 		"lost zoo.cfg": {func(f *Facts) { f.Servers[0].Host.Config.Exists = false }, ConfigInvalid, "zk1", "is missing", "zkctl install -i hosts.yaml"},
 		"lost myid":    {func(f *Facts) { f.Servers[0].Host.MyID.Exists = false }, MyIDMissing, "zk1", "is missing", "zkctl install -i hosts.yaml"},
-		"disk fills":   {func(f *Facts) { f.Servers[0].Host.Disks[0].PerDay = 50 << 30 }, DiskFilling, "zk1", "is full in 28 hours", "zkctl purge -i hosts.yaml"},
+		"disk fills":   {func(f *Facts) { f.Servers[0].Host.Disks[0].PerDay = 50 << 30 }, DiskFilling, "zk1", "is full in 1d04h", "zkctl purge -i hosts.yaml"},
 		"little space": {func(f *Facts) { f.Servers[0].Host.Disks[0].Free = 1 << 30 }, DiskFilling, "zk1", "/var has 1.0GiB free", "zkctl purge -i hosts.yaml"},
 		"full while it runs": {func(f *Facts) {
 			f.Servers[0].Host.Disks[0].Free, f.Servers[0].Host.Disks[0].PerDay = 4096, 50<<30
@@ -186,11 +186,11 @@ func TestFindings(t *testing.T) {
 		"large answer": {func(f *Facts) { f.Servers[0].Metrics["max_client_response_size"] = 900000 }, LargeData, "zk1", "an answer had 879KiB", "ssh zk1 sudo /usr/local/bin/zkctl snapshot stats /var/lib/zkctl/zkdata"},
 
 		"clocks":      {func(f *Facts) { f.Servers[0].Host.ClockAhead = 5 * time.Second }, ClocksDiffer, "zk1", "5s ahead", "ssh zk1 sudo timedatectl"},
-		"certificate": {func(f *Facts) { f.Servers[0].Host.Certs[0].Expires = now.Add(20 * 24 * time.Hour) }, CertExpires, "zk1", "expires in 20 days", "ssh zk1 sudo openssl x509 -noout -subject -issuer -enddate -in /etc/zkctl/tls.pem"},
+		"certificate": {func(f *Facts) { f.Servers[0].Host.Certs[0].Expires = now.Add(20 * 24 * time.Hour) }, CertExpires, "zk1", "expires in 20d00h", "ssh zk1 sudo openssl x509 -noout -subject -issuer -enddate -in /etc/zkctl/tls.pem"},
 		"managed certificate": {func(f *Facts) {
 			f.Servers[0].Host.Certs = []Certificate{{File: "/etc/zkctl/managed-tls/server.pem", Expires: now.Add(10 * 24 * time.Hour)}}
 			f.Servers[0].Status.Conditions = []condition.Condition{{Code: condition.CertificateExpires, Gravity: condition.Warning, Text: "it expires"}}
-		}, CertExpires, "zk1", "expires in 10 days", "zkctl tls rotate --due -i hosts.yaml"},
+		}, CertExpires, "zk1", "expires in 10d00h", "zkctl tls rotate --due -i hosts.yaml"},
 		"expired":  {func(f *Facts) { f.Servers[0].Host.Certs[0].Expires = now.Add(-time.Hour) }, CertExpires, "zk1", "has expired", "ssh zk1 sudo openssl x509 -noout -subject -issuer -enddate -in /etc/zkctl/tls.pem"},
 		"versions": {func(f *Facts) { f.Servers[0].Status.Version = "3.8.0-5a02a05, built on x" }, MixedVersions, "", "zk1: 3.8.0-5a02a05; zk2, zk3: 3.9.3-zkctl-v1", "zkctl upgrade -i hosts.yaml"},
 		"migration": {func(f *Facts) {

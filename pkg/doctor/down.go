@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
 // noSpace is the free space in bytes below which a server cannot work: its log grows by 64 MiB at a time.
@@ -131,7 +131,7 @@ func diskFull(f Facts, s Server) (Finding, bool) {
 	if len(d.Largest) > 0 {
 		var files []string
 		for _, l := range d.Largest {
-			files = append(files, fmt.Sprintf("%s (%s)", l.Path, size(l.Size)))
+			files = append(files, fmt.Sprintf("%s (%s)", l.Path, humanize.Size(l.Size)))
 		}
 		advice = "free some space, then start the server. The largest files are " + strings.Join(files, ", ")
 	}
@@ -145,7 +145,7 @@ func (d Disk) isFull() string {
 	if d.Free >= noSpace {
 		return fmt.Sprintf("the disk is full: %s has no free inodes", d.Mount)
 	}
-	return fmt.Sprintf("the disk is full: %s has %s free of %s", d.Mount, size(d.Free), size(d.Size))
+	return fmt.Sprintf("the disk is full: %s has %s free of %s", d.Mount, humanize.Size(d.Free), humanize.Size(d.Size))
 }
 
 func (d Disk) full() bool { return d.Free < noSpace || d.Inodes == 0 }

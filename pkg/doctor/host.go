@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // Limits of the findings about hosts.
@@ -46,7 +48,7 @@ func certificates(f Facts) []Finding {
 		for _, c := range s.expiring(f.At) {
 			left := c.Expires.Sub(f.At)
 			found := Finding{
-				Code: CertExpires, On: s.Name, What: fmt.Sprintf("the certificate %s expires in %s, on %s", c.File, age(left), c.Expires.UTC().Format(time.DateOnly)),
+				Code: CertExpires, On: s.Name, What: fmt.Sprintf("the certificate %s expires in %s, on %s", c.File, humanize.Age(left), c.Expires.UTC().Format(time.DateOnly)),
 				Advice: "replace the file, and restart the server", Commands: []string{s.on("openssl x509 -noout -subject -issuer -enddate -in %s", c.File)},
 			}
 			if f.managed(s) && strings.Contains(c.File, "/managed-tls/") {
@@ -145,10 +147,8 @@ func inventory(f Facts) []Finding {
 		return nil
 	}
 	what := all[0]
-	if more := len(all) - 1; more == 1 {
-		what += ". There is 1 more difference"
-	} else if more > 1 {
-		what += fmt.Sprintf(". There are %d more differences", more)
+	if more := len(all) - 1; more > 0 {
+		what += fmt.Sprintf(". There %s %s", humanize.Plural(more, "is", "are"), humanize.Count(more, "more difference"))
 	}
 	return []Finding{{
 		Code: InventoryDiffs, What: what, Advice: "see what install would change. Correct the inventory if it is wrong, and install it",

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -113,9 +114,9 @@ func largeData(f Facts) []Finding {
 			if n*100 < limit*nearLimit || n > limit && m.writes { // a larger write shows that the limit is another one
 				continue
 			}
-			what := fmt.Sprintf("%s had %s since the start of the server, and %s are allowed (jute.maxbuffer)", m.what, size(n), size(limit))
+			what := fmt.Sprintf("%s had %s since the start of the server, and %s are allowed (jute.maxbuffer)", m.what, humanize.Size(n), humanize.Size(limit))
 			if n > limit { // servers send answers of any size
-				what = fmt.Sprintf("%s had %s since the start of the server, and Java clients refuse more than %s unless their jute.maxbuffer is larger", m.what, size(n), size(limit))
+				what = fmt.Sprintf("%s had %s since the start of the server, and Java clients refuse more than %s unless their jute.maxbuffer is larger", m.what, humanize.Size(n), humanize.Size(limit))
 			}
 			out = append(out, Finding{
 				Code: LargeData, On: s.Name, What: what, Advice: m.do, Commands: commands(cmp.Or(s.largest(m.writes), f.word(fourletter.Mntr, s))),

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
@@ -80,10 +81,7 @@ func (p flap) describe() string {
 }
 
 func times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	return strconv.Itoa(n) + " times"
+	return humanize.Plural(n, "once", strconv.Itoa(n)+" times")
 }
 
 // flaps counts what a server recorded during the last hour.

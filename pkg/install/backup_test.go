@@ -251,7 +251,7 @@ func TestAbsentHosts(t *testing.T) {
 	if got := s.chosenNames(); !slices.Equal(got, []string{"zk1", "zk3"}) {
 		t.Errorf("works on %v", got)
 	}
-	if err := errors.Join(s.machines[0].needSpace(t.Context(), "zk1", "/", 0), s.machines[0].needSpace(t.Context(), "zk1", "/", 1<<60)); err == nil || !strings.Contains(err.Error(), "MiB free, and the copy may need 1099511627777 MiB") {
+	if err := errors.Join(s.machines[0].needSpace(t.Context(), "zk1", "/", 0), s.machines[0].needSpace(t.Context(), "zk1", "/", 1<<60)); err == nil || !strings.Contains(err.Error(), "iB free, and the copy may need 1048576TiB") {
 		t.Errorf("no error about the free space: %v", err)
 	}
 	if _, err := open(); !errors.Is(err, noRoute) {

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -208,7 +209,7 @@ func (i *inspector) freeSpace(host string, space, inodes []string) {
 	case free < diskWarn:
 		outcome, remedy = Warn, "use a larger disk for the data: a server stops when its disk is full"
 	}
-	i.find(host, outcome, remedy, "%s has %.1f GiB free", space[5], float64(free)/(1<<30))
+	i.find(host, outcome, remedy, "%s has %s free", space[5], humanize.Size(free))
 	if len(inodes) < 6 || inodes[1] == "0" || inodes[1] == "-" {
 		return // a file system without a fixed number of inodes
 	}

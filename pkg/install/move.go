@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -278,7 +279,7 @@ func (i *inspector) room(ctx context.Context) error {
 				i.find(v.Name, Warn, "check by hand: du and df", "it is unknown whether the %s in %s fit into %s", p.kind, p.from, p.to)
 			case free<<10 < need<<10+diskFail:
 				i.find(v.Name, Fail, "free some space, or choose folders on another disk under paths",
-					"the %s in %s must move to %s: they need %d MiB, but %d MiB are free there", p.kind, p.from, p.to, need>>10, free>>10)
+					"the %s in %s must move to %s: they need %s, but %s are free there", p.kind, p.from, p.to, humanize.Size(need<<10), humanize.Size(free<<10))
 			default:
 				i.pass(v.Name, "there is room for the %s of %s in %s", p.kind, p.from, p.to)
 			}

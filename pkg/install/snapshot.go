@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -227,7 +228,7 @@ func (m *machine) needSpace(ctx context.Context, server, dir string, size int64)
 		return nil
 	}
 	return &problem.Problem{Op: "copy the data of", On: server,
-		Err: fmt.Errorf("%s has %d MiB free, and the copy may need %d MiB beside the %d MiB that a server needs", space[5], kib>>10, size>>20+1, int64(diskFail)>>20),
+		Err: fmt.Errorf("%s has %s free, and the copy may need %s beside the %s that a server needs", space[5], humanize.Size(kib<<10), humanize.Size(size), humanize.Size(diskFail)),
 		Do:  "free some space there; zkctl purge deletes old snapshots and logs"}
 }
 

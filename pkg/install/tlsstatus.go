@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
@@ -189,7 +190,7 @@ func (s *Session) checkExpiry(out *TLSStatus, row *ServerTLS, cert *x509.Certifi
 	case left <= 0:
 		out.warn("the certificate of %s expired on %s: %s", row.Server, day(cert.NotAfter), renewCommand)
 	case authority.Due(cert, s.events.now()):
-		out.warn("the certificate of %s expires in %d days: %s", row.Server, int(left.Hours()/24), renewCommand)
+		out.warn("the certificate of %s expires in %s: %s", row.Server, humanize.Count(int(left.Hours()/24), "day"), renewCommand)
 	}
 }
 

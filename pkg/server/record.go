@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/purge"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -97,7 +98,7 @@ func (r *recorder) changed(m config.Membership) {
 // difference describes a change of the members.
 func difference(before, now []string) string {
 	if before == nil {
-		return "the record begins with " + plural(int64(len(now)), "member", "members")
+		return "the record begins with " + humanize.Count(len(now), "member")
 	}
 	var out []string
 	find := func(in []string, id string) (address string, found bool) {
@@ -164,10 +165,10 @@ func (s *Server) look(now time.Time, last bool) {
 	r.lookAtSnapshot(st.LastSnapshot, s.metrics.SnapshotErrors.Load())
 	if n, worst := r.syncs.count(now, st.SlowSyncs, s.store.TakeSlowest(), last); n > 0 {
 		r.log.Add(events.Event{Kind: events.SlowSync, Count: n, Millis: worst.Milliseconds(),
-			Text: fmt.Sprintf("%s slow, up to %s; every write waits for them", plural(n, "sync of the transaction log was", "syncs of the transaction log were"), worst.Round(time.Millisecond))})
+			Text: fmt.Sprintf("%s of the transaction log %s slow, up to %s; every write waits for them", humanize.Count(n, "sync"), humanize.Plural(n, "was", "were"), worst.Round(time.Millisecond))})
 	}
 	if n, _ := r.refused.count(now, s.metrics.Guards.ConnectionsRejected.Load(), 0, last); n > 0 {
-		r.log.Add(events.Event{Kind: events.Refused, Count: n, Text: plural(n, "connection", "connections") + " refused because of a limit: maxClientCnxns, maxCnxns or the rate of new sessions"})
+		r.log.Add(events.Event{Kind: events.Refused, Count: n, Text: humanize.Count(n, "connection") + " refused because of a limit: maxClientCnxns, maxCnxns or the rate of new sessions"})
 	}
 	n, _ := r.sessions.count(now, s.metrics.SessionsExpired.Load(), 0, last)
 	if n == 0 {
@@ -180,13 +181,6 @@ func (s *Server) look(now time.Time, last bool) {
 
 // manySessions is how many expired sessions are worth an event. Fewer are when most of all sessions expire.
 const manySessions = 10
-
-func plural(n int64, one, more string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, more)
-}
 
 func (r *recorder) lookAtConditions(list []condition.Condition) {
 	set := make(map[condition.Code]condition.Condition, len(list))

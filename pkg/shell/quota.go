@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -85,7 +86,7 @@ func quotaCommands() []command.Command {
 		{
 			Name: "setquota", Args: "PATH", Usage: "limit the znodes and the data below a znode", MinArgs: 1, MaxArgs: 1, Run: setQuota,
 			Options: limit("LIMIT"),
-			Help:    "Limits that are not given stay as they are. Servers from 3.7 on know -N and -B, and need enforceQuota=true for them.",
+			Help:    "Limits that are not given stay as they are. -b and -B take sizes such as 50MiB. Servers from 3.7 on know -N and -B, and need enforceQuota=true for them.",
 			Example: "setquota -n 1000 -B 5000000 /app",
 		},
 		{
@@ -139,6 +140,9 @@ func setQuota(ctx context.Context, s *command.Session, a command.Args) error {
 	changes := Limits{-1, -1, -1, -1}
 	for name, text := range a.Options {
 		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil && strings.EqualFold(name, "b") {
+			n, err = humanize.ParseSize(text)
+		}
 		if err != nil || n < 1 {
 			return command.Usagef("-%s %s: not a number of at least 1", name, text)
 		}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -43,7 +44,7 @@ func writeCommands() []command.Command {
 				{Name: "s", Usage: "sequential: the server appends a number"},
 				{Name: "e", Usage: "ephemeral: it is deleted when the session ends"},
 				{Name: "c", Usage: "container: it is deleted after its last child"},
-				{Name: "t", Value: "MS", Usage: "delete it when it was unchanged for this time"},
+				{Name: "t", Value: "TIME", Usage: "delete it if unchanged so long; ms without a unit"},
 				{Name: "p", Usage: "create missing parents, too"},
 			}, input...),
 			Help: "An ACL is SCHEME:ID:PERMISSIONS, such as world:anyone:r. Several are joined by commas. " +
@@ -226,7 +227,7 @@ func createOptions(a command.Args) ([]client.CreateOption, error) {
 	}
 	options := []client.CreateOption{mode}
 	if text, ok := a.Options["t"]; ok {
-		ttl, err := time.ParseDuration(text)
+		ttl, err := humanize.ParseDuration(text)
 		if ms, notNumber := strconv.ParseInt(text, 10, 40); notNumber == nil {
 			ttl, err = time.Duration(ms)*time.Millisecond, nil
 		}

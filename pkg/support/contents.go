@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // Contents describe a bundle.
@@ -39,14 +41,7 @@ func (c Contents) Summary() string {
 			kinds = append(kinds, k[1])
 		}
 	}
-	return fmt.Sprintf("%s of %s, in %s", strings.Join(kinds, ", "), number(len(hosts), "server"), number(len(c.Files)+1, "file"))
-}
-
-func number(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return fmt.Sprintf("%s of %s, in %s", strings.Join(kinds, ", "), humanize.Count(len(hosts), "server"), humanize.Count(len(c.Files)+1, "file"))
 }
 
 // String returns the table of contents.
@@ -78,7 +73,7 @@ func (c Contents) String() string {
 		width = max(width, len(f.Name))
 	}
 	for _, f := range files {
-		fmt.Fprintf(&b, "  %-*s  %8s  %s\n", width, f.Name, size(f.Size), f.About)
+		fmt.Fprintf(&b, "  %-*s  %8s  %s\n", width, f.Name, humanize.Size(f.Size), f.About)
 		if f.Note != "" {
 			fmt.Fprintf(&b, "  %-*s            %s\n", width, "", f.Note)
 		}
@@ -129,13 +124,3 @@ func (c Contents) writeMasked(b *strings.Builder) {
 }
 
 func clock(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05") + " UTC" }
-
-func size(n int64) string {
-	switch {
-	case n < 1<<10:
-		return fmt.Sprintf("%d B", n)
-	case n < 1<<20:
-		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
-	}
-	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
-}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -164,7 +165,7 @@ func (m *model) clientTable() *table {
 		s := c.Session
 		t.rows = append(t.rows, row{key: c.rowKey(), cells: []cell{
 			{text: m.text(c.Address)}, {text: m.text(c.server)}, {text: number(c.requests)}, {text: number(c.writes)}, {text: size(c.bytes)},
-			{text: count(c.Queued)}, {text: count(s.AvgLatency)}, {text: age(m.at.Sub(s.Established))}, {text: s.ID.String()}, {text: m.text(s.LastOp)},
+			{text: count(c.Queued)}, {text: count(s.AvgLatency)}, {text: humanize.Age(m.at.Sub(s.Established))}, {text: s.ID.String()}, {text: m.text(s.LastOp)},
 		}})
 	}
 	return t

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -95,7 +96,7 @@ func (p *page) server(name string) {
 	p.title(title)
 	state := m.stateCell(i).text
 	if e.State == fourletter.Serving && !s.since.IsZero() && !s.first {
-		state += ", for " + age(m.at.Sub(s.since))
+		state += ", for " + humanize.Age(m.at.Sub(s.since))
 	}
 	p.add("state", "%s", state)
 	if e.Err != nil {
@@ -107,7 +108,7 @@ func (p *page) server(name string) {
 	last := slices.Clone(e.Events)
 	slices.SortFunc(last, func(a, b events.Event) int { return b.Time.Compare(a.Time) })
 	for _, event := range last {
-		p.add("last "+string(event.Kind), "%s ago: %s", age(m.at.Sub(event.Time)), strings.TrimSuffix(event.Text+": "+event.Cause, ": "))
+		p.add("last "+string(event.Kind), "%s ago: %s", humanize.Age(m.at.Sub(event.Time)), strings.TrimSuffix(event.Text+": "+event.Cause, ": "))
 	}
 	of := slices.DeleteFunc(slices.Clone(m.findings), func(f doctor.Finding) bool { return f.On != name })
 	if len(of) > 0 {
@@ -122,7 +123,7 @@ func (p *page) server(name string) {
 func (p *page) figures(s *server, e fourletter.Member) {
 	p.add("version", "%s", e.Version)
 	if e.Uptime >= 0 {
-		p.add("uptime", "%s", age(e.Uptime))
+		p.add("uptime", "%s", humanize.Age(e.Uptime))
 	}
 	p.add("zxid", "%s (epoch %d)", e.Zxid, e.Zxid.Epoch())
 	if e.LagKnown && !e.Leader {
@@ -168,10 +169,10 @@ func (p *page) client(key string) {
 	s := c.Session
 	p.title(c.Address)
 	p.add("session", "%s, with a timeout of %s", s.ID, s.Timeout)
-	p.add("server", "%s, for %s", c.server, age(m.at.Sub(s.Established)))
+	p.add("server", "%s, for %s", c.server, humanize.Age(m.at.Sub(s.Established)))
 	p.add("requests", "%s/s now, %s since it connected, %s wait", number(c.requests), count(c.Received), count(c.Queued))
 	if m.busy != nil {
-		p.add("writes", "%s/s with %s/s over the last %s", number(c.writes), size(c.bytes), age(m.busy.Over))
+		p.add("writes", "%s/s with %s/s over the last %s", number(c.writes), size(c.bytes), humanize.Age(m.busy.Over))
 	} else {
 		p.add("writes", unknown)
 	}
@@ -231,7 +232,7 @@ func (p *page) path(key string) {
 	for _, w := range p.m.busy.Paths {
 		if w.Path == key {
 			b := p.m.busy
-			p.add("writes", "%d in the last %s, %s/s", w.Count, age(b.Over), number(b.rate(w.Count)))
+			p.add("writes", "%d in the last %s, %s/s", w.Count, humanize.Age(b.Over), number(b.rate(w.Count)))
 			p.add("of them", "%d to znodes below the path", w.Below)
 			p.add("bytes", "%s, %s/s", size(float64(w.Bytes)), size(b.rate(w.Bytes)))
 		}

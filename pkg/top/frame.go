@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -269,9 +270,9 @@ func (m *model) notes(t *table) []string {
 		case m.busy == nil:
 			out = append(out, m.asking())
 		case rows == 0 && len(m.busy.Paths) == 0:
-			out = append(out, "no writes in the last "+age(m.busy.Over))
+			out = append(out, "no writes in the last "+humanize.Age(m.busy.Over))
 		default:
-			out = append(out, "over the last "+age(m.busy.Over)+"; /* means znodes below the path")
+			out = append(out, "over the last "+humanize.Age(m.busy.Over)+"; /* means znodes below the path")
 		}
 	}
 	return out
@@ -311,7 +312,7 @@ func (m *model) clientNotes(rows int) []string {
 	case m.busyErr != nil:
 		out = append(out, "WRITES/S is not known: "+m.cause(m.busyErr))
 	case m.busy != nil && rows > 0:
-		out = append(out, "WRITES/S and BYTES/S are those of the last "+age(m.busy.Over))
+		out = append(out, "WRITES/S and BYTES/S are those of the last "+humanize.Age(m.busy.Over))
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -99,7 +100,7 @@ func (m *model) stateCell(i int) cell {
 	if s.last == nil {
 		since, first = m.began, true
 	}
-	text += " " + age(m.at.Sub(since))
+	text += " " + humanize.Age(m.at.Sub(since))
 	if first { // it may have been so for longer
 		text += "+"
 	}

@@ -1,14 +1,14 @@
 package top
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/rivo/uniseg"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // tone is how a text is emphasized. It only repeats what the text says.
@@ -181,7 +181,7 @@ func millis(ms float64) string {
 	return strconv.FormatFloat(ms, 'f', 0, 64)
 }
 
-// size formats bytes: 812B, 1.5KiB, 20MiB.
+// size formats bytes, or bytes per second. Those below 0 are not known.
 func size(n float64) string {
 	switch {
 	case n < 0:
@@ -189,27 +189,5 @@ func size(n float64) string {
 	case n > 0 && n < 1:
 		return "<1B"
 	}
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	i := 0
-	for ; n >= 1024 && i < len(units)-1; i++ {
-		n /= 1024
-	}
-	if n < 10 && i > 0 {
-		return fmt.Sprintf("%.1f%s", n, units[i])
-	}
-	return fmt.Sprintf("%.0f%s", n, units[i])
-}
-
-// age formats a duration in its two largest units: 12s, 5m12s, 3d04h.
-func age(d time.Duration) string {
-	s := int64(max(d, 0) / time.Second)
-	switch {
-	case s < 60:
-		return fmt.Sprintf("%ds", s)
-	case s < 3600:
-		return fmt.Sprintf("%dm%02ds", s/60, s%60)
-	case s < 86400:
-		return fmt.Sprintf("%dh%02dm", s/3600, s%3600/60)
-	}
-	return fmt.Sprintf("%dd%02dh", s/86400, s%86400/3600)
+	return humanize.Size(int64(math.RoundToEven(n)))
 }

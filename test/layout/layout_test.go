@@ -16,7 +16,9 @@ import (
 const module = "github.com/zkctl/zkctl/"
 
 // common returns the packages that all others may import.
-func common() []string { return []string{"internal/limit", "internal/quote", "internal/userfile"} }
+func common() []string {
+	return []string{"internal/humanize", "internal/limit", "internal/quote", "internal/userfile"}
+}
 
 // may lists, for each package, which packages of this module it may import. A
 // package that is not listed may import anything below cmd.
@@ -25,6 +27,7 @@ func may() map[string][]string {
 		"inventory":             {"pkg/authority", "pkg/spelling", "pkg/textfile"},
 		"internal/epoch":        {},
 		"internal/guard":        {"pkg/recipes/process"},
+		"internal/humanize":     {},
 		"internal/limit":        {},
 		"internal/quote":        {},
 		"internal/userfile":     {},

@@ -1,6 +1,9 @@
 package safety
 
-import "github.com/zkctl/zkctl/inventory"
+import (
+	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/inventory"
+)
 
 // remove allows the removal of servers if the others can go on. The servers that leave are stopped first, while the
 // others still have the former member list. They therefore need a majority of the former voters. The exception is an
@@ -24,12 +27,12 @@ func (e ensemble) remove() Answer {
 	case len(able) >= majority(len(voters)) || len(voters) == 2 && len(able) == 1:
 		return ensemble{all: e.filter(func(s Server) bool { return !e.chosen(s) })}.leaveAtOnce()
 	}
-	do := "start " + names(down) + " first, or remove " + plural(len(down), "it", "one of them") + " first"
+	do := "start " + names(down) + " first, or remove " + humanize.Plural(len(down), "it", "one of them") + " first"
 	if e.lacksQuorum() {
 		do = "start " + names(down) + " first" + orRecover
 	}
 	return refuse(do,
-		"without %s, %d of %d voters must serve, and %s %s not", names(leave), majority(len(voters)), len(voters), names(down), plural(len(down), "does", "do"))
+		"without %s, %d of %d voters must serve, and %s %s not", names(leave), majority(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
 }
 
 // orRecover ends the advice for an ensemble that may have lost its majority.

@@ -1,5 +1,7 @@
 package safety
 
+import "github.com/zkctl/zkctl/internal/humanize"
+
 // replace allows a server to start empty in the place of one that lost its machine or its disk. The others must be able to
 // lead without it, because an empty server copies the data before it votes.
 func (e ensemble) replace() Answer {
@@ -16,12 +18,12 @@ func (e ensemble) replace() Answer {
 		return refuse("run zkctl remove "+names(gone)+", add the host to the inventory again, and run zkctl install",
 			"%s cannot lead without %s, which has no vote until it has copied the data", names(able), names(gone))
 	}
-	otherwise := "; if " + plural(len(down), "it is", "they are") + " lost, replace or remove " + plural(len(down), "it", "them") + " first"
+	otherwise := "; if " + humanize.Plural(len(down), "it is", "they are") + " lost, replace or remove " + humanize.Plural(len(down), "it", "them") + " first"
 	if e.lacksQuorum() {
 		otherwise = orRecover
 	}
 	return refuse("start "+names(down)+" first"+otherwise,
-		"%d of %d voters must serve, and %s %s not", majority(len(voters)), len(voters), names(down), plural(len(down), "does", "do"))
+		"%d of %d voters must serve, and %s %s not", majority(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
 }
 
 // hasData reports whether the server is known to have a database.

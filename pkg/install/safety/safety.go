@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -161,13 +162,6 @@ func joinWords(words []string) string {
 	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
 }
 
-func plural(n int, one, more string) string {
-	if n == 1 {
-		return one
-	}
-	return more
-}
-
 func majority(n int) int { return n/2 + 1 }
 
 // found allows a new ensemble only if no earlier ensemble can have written anything.
@@ -178,15 +172,15 @@ func (e ensemble) found() Answer {
 	serve := e.filter(func(s Server) bool { return s.Serves || s.Runs && s.single() }) // these may acknowledge writes at any time
 	switch {
 	case len(held) > 0:
-		return refuse("", "%s %s data", names(held), plural(len(held), "has", "have"))
+		return refuse("", "%s %s data", names(held), humanize.Plural(len(held), "has", "have"))
 	case len(serve) > 0:
-		return refuse("", "%s already %s clients", names(serve), plural(len(serve), "serves", "serve"))
+		return refuse("", "%s already %s clients", names(serve), humanize.Plural(len(serve), "serves", "serve"))
 	case len(away) > 0:
 		return refuse("make "+names(away)+" reachable: every host must be checked before a new ensemble is created",
 			"%s could not be checked and may have data", names(away))
 	case len(gone) > 0:
 		return refuse("check whether a disk is missing there; if the data was deleted on purpose, add --start-empty to create an empty ensemble",
-			"%s %s started before, but %s data is gone", names(gone), plural(len(gone), "was", "were"), plural(len(gone), "its", "their"))
+			"%s %s started before, but %s data is gone", names(gone), humanize.Plural(len(gone), "was", "were"), humanize.Plural(len(gone), "its", "their"))
 	}
 	return Answer{}
 }
@@ -217,7 +211,7 @@ func (e ensemble) start() Answer {
 	}
 	missing := "no running server has data"
 	if len(able) > 0 {
-		missing = fmt.Sprintf("a leader needs %d running servers with data, and there %s only %s", quorum, plural(len(able), "is", "are"), names(able))
+		missing = fmt.Sprintf("a leader needs %d running servers with data, and there %s only %s", quorum, humanize.Plural(len(able), "is", "are"), names(able))
 	}
 	do := "start " + names(down) + " first (zkctl start --only NAME)"
 	away := e.filter(func(s Server) bool { return s.votes() && !s.Reached && !s.Serves })
@@ -225,7 +219,7 @@ func (e ensemble) start() Answer {
 	case slices.ContainsFunc(e.all, Server.onlyInMemory):
 		do = rescueAdvice
 	case len(away) > 0:
-		do = "make " + names(away) + " reachable first: " + plural(len(away), "it", "they") + " could not be checked" + orRecover
+		do = "make " + names(away) + " reachable first: " + humanize.Plural(len(away), "it", "they") + " could not be checked" + orRecover
 	case alone:
 		do = "run the command without --only: a server that was standalone can lead the others only when all of them run"
 	case len(down) == 0 && len(able) > 0:
@@ -233,7 +227,7 @@ func (e ensemble) start() Answer {
 	case len(down) == 0:
 		do = "restore a backup on a majority of the servers, or add --start-empty to create an empty ensemble"
 	}
-	return refuse(do, "%s %s empty and must copy the data from a leader, but %s", names(empty), plural(len(empty), "is", "are"), missing)
+	return refuse(do, "%s %s empty and must copy the data from a leader, but %s", names(empty), humanize.Plural(len(empty), "is", "are"), missing)
 }
 
 // otherHistories refuses to start servers together if they have unrelated histories.
@@ -261,7 +255,7 @@ func (e ensemble) otherHistories() Answer {
 		}
 	}
 	return refuse("after an interrupted zkctl restore, run that again; else, if "+base.Name+" has the right data, move version-2 of the others away, or delete it with zkctl uninstall --delete-data --only NAME, and run the command again: an empty server copies the data",
-		"%s %s data of another history than %s has: they cannot serve together", names(foreign), plural(len(foreign), "has", "have"), base.Name)
+		"%s %s data of another history than %s has: they cannot serve together", names(foreign), humanize.Plural(len(foreign), "has", "have"), base.Name)
 }
 
 // restored allows starting servers with the same restored snapshot together if a majority of the voters has it. No copy
@@ -277,12 +271,12 @@ func (e ensemble) restored(snapshot string) Answer {
 	switch {
 	case len(serving) > 0:
 		return refuse("stop "+names(serving)+" first, or move version-2 of the others away: an empty server copies the data",
-			"%s, but %s %s and may have later writes", same, names(serving), plural(len(serving), "serves", "serve"))
+			"%s, but %s %s and may have later writes", same, names(serving), humanize.Plural(len(serving), "serves", "serve"))
 	case len(others) > 0:
 		return refuse("if the snapshot is right, move version-2 of "+names(others)+" away: an empty server copies the data",
-			"%s, but %s %s other data", same, names(others), plural(len(others), "has", "have"))
+			"%s, but %s %s other data", same, names(others), humanize.Plural(len(others), "has", "have"))
 	case len(away) > 0:
-		return refuse("make "+names(away)+" reachable; to give up data that only "+plural(len(away), "it has", "they have")+", start each server on its own host",
+		return refuse("make "+names(away)+" reachable; to give up data that only "+humanize.Plural(len(away), "it has", "they have")+", start each server on its own host",
 			"%s, but %s could not be checked and may have later writes", same, names(away))
 	case len(copies) < majority(len(voters)):
 		return refuse(fmt.Sprintf("copy the snapshot to %d voters, or keep it on one of them", majority(len(voters))),
@@ -365,7 +359,7 @@ func (e ensemble) leaveAtOnce() Answer {
 		}
 		lostToo := ""
 		if len(lost) > 0 {
-			lostToo = ", and " + joinWords(lost) + plural(len(lost), " has", " have") + " no data"
+			lostToo = ", and " + joinWords(lost) + humanize.Plural(len(lost), " has", " have") + " no data"
 		}
 		atOnce := max(1, len(old)-majority(len(old))-len(lost))
 		do := fmt.Sprintf("keep all but %d of them in the inventory, run zkctl install, and remove the next ones when all servers serve", atOnce)
@@ -381,7 +375,7 @@ func (e ensemble) leaveAtOnce() Answer {
 // join requires that servers follow the ensemble before they become voters.
 func (e ensemble) join() Answer {
 	if down := e.filter(func(s Server) bool { return e.chosen(s) && !s.Serves }); len(down) > 0 {
-		return refuse("run zkctl install first, so that "+plural(len(down), "it follows", "they follow")+" the ensemble without a vote", "%s %s not serve", names(down), plural(len(down), "does", "do"))
+		return refuse("run zkctl install first, so that "+humanize.Plural(len(down), "it follows", "they follow")+" the ensemble without a vote", "%s %s not serve", names(down), humanize.Plural(len(down), "does", "do"))
 	}
 	return Answer{}
 }
@@ -408,7 +402,7 @@ func (e ensemble) delete() Answer {
 		}
 		others := "no other server is known to have data"
 		if len(left) > 0 {
-			others = fmt.Sprintf("only %s of the %d voters %s also known to have data", joinWords(left), len(members), plural(len(left), "is", "are"))
+			others = fmt.Sprintf("only %s of the %d voters %s also known to have data", joinWords(left), len(members), humanize.Plural(len(left), "is", "are"))
 		}
 		return refuse("make the other servers available first, or uninstall without --delete-data; deleting the data of all servers at once is allowed",
 			"the data of %s may contain writes that no other server has: %s", joinWords(gone), others)

@@ -1,5 +1,7 @@
 package safety
 
+import "github.com/zkctl/zkctl/internal/humanize"
+
 const rescueAdvice = "zkctl restart --rescue writes the data to disk again, and zkctl backup copies them"
 
 // onlyInMemory reports whether a server has transactions that are lost when its process ends. Servers of earlier releases
@@ -33,5 +35,5 @@ func (e ensemble) stop() Answer {
 	}
 	return refuse("check first whether a file system is not mounted or a directory was renamed; if zkctl status shows files-gone, "+rescueAdvice+
 		"; for other servers see docs/recovery.md, Deleted files"+unneeded,
-		"%s %s clients, but %s empty: the data is only in memory", names(bare), plural(len(bare), "serves", "serve"), plural(len(bare), "its data directory is", "their data directories are"))
+		"%s %s clients, but %s empty: the data is only in memory", names(bare), humanize.Plural(len(bare), "serves", "serve"), humanize.Plural(len(bare), "its data directory is", "their data directories are"))
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // ParseSince parses a point in time before now: a duration like 90m, 1h30m or 2d, or a time like 2026-01-31T15:04:05Z,
@@ -13,10 +15,10 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	if days, ok := strings.CutSuffix(text, "d"); ok {
 		if n, err := strconv.Atoi(days); err == nil && n >= 0 && n <= 36500 {
-			return now.AddDate(0, 0, -n), nil
+			return now.AddDate(0, 0, -n), nil // days of the calendar
 		}
 	}
-	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
+	if d, err := humanize.ParseDuration(text); err == nil && d >= 0 {
 		return now.Add(-d), nil
 	}
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly} {

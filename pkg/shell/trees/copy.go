@@ -7,6 +7,7 @@ import (
 	"io"
 	"path"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -95,7 +96,7 @@ func runCopy(ctx context.Context, s *command.Session, a command.Args) error {
 	}
 	if t.depth == 0 {
 		if stat, err := t.src.c.Stat(ctx, t.src.path); err == nil && stat.NumChildren > 0 {
-			fmt.Fprintf(s.Err, "%s not copied; -r copies them\n", count(int(stat.NumChildren), "child znode"))
+			fmt.Fprintf(s.Err, "%s not copied; -r copies them\n", humanize.Count(int(stat.NumChildren), "child znode"))
 		}
 	}
 	return t.report("copied")
@@ -103,7 +104,7 @@ func runCopy(ctx context.Context, s *command.Session, a command.Args) error {
 
 // state tells what was written at the destination.
 func (t *transfer) state() string {
-	return fmt.Sprintf("%s at %s written", count(t.out.Created+t.out.Changed, "znode"), t.dst.typed)
+	return fmt.Sprintf("%s at %s written", humanize.Count(t.out.Created+t.out.Changed, "znode"), t.dst.typed)
 }
 
 // prepare examines both ends before anything is written.
@@ -231,12 +232,12 @@ func (t *transfer) report(done string) error {
 		fmt.Fprintf(out, "%s\n", b)
 		return out.Flush()
 	}
-	fmt.Fprintf(out, "%s %s", done, count(t.out.Created+t.out.Changed, "znode"))
+	fmt.Fprintf(out, "%s %s", done, humanize.Count(t.out.Created+t.out.Changed, "znode"))
 	if t.out.Changed > 0 {
 		fmt.Fprintf(out, ", %d of them overwritten", t.out.Changed)
 	}
 	if len(t.ephemerals) > 0 {
-		fmt.Fprintf(out, ", and left out %s", count(len(t.ephemerals), "ephemeral znode"))
+		fmt.Fprintf(out, ", and left out %s", humanize.Count(len(t.ephemerals), "ephemeral znode"))
 	}
 	fmt.Fprintln(out)
 	return out.Flush()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -82,7 +83,7 @@ func sideOf(e *entry) *side {
 	return s
 }
 
-func (s side) String() string { return size(int64(s.Bytes)) + ", sha256 " + s.SHA256[:12] }
+func (s side) String() string { return humanize.Size(int64(s.Bytes)) + ", sha256 " + s.SHA256[:12] }
 
 // difference is one znode that differs, for programs.
 type difference struct {
@@ -170,9 +171,9 @@ func (d difference) print(out printer, old, current *entry) error {
 	name := out.text(d.Path)
 	switch d.Change {
 	case "added":
-		fmt.Fprintf(out, "added %s (%s)\n", name, size(int64(len(current.data))))
+		fmt.Fprintf(out, "added %s (%s)\n", name, humanize.Size(int64(len(current.data))))
 	case "removed":
-		fmt.Fprintf(out, "removed %s (%s)\n", name, size(int64(len(old.data))))
+		fmt.Fprintf(out, "removed %s (%s)\n", name, humanize.Size(int64(len(old.data))))
 	}
 	if d.ACL {
 		fmt.Fprintf(out, "changed ACL of %s: %s -> %s\n", name, out.text(strings.Join(aclTexts(old.acl), " ")), out.text(strings.Join(aclTexts(current.acl), " ")))

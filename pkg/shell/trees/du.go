@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
@@ -85,7 +86,7 @@ func printUsage(s *command.Session, list []*usage) error {
 	}
 	fmt.Fprintf(out, "%8s %8s  %s\n", "DATA", "ZNODES", "PATH")
 	for _, u := range list {
-		fmt.Fprintf(out, "%8s %8d  %s\n", size(u.Bytes), u.Znodes, out.text(u.Path))
+		fmt.Fprintf(out, "%8s %8d  %s\n", humanize.Size(u.Bytes), u.Znodes, out.text(u.Path))
 	}
 	return out.Flush()
 }

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/userfile"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -75,7 +76,7 @@ func runExport(ctx context.Context, s *command.Session, a command.Args) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(s.Err, "exported %s%s\n", count(n, "znode"), leftOut(ephemerals))
+	fmt.Fprintf(s.Err, "exported %s%s\n", humanize.Count(n, "znode"), leftOut(ephemerals))
 	return nil
 }
 
@@ -83,7 +84,7 @@ func leftOut(ephemerals int) string {
 	if ephemerals == 0 {
 		return ""
 	}
-	return ", and left out " + count(ephemerals, "ephemeral znode")
+	return ", and left out " + humanize.Count(ephemerals, "ephemeral znode")
 }
 
 func writeExport(ctx context.Context, s *command.Session, root, format string, w io.Writer) (n, ephemerals int, err error) {

@@ -3,6 +3,7 @@ package trees
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -27,7 +29,7 @@ func findCommand() command.Command {
 			{Name: "content", Value: "TEXT", Usage: "the data contains a text"},
 			{Name: "older", Value: "AGE", Usage: "the data is older than 30m, 2h or 7d"},
 			{Name: "newer", Value: "AGE", Usage: "the data is newer"},
-			{Name: "larger", Value: "SIZE", Usage: "the data has more bytes, such as 500, 10k or 1m"},
+			{Name: "larger", Value: "SIZE", Usage: "the data has more bytes, such as 500, 10k or 1MiB"},
 			{Name: "smaller", Value: "SIZE", Usage: "the data has fewer bytes"},
 			{Name: "ephemeral", Usage: "the znode ends with its session"},
 			{Name: "owner", Value: "SESSION", Usage: "it ends with this session, as 0x100a2b3c4d50001"},
@@ -95,14 +97,14 @@ func (q *search) option(name, value string, now time.Time) error {
 		}
 		q.content = []byte(value)
 	case "older", "newer":
-		age, err := parseAge(value)
-		if err != nil {
-			return err
+		age, err := humanize.ParseDuration(value)
+		if err != nil || age < 0 {
+			return errors.New("want an age such as 30m, 2h or 7d")
 		}
 		limit, older := now.Add(-age), name == "older"
 		q.add(func(_ string, s client.Stat) bool { return s.Modified().Before(limit) == older })
 	case "larger", "smaller":
-		n, err := parseSize(value)
+		n, err := humanize.ParseSize(value)
 		if err != nil {
 			return err
 		}
@@ -128,35 +130,6 @@ func (q *search) option(name, value string, now time.Time) error {
 		q.acl = value
 	}
 	return nil
-}
-
-// parseAge reads a duration as time.ParseDuration, or a number of days such as 7d.
-func parseAge(s string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(s, "d"); ok {
-		if n, err := strconv.ParseFloat(days, 64); err == nil && n >= 0 && n < 36500 {
-			return time.Duration(n * 24 * float64(time.Hour)), nil
-		}
-	}
-	d, err := time.ParseDuration(s)
-	if err != nil || d < 0 {
-		return 0, fmt.Errorf("want an age such as 30m, 2h or 7d")
-	}
-	return d, nil
-}
-
-// parseSize reads a number of bytes such as 500, 10k or 1m.
-func parseSize(s string) (int64, error) {
-	number, unit := strings.ToLower(s), int64(1)
-	for i, suffix := range []string{"k", "m", "g"} {
-		if n, ok := strings.CutSuffix(number, suffix); ok {
-			number, unit = n, 1<<(10*(i+1))
-		}
-	}
-	n, err := strconv.ParseInt(number, 10, 32)
-	if err != nil || n < 0 {
-		return 0, fmt.Errorf("want a number of bytes such as 500, 10k or 1m")
-	}
-	return n * unit, nil
 }
 
 func runFind(ctx context.Context, s *command.Session, a command.Args) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -84,13 +85,13 @@ func runImport(ctx context.Context, s *command.Session, a command.Args) error {
 	}
 	if plan.overwrites > 0 && !a.Has("force") {
 		return fmt.Errorf("%s would be overwritten: %s; --force does it, and --dry-run shows all changes",
-			count(plan.overwrites, "znode"), strings.Join(plan.examples(), ", "))
+			humanize.Count(plan.overwrites, "znode"), strings.Join(plan.examples(), ", "))
 	}
 	if err := rehearseSteps(ctx, s.Client, plan.counters); err != nil {
 		return err
 	}
 	if n := len(plan.remove); n > 0 && !a.Has("yes") && s.Confirm != nil {
-		if err := s.Confirm(ctx, fmt.Sprintf("Delete %s below %s that %s lacks?", count(n, "znode"), root, a.At(0))); err != nil {
+		if err := s.Confirm(ctx, fmt.Sprintf("Delete %s below %s that %s lacks?", humanize.Count(n, "znode"), root, a.At(0))); err != nil {
 			return err
 		}
 	}
@@ -182,11 +183,11 @@ func (i importStep) note() string {
 	case i.Change == "counter":
 		return fmt.Sprintf(" (the next sequence number becomes %d)", i.Counter)
 	case i.ACL && i.Data:
-		return " (" + size(int64(i.Bytes)) + ", and the ACL)"
+		return " (" + humanize.Size(int64(i.Bytes)) + ", and the ACL)"
 	case i.ACL:
 		return " (only the ACL)"
 	}
-	return " (" + size(int64(i.Bytes)) + ")"
+	return " (" + humanize.Size(int64(i.Bytes)) + ")"
 }
 
 // print shows the changes without making them.

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -119,7 +120,7 @@ type source struct {
 // warnIfChanged says that the entries may not be one state of the tree.
 func (s *source) warnIfChanged(w io.Writer) {
 	if s.changed > 0 {
-		fmt.Fprintf(w, "warning: %s changed while the tree was read, so the result may mix older and newer data\n", count(s.changed, "znode"))
+		fmt.Fprintf(w, "warning: %s changed while the tree was read, so the result may mix older and newer data\n", humanize.Count(s.changed, "znode"))
 	}
 }
 

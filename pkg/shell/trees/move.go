@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -174,7 +175,7 @@ func (t *transfer) moveByCopy(ctx context.Context) error {
 		}
 	}
 	if err = w.finish(ctx, err); err != nil {
-		return t.interrupted(err, fmt.Sprintf("the copy is complete; %d of %s were deleted at %s", w.done.Deleted, count(len(list), "znode"), t.src.typed))
+		return t.interrupted(err, fmt.Sprintf("the copy is complete; %d of %s were deleted at %s", w.done.Deleted, humanize.Count(len(list), "znode"), t.src.typed))
 	}
 	t.out.Deleted = w.done.Deleted
 	return nil

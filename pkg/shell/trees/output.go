@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -90,31 +90,6 @@ func marshal(v any) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 
-// size returns a number of bytes for people: 812B, 1.5KiB or 20MiB.
-func size(n int64) string {
-	if n < 1024 {
-		return strconv.FormatInt(n, 10) + "B"
-	}
-	v, unit := float64(n), ""
-	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if v /= 1024; v < 1024 {
-			break
-		}
-	}
-	if v < 10 {
-		return fmt.Sprintf("%.1f%s", v, unit)
-	}
-	return fmt.Sprintf("%.0f%s", v, unit)
-}
-
-// count returns a number with its noun: "1 znode", "2 znodes".
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return strconv.Itoa(n) + " " + noun + "s"
-}
-
 // progress writes a line when a command takes long, and then less and less often.
 type progress struct {
 	w    io.Writer
@@ -133,7 +108,7 @@ func newProgress(w io.Writer, verb string) *progress {
 func (p *progress) add(n int) {
 	p.n += n
 	if now := time.Now(); now.After(p.next) {
-		fmt.Fprintf(p.w, "%s so far: %s\n", p.verb, count(p.n, "znode"))
+		fmt.Fprintf(p.w, "%s so far: %s\n", p.verb, humanize.Count(p.n, "znode"))
 		p.wait = min(2*p.wait, time.Minute)
 		p.next = now.Add(p.wait)
 	}

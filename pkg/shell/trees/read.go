@@ -11,18 +11,19 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
-var maxSizeOption = command.Option{Name: "max-size", Value: "SIZE", Usage: "read a file of up to this size (default 1g)"}
+var maxSizeOption = command.Option{Name: "max-size", Value: "SIZE", Usage: "read a file of up to this size (default 1GiB)"}
 
 // readExport reads an exported tree: a JSON or tar file, also compressed, or the directory into which a tar file was extracted.
 func readExport(stdin io.Reader, name string, a command.Args) (list []*entry, err error) {
 	most := int64(limit.Export)
 	if text, ok := a.Options[maxSizeOption.Name]; ok {
-		if most, err = parseSize(text); err != nil {
+		if most, err = humanize.ParseSize(text); err != nil {
 			return nil, command.Usagef("--max-size %s: %w", text, err)
 		}
 	}

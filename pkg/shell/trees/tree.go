@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -86,7 +87,7 @@ func (d *denials) err() error {
 	if d.n == 0 {
 		return nil
 	}
-	return fmt.Errorf("no permission to read %s: %w", count(d.n, "znode"), d.first)
+	return fmt.Errorf("no permission to read %s: %w", humanize.Count(d.n, "znode"), d.first)
 }
 
 func runTree(ctx context.Context, s *command.Session, a command.Args) error {
@@ -118,7 +119,7 @@ func runTree(ctx context.Context, s *command.Session, a command.Args) error {
 	if s.JSON {
 		err = list.end()
 	} else {
-		_, err = fmt.Fprintf(out, "\n%s, %s\n", count(d.n, "znode"), size(d.bytes))
+		_, err = fmt.Fprintf(out, "\n%s, %s\n", humanize.Count(d.n, "znode"), humanize.Size(d.bytes))
 	}
 	if err != nil {
 		return err
@@ -161,7 +162,7 @@ func (d *drawing) notes(z *znode) string {
 		notes = append(notes, strconv.Itoa(int(z.stat.NumChildren)))
 	}
 	if d.sizes {
-		notes = append(notes, size(int64(z.stat.DataLength)))
+		notes = append(notes, humanize.Size(int64(z.stat.DataLength)))
 	}
 	if ephemeral(z.stat) {
 		notes = append(notes, "ephemeral")

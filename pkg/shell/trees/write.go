@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -199,7 +200,7 @@ func (w *writer) made(ctx context.Context, batch []change) (bool, error) {
 func explainSize(err error, batch []change) error {
 	for _, c := range batch {
 		if c.to != nil && len(c.to.data) > largeData {
-			return fmt.Errorf("%w; the data of %s has %s, and servers refuse more than 1 MiB unless jute.maxbuffer is larger", err, c.path, size(int64(len(c.to.data))))
+			return fmt.Errorf("%w; the data of %s has %s, and servers refuse more than 1 MiB unless jute.maxbuffer is larger", err, c.path, humanize.Size(int64(len(c.to.data))))
 		}
 	}
 	return err
