@@ -5,9 +5,10 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // flagGroupTLS is the category of the flags for TLS, which the help shows last.
@@ -164,20 +165,8 @@ func defaultText(f cli.Flag) string {
 		}
 	case *cli.DurationFlag:
 		if f.Value != 0 {
-			return ShortDuration(f.Value)
+			return humanize.Duration(f.Value)
 		}
 	}
 	return ""
-}
-
-// ShortDuration formats a duration without the units that are 0: 2m, not 2m0s.
-func ShortDuration(d time.Duration) string {
-	text := d.String()
-	if strings.HasSuffix(text, "m0s") {
-		text = strings.TrimSuffix(text, "0s")
-	}
-	if strings.HasSuffix(text, "h0m") {
-		text = strings.TrimSuffix(text, "0m")
-	}
-	return text
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -38,9 +39,9 @@ func (s runningStep) progress(now time.Time) string {
 	case took < slowStep:
 		return text
 	case s.begin.Deadline.IsZero():
-		return fmt.Sprintf("%s (%s)", text, ShortDuration(took))
+		return fmt.Sprintf("%s (%s)", text, humanize.Duration(took))
 	}
-	return fmt.Sprintf("%s (%s of at most %s)", text, ShortDuration(took), ShortDuration(s.begin.Deadline.Sub(s.begin.Time).Round(time.Second)))
+	return fmt.Sprintf("%s (%s of at most %s)", text, humanize.Duration(took), humanize.Duration(s.begin.Deadline.Sub(s.begin.Time).Round(time.Second)))
 }
 
 // runningSteps has the steps of each host that have not ended. A step can contain others; the last one is the innermost.

@@ -19,6 +19,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 	"gopkg.in/yaml.v3"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // Output is the output format of a command, the value of -o.
@@ -280,51 +282,5 @@ func (t *Table) render(w io.Writer, shown []int) error {
 	return grid.Render()
 }
 
-// HumanBytes formats a size in at most four figures: 812B, 1.5KiB, 20MiB.
-func HumanBytes(n int64) string {
-	if n < 1024 {
-		return fmt.Sprintf("%dB", n)
-	}
-	v, unit := float64(n), ""
-	for _, unit = range []string{"KiB", "MiB", "GiB", "TiB"} {
-		if v /= 1024; v < 1024 {
-			break
-		}
-	}
-	if v < 10 {
-		return fmt.Sprintf("%.1f%s", v, unit)
-	}
-	return fmt.Sprintf("%.0f%s", v, unit)
-}
-
-// HumanAge formats a duration in its two largest units: 12s, 5m12s, 3d4h.
-func HumanAge(d time.Duration) string {
-	s := int64(d / time.Second)
-	switch {
-	case s < 60:
-		return fmt.Sprintf("%ds", s)
-	case s < 3600:
-		return fmt.Sprintf("%dm%02ds", s/60, s%60)
-	case s < 86400:
-		return fmt.Sprintf("%dh%02dm", s/3600, s%3600/60)
-	}
-	return fmt.Sprintf("%dd%02dh", s/86400, s%86400/3600)
-}
-
 // Age is the time since a moment on a server's clock, which may be ahead of this one.
-func Age(since time.Time) string { return HumanAge(max(0, time.Since(since))) }
-
-// Counted formats a number of things.
-func Counted(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
-}
-
-func Files(n int) string {
-	if n == 1 {
-		return "1 file"
-	}
-	return strconv.Itoa(n) + " files"
-}
+func Age(since time.Time) string { return humanize.Age(time.Since(since)) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
@@ -50,5 +51,5 @@ func (s *Survey) writeLast(w io.Writer) {
 
 // ago formats a time with its age.
 func ago(t time.Time) string {
-	return fmt.Sprintf("%s UTC (%s ago)", t.UTC().Format("2006-01-02 15:04:05"), cmdutil.HumanAge(max(time.Since(t), 0)))
+	return fmt.Sprintf("%s UTC (%s ago)", t.UTC().Format("2006-01-02 15:04:05"), humanize.Age(max(time.Since(t), 0)))
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -23,7 +23,7 @@ func (s *Survey) space(i int) *fourletter.Space {
 // freeSpace is the entry of a server in the table.
 func (s *Survey) freeSpace(i int) string {
 	if d := s.space(i); d != nil {
-		return cmdutil.HumanBytes(d.Free)
+		return humanize.Size(d.Free)
 	}
 	return ""
 }
@@ -43,5 +43,5 @@ func (s *Survey) leastSpace() int {
 func (s *Survey) writeLeastSpace(w io.Writer) {
 	i := s.leastSpace()
 	d := s.space(i)
-	fmt.Fprintf(w, "  least free disk space: %s of %s on %s\n", cmdutil.HumanBytes(d.Free), cmdutil.HumanBytes(d.Total), s.Targets[i].Name)
+	fmt.Fprintf(w, "  least free disk space: %s of %s on %s\n", humanize.Size(d.Free), humanize.Size(d.Total), s.Targets[i].Name)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -479,10 +480,10 @@ func (s *Survey) row(i int) []string {
 		lag = strconv.FormatInt(m.Lag, 10)
 	}
 	if m.DataSize != fourletter.Unknown {
-		data = cmdutil.HumanBytes(m.DataSize)
+		data = humanize.Size(m.DataSize)
 	}
 	if m.Uptime >= 0 {
-		uptime = cmdutil.HumanAge(m.Uptime)
+		uptime = humanize.Age(m.Uptime)
 	}
 	latency := fmt.Sprintf("%d/%s/%d", m.Latency.Min, strconv.FormatFloat(m.Latency.Avg, 'f', -1, 64), m.Latency.Max)
 	return []string{

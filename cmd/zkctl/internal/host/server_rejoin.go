@@ -18,6 +18,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -151,7 +152,7 @@ func writeRejoined(w io.Writer, r *Rejoined) error {
 	if len(r.Kept) == 0 {
 		fmt.Fprintln(w, "There were no data.")
 	} else {
-		fmt.Fprintf(w, "Set aside %s. You can delete them when this server follows again.\n", cmdutil.Files(len(r.Kept)))
+		fmt.Fprintf(w, "Set aside %s. You can delete them when this server follows again.\n", humanize.Count(len(r.Kept), "file"))
 	}
 	_, err := fmt.Fprintf(w, "Its next start copies the state from the leader; until then it has no vote. Now: %s\n", r.Next)
 	return err

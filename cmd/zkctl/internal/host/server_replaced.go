@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/purge"
@@ -85,7 +86,7 @@ func writeReplaced(w io.Writer, to cmdutil.Screen, list []inspect.Replaced, dirs
 		if r.Error != "" {
 			why, tone = r.Error, cmdutil.ToneWarn
 		}
-		t.Add(tone, r.Name, r.When.Local().Format("2006-01-02 15:04:05"), r.After.String(), r.Last.String(), cmdutil.HumanBytes(r.Bytes), why)
+		t.Add(tone, r.Name, r.When.Local().Format("2006-01-02 15:04:05"), r.After.String(), r.Last.String(), humanize.Size(r.Bytes), why)
 	}
 	_, err := t.Write(w, to)
 	return err

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server"
@@ -172,7 +173,7 @@ func (o *snapshotOptions) createFromMemory(c *cli.Context) error {
 	}
 	made := inspect.Created{File: path, Zxid: inspect.Zxid(info.Zxid), Bytes: info.Size, Znodes: t.NodeCount(), Digest: fmt.Sprintf("0x%x", t.Digest()), Findings: []inspect.Finding{}}
 	return o.output.Print(o.env.Stdout, made, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "%s: %d znodes at %v, %s; from the memory of process %d\n", made.File, made.Znodes, made.Zxid, cmdutil.HumanBytes(made.Bytes), p.PID)
+		_, err := fmt.Fprintf(w, "%s: %d znodes at %v, %s; from the memory of process %d\n", made.File, made.Znodes, made.Zxid, humanize.Size(made.Bytes), p.PID)
 		return err
 	})
 }

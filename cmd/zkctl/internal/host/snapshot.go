@@ -17,6 +17,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -166,7 +167,7 @@ func snapshotVerify(env cmdutil.Environment) *cli.Command {
 func writeSnapshotReport(w io.Writer, r *inspect.SnapshotReport, to cmdutil.Screen) error {
 	t := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "ZXID"}, {Title: "ZNODES", Right: true}, {Title: "SESSIONS", Right: true}, {Title: "DIGEST", Drop: 1}, {Title: "SIZE", Right: true}, {Title: "FILE"}}}
 	for _, f := range r.Files {
-		t.Add(cmdutil.ToneNone, f.Zxid.String(), strconv.Itoa(f.Znodes), strconv.Itoa(f.Sessions), f.Digest, cmdutil.HumanBytes(f.Bytes), f.File)
+		t.Add(cmdutil.ToneNone, f.Zxid.String(), strconv.Itoa(f.Znodes), strconv.Itoa(f.Sessions), f.Digest, humanize.Size(f.Bytes), f.File)
 	}
 	if _, err := t.Write(w, to); err != nil {
 		return err
@@ -262,14 +263,14 @@ func snapshotStats(env cmdutil.Environment) *cli.Command {
 
 func writeSnapshotStats(w io.Writer, s *inspect.SnapshotStats, to cmdutil.Screen) error {
 	fmt.Fprintf(w, "%s: %d znodes, %d of them ephemeral; %s of data, %s of paths; %d sessions\n",
-		s.File, s.Znodes, s.Ephemerals, cmdutil.HumanBytes(s.DataBytes), cmdutil.HumanBytes(s.PathBytes), s.Sessions)
+		s.File, s.Znodes, s.Ephemerals, humanize.Size(s.DataBytes), humanize.Size(s.PathBytes), s.Sessions)
 	subtrees := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "PATH"}, {Title: "ZNODES", Right: true}, {Title: "BYTES", Right: true}}}
 	for _, x := range s.Subtrees {
-		subtrees.Add(cmdutil.ToneNone, x.Path, strconv.FormatInt(x.Znodes, 10), cmdutil.HumanBytes(x.Bytes))
+		subtrees.Add(cmdutil.ToneNone, x.Path, strconv.FormatInt(x.Znodes, 10), humanize.Size(x.Bytes))
 	}
 	biggest := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "BIGGEST"}, {Title: "DATA", Right: true}}}
 	for _, z := range s.Biggest {
-		biggest.Add(cmdutil.ToneNone, z.Path, cmdutil.HumanBytes(int64(z.DataBytes)))
+		biggest.Add(cmdutil.ToneNone, z.Path, humanize.Size(int64(z.DataBytes)))
 	}
 	widest := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "WIDEST"}, {Title: "CHILDREN", Right: true}}}
 	for _, z := range s.Widest {
@@ -348,7 +349,7 @@ func (o *snapshotOptions) create(c *cli.Context) error {
 		return &problem.Problem{Op: "snapshot create", Err: err, Do: "zkctl txnlog verify " + quote.Path(c.Args().First()) + " shows the last valid transaction; --zxid stops there"}
 	}
 	err = o.output.Print(o.env.Stdout, made, func(w io.Writer) error {
-		_, err := fmt.Fprintf(w, "%s: %d znodes at %v, %s; %d transactions on top of %s\n", made.File, made.Znodes, made.Zxid, cmdutil.HumanBytes(made.Bytes), made.Replayed, cmp.Or(made.Base, "an empty tree"))
+		_, err := fmt.Fprintf(w, "%s: %d znodes at %v, %s; %d transactions on top of %s\n", made.File, made.Znodes, made.Zxid, humanize.Size(made.Bytes), made.Replayed, cmp.Or(made.Base, "an empty tree"))
 		if made.Mismatches > 0 {
 			fmt.Fprintf(w, "warning: after %d transactions the digest differed from the one in the log\n", made.Mismatches)
 		}

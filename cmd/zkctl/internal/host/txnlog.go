@@ -19,6 +19,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -246,7 +247,7 @@ func writeLogReport(w io.Writer, r *inspect.LogReport, to cmdutil.Screen) error 
 	t := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "FIRST"}, {Title: "LAST"}, {Title: "TXNS", Right: true}, {Title: "DIGESTS", Right: true, Drop: 1}, {Title: "USED", Right: true}, {Title: "FILE"}}}
 	var txns int64
 	for _, f := range r.Files {
-		t.Add(cmdutil.ToneNone, f.First.String(), f.Last.String(), strconv.FormatInt(f.Records, 10), strconv.FormatInt(f.Digests, 10), cmdutil.HumanBytes(f.End), f.File)
+		t.Add(cmdutil.ToneNone, f.First.String(), f.Last.String(), strconv.FormatInt(f.Records, 10), strconv.FormatInt(f.Digests, 10), humanize.Size(f.End), f.File)
 		txns += f.Records
 	}
 	if _, err := t.Write(w, to); err != nil {
@@ -256,7 +257,7 @@ func writeLogReport(w io.Writer, r *inspect.LogReport, to cmdutil.Screen) error 
 	if r.Digests != nil {
 		fmt.Fprintln(w, digestLine(r.Digests))
 	}
-	_, err := fmt.Fprintf(w, "%d transactions in %s: %s\n", txns, cmdutil.Files(len(r.Files)), gradeText(r.Worst()))
+	_, err := fmt.Fprintf(w, "%d transactions in %s: %s\n", txns, humanize.Count(len(r.Files), "file"), gradeText(r.Worst()))
 	return err
 }
 
@@ -344,7 +345,7 @@ func writeLogStats(w io.Writer, s *inspect.LogStats, to cmdutil.Screen) error {
 		return err
 	}
 	const clock = "2006-01-02T15:04:05Z"
-	fmt.Fprintf(w, "%d transactions, %s, %v to %v, %d failed requests\n", s.Txns, cmdutil.HumanBytes(s.Bytes), s.First, s.Last, s.Failed)
+	fmt.Fprintf(w, "%d transactions, %s, %v to %v, %d failed requests\n", s.Txns, humanize.Size(s.Bytes), s.First, s.Last, s.Failed)
 	fmt.Fprintf(w, "%s to %s: %.1f a second, at most %d (%s)\n", s.From.Format(clock), s.To.Format(clock), s.Rate, s.Peak, s.PeakAt.Format(clock))
 	for _, part := range []struct {
 		title string
@@ -352,7 +353,7 @@ func writeLogStats(w io.Writer, s *inspect.LogStats, to cmdutil.Screen) error {
 	}{{"TYPE", s.Types}, {"PATH", s.Paths}, {"SESSION", s.Clients}} {
 		t := &cmdutil.Table{Columns: []cmdutil.Column{{Title: part.title}, {Title: "TXNS", Right: true}, {Title: "BYTES", Right: true}}}
 		for _, n := range part.list {
-			t.Add(cmdutil.ToneNone, n.Name, strconv.FormatInt(n.Txns, 10), cmdutil.HumanBytes(n.Bytes))
+			t.Add(cmdutil.ToneNone, n.Name, strconv.FormatInt(n.Txns, 10), humanize.Size(n.Bytes))
 		}
 		fmt.Fprintln(w)
 		if _, err := t.Write(w, to); err != nil {
@@ -394,7 +395,7 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 		return &problem.Problem{Op: "txnlog cut", Err: err, Do: "zkctl txnlog verify " + quote.Path(c.Args().First()) + "; nothing was changed"}
 	}
 	if file := o.env.ZooCfgOf(c.Args().First()); file != "" && !o.dryRun && r.Snapshots+r.Logs+len(r.Shortened) > 0 {
-		hostrun.RecordHere(c.Context, o.env, file, fmt.Sprintf("cut %s after %v", cmdutil.Counted(int(r.Lost), "transaction"), r.Zxid), err)
+		hostrun.RecordHere(c.Context, o.env, file, fmt.Sprintf("cut %s after %v", humanize.Count(r.Lost, "transaction"), r.Zxid), err)
 	}
 	return errors.Join(o.output.Print(o.env.Stdout, r, func(w io.Writer) error { return writeCutReport(w, r) }), err)
 }
@@ -404,7 +405,7 @@ func writeCutReport(w io.Writer, r *inspect.CutReport) error {
 	if r.DryRun {
 		verb = "--dry-run, nothing was changed; would set aside"
 	}
-	fmt.Fprintf(w, "%s %s and %s after %v, with %s lost\n", verb, cmdutil.Counted(r.Snapshots, "snapshot"), cmdutil.Counted(r.Logs, "log"), r.Zxid, cmdutil.Counted(int(r.Lost), "transaction"))
+	fmt.Fprintf(w, "%s %s and %s after %v, with %s lost\n", verb, humanize.Count(r.Snapshots, "snapshot"), humanize.Count(r.Logs, "log"), r.Zxid, humanize.Count(r.Lost, "transaction"))
 	if r.Shortened != "" {
 		fmt.Fprintf(w, "shortened: %s\n", r.Shortened)
 	}

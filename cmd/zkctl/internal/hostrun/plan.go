@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
 )
@@ -117,4 +118,4 @@ func printDiff(out io.Writer, s cmdutil.Screen, diff string) {
 }
 
 // Changes formats a number of changes.
-func Changes(n int) string { return cmdutil.Counted(n, "change") }
+func Changes(n int) string { return humanize.Count(n, "change") }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -186,7 +187,7 @@ func (g planGroup) write(out io.Writer, s cmdutil.Screen) {
 		}
 		if file, ok := strings.CutPrefix(what, "write "); ok {
 			file, _, _ = strings.Cut(file, " (+")
-			what = fmt.Sprintf("create %s (%s)", file, cmdutil.Counted(len(splitDiff(l.diff))-3, "line"))
+			what = fmt.Sprintf("create %s (%s)", file, humanize.Count(len(splitDiff(l.diff))-3, "line"))
 		}
 		fmt.Fprintf(out, "  %s%s\n", what, g.differences(i))
 	}

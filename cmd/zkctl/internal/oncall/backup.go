@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -148,12 +149,12 @@ func (o *backupOptions) steps(ctx context.Context, s *hostrun.Session, report *B
 		return nil
 	}
 	s.Console.Say("")
-	fmt.Fprintf(o.Env.Stdout, "%s: %d znodes at %v, %s, from %s\n", report.File, report.Manifest.Znodes, report.Manifest.Zxid, cmdutil.HumanBytes(report.Size), report.Manifest.Server)
+	fmt.Fprintf(o.Env.Stdout, "%s: %d znodes at %v, %s, from %s\n", report.File, report.Manifest.Znodes, report.Manifest.Zxid, humanize.Size(report.Size), report.Manifest.Server)
 	for _, file := range report.Deleted {
 		fmt.Fprintf(o.Env.Stdout, "deleted %s\n", file)
 	}
 	if n := unidentified(o.to, report.Ensemble); o.keep > 0 && n > 0 {
-		fmt.Fprintf(o.Env.Stdout, "kept %s of an earlier zkctl, which may be of another ensemble named %s; delete them by hand\n", cmdutil.Counted(n, "backup"), report.Ensemble)
+		fmt.Fprintf(o.Env.Stdout, "kept %s of an earlier zkctl, which may be of another ensemble named %s; delete them by hand\n", humanize.Count(n, "backup"), report.Ensemble)
 	}
 	return nil
 }
@@ -181,7 +182,7 @@ func (o *backupOptions) verifyFiles(ctx context.Context, files []string) error {
 		err := o.Output.Print(o.Env.Stdout, out, func(w io.Writer) error {
 			for _, v := range out {
 				if v.Manifest != nil {
-					fmt.Fprintf(w, "%s: valid; %d znodes at %v, %s without compression\n", v.File, v.Manifest.Znodes, v.Manifest.Zxid, cmdutil.HumanBytes(v.Manifest.Bytes()))
+					fmt.Fprintf(w, "%s: valid; %d znodes at %v, %s without compression\n", v.File, v.Manifest.Znodes, v.Manifest.Zxid, humanize.Size(v.Manifest.Bytes()))
 				}
 			}
 			return nil
@@ -206,10 +207,10 @@ func (o *backupOptions) list(dir string) error {
 		t := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "TIME"}, {Title: "ENSEMBLE"}, {Title: "ZXID"}, {Title: "ZNODES", Right: true}, {Title: "SIZE", Right: true}, {Title: "FILE"}}}
 		for _, e := range list {
 			if e.Error != "" {
-				t.Add(cmdutil.ToneBad, "damaged", "", "", "", cmdutil.HumanBytes(e.Size), filepath.Base(e.File))
+				t.Add(cmdutil.ToneBad, "damaged", "", "", "", humanize.Size(e.Size), filepath.Base(e.File))
 				continue
 			}
-			t.Add(cmdutil.ToneNone, e.Time.Local().Format("2006-01-02 15:04:05"), e.Ensemble, e.Zxid.String(), strconv.Itoa(e.Znodes), cmdutil.HumanBytes(e.Size), strings.TrimPrefix(e.File, dir+"/"))
+			t.Add(cmdutil.ToneNone, e.Time.Local().Format("2006-01-02 15:04:05"), e.Ensemble, e.Zxid.String(), strconv.Itoa(e.Znodes), humanize.Size(e.Size), strings.TrimPrefix(e.File, dir+"/"))
 		}
 		_, err := t.Write(w, o.Env.Screen())
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
@@ -241,7 +242,7 @@ func writeDiagnosis(w io.Writer, to cmdutil.Screen, r DoctorReport, servers int)
 		fmt.Fprintln(w, to.Paint(tone, fmt.Sprintf("%s: %s (%s)", cmp.Or(f.On, name), f.Code, f.Severity)))
 		WriteParagraph(w, "", f.What)
 		if f.Since != nil {
-			WriteParagraph(w, "since: ", fmt.Sprintf("%s UTC (%s ago)", f.Since.Format(time.DateTime), cmdutil.HumanAge(max(r.Time.Sub(*f.Since), 0))))
+			WriteParagraph(w, "since: ", fmt.Sprintf("%s UTC (%s ago)", f.Since.Format(time.DateTime), humanize.Age(max(r.Time.Sub(*f.Since), 0))))
 		}
 		WriteParagraph(w, "why it matters: ", f.Why)
 		WriteParagraph(w, "try: ", f.Advice)
@@ -254,18 +255,11 @@ func writeDiagnosis(w io.Writer, to cmdutil.Screen, r DoctorReport, servers int)
 		WriteParagraph(w, "note: ", note)
 	}
 	if len(r.Findings) == 0 {
-		_, err := fmt.Fprintf(w, "%s: %s, %s examined\n", name, to.Paint(cmdutil.ToneGood, "no findings"), plural(servers, "server"))
+		_, err := fmt.Fprintf(w, "%s: %s, %s examined\n", name, to.Paint(cmdutil.ToneGood, "no findings"), humanize.Count(servers, "server"))
 		return err
 	}
-	_, err := fmt.Fprintf(w, "%s: %s\n", name, plural(len(r.Findings), "finding"))
+	_, err := fmt.Fprintf(w, "%s: %s\n", name, humanize.Count(len(r.Findings), "finding"))
 	return err
-}
-
-func plural(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // WriteParagraph prints a text with an indent of two, in lines of at most 80 columns.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -92,9 +93,9 @@ type purgeOptions struct {
 func (o *purgeOptions) limits() (*purge.Limits, error) {
 	l := purge.Limits{Age: o.replacedAge}
 	var err error
-	l.Bytes, err = parseBytes(o.replaced)
+	l.Bytes, err = humanize.ParseSize(o.replaced)
 	if err != nil {
-		return nil, cmdutil.Usagef("--replaced-size %w", err)
+		return nil, cmdutil.Usagef("--replaced-size %q: %w", o.replaced, err)
 	}
 	return &l, nil
 }
@@ -121,7 +122,7 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 			cmdutil.InventoryFlag(&o.inventories),
 			&cli.IntFlag{Name: "keep", Usage: fmt.Sprintf("`N` snapshots to keep, at least %d", purge.MinKeep), Destination: &o.keep, Action: checkKeep},
 			&cli.DurationFlag{Name: "replaced-age", Usage: "`TIME` keep replaced data this long", Value: limits.Age, Destination: &o.replacedAge, Action: checkAge},
-			&cli.StringFlag{Name: "replaced-size", Usage: "`SIZE` keep at most this much of it", Value: cmdutil.HumanBytes(limits.Bytes), Destination: &o.replaced},
+			&cli.StringFlag{Name: "replaced-size", Usage: "`SIZE` keep at most this much of it", Value: humanize.Size(limits.Bytes), Destination: &o.replaced},
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show what would be deleted, and delete nothing", Destination: &o.dryRun},
 			hostrun.UnaskedFlag(),
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "with -i: record unknown SSH host keys", Destination: &o.acceptNew},
@@ -130,13 +131,16 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			hosts := o.inventories.Value() != nil
-			if _, err := o.limits(); err != nil {
+			chosen, err := o.limits()
+			if err != nil {
 				return err
 			}
-			for _, name := range []string{"replaced-age", "replaced-size"} {
-				if c.IsSet(name) {
-					o.given = append(o.given, "--"+name, c.String(name))
-				}
+			// The zkctl on a host may be older, and know fewer units.
+			if c.IsSet("replaced-age") {
+				o.given = append(o.given, "--replaced-age", chosen.Age.String())
+			}
+			if c.IsSet("replaced-size") {
+				o.given = append(o.given, "--replaced-size", strconv.FormatInt(chosen.Bytes, 10))
 			}
 			switch {
 			case c.Args().Present():
@@ -165,21 +169,6 @@ func checkAge(_ *cli.Context, d time.Duration) error {
 		return cmdutil.Usagef("--replaced-age %v: must not be negative", d)
 	}
 	return nil
-}
-
-// parseBytes reads a size as HumanBytes writes it.
-func parseBytes(text string) (int64, error) {
-	number, unit := text, int64(1)
-	for i, name := range []string{"B", "KiB", "MiB", "GiB", "TiB"} {
-		if rest, ok := strings.CutSuffix(text, name); ok {
-			number, unit = rest, 1<<(10*i)
-		}
-	}
-	v, err := strconv.ParseFloat(number, 64)
-	if err != nil || !(v >= 0 && v*float64(unit) < 1<<62) {
-		return 0, fmt.Errorf("%q: not a size like 500MiB or 10GiB", text)
-	}
-	return int64(v * float64(unit)), nil
 }
 
 // here purges the directories of one zoo.cfg on this machine.
@@ -273,12 +262,12 @@ func (r *PurgeReport) change() string {
 	}
 	var what []string
 	if len(r.Removed) > 0 {
-		what = append(what, cmdutil.Files(len(r.Removed)))
+		what = append(what, humanize.Count(len(r.Removed), "file"))
 	}
 	if histories > 0 {
 		what = append(what, "replaced data")
 	}
-	return fmt.Sprintf("purge %s (%s)", strings.Join(what, " and "), cmdutil.HumanBytes(r.Bytes+freed))
+	return fmt.Sprintf("purge %s (%s)", strings.Join(what, " and "), humanize.Size(r.Bytes+freed))
 }
 
 // write prints the removed and the skipped files.
@@ -299,12 +288,12 @@ func (r *PurgeReport) write(w io.Writer, to cmdutil.Screen) error {
 		case !a.Removed:
 			verb = "stays"
 		}
-		fmt.Fprintf(w, "%s: replaced history %s (%s): %s\n", verb, strings.Join(a.Dirs, " and "), cmdutil.HumanBytes(a.Bytes), a.Note)
+		fmt.Fprintf(w, "%s: replaced history %s (%s): %s\n", verb, strings.Join(a.Dirs, " and "), humanize.Size(a.Bytes), a.Note)
 	}
 	if len(r.Removed) > 0 {
 		t := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "KIND"}, {Title: "ZXID"}, {Title: "SIZE", Right: true}, {Title: "FILE"}}}
 		for _, f := range r.Removed {
-			t.Add(cmdutil.ToneNone, f.Kind, f.Zxid, cmdutil.HumanBytes(f.Bytes), f.Path)
+			t.Add(cmdutil.ToneNone, f.Kind, f.Zxid, humanize.Size(f.Bytes), f.Path)
 		}
 		if _, err := t.Write(w, to); err != nil {
 			return err
@@ -320,9 +309,9 @@ func (r *PurgeReport) summary() string {
 	case r.Nothing != "":
 		return "nothing to purge: " + r.Nothing
 	case r.DryRun:
-		return fmt.Sprintf("%s would be removed, which frees %s (%d bytes); --dry-run, so nothing was removed", cmdutil.Files(len(r.Removed)), cmdutil.HumanBytes(r.Bytes), r.Bytes)
+		return fmt.Sprintf("%s would be removed, which frees %s (%d bytes); --dry-run, so nothing was removed", humanize.Count(len(r.Removed), "file"), humanize.Size(r.Bytes), r.Bytes)
 	case len(r.Skipped) > 0:
-		return fmt.Sprintf("removed %s, which frees %s (%d bytes); skipped %s", cmdutil.Files(len(r.Removed)), cmdutil.HumanBytes(r.Bytes), r.Bytes, cmdutil.Files(len(r.Skipped)))
+		return fmt.Sprintf("removed %s, which frees %s (%d bytes); skipped %s", humanize.Count(len(r.Removed), "file"), humanize.Size(r.Bytes), r.Bytes, humanize.Count(len(r.Skipped), "file"))
 	}
-	return fmt.Sprintf("removed %s, which frees %s (%d bytes)", cmdutil.Files(len(r.Removed)), cmdutil.HumanBytes(r.Bytes), r.Bytes)
+	return fmt.Sprintf("removed %s, which frees %s (%d bytes)", humanize.Count(len(r.Removed), "file"), humanize.Size(r.Bytes), r.Bytes)
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -164,7 +165,7 @@ func writeHostPurges(w io.Writer, to cmdutil.Screen, results []HostPurge) error 
 		if len(p.Broken) > 0 && tone == cmdutil.ToneNone {
 			tone = cmdutil.ToneWarn
 		}
-		t.Add(tone, r.Name, result, strconv.Itoa(len(p.Removed)), cmdutil.HumanBytes(p.Bytes+freed), strconv.Itoa(len(p.Skipped)), strconv.Itoa(len(p.Broken)), p.DataDir)
+		t.Add(tone, r.Name, result, strconv.Itoa(len(p.Removed)), humanize.Size(p.Bytes+freed), strconv.Itoa(len(p.Skipped)), strconv.Itoa(len(p.Broken)), p.DataDir)
 	}
 	_, err := t.Write(w, to)
 	return err

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -221,7 +222,7 @@ func sessionTable(to cmdutil.Screen, list []clients.Session, complete bool) *cmd
 // whereabouts describes the client of a session.
 func whereabouts(s clients.Session, complete bool) (address, server, since, timeout string) {
 	if s.Timeout > 0 {
-		timeout = cmdutil.HumanAge(s.Timeout)
+		timeout = humanize.Age(s.Timeout)
 	}
 	switch c := s.Client; {
 	case c != nil:

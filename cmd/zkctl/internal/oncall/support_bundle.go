@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
@@ -130,7 +131,7 @@ func (o *supportOptions) exists() error {
 // tell prints what the archive has, and what it lacks.
 func (o *supportOptions) tell(size int64) error {
 	c, out := o.bundle.Contents, o.Env.Stdout
-	fmt.Fprintf(out, "%s (%s): %s\n", o.file, cmdutil.HumanBytes(size), c.Summary())
+	fmt.Fprintf(out, "%s (%s): %s\n", o.file, humanize.Size(size), c.Summary())
 	what := "names and IP addresses of hosts and clients, and paths of znodes"
 	if !o.noLogs {
 		what += ", also in the logs"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // watchInterval is the value of --watch, a flag whose value may be left out.
@@ -26,7 +27,7 @@ func (w *watchInterval) Set(text string) error {
 	if text == "true" { // --watch alone
 		text = defaultWatch.String()
 	}
-	d, err := time.ParseDuration(text)
+	d, err := humanize.ParseDuration(text)
 	if err != nil || d < minWatch {
 		return fmt.Errorf("%q: not an interval of at least %v, such as 5s", text, minWatch)
 	}

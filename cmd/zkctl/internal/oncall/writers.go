@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -95,7 +96,7 @@ func decimal(f float64) string {
 // cells formats writes as the first columns of a table.
 func (b *busyClients) cells(w fourletter.Writes) []string {
 	share := float64(w.Count) / float64(max(b.Total.Count, 1)) * 100
-	return []string{decimal(b.rate(w.Count)), cmdutil.HumanBytes(int64(b.rate(w.Bytes))), fmt.Sprintf("%.0f%%", share)}
+	return []string{decimal(b.rate(w.Count)), humanize.Size(int64(b.rate(w.Bytes))), fmt.Sprintf("%.0f%%", share)}
 }
 
 func writesColumns(more ...cmdutil.Column) []cmdutil.Column {
@@ -103,7 +104,7 @@ func writesColumns(more ...cmdutil.Column) []cmdutil.Column {
 }
 
 func (b *busyClients) writeTotal(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "%s writes/s with %s/s, counted over the last %s\n", decimal(b.rate(b.Total.Count)), cmdutil.HumanBytes(int64(b.rate(b.Total.Bytes))), cmdutil.HumanAge(b.Over))
+	_, err := fmt.Fprintf(w, "%s writes/s with %s/s, counted over the last %s\n", decimal(b.rate(b.Total.Count)), humanize.Size(int64(b.rate(b.Total.Bytes))), humanize.Age(b.Over))
 	return err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -293,7 +294,7 @@ func (o *benchOptions) run(ctx context.Context, loads []bench.Load) (err error) 
 // announce says on a terminal what is being measured.
 func (o *benchOptions) announce(l bench.Load) {
 	if isTerminal(o.env.Stderr) {
-		fmt.Fprintf(o.env.Stderr, "measuring %s, for %s\n", l.Kind, cmdutil.ShortDuration(l.Warmup+l.Duration))
+		fmt.Fprintf(o.env.Stderr, "measuring %s, for %s\n", l.Kind, humanize.Duration(l.Warmup+l.Duration))
 	}
 }
 

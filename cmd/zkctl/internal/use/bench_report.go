@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -227,7 +228,7 @@ func (x *benchResult) addTo(t *cmdutil.Table, name string, processes bool) {
 	}
 	tail := []string{strconv.FormatUint(x.Failed, 10)}
 	if processes && x.CPU != nil {
-		tail = append(tail, strconv.FormatFloat(*x.CPU, 'f', 1, 64)+"µs", cmdutil.HumanBytes(*x.Memory))
+		tail = append(tail, strconv.FormatFloat(*x.CPU, 'f', 1, 64)+"µs", humanize.Size(*x.Memory))
 	}
 	line(name, clients, x.Latency, tail...)
 	if x.Reads != nil && x.Writes != nil {
