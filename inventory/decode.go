@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/secret"
 )
 
 // places has the nodes of an inventory's values by path, such as hosts[1].ports.client.
@@ -458,7 +459,7 @@ func (d *decoder) setting(p pair, path string) (Setting, bool) {
 		d.r.fault(p.value, "", "%s", wrong)
 		return Setting{}, false
 	}
-	if name := strings.ToLower(key); !strings.Contains(name, "password") && !strings.Contains(name, "digest") {
+	if !secret.Key(key) {
 		d.warnLookalike(p.value, path)
 	}
 	return Setting{key, value}, true

@@ -3,6 +3,8 @@ package install
 import (
 	"fmt"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/secret"
 )
 
 // diffContext is the number of unchanged lines around a change in a diff.
@@ -39,8 +41,26 @@ func unifiedDiff(path, before, after string) (text string, added, removed int) {
 		updated = "/dev/null"
 	}
 	fmt.Fprintf(&b, "--- %s\n+++ %s\n", old, updated)
+	mask(edits, before, after)
 	writeHunks(&b, edits)
 	return b.String(), added, removed
+}
+
+// mask replaces the secrets in the edits from before to after. It masks the whole texts, because a secret may have several
+// lines. They are settings, or an inventory.
+func mask(edits []edit, before, after string) {
+	was, is := splitLines(secret.Text(secret.YAML, before)), splitLines(secret.Text(secret.YAML, after))
+	for i, e := range edits {
+		if e.op != '+' {
+			edits[i].text, was = was[0], was[1:]
+		}
+		if e.op != '-' {
+			if edits[i].text == e.text {
+				edits[i].text = is[0]
+			}
+			is = is[1:]
+		}
+	}
 }
 
 func splitLines(s string) []string {
@@ -108,7 +128,7 @@ func writeHunks(b *strings.Builder, edits []edit) {
 		}
 		fmt.Fprintf(b, "@@ -%d,%d +%d,%d @@\n", oldLine, oldCount, newLine, newCount)
 		for _, e := range edits[from:to] {
-			fmt.Fprintf(b, "%c%s\n", e.op, hideSecret(e.text))
+			fmt.Fprintf(b, "%c%s\n", e.op, e.text)
 		}
 		start = to
 	}
@@ -131,19 +151,4 @@ func b2i(b bool) int {
 		return 1
 	}
 	return 0
-}
-
-// hideSecret replaces the value of a key=value line if the key stands for a secret.
-func hideSecret(line string) string {
-	key, _, ok := strings.Cut(line, "=")
-	if ok && isSecretKey(key) {
-		return key + "=(hidden)"
-	}
-	return line
-}
-
-// isSecretKey reports whether a zoo.cfg key holds a secret.
-func isSecretKey(key string) bool {
-	key = strings.ToLower(key)
-	return strings.Contains(key, "password") || strings.Contains(key, "superdigest")
 }

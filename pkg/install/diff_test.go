@@ -17,8 +17,11 @@ func TestUnifiedDiff(t *testing.T) {
 		{"one line", "a\nb\nc\n", "a\nB\nc\n", "--- f\n+++ f\n@@ -1,3 +1,3 @@\n a\n-b\n+B\n c\n"},
 		{"two hunks", "x\n" + long + "y\n", "X\n" + long + "Y\n",
 			"--- f\n+++ f\n@@ -1,4 +1,4 @@\n-x\n+X\n same\n same\n same\n@@ -9,4 +9,4 @@\n same\n same\n same\n-y\n+Y\n"},
+		{"secret in an inventory", "config:\n  a.token: >\n    old\n    end\n", "config:\n  a.token: >\n    new\n    end\n",
+			"--- f\n+++ f\n@@ -1,4 +1,4 @@\n config:\n   a.token: ********\n-    ********\n+    ********\n     ********\n"},
+		{"secret after a space", "a.secret hush\n", "", "--- f\n+++ /dev/null\n@@ -1,1 +0,0 @@\n-a.secret ********\n"},
 		{"secret", "", "ssl.keyStore.password=hush\nDigestAuthenticationProvider.superDigest=super:x=\n",
-			"--- /dev/null\n+++ f\n@@ -0,0 +1,2 @@\n+ssl.keyStore.password=(hidden)\n+DigestAuthenticationProvider.superDigest=(hidden)\n"},
+			"--- /dev/null\n+++ f\n@@ -0,0 +1,2 @@\n+ssl.keyStore.password=********\n+DigestAuthenticationProvider.superDigest=********\n"},
 	} {
 		if got, _, _ := unifiedDiff("f", tc.before, tc.after); got != tc.want {
 			t.Errorf("%s: got\n%s\nwant\n%s", tc.name, got, tc.want)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/templates"
@@ -290,10 +291,10 @@ func (p *planner) confMeta(v inventory.Server) transport.FileMeta {
 	return transport.FileMeta{Mode: 0o755, Owner: user, Group: group}
 }
 
-// configMeta returns mode and owner of zoo.cfg. Other users cannot read it if it contains a secret.
+// configMeta returns mode and owner of zoo.cfg. Other users cannot read it if it contains a secret, or says where one is.
 func (p *planner) configMeta(v inventory.Server) transport.FileMeta {
 	user, group := p.m.confOwner(v)
-	if slices.ContainsFunc(v.Config, func(c inventory.Setting) bool { return isSecretKey(c.Key) }) {
+	if slices.ContainsFunc(v.Config, func(c inventory.Setting) bool { return secret.Key(c.Key) || strings.HasSuffix(c.Key, ".passwordPath") }) {
 		_, group = p.m.owner(v)
 		return transport.FileMeta{Mode: 0o640, Owner: user, Group: group}
 	}

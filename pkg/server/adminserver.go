@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -112,14 +113,7 @@ func initialConfiguration(c *config.Config) any {
 	if err != nil {
 		return nil
 	}
-	lines := strings.SplitAfter(string(text), "\n")
-	for i, line := range lines {
-		key, value, ok := strings.Cut(line, "=")
-		if ok && config.Secret(strings.TrimSpace(key)) && strings.TrimSpace(value) != "" {
-			lines[i] = key + "=" + config.Masked + "\n"
-		}
-	}
-	return strings.Join(lines, "")
+	return secret.Text(secret.Settings, string(text))
 }
 
 // authorize implements admin.Config.Authorize (Commands.java, AuthRequest).

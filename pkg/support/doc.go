@@ -1,6 +1,6 @@
 // Package support collects what somebody needs who helps with an ensemble, and writes it into one archive without secrets.
 //
-//	mask.go      replaces secrets in texts
+//	mask.go      replaces secrets in texts, by the rule of internal/secret
 //	bundle.go    collects the files, and writes the archive
 //	contents.go  the table of contents
 //	host.go      reads a host

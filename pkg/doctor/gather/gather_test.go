@@ -196,7 +196,7 @@ func TestInside(t *testing.T) {
 }
 
 func TestDiffers(t *testing.T) {
-	v := inventory.Server{Name: "a", Address: "10.0.0.1", Ports: inventory.Ports{Quorum: 2888, Election: 3888}, Config: inventory.Config{{Key: "tickTime", Value: "500"}, {Key: "snapCount", Value: "100"}}}
+	v := inventory.Server{Name: "a", Address: "10.0.0.1", Ports: inventory.Ports{Quorum: 2888, Election: 3888}, Config: inventory.Config{{Key: "tickTime", Value: "500"}, {Key: "snapCount", Value: "100"}, {Key: "ssl.keyStore.password", Value: "hush"}}}
 	v.Paths.DataDir = "/data"
 	o := v
 	o.Name, o.Address = "b", "10.0.0.2"
@@ -207,11 +207,13 @@ func TestDiffers(t *testing.T) {
 		}
 		return cfg
 	}
-	const same = "dataDir=/data\nclientPort=2181\ninitLimit=10\nsyncLimit=5\ntickTime=500\nsnapCount=100\nserver.3=10.0.0.1:2888:3888\nserver.1=10.0.0.2:2888:3888\n"
+	const same = "dataDir=/data\nclientPort=2181\ninitLimit=10\nsyncLimit=5\ntickTime=500\nsnapCount=100\nssl.keyStore.password=hush\nserver.3=10.0.0.1:2888:3888\nserver.1=10.0.0.2:2888:3888\n"
 	for change, want := range map[[2]string]string{
 		{}:                             "",
 		{"tickTime=500", "tickTime=2"}: "zoo.cfg of a has tickTime=2, and the inventory 500",
 		{"snapCount=100\n", ""}:        "zoo.cfg of a does not set snapCount=100",
+		{"hush", "other"}:              "zoo.cfg of a has another ssl.keyStore.password than the inventory",
+		{"hush", ""}:                   "zoo.cfg of a does not set ssl.keyStore.password=********",
 		{"10.0.0.2", "10.0.0.3"}:       "zoo.cfg of a does not list b with its address and ports",
 		{"server.3", "server.9=10.0.0.9:2888:3888\nserver.3"}: "zoo.cfg of a lists 1 servers that are not in the inventory",
 	} {

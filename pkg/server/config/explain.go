@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/secret"
 )
 
 // Effective is a setting with the value that the server uses.
@@ -28,7 +30,7 @@ type Overridden struct {
 }
 
 // Masked replaces a secret.
-const Masked = "********"
+const Masked = secret.Masked
 
 // Explain returns the effective configuration: all keys with an effect, in the order of this
 // package's tables and with their defaults; the member list; and then the given keys without an
@@ -62,7 +64,7 @@ func (c *Config) Explain() []Effective {
 }
 
 func (c *Config) effective(key, value string) Effective {
-	e := Effective{Key: key, Value: mask(key, value)}
+	e := Effective{Key: key, Value: secret.Value(key, value)}
 	if from, ok := c.derived[key]; ok {
 		e.Origin = from
 		return e
@@ -73,7 +75,7 @@ func (c *Config) effective(key, value string) Effective {
 			e.Origin = g.origin
 			continue
 		}
-		e.Overridden = append(e.Overridden, Overridden{mask(key, g.value), g.origin})
+		e.Overridden = append(e.Overridden, Overridden{secret.Value(key, g.value), g.origin})
 	}
 	return e
 }
@@ -93,22 +95,5 @@ func (c *Config) explainMembers() []Effective {
 	return out
 }
 
-// mask replaces the value of a secret key.
-func mask(key, value string) string {
-	if value == "" {
-		return ""
-	}
-	if Secret(key) {
-		return Masked
-	}
-	return value
-}
-
 // Secret reports whether the value of a key must not be shown.
-func Secret(key string) bool {
-	name := strings.ToLower(key)
-	if strings.HasSuffix(name, "passwordpath") {
-		return false
-	}
-	return strings.Contains(name, "password") || strings.Contains(name, "secret") || strings.Contains(name, "superdigest")
-}
+func Secret(key string) bool { return secret.Key(key) }

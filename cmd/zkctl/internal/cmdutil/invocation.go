@@ -2,13 +2,12 @@ package cmdutil
 
 import (
 	"context"
-	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/secret"
 )
 
 // Invocation describes the command line of this run. The context of every command has it.
@@ -39,19 +38,9 @@ func (i *Invocation) ChangesHosts(command string) bool {
 	return !i.dryRun && command != "plan" && command != "tls-status"
 }
 
-var (
-	secretSetting = regexp.MustCompile(`(?is)^(.*?(?:passw|secret|superdigest|token|credential)[^=]*=).*`)
-	secretInURL   = regexp.MustCompile(`(://)[^/@\s]*:[^/@\s]*@`)
-)
-
-// String returns the command line as it can be typed, but without secrets: the values of settings whose names suggest
-// one, and passwords in URLs.
+// String returns the command line as it can be typed, but without secrets.
 func (i *Invocation) String() string {
-	args := slices.Clone(i.Args)
-	for at, a := range args {
-		args[at] = secretInURL.ReplaceAllString(secretSetting.ReplaceAllString(a, "$1(hidden)"), "$1(hidden)@")
-	}
-	return strings.TrimSpace("zkctl " + ShellWords(args))
+	return strings.TrimSpace("zkctl " + ShellWords(secret.Args(i.Args)))
 }
 
 // ShellWords joins words so that a shell reads them as they are.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // A Topic is a kind of setting that must not be undone by accident.
@@ -37,13 +37,18 @@ type setting struct{ host, key string }
 // out, because they differ between operators.
 type settings map[setting]string
 
-func settingsOf(r Revision) (settings, error) {
+// settingsOf returns the settings of r, for a comparison with those of next.
+func settingsOf(r, next Revision) (settings, error) {
 	servers, err := r.Servers()
 	if err != nil {
 		return nil, err
 	}
 	out := make(settings)
 	for _, v := range servers {
+		v.Config = slices.Clone(v.Config)
+		for i, c := range v.Config {
+			v.Config[i].Value = cmp.Or(next.hashes[c], c.Value)
+		}
 		for key, value := range valuesOf(v) {
 			if value != "" {
 				out[setting{v.Name, key}] = value
@@ -96,8 +101,8 @@ func topicOf(key string) Topic {
 
 // Same reports whether two revisions have the same settings.
 func Same(a, b Revision) (bool, error) {
-	first, err1 := settingsOf(a)
-	second, err2 := settingsOf(b)
+	first, err1 := settingsOf(a, b)
+	second, err2 := settingsOf(b, a)
 	return maps.Equal(first, second), cmp.Or(err1, err2)
 }
 
@@ -126,7 +131,7 @@ func Undone(list []Revision, next Revision) ([]Undo, error) {
 		return nil, nil
 	}
 	for _, r := range append(slices.Clone(c.list), next) {
-		s, err := settingsOf(r)
+		s, err := settingsOf(r, next)
 		if err != nil {
 			return nil, err
 		}
@@ -232,7 +237,7 @@ func change(key, now, next string) string {
 		return "TLS would be switched on again"
 	case next == "":
 		return key + " would be removed"
-	case config.Secret(key):
+	case secret.Key(key):
 		return key + " would have its former value again"
 	case now == "":
 		return fmt.Sprintf("%s would be %s again", key, next)

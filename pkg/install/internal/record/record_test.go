@@ -214,3 +214,18 @@ func TestFiles(t *testing.T) {
 		t.Errorf("a record without servers must be removed, and no other: %v, %v", entries, err)
 	}
 }
+
+// Earlier releases stored some values that are secrets now. Their inventory must still count as the applied one.
+func TestRevisionWithPlainSecret(t *testing.T) {
+	const text = "config: {vault.token: hush}\n" + three
+	now, old := revision(t, text), Revision{Number: 1, Inventory: text}
+	if strings.Contains(now.Inventory, "hush") {
+		t.Errorf("the secret is stored:\n%s", now.Inventory)
+	}
+	if same, err := Same(old, now); !same || err != nil {
+		t.Errorf("the same inventory: %t, %v", same, err)
+	}
+	if same, err := Same(old, revision(t, strings.Replace(text, "hush", "other", 1))); same || err != nil {
+		t.Errorf("another secret: %t, %v", same, err)
+	}
+}

@@ -12,8 +12,8 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // A Revision is an inventory that was applied to an ensemble.
@@ -29,6 +29,10 @@ type Revision struct {
 	Inventory string `json:"inventory"` // YAML; each secret is replaced by an environment variable
 	// Secrets has a salted hash for each of these variables, which shows whether the secret changed.
 	Secrets map[string]string `json:"secrets,omitempty"`
+
+	// hashes has the hashes of the secrets of a new revision. It is not stored. Earlier releases took fewer keys for
+	// secrets, so their revisions may have a value where this one has its hash.
+	hashes map[inventory.Setting]string
 }
 
 // keep is the number of revisions that a host keeps.
@@ -43,7 +47,7 @@ func NewRevision(ensembleID string, inv *inventory.Inventory, servers []inventor
 	if err := root.Encode(portable(inv, servers)); err != nil {
 		return Revision{}, err
 	}
-	r := Revision{Secrets: make(map[string]string)}
+	r := Revision{Secrets: make(map[string]string), hashes: make(map[inventory.Setting]string)}
 	escapeVariables(&root)
 	if err := r.hideSecrets(&root, "", ensembleID); err != nil {
 		return Revision{}, err
@@ -104,17 +108,18 @@ func escapeVariables(n *yaml.Node) {
 func (r *Revision) hideSecrets(mapping *yaml.Node, suffix, ensembleID string) error {
 	settings := value(mapping, "config").Content
 	for i := 0; i+1 < len(settings); i += 2 {
-		key, secret := settings[i].Value, settings[i+1]
-		if !config.Secret(key) {
+		key, node := settings[i].Value, settings[i+1]
+		if !secret.Key(key) {
 			continue
 		}
-		sum, err := pbkdf2.Key(sha256.New, secret.Value, []byte(ensembleID+key), hashRounds, 16)
+		sum, err := pbkdf2.Key(sha256.New, node.Value, []byte(ensembleID+key), hashRounds, 16)
 		if err != nil {
 			return err
 		}
 		name := variable(key) + suffix
 		r.Secrets[name] = hex.EncodeToString(sum)
-		*secret = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "${" + name + "}"}
+		r.hashes[inventory.Setting{Key: key, Value: strings.ReplaceAll(node.Value, "$${", "${")}] = r.Secrets[name]
+		*node = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "${" + name + "}"}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -53,12 +54,12 @@ func (c comparison) settingsOf(old Config) []Difference {
 	var dropped, lines []string
 	for _, e := range was.Explain() {
 		_, given := was.Raw[e.Key]
-		same := e.Value == wanted[e.Key].Value && (!config.Secret(e.Key) || was.Raw[e.Key] == now.Raw[e.Key])
+		same := e.Value == wanted[e.Key].Value && (!secret.Key(e.Key) || was.Raw[e.Key] == now.Raw[e.Key])
 		if same || e.Note != "" || elsewhere(e.Key) || !given && harm(e.Key) == "" {
 			continue
 		}
 		value := cmp.Or(was.Raw[e.Key], e.Value)
-		if config.Secret(e.Key) {
+		if secret.Key(e.Key) {
 			value = "SECRET"
 		}
 		line := e.Key + ": " + scalar(value)
@@ -71,7 +72,7 @@ func (c comparison) settingsOf(old Config) []Difference {
 	}
 	if len(dropped) > 0 {
 		do := addConfig(lines...)
-		if slices.ContainsFunc(dropped, config.Secret) {
+		if slices.ContainsFunc(dropped, secret.Key) {
 			do += ", with the old values in place of SECRET"
 		}
 		out = append(out, warn(do, "the inventory drops or changes settings of the old server (%s and its -D options): %s", old.File, strings.Join(dropped, ", ")))

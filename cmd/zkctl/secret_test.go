@@ -1,0 +1,116 @@
+package main
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+)
+
+// TestOutputsMaskTheSameKeys installs a server with many settings, and looks for their values in every output that has
+// settings.
+func TestOutputsMaskTheSameKeys(t *testing.T) {
+	r := noTerminal{t, t.TempDir()}
+	passwordFile := filepath.Join(r.home, "the-file")
+	settings := []struct {
+		key, value string
+		secret     bool
+	}{
+		{"ssl.keyStore.password", "hush0", true},
+		{"DigestAuthenticationProvider.superDigest", "super:D/InIHSb7yEEbrWz8b9l71RjZJU=", true},
+		{"plugin.secret", "hush1", true},
+		{"plugin.token", "hush2", true},
+		{"plugin.credentials", "hush3", true},
+		{"plugin.passphrase", "hush4", true},
+		{"plugin.apiKey", "hush5", true},
+		{"plugin.pwd", "hush6", true},
+		{"plugin.color", "shown1", false},
+		{"ssl.trustStore.passwordPath", passwordFile, false},
+		{"connection_throttle_tokens", "987654321", false},
+	}
+	admin, client := deadAddress(t), deadAddress(t)
+	_, adminPort, _ := net.SplitHostPort(admin)
+	_, clientPort, _ := net.SplitHostPort(client)
+	text := "name: shop\nconnection: local\npaths: {baseDir: ~/zk}\nhosts: [{name: zk1, address: 127.0.0.1, ports: {client: " + clientPort + "}}]\n" +
+		"config:\n  clientPortAddress: 127.0.0.1\n  preAllocSize: 64\n  admin.enableServer: true\n  admin.serverPort: " + adminPort + "\n"
+	for _, s := range settings {
+		text += fmt.Sprintf("  %s: %q\n", s.key, s.value)
+	}
+	exe, inv, bundle := realZkctl(t), filepath.Join(r.home, "hosts.yaml"), filepath.Join(r.home, "bundle.tar.gz")
+	if err := errors.Join(os.WriteFile(inv, []byte(text), 0o600), os.WriteFile(passwordFile, []byte("x"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+
+	outputs := make(map[string]string)
+	outputs["plan --diff"], _ = r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe, "--diff")
+	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })
+	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
+	outputs["server config"], _ = r.zkctl(cmdutil.ExitOK, "server", "config", filepath.Join(r.home, "zk/conf/zoo.cfg"))
+	outputs["inventory pull"], _ = r.zkctl(cmdutil.ExitOK, "inventory", "pull", "localhost", "--ensemble", "shop")
+	for _, command := range []string{"initial_configuration", "system_properties"} {
+		outputs[command] = httpBody(t, "http://"+admin+"/commands/"+command)
+	}
+	r.zkctl(cmdutil.ExitOK, "support-bundle", "-i", inv, "-o", bundle)
+	outputs["support-bundle"] = unpacked(t, bundle)
+
+	for name, output := range outputs {
+		for _, s := range settings {
+			if !strings.Contains(output, s.key) || strings.Contains(output, s.value) == s.secret {
+				t.Errorf("%s: want the key %s, and its value only if it is no secret (secret: %t)", name, s.key, s.secret)
+			}
+		}
+	}
+}
+
+func httpBody(t *testing.T, url string) string {
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = answer.Body.Close() }()
+	body, err := io.ReadAll(answer.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(body)
+}
+
+// unpacked returns the contents of all files in an archive.
+func unpacked(t *testing.T, file string) string {
+	t.Helper()
+	f, err := os.Open(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }()
+	z, err := gzip.NewReader(f)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var all strings.Builder
+	for archive := tar.NewReader(z); ; {
+		if _, err = archive.Next(); err == nil {
+			_, err = io.Copy(&all, archive)
+		}
+		if errors.Is(err, io.EOF) {
+			return all.String()
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
