@@ -85,7 +85,7 @@ func number(word string) bool {
 func option(c command.Command, word string) (o command.Option, value string, has bool, left string) {
 	name, value, has := strings.Cut(word, "=")
 	for _, o := range c.Options {
-		if o.Name == name {
+		if o.Name == name || o.Name == "yes" && name == "y" {
 			return o, value, has, ""
 		}
 	}

@@ -54,6 +54,7 @@ func TestParse(t *testing.T) {
 		{"-v=3 /a", map[string]string{"v": "3"}, "/a", ""},
 		{"-sv -1 /a", map[string]string{"s": "", "v": "-1"}, "/a", ""},
 		{"-from f /a", map[string]string{"from": "f"}, "/a", ""},
+		{"-y /a", map[string]string{"yes": ""}, "/a", ""},
 		{"--from=f --yes /a", map[string]string{"from": "f", "yes": ""}, "/a", ""},
 		{"/a -", map[string]string{}, "/a|-", ""},
 		{"/a -5", map[string]string{}, "/a|-5", ""},

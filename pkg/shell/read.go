@@ -34,7 +34,7 @@ func readCommands() []command.Command {
 	stat := command.Option{Name: "s", Usage: "print the znode's metadata, too"}
 	return []command.Command{
 		{
-			Name: "ls", Args: "PATH", Usage: "list the children of a znode", MinArgs: 1, MaxArgs: 2, Run: ls, JSON: []any{Listing{}, Event{}},
+			Name: "ls", Aliases: []string{"list"}, Args: "PATH", Usage: "list the children of a znode", MinArgs: 1, MaxArgs: 2, Run: ls, JSON: []any{Listing{}, Event{}},
 			Options: []command.Option{stat, watch, {Name: "R", Usage: "list all znodes below it, one path per line"}},
 			Example: "ls -R /app",
 		},

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -52,7 +51,7 @@ func (e ExitError) Error() string { return fmt.Sprintf("exit status %d", int(e))
 // Run runs the command that args name, prints its error, and returns the exit status.
 func Run(ctx context.Context, app *cli.App, args []string, env Environment) int {
 	ctx = withInvocation(ctx, args)
-	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, args))
+	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, helpFirst(app.Commands, args)))
 	err := app.RunContext(withCommand(ctx, command), FlagsFirst(app.Commands, args))
 	var code ExitError
 	var by Signaled
@@ -174,19 +173,13 @@ var badValue = regexp.MustCompile(`^invalid value "(.*)" for flag -(\S+): parse 
 // explainValue returns a better error for a duration that cannot be read.
 func explainValue(c *cli.Context, err error) error {
 	m := badValue.FindStringSubmatch(err.Error())
-	if m == nil || c.Command == nil {
+	if m == nil || c.Command == nil || !takesDuration(c.Command.Flags, m[2]) {
 		return err
 	}
-	for _, f := range c.Command.Flags {
-		if _, ok := f.(*cli.DurationFlag); !ok || !slices.Contains(f.Names(), m[2]) {
-			continue
-		}
-		if isDuration(m[1] + "s") {
-			return fmt.Errorf("--%s %s: a time needs a unit, as in %[2]ss or %[2]sms", m[2], m[1])
-		}
-		return fmt.Errorf("--%s %s: not a time such as 500ms, 5s, 10m or 24h", m[2], m[1])
+	if isDuration(m[1] + "s") {
+		return fmt.Errorf("--%s %s: a time needs a unit, as in %[2]ss or %[2]sms", m[2], m[1])
 	}
-	return err
+	return fmt.Errorf("--%s %s: not a time such as 500ms, 5s, 10m, 24h or 7d", m[2], m[1])
 }
 
 func onUsageError(c *cli.Context, err error, _ bool) error {

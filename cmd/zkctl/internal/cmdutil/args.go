@@ -5,9 +5,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // CompletionFlag is the last argument when a shell asks for completions.
@@ -32,7 +33,7 @@ func FlagsFirst(commands []*cli.Command, args []string) []string {
 	if command == nil || len(command.Subcommands) > 0 {
 		return args
 	}
-	flags, rest := splitFlags(command.Flags, args[at:])
+	flags, rest := splitFlags(command, args[at:])
 	return slices.Concat(args[:at], flags, rest)
 }
 
@@ -126,7 +127,8 @@ func find(commands []*cli.Command, name string) *cli.Command {
 }
 
 // splitFlags separates flags and their values from arguments.
-func splitFlags(known []cli.Flag, args []string) (flags, rest []string) {
+func splitFlags(c *cli.Command, args []string) (flags, rest []string) {
+	known := c.Flags
 	for i := 0; i < len(args); i++ {
 		a := args[i]
 		if a == "--" {
@@ -140,16 +142,19 @@ func splitFlags(known []cli.Flag, args []string) (flags, rest []string) {
 			flags = append(flags, "-"+DefineFlag, definition) // -Dname=value, as to a JVM
 			continue
 		}
-		name, _, hasValue := strings.Cut(strings.TrimLeft(a, "-"), "=")
+		name, value, hasValue := strings.Cut(strings.TrimLeft(a, "-"), "=")
 		if own := flagName(known, name); own != name {
 			a, name = strings.Replace(a, name, own, 1), own
 		}
 		takes, optional := valueOf(known, name)
 		switch {
-		case hasValue || !takes || i+1 == len(args):
+		case needlessYes(c, name):
+		case hasValue:
+			flags = append(flags, strings.TrimSuffix(a, value)+withoutDays(known, name, value))
+		case !takes || i+1 == len(args):
 			flags = append(flags, a)
 		case !optional:
-			flags = append(flags, a, args[i+1])
+			flags = append(flags, a, withoutDays(known, name, args[i+1]))
 			i++
 		case isDuration(args[i+1]):
 			flags = append(flags, a+"="+args[i+1])
@@ -194,7 +199,7 @@ func valueOf(known []cli.Flag, name string) (takes, optional bool) {
 }
 
 func isDuration(text string) bool {
-	_, err := time.ParseDuration(text)
+	_, err := humanize.ParseDuration(text)
 	return err == nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -59,6 +61,15 @@ func (f *TargetFlags) Selected(env Environment) (Selection, error) {
 	}
 	s.Flag = InventoryArgs(paths)
 	return s, err
+}
+
+// UseDefaultInventory sets the value of -i to hosts.yaml in the current directory, if that exists and neither the flag nor
+// the environment names an inventory. It is for commands that only read. Those that ask servers call [TargetFlags.Selected].
+func UseDefaultInventory(env Environment, inventories *cli.StringSlice) error {
+	if _, err := os.Stat(defaultInventory); err == nil && len(InventoryPaths(env, inventories.Value())) == 0 {
+		return inventories.Set(defaultInventory)
+	}
+	return nil
 }
 
 // InventoryArgs returns the flags that name these inventory files.

@@ -36,7 +36,7 @@ func appHelp(app *cli.App) string {
 		}
 		fmt.Fprintf(&b, "  %-10s  %s\n", c.Name, c.Usage)
 	}
-	fmt.Fprintf(&b, "\n%s\n\nzkctl COMMAND --help describes a command.\n", Wrap(app.Description))
+	fmt.Fprintf(&b, "\n%s\n\n%s\n\nzkctl COMMAND --help describes a command.\n", Wrap(Conventions), Wrap(app.Description))
 	return b.String()
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -34,18 +33,18 @@ const (
 	OutputYAML  Output = "yaml"
 )
 
-// Flag returns the flag -o. forms are the formats of the command; the first is the default.
-func (o *Output) Flag(forms ...Output) cli.Flag {
-	names := make([]string, len(forms))
-	for i, f := range forms {
-		names[i] = string(f)
-	}
-	list := strings.Join(names, ", ")
+// Flag returns the flag -o. "text" is another name for the table.
+func (o *Output) Flag() cli.Flag {
+	const list = "table, json, yaml"
 	return &cli.StringFlag{
-		Name: "output", Aliases: []string{"o"}, Value: names[0], Destination: (*string)(o),
+		Name: "output", Aliases: []string{"o"}, Value: string(OutputTable), Destination: (*string)(o),
 		Usage: "`FORMAT` output format: " + list,
 		Action: func(_ *cli.Context, v string) error {
-			if !slices.Contains(names, v) {
+			switch Output(v) {
+			case OutputTable, OutputJSON, OutputYAML:
+			case "text":
+				*o = OutputTable
+			default:
 				return Usagef("-o %s: one of %s", v, list)
 			}
 			return nil

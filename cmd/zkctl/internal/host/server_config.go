@@ -37,7 +37,7 @@ func serverConfig(env cmdutil.Environment) *cli.Command {
 	var form cmdutil.Output
 	return &cli.Command{
 		Name: "config", Usage: "print the effective configuration, with secrets masked", ArgsUsage: zooCfgArgs,
-		Flags: append(o.settingFlags(), form.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+		Flags: append(o.settingFlags(), form.Flag(),
 			&cli.BoolFlag{Name: "explain", Usage: "show where values come from, and keys without effect", Destination: &explain}),
 		Action: func(c *cli.Context) error {
 			cfg, err := o.load(c)

@@ -49,10 +49,10 @@ func serverForceNewEnsemble(env cmdutil.Environment) *cli.Command {
 			"  4. Start all servers. This one leads, and the others copy its data.\n\n" +
 			"A server without step 3 is not let into the ensemble.",
 		Flags: append(o.configFlags(),
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "confirm that writes of other servers are lost", Destination: &o.yes},
+			cmdutil.YesFlag("confirm that writes of other servers are lost", &o.yes),
 			&cli.BoolFlag{Name: "expire-sessions", Usage: "end all sessions, so that clients notice the loss", Destination: &o.expire},
 			epochFlag(&o.epoch),
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.output.Flag(),
 		),
 		Action: func(c *cli.Context) error { return o.force(c) },
 	}

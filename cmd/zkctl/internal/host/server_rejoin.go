@@ -71,11 +71,11 @@ func serverRejoin(env cmdutil.Environment) *cli.Command {
 			"other server still has.",
 		Flags: slices.Concat(o.configFlags(), []cli.Flag{
 			&cli.StringSliceFlag{Name: "servers", Aliases: []string{"s"}, Usage: "`HOST:PORT` other servers; repeatable (default from zoo.cfg)", Destination: &o.servers},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "confirm that the data are moved", Destination: &o.yes},
+			cmdutil.YesFlag("confirm that the data are moved", &o.yes),
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "check the servers and change nothing", Destination: &o.dryRun},
 			&cli.BoolFlag{Name: "force", Usage: "go on although the other servers do not serve", Destination: &o.force},
 			o.waitFlag("`TIME` how long to wait for each answer", 5*time.Second),
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.output.Flag(),
 		}, o.tls.Flags()),
 		Action: func(c *cli.Context) error { return o.rejoin(c) },
 	}

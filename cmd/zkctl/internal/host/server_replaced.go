@@ -44,8 +44,8 @@ func serverReplaced(env cmdutil.Environment) *cli.Command {
 			"the same. restore puts such files back on a stopped server, and moves the present " +
 			"ones. zkctl purge deletes old ones.",
 		Flags: append(o.configFlags(),
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "confirm the restore", Destination: &o.yes},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			cmdutil.YesFlag("confirm the restore", &o.yes),
+			o.output.Flag(),
 		),
 		BashComplete: cmdutil.CompleteWords([]string{"list\tlist the replaced data", "restore\trestore some of them"}),
 		Action:       func(c *cli.Context) error { return o.run(c) },
@@ -55,7 +55,7 @@ func serverReplaced(env cmdutil.Environment) *cli.Command {
 func (o *replacedOptions) run(c *cli.Context) error {
 	words := c.Args().Slice()
 	restore := len(words) == 2 && words[0] == "restore"
-	if !restore && len(words) > 0 && !(len(words) == 1 && words[0] == "list") {
+	if !restore && len(words) > 0 && !(len(words) == 1 && cmdutil.IsList(words[0])) {
 		return cmdutil.Usagef("server replaced: list, or restore NAME with a name that list shows; zoo.cfg is named by --config")
 	}
 	cfg, err := o.readFile(cmdutil.CommandPath(c))

@@ -56,8 +56,8 @@ func serverRestore(env cmdutil.Environment) *cli.Command {
 			&cli.Uint64Flag{Name: "history", Usage: "`NUMBER` of the restored history, for all servers", Destination: &o.history},
 			epochFlag(&o.epoch),
 			&cli.BoolFlag{Name: "expire-sessions", Usage: "also end the sessions in the backup", Destination: &o.expire},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "confirm that the present data are replaced", Destination: &o.yes},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			cmdutil.YesFlag("confirm that the present data are replaced", &o.yes),
+			o.output.Flag(),
 		),
 		Action: func(c *cli.Context) error { return o.run(c) },
 	}

@@ -104,7 +104,7 @@ func snapshotDump(env cmdutil.Environment) *cli.Command {
 		Flags: []cli.Flag{
 			o.pathFlag(),
 			&cli.BoolFlag{Name: "data", Usage: "include the data of znodes (in JSON as base64)", Destination: &o.data},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON),
+			o.output.Flag(),
 		},
 		Action: func(c *cli.Context) error {
 			f, err := o.filter()
@@ -122,17 +122,17 @@ func snapshotDump(env cmdutil.Environment) *cli.Command {
 
 func (o *snapshotOptions) dump(c *cli.Context, path string, f inspect.Filter) error {
 	w := bufio.NewWriterSize(o.env.Stdout, 64<<10)
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(o.output.Stream(w))
 	enc.SetEscapeHTML(false)
 	sessions, err := inspect.DumpSnapshot(c.Context, path, inspect.DumpOptions{Filter: f, Data: o.data}, func(z *inspect.Znode) error {
-		if o.output == cmdutil.OutputJSON {
+		if o.output.Structured() {
 			return enc.Encode(z)
 		}
 		_, err := fmt.Fprintln(w, z)
 		return err
 	})
 	for _, s := range sessions {
-		if o.output == cmdutil.OutputJSON {
+		if o.output.Structured() {
 			err = errors.Join(err, enc.Encode(s))
 			continue
 		}
@@ -146,7 +146,7 @@ func snapshotVerify(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "verify", Usage: "check the checksum, every znode and the digest", ArgsUsage: "FILE... | DATADIR",
 		Description: "Exits 0 when all snapshots are valid, 1 when one is damaged.",
-		Flags:       []cli.Flag{o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML)},
+		Flags:       []cli.Flag{o.output.Flag()},
 		Action: func(c *cli.Context) error {
 			files, err := findFiles(c, storage.KindSnapshot)
 			if err != nil {
@@ -181,7 +181,7 @@ func snapshotDiff(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "diff", Usage: "compare the znodes and sessions of two snapshots", ArgsUsage: "OLD NEW",
 		Description: "OLD and NEW are files, or data directories for their newest snapshots.\n\nExits 0 when the snapshots are equal, 3 when they differ.",
-		Flags:       []cli.Flag{o.pathFlag(), o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML)},
+		Flags:       []cli.Flag{o.pathFlag(), o.output.Flag()},
 		Action:      func(c *cli.Context) error { return o.diff(c) },
 	}
 }
@@ -245,7 +245,7 @@ func snapshotStats(env cmdutil.Environment) *cli.Command {
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "depth", Usage: "`N` add up paths by their first N names", Value: 1, Destination: &o.depth},
 			&cli.IntFlag{Name: "top", Usage: "`N` rows per table, 0 for all", Value: 10, Destination: &o.top},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.output.Flag(),
 		},
 		Action: func(c *cli.Context) error {
 			path, err := one(c)
@@ -309,7 +309,7 @@ func snapshotCreate(env cmdutil.Environment) *cli.Command {
 				}
 				return nil
 			}},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.output.Flag(),
 		},
 		Action: func(c *cli.Context) error { return o.create(c) },
 	}

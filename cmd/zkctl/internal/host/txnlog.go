@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
@@ -50,7 +51,7 @@ func (o *txnlogOptions) filterFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "from", Usage: "`ZXID` first transaction (0x100000002 or decimal)", Destination: &o.from},
 		&cli.StringFlag{Name: "to", Usage: "`ZXID` last transaction", Destination: &o.to},
-		&cli.StringFlag{Name: "after", Usage: "`TIME` not before this time (2026-01-31T12:00:00Z)", Destination: &o.after},
+		&cli.StringFlag{Name: "after", Usage: "`TIME` from this time on: 2d, 2026-01-31T12:00:00Z", Destination: &o.after},
 		&cli.StringFlag{Name: "before", Usage: "`TIME` before this time", Destination: &o.before},
 		&cli.StringFlag{Name: "session", Usage: "`ID` of this session (0x...)", Destination: &o.session},
 		&cli.StringSliceFlag{Name: "path", Usage: "`ZNODE` at or below this path, * for a name; repeatable", Destination: &o.paths},
@@ -69,8 +70,8 @@ func (o *txnlogOptions) filter() (f inspect.Filter, err error) {
 	}
 	moment := func(name, text string) (t time.Time) {
 		if text != "" && err == nil {
-			if t, err = time.Parse(time.RFC3339, text); err != nil {
-				err = cmdutil.Usagef("--%s %q: a time like 2026-01-31T12:00:00Z", name, text)
+			if t, err = events.ParseSince(text, time.Now().UTC()); err != nil {
+				err = cmdutil.Usagef("--%s %q: a time like 2026-01-31T12:00:00Z, or a duration before now like 2d", name, text)
 			}
 		}
 		return t
@@ -147,7 +148,7 @@ func txnlogDump(env cmdutil.Environment) *cli.Command {
 			"Exits 3 when only the end of a log is torn, 1 when a file is damaged.",
 		Flags: append(o.filterFlags(),
 			&cli.BoolFlag{Name: "data", Usage: "include the data of znodes (in JSON as base64)", Destination: &o.data},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON)),
+			o.output.Flag()),
 		Action: func(c *cli.Context) error {
 			f, err := o.filter()
 			if err != nil {
@@ -164,10 +165,10 @@ func txnlogDump(env cmdutil.Environment) *cli.Command {
 
 func (o *txnlogOptions) dump(ctx context.Context, files inspect.Files, d inspect.DumpOptions) error {
 	w := bufio.NewWriterSize(o.env.Stdout, 64<<10)
-	enc := json.NewEncoder(w)
+	enc := json.NewEncoder(o.output.Stream(w))
 	enc.SetEscapeHTML(false)
 	findings, err := inspect.Dump(ctx, files.Logs, d, func(e *inspect.Entry) error {
-		if o.output == cmdutil.OutputJSON {
+		if o.output.Structured() {
 			return enc.Encode(e)
 		}
 		_, err := fmt.Fprintln(w, e)
@@ -206,7 +207,7 @@ func txnlogVerify(env cmdutil.Environment) *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "snapshot", Usage: "`FILE` snapshot, or directory of some, to replay on; repeatable", Destination: &o.snapshots},
 			&cli.BoolFlag{Name: "no-digests", Usage: "do not compare digests, which needs much memory", Destination: &o.noDigests},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.output.Flag(),
 		},
 		Action: func(c *cli.Context) error {
 			files, err := findFiles(c, storage.KindLog)
@@ -317,7 +318,7 @@ func txnlogStats(env cmdutil.Environment) *cli.Command {
 		Flags: append(o.filterFlags(),
 			&cli.IntFlag{Name: "depth", Usage: "`N` count paths by their first N names, 0 for all", Value: 2, Destination: &o.depth},
 			&cli.IntFlag{Name: "top", Usage: "`N` rows per table, 0 for all", Value: 10, Destination: &o.top},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML)),
+			o.output.Flag()),
 		Action: func(c *cli.Context) error {
 			f, err := o.filter()
 			if err != nil {
@@ -373,8 +374,8 @@ func txnlogCut(env cmdutil.Environment) *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "zxid", Usage: "`ZXID` last transaction to keep (required)", Required: true, Destination: &o.to},
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show what would be removed, and change nothing", Destination: &o.dryRun},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "confirm the cut", Destination: &o.yes},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			cmdutil.YesFlag("confirm the cut", &o.yes),
+			o.output.Flag(),
 		},
 		Action: func(c *cli.Context) error { return o.cut(c) },
 	}

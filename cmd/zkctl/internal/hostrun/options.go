@@ -62,7 +62,7 @@ func (o *Options) Flags() []cli.Flag {
 		&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword},
 		&cli.BoolFlag{Name: "break-lock", Usage: "take the locks on the hosts from another run", Destination: &o.breakLock},
 		revertFlag(&o.revert),
-		o.Output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+		o.Output.Flag(),
 	}
 }
 
@@ -90,7 +90,7 @@ func (o *Options) DowngradeFlag() cli.Flag {
 }
 
 func (o *Options) YesFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask for confirmation", Destination: &o.Yes}
+	return cmdutil.YesFlag("do not ask for confirmation", &o.Yes)
 }
 
 func (o *Options) DryRunFlag() cli.Flag {
@@ -99,7 +99,7 @@ func (o *Options) DryRunFlag() cli.Flag {
 
 // UnaskedFlag returns --yes for a command that never asks, so that scripts can give it to every command.
 func UnaskedFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "accepted, but not needed: nothing is asked"}
+	return cmdutil.YesFlag("accepted, but not needed: nothing is asked", nil)
 }
 
 func (o *Options) DiffFlag() cli.Flag {

@@ -14,7 +14,7 @@ func VersionCommand(env cmdutil.Environment) *cli.Command {
 	var form cmdutil.Output
 	return &cli.Command{
 		Name: "version", Category: cmdutil.GroupOther, Usage: "print the version",
-		Flags: []cli.Flag{form.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML)},
+		Flags: []cli.Flag{form.Flag()},
 		Action: func(*cli.Context) error {
 			return form.Print(env.Stdout, env.Build.Info(), func(w io.Writer) error {
 				_, err := fmt.Fprintf(w, "%v; serves as Apache ZooKeeper %s\n", env.Build, cmdutil.Compatible)

@@ -79,7 +79,7 @@ func (o *backupOptions) run(c *cli.Context) error {
 	if len(words) == 0 {
 		return o.create(c.Context)
 	}
-	if !slices.Contains([]string{"verify", "list"}, words[0]) {
+	if words[0] != "verify" && !cmdutil.IsList(words[0]) {
 		return cmdutil.Usagef("backup: %q is neither verify nor list; the directory for a backup is named with --to", words[0])
 	}
 	for _, name := range c.LocalFlagNames() {
@@ -90,10 +90,12 @@ func (o *backupOptions) run(c *cli.Context) error {
 	switch {
 	case words[0] == "verify" && len(words) > 1:
 		return o.verifyFiles(c.Context, words[1:])
-	case words[0] == "list" && len(words) == 2:
+	case words[0] == "verify":
+		return cmdutil.Usagef("backup verify: name backup files")
+	case len(words) == 2:
 		return o.list(words[1])
 	}
-	return cmdutil.Usagef("backup %s: name %s", words[0], map[string]string{"verify": "backup files", "list": "one directory"}[words[0]])
+	return cmdutil.Usagef("backup %s: name one directory", words[0])
 }
 
 func (o *backupOptions) create(ctx context.Context) error {

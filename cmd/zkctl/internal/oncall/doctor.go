@@ -51,7 +51,7 @@ func DoctorCommand(env cmdutil.Environment) *cli.Command {
 			"examines Apache ZooKeeper. With --servers it only asks the servers. Without flags it uses " +
 			"hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
 			"Exits 0 without findings, 3 with some, and 4 when the ensemble does not serve.",
-		Flags: append(o.targets.Flags(), o.Output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+		Flags: append(o.targets.Flags(), o.Output.Flag(),
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword}),
 		Action: func(c *cli.Context) error {

@@ -73,7 +73,7 @@ func EventsCommand(env cmdutil.Environment) *cli.Command {
 		Description: "Every zkctl server keeps a record of its starts and stops, elections, changes of the members, snapshots, purges, " +
 			"slow disks, and clients that lost their session or were refused. This command merges the records of all servers and the commands " +
 			"that changed the hosts (see zkctl history), the newest last, with times in UTC. Apache's servers have no such record.\n\n" +
-			"Without an inventory it shows the events of this machine's server. With --follow, -o json prints one event per line.\n\n" +
+			"Without an inventory it shows the events of this machine's server, or else uses ./hosts.yaml. With --follow, -o json prints one event per line.\n\n" +
 			"The kinds are " + strings.Join(eventKinds(), ", ") + ".\n\n" +
 			sinceHelp + " With --since, --last has no default.\n\n" +
 			"Exits 3 if it could not read all hosts.",

@@ -39,7 +39,7 @@ func WordCommand(env cmdutil.Environment) *cli.Command {
 		Description: "Words: " + strings.Join(sendable(), " ") + "\n\n" +
 			"With several servers, each answer follows a line \"== NAME (HOST:PORT)\". " +
 			"Exits 1 when a server did not answer.",
-		Flags: append(o.targets.Flags(), o.output.Flag("text", cmdutil.OutputJSON, cmdutil.OutputYAML),
+		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` ask the server with this zoo.cfg on this host", Destination: &o.config, TakesFile: true}),
 		BashComplete: cmdutil.CompleteWords(sendable()),
 		Action: func(c *cli.Context) error {
@@ -106,8 +106,8 @@ func (o *wordOptions) run(ctx context.Context, word string) error {
 // findTargets returns the servers to ask.
 func (o *wordOptions) findTargets() ([]cmdutil.Target, error) {
 	if o.config == "" {
-		_, targets, err := o.targets.Targets(o.env)
-		return targets, err
+		chosen, err := o.targets.Selected(o.env)
+		return chosen.Targets, err
 	}
 	if o.targets.Servers.Value() != nil || o.targets.Inventories.Value() != nil {
 		return nil, cmdutil.Usagef("--config asks one server on this host: leave out --servers and -i")

@@ -54,6 +54,9 @@ func HistoryCommand(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *historyOptions) run(ctx context.Context) error {
+	if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
+		return err
+	}
 	_, servers, err := cmdutil.LoadServers(o.Env, o.Inventories.Value())
 	if err != nil {
 		return err

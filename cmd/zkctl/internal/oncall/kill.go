@@ -24,13 +24,13 @@ type killOptions struct {
 }
 
 const killDescription = "--kill closes a session, or all of a client address, which deletes their ephemerals and locks. " +
-	"It asks the AdminServer of the leader, which must be a zkctl server and answer here, so it needs --admin-port. " +
+	"It asks the AdminServer of the leader, which must be a zkctl server and answer here, so it needs --admin-port. It does not use hosts.yaml without -i. " +
 	"The credentials in --auth-file need all permissions on /.\n\n"
 
 func (k *killOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "kill", Usage: "`SESSION|ADDRESS` close these sessions", Destination: &k.whom},
-		&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "with --kill, do not ask for confirmation", Destination: &k.yes},
+		cmdutil.YesFlag("with --kill, do not ask for confirmation", &k.yes),
 		k.auth.AuthFlag(),
 	}
 }
@@ -46,6 +46,9 @@ func (o *sessionsOptions) checkKill() error {
 		return cmdutil.Usagef("--kill names the sessions: leave out --from, --session, --path and --top")
 	case o.output != cmdutil.OutputTable:
 		return cmdutil.Usagef("--kill has no -o %s", o.output)
+	}
+	if _, _, err := o.targets.Targets(o.env); err != nil { // --kill has no default servers
+		return err
 	}
 	_, err := o.kill.match()
 	return err

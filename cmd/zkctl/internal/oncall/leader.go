@@ -44,7 +44,7 @@ func LeaderCommand(env cmdutil.Environment) *cli.Command {
 			verdictStatuses + ", 1 when it serves but the leader did not answer.\n\n" +
 			"move makes HOST of the inventory the leader, or the best follower. The leader hands over its role without an election, " +
 			"once the other server has every acknowledged write. Clients reconnect, as after every change of the leader.",
-		Flags:        append(append(o.targets.Flags(), o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML)), o.moveFlags()...),
+		Flags:        append(append(o.targets.Flags(), o.output.Flag()), o.moveFlags()...),
 		BashComplete: cmdutil.CompleteWords([]string{"move\tmake another server the leader"}),
 		Action: func(c *cli.Context) error {
 			if c.Args().First() == "move" {
@@ -64,11 +64,11 @@ func LeaderCommand(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *leaderOptions) run(ctx context.Context) error {
-	name, targets, err := o.targets.Targets(o.env)
+	chosen, err := o.targets.Selected(o.env)
 	if err != nil {
 		return err
 	}
-	s := health.Ask(ctx, name, targets, o.targets.Timeout)
+	s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -24,7 +24,7 @@ type LeaderMoveReport struct {
 }
 
 // moveOnly are the flags of zkctl leader that only its word move takes.
-var moveOnly = []string{"yes", "dry-run", "accept-new-host-keys", "same-password", "break-lock", "revert"}
+var moveOnly = []string{"dry-run", "accept-new-host-keys", "same-password", "break-lock", "revert"}
 
 func (o *leaderOptions) moveFlags() []cli.Flag {
 	h := &o.move

@@ -47,7 +47,7 @@ func LogsCommand(env cmdutil.Environment) *cli.Command {
 		Description: "Each line begins with the server's name. A message of several lines stays together. With systemd, the journal " +
 			"of the server's unit is included, which tells why a process ended. The logs of Apache's servers are read from " +
 			"the same directory (logDir in the inventory).\n\n" +
-			"Without an inventory it shows the log of this machine's server.\n\n" +
+			"Without an inventory it shows the log of this machine's server, or else uses ./hosts.yaml.\n\n" +
 			sinceHelp + " The same applies to --until. With --since, --last has no default. Without --since, --grep searches the last " + fmt.Sprint(searchLines) + " lines of each server.\n\n" +
 			"Exits 3 if it could not read all hosts.",
 		Flags: append(flags, o.since.flag(), o.until.flagUntil(),

@@ -52,7 +52,7 @@ func PingCommand(env cmdutil.Environment) *cli.Command {
 			"FSYNC is each server's own average for its disk.\n\n" +
 			"The znode is created below --path, where the client needs the permission to create.\n\n" +
 			"Exits 3 when a server failed, and 1 when all did.",
-		Flags: append(o.targets.Flags(), o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.IntFlag{Name: "count", Usage: "`N` requests of each kind", Value: 50, Destination: &o.count, Action: cmdutil.InRange("count", 1, 100000)},
 			&cli.StringFlag{Name: "path", Usage: "`ZNODE` create the znode below this one", Value: "/", Destination: &o.path},
 			o.auth.AuthFlag()),
@@ -76,10 +76,11 @@ func (o *pingOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, targets, err := o.targets.Targets(o.env)
+	chosen, err := o.targets.Selected(o.env)
 	if err != nil {
 		return err
 	}
+	targets := chosen.Targets
 	reports, errs := make([]PingReport, len(targets)), make([]error, len(targets))
 	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
 		p := install.Ping{TLS: t.TLS, Credentials: credentials, Parent: o.targets.Whole(o.path), Count: o.count, Timeout: o.targets.Timeout}

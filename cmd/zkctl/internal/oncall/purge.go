@@ -82,28 +82,15 @@ type purgeOptions struct {
 	inventories cli.StringSlice
 	acceptNew   bool
 	revert      bool
-	replacedAge time.Duration
-	replaced    string               // a size
+	limits      purge.Limits         // for replaced data
 	given       []string             // the given flags for replaced data, to pass on to the hosts
 	run         install.HistoryEntry // with -i: describes this run in the records of the hosts
 	output      cmdutil.Output
 }
 
-// limits returns the limits that the flags set.
-func (o *purgeOptions) limits() (*purge.Limits, error) {
-	l := purge.Limits{Age: o.replacedAge}
-	var err error
-	l.Bytes, err = humanize.ParseSize(o.replaced)
-	if err != nil {
-		return nil, cmdutil.Usagef("--replaced-size %q: %w", o.replaced, err)
-	}
-	return &l, nil
-}
-
 // PurgeCommand returns zkctl purge.
 func PurgeCommand(env cmdutil.Environment) *cli.Command {
-	o := &purgeOptions{env: env}
-	limits := purge.DefaultLimits()
+	o := &purgeOptions{env: env, limits: purge.DefaultLimits()}
 	path, named := env.ZooCfg()
 	if !named {
 		path = "" // a purge needs an explicit zoo.cfg
@@ -121,26 +108,22 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` zoo.cfg of the server", Destination: &o.config, Value: path, DefaultText: "$ZOOCFGDIR/$ZOOCFG"},
 			cmdutil.InventoryFlag(&o.inventories),
 			&cli.IntFlag{Name: "keep", Usage: fmt.Sprintf("`N` snapshots to keep, at least %d", purge.MinKeep), Destination: &o.keep, Action: checkKeep},
-			&cli.DurationFlag{Name: "replaced-age", Usage: "`TIME` keep replaced data this long", Value: limits.Age, Destination: &o.replacedAge, Action: checkAge},
-			&cli.StringFlag{Name: "replaced-size", Usage: "`SIZE` keep at most this much of it", Value: humanize.Size(limits.Bytes), Destination: &o.replaced},
+			&cli.DurationFlag{Name: "replaced-age", Usage: "`TIME` keep replaced data this long", Value: o.limits.Age, Destination: &o.limits.Age, Action: checkAge},
+			cmdutil.SizeFlag("replaced-size", "keep at most this much of it", 1, &o.limits.Bytes),
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show what would be deleted, and delete nothing", Destination: &o.dryRun},
 			hostrun.UnaskedFlag(),
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "with -i: record unknown SSH host keys", Destination: &o.acceptNew},
 			&cli.BoolFlag{Name: "revert", Usage: "with -i: go on although the inventory is outdated", Destination: &o.revert},
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.output.Flag(),
 		},
 		Action: func(c *cli.Context) error {
 			hosts := o.inventories.Value() != nil
-			chosen, err := o.limits()
-			if err != nil {
-				return err
-			}
 			// The zkctl on a host may be older, and know fewer units.
 			if c.IsSet("replaced-age") {
-				o.given = append(o.given, "--replaced-age", chosen.Age.String())
+				o.given = append(o.given, "--replaced-age", o.limits.Age.String())
 			}
 			if c.IsSet("replaced-size") {
-				o.given = append(o.given, "--replaced-size", strconv.FormatInt(chosen.Bytes, 10))
+				o.given = append(o.given, "--replaced-size", strconv.FormatInt(o.limits.Bytes, 10))
 			}
 			switch {
 			case c.Args().Present():
@@ -182,9 +165,7 @@ func (o *purgeOptions) here(ctx context.Context) error {
 		return &problem.Problem{Op: "purge", Err: err, Do: "fix " + path + "; nothing was removed"}
 	}
 	job := purge.Job{DataDir: cfg.DataDir, LogDir: cfg.DataLogDir, Keep: cmp.Or(o.keep, max(cfg.PurgeRetainCount, purge.MinKeep)), Check: storage.VerifySnapshot, NoWait: true}
-	if job.Replaced, err = o.limits(); err != nil {
-		return err
-	}
+	job.Replaced = &o.limits
 	report := PurgeReport{Config: path, DataDir: job.DataDir, LogDir: cmp.Or(job.LogDir, job.DataDir), Keep: job.Keep, DryRun: o.dryRun}
 	failed := report.run(ctx, job)
 	if what := report.change(); what != "" {

@@ -44,6 +44,11 @@ func (o *readerOptions) servers(c *cli.Context) (servers []inventory.Server, own
 	if c.IsSet("config") && c.IsSet("inventory") {
 		return nil, false, cmdutil.Usagef("--config and -i exclude each other")
 	}
+	if _, err := os.Stat(o.config); errors.Is(err, fs.ErrNotExist) || len(o.OnlyHosts()) > 0 { // the server of this machine comes first
+		if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
+			return nil, false, err
+		}
+	}
 	if !c.IsSet("config") && len(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())) > 0 {
 		_, servers, err := cmdutil.LoadServers(o.Env, o.Inventories.Value())
 		if err == nil {

@@ -29,7 +29,7 @@ func StatusCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "status", Category: cmdutil.GroupOnCall, Usage: "show every server, and whether the ensemble is healthy",
 		Description: verdictStatuses + ". Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.",
-		Flags: append(o.targets.Flags(), o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.BoolFlag{Name: "wide", Usage: "show all columns, on a narrow terminal too", Destination: &o.wide},
 			&cli.GenericFlag{Name: "watch", Aliases: []string{"w"}, Value: &o.watch, Usage: "`INTERVAL` repeat every INTERVAL, or every 2s without one"}),
 		Action: func(c *cli.Context) error {

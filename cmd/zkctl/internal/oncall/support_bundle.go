@@ -39,7 +39,7 @@ type supportOptions struct {
 	file    string
 	since   sinceFlag
 	noLogs  bool
-	logSize int // MiB
+	logSize int64
 
 	bundle *support.Bundle
 	lacks  atomic.Bool // a server or a host did not answer
@@ -47,13 +47,13 @@ type supportOptions struct {
 
 // SupportBundleCommand returns zkctl support-bundle.
 func SupportBundleCommand(env cmdutil.Environment) *cli.Command {
-	o := &supportOptions{doctorOptions: doctorOptions{Options: hostrun.Options{Env: env, Command: "support-bundle"}}}
+	o := &supportOptions{logSize: 50 << 20, doctorOptions: doctorOptions{Options: hostrun.Options{Env: env, Command: "support-bundle"}}}
 	since := o.since.flag().(*cli.StringFlag)
 	since.Usage, since.DefaultText = "`TIME` logs from TIME on, such as 2d", "24h"
 	return &cli.Command{
 		Name: "support-bundle", Category: cmdutil.GroupOnCall, Usage: "collect logs, configuration and findings in one file",
 		Description: "For somebody who helps you: the archive has what zkctl doctor, status and events show, and of each host its configuration, " +
-			"logs, four-letter words, versions, disk space and more. README.txt in it lists the files, and what is missing. Unless -o names another file, it is " +
+			"logs, four-letter words, versions, disk space and more. README.txt in it lists the files, and what is missing. Here -o names a file, not a format. Without it, the archive is " +
 			"zkctl-support-NAME-TIME.tar.gz in the current directory.\n\n" +
 			"Passwords, keys, tokens and digests are masked. The archive has names and IP addresses of hosts and clients, and paths of znodes, " +
 			"but no data of znodes.\n\n" +
@@ -63,13 +63,16 @@ func SupportBundleCommand(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "file", Aliases: []string{"o"}, Usage: "`FILE` the archive, a new .tar.gz file", Destination: &o.file, TakesFile: true},
 			since,
 			&cli.BoolFlag{Name: "no-logs", Usage: "leave out the logs", Destination: &o.noLogs},
-			&cli.IntFlag{Name: "log-size", Usage: "`MIB` at most so much of each server's log", Value: 50, Destination: &o.logSize, Action: cmdutil.InRange("log-size", 1, 100_000)},
+			cmdutil.SizeFlag("log-size", "of each log; a number means MiB", 1<<20, &o.logSize),
 			&cli.StringSliceFlag{Name: "only", Usage: "`NAME` read only this host; repeatable", Destination: &o.Only},
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdutil.Usagef("support-bundle takes no arguments; name the file with -o %s", quote.Word(c.Args().First()))
+			}
+			if o.logSize == 0 {
+				return cmdutil.Usagef("--log-size must be greater than 0; --no-logs leaves out the logs")
 			}
 			return o.run(c.Context)
 		},
@@ -232,7 +235,7 @@ func (o *supportOptions) readFiles(ctx context.Context, r *readers, facts doctor
 			return nil // said above
 		}
 		defer r.console.During(install.PhasePreflight, v.Name, "read the logs")()
-		return o.bundle.Logs(ctx, host, places[i], o.since.at.Add(r.clocks[i].ahead), int64(o.logSize)<<20)
+		return o.bundle.Logs(ctx, host, places[i], o.since.at.Add(r.clocks[i].ahead), o.logSize)
 	})
 	for i, err := range read {
 		if err != nil && errs[i] == nil {

@@ -51,7 +51,7 @@ type missingReport struct {
 // flags returns the flags; sorts are the values of --sort, and the first is the default.
 func (o *usageOptions) flags(sorts []string) []cli.Flag {
 	list := strings.Join(sorts, ", ")
-	return append(o.targets.Flags(), o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+	return append(o.targets.Flags(), o.output.Flag(),
 		&cli.BoolFlag{Name: "wide", Usage: "show all columns, on a narrow terminal too", Destination: &o.wide},
 		&cli.IntFlag{Name: "admin-port", Usage: "`PORT` ask the AdminServer there for hidden words", Destination: &o.admin, Action: cmdutil.InRange("admin-port", 1, 65535)},
 		&cli.StringFlag{Name: "from", Usage: "`ADDRESS` only clients from this IP, IP:PORT or IP/MASK", Destination: &o.from},
@@ -66,10 +66,11 @@ func (o *usageOptions) flags(sorts []string) []cli.Flag {
 
 // servers returns the servers to ask.
 func (o *usageOptions) servers() ([]clients.Server, error) {
-	var err error
-	if _, o.asked, err = o.targets.Targets(o.env); err != nil {
+	chosen, err := o.targets.Selected(o.env)
+	if err != nil {
 		return nil, err
 	}
+	o.asked = chosen.Targets
 	out := make([]clients.Server, len(o.asked))
 	for i, t := range o.asked {
 		out[i] = t.Asked(o.targets.Timeout, o.admin)

@@ -79,7 +79,7 @@ func (o *watchesOptions) run(ctx context.Context, znode string) error {
 	}
 	q := watchquery.Query{
 		Path: znode, From: strings.TrimSpace(o.from), Top: o.top, BySession: o.sort == "session",
-		Count: znode == "" && o.output != cmdutil.OutputJSON && o.output != cmdutil.OutputYAML,
+		Count: znode == "" && !o.output.Structured(),
 	}
 	answers, missing := clients.QueryWatches(ctx, servers, q.ForEach(len(servers)), o.patience)
 	missing = o.askOnHosts(ctx, fourletter.Wchc, missing, func(hidden []clients.Server) []clients.Missing {
@@ -101,7 +101,7 @@ func (o *watchesOptions) run(ctx context.Context, znode string) error {
 	}
 	all := q.Merge(results)
 	report.Total = all.Totals.Watches
-	if o.output == cmdutil.OutputJSON || o.output == cmdutil.OutputYAML {
+	if o.output.Structured() {
 		for _, x := range all.Rows {
 			report.Watches = append(report.Watches, watchReport{Path: x.Path, Session: sessionOf(x), Server: x.Server, Address: x.Address, Kind: x.Kind})
 		}

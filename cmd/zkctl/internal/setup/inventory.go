@@ -63,8 +63,13 @@ func inventoryCheck(env cmdutil.Environment) *cli.Command {
 	var out cmdutil.Output
 	return &cli.Command{
 		Name: "check", Usage: "report all mistakes in an inventory, and list its servers", ArgsUsage: "[FILE ...]",
-		Flags: []cli.Flag{cmdutil.InventoryFlag(&files), out.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML)},
+		Flags: []cli.Flag{cmdutil.InventoryFlag(&files), out.Flag()},
 		Action: func(c *cli.Context) error {
+			if !c.Args().Present() {
+				if err := cmdutil.UseDefaultInventory(env, &files); err != nil {
+					return err
+				}
+			}
 			inv, servers, err := cmdutil.LoadServers(env, append(files.Value(), c.Args().Slice()...))
 			if err != nil {
 				return err

@@ -43,7 +43,7 @@ func inventoryPull(env cmdutil.Environment) *cli.Command {
 			}},
 			&cli.StringFlag{Name: "identity-file", Usage: "`FILE` private key for the login", Destination: &o.identity, TakesFile: true},
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
-			o.Output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.Output.Flag(),
 		},
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {

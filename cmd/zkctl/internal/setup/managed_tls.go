@@ -175,6 +175,9 @@ func tlsStatus(env cmdutil.Environment) *cli.Command {
 			if c.Args().Present() {
 				return cmdutil.Usagef("tls status takes no argument; name the inventory with -i")
 			}
+			if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
+				return err
+			}
 			report := &TLSReport{}
 			return o.Run(c.Context, report, func(s *hostrun.Session) (err error) {
 				if report.TLS, err = s.TLS(c.Context); err != nil {

@@ -18,6 +18,9 @@ func PlanCommand(env cmdutil.Environment) *cli.Command {
 			if c.Args().Present() {
 				return cmdutil.Usagef("plan takes no argument; name the inventory with -i")
 			}
+			if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
+				return err
+			}
 			return o.run(c.Context)
 		},
 	}

@@ -55,10 +55,10 @@ func BenchCommand(env cmdutil.Environment) *cli.Command {
 			"With --compare, each load alternates between two ensembles, so that other work on the machine slows down both.\n\n" +
 			"Exits 3 when requests failed, and 1 when none was answered.",
 		BashComplete: cmdutil.CompleteWords(benchKinds()),
-		Flags: append(o.clients.Flags(), o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+		Flags: append(o.clients.Flags(), o.output.Flag(),
 			&cli.IntFlag{Name: "connections", Usage: "`N` clients, spread over the servers", Value: 64, Destination: &o.connections, Action: cmdutil.InRange("connections", 1, 100000)},
 			&cli.IntFlag{Name: "window", Usage: "`N` requests a client has under way", Value: 1, Destination: &o.window, Action: cmdutil.InRange("window", 1, 100000)},
-			&cli.StringFlag{Name: "size", Usage: "`BYTES` of a value; also a range: 10-1000", Value: "100", Destination: &o.size},
+			&cli.StringFlag{Name: "size", Usage: "`SIZE` of a value; also a range: 10-1000", Value: "100", Destination: &o.size},
 			&cli.IntFlag{Name: "keys", Usage: "`N` znodes to read and write", Value: 1000, Destination: &o.keys, Action: cmdutil.InRange("keys", 1, 99999999)},
 			&cli.IntFlag{Name: "reads", Usage: "`PERCENT` of reads in mix", Value: 90, Destination: &o.reads, Action: cmdutil.InRange("reads", 0, 100)},
 			&cli.IntFlag{Name: "ops", Usage: "`N` writes in a transaction of multi", Value: 10, Destination: &o.ops, Action: cmdutil.InRange("ops", 1, 10000)},
@@ -166,12 +166,12 @@ func parseSizes(text string) (bench.Sizes, error) {
 	if !isRange {
 		to = from
 	}
-	least, err1 := strconv.Atoi(from)
-	most, err2 := strconv.Atoi(to)
-	if err1 != nil || err2 != nil || least < 0 || most < least || most > maxBenchValue {
-		return bench.Sizes{}, cmdutil.Usagef("--size %s: a number of bytes up to %d, or a range such as 10-1000", text, maxBenchValue)
+	least, err1 := humanize.ParseSize(from)
+	most, err2 := humanize.ParseSize(to)
+	if err1 != nil || err2 != nil || most < least || most > maxBenchValue {
+		return bench.Sizes{}, cmdutil.Usagef("--size %s: a number of bytes up to %s, or a range such as 10-1000 or 1k-1MiB", text, humanize.Size(maxBenchValue))
 	}
-	return bench.Sizes{Min: least, Max: most}, nil
+	return bench.Sizes{Min: int(least), Max: int(most)}, nil
 }
 
 // maxBenchValue is the largest value. Servers refuse larger requests than 1 MiB by default.

@@ -61,12 +61,12 @@ func TestBenchGolden(t *testing.T) {
 }
 
 func TestBenchSizes(t *testing.T) {
-	for text, want := range map[string]bench.Sizes{"0": {}, "100": {Min: 100, Max: 100}, "10-1000": {Min: 10, Max: 1000}} {
+	for text, want := range map[string]bench.Sizes{"0": {}, "100": {Min: 100, Max: 100}, "1k-1MiB": {Min: 1 << 10, Max: 1 << 20}, "10-1000": {Min: 10, Max: 1000}} {
 		if got, err := parseSizes(text); err != nil || got != want {
 			t.Errorf("%q: %v, %v; want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "-5", "5-", "10-5", "1k", "99999999", "1-2-3"} {
+	for _, text := range []string{"", "-5", "5-", "10-5", "1x", "17MiB", "99999999", "1-2-3"} {
 		if got, err := parseSizes(text); err == nil {
 			t.Errorf("%q: %v, want an error", text, got)
 		}

@@ -31,7 +31,7 @@ func configSetCommand(env cmdutil.Environment) *cli.Command {
 			"--prune keeps ephemeral znodes and their parents. It asks first on a terminal. Without one, it needs --yes if the directory has no files.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "prune", Usage: "delete znodes below PATH that have no file", Destination: &o.prune},
-			&cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: "do not ask before znodes are deleted", Destination: &o.yes},
+			cmdutil.YesFlag("do not ask before znodes are deleted", &o.yes),
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the changes", Destination: &o.dryRun},
 		}, o.client.Flags()...),
 		Action: func(c *cli.Context) error {

@@ -32,15 +32,15 @@ func ElectCommand(env cmdutil.Environment) *cli.Command {
 			"and the former leader has ended its command by then and waits again.\n\n" +
 			"Exits with the status of the command when that has ended by itself. With --again, it waits for the leadership again.\n\n" +
 			"The command gets SIGTERM and SIGKILL, and ZKCTL_LOCK_TOKEN, as with zkctl lock. Leaders of Curator and kazoo at the same path take part.\n\n" +
-			"elect who shows the leader and who would follow.",
+			"elect who, or elect ls, shows the leader and who would follow.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "again", Usage: "go on after the command has ended", Destination: &o.again},
 			sessionFlag(&o.timeout),
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.output.Flag(),
 		}, o.client.Flags()...),
 		BashComplete: cmdutil.CompleteWords([]string{"who\tshow the leader, and who would follow"}),
 		Action: func(c *cli.Context) error {
-			if c.Args().First() == "who" {
+			if word := c.Args().First(); word == "who" || cmdutil.IsList(word) {
 				return showQueue(c, "elect who", &o.client, o.env, o.output)
 			}
 			path, err := commandPathArgument(c, "elect")

@@ -100,11 +100,11 @@ func LockCommand(env cmdutil.Environment) *cli.Command {
 			&cli.BoolFlag{Name: "skip", Usage: "exit 0 silently if the lock is taken", Destination: &o.skip},
 			&cli.DurationFlag{Name: "at-least", Usage: "`TIME` keep the lock for at least this time", Destination: &o.atLeast, Action: cmdutil.Positive("at-least")},
 			sessionFlag(&o.timeout),
-			o.output.Flag(cmdutil.OutputTable, cmdutil.OutputJSON, cmdutil.OutputYAML),
+			o.output.Flag(),
 		}, o.client.Flags()...),
 		BashComplete: cmdutil.CompleteWords([]string{"ls\tshow who holds a lock, and who waits for it"}),
 		Action: func(c *cli.Context) error {
-			if c.Args().First() == "ls" {
+			if cmdutil.IsList(c.Args().First()) {
 				return showQueue(c, "lock ls", &o.client, o.env, o.output)
 			}
 			path, err := commandPathArgument(c, "lock")

@@ -42,8 +42,6 @@ type membersOptions struct {
 	atLeast int
 }
 
-const outputText cmdutil.Output = "text"
-
 // MembersCommand returns zkctl members.
 func MembersCommand(env cmdutil.Environment) *cli.Command {
 	o := &membersOptions{env: env}
@@ -56,7 +54,7 @@ func MembersCommand(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "template", Usage: "`TEXT` to print for each entry", Destination: &o.format},
 			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "go on, and print each change", Destination: &o.watch},
 			&cli.IntFlag{Name: "wait-for", Usage: "`N` wait until there are so many entries", Destination: &o.atLeast},
-			o.output.Flag(outputText, cmdutil.OutputJSON),
+			o.output.Flag(),
 		}, o.client.Flags()...),
 		Action: func(c *cli.Context) error {
 			switch {
@@ -66,8 +64,8 @@ func MembersCommand(env cmdutil.Environment) *cli.Command {
 				return cmdutil.Usagef("--watch and --wait-for exclude each other")
 			case c.IsSet("wait-for") && o.atLeast < 1:
 				return cmdutil.Usagef("--wait-for %d: at least 1", o.atLeast)
-			case o.format != "" && o.output == cmdutil.OutputJSON:
-				return cmdutil.Usagef("--template and --output json exclude each other")
+			case o.format != "" && o.output.Structured():
+				return cmdutil.Usagef("--template and --output %s exclude each other", o.output)
 			}
 			if err := client.CheckPath(c.Args().First()); err != nil {
 				return cmdutil.Usagef("members %s: %w", c.Args().First(), err)
@@ -184,7 +182,7 @@ func (o *membersOptions) printChanges(before, now []MemberReport, line func(Memb
 	}
 	var out bytes.Buffer
 	add := func(what string, m MemberReport) error {
-		if o.output == cmdutil.OutputJSON {
+		if o.output.Structured() {
 			text, err := json.Marshal(MemberChange{Change: what, MemberReport: m, Members: now})
 			out.WriteString(cmdutil.Controls.Replace(string(text)) + "\n")
 			return err
@@ -209,6 +207,6 @@ func (o *membersOptions) printChanges(before, now []MemberReport, line func(Memb
 			errs = append(errs, add("left", m))
 		}
 	}
-	_, err := o.env.Stdout.Write(out.Bytes())
+	_, err := o.output.Stream(o.env.Stdout).Write(out.Bytes())
 	return errors.Join(append(errs, err)...)
 }

@@ -60,14 +60,17 @@ func (o *znodeOptions) cli() *cli.Command {
 		out.Aliases = append(out.Aliases, lower) // zkctl shell ignores the letter case
 	}
 	for _, option := range c.Options {
-		if option.Value == "" {
+		switch {
+		case option.Name == "yes":
+			out.Flags = append(out.Flags, cmdutil.YesFlag(option.Usage, nil))
+		case option.Value == "":
 			out.Flags = append(out.Flags, &cli.BoolFlag{Name: option.Name, Usage: option.Usage})
-		} else {
+		default:
 			out.Flags = append(out.Flags, &cli.StringFlag{Name: option.Name, Usage: "`" + option.Value + "` " + option.Usage})
 		}
 	}
 	if c.JSON != nil {
-		out.Flags = append(out.Flags, o.output.Flag("text", cmdutil.OutputJSON))
+		out.Flags = append(out.Flags, o.output.Flag())
 	}
 	out.Flags = append(out.Flags, o.clients.Flags()...)
 	return out
@@ -114,7 +117,7 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args) error {
 	}
 	var watches []*client.Watch
 	s := &command.Session{
-		Client: c, Out: o.env.Stdout, Err: o.env.Stderr, Terminal: isTerminal(o.env.Stdout), JSON: o.output == cmdutil.OutputJSON,
+		Client: c, Out: o.output.Stream(o.env.Stdout), Err: o.env.Stderr, Terminal: isTerminal(o.env.Stdout), JSON: o.output.Structured(),
 		Confirm: func(ctx context.Context, question string) error { return confirm(ctx, o.env, question) },
 		Watch:   func(_ string, w *client.Watch) { watches = append(watches, w) },
 		Unwatch: func(string) int { return 0 },

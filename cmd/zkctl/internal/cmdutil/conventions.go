@@ -1,0 +1,92 @@
+package cmdutil
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/internal/humanize"
+)
+
+// Conventions describes what all commands have in common. This file implements it, with [Output.Flag] for -o and
+// [UseDefaultInventory] for hosts.yaml.
+const Conventions = "Flags may be anywhere before --. Without -i, commands use $" + InventoryEnv + ". If that is not set, those that only read use ./" +
+	defaultInventory + ". -o takes table (or text), json and yaml. -y skips questions; commands that ask nothing accept it too. " +
+	"ls and list are the same. Times are written as 500ms, 5m or 7d, and sizes as 500, 10k or 50MiB."
+
+// helpFirst returns the command line that shows the help, if args ask for it in any position before "--". Otherwise it
+// returns args. urfave/cli would take the other arguments for a help topic.
+func helpFirst(commands []*cli.Command, args []string) []string {
+	if len(args) < 2 || args[len(args)-1] == CompletionFlag {
+		return args
+	}
+	names, known, asked, unknown := args[:1:1], flagsBelow(commands), false, false
+	for i := 1; i < len(args) && args[i] != "--"; i++ {
+		word := args[i]
+		switch c := find(commands, word); {
+		case slices.Contains([]string{"-h", "--h", "-help", "--help"}, word), word == "help" && len(commands) > 0:
+			asked = true
+		case strings.HasPrefix(word, "-"):
+			if takes, optional := valueOf(known, flagName(known, strings.TrimLeft(word, "-"))); takes && !optional {
+				i++ // the value may be -h
+			}
+		case c != nil:
+			names, commands, known = append(names, word), c.Subcommands, flagsBelow([]*cli.Command{c})
+		case len(commands) > 0:
+			names, commands, unknown = append(names, word), nil, true
+		}
+	}
+	switch {
+	case !asked:
+		return args
+	case unknown:
+		return names // the error suggests a command
+	}
+	return append(names, "--help")
+}
+
+// YesFlag returns the flag --yes of a command that asks before it changes something.
+func YesFlag(usage string, to *bool) cli.Flag {
+	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Usage: usage, Destination: to}
+}
+
+// needlessYes reports whether a flag is --yes for a command that asks nothing. Scripts can give it to every command but
+// shell, whose own commands have the flag.
+func needlessYes(c *cli.Command, name string) bool {
+	return (name == "yes" || name == "y") && !hasFlag(c.Flags, name) && c.Name != "shell"
+}
+
+// IsList reports whether a word is ls or list, which mean the same in every command.
+func IsList(word string) bool { return word == "ls" || word == "list" }
+
+// withoutDays returns the value of a flag as urfave/cli can parse it: 168h for a duration of 7d.
+func withoutDays(known []cli.Flag, name, value string) string {
+	if d, err := humanize.ParseDuration(value); err == nil && strings.Contains(value, "d") && takesDuration(known, name) {
+		return d.String()
+	}
+	return value
+}
+
+func takesDuration(known []cli.Flag, name string) bool {
+	return slices.ContainsFunc(known, func(f cli.Flag) bool {
+		_, ok := f.(*cli.DurationFlag)
+		return ok && slices.Contains(f.Names(), name)
+	})
+}
+
+// SizeFlag returns a flag for a number of bytes, whose default is *to. A number without a unit counts in unit bytes.
+func SizeFlag(name, usage string, unit int64, to *int64) cli.Flag {
+	return &cli.StringFlag{Name: name, Usage: "`SIZE` " + usage, Value: humanize.Size(*to), Action: func(_ *cli.Context, text string) error {
+		n, err := humanize.ParseSize(text)
+		if v, notPlain := strconv.ParseFloat(text, 64); notPlain == nil {
+			n, err = humanize.ParseSize(strconv.FormatFloat(v*float64(unit), 'f', -1, 64))
+		}
+		if err != nil {
+			return Usagef("--%s %q: %w", name, text, err)
+		}
+		*to = n
+		return nil
+	}}
+}
