@@ -29,7 +29,7 @@ type conn struct {
 	// Guarded by Client.mu:
 	pending []*call // sent and not answered, in the order of their xids
 	auths   []*call // the same for credentials, which the server answers out of order
-	pings   []time.Time
+	pings   []*call // the same for pings; nobody waits for those that keep the session
 	xid     int32
 	// ending is set after the server has refused an unknown operation. Servers of version 3.4 close the connection then, and
 	// a write that is sent meanwhile would be lost without a word. So nothing is sent, and the client connects again.
@@ -103,10 +103,14 @@ func (k *conn) take(batch []*call, quiet bool) ([]*call, bool) {
 	}
 	for _, r := range k.c.queue {
 		r.sent, r.at = true, now
-		if r.op == proto.OpAuth {
+		switch r.op {
+		case proto.OpAuth:
 			r.xid = proto.XidAuth
 			k.auths = append(k.auths, r)
-		} else {
+		case proto.OpPing:
+			r.xid = proto.XidPing
+			k.pings = append(k.pings, r)
+		default:
 			if k.xid++; k.xid <= 0 {
 				k.xid = 1
 			}
@@ -121,7 +125,7 @@ func (k *conn) take(batch []*call, quiet bool) ([]*call, bool) {
 	clear(k.c.queue)
 	k.c.queue = k.c.queue[:0]
 	if quiet = quiet && len(batch) == 0; quiet {
-		k.pings = append(k.pings, now)
+		k.pings = append(k.pings, &call{at: now, abandoned: true, done: make(chan struct{})})
 	}
 	return batch, quiet
 }
@@ -186,7 +190,8 @@ func (k *conn) pong() {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
 	if len(k.pings) > 0 {
-		k.c.heard(k.pings[0])
+		k.c.heard(k.pings[0].at)
+		close(k.pings[0].done)
 		k.pings = slices.Delete(k.pings, 0, 1)
 	}
 }

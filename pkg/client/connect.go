@@ -121,7 +121,7 @@ func (c *Client) serve(k *conn, h *hosts) {
 // requeue puts the unanswered reads before the queued requests, and returns the calls that fail. The caller holds c.mu.
 func (c *Client) requeue(k *conn) (lost []*call) {
 	var again []*call
-	for _, r := range slices.Concat(k.auths, k.pending) {
+	for _, r := range slices.Concat(k.auths, k.pending, k.pings) {
 		r.losses++
 		switch {
 		case r.abandoned:

@@ -203,6 +203,13 @@ func (c *Client) Sync(ctx context.Context, path string) error {
 	return wrap("sync", path, err)
 }
 
+// Ping sends an empty request and waits for the answer. The server answers it without the leader, so its duration is that of
+// the network. The client keeps its session without calls of Ping.
+func (c *Client) Ping(ctx context.Context) error {
+	_, err := c.do(ctx, newCall(proto.OpPing, 0))
+	return wrap("ping", "", err)
+}
+
 // Ephemerals returns the ephemeral znodes of this session at or below a path. It needs servers of version 3.5.5 or newer.
 func (c *Client) Ephemerals(ctx context.Context, path string) ([]string, error) {
 	r, err := c.pathCall(proto.OpGetEphemerals, path)

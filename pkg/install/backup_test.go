@@ -15,7 +15,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
-	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
 // orderedWriter creates /w1, /w2 and so on, one after another.
@@ -35,14 +34,14 @@ func startOrderedWriter(t *testing.T, v inventory.Server) *orderedWriter {
 	go func() {
 		defer close(done)
 		for n := int64(1); ctx.Err() == nil; n++ {
-			if _, err := c.call(proto.OpCreate, proto.CreateRequest{Path: fmt.Sprintf("/w%d", n), ACL: proto.WorldAnyone()}.Append(nil, proto.OpCreate)); err != nil {
+			if _, err := c.Create(t.Context(), fmt.Sprintf("/w%d", n), nil); err != nil {
 				t.Errorf("write %d: %v", n, err)
 				return
 			}
 			w.acked.Store(n)
 		}
 	}()
-	w.stop = func() { cancel(); <-done; _ = c.close() }
+	w.stop = func() { cancel(); <-done; _ = c.Close() }
 	return w
 }
 

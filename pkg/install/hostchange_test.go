@@ -12,9 +12,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/server/jute"
-	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
 // writer is a client that creates znodes all the time. It reconnects to any server.
@@ -30,12 +29,12 @@ func startWriter(t *testing.T, servers []inventory.Server) *writer {
 	w.ended.Go(func() {
 		pace := time.NewTicker(5 * time.Millisecond)
 		defer pace.Stop()
-		var c *client
+		var c *client.Client
 		for i := 0; ; i++ {
 			select {
 			case <-w.stop:
 				if c != nil {
-					_ = c.close()
+					_ = c.Close()
 				}
 				return
 			case <-pace.C:
@@ -46,8 +45,8 @@ func startWriter(t *testing.T, servers []inventory.Server) *writer {
 				}
 			}
 			path := fmt.Sprintf("/w%d", i)
-			if _, err := c.call(proto.OpCreate, proto.CreateRequest{Path: path, ACL: proto.WorldAnyone()}.Append(nil, proto.OpCreate)); err != nil {
-				_ = c.close()
+			if _, err := c.Create(t.Context(), path, nil); err != nil {
+				_ = c.Close()
 				c = nil
 				continue
 			}
@@ -93,14 +92,13 @@ func (w *writer) check(t *testing.T, servers []inventory.Server) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.call(proto.OpSync, jute.AppendString(nil, "/")); err != nil {
+		if err := c.Sync(t.Context(), "/"); err != nil {
 			t.Fatal(err)
 		}
-		reply, err := c.call(proto.OpGetChildren, proto.PathWatch{Path: "/"}.Append(nil)) // one request: a client has little time
+		names, _, err := c.Children(t.Context(), "/")
 		if err != nil {
 			t.Fatal(err)
 		}
-		names := jute.NewDecoder(reply).Strings()
 		slices.Sort(names)
 		lost := 0
 		for _, path := range w.acked {
@@ -111,7 +109,7 @@ func (w *writer) check(t *testing.T, servers []inventory.Server) {
 		if lost > 0 {
 			t.Errorf("%s has lost %d of %d acknowledged writes", v.Name, lost, len(w.acked))
 		}
-		_ = c.close()
+		_ = c.Close()
 	}
 }
 

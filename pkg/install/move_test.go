@@ -22,8 +22,8 @@ func createZnode(t *testing.T, v inventory.Server, path string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.close() }()
-	_, err = c.call(proto.OpCreate, proto.CreateRequest{Path: path, ACL: proto.WorldAnyone()}.Append(nil, proto.OpCreate))
+	defer func() { _ = c.Close() }()
+	_, err = c.Create(t.Context(), path, nil)
 	return err
 }
 

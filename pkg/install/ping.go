@@ -3,14 +3,13 @@ package install
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/pkg/server/jute"
-	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/pkg/client"
 )
 
 // Ping describes the requests of [Ping.Run].
@@ -52,74 +51,45 @@ func (p Ping) Run(ctx context.Context, address string) (t PingTimes, err error) 
 		return t, err
 	}
 	t.Connect = time.Since(start)
-	c := &client{conn: conn, stop: context.AfterFunc(ctx, func() { conn.Close() })}
 	defer func() {
-		_ = conn.SetDeadline(time.Now().Add(p.Timeout))
-		_ = c.close() // if that fails, the session expires
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
 	}()
-	// timed measures one step, within the timeout.
-	timed := func(step func() error) (time.Duration, error) {
-		start := time.Now()
-		err := errors.Join(conn.SetDeadline(start.Add(p.Timeout)), step())
-		return time.Since(start), err
-	}
-	if t.Session, err = timed(c.openSession); err != nil {
+	start = time.Now()
+	c, err := openSession(ctx, conn, p.Timeout)
+	if t.Session = time.Since(start); err != nil {
 		return t, err
 	}
-	if _, err = timed(func() error { return c.authenticate(p.Credentials) }); err != nil {
+	defer func() { _ = c.Close() }() // if that fails, the session expires
+	if err = request(ctx, p.Timeout, p.Credentials.addTo(c)); err != nil {
 		return t, fmt.Errorf("authenticate: %w", err)
 	}
 	var node string
-	if _, err = timed(func() error { node, err = c.createEphemeral(p.Parent); return err }); err != nil {
+	err = request(ctx, p.Timeout, func(ctx context.Context) (err error) {
+		node, err = c.Create(ctx, strings.TrimSuffix(p.Parent, "/")+"/zkctl-ping-", nil, client.Ephemeral|client.Sequential)
+		return err
+	})
+	if err != nil {
 		return t, fmt.Errorf("create a znode below %s: %w", p.Parent, err)
 	}
 	for _, kind := range []struct {
-		what    string
-		to      *Times
-		request func() error
+		what string
+		to   *Times
+		send func(context.Context) error
 	}{
-		{"ping", &t.Network, c.ping},
-		{"read", &t.Reads, func() error { _, err := c.call(proto.OpGetData, proto.PathWatch{Path: node}.Append(nil)); return err }},
-		{"write", &t.Writes, func() error {
-			_, err := c.call(proto.OpSetData, proto.SetDataRequest{Path: node, Data: pingData, Version: -1}.Append(nil))
-			return err
-		}},
+		{"ping", &t.Network, c.Ping},
+		{"read", &t.Reads, func(ctx context.Context) error { _, _, err := c.Get(ctx, node); return err }},
+		{"write", &t.Writes, func(ctx context.Context) error { _, err := c.Set(ctx, node, pingData, -1); return err }},
 	} {
 		for range p.Count {
-			took, err := timed(kind.request)
-			if err != nil {
+			start := time.Now()
+			if err := request(ctx, p.Timeout, kind.send); err != nil {
 				return t, fmt.Errorf("%s: %w", kind.what, err)
 			}
-			*kind.to = append(*kind.to, took)
+			*kind.to = append(*kind.to, time.Since(start))
 		}
 		slices.Sort(*kind.to)
 	}
 	return t, nil
-}
-
-// createEphemeral creates a znode with a unique name that ends with the session.
-func (c *client) createEphemeral(parent string) (path string, err error) {
-	path = "/zkctl-ping-"
-	if parent != "/" {
-		path = parent + path
-	}
-	reply, err := c.call(proto.OpCreate, proto.CreateRequest{Path: path, ACL: proto.WorldAnyone(), Flags: proto.ModeEphemeralSequential}.Append(nil, proto.OpCreate))
-	if err != nil {
-		return "", err
-	}
-	d := jute.NewDecoder(reply)
-	path = d.String()
-	return path, d.Err()
-}
-
-// ping sends the request with which clients keep their sessions.
-func (c *client) ping() error {
-	if err := c.send(proto.RequestHeader{Xid: proto.XidPing, Op: proto.OpPing}.Append(nil)); err != nil {
-		return err
-	}
-	_, err := c.readReply(proto.XidPing)
-	return err
 }

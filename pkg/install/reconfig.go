@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -56,8 +57,9 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	if err != nil {
 		return Reconfig{}, err
 	}
-	text, err := c.configuration()
-	if err = errors.Join(err, c.close()); err != nil {
+	text, err := readMembers(ctx, c)
+	_ = c.Close() // only the reply matters
+	if err != nil {
 		return Reconfig{}, &problem.Problem{Op: "read " + configNode + " of", On: asked, Err: err}
 	}
 	list, err := config.ParseMembership(text)
@@ -140,7 +142,7 @@ func checkJoiners(list config.Membership, servers []inventory.Server, statuses [
 }
 
 // clientOf opens a session with a server that serves. It prefers the leader.
-func (s *Session) clientOf(ctx context.Context, servers []inventory.Server, statuses []fourletter.Status, creds Credentials) (c *client, name string, err error) {
+func (s *Session) clientOf(ctx context.Context, servers []inventory.Server, statuses []fourletter.Status, creds Credentials) (c *client.Client, name string, err error) {
 	var errs []error
 	for _, leader := range []bool{true, false} {
 		for i, v := range servers {
@@ -250,8 +252,11 @@ func (s *Session) askReconfig(ctx context.Context, r Reconfig, creds Credentials
 	if err != nil {
 		return err
 	}
-	_, err = c.reconfigure(proto.ReconfigRequest{Members: strings.Join(r.members, ","), ConfigID: r.version})
-	_ = c.close() // only the reply matters
+	err = request(ctx, clientTimeout, func(ctx context.Context) error {
+		_, _, err := c.Reconfig(ctx, client.Reconfig{Members: strings.Join(r.members, ","), ConfigID: r.version})
+		return err
+	})
+	_ = c.Close() // only the reply matters
 	if err == nil {
 		return nil
 	}

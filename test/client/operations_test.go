@@ -88,6 +88,7 @@ func operations() []operation {
 			return stat.Aversion == 1, err
 		}},
 		{name: "sync", do: func(ctx context.Context, c *client.Client, dir string) (string, error) { return "", c.Sync(ctx, dir) }},
+		{name: "ping", do: func(ctx context.Context, c *client.Client, _ string) (string, error) { return "", c.Ping(ctx) }},
 		{name: "multi", prepare: node, do: func(ctx context.Context, c *client.Client, dir string) (string, error) {
 			results, err := c.Multi(ctx, client.CheckOp(dir+"/a", 0), client.CreateOp(dir+"/b", nil), client.CreateOp(dir+"/s-", nil, client.Ephemeral, client.Sequential),
 				client.SetOp(dir+"/a", []byte("new"), 0), client.DeleteOp(dir+"/b", client.AnyVersion))

@@ -61,7 +61,7 @@ func may() map[string][]string {
 		"pkg/install": {
 			"pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
-			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/server/jute", "pkg/server/proto",
+			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program", "pkg/server/condition",
 			"pkg/install/internal/takeover", "internal/epoch",
 			"pkg/server/condition", "internal/readiness",
