@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -52,7 +54,7 @@ func auditDir(v inventory.Server, others []string) string {
 // not changed.
 func (p *planner) auditFolder(ctx context.Context, v inventory.Server) error {
 	file := auditFile(v)
-	if file == "" || slices.Contains(append(dataDirs(v), v.Paths.LogDir, v.Paths.ConfDir), path.Dir(file)) {
+	if file == "" || slices.Contains(append(datadir.Of(v), v.Paths.LogDir, v.Paths.ConfDir), path.Dir(file)) {
 		return nil
 	}
 	info, err := p.stat(ctx, path.Dir(file))
@@ -80,11 +82,11 @@ echo tried`
 // accessScript. It returns "" if the account needs none.
 func (i *inspector) auditPermission(ctx context.Context, v inventory.Server) (string, error) {
 	file := auditFile(v)
-	if file == "" || slices.Contains(append(dataDirs(v), v.Paths.LogDir), path.Dir(file)) {
+	if file == "" || slices.Contains(append(datadir.Of(v), v.Paths.LogDir), path.Dir(file)) {
 		return "", nil // install makes the account the owner of these directories
 	}
 	for dir := path.Dir(file); ; dir = path.Dir(dir) {
-		info, err := statIfExists(ctx, i.m.host, dir)
+		info, err := hostfile.Stat(ctx, i.m.host, dir)
 		switch {
 		case err != nil:
 			return "", err
@@ -128,7 +130,7 @@ func (i *inspector) files(ctx context.Context) error {
 		keys := make(map[string]string)
 		var uses []string
 		for _, c := range filesRead(v) {
-			info, err := statIfExists(ctx, i.m.host, c.Value)
+			info, err := hostfile.Stat(ctx, i.m.host, c.Value)
 			if err != nil {
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -35,7 +36,7 @@ func (s *Session) PlanAction(ctx context.Context, a Action) (Plan, error) {
 // startInstalled plans the start of a server with the files that are on its host. A running server is restarted only if
 // again is true.
 func (p *planner) startInstalled(ctx context.Context, v inventory.Server, again bool) error {
-	text, err := readIfExists(ctx, p.m.host, v.ConfigFile())
+	text, err := hostfile.Read(ctx, p.m.host, v.ConfigFile())
 	if err != nil {
 		return err
 	}
@@ -65,7 +66,7 @@ func (p *planner) startWith(ctx context.Context, v inventory.Server, text []byte
 	}
 	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), turn: &turn{managed: st.managed || st.pid == 0 && p.m.systemd(v)}}
 	if c.systemd {
-		unit, err := readIfExists(ctx, p.m.host, unitFile(v.Service.Name+".service"))
+		unit, err := hostfile.Read(ctx, p.m.host, unitFile(v.Service.Name+".service"))
 		if err != nil {
 			return err
 		}

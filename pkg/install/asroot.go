@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -35,7 +36,7 @@ func (c controller) chownFromRoot(ctx context.Context) error {
 		return nil
 	}
 	user, group := c.m.owner(c.v)
-	for _, dir := range append(dataDirs(c.v), c.v.Paths.LogDir) {
+	for _, dir := range append(datadir.Of(c.v), c.v.Paths.LogDir) {
 		if err := c.m.run(ctx, "chown", "-R", user+":"+group, dir); err != nil {
 			return err
 		}

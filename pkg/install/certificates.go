@@ -21,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -67,7 +68,7 @@ func (s *Session) openAuthority(ctx context.Context) error {
 		if !h.usesManaged() {
 			continue
 		}
-		text, err := readIfExists(ctx, s.connectedTo(v).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
+		text, err := hostfile.Read(ctx, s.connectedTo(v).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
 		if err != nil {
 			return err
 		}
@@ -239,7 +240,7 @@ func (s *Session) storedCertificate(ctx context.Context, m *machine, v inventory
 
 // certificate returns the public copy of a server's certificate on its host, or nil if there is none. It does not read the key.
 func (m *machine) certificate(ctx context.Context, v inventory.Server) (*x509.Certificate, error) {
-	text, err := readIfExists(ctx, m.host, path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
+	text, err := hostfile.Read(ctx, m.host, path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
 	if err != nil || text == nil {
 		return nil, err
 	}
@@ -264,7 +265,7 @@ func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
 		}
 		return nil
 	}
-	trusted, err := readIfExists(ctx, p.m.host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
+	trusted, err := hostfile.Read(ctx, p.m.host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
 	if err != nil || trusted == nil || p.s.authority != nil && bytes.Equal(trusted, p.s.authority.CertPEM()) {
 		return err
 	}

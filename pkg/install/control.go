@@ -17,6 +17,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -50,7 +51,7 @@ func recordFile(v inventory.Server) string { return path.Join(v.Paths.ConfDir, "
 
 // readRecord reads the record of a server. It returns the zero record if the file is missing or invalid.
 func readRecord(ctx context.Context, h transport.Host, v inventory.Server) (record, error) {
-	text, err := readIfExists(ctx, h, recordFile(v))
+	text, err := hostfile.Read(ctx, h, recordFile(v))
 	if err != nil || text == nil {
 		return record{}, err
 	}
@@ -226,7 +227,7 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 		} else if asRoot {
 			stale = append(stale, "it runs as root")
 		}
-		if st.lost && p.s.found[v.Name].data == safety.None {
+		if st.lost && p.s.found[v.Name].Data == safety.None {
 			stale = append(stale, "its data directory was deleted")
 		}
 		if len(stale) == 0 {

@@ -15,6 +15,8 @@ import (
 
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -134,7 +136,7 @@ func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
 	var ours []string
 	for _, v := range s.servers {
 		if v.Machine() == m.servers[0].Machine() {
-			ours = append(append(ours, dataDirs(v)...), dataDirs(m.installed(v))...)
+			ours = append(append(ours, datadir.Of(v)...), datadir.Of(m.installed(v))...)
 		}
 	}
 	var found []*earlier
@@ -170,11 +172,11 @@ func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
 // inspectEarlier reads the data directories of an installation. It returns nil if there is no data, or if it belongs to
 // another ensemble of zkctl.
 func (s *Session) inspectEarlier(ctx context.Context, m *machine, conf hostConfig) (*earlier, error) {
-	files, err := m.readData(ctx, conf.dirs())
-	if err != nil || files.data != safety.Held {
+	files, err := datadir.List(ctx, m.host, conf.dirs())
+	if err != nil || files.Data != safety.Held {
 		return nil, err
 	}
-	mark, err := readIfExists(ctx, m.host, markFile(conf.dataDir))
+	mark, err := hostfile.Read(ctx, m.host, markFile(conf.dataDir))
 	if err != nil {
 		return nil, err
 	}
@@ -184,11 +186,11 @@ func (s *Session) inspectEarlier(ctx context.Context, m *machine, conf hostConfi
 			return nil, nil
 		}
 	}
-	id, err := readIfExists(ctx, m.host, path.Join(conf.dataDir, "myid"))
+	id, err := hostfile.Read(ctx, m.host, path.Join(conf.dataDir, "myid"))
 	if err != nil {
 		return nil, err
 	}
-	zxid := files.zxid
+	zxid := files.Zxid
 	if last, err := m.lastZxid(ctx, path.Join(conf.dataLogDir, "version-2")); err == nil {
 		zxid = max(zxid, last)
 	}
@@ -248,7 +250,7 @@ func (s *Session) earlierData(ctx context.Context) ([]Finding, map[*machine][]st
 	var mu sync.Mutex
 	err := s.each(ctx, machines, func(ctx context.Context, m *machine) error {
 		at := slices.IndexFunc(s.servers, func(v inventory.Server) bool {
-			return v.Machine() == m.servers[0].Machine() && s.found[v.Name].data == safety.None && (!m.local || m.systemd(v))
+			return v.Machine() == m.servers[0].Machine() && s.found[v.Name].Data == safety.None && (!m.local || m.systemd(v))
 		})
 		if at < 0 {
 			return nil

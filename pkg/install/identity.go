@@ -12,7 +12,9 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -97,7 +99,7 @@ func (s *Session) readInstallations(ctx context.Context, m *machine) ([]gate.Ins
 // touches reports whether a server would use a directory, the program or the client port of a recorded one.
 func touches(v inventory.Server, o hostrecord.Server) bool {
 	return o.ConfDir == v.Paths.ConfDir || o.LogDir == v.Paths.LogDir || o.Binary == v.Paths.Binary || usesPortOf(v, o) ||
-		slices.ContainsFunc(o.DataDirs, func(d hostrecord.Dir) bool { return slices.Contains(dataDirs(v), d.Path) })
+		slices.ContainsFunc(o.DataDirs, func(d hostrecord.Dir) bool { return slices.Contains(datadir.Of(v), d.Path) })
 }
 
 func usesPortOf(v inventory.Server, o hostrecord.Server) bool {
@@ -158,7 +160,7 @@ func (m *machine) complete(ctx context.Context, in *gate.Installation) error {
 
 func (m *machine) anyExists(ctx context.Context, files ...string) (bool, error) {
 	for _, file := range files {
-		if info, err := statIfExists(ctx, m.host, file); err != nil || info != nil {
+		if info, err := hostfile.Stat(ctx, m.host, file); err != nil || info != nil {
 			return info != nil, err
 		}
 	}
@@ -211,8 +213,8 @@ func (m *machine) unrecorded(ctx context.Context, v inventory.Server) ([]gate.In
 		}
 		found = append(found, in)
 	}
-	for _, dir := range dataDirs(v) {
-		mark, err := readIfExists(ctx, m.host, markFile(dir))
+	for _, dir := range datadir.Of(v) {
+		mark, err := hostfile.Read(ctx, m.host, markFile(dir))
 		if err != nil {
 			return nil, err
 		}
@@ -237,7 +239,7 @@ var (
 
 // installationOf returns the server that has a zoo.cfg. Its Ensemble is empty unless zkctl installed it.
 func (m *machine) installationOf(ctx context.Context, file string) (in gate.Installation, err error) {
-	text, err1 := readIfExists(ctx, m.host, file)
+	text, err1 := hostfile.Read(ctx, m.host, file)
 	conf, err2 := m.readHostConfig(ctx, file)
 	rec, err3 := readRecord(ctx, m.host, inventory.Server{Paths: inventory.Paths{ConfDir: path.Dir(file)}})
 	if err := cmp.Or(err1, err2, err3); err != nil || text == nil {
@@ -270,8 +272,8 @@ func (m *machine) readNumbers(ctx context.Context, in *gate.Installation) error 
 	if len(in.DataDirs) == 0 {
 		return nil
 	}
-	server, err1 := readIfExists(ctx, m.host, path.Join(in.DataDirs[0].Path, "myid"))
-	ensemble, err2 := readIfExists(ctx, m.host, path.Join(in.DataDirs[0].Path, idName))
+	server, err1 := hostfile.Read(ctx, m.host, path.Join(in.DataDirs[0].Path, "myid"))
+	ensemble, err2 := hostfile.Read(ctx, m.host, path.Join(in.DataDirs[0].Path, idName))
 	in.ID, _ = strconv.Atoi(strings.TrimSpace(string(server))) // readID reports an invalid one
 	if id := strings.TrimSpace(string(ensemble)); hostrecord.IsID(id) {
 		in.EnsembleID = id

@@ -13,6 +13,8 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -20,7 +22,7 @@ import (
 func (i *inspector) directories(ctx context.Context) error {
 	for _, v := range i.m.servers {
 		before := len(i.out)
-		for _, d := range dataDirs(v) {
+		for _, d := range datadir.Of(v) {
 			if err := i.dataDir(ctx, v, d); err != nil {
 				return err
 			}
@@ -32,7 +34,7 @@ func (i *inspector) directories(ctx context.Context) error {
 			return err
 		}
 		if len(i.out) == before {
-			i.pass(v.Name, "%s: writable, and empty or with this server's data", strings.Join(dataDirs(v), ", "))
+			i.pass(v.Name, "%s: writable, and empty or with this server's data", strings.Join(datadir.Of(v), ", "))
 		}
 	}
 	return nil
@@ -40,7 +42,7 @@ func (i *inspector) directories(ctx context.Context) error {
 
 // dataDir checks that a data directory has no files of others.
 func (i *inspector) dataDir(ctx context.Context, v inventory.Server, dir string) error {
-	info, err := statIfExists(ctx, i.m.host, dir)
+	info, err := hostfile.Stat(ctx, i.m.host, dir)
 	if err != nil || info == nil {
 		return err
 	}
@@ -48,7 +50,7 @@ func (i *inspector) dataDir(ctx context.Context, v inventory.Server, dir string)
 		i.find(v.Name, Fail, "move it away, or choose another folder under paths", "%s is a file", dir)
 		return nil
 	}
-	mark, err := readIfExists(ctx, i.m.host, markFile(dir))
+	mark, err := hostfile.Read(ctx, i.m.host, markFile(dir))
 	if err != nil || string(mark) == string(markOf(v)) || i.m.hasFormerMark(v, mark) {
 		return err
 	}
@@ -78,7 +80,7 @@ func (i *inspector) dataDir(ctx context.Context, v inventory.Server, dir string)
 // foreignData reports ZooKeeper data that zkctl did not install.
 func (i *inspector) foreignData(ctx context.Context, v inventory.Server, dir string, names []string) error {
 	about := ""
-	id, err := readIfExists(ctx, i.m.host, path.Join(dir, "myid"))
+	id, err := hostfile.Read(ctx, i.m.host, path.Join(dir, "myid"))
 	if err != nil {
 		return err
 	}
@@ -104,7 +106,7 @@ func shortList(names []string) string {
 
 // confDir checks that an existing zoo.cfg was written by zkctl.
 func (i *inspector) confDir(ctx context.Context, v inventory.Server) error {
-	text, err := readIfExists(ctx, i.m.host, v.ConfigFile())
+	text, err := hostfile.Read(ctx, i.m.host, v.ConfigFile())
 	if err != nil || text == nil || writtenByZkctl(text) {
 		return err
 	}
@@ -155,7 +157,7 @@ func (i *inspector) folders(ctx context.Context) (map[string]folder, error) {
 
 // foldersOf returns the directories that a server writes to, and that of its program.
 func foldersOf(v inventory.Server) []string {
-	dirs := append(dataDirs(v), v.Paths.ConfDir, v.Paths.LogDir, path.Dir(v.Paths.Binary))
+	dirs := append(datadir.Of(v), v.Paths.ConfDir, v.Paths.LogDir, path.Dir(v.Paths.Binary))
 	if dir := auditDir(v, dirs); dir != "" {
 		dirs = append(dirs, dir)
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -20,7 +22,7 @@ import (
 
 // hostState describes a server as it is installed on its host: its data and its zoo.cfg.
 type hostState struct {
-	dataFiles
+	datadir.Files
 	standaloneData bool             // a standalone server wrote the data; it was in no ensemble since
 	history        uint64           // the number of the data's history; 0 if unknown
 	mayFound       bool             // the file initialize exists
@@ -29,14 +31,6 @@ type hostState struct {
 	runs           bool
 	standalone     bool   // its last start was without an ensemble, even if its zoo.cfg changed since
 	restored       string // see safety.Server.Restored; only known if another server may have the same files
-}
-
-// dataFiles describes the snapshots and logs in data directories.
-type dataFiles struct {
-	data      safety.Data
-	zxid      int64    // the last one in a file name; the data include at least this transaction
-	snapshots []string // their paths; nil if there is a log
-	sizes     string   // the names and sizes of these snapshots
 }
 
 // hostConfig is the part of a zoo.cfg that names the data directories and the members.
@@ -59,14 +53,14 @@ func (c hostConfig) dirs() []string {
 
 // readHostConfig reads a zoo.cfg, which need not be zkctl's, and the dynamic file with the member list if there is one.
 func (m *machine) readHostConfig(ctx context.Context, file string) (hostConfig, error) {
-	text, err := readIfExists(ctx, m.host, file)
+	text, err := hostfile.Read(ctx, m.host, file)
 	if err != nil || text == nil {
 		return hostConfig{}, err
 	}
 	c := hostConfig{file: file}
 	props, _ := config.ParseProperties(text) // invalid lines do not matter for these keys
 	if name, _ := config.DynamicFile(text); name != "" {
-		dynamic, err := readIfExists(ctx, m.host, name)
+		dynamic, err := hostfile.Read(ctx, m.host, name)
 		if err != nil {
 			return c, err
 		}
@@ -114,68 +108,14 @@ func (c hostConfig) voters(self int) []int {
 	return out
 }
 
-// dataFile parses the name of a snapshot or log.
-func dataFile(name string) (isLog bool, zxid int64, ok bool) {
-	hex, isLog := strings.CutPrefix(name, "log.")
-	if !isLog {
-		if hex, ok = strings.CutPrefix(name, "snapshot."); !ok {
-			return false, 0, false
-		}
-		hex = strings.TrimSuffix(strings.TrimSuffix(hex, ".gz"), ".snappy")
-	}
-	at, err := strconv.ParseUint(hex, 16, 64)
-	return isLog, int64(at), err == nil
-}
-
-// firstZxid is the zxid of a new ensemble before its first transaction.
-const firstZxid = 1 << 32
-
-// readData lists the snapshots and logs in data directories.
-func (m *machine) readData(ctx context.Context, dirs []string) (dataFiles, error) {
-	files, logs := dataFiles{data: safety.None}, false
-	for _, dir := range dirs {
-		dir = path.Join(dir, "version-2")
-		entries, err := m.host.ReadDir(ctx, dir)
-		if isNotExist(err) {
-			continue
-		}
-		if err != nil {
-			return dataFiles{}, err
-		}
-		for _, e := range entries {
-			isLog, at, ok := dataFile(e.Name)
-			if !ok {
-				continue
-			}
-			files.zxid = max(files.zxid, at)
-			switch {
-			case isLog || at != 0 && at != firstZxid:
-				files.data = safety.Held
-			case files.data == safety.None:
-				files.data = safety.Fresh
-			}
-			if isLog {
-				logs = true
-				continue
-			}
-			files.snapshots = append(files.snapshots, path.Join(dir, e.Name))
-			files.sizes += fmt.Sprintf("%s %d\n", e.Name, e.Size)
-		}
-	}
-	if logs {
-		files.snapshots, files.sizes = nil, ""
-	}
-	return files, nil
-}
-
 // compareRestored sets holding.restored for servers that may have been restored from the same backup. These have
 // snapshots with the same names and sizes, no log, and were never in an ensemble with these data. The snapshots of other
 // servers are not read, since they can be large.
 func (s *Session) compareRestored(ctx context.Context) error {
 	count := make(map[string]int)
 	for _, h := range s.found {
-		if h.standaloneData && h.snapshots != nil {
-			count[h.sizes]++
+		if h.standaloneData && h.Snapshots != nil {
+			count[h.Sizes]++
 		}
 	}
 	var mu sync.Mutex
@@ -184,11 +124,11 @@ func (s *Session) compareRestored(ctx context.Context) error {
 			mu.Lock()
 			h := s.found[v.Name]
 			mu.Unlock()
-			if v.Machine() != m.servers[0].Machine() || !h.standaloneData || h.snapshots == nil || count[h.sizes] < 2 {
+			if v.Machine() != m.servers[0].Machine() || !h.standaloneData || h.Snapshots == nil || count[h.Sizes] < 2 {
 				continue
 			}
-			h.restored = h.sizes
-			for _, file := range h.snapshots {
+			h.restored = h.Sizes
+			for _, file := range h.Snapshots {
 				sum, err := m.host.SHA256(ctx, file)
 				if err != nil {
 					return err
@@ -201,28 +141,6 @@ func (s *Session) compareRestored(ctx context.Context) error {
 		}
 		return nil
 	})
-}
-
-// readOrigin finds out whether a server's data comes from an ensemble, with the same rule as the server itself. It
-// reads the file zkctl.origin. If that is missing, it looks for epochs, because only members of an ensemble have them.
-func (m *machine) readOrigin(ctx context.Context, dir string, h *hostState) error {
-	text, err := readIfExists(ctx, m.host, path.Join(dir, "zkctl.origin"))
-	if err != nil {
-		return err
-	}
-	if text == nil {
-		epoch, err := statIfExists(ctx, m.host, path.Join(dir, "currentEpoch"))
-		h.standaloneData = epoch == nil
-		return err
-	}
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
-		if number, ok := strings.CutPrefix(line, "database "); ok {
-			h.history, _ = strconv.ParseUint(number, 16, 64) // an invalid number counts as unknown
-		}
-		h.standaloneData = h.standaloneData || line == "alone"
-	}
-	return nil
 }
 
 // installedAs finds the zoo.cfg that a server uses on its host. It also returns the server with the paths in that file,
@@ -252,7 +170,7 @@ func (m *machine) installedAs(ctx context.Context, v inventory.Server) (hostConf
 // used if there is none where the inventory says. The result is "" if none of these names another one.
 func (m *machine) formerConfigFile(ctx context.Context, v inventory.Server) (string, error) {
 	if was, ok := m.renamed[v.Name]; ok {
-		text, err := readIfExists(ctx, m.host, was.ConfigFile())
+		text, err := hostfile.Read(ctx, m.host, was.ConfigFile())
 		if err != nil || text != nil {
 			return was.ConfigFile(), err
 		}
@@ -279,7 +197,7 @@ func (m *machine) inFormerConfDirs(v inventory.Server) (out []inventory.Server) 
 // configOfService returns the zoo.cfg that the files of a service name, or "".
 func (m *machine) configOfService(ctx context.Context, service string) (string, error) {
 	for _, file := range serviceFiles(service) {
-		text, err := readIfExists(ctx, m.host, file)
+		text, err := hostfile.Read(ctx, m.host, file)
 		if err != nil {
 			return "", err
 		}
@@ -335,21 +253,21 @@ func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostSta
 		return h, err
 	}
 	m.current[v.Name] = h.current
-	dirs := dataDirs(v)
+	dirs := datadir.Of(v)
 	for _, d := range h.conf.dirs() {
 		if !slices.Contains(dirs, d) {
 			dirs = append(dirs, d)
 		}
 	}
-	if h.dataFiles, err = m.readData(ctx, dirs); err != nil {
+	if h.Files, err = datadir.List(ctx, m.host, dirs); err != nil {
 		return h, err
 	}
-	if h.data == safety.Held {
-		if err := m.readOrigin(ctx, path.Join(h.current.Paths.DataDir, "version-2"), &h); err != nil {
+	if h.Data == safety.Held {
+		if h.history, h.standaloneData, err = datadir.Origin(ctx, m.host, path.Join(h.current.Paths.DataDir, "version-2")); err != nil {
 			return h, err
 		}
 	}
-	info, err := statIfExists(ctx, m.host, initializeFile(v))
+	info, err := hostfile.Stat(ctx, m.host, initializeFile(v))
 	if err != nil {
 		return h, err
 	}
@@ -367,7 +285,7 @@ func (s *Session) facts(ctx context.Context) []safety.Server {
 	for i, v := range s.servers {
 		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
 		if h, ok := s.found[v.Name]; ok {
-			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.data, h.mayFound, h.runs, h.zxid
+			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.mayFound, h.runs, h.Zxid
 			f.Started = (s.records[v.Name].Started != nil || s.gate.identity.Started(v.Name)) && !s.opts.StartEmpty
 			f.Members, f.Alone, f.History = h.conf.voters(v.ID), h.standaloneData || h.standalone, h.history
 			f.Restored = h.restored
@@ -437,7 +355,7 @@ func (p *planner) initialize(ctx context.Context, v inventory.Server) error {
 	h, file := p.s.found[v.Name], initializeFile(v)
 	wanted := p.s.mayFound(v) && v.Role != inventory.Observer
 	switch {
-	case h.data != safety.None || h.runs || wanted == h.mayFound: // a server that has data removes the file itself
+	case h.Data != safety.None || h.runs || wanted == h.mayFound: // a server that has data removes the file itself
 	case wanted:
 		user, group := p.m.owner(v)
 		p.out.files = append(p.out.files, file)
@@ -446,7 +364,7 @@ func (p *planner) initialize(ctx context.Context, v inventory.Server) error {
 		})
 	default:
 		p.add(v.Name, fmt.Sprintf("remove %s: the ensemble is not new", file), func(ctx context.Context) error {
-			return removeFile(ctx, p.m.host, file)
+			return hostfile.Remove(ctx, p.m.host, file)
 		})
 	}
 	return nil
@@ -457,12 +375,12 @@ func (p *planner) initialize(ctx context.Context, v inventory.Server) error {
 // other members have newer data.
 func (p *planner) needsForceNew(v inventory.Server) bool {
 	h := p.s.found[v.Name]
-	return h.standalone && h.data == safety.Held && !h.standaloneData && v.Role != inventory.Observer && len(p.s.servers) > 1
+	return h.standalone && h.Data == safety.Held && !h.standaloneData && v.Role != inventory.Observer && len(p.s.servers) > 1
 }
 
 // startsEmpty reports whether a server without data joins an ensemble that has data.
 func (p *planner) startsEmpty(v inventory.Server) bool {
-	return p.s.found[v.Name].data == safety.None && !p.s.mayFound(v)
+	return p.s.found[v.Name].Data == safety.None && !p.s.mayFound(v)
 }
 
 // checkSafety fails if the plan could lose acknowledged data.

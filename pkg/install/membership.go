@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -66,7 +68,7 @@ func (s *Session) readMembership(ctx context.Context) error {
 
 // membership reads the member list of one server. The path is empty if it has none.
 func (m *machine) membership(ctx context.Context, v inventory.Server) (file dynamicFile, list config.Membership, err error) {
-	text, err := readIfExists(ctx, m.host, v.ConfigFile())
+	text, err := hostfile.Read(ctx, m.host, v.ConfigFile())
 	if err != nil || text == nil {
 		return file, list, err
 	}
@@ -74,7 +76,7 @@ func (m *machine) membership(ctx context.Context, v inventory.Server) (file dyna
 	if name == "" {
 		return file, list, nil
 	}
-	dynamic, err := readIfExists(ctx, m.host, name)
+	dynamic, err := hostfile.Read(ctx, m.host, name)
 	if err == nil && dynamic == nil {
 		err = fmt.Errorf("%s, which %s names, does not exist", name, v.ConfigFile())
 	}
@@ -218,7 +220,7 @@ func (m *machine) confOwner(v inventory.Server) (user, group string) {
 
 // writable returns the directories that a server writes to.
 func writable(v inventory.Server) []string {
-	dirs := append(dataDirs(v), v.Paths.LogDir)
+	dirs := append(datadir.Of(v), v.Paths.LogDir)
 	if reconfigures(v) {
 		dirs = append(dirs, path.Dir(v.ConfigFile()))
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -62,11 +64,11 @@ func (m move) noteText() []byte {
 // findMove returns the move that a server's data needs, or one that was interrupted. It returns nil if there is none.
 func (p *planner) findMove(ctx context.Context, v inventory.Server) (*move, error) {
 	h := p.s.found[v.Name]
-	if h.conf.dataDir == "" || h.data == safety.None {
+	if h.conf.dataDir == "" || h.Data == safety.None {
 		return nil, nil
 	}
 	m := &move{note: moveNote(v), parts: parts(h.current.Paths, v.Paths)}
-	note, err := readIfExists(ctx, p.m.host, m.note)
+	note, err := hostfile.Read(ctx, p.m.host, m.note)
 	if err != nil {
 		return nil, err
 	}
@@ -88,14 +90,14 @@ func (p *planner) findMove(ctx context.Context, v inventory.Server) (*move, erro
 		m.parts = slices.DeleteFunc(m.parts, func(p part) bool { return p.from == p.to })
 		return m, nil
 	}
-	here, err := p.m.readData(ctx, []string{h.current.Paths.DataDir, h.current.Paths.DataLogDir})
-	if err != nil || here.data == safety.None { // there is nothing to move
+	here, err := datadir.List(ctx, p.m.host, []string{h.current.Paths.DataDir, h.current.Paths.DataLogDir})
+	if err != nil || here.Data == safety.None { // there is nothing to move
 		return nil, err
 	}
 	if note != nil {
 		return m, nil
 	}
-	unfinished, err := readIfExists(ctx, p.m.host, moveNote(h.current))
+	unfinished, err := hostfile.Read(ctx, p.m.host, moveNote(h.current))
 	if err != nil {
 		return nil, err
 	}
@@ -103,11 +105,11 @@ func (p *planner) findMove(ctx context.Context, v inventory.Server) (*move, erro
 		if slices.Contains(h.conf.dirs(), part.to) || slices.Contains(splitLines(string(unfinished)), part.kind+"="+part.to) {
 			continue
 		}
-		there, err := p.m.readData(ctx, []string{part.to})
+		there, err := datadir.List(ctx, p.m.host, []string{part.to})
 		if err != nil {
 			return nil, err
 		}
-		if there.data != safety.None {
+		if there.Data != safety.None {
 			return nil, &problem.Problem{Op: "move the data of", On: v.Name, Err: fmt.Errorf("it has data in %s, according to %s, but %s has other data", part.from, h.conf.file, part.to),
 				Do: fmt.Sprintf("move %s away, or set the former directory in the inventory", path.Join(part.to, "version-2"))}
 		}
@@ -176,7 +178,7 @@ func (c controller) relocate(ctx context.Context, write func() error) error {
 		m.copied, c.turn.moved = true, true
 	}
 	for _, p := range m.parts { // remove moved files from a directory that stays in use
-		if slices.Contains(dataDirs(c.v), p.from) {
+		if slices.Contains(datadir.Of(c.v), p.from) {
 			if _, err := c.aside(ctx, p); err != nil {
 				return err
 			}
@@ -209,7 +211,7 @@ func (c controller) moveBack(ctx context.Context, restore func() error) (left []
 			left = append(left, aside)
 		}
 	}
-	return left, removeFile(ctx, c.m.host, c.move.note)
+	return left, hostfile.Remove(ctx, c.m.host, c.move.note)
 }
 
 func (c controller) copyParts(ctx context.Context, parts []part) error {
@@ -236,11 +238,11 @@ func (c controller) aside(ctx context.Context, p part) (string, error) {
 func (c controller) finish(ctx context.Context) (notes []string, err error) {
 	var errs []error
 	for _, p := range c.move.parts {
-		if slices.Contains(dataDirs(c.v), p.from) {
+		if slices.Contains(datadir.Of(c.v), p.from) {
 			continue // relocate has done it
 		}
 		aside, err := c.aside(ctx, p)
-		errs = append(errs, err, removeFile(ctx, c.m.host, path.Join(p.from, path.Base(c.move.note)))) // of an unfinished move that this one has undone
+		errs = append(errs, err, hostfile.Remove(ctx, c.m.host, path.Join(p.from, path.Base(c.move.note)))) // of an unfinished move that this one has undone
 		if aside != "" {
 			notes = append(notes, fmt.Sprintf("the former %s are in %s; delete them when you no longer need them: rm -r %s", p.kind, aside, quote.Path(aside)))
 		}
@@ -248,7 +250,7 @@ func (c controller) finish(ctx context.Context) (notes []string, err error) {
 	if err := errors.Join(errs...); err != nil {
 		return notes, err
 	}
-	return notes, removeFile(ctx, c.m.host, c.move.note)
+	return notes, hostfile.Remove(ctx, c.m.host, c.move.note)
 }
 
 // room checks that there is enough space for data that moves.
@@ -259,7 +261,7 @@ func (i *inspector) room(ctx context.Context) error {
 	}
 	for _, v := range i.m.servers {
 		h := i.s.found[v.Name]
-		if h.conf.dataDir == "" || h.data == safety.None {
+		if h.conf.dataDir == "" || h.Data == safety.None {
 			continue
 		}
 		for _, p := range parts(h.current.Paths, v.Paths) {

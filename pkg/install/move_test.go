@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -97,7 +98,7 @@ func TestDataMove(t *testing.T) {
 		if b, err := os.ReadFile(filepath.Join(serverOf(t, tc.to, "zk1").Paths.DataDir, serverevents.FileName)); err != nil || !bytes.HasPrefix(b, record) {
 			t.Errorf("%s: the record of events did not move: %v\n%s", tc.name, err, b)
 		}
-		for _, d := range dataDirs(serverOf(t, tc.to, "zk1")) {
+		for _, d := range datadir.Of(serverOf(t, tc.to, "zk1")) {
 			if left, err := filepath.Glob(filepath.Join(d, "version-2", ".moving.*")); err != nil || len(left) > 0 {
 				t.Errorf("%s: left: %s", tc.name, left)
 			}
@@ -163,7 +164,7 @@ func TestDataOfRunningServerStays(t *testing.T) {
 	}
 	r := &roller{s: s, results: make([]HostResult, 1)}
 	r.finishMoves(t.Context(), plan.Hosts[0].Starts)
-	for _, d := range dataDirs(v) {
+	for _, d := range datadir.Of(v) {
 		if _, err := os.Stat(filepath.Join(d, "version-2")); err != nil {
 			t.Errorf("the running server has lost its data: %v", err)
 		}

@@ -6,13 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -289,32 +288,7 @@ func (p *planner) meta(server, path string, info transport.FileInfo, meta transp
 
 // stat returns information about a file, or nil if it does not exist.
 func (p *planner) stat(ctx context.Context, path string) (*transport.FileInfo, error) {
-	return statIfExists(ctx, p.m.host, path)
-}
-
-func statIfExists(ctx context.Context, h transport.Host, path string) (*transport.FileInfo, error) {
-	info, err := h.Stat(ctx, path)
-	switch {
-	case isNotExist(err):
-		return nil, nil
-	case err != nil:
-		return nil, err
-	}
-	return &info, nil
-}
-
-// readIfExists reads a file. It returns nil if the file does not exist.
-func readIfExists(ctx context.Context, h transport.Host, path string) ([]byte, error) {
-	data, err := h.ReadFile(ctx, path)
-	if isNotExist(err) {
-		return nil, nil
-	}
-	return data, err
-}
-
-// isNotExist reports whether an error means that a path does not exist.
-func isNotExist(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+	return hostfile.Stat(ctx, p.m.host, path)
 }
 
 // writtenByZkctl reports whether a file was written from one of zkctl's templates.
@@ -326,12 +300,12 @@ func writtenByZkctl(text []byte) bool {
 // file is removed.
 func (p *planner) removeManaged(ctx context.Context, server, path string, after func(context.Context) error) (bool, error) {
 	p.out.files = append(p.out.files, path)
-	text, err := readIfExists(ctx, p.m.host, path)
+	text, err := hostfile.Read(ctx, p.m.host, path)
 	if err != nil || text == nil || !writtenByZkctl(text) {
 		return false, err
 	}
 	p.add(server, "remove "+path, func(ctx context.Context) error {
-		if err := removeFile(ctx, p.m.host, path); err != nil {
+		if err := hostfile.Remove(ctx, p.m.host, path); err != nil {
 			return err
 		}
 		if after != nil {
@@ -340,15 +314,6 @@ func (p *planner) removeManaged(ctx context.Context, server, path string, after 
 		return nil
 	})
 	return true, nil
-}
-
-// removeFile removes a file, if it exists.
-func removeFile(ctx context.Context, h transport.Host, path string) error {
-	err := h.Remove(ctx, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
 }
 
 // run runs a command on the machine as the login user, or as root if the inventory says so.

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
@@ -80,28 +80,13 @@ func (p *planner) uploaded(ctx context.Context, dst string, installed bool) (*re
 // installed one.
 func (p *planner) checkVersions(ctx context.Context, r *replacement) error {
 	for _, v := range p.m.servers {
-		format, err := p.m.dataFormat(ctx, v)
+		format, err := datadir.Format(ctx, p.m.host, p.m.installed(v))
 		if err != nil {
 			return err
 		}
 		r.format = max(r.format, format)
 	}
 	return r.check()
-}
-
-// dataFormat returns the format of a server's data: see storage.Format.
-func (m *machine) dataFormat(ctx context.Context, v inventory.Server) (int, error) {
-	file := path.Join(m.installed(v).Paths.DataDir, "version-2", "zkctl.format")
-	text, err := readIfExists(ctx, m.host, file)
-	if err != nil || text == nil {
-		return 1, err
-	}
-	number, _, _ := strings.Cut(string(text), "\n")
-	format, err := strconv.Atoi(number)
-	if err != nil {
-		return 0, &problem.Problem{Op: "read " + file + " on", On: v.Name, Err: fmt.Errorf("it contains %.20q instead of a number", text)}
-	}
-	return format, nil
 }
 
 // check returns an error if the new program is older than the installed one, or cannot read the data. It accepts
@@ -227,5 +212,5 @@ func (r *replacement) discard(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockGrace)
 	defer cancel()
-	return removeFile(ctx, r.m.host, staged(r.dst))
+	return hostfile.Remove(ctx, r.m.host, staged(r.dst))
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -69,7 +70,7 @@ func readAllRecords(ctx context.Context, host transport.Host) (all []hostrecord.
 	if all, damaged, err = hostrecord.Read(ctx, host, hostrecord.UserDir(facts.Home)); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, nil, err
 	}
-	if info, err := statIfExists(ctx, host, hostrecord.SystemDir); err != nil || info == nil {
+	if info, err := hostfile.Stat(ctx, host, hostrecord.SystemDir); err != nil || info == nil {
 		return all, damaged, err
 	}
 	root, err := host.Root(ctx)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -58,7 +59,7 @@ func (m *machine) unitFault(ctx context.Context, v inventory.Server) (string, er
 		return "", nil
 	}
 	file := unitFile(v.Service.Name + ".service")
-	text, err := readIfExists(ctx, m.host, file)
+	text, err := hostfile.Read(ctx, m.host, file)
 	if err != nil || bytes.Contains(text, []byte("ExecStart=")) {
 		return "", err
 	}
@@ -161,7 +162,7 @@ func (m *machine) readStore(ctx context.Context, v inventory.Server, keys, trust
 		found.fault = keys + " has no certificate"
 	}
 	if trust != "" && found.fault == "" {
-		text, err := readIfExists(ctx, m.host, trust)
+		text, err := hostfile.Read(ctx, m.host, trust)
 		found.Trusted = certificatesIn(text)
 		return found, err
 	}

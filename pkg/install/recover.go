@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -172,7 +174,7 @@ func sourceMark(v inventory.Server) string { return path.Join(v.Paths.DataDir, "
 func (r *Recovery) unmark(ctx context.Context) error {
 	return r.s.each(ctx, r.s.machines, func(ctx context.Context, m *machine) (err error) {
 		for _, v := range m.servers {
-			err = errors.Join(err, removeFile(ctx, m.host, sourceMark(m.installed(v))))
+			err = errors.Join(err, hostfile.Remove(ctx, m.host, sourceMark(m.installed(v))))
 		}
 		return err
 	})
@@ -211,9 +213,9 @@ func (r *Recovery) setAside(p *planner, ctx context.Context, v inventory.Server)
 		return nil
 	}
 	files := 0
-	for _, dir := range dataDirs(v) {
+	for _, dir := range datadir.Of(v) {
 		entries, err := p.m.host.ReadDir(ctx, path.Join(dir, "version-2"))
-		if err != nil && !isNotExist(err) {
+		if err != nil && !hostfile.IsNotExist(err) {
 			return err
 		}
 		files += len(entries)

@@ -14,6 +14,8 @@ import (
 	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -123,18 +125,18 @@ func (s *Session) unlisted(ctx context.Context) []survivor {
 // readSurvivor adds the epoch of a server's history, and with readLogs its end.
 func (m *machine) readSurvivor(ctx context.Context, h hostState, to *survivor, readLogs bool) error {
 	v := h.current
-	if h.data == safety.None || to.InMemory {
+	if h.Data == safety.None || to.InMemory {
 		return nil
 	}
 	if h.conf.file == "" {
 		return &problem.Problem{Op: "recover", On: v.Name, Err: errors.New("it has data, but it is not installed"),
 			Do: "zkctl install --only " + v.Name + ", which keeps the data"}
 	}
-	current, err := m.readEpoch(ctx, v, currentEpochFile)
+	current, err := datadir.ReadEpoch(ctx, m.host, v, datadir.CurrentEpochFile)
 	if err != nil {
 		return err
 	}
-	rejoins, err := statIfExists(ctx, m.host, path.Join(v.Paths.DataDir, "version-2", rejoinFile))
+	rejoins, err := hostfile.Stat(ctx, m.host, path.Join(v.Paths.DataDir, "version-2", datadir.RejoinFile))
 	if err != nil {
 		return err
 	}
@@ -145,8 +147,8 @@ func (m *machine) readSurvivor(ctx context.Context, h hostState, to *survivor, r
 	if to.chosen, err = m.anyExists(ctx, sourceMark(v)); err != nil {
 		return err
 	}
-	to.epoch = max(current, epoch.Of(h.zxid))
-	if !readLogs || h.snapshots != nil { // there is no log
+	to.epoch = max(current, epoch.Of(h.Zxid))
+	if !readLogs || h.Snapshots != nil { // there is no log
 		return nil
 	}
 	return m.readLogEnd(ctx, v, to)
@@ -177,10 +179,10 @@ type logReport struct {
 // readLogEnd finds the last transaction of a server, and damage that keeps the server from reading its logs.
 func (m *machine) readLogEnd(ctx context.Context, v inventory.Server, to *survivor) error {
 	var report logReport
-	if err := m.readJSON(ctx, v, &report, append([]string{"txnlog", "verify", "--no-digests", "-o", "json"}, dataDirs(v)...)...); err != nil {
+	if err := m.readJSON(ctx, v, &report, append([]string{"txnlog", "verify", "--no-digests", "-o", "json"}, datadir.Of(v)...)...); err != nil {
 		return controller{m: m, v: v}.failed("read the transaction log of", err)
 	}
-	snapshot, err := m.newestSnapshot(ctx, v)
+	snapshot, err := datadir.NewestSnapshot(ctx, m.host, v)
 	if err != nil {
 		return err
 	}
@@ -188,7 +190,7 @@ func (m *machine) readLogEnd(ctx context.Context, v inventory.Server, to *surviv
 	lastFile := ""
 	to.Zxid = snapshot
 	for _, f := range report.Files {
-		if _, first, _ := dataFile(path.Base(f.File)); first <= snapshot+1 {
+		if _, first, _ := datadir.ParseName(path.Base(f.File)); first <= snapshot+1 {
 			needed = nil
 		}
 		needed = append(needed, f.File)
@@ -208,20 +210,6 @@ func (m *machine) readLogEnd(ctx context.Context, v inventory.Server, to *surviv
 		to.lastWrite = last.Time // it is only shown, so an error does not matter
 	}
 	return nil
-}
-
-// newestSnapshot returns the highest zxid in the names of a server's snapshots.
-func (m *machine) newestSnapshot(ctx context.Context, v inventory.Server) (zxid int64, err error) {
-	entries, err := m.host.ReadDir(ctx, path.Join(v.Paths.DataDir, "version-2"))
-	if isNotExist(err) {
-		return 0, nil
-	}
-	for _, e := range entries {
-		if isLog, at, ok := dataFile(e.Name); ok && !isLog {
-			zxid = max(zxid, at)
-		}
-	}
-	return zxid, err
 }
 
 // readJSON decodes the output of a command of the host's zkctl that changes nothing. The exit status of such a command

@@ -10,6 +10,8 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -54,7 +56,7 @@ func (s *Session) findRenamed(ctx context.Context, all []*machine) error {
 			if m.host == nil || v.Machine() != m.servers[0].Machine() || names[i] != "" {
 				continue
 			}
-			mark, err := readIfExists(ctx, m.host, markFile(v.Paths.DataDir))
+			mark, err := hostfile.Read(ctx, m.host, markFile(v.Paths.DataDir))
 			if err != nil {
 				return err
 			}
@@ -117,7 +119,7 @@ func (m *machine) formerService(ctx context.Context, v inventory.Server) (string
 	if !ok || !m.facts.Systemd || was.Service.Name == v.Service.Name {
 		return v.Service.Name, nil
 	}
-	unit, err := readIfExists(ctx, m.host, unitFile(was.Service.Name+".service"))
+	unit, err := hostfile.Read(ctx, m.host, unitFile(was.Service.Name+".service"))
 	if err != nil || !writtenByZkctl(unit) {
 		return v.Service.Name, err
 	}
@@ -194,7 +196,7 @@ func (p *planner) pendingRename(v inventory.Server) *rename {
 // name is removed.
 func (p *planner) markLater(v inventory.Server, dir string, from int) {
 	r := p.renameOf(v)
-	if r == nil || !slices.Contains(dataDirs(p.m.renamed[v.Name]), dir) {
+	if r == nil || !slices.Contains(datadir.Of(p.m.renamed[v.Name]), dir) {
 		return
 	}
 	for i := range p.out.Changes[from:] {
@@ -212,7 +214,7 @@ func (s *Session) wasNamed(ctx context.Context, name, former string) bool {
 	if at < 0 || m == nil {
 		return false
 	}
-	record, err := readIfExists(ctx, m.host, HistoryFile(s.servers[at]))
+	record, err := hostfile.Read(ctx, m.host, HistoryFile(s.servers[at]))
 	if err != nil {
 		return false
 	}

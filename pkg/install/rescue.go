@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -80,13 +81,13 @@ func (s *Session) PlanRescue(ctx context.Context, newDisk bool) (Plan, error) {
 func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) error {
 	state, found := p.inMemory(ctx, v), p.s.found[v.Name]
 	switch {
-	case state == nil && found.data == safety.Held && found.conf.file != "": // an interrupted rescue may have stopped it
+	case state == nil && found.Data == safety.Held && found.conf.file != "": // an interrupted rescue may have stopped it
 		return p.startInstalled(ctx, v, false)
 	case state == nil:
 		return nil
 	}
 	was := p.m.installed(v)
-	dirs := strings.Join(dataDirs(was), " and ")
+	dirs := strings.Join(datadir.Of(was), " and ")
 	argv := []string{was.Paths.Binary, "server", "stop", "--rescue", "--config", was.ConfigFile()}
 	switch {
 	case state.otherDisk && !newDisk:

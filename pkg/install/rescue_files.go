@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -107,7 +108,7 @@ func (p *planner) lostDirectories(ctx context.Context, v inventory.Server) error
 			return err
 		}
 	}
-	if exists, err := p.m.anyExists(ctx, v.Paths.LogDir); err != nil || exists || slices.Contains(dataDirs(v), v.Paths.LogDir) {
+	if exists, err := p.m.anyExists(ctx, v.Paths.LogDir); err != nil || exists || slices.Contains(datadir.Of(v), v.Paths.LogDir) {
 		return err
 	}
 	user, group := p.m.owner(v)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -66,7 +67,7 @@ func (r restore) copy(p *planner, ctx context.Context, v inventory.Server) error
 	if err != nil {
 		return err
 	}
-	if text, err := readIfExists(ctx, p.m.host, v.ConfigFile()); err != nil {
+	if text, err := hostfile.Read(ctx, p.m.host, v.ConfigFile()); err != nil {
 		return err
 	} else if text == nil {
 		return &problem.Problem{Op: "restore", On: v.Name, Err: errors.New("it is not installed: " + v.ConfigFile() + " does not exist"),
@@ -195,8 +196,8 @@ const newNodes = 5
 func (s *Session) Held(ctx context.Context) Held {
 	h := Held{New: true}
 	for _, f := range s.found {
-		h.Zxid = max(h.Zxid, uint64(f.zxid))
-		h.New = h.New && f.data != safety.Held
+		h.Zxid = max(h.Zxid, uint64(f.Zxid))
+		h.New = h.New && f.Data != safety.Held
 	}
 	_, statuses := s.statuses(ctx)
 	for _, st := range statuses {

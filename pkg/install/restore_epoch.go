@@ -2,32 +2,12 @@ package install
 
 import (
 	"context"
-	"path"
-	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/zkctl/zkctl/internal/epoch"
-	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
-
-// Files in version-2 that begin with an epoch. The last one also means that the server has no vote.
-const (
-	acceptedEpochFile = "acceptedEpoch"
-	currentEpochFile  = "currentEpoch"
-	rejoinFile        = "zkctl.rejoin"
-)
-
-// readEpoch reads one of the epoch files of a server. The epoch is 0 if the file is missing or has no number.
-func (m *machine) readEpoch(ctx context.Context, v inventory.Server, name string) (int64, error) {
-	text, err := readIfExists(ctx, m.host, path.Join(v.Paths.DataDir, "version-2", name))
-	line, _, _ := strings.Cut(string(text), "\n")
-	if n, parseErr := strconv.ParseInt(strings.TrimSpace(line), 10, 32); parseErr == nil {
-		return n, err
-	}
-	return 0, err
-}
 
 // sharedEpoch is the epoch that all servers of one run get. It is chosen when the first of them needs it.
 type sharedEpoch struct {
@@ -51,16 +31,8 @@ func (s *Session) nextEpoch(ctx context.Context, known int64) (int64, error) {
 		if m == nil {
 			continue
 		}
-		v = m.installed(v)
-		files, err := m.readData(ctx, dataDirs(v))
-		known = max(known, epoch.Of(files.zxid))
-		for _, name := range []string{acceptedEpochFile, currentEpochFile, rejoinFile} {
-			if err == nil {
-				var n int64
-				n, err = m.readEpoch(ctx, v, name)
-				known = max(known, n)
-			}
-		}
+		highest, err := datadir.HighestEpoch(ctx, m.host, m.installed(v))
+		known = max(known, highest)
 		if err != nil {
 			return 0, &problem.Problem{Op: "read the epoch of", On: v.Name, Err: err}
 		}

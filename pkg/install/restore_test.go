@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -44,7 +45,7 @@ func TestRestoreOnMajority(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for _, v := range session(t, inv, nil).Servers() {
-		for _, d := range dataDirs(v) {
+		for _, d := range datadir.Of(v) {
 			if err := os.Rename(filepath.Join(d, "version-2"), filepath.Join(d, "version-2.aside")); err != nil {
 				t.Fatal(err)
 			}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -292,7 +294,7 @@ func (s *Session) addIDFile(ctx context.Context, m *machine, v inventory.Server,
 	}
 	file := path.Join(entry.DataDirs[0].Path, idName)
 	marked, err1 := m.anyExists(ctx, markFile(path.Dir(file)))
-	text, err2 := readIfExists(ctx, m.host, file)
+	text, err2 := hostfile.Read(ctx, m.host, file)
 	if marked && strings.TrimSpace(string(text)) != s.gate.id {
 		user, group := m.owner(v)
 		files[file] = transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
@@ -356,7 +358,7 @@ func (s *Session) observe(ctx context.Context, m *machine, v inventory.Server, o
 	if entry.Started = rec.Started != nil; service == v.ConfigFile() {
 		entry.Service = v.Service.Name
 	}
-	for _, dir := range dataDirs(v) {
+	for _, dir := range datadir.Of(v) {
 		d := hostrecord.Dir{Path: dir}
 		marked, err1 := m.anyExists(ctx, markFile(dir))
 		now, err2 := m.placeOf(ctx, dir)

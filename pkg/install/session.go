@@ -15,7 +15,9 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -290,7 +292,7 @@ func (s *Session) prefetch(ctx context.Context) (forget func()) {
 // filesOf returns the files and directories that a plan reads for a server.
 func filesOf(v inventory.Server) []string {
 	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), v.Paths.LogDir, moveNote(v), profileFile, initFile(v.Service.Name)}
-	for _, dir := range dataDirs(v) {
+	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, markFile(dir), path.Join(dir, "version-2"))
 	}
 	if v.TLS.IsManaged() { // but not the key
@@ -370,7 +372,7 @@ func readID(ctx context.Context, h transport.Host, v inventory.Server) (int, err
 	file := path.Join(v.Paths.DataDir, "myid")
 	text, err := h.ReadFile(ctx, file)
 	switch {
-	case isNotExist(err):
+	case hostfile.IsNotExist(err):
 		return 0, nil
 	case err != nil:
 		return 0, err

@@ -21,6 +21,8 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -164,7 +166,7 @@ func (s *Session) snapshotFrom(ctx context.Context, m *machine, v inventory.Serv
 // prepare finds the account that owns the data, and checks the free space.
 func (src *source) prepare(ctx context.Context) error {
 	home := src.v.Paths.DataDir
-	info, err := statIfExists(ctx, src.m.host, path.Join(home, "version-2"))
+	info, err := hostfile.Stat(ctx, src.m.host, path.Join(home, "version-2"))
 	if err != nil {
 		return err
 	}
@@ -177,36 +179,11 @@ func (src *source) prepare(ctx context.Context) error {
 		src.v.Service.User = src.m.facts.User
 	}
 	src.work = path.Join(home, workPrefix+rand.Text())
-	size, err := src.size(ctx)
+	size, err := datadir.SnapshotSize(ctx, src.m.host, src.v)
 	if err != nil {
 		return err
 	}
 	return src.m.needSpace(ctx, src.v.Name, home, size)
-}
-
-// size returns the maximum size of a snapshot of the current state: that of the newest snapshot, and of the logs since
-// then, which may have created more znodes.
-func (src *source) size(ctx context.Context) (int64, error) {
-	var newest, snapshot, logs int64
-	var files []transport.FileInfo
-	for _, dir := range dataDirs(src.v) {
-		entries, err := src.m.host.ReadDir(ctx, path.Join(dir, "version-2"))
-		if err != nil && !isNotExist(err) {
-			return 0, err
-		}
-		files = append(files, entries...)
-	}
-	for _, e := range files {
-		if isLog, at, ok := dataFile(e.Name); ok && !isLog && at >= newest {
-			newest, snapshot = at, e.Size
-		}
-	}
-	for _, e := range files {
-		if isLog, at, ok := dataFile(e.Name); ok && isLog && at > newest {
-			logs += e.Size
-		}
-	}
-	return snapshot + logs, nil
 }
 
 // needSpace checks that a host has room for a copy, and that a server still has room beside it.
@@ -256,7 +233,7 @@ func (src *source) begin(ctx context.Context) error {
 func (s *Session) programOn(ctx context.Context, m *machine, v inventory.Server, dir string) (string, error) {
 	b := s.opts.Binary
 	installed, err := m.host.SHA256(ctx, v.Paths.Binary)
-	if err != nil && !isNotExist(err) {
+	if err != nil && !hostfile.IsNotExist(err) {
 		return "", err
 	}
 	if installed == b.SHA256 {
@@ -291,7 +268,7 @@ func (src *source) create(ctx context.Context, zxid uint64) (out created, err er
 	what := fmt.Sprintf("make a snapshot of 0x%x", zxid)
 	src.s.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Begin, What: what})
 	argv := append([]string{"nice", src.program, "snapshot", "create", "--zxid", fmt.Sprintf("0x%x", zxid), "--to", src.work,
-		"--before", path.Join(src.work, "begun"), "--output", "json"}, dataDirs(src.v)...)
+		"--before", path.Join(src.work, "begun"), "--output", "json"}, datadir.Of(src.v)...)
 	for attempt := range createAttempts {
 		if err := src.caughtUp(ctx, zxid); err != nil {
 			return out, err

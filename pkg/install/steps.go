@@ -11,6 +11,8 @@ import (
 
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/templates"
 )
@@ -176,14 +178,6 @@ func (p *planner) planned(what string) bool {
 	return slices.ContainsFunc(p.out.Changes, func(c Change) bool { return c.What == what })
 }
 
-// dataDirs returns the directories of a server's data without duplicates.
-func dataDirs(v inventory.Server) []string {
-	if v.Paths.DataLogDir == v.Paths.DataDir {
-		return []string{v.Paths.DataDir}
-	}
-	return []string{v.Paths.DataDir, v.Paths.DataLogDir}
-}
-
 // directories plans the server's directories, and marks those for data with the server's name.
 func (p *planner) directories(ctx context.Context, v inventory.Server) error {
 	user, group := p.m.owner(v)
@@ -192,7 +186,7 @@ func (p *planner) directories(ctx context.Context, v inventory.Server) error {
 		dir  string
 		meta transport.FileMeta
 	}{{v.Paths.ConfDir, p.confMeta(v)}, {v.Paths.LogDir, data}}
-	for _, d := range dataDirs(v) {
+	for _, d := range datadir.Of(v) {
 		wanted = append(wanted, struct {
 			dir  string
 			meta transport.FileMeta
@@ -203,7 +197,7 @@ func (p *planner) directories(ctx context.Context, v inventory.Server) error {
 			return err
 		}
 	}
-	for _, d := range dataDirs(v) {
+	for _, d := range datadir.Of(v) {
 		if err := p.markData(ctx, v, d); err != nil {
 			return err
 		}
@@ -353,7 +347,7 @@ func (p *planner) profile(ctx context.Context) error {
 	if len(servers) == 0 {
 		return nil
 	}
-	text, err := readIfExists(ctx, p.m.host, profileFile)
+	text, err := hostfile.Read(ctx, p.m.host, profileFile)
 	if err != nil {
 		return err
 	}
@@ -426,7 +420,7 @@ func (m *machine) purgeJob(v inventory.Server) (templates.Purge, error) {
 	return templates.Purge{
 		Name: purgeName(v), Description: "Purge of ZooKeeper server " + v.Name + " (zkctl)",
 		Binary: v.Paths.Binary, ConfigFile: v.ConfigFile(), Keep: v.Purge.Keep, User: v.Service.User, Group: v.Service.Group,
-		Writable: slices.Compact(append(dataDirs(v), v.Paths.LogDir)), OnCalendar: calendar, Cron: cron, RandomDelay: time.Duration(v.Purge.RandomDelay),
+		Writable: slices.Compact(append(datadir.Of(v), v.Paths.LogDir)), OnCalendar: calendar, Cron: cron, RandomDelay: time.Duration(v.Purge.RandomDelay),
 		LogFile: path.Join(v.Paths.LogDir, "purge.log"),
 	}, nil
 }

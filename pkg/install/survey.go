@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -135,7 +136,7 @@ func (s *Session) missingData(ctx context.Context) (map[string]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			files, err := m.readData(ctx, dataDirs(current))
+			files, err := datadir.List(ctx, m.host, datadir.Of(current))
 			if err != nil {
 				return nil, err
 			}
@@ -143,7 +144,7 @@ func (s *Session) missingData(ctx context.Context) (map[string]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			if held = held || files.data != safety.None || process.pid != 0; process.pid != 0 {
+			if held = held || files.Data != safety.None || process.pid != 0; process.pid != 0 {
 				continue // it has the data in memory, and reports that itself
 			}
 			if text := s.missingMount(v.Name); text != "" {

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -50,7 +52,7 @@ func (s *Session) takeOver(ctx context.Context, m *machine, v inventory.Server, 
 	}
 	wanted := takeover.Wanted{Server: v, Servers: s.servers, ZooCfg: text, Ignored: slices.Concat(s.opts.IgnoreData, reported)}
 	wanted.OthersEmpty = !slices.ContainsFunc(s.servers, func(o inventory.Server) bool {
-		return o.Name != v.Name && s.found[o.Name].data != safety.None
+		return o.Name != v.Name && s.found[o.Name].Data != safety.None
 	})
 	var out []Finding
 	for _, d := range takeover.Compare(host, wanted) {
@@ -72,7 +74,7 @@ func (s *Session) takesOver(ctx context.Context, m *machine, v inventory.Server)
 	h := s.found[v.Name]
 	installed := false
 	if h.conf.file != "" {
-		text, err := readIfExists(ctx, m.host, h.conf.file)
+		text, err := hostfile.Read(ctx, m.host, h.conf.file)
 		if err != nil {
 			return false, err
 		}
@@ -80,15 +82,15 @@ func (s *Session) takesOver(ctx context.Context, m *machine, v inventory.Server)
 			return true, nil
 		}
 	}
-	for _, dir := range dataDirs(v) {
+	for _, dir := range datadir.Of(v) {
 		if installed && slices.Contains(h.conf.dirs(), dir) {
 			continue
 		}
-		mark, err := statIfExists(ctx, m.host, markFile(dir))
+		mark, err := hostfile.Stat(ctx, m.host, markFile(dir))
 		if err != nil {
 			return false, err
 		}
-		files, err := statIfExists(ctx, m.host, path.Join(dir, "version-2"))
+		files, err := hostfile.Stat(ctx, m.host, path.Join(dir, "version-2"))
 		if err != nil || mark == nil && files != nil {
 			return err == nil, err
 		}

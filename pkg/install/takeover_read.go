@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -39,7 +41,7 @@ const snapshotMembersScript = `case $1 in *.gz) gzip -dc "$1" ;; *) cat "$1" ;; 
 
 // readOld reads what a machine has of the installation that a server would take over.
 func (s *Session) readOld(ctx context.Context, m *machine, v inventory.Server) (h takeover.Host, err error) {
-	out, err := m.output(ctx, append([]string{"/bin/sh", "-c", searchScript + nearScript, "sh"}, dataDirs(v)...)...)
+	out, err := m.output(ctx, append([]string{"/bin/sh", "-c", searchScript + nearScript, "sh"}, datadir.Of(v)...)...)
 	if err != nil {
 		return h, err
 	}
@@ -47,7 +49,7 @@ func (s *Session) readOld(ctx context.Context, m *machine, v inventory.Server) (
 	if h.Configs, err = s.readOldConfigs(ctx, m, v, leads); err != nil {
 		return h, err
 	}
-	dirs := dataDirs(v)
+	dirs := datadir.Of(v)
 	for _, l := range leads {
 		dirs = append(dirs, l.data)
 	}
@@ -149,7 +151,7 @@ func (m *machine) completeOld(ctx context.Context, c *takeover.Config, file stri
 		c.Flags = append(c.Flags, definitions(string(text))...)
 	}
 	for _, c.WorkingDir = range workingDirs { // only a process has a known one, so the data decides
-		if info, _ := statIfExists(ctx, m.host, path.Join(c.Path("dataDir"), "version-2")); info != nil || path.IsAbs(c.Get("dataDir")) {
+		if info, _ := hostfile.Stat(ctx, m.host, path.Join(c.Path("dataDir"), "version-2")); info != nil || path.IsAbs(c.Get("dataDir")) {
 			break
 		}
 	}
@@ -166,7 +168,7 @@ func (m *machine) completeOld(ctx context.Context, c *takeover.Config, file stri
 
 // readOthers reads a file that may belong to another user. It returns nil if the file is missing or not readable.
 func readOthers(ctx context.Context, m *machine, file string) ([]byte, error) {
-	text, err := readIfExists(ctx, m.host, file)
+	text, err := hostfile.Read(ctx, m.host, file)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, nil
 	}
@@ -197,7 +199,7 @@ func (s *Session) readOldDirs(ctx context.Context, m *machine, v inventory.Serve
 	}
 	for _, o := range s.servers {
 		if o.Name != v.Name && o.Machine() == v.Machine() {
-			others = append(others, dataDirs(o)...)
+			others = append(others, datadir.Of(o)...)
 		}
 	}
 	real, err := m.realPaths(ctx, versions)
@@ -211,7 +213,7 @@ func (s *Session) readOldDirs(ctx context.Context, m *machine, v inventory.Serve
 		if _, done := all[dir]; done || d.Real == "" {
 			continue
 		}
-		own := slices.Contains(dataDirs(v), dir)
+		own := slices.Contains(datadir.Of(v), dir)
 		switch err := m.readOldDir(ctx, v, &d, own); {
 		case !own && errors.Is(err, fs.ErrNotExist):
 			continue
@@ -229,14 +231,14 @@ func (m *machine) readOldDir(ctx context.Context, v inventory.Server, d *takeove
 	if err != nil {
 		return err
 	}
-	var origin hostState
-	if err := m.readOrigin(ctx, d.Real, &origin); err != nil {
+	_, alone, err := datadir.Origin(ctx, m.host, d.Real)
+	if err != nil {
 		return err
 	}
 	newest := ""
 	for _, e := range entries {
-		switch isLog, zxid, ok := dataFile(e.Name); {
-		case e.Name == "currentEpoch" && !origin.standaloneData:
+		switch isLog, zxid, ok := datadir.ParseName(e.Name); {
+		case e.Name == "currentEpoch" && !alone:
 			d.Elected = e.ModTime
 		case !ok:
 		case isLog:
@@ -245,11 +247,11 @@ func (m *machine) readOldDir(ctx context.Context, v inventory.Server, d *takeove
 			d.Snapshots, d.Zxid, newest = true, zxid, e.Name
 		}
 	}
-	id, err := readIfExists(ctx, m.host, path.Join(d.Path, "myid"))
+	id, err := hostfile.Read(ctx, m.host, path.Join(d.Path, "myid"))
 	if err != nil {
 		return err
 	}
-	mark, err := readIfExists(ctx, m.host, markFile(d.Path))
+	mark, err := hostfile.Read(ctx, m.host, markFile(d.Path))
 	if err != nil {
 		return err
 	}

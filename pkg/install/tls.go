@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
 
@@ -57,7 +58,7 @@ func (i *inspector) certificates(ctx context.Context) error {
 				continue
 			}
 			named++
-			info, err := statIfExists(ctx, i.m.host, c.Value)
+			info, err := hostfile.Stat(ctx, i.m.host, c.Value)
 			if err != nil {
 				return err
 			}

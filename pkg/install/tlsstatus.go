@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -118,7 +119,7 @@ func (s *Session) tlsOf(v inventory.Server) ServerTLS {
 // checkManagedFiles checks the files of managed TLS on the host of a server.
 func (s *Session) checkManagedFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
 	m := s.machineOf(v.Name)
-	if store, err := statIfExists(ctx, m.host, storeOf(v)); err != nil || store == nil {
+	if store, err := hostfile.Stat(ctx, m.host, storeOf(v)); err != nil || store == nil {
 		if s.found[v.Name].usesManaged() {
 			row.Fault = storeOf(v) + " is missing"
 		}
@@ -130,7 +131,7 @@ func (s *Session) checkManagedFiles(ctx context.Context, out *TLSStatus, row *Se
 		return err
 	}
 	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
-	trusted, err := readIfExists(ctx, m.host, file)
+	trusted, err := hostfile.Read(ctx, m.host, file)
 	switch {
 	case err != nil:
 		return err

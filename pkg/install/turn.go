@@ -9,6 +9,8 @@ import (
 
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -150,7 +152,7 @@ func (r *roller) launch(ctx context.Context, st Start) error {
 		return err
 	}
 	for _, was := range st.do.turn.leaves { // the former inventory would take these files for the server, and start it on old data
-		if err := errors.Join(removeFile(ctx, st.do.m.host, was.ConfigFile()), removeFile(ctx, st.do.m.host, recordFile(was))); err != nil {
+		if err := errors.Join(hostfile.Remove(ctx, st.do.m.host, was.ConfigFile()), hostfile.Remove(ctx, st.do.m.host, recordFile(was))); err != nil {
 			return err
 		}
 	}
@@ -277,11 +279,11 @@ func (r *roller) checkStillAlone(ctx context.Context, c controller) error {
 		if o.Name == c.v.Name || m == nil {
 			continue
 		}
-		files, err := m.readData(ctx, dataDirs(o))
+		files, err := datadir.List(ctx, m.host, datadir.Of(o))
 		if err != nil {
 			return err
 		}
-		if files.data != safety.None {
+		if files.Data != safety.None {
 			return fmt.Errorf("it must not be standalone again, because %s has copied its data", o.Name)
 		}
 	}

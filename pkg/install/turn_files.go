@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -45,7 +47,7 @@ func (m *machine) keepFiles(ctx context.Context, v inventory.Server) (*formerFil
 	var paths []string
 	for _, o := range names {
 		paths = append(paths, o.ConfigFile(), recordFile(o), initFile(o.Service.Name), cronFile(o.Service.Name), cronFile(purgeName(o)))
-		for _, dir := range dataDirs(o) {
+		for _, dir := range datadir.Of(o) {
 			paths = append(paths, markFile(dir))
 		}
 		for _, unit := range unitsOf(o) {
@@ -59,7 +61,7 @@ func (m *machine) keepFiles(ctx context.Context, v inventory.Server) (*formerFil
 	paths = slices.Compact(paths)
 	m.host.Refresh(ctx, paths...)
 	defer m.host.Forget()
-	metas := append(dataDirs(v), v.Paths.ConfDir, v.Paths.LogDir, path.Join(v.Paths.DataDir, "myid"), v.ManagedTLSDir(), storeOf(v))
+	metas := append(datadir.Of(v), v.Paths.ConfDir, v.Paths.LogDir, path.Join(v.Paths.DataDir, "myid"), v.ManagedTLSDir(), storeOf(v))
 	for i, p := range slices.Concat(paths, metas) {
 		file, err := m.keepFile(ctx, p, i >= len(paths))
 		if err != nil {
@@ -84,10 +86,10 @@ func unitsOf(v inventory.Server) []string {
 
 func (m *machine) keepFile(ctx context.Context, p string, onlyMeta bool) (f keptFile, err error) {
 	f = keptFile{path: p, onlyMeta: onlyMeta}
-	if f.info, err = statIfExists(ctx, m.host, p); err != nil || f.info == nil || onlyMeta {
+	if f.info, err = hostfile.Stat(ctx, m.host, p); err != nil || f.info == nil || onlyMeta {
 		return f, err
 	}
-	f.data, err = readIfExists(ctx, m.host, p)
+	f.data, err = hostfile.Read(ctx, m.host, p)
 	return f, err
 }
 
@@ -162,7 +164,7 @@ func (f *formerFiles) restoreFile(ctx context.Context, was keptFile) (err error)
 			err = m.disable(ctx, name)
 		}
 		if err == nil {
-			err = removeFile(ctx, m.host, was.path)
+			err = hostfile.Remove(ctx, m.host, was.path)
 		}
 	}
 	if err == nil && dir == initDir && m.facts.Tools["update-rc.d"] != "" {

@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -133,7 +135,7 @@ func (p *planner) removeBootHook(ctx context.Context, v inventory.Server) error 
 
 // removeData plans the removal of a server's data and logs, and of their directories if these are empty then.
 func (p *planner) removeData(ctx context.Context, v inventory.Server) error {
-	for _, d := range dataDirs(v) {
+	for _, d := range datadir.Of(v) {
 		info, err := p.stat(ctx, d)
 		if err != nil {
 			return err
@@ -141,7 +143,7 @@ func (p *planner) removeData(ctx context.Context, v inventory.Server) error {
 		if info == nil {
 			continue
 		}
-		mark, err := readIfExists(ctx, p.m.host, markFile(d))
+		mark, err := hostfile.Read(ctx, p.m.host, markFile(d))
 		if err != nil {
 			return err
 		}
@@ -235,7 +237,7 @@ func (m *machine) removeEmpty(ctx context.Context, dir string) error {
 // This is one of the last steps, because an
 // interrupted removal needs these files to continue.
 func (p *planner) removeConfiguration(ctx context.Context, v inventory.Server) error {
-	text, err := readIfExists(ctx, p.m.host, v.ConfigFile())
+	text, err := hostfile.Read(ctx, p.m.host, v.ConfigFile())
 	if err != nil {
 		return err
 	}
@@ -267,7 +269,7 @@ func (p *planner) removeProfile(ctx context.Context) error {
 		if !*v.Service.Profile || p.sharesMachine(v) {
 			continue
 		}
-		text, err := readIfExists(ctx, p.m.host, profileFile)
+		text, err := hostfile.Read(ctx, p.m.host, profileFile)
 		if err != nil || !strings.Contains(string(text), v.Paths.ConfDir+"/zoo.cfg") {
 			return err // it belongs to another ensemble
 		}
@@ -320,7 +322,7 @@ func (p *planner) removeBinary(ctx context.Context) error {
 		}
 		p.out.files = append(p.out.files, dst, staged(dst))
 		p.add("", "remove "+dst, func(ctx context.Context) error {
-			if err := errors.Join(removeFile(ctx, p.m.host, previous(dst)), removeFile(ctx, p.m.host, dst), p.m.unlabel(ctx, dst)); err != nil {
+			if err := errors.Join(hostfile.Remove(ctx, p.m.host, previous(dst)), hostfile.Remove(ctx, p.m.host, dst), p.m.unlabel(ctx, dst)); err != nil {
 				return err
 			}
 			if !strings.Contains(path.Dir(dst), "zkctl") {

@@ -70,7 +70,7 @@ func (s *Session) mayFound(v inventory.Server) bool {
 		return s.isNew
 	}
 	for _, o := range s.servers {
-		if h, ok := s.found[o.Name]; ok && (h.data != safety.None || !h.mayFound && o.Role != inventory.Observer) {
+		if h, ok := s.found[o.Name]; ok && (h.Data != safety.None || !h.mayFound && o.Role != inventory.Observer) {
 			return false
 		}
 	}

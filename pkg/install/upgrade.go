@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/program"
 )
@@ -55,7 +56,7 @@ func (m *machine) program(ctx context.Context, dst string) (h HostProgram, err e
 		return h, err
 	}
 	h.Installed, _ = m.version(ctx, dst)
-	info, err := statIfExists(ctx, m.host, previous(dst))
+	info, err := hostfile.Stat(ctx, m.host, previous(dst))
 	if err != nil || info == nil {
 		return h, err
 	}
@@ -71,7 +72,7 @@ func (m *machine) program(ctx context.Context, dst string) (h HostProgram, err e
 // programSum returns the SHA-256 of the installed program.
 func (m *machine) programSum(ctx context.Context, dst string) (string, error) {
 	sum, err := m.host.SHA256(ctx, dst)
-	if isNotExist(err) {
+	if hostfile.IsNotExist(err) {
 		return "", &problem.Problem{Op: "replace zkctl on", On: m.name, Err: errors.New("it is not installed: " + dst + " does not exist"),
 			Do: "zkctl install with this inventory, or choose other hosts with --only"}
 	}
@@ -113,7 +114,7 @@ func (s *Session) PlanRollback(ctx context.Context) (Plan, error) {
 			if target != "" && h.Previous != nil { // a second rollback must not go back further
 				p.out.files = append(p.out.files, dst, staged(dst))
 				p.add("", fmt.Sprintf("remove %s %s, because this host goes back no further", previous(dst), h.Previous), func(ctx context.Context) error {
-					return removeFile(ctx, p.m.host, previous(dst))
+					return hostfile.Remove(ctx, p.m.host, previous(dst))
 				})
 			}
 			return &replacement{sum: h.sum, placed: true}, nil

@@ -25,7 +25,7 @@ func (s *Session) stateOf(v inventory.Server, status fourletter.Status) string {
 	switch {
 	case status.State == fourletter.Serving:
 		return "serves"
-	case status.State == fourletter.NotServing && ok && h.data == safety.None && !s.mayFound(v):
+	case status.State == fourletter.NotServing && ok && h.Data == safety.None && !s.mayFound(v):
 		return "copies the data from the leader"
 	case status.State == fourletter.NotServing:
 		return "has no leader yet"

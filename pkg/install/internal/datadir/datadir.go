@@ -1,0 +1,163 @@
+// Package datadir reads the data directories of a server on its host: which snapshots and logs they have, and from which
+// history and epoch these are. It looks at the names of the files and at the small files beside them.
+package datadir
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// Of returns the directories of a server's data without duplicates.
+func Of(v inventory.Server) []string {
+	if v.Paths.DataLogDir == v.Paths.DataDir {
+		return []string{v.Paths.DataDir}
+	}
+	return []string{v.Paths.DataDir, v.Paths.DataLogDir}
+}
+
+// Files describes the snapshots and logs in data directories.
+type Files struct {
+	Data      safety.Data
+	Zxid      int64    // the last one in a file name; the data include at least this transaction
+	Snapshots []string // their paths; nil if there is a log
+	Sizes     string   // the names and sizes of these snapshots
+}
+
+// ParseName parses the name of a snapshot or log.
+func ParseName(name string) (isLog bool, zxid int64, ok bool) {
+	hex, isLog := strings.CutPrefix(name, "log.")
+	if !isLog {
+		if hex, ok = strings.CutPrefix(name, "snapshot."); !ok {
+			return false, 0, false
+		}
+		hex = strings.TrimSuffix(strings.TrimSuffix(hex, ".gz"), ".snappy")
+	}
+	at, err := strconv.ParseUint(hex, 16, 64)
+	return isLog, int64(at), err == nil
+}
+
+// firstZxid is the zxid of a new ensemble before its first transaction.
+const firstZxid = 1 << 32
+
+// List lists the snapshots and logs in data directories.
+func List(ctx context.Context, h transport.Host, dirs []string) (Files, error) {
+	files, logs := Files{Data: safety.None}, false
+	for _, dir := range dirs {
+		dir = path.Join(dir, "version-2")
+		entries, err := h.ReadDir(ctx, dir)
+		if hostfile.IsNotExist(err) {
+			continue
+		}
+		if err != nil {
+			return Files{}, err
+		}
+		for _, e := range entries {
+			isLog, at, ok := ParseName(e.Name)
+			if !ok {
+				continue
+			}
+			files.Zxid = max(files.Zxid, at)
+			switch {
+			case isLog || at != 0 && at != firstZxid:
+				files.Data = safety.Held
+			case files.Data == safety.None:
+				files.Data = safety.Fresh
+			}
+			if isLog {
+				logs = true
+				continue
+			}
+			files.Snapshots = append(files.Snapshots, path.Join(dir, e.Name))
+			files.Sizes += fmt.Sprintf("%s %d\n", e.Name, e.Size)
+		}
+	}
+	if logs {
+		files.Snapshots, files.Sizes = nil, ""
+	}
+	return files, nil
+}
+
+// Origin returns the number of the history in a directory version-2, or 0, and whether a standalone server wrote the data.
+// It uses the same rule as the server itself. It reads the file zkctl.origin. If that is missing, it looks for epochs,
+// because only members of an ensemble have them.
+func Origin(ctx context.Context, h transport.Host, dir string) (history uint64, alone bool, err error) {
+	text, err := hostfile.Read(ctx, h, path.Join(dir, "zkctl.origin"))
+	if err != nil {
+		return 0, false, err
+	}
+	if text == nil {
+		epoch, err := hostfile.Stat(ctx, h, path.Join(dir, "currentEpoch"))
+		return 0, epoch == nil, err
+	}
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if number, ok := strings.CutPrefix(line, "database "); ok {
+			history, _ = strconv.ParseUint(number, 16, 64) // an invalid number counts as unknown
+		}
+		alone = alone || line == "alone"
+	}
+	return history, alone, nil
+}
+
+// NewestSnapshot returns the highest zxid in the names of a server's snapshots.
+func NewestSnapshot(ctx context.Context, h transport.Host, v inventory.Server) (zxid int64, err error) {
+	entries, err := h.ReadDir(ctx, path.Join(v.Paths.DataDir, "version-2"))
+	if hostfile.IsNotExist(err) {
+		return 0, nil
+	}
+	for _, e := range entries {
+		if isLog, at, ok := ParseName(e.Name); ok && !isLog {
+			zxid = max(zxid, at)
+		}
+	}
+	return zxid, err
+}
+
+// Format returns the format of a server's data: see storage.Format.
+func Format(ctx context.Context, h transport.Host, v inventory.Server) (int, error) {
+	file := path.Join(v.Paths.DataDir, "version-2", "zkctl.format")
+	text, err := hostfile.Read(ctx, h, file)
+	if err != nil || text == nil {
+		return 1, err
+	}
+	number, _, _ := strings.Cut(string(text), "\n")
+	format, err := strconv.Atoi(number)
+	if err != nil {
+		return 0, &problem.Problem{Op: "read " + file + " on", On: v.Name, Err: fmt.Errorf("it contains %.20q instead of a number", text)}
+	}
+	return format, nil
+}
+
+// SnapshotSize returns the maximum size of a snapshot of the current state: that of the newest snapshot, and of the logs since
+// then, which may have created more znodes.
+func SnapshotSize(ctx context.Context, h transport.Host, v inventory.Server) (int64, error) {
+	var newest, snapshot, logs int64
+	var files []transport.FileInfo
+	for _, dir := range Of(v) {
+		entries, err := h.ReadDir(ctx, path.Join(dir, "version-2"))
+		if err != nil && !hostfile.IsNotExist(err) {
+			return 0, err
+		}
+		files = append(files, entries...)
+	}
+	for _, e := range files {
+		if isLog, at, ok := ParseName(e.Name); ok && !isLog && at >= newest {
+			newest, snapshot = at, e.Size
+		}
+	}
+	for _, e := range files {
+		if isLog, at, ok := ParseName(e.Name); ok && isLog && at > newest {
+			logs += e.Size
+		}
+	}
+	return snapshot + logs, nil
+}
