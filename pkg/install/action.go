@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -50,7 +51,7 @@ func (p *planner) startInstalled(ctx context.Context, v inventory.Server, again 
 // startWith is startInstalled for a server whose zoo.cfg has this text by the time of its start.
 func (p *planner) startWith(ctx context.Context, v inventory.Server, text []byte, again bool) error {
 	st, err := p.m.process(ctx, v)
-	if err != nil || st.pid != 0 && !again {
+	if err != nil || st.PID != 0 && !again {
 		return err
 	}
 	if err := p.initialize(ctx, v); err != nil {
@@ -64,9 +65,9 @@ func (p *planner) startWith(ctx context.Context, v inventory.Server, text []byte
 	if now["zkctl"], err = p.m.host.SHA256(ctx, v.Paths.Binary); err != nil && !p.planned(programBack(v)) {
 		return err
 	}
-	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), turn: &turn{managed: st.managed || st.pid == 0 && p.m.systemd(v)}}
+	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), turn: &turn{managed: st.Managed || st.PID == 0 && p.m.systemd(v)}}
 	if c.systemd {
-		unit, err := hostfile.Read(ctx, p.m.host, unitFile(v.Service.Name+".service"))
+		unit, err := hostfile.Read(ctx, p.m.host, driver.UnitFile(v.Service.Name+".service"))
 		if err != nil {
 			return err
 		}
@@ -76,8 +77,8 @@ func (p *planner) startWith(ctx context.Context, v inventory.Server, text []byte
 	if found := p.s.found[v.Name]; found.usesManaged() {
 		c.rec.TLS = found.conf.tls.level
 	}
-	c.stray = st.pid != 0 && c.systemd && !st.managed
-	start := Start{Server: v.Name, do: c, Restart: st.pid != 0, Empty: p.startsEmpty(v)}
+	c.stray = st.PID != 0 && c.systemd && !st.Managed
+	start := Start{Server: v.Name, do: c, Restart: st.PID != 0, Empty: p.startsEmpty(v)}
 	if start.Restart {
 		start.Why = "requested"
 	}

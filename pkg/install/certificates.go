@@ -21,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -333,7 +334,7 @@ func (m *machine) serverFiles(ctx context.Context, v inventory.Server, verb stri
 	var exit *transport.ExitError
 	if errors.As(err, &exit) {
 		reason := error(exit)
-		if line := lastError(string(exit.Stderr)); line != "" {
+		if line := driver.LastError(string(exit.Stderr)); line != "" {
 			reason = errors.New(line)
 		}
 		err = &problem.Problem{Op: "create the certificate of", On: v.Name, Err: reason}
@@ -358,7 +359,7 @@ func (s *Session) waitCertificate(ctx context.Context, v inventory.Server, text 
 	})
 	if err != nil {
 		return &problem.Problem{Op: "renew the certificate of", On: v.Name, Err: fmt.Errorf("the server still uses the former one: %w", err),
-			Do: "see " + logFile(v) + " on that host; zkctl restart -i hosts.yaml --only " + v.Name + " lets it read the new one"}
+			Do: "see " + driver.LogFile(v) + " on that host; zkctl restart -i hosts.yaml --only " + v.Name + " lets it read the new one"}
 	}
 	return nil
 }

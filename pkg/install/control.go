@@ -7,21 +7,16 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
-	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
-	"github.com/zkctl/zkctl/pkg/server/daemon"
 )
 
 // A record describes with which files a server was last started. It is kept beside the server's zoo.cfg. It shows
@@ -108,80 +103,6 @@ type controller struct {
 	turn    *turn        // nil if the controller is not part of a Start
 }
 
-// process describes the process of a server.
-type process struct {
-	pid     int  // 0 when it does not run
-	managed bool // by systemd
-	lost    bool // its pid file is gone
-
-	argv []string // nil if unknown
-}
-
-// stateScript prints "process" with the process id, and then the command line, of the process in the pid file $1, and of
-// those with $2 in their command line. The pid file is gone if someone deleted the data directory of a running server.
-// Processes of containers are left out. The first line is "pid file" if there is one.
-const stateScript = `own=$(cat "$1" 2>/dev/null) && echo "pid file"
-for p in "/proc/${own:-none}" $(grep -lsF -- "$2" /proc/[0-9]*/cmdline); do
-  p=${p%/cmdline}; [ "$p" = "/proc/$own" ] || [ "$p/root" -ef / ] || continue
-  [ -r "$p/cmdline" ] && echo "process ${p#/proc/}" && tr '\0' '\n' <"$p/cmdline"
-done 2>/dev/null; :`
-
-// terminateScript stops process $1, and kills it if it still runs after 30 seconds.
-const terminateScript = `runs() { [ -n "$(tr -d '\0' 2>/dev/null <"/proc/$1/cmdline")" ]; } 2>/dev/null
-kill "$1" || ! runs "$1" || exit 1
-n=0; while runs "$1"; do n=$((n+1)); [ $n -ne 300 ] || kill -9 "$1"; sleep 0.1 2>/dev/null || sleep 1; done`
-
-// process finds the process of a server. A process counts only if it was started with this server's zoo.cfg.
-func (m *machine) process(ctx context.Context, v inventory.Server) (process, error) {
-	v = m.installed(v)
-	out, err := m.output(ctx, "/bin/sh", "-c", stateScript, "sh", path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())
-	if err != nil {
-		return process{}, err
-	}
-	lost := !strings.HasPrefix(out, "pid file\n")
-	st := process{pid: findServer(out, v.ConfigFile()), lost: lost}
-	if _, rest, found := strings.Cut("\n"+out, fmt.Sprintf("\nprocess %d\n", st.pid)); found {
-		rest, _, _ = strings.Cut(rest, "\nprocess ")
-		st.argv = strings.Split(rest, "\n")
-	}
-	if !m.systemd(v) || !m.facts.Systemd {
-		return st, nil
-	}
-	out, err = m.output(ctx, "systemctl", "show", "-p", "MainPID", v.Service.Name+".service") // --value needs systemd 230
-	if err != nil {
-		return process{}, err
-	}
-	if pid, err := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(out), "MainPID=")); err == nil && pid > 0 {
-		return process{pid: pid, managed: true, lost: lost}, nil
-	}
-	return st, nil
-}
-
-// installed returns a server with the paths that it currently uses on its host. They differ from the inventory if that
-// was changed.
-func (m *machine) installed(v inventory.Server) inventory.Server {
-	if was, ok := m.current[v.Name]; ok {
-		return was
-	}
-	return v
-}
-
-// findServer returns the process of the server with that zoo.cfg from the output of stateScript, or 0.
-func findServer(out, config string) int {
-	for _, found := range strings.Split("\n"+out, "\nprocess ")[1:] {
-		argv := strings.Split(found, "\n")
-		if pid, err := strconv.Atoi(argv[0]); err == nil && slices.Contains(argv, "start-foreground") && runsServer(argv[1:], config) {
-			return pid
-		}
-	}
-	return 0
-}
-
-// runsServer reports whether argv is a zkctl server with that zoo.cfg.
-func runsServer(argv []string, config string) bool {
-	return len(argv) > 2 && slices.Contains(argv[1:], "server") && slices.Contains(argv[2:], config)
-}
-
 // start plans the start of a server, or its restart if it runs with other files than the planned ones.
 func (p *planner) start(ctx context.Context, v inventory.Server) error {
 	st, err := p.m.process(ctx, v)
@@ -194,20 +115,20 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 	}
 	old, now := p.s.records[v.Name], rec.Started
 	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, move: p.moves[v.Name], rename: p.pendingRename(v)}
-	c.stray = st.pid != 0 && c.systemd && !st.managed
+	c.stray = st.PID != 0 && c.systemd && !st.Managed
 	c.forceNew = p.needsForceNew(v)
 	start := Start{Server: v.Name, Empty: p.startsEmpty(v), do: c}
-	if st.pid != 0 {
+	if st.PID != 0 {
 		stale := old.stale(now)
 		if !slices.Contains(stale, "zoo.cfg") && p.rewritten[v.Name] {
-			if edited, err := p.m.startedEdited(ctx, v); err != nil {
+			if edited, err := p.m.zkctl(p.m.installed(v)).StartedEdited(ctx); err != nil {
 				return err
 			} else if edited {
 				stale = append(stale, "zoo.cfg")
 			}
 		}
 		if !slices.Contains(stale, "zkctl") {
-			if other, err := p.runsOther(ctx, v, st.pid); err != nil {
+			if other, err := p.runsOther(ctx, v, st.PID); err != nil {
 				return err
 			} else if other {
 				stale = append(stale, "it runs another zkctl, which was put on the host by hand")
@@ -222,12 +143,12 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 		if c.rename != nil {
 			stale = append(stale, "its name was "+p.m.renamed[v.Name].Name)
 		}
-		if asRoot, err := p.m.runsAsRoot(ctx, v, st.pid); err != nil {
+		if asRoot, err := p.m.zkctl(v).RunsAsRoot(ctx, st.PID); err != nil {
 			return err
 		} else if asRoot {
 			stale = append(stale, "it runs as root")
 		}
-		if st.lost && p.s.found[v.Name].Data == safety.None {
+		if st.Lost && p.s.found[v.Name].Data == safety.None {
 			stale = append(stale, "its data directory was deleted")
 		}
 		if len(stale) == 0 {
@@ -250,34 +171,15 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 	return nil
 }
 
-// programScript prints "installed" if process $1 runs the program $2. If it runs one that was replaced there, the script
-// prints its SHA-256. It prints nothing if the user may not know, or if $2 is a script that starts another program.
-const programScript = `if [ "/proc/$1/exe" -ef "$2" ]; then
-  echo installed
-elif [ "$(readlink "/proc/$1/exe")" = "$(cd "${2%/*}" && pwd -P)/${2##*/} (deleted)" ]; then
-  sha256sum <"/proc/$1/exe"
-fi 2>/dev/null; :`
-
 // runsOther reports whether a server runs another program than the planned one, although zkctl started it with that. Then
 // somebody replaced the program and restarted the server. If it is unknown what the server runs, the program on the host
 // decides.
 func (p *planner) runsOther(ctx context.Context, v inventory.Server, pid int) (bool, error) {
-	out, err := p.m.output(ctx, "/bin/sh", "-c", programScript, "sh", strconv.Itoa(pid), v.Paths.Binary)
-	if sum, _, _ := strings.Cut(strings.TrimSpace(out), " "); err == nil && sum != "" && sum != "installed" {
+	sum, err := p.m.zkctl(v).ReplacedProgram(ctx, pid)
+	if sum != "" {
 		return sum != p.s.opts.Binary.SHA256, nil
 	}
 	return slices.Contains(p.replaced, v.Paths.Binary), err
-}
-
-// newerScript prints yes if the file $1 is newer than $2.
-const newerScript = `[ "$1" -nt "$2" ] && echo yes; :`
-
-// startedEdited reports whether a server was started after its zoo.cfg last changed. If that is not the planned file, somebody
-// edited it and restarted the server without zkctl. The server writes its pid file when it starts.
-func (m *machine) startedEdited(ctx context.Context, v inventory.Server) (bool, error) {
-	v = m.installed(v)
-	out, err := m.output(ctx, "/bin/sh", "-c", newerScript, "sh", path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())
-	return strings.TrimSpace(out) == "yes", err
 }
 
 // recordAt returns the record of a server that is started with the planned files of a stage: see [Session.planLevels].
@@ -303,7 +205,8 @@ func (c controller) start(ctx context.Context) error {
 		return err
 	}
 	if c.forceNew {
-		if err := c.failed("start a new ensemble with the data of", c.server(ctx, "force-new-ensemble", "--yes")); err != nil {
+		z := c.m.zkctl(c.v)
+		if err := z.Failed("start a new ensemble with the data of", z.Command(ctx, "force-new-ensemble", "--yes")); err != nil {
 			return err
 		}
 	}
@@ -312,40 +215,21 @@ func (c controller) start(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.systemd {
-		return c.startUnit(ctx)
+	if !c.systemd {
+		if err := c.m.zkctl(c.v).ChownFromRoot(ctx); err != nil {
+			return err
+		}
 	}
-	if err := c.chownFromRoot(ctx); err != nil {
-		return err
-	}
-	return c.failed("start", c.server(ctx, "start", "--log-file", logFile(c.v)))
+	return c.starter().Start(ctx)
 }
 
-// startLimit returns how long a start may take: TimeoutStartSec of the unit, or --wait of `zkctl server start`.
-func (c controller) startLimit() time.Duration {
-	if c.systemd {
-		return 10 * time.Minute
-	}
-	return 2 * time.Minute
-}
-
-func (c controller) startUnit(ctx context.Context) error {
-	name := c.v.Service.Name + ".service"
+// starter returns the driver that starts the server. Its unit has the former name until that is removed.
+func (c controller) starter() driver.Driver {
+	v := c.v
 	if c.rename == nil {
-		name = c.m.installed(c.v).Service.Name + ".service"
+		v.Service.Name = c.m.installed(v).Service.Name
 	}
-	err := c.m.run(ctx, "systemctl", "start", name)
-	if err == nil || ctx.Err() != nil {
-		return err
-	}
-	said, logErr := c.m.output(ctx, "journalctl", "-u", name, "-n", "15", "--no-pager", "-o", "cat")
-	if logErr != nil {
-		said = ""
-	}
-	if line := lastError(said); line != "" {
-		err = fmt.Errorf("%s: %w", line, err)
-	}
-	return &problem.Problem{Op: "start", On: c.v.Name, Err: err, Do: hostAdvice(lastAdvice(said)) + "see " + logFile(c.v) + " on that host, or journalctl -u " + quote.Word(name)}
+	return c.m.driver(v, c.systemd)
 }
 
 // stop stops the server, however it was started. It does nothing if the server does not run.
@@ -353,39 +237,23 @@ func (c controller) stop(ctx context.Context) error {
 	if c.rename != nil && len(c.rename.leave) > 0 { // this includes the stop
 		return c.rename.apply(ctx)
 	}
-	if c.systemd && c.m.facts.Systemd {
-		name := c.m.installed(c.v).Service.Name
-		if err := c.m.run(ctx, "systemctl", "stop", name+".service"); err != nil && !c.stray {
-			return &problem.Problem{Op: "stop", On: c.v.Name, Err: err, Do: "journalctl -u " + quote.Word(name) + " on the host"}
-		}
-		if !c.stray {
-			return nil
-		}
+	was := c.m.installed(c.v)
+	if c.stray {
+		return driver.Unit{Zkctl: c.m.zkctl(was), Stray: true}.Stop(ctx)
 	}
-	was := c
-	was.v = c.m.installed(c.v)
-	err := was.server(ctx, "stop")
-	if err != nil && ctx.Err() == nil && c.m.rootMayHaveRun(c.v) {
-		err = c.m.run(ctx, was.v.Paths.Binary, "server", "stop", "--config", was.v.ConfigFile())
-	}
-	if ctx.Err() == nil { // zkctl server stop finds no server whose data directory was deleted
-		if st, lookErr := c.m.process(ctx, c.v); lookErr == nil && st.pid != 0 && !st.managed {
-			err = c.m.run(ctx, "/bin/sh", "-c", terminateScript, "sh", strconv.Itoa(st.pid))
-		}
-	}
-	return c.failed("stop", err)
+	return c.m.driver(was, c.systemd).Stop(ctx)
 }
 
 // lastStart returns the program and the directory of the log with which a server was last started, as far as they still
 // exist. The records of earlier releases lack them. They are empty if they are unknown.
-func (p *planner) lastStart(ctx context.Context, v inventory.Server, st process) (was inventory.Paths, err error) {
+func (p *planner) lastStart(ctx context.Context, v inventory.Server, st driver.Process) (was inventory.Paths, err error) {
 	rec := p.s.records[v.Name]
 	programs, logDirs := []string{rec.Program}, []string{rec.logDir()}
-	if len(st.argv) > 0 {
-		programs = append(programs, st.argv[0])
+	if len(st.Argv) > 0 {
+		programs = append(programs, st.Argv[0])
 	}
-	if at := slices.Index(st.argv, "--log-file"); at >= 0 && at+1 < len(st.argv) {
-		logDirs = slices.Insert(logDirs, 0, path.Dir(st.argv[at+1]))
+	if at := slices.Index(st.Argv, "--log-file"); at >= 0 && at+1 < len(st.Argv) {
+		logDirs = slices.Insert(logDirs, 0, path.Dir(st.Argv[at+1]))
 	}
 	for _, in := range p.m.own[v.Name] {
 		programs = append(programs, in.Binary)
@@ -407,7 +275,7 @@ func (p *planner) lastStart(ctx context.Context, v inventory.Server, st process)
 // need its vote.
 func (c controller) startAsBefore(ctx context.Context) error {
 	if c.systemd {
-		return c.startUnit(ctx)
+		return c.starter().Start(ctx)
 	}
 	if c.move == nil || !c.move.copied {
 		c.v = c.m.installed(c.v)
@@ -416,78 +284,5 @@ func (c controller) startAsBefore(ctx context.Context) error {
 		c.v.Paths.LogDir = was.Paths.LogDir
 	}
 	c.v.Paths.Binary, c.v.Paths.LogDir = cmp.Or(c.turn.before.Binary, c.v.Paths.Binary), cmp.Or(c.turn.before.LogDir, c.v.Paths.LogDir)
-	return c.failed("start", c.server(ctx, "start", "--log-file", logFile(c.v)))
-}
-
-// server runs a `zkctl server` command on the host as the server's account.
-func (c controller) server(ctx context.Context, verb string, args ...string) error {
-	argv := append([]string{c.v.Paths.Binary, "server", verb, "--config", c.v.ConfigFile()}, args...)
-	_, err := c.m.host.Run(ctx, transport.Command{Argv: c.m.as(c.v, argv), Dir: "/", Env: map[string]string{PartOfRun: "1"}})
-	return err
-}
-
-// as returns a command that runs argv as the server's account, with the server's limit of open files if the host
-// permits it.
-func (m *machine) as(v inventory.Server, argv []string) []string {
-	if user, _ := m.owner(v); user != "" {
-		switch {
-		case m.facts.Tools["runuser"] != "":
-			argv = append([]string{"runuser", "-u", user, "--"}, argv...)
-		case m.facts.Tools["setpriv"] != "" && m.facts.Tools["runuser"] == "" && m.facts.Tools["su"] == "":
-			argv = append([]string{"setpriv", "--reuid", user, "--regid", v.Service.Group, "--init-groups", "--"}, argv...)
-		default:
-			argv = []string{"su", "-s", "/bin/sh", user, "-c", transport.QuoteAll(argv...)}
-		}
-	}
-	return append([]string{"/bin/sh", "-c", limitScript, strconv.Itoa(v.Service.MaxOpenFiles)}, argv...)
-}
-
-// limitScript runs a command with $0 as the limit of open files, or with the highest limit that the host permits.
-const limitScript = `ulimit -n "$0" 2>/dev/null || ulimit -n "$(ulimit -H -n)" 2>/dev/null; exec "$@"`
-
-// failed converts the error of a `zkctl server` command on the host: it takes the reason and the advice from the
-// command's output.
-func (c controller) failed(op string, err error) error {
-	var exit *transport.ExitError
-	if !errors.As(err, &exit) {
-		return err
-	}
-	reason := error(exit)
-	if line := lastError(string(exit.Stderr)); line != "" {
-		reason = errors.New(line)
-	}
-	return &problem.Problem{Op: op, On: c.v.Name, Err: reason, Do: hostAdvice(lastAdvice(string(exit.Stderr))) + "see " + logFile(c.v) + " on that host"}
-}
-
-// hostAdvice returns the advice that a command printed on the host, so that another advice can follow.
-func hostAdvice(advice string) string {
-	if advice == "" {
-		return ""
-	}
-	return "on that host: " + advice + "; or "
-}
-
-// lastAdvice returns the last advice ("try: ...") that zkctl printed, or "".
-func lastAdvice(said string) string {
-	last := ""
-	for line := range strings.Lines(said) {
-		if text, ok := strings.CutPrefix(strings.TrimSpace(line), "try: "); ok {
-			last = text
-		}
-	}
-	return last
-}
-
-// lastError returns the last error that zkctl printed, without the prefix "zkctl: ".
-func lastError(said string) string {
-	last := ""
-	for line := range strings.Lines(said) {
-		line = strings.TrimSpace(line)
-		if text, ok := strings.CutPrefix(line, "zkctl: "); ok && !strings.HasPrefix(text, "warning: ") {
-			last = text
-		} else if last != "" && line != "" && !strings.HasPrefix(line, "try: ") {
-			last += "; " + line
-		}
-	}
-	return last
+	return c.starter().Start(ctx)
 }

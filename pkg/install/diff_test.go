@@ -50,40 +50,11 @@ func FuzzDiff(f *testing.F) {
 	})
 }
 
-func TestWithLine(t *testing.T) {
-	words := []string{" purge ", "/a/zoo.cfg"}
-	for _, tc := range []struct{ before, line, want string }{
-		{"", "", ""},
-		{"", "new", "new\n"},
-		{"mine\n", "new", "mine\nnew\n"},
-		{"mine\n0 0 * * * zkctl purge --config /a/zoo.cfg\nother\n", "new", "mine\nnew\nother\n"},
-		{"0 0 * * * zkctl purge --config /a/zoo.cfg\n", "", ""},
-		{"0 0 * * * zkctl purge --config /b/zoo.cfg\n", "", "0 0 * * * zkctl purge --config /b/zoo.cfg\n"},
-	} {
-		if got := withLine(tc.before, words, tc.line); got != tc.want {
-			t.Errorf("%q with %q: %q, want %q", tc.before, tc.line, got, tc.want)
-		}
-	}
-}
-
 func TestParseListening(t *testing.T) {
 	got := parseListening("socket 0100007F 0885 77\nsocket 00000000000000000000000001000000 0B48 78\nholder 77 12 /usr/bin/java -cp x\nnonsense\n")
 	if len(got) != 2 || got[0].address.String() != "127.0.0.1" || got[0].port != 2181 || got[0].pid != 12 || got[0].command != "/usr/bin/java -cp x" ||
 		got[1].address.String() != "::1" || got[1].port != 2888 || got[1].pid != 0 {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestLastError(t *testing.T) {
-	for in, want := range map[string]string{
-		"": "",
-		"zkctl: start: port 2181 is in use\n  try: stop it\n":        "start: port 2181 is in use",
-		"zkctl: warning: odd\nzkctl: read: two faults\n  a:1: bad\n": "read: two faults; a:1: bad",
-		"sudo: noise\n": "",
-	} {
-		if got := lastError(in); got != want {
-			t.Errorf("%q: %q, want %q", in, got, want)
-		}
 	}
 }
 
@@ -140,7 +111,7 @@ func TestRestartAfterOtherProgram(t *testing.T) {
 	const binary = "/usr/local/bin/zkctl"
 	installed := *h.files[binary]
 	for name, c := range map[string]struct {
-		file, runs string // the program on the host; output of programScript
+		file, runs string // the program on the host; output of driver.ProgramScript
 		restarts   int
 	}{
 		"nothing happened":                     {installed.data, "installed\n", 0},

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -50,8 +51,8 @@ type fakeHost struct {
 	label    string   // SELinux type of the program or of its directory
 	denied   string   // output of accessScript
 	triedAs  string   // account under which accessScript ran
-	newer    string   // output of newerScript
-	program  string   // output of programScript
+	newer    string   // output of driver.NewerScript
+	program  string   // output of driver.ProgramScript
 	commands []string // commands that changed something
 }
 
@@ -161,7 +162,7 @@ func (h *fakeHost) WriteFile(_ context.Context, p string, data []byte, meta tran
 		return err
 	}
 	h.files[p] = &fakeFile{data: string(data), owner: "root", group: "root"}
-	h.reread = h.reread || path.Dir(p) == unitDir
+	h.reread = h.reread || path.Dir(p) == driver.UnitDir
 	return h.give(p, meta)
 }
 
@@ -220,7 +221,7 @@ func (h *fakeHost) Remove(_ context.Context, p string) error {
 		}
 	}
 	delete(h.files, p)
-	h.reread = h.reread || path.Dir(p) == unitDir
+	h.reread = h.reread || path.Dir(p) == driver.UnitDir
 	return nil
 }
 
@@ -318,14 +319,14 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 			return "", 6, nil
 		}
 		h.users[args[0]] = true
-	case stateScript:
+	case driver.StateScript:
 		if h.daemon {
 			return "pid file\nprocess 42\n/usr/local/bin/zkctl\nserver\nstart-foreground\n--config\n/etc/zkctl/zoo.cfg\n", 0, nil
 		}
 		return "pid file\n", 0, nil
-	case newerScript:
+	case driver.NewerScript:
 		return h.newer, 0, nil
-	case programScript:
+	case driver.ProgramScript:
 		return cmp.Or(h.program, "installed\n"), 0, nil
 	case versionScript:
 		return versionOf(h.files[args[0]].data), 0, nil
@@ -340,13 +341,13 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		delete(h.files, path.Join(args[0], args[1]))
 	case historyScript:
 		return h.record(args[0], args[1] == "create", cmd.Stdin)
-	case linkedScript:
+	case driver.LinkedScript:
 		return map[bool]string{true: "yes\n"}[h.linked[args[0]]], 0, nil
-	case complaintScript:
+	case driver.ComplaintScript:
 		return h.logged, 0, nil
 	case systemScript + addressScript:
 		return h.traits, 0, nil
-	case rootScript:
+	case driver.RootScript:
 		return map[bool]string{true: "0\n", false: "998\n"}[h.byRoot], 0, nil
 	case typeScript:
 		return h.label + "\n", 0, nil
@@ -373,7 +374,7 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		err = errors.Join(err, w.Close())
 		return packed.String(), 0, err
 	case usersScript, folders, listening, otherServers:
-	case limitScript: // its arguments are the command without the first word
+	case driver.LimitScript: // its arguments are the command without the first word
 		return h.server(cmd.Argv[4:])
 	default:
 		return "", 0, h.unexpected(script)
@@ -480,7 +481,7 @@ func (h *fakeHost) systemctl(argv []string) (string, int) {
 		}
 	}
 	unit := argv[len(argv)-1]
-	have := h.files[path.Join(unitDir, unit)] != nil
+	have := h.files[path.Join(driver.UnitDir, unit)] != nil
 	switch argv[0] {
 	case "is-active":
 		return map[bool]string{true: "active\n", false: "inactive\n"}[h.running[unit]], map[bool]int{false: 3}[h.running[unit]]

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -299,7 +300,7 @@ func changesHost(argv []string) bool {
 	}
 	if len(argv) > 2 && argv[0] == "/bin/sh" {
 		switch argv[2] {
-		case stateScript, accountScript, linkedScript, usersScript, listening, probe, folders, searchScript, newestLog, complaintScript, systemScript + addressScript, rootScript, typeScript, programScript,
+		case driver.StateScript, accountScript, driver.LinkedScript, usersScript, listening, probe, folders, searchScript, newestLog, driver.ComplaintScript, systemScript + addressScript, driver.RootScript, typeScript, driver.ProgramScript,
 			readLock, keepLock, historyScript, storeScript, versionScript:
 			return false
 		}

@@ -12,10 +12,12 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 )
 
 // PartOfRun is an environment variable that is set for zkctl commands that a run starts on the hosts.
-const PartOfRun = "ZKCTL_PART_OF_RUN"
+const PartOfRun = driver.PartOfRun
 
 // RunOf is an environment variable for a zkctl command on a host that records its change itself. It has the fields of
 // the entry that describe the run, as [HistoryEntry.Environment] returns them.

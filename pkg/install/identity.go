@@ -13,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
@@ -169,7 +170,7 @@ func (m *machine) anyExists(ctx context.Context, files ...string) (bool, error) 
 
 // serviceFiles returns the files that start a server or its purge, of which a host has only some.
 func serviceFiles(service string) []string {
-	return []string{unitFile(service + ".service"), initFile(service), cronFile(service), unitFile(service + "-purge.service"), cronFile(service + "-purge")}
+	return []string{driver.UnitFile(service + ".service"), driver.InitFile(service), driver.CronFile(service), driver.UnitFile(service + "-purge.service"), driver.CronFile(service + "-purge")}
 }
 
 func (m *machine) hasService(ctx context.Context, service string) (bool, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -283,12 +284,12 @@ func (i *inspector) ports(ctx context.Context) error {
 		free := true
 		for _, w := range wanted {
 			if w.server.Name == v.Name {
-				free = i.port(w, table, st.pid) && free
+				free = i.port(w, table, st.PID) && free
 			}
 		}
 		if free {
 			client, _ := v.ClientPort()
-			i.pass(v.Name, "%d, %d, %d: %s", client, v.Ports.Quorum, v.Ports.Election, map[bool]string{true: "free", false: "held by this server"}[st.pid == 0])
+			i.pass(v.Name, "%d, %d, %d: %s", client, v.Ports.Quorum, v.Ports.Election, map[bool]string{true: "free", false: "held by this server"}[st.PID == 0])
 		}
 	}
 	return nil
@@ -301,7 +302,7 @@ func (i *inspector) port(w wantedPort, table []listener, own int) bool {
 			continue
 		}
 		switch {
-		case l.pid == own && own != 0, runsServer(strings.Fields(l.command), w.server.ConfigFile()):
+		case l.pid == own && own != 0, driver.RunsServer(strings.Fields(l.command), w.server.ConfigFile()):
 		case l.pid == 0:
 			i.find(w.server.Name, Fail, fmt.Sprintf("find its process as root (ss -ltnp), or choose another port: ports.%s", w.what),
 				"%s port %d is in use by a process of another user", w.what, w.port)
@@ -425,7 +426,7 @@ func (i *inspector) foreign(ctx context.Context) error {
 
 // oneOfOurs reports whether a command line belongs to a server of the inventory, or to this search.
 func (i *inspector) oneOfOurs(words []string) bool {
-	return words[0] == "grep" || words[0] == "/bin/sh" || slices.ContainsFunc(i.s.servers, func(v inventory.Server) bool { return runsServer(words, v.ConfigFile()) })
+	return words[0] == "grep" || words[0] == "/bin/sh" || slices.ContainsFunc(i.s.servers, func(v inventory.Server) bool { return driver.RunsServer(words, v.ConfigFile()) })
 }
 
 // probe tries to connect to each "host port" of its arguments, all in parallel. Both "open" and "refused" mean that the

@@ -110,9 +110,9 @@ func successor(servers []inventory.Server, statuses []fourletter.Status, name st
 
 // handOver plans the command with which the leader hands its role to another server.
 func (p *planner) handOver(leader, next inventory.Server) {
-	c := controller{m: p.m, v: p.m.installed(leader)}
+	z := p.m.zkctl(p.m.installed(leader))
 	p.add(leader.Name, fmt.Sprintf("hand over the lead to %s (server %d)", next.Name, next.ID), func(ctx context.Context) error {
-		return c.failed("hand over the lead from", c.server(ctx, "hand-over", "--to", strconv.Itoa(next.ID)))
+		return z.Failed("hand over the lead from", z.Command(ctx, "hand-over", "--to", strconv.Itoa(next.ID)))
 	})
 }
 

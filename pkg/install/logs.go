@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -22,7 +23,7 @@ type LogSource struct {
 
 // LogOf returns where a server of the inventory writes its messages.
 func LogOf(v inventory.Server) LogSource {
-	src := LogSource{File: logFile(v)}
+	src := LogSource{File: driver.LogFile(v)}
 	if v.Service.Name != "" && v.Service.Manager != inventory.ManagerBuiltin {
 		src.Unit = v.Service.Name + ".service"
 	}

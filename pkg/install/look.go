@@ -272,7 +272,7 @@ func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostSta
 		return h, err
 	}
 	st, err := m.process(ctx, v)
-	h.mayFound, h.runs = info != nil, st.pid != 0
+	h.mayFound, h.runs = info != nil, st.PID != 0
 	return h, err
 }
 

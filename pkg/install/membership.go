@@ -116,7 +116,7 @@ func (p *planner) serverVersion(ctx context.Context, v inventory.Server, text []
 		return text, nil
 	}
 	if !f.listed {
-		if st, err := p.m.process(ctx, v); err != nil || st.pid == 0 {
+		if st, err := p.m.process(ctx, v); err != nil || st.PID == 0 {
 			return text, err
 		}
 	}

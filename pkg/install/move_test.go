@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -223,7 +224,7 @@ func baseDirMoves(t *testing.T, first, second *inventory.Inventory) {
 func putBackWithFormerPaths(t *testing.T, inv, bad *inventory.Inventory) {
 	v, m := serverOf(t, inv, "zk1"), session(t, inv, nil).machines[0]
 	before, err := m.process(t.Context(), v)
-	if err != nil || !slices.Contains(before.argv, logFile(v)) {
+	if err != nil || !slices.Contains(before.Argv, driver.LogFile(v)) {
 		t.Fatal(before, err)
 	}
 	for range 2 {
@@ -231,8 +232,8 @@ func putBackWithFormerPaths(t *testing.T, inv, bad *inventory.Inventory) {
 		if _, err := s.Apply(t.Context(), mustPlan(t, s)); err == nil || !strings.Contains(err.Error(), "started again") {
 			t.Fatalf("got %v", err)
 		}
-		if now, err := m.process(t.Context(), v); err != nil || !slices.Equal(now.argv, before.argv) {
-			t.Fatalf("it runs as %q, and ran as %q (%v)", now.argv, before.argv, err)
+		if now, err := m.process(t.Context(), v); err != nil || !slices.Equal(now.Argv, before.Argv) {
+			t.Fatalf("it runs as %q, and ran as %q (%v)", now.Argv, before.Argv, err)
 		}
 	}
 }

@@ -315,19 +315,3 @@ func (p *planner) removeManaged(ctx context.Context, server, path string, after 
 	})
 	return true, nil
 }
-
-// run runs a command on the machine as the login user, or as root if the inventory says so.
-func (m *machine) run(ctx context.Context, argv ...string) error {
-	_, err := m.host.Run(ctx, transport.Command{Argv: argv})
-	return err
-}
-
-// output runs a command that changes nothing, and returns its output. The exit status is ignored.
-func (m *machine) output(ctx context.Context, argv ...string) (string, error) {
-	res, err := m.host.Run(ctx, transport.Command{Argv: argv, Reads: true})
-	var exit *transport.ExitError
-	if errors.As(err, &exit) {
-		err = nil
-	}
-	return string(res.Stdout), err
-}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -189,13 +190,13 @@ func (i *inspector) rights(context.Context) error {
 
 func (i *inspector) manager(context.Context) error {
 	for _, v := range i.m.servers {
-		hook := i.m.bootHookOf()
+		hook := i.m.on().BootHook()
 		switch {
 		case v.Service.Manager == inventory.ManagerSystemd && !i.m.facts.Systemd:
 			i.find(v.Name, Fail, "set service.manager: auto", "systemd does not run here (process 1 is %s)", cmp.Or(i.m.facts.Init, "unknown"))
 		case i.m.systemd(v):
 			i.pass(v.Name, "systemd")
-		case *v.Service.AtBoot && hook == hookNone:
+		case *v.Service.AtBoot && hook == driver.HookNone:
 			i.find(v.Name, Warn, "install cron, or start the server at boot in another way: zkctl server start --config "+v.ConfigFile(),
 				"no systemd, init scripts or cron: nothing starts the server at boot")
 		case *v.Service.AtBoot:
@@ -212,7 +213,7 @@ func (i *inspector) schedule(context.Context) error {
 		switch {
 		case !*v.Purge.Enabled:
 			i.pass(v.Name, "the purge is disabled")
-		case !i.m.systemd(v) && i.m.cronHook() == hookNone:
+		case !i.m.systemd(v) && i.m.on().CronHook() == driver.HookNone:
 			i.find(v.Name, Fail, "install cron there, or set purge.enabled: false and purge in another way",
 				"there is neither systemd nor cron to run the purge, so old snapshots and logs would fill the disk")
 		case !i.m.systemd(v) && !i.cronRuns():

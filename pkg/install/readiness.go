@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -58,7 +59,7 @@ func (m *machine) unitFault(ctx context.Context, v inventory.Server) (string, er
 	if !m.systemd(v) || !m.facts.Systemd {
 		return "", nil
 	}
-	file := unitFile(v.Service.Name + ".service")
+	file := driver.UnitFile(v.Service.Name + ".service")
 	text, err := hostfile.Read(ctx, m.host, file)
 	if err != nil || bytes.Contains(text, []byte("ExecStart=")) {
 		return "", err
@@ -116,7 +117,7 @@ func (m *machine) configFault(ctx context.Context, program string, v inventory.S
 	_, err := m.host.Run(ctx, transport.Command{Argv: m.as(v, []string{program, "server", "config", "--config", v.ConfigFile()}), Dir: "/", Reads: true})
 	var exit *transport.ExitError
 	if errors.As(err, &exit) {
-		return cmp.Or(lastError(string(exit.Stderr)), exit.Error()), nil
+		return cmp.Or(driver.LastError(string(exit.Stderr)), exit.Error()), nil
 	}
 	if err != nil || len(conf.members) < 2 {
 		return "", err

@@ -191,15 +191,15 @@ func (r *Recovery) newHistory(p *planner, _ context.Context, v inventory.Server)
 		if err != nil {
 			return err
 		}
-		c := controller{m: p.m, v: v}
-		if c.v.Paths.Binary, err = p.s.restoreProgram(ctx, p.m, v); err != nil {
+		z := p.m.zkctl(v)
+		if z.Server.Paths.Binary, err = p.s.restoreProgram(ctx, p.m, v); err != nil {
 			return err
 		}
 		if err := cmp.Or(r.unmark(ctx), p.m.host.WriteFile(ctx, sourceMark(v), nil, transport.FileMeta{Mode: 0o644})); err != nil {
 			return err
 		}
-		if err := c.server(ctx, "force-new-ensemble", "--expire-sessions", "--epoch", strconv.FormatInt(next, 10), "--yes"); err != nil {
-			return &problem.Problem{Err: c.failed("start a new history on", err), Do: "if its data are damaged, choose another server with --from"}
+		if err := z.Command(ctx, "force-new-ensemble", "--expire-sessions", "--epoch", strconv.FormatInt(next, 10), "--yes"); err != nil {
+			return &problem.Problem{Err: z.Failed("start a new history on", err), Do: "if its data are damaged, choose another server with --from"}
 		}
 		return p.m.host.RemoveAll(ctx, path.Join(v.Paths.DataDir, restoreDir))
 	})
@@ -227,8 +227,8 @@ func (r *Recovery) setAside(p *planner, ctx context.Context, v inventory.Server)
 		return err
 	}
 	p.add(v.Name, fmt.Sprintf("set the data of %s aside in %s", v.Name, path.Join(v.Paths.DataDir, "damaged-<time>")), func(ctx context.Context) error {
-		c := controller{m: p.m, v: v}
-		return c.failed("set aside the data of", c.server(ctx, "rejoin", "--force", "--yes", "--wait", "100ms"))
+		z := p.m.zkctl(v)
+		return z.Failed("set aside the data of", z.Command(ctx, "rejoin", "--force", "--yes", "--wait", "100ms"))
 	})
 	return nil
 }

@@ -180,7 +180,7 @@ type logReport struct {
 func (m *machine) readLogEnd(ctx context.Context, v inventory.Server, to *survivor) error {
 	var report logReport
 	if err := m.readJSON(ctx, v, &report, append([]string{"txnlog", "verify", "--no-digests", "-o", "json"}, datadir.Of(v)...)...); err != nil {
-		return controller{m: m, v: v}.failed("read the transaction log of", err)
+		return m.zkctl(v).Failed("read the transaction log of", err)
 	}
 	snapshot, err := datadir.NewestSnapshot(ctx, m.host, v)
 	if err != nil {

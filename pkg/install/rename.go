@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -119,7 +120,7 @@ func (m *machine) formerService(ctx context.Context, v inventory.Server) (string
 	if !ok || !m.facts.Systemd || was.Service.Name == v.Service.Name {
 		return v.Service.Name, nil
 	}
-	unit, err := hostfile.Read(ctx, m.host, unitFile(was.Service.Name+".service"))
+	unit, err := hostfile.Read(ctx, m.host, driver.UnitFile(was.Service.Name+".service"))
 	if err != nil || !writtenByZkctl(unit) {
 		return v.Service.Name, err
 	}

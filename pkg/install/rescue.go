@@ -122,7 +122,7 @@ func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) 
 		if err == nil && started["zkctl"] == "" { // the program was missing when the plan was made
 			started["zkctl"], err = p.m.host.SHA256(ctx, v.Paths.Binary)
 		}
-		return c.failed("rescue", err)
+		return p.m.zkctl(was).Failed("rescue", err)
 	})
 	return nil
 }
@@ -177,7 +177,7 @@ func (s *Session) copyMemory(ctx context.Context, m *machine, v inventory.Server
 	}
 	res, err := m.host.Run(ctx, cmd)
 	if err != nil {
-		return snap, controller{m: m, v: src.v}.failed("make a snapshot on", err)
+		return snap, m.zkctl(src.v).Failed("make a snapshot on", err)
 	}
 	var made created
 	if err := json.Unmarshal(res.Stdout, &made); err != nil || path.Dir(made.File) != src.work {

@@ -42,11 +42,11 @@ func eachInMemory(do func(*planner, context.Context, inventory.Server) error) fu
 // runningProgram returns a path of the program that a server runs. It is valid even if the file was deleted.
 func (m *machine) runningProgram(ctx context.Context, v inventory.Server) (string, error) {
 	st, err := m.process(ctx, v)
-	if err == nil && st.pid == 0 {
+	if err == nil && st.PID == 0 {
 		err = &problem.Problem{Op: "find the program of", On: v.Name, Err: fmt.Errorf("%s does not exist, and no process runs with %s", v.Paths.Binary, v.ConfigFile()),
 			Do: "copy zkctl there, or use the inventory that the server was installed with"}
 	}
-	return fmt.Sprintf("/proc/%d/exe", st.pid), err
+	return fmt.Sprintf("/proc/%d/exe", st.PID), err
 }
 
 // commandFor returns a zkctl command for a running server, with its zoo.cfg as the last argument. The command needs

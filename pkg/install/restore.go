@@ -140,7 +140,7 @@ func (r restore) replace(p *planner, _ context.Context, v inventory.Server) erro
 			"--epoch", strconv.FormatInt(next, 10), "--expire-sessions", "--yes", path.Join(dir, "backup.tar.gz")}
 		_, err = p.m.host.Run(ctx, transport.Command{Argv: p.m.as(v, argv), Dir: "/"})
 		if err != nil {
-			return controller{m: p.m, v: v}.failed("restore", err)
+			return p.m.zkctl(v).Failed("restore", err)
 		}
 		return p.m.host.RemoveAll(ctx, dir)
 	})

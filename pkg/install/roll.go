@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -174,7 +175,7 @@ func (r *roller) start(ctx context.Context, st Start) error {
 	if err := r.begin(ctx, st); err != nil {
 		return err
 	}
-	err := r.s.controlledUntil(ctx, r.s.events.now().Add(st.do.startLimit()), st.Server, st.What(), func(ctx context.Context) error { return r.launch(ctx, st) })
+	err := r.s.controlledUntil(ctx, r.s.events.now().Add(st.do.starter().StartLimit()), st.Server, st.What(), func(ctx context.Context) error { return r.launch(ctx, st) })
 	if err != nil || st.do.turn.config == nil && r.s.found[st.Server].conf.file != "" {
 		return err
 	}
@@ -318,7 +319,7 @@ func (r *roller) servesAgain(ctx context.Context, st Start, forClients bool) err
 	defer cancel()
 	if _, err := r.s.waitServing(wait, st.do.v); err != nil {
 		return &problem.Problem{Op: "restart", On: st.Server, Err: err,
-			Do: "see " + logFile(st.do.v) + " on that host; the remaining servers were not restarted and still run"}
+			Do: "see " + driver.LogFile(st.do.v) + " on that host; the remaining servers were not restarted and still run"}
 	}
 	if !forClients {
 		return nil

@@ -5,138 +5,52 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
-const (
-	unitDir = "/etc/systemd/system"
-	initDir = "/etc/init.d"
-	cronDir = "/etc/cron.d"
-)
-
-// systemd reports whether systemd manages the server.
-func (m *machine) systemd(v inventory.Server) bool {
-	return v.Service.Manager == inventory.ManagerSystemd || v.Service.Manager == inventory.ManagerAuto && m.facts.Systemd
-}
-
-// hook is the way in which a server without systemd starts at boot.
-type hook string
-
-const (
-	hookNone    hook = ""
-	hookInit    hook = "init script"
-	hookCron    hook = "file of /etc/cron.d"
-	hookCrontab hook = "crontab"
-)
-
-// bootHookOf returns the hook to use on the host, or hookNone if there is none.
-func (m *machine) bootHookOf() hook {
-	switch {
-	case m.facts.UID == 0 && m.facts.Tools["update-rc.d"] != "":
-		return hookInit
-	default:
-		return m.cronHook()
-	}
-}
-
-// cronHook returns where jobs for cron are written, or hookNone if there is no cron.
-func (m *machine) cronHook() hook {
-	switch {
-	case m.facts.UID == 0 && m.facts.CronDir:
-		return hookCron
-	case m.facts.Tools["crontab"] != "":
-		return hookCrontab
-	}
-	return hookNone
-}
-
-func unitFile(name string) string { return path.Join(unitDir, name) }
-func initFile(name string) string { return path.Join(initDir, name) }
-
-// cronFile returns the path of a file for cron. cron ignores names with a dot.
-func cronFile(name string) string { return path.Join(cronDir, strings.ReplaceAll(name, ".", "-")) }
-
 // service plans the systemd unit of a server, or its boot hook if the host has no systemd.
 func (p *planner) service(ctx context.Context, v inventory.Server) error {
-	if p.m.systemd(v) {
-		return p.unit(ctx, v)
-	}
-	if !*v.Service.AtBoot {
-		return p.removeBootHook(ctx, v)
-	}
-	boot := p.m.bootHook(v)
-	switch p.m.bootHookOf() {
-	case hookInit:
-		text, err := boot.InitScript()
-		if err != nil {
-			return err
-		}
-		if _, err := p.file(ctx, v.Name, initFile(boot.Name), text, transport.FileMeta{Mode: 0o755}); err != nil {
-			return err
-		}
-		return p.linkInit(ctx, v, boot.Name)
-	case hookCron:
-		text, err := boot.CronFile()
-		if err != nil {
-			return err
-		}
-		_, err = p.file(ctx, v.Name, cronFile(boot.Name), text, transport.FileMeta{Mode: 0o644})
-		return err
-	case hookCrontab:
-		line, err := p.crontabLine(v, boot)
-		if err != nil {
-			return err
-		}
-		return p.crontab(ctx, v, bootWords(v), line)
-	}
-	return nil // preflight reports it
+	return p.m.driver(v, p.m.systemd(v)).PlanService(ctx, serverPlan{p, v})
 }
 
-// unit plans the systemd unit, and enables or disables its start at boot.
-func (p *planner) unit(ctx context.Context, v inventory.Server) error {
-	text, err := p.m.serviceUnit(v)
-	if err != nil {
-		return err
-	}
-	name := v.Service.Name + ".service"
-	p.units[v.Name] = string(text)
-	changes, err := p.file(ctx, v.Name, unitFile(name), text, transport.FileMeta{Mode: 0o644})
-	if err != nil {
-		return err
-	}
-	p.reload = p.reload || changes
-	state, err := p.m.output(ctx, "systemctl", "is-enabled", name)
-	if err != nil {
-		return err
-	}
-	enabled := strings.TrimSpace(state) == "enabled"
-	verb := map[bool]string{true: "enable", false: "disable"}[*v.Service.AtBoot]
-	if enabled == *v.Service.AtBoot || !*v.Service.AtBoot && changes && !enabled {
-		return nil
-	}
-	p.add(v.Name, "systemctl "+verb+" "+name, func(ctx context.Context) error {
-		return p.m.run(ctx, "systemctl", verb, name)
-	})
-	return nil
+// serverPlan is the part of a machine's plan that a driver adds to. It implements [driver.Plan].
+type serverPlan struct {
+	p *planner
+	v inventory.Server
 }
 
-const linkedScript = `for f in /etc/rc?.d/S??"$1"; do [ -e "$f" ] && echo yes && break; done; :`
+func (s serverPlan) Add(what string, apply func(context.Context) error) {
+	s.p.add(s.v.Name, what, apply)
+}
 
-// linkInit plans the links of an init script in the run levels.
-func (p *planner) linkInit(ctx context.Context, v inventory.Server, name string) error {
-	out, err := p.m.output(ctx, "/bin/sh", "-c", linkedScript, "sh", name)
-	if err != nil || strings.TrimSpace(out) == "yes" {
-		return err
+func (s serverPlan) Write(ctx context.Context, file string, data []byte, mode fs.FileMode) (bool, error) {
+	changes, err := s.p.file(ctx, s.v.Name, file, data, transport.FileMeta{Mode: mode})
+	if file == driver.UnitFile(s.v.Service.Name+".service") {
+		s.p.units[s.v.Name] = string(data)
 	}
-	p.add(v.Name, "update-rc.d "+name+" defaults", func(ctx context.Context) error {
-		return p.m.run(ctx, "update-rc.d", name, "defaults")
-	})
-	return nil
+	s.p.reload = s.p.reload || changes && path.Dir(file) == driver.UnitDir
+	return changes, err
+}
+
+func (s serverPlan) Remove(ctx context.Context, r driver.Removal) error {
+	p := s.p
+	gone, err := p.removeManaged(ctx, s.v.Name, r.File, r.After)
+	if gone && r.Before != nil {
+		p.out.Changes = slices.Insert(p.out.Changes, len(p.out.Changes)-1, Change{Server: s.v.Name, Step: p.step, What: r.First, apply: r.Before})
+	}
+	p.reload = p.reload || gone && path.Dir(r.File) == driver.UnitDir
+	return err
+}
+
+func (s serverPlan) Crontab(ctx context.Context, words []string, line string) error {
+	return s.p.crontab(ctx, s.v, words, line)
 }
 
 // purge plans the schedule of the purge: a systemd timer, or a line for cron.
@@ -151,16 +65,16 @@ func (p *planner) purge(ctx context.Context, v inventory.Server) error {
 	if p.m.systemd(v) {
 		return p.timer(ctx, v)
 	}
-	switch p.m.cronHook() {
-	case hookCron:
+	switch p.m.on().CronHook() {
+	case driver.HookCron:
 		text, err := job.CronFile()
 		if err != nil {
 			return err
 		}
-		_, err = p.file(ctx, v.Name, cronFile(job.Name), text, transport.FileMeta{Mode: 0o644})
+		_, err = p.file(ctx, v.Name, driver.CronFile(job.Name), text, transport.FileMeta{Mode: 0o644})
 		return err
-	case hookCrontab:
-		line, err := p.crontabLine(v, job)
+	case driver.HookCrontab:
+		line, err := p.m.on().CrontabLine(v, job)
 		if err := cmp.Or(err, p.chownPurgeFiles(ctx, v)); err != nil {
 			return err
 		}
@@ -180,8 +94,8 @@ func (p *planner) timer(ctx context.Context, v inventory.Server) error {
 		return err
 	}
 	name := job.Name + ".timer"
-	changes1, err1 := p.file(ctx, v.Name, unitFile(job.Name+".service"), service, transport.FileMeta{Mode: 0o644})
-	changes2, err2 := p.file(ctx, v.Name, unitFile(name), timer, transport.FileMeta{Mode: 0o644})
+	changes1, err1 := p.file(ctx, v.Name, driver.UnitFile(job.Name+".service"), service, transport.FileMeta{Mode: 0o644})
+	changes2, err2 := p.file(ctx, v.Name, driver.UnitFile(name), timer, transport.FileMeta{Mode: 0o644})
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
@@ -223,11 +137,7 @@ func (p *planner) daemonReload(ctx context.Context) error {
 	return nil
 }
 
-// bootWords and purgeWords return the words that identify zkctl's lines in a user's crontab.
-func bootWords(v inventory.Server) []string {
-	return []string{" server start ", transport.Quote(v.ConfigFile())}
-}
-
+// purgeWords returns the words that identify the line of the purge in a user's crontab.
 func purgeWords(v inventory.Server) []string {
 	return []string{" purge ", transport.Quote(v.ConfigFile())}
 }
@@ -236,7 +146,7 @@ func purgeWords(v inventory.Server) []string {
 func (p *planner) removeFormerCrontab(ctx context.Context, v inventory.Server) error {
 	var errs []error
 	for _, was := range p.m.inFormerConfDirs(v) {
-		errs = append(errs, p.crontab(ctx, v, bootWords(was), ""), p.crontab(ctx, v, purgeWords(was), ""))
+		errs = append(errs, p.crontab(ctx, v, driver.BootWords(was), ""), p.crontab(ctx, v, purgeWords(was), ""))
 	}
 	return errors.Join(errs...)
 }
@@ -251,41 +161,37 @@ func (p *planner) crontab(ctx context.Context, v inventory.Server, words []strin
 	if err != nil {
 		return err
 	}
-	if after := withLine(before, words, line); after == before {
+	if after := driver.WithLine(before, words, line); after == before {
 		return nil
 	}
-	diff, added, removed := unifiedDiff("crontab of "+p.m.facts.User, before, withLine(before, words, line))
+	diff, added, removed := unifiedDiff("crontab of "+p.m.facts.User, before, driver.WithLine(before, words, line))
 	p.add(v.Name, "change the crontab of "+fmt.Sprintf("%s (+%d -%d lines)", p.m.facts.User, added, removed), func(ctx context.Context) error {
 		now, err := p.m.output(ctx, "crontab", "-l") // it may have changed since for another server on the host
 		if err != nil {
 			return err
 		}
-		_, err = p.m.host.Run(ctx, transport.Command{Argv: []string{"crontab", "-"}, Stdin: strings.NewReader(withLine(now, words, line))})
+		_, err = p.m.host.Run(ctx, transport.Command{Argv: []string{"crontab", "-"}, Stdin: strings.NewReader(driver.WithLine(now, words, line))})
 		return err
 	})
 	p.out.Changes[len(p.out.Changes)-1].Diff = diff
 	return nil
 }
 
-// withLine replaces the lines of text that contain all words with line.
-func withLine(text string, words []string, line string) string {
-	var out []string
-	found := false
-	for _, l := range splitLines(text) {
-		ours := !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(l, w) })
-		switch {
-		case ours && line != "" && !found:
-			out = append(out, line)
-			found = true
-		case !ours:
-			out = append(out, l)
+// chownPurgeFiles gives the server's account the files that the purge of an earlier release wrote as root. The account
+// could not write them otherwise.
+func (p *planner) chownPurgeFiles(ctx context.Context, v inventory.Server) error {
+	user, group := p.m.owner(v)
+	if user == "" {
+		return nil
+	}
+	for _, file := range []string{path.Join(v.Paths.LogDir, "purge.log"), path.Join(v.Paths.DataDir, "purge.lock")} {
+		info, err := p.stat(ctx, file)
+		if err != nil {
+			return err
+		}
+		if info != nil && info.Owner == "root" {
+			p.meta(v.Name, file, *info, transport.FileMeta{Mode: info.Mode.Perm(), Owner: user, Group: group})
 		}
 	}
-	if !found && line != "" {
-		out = append(out, line)
-	}
-	if len(out) == 0 {
-		return ""
-	}
-	return strings.Join(out, "\n") + "\n"
+	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -97,25 +98,6 @@ type Session struct {
 	renewAll  bool                 // create new certificates for all servers
 
 	mayInterrupt bool // restarts may interrupt the service
-}
-
-// machine is one host with its chosen servers.
-type machine struct {
-	name       string
-	servers    []inventory.Server
-	host       *gate.Host // as root if the inventory says so
-	connectErr error      // why the connection failed; only for machines that may be unreachable
-	facts      transport.Facts
-	local      bool
-	held       []inventory.Server          // servers that this run has locked
-	shared     []string                    // the other lock files of this run: see lockPlaces
-	lockDirs   map[string]string           // see keepOnlyForLock
-	current    map[string]inventory.Server // servers with the paths that they use on the host, by name
-	traits     *traits                     // nil until they are read
-	renamed    map[string]inventory.Server // servers as they were under their former names, by current name
-	damaged    []string                    // records that were reported as damaged
-
-	own map[string][]gate.Installation // see gate.Identity.Own
 }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory
@@ -291,7 +273,7 @@ func (s *Session) prefetch(ctx context.Context) (forget func()) {
 
 // filesOf returns the files and directories that a plan reads for a server.
 func filesOf(v inventory.Server) []string {
-	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), v.Paths.LogDir, moveNote(v), profileFile, initFile(v.Service.Name)}
+	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), v.Paths.LogDir, moveNote(v), profileFile, driver.InitFile(v.Service.Name)}
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, markFile(dir), path.Join(dir, "version-2"))
 	}
@@ -302,7 +284,7 @@ func filesOf(v inventory.Server) []string {
 		files = append(files, path.Join(v.Paths.DataDir, name))
 	}
 	for _, name := range []string{v.Service.Name, purgeName(v)} {
-		files = append(files, unitFile(name+".service"), unitFile(name+".timer"), cronFile(name))
+		files = append(files, driver.UnitFile(name+".service"), driver.UnitFile(name+".timer"), driver.CronFile(name))
 	}
 	return files
 }

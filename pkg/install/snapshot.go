@@ -293,7 +293,7 @@ func (src *source) create(ctx context.Context, zxid uint64) (out created, err er
 		}
 	}
 	if err != nil {
-		return out, controller{m: src.m, v: src.v}.failed("make a snapshot on", err)
+		return out, src.m.zkctl(src.v).Failed("make a snapshot on", err)
 	}
 	if out.Mismatches > 0 {
 		src.s.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Note,

@@ -128,14 +128,6 @@ func (m *machine) keepPrevious(ctx context.Context, binary string) error {
 	return m.run(ctx, "/bin/sh", "-c", keepScript, "sh", binary, previous(binary))
 }
 
-// owner returns the account that owns a server's files. It is empty if that is the login user.
-func (m *machine) owner(v inventory.Server) (user, group string) {
-	if v.Service.User == "" || v.Service.User == m.facts.User {
-		return "", ""
-	}
-	return v.Service.User, v.Service.Group
-}
-
 // account plans the system user and group that the server runs as.
 func (p *planner) account(ctx context.Context, v inventory.Server) error {
 	user, group := p.m.owner(v)
@@ -377,39 +369,8 @@ func (p *planner) writeProfile(ctx context.Context, servers []inventory.Paths) e
 	return err
 }
 
-// logFile returns the path of a server's log.
-func logFile(v inventory.Server) string { return path.Join(v.Paths.LogDir, "zookeeper.log") }
-
 // purgeName returns the name of the purge's unit, timer and cron file.
 func purgeName(v inventory.Server) string { return v.Service.Name + "-purge" }
-
-// serviceUnit returns the systemd unit of a server.
-func (m *machine) serviceUnit(v inventory.Server) ([]byte, error) {
-	var reads []string
-	for _, c := range filesRead(v) {
-		reads = append(reads, c.Value)
-	}
-	systemd := 0
-	if m.traits != nil {
-		systemd = m.traits.systemd
-	}
-	return templates.Unit{
-		Name: v.Service.Name, Description: "ZooKeeper server " + v.Name + " of " + v.Ensemble + " (zkctl)",
-		Binary: v.Paths.Binary, ConfigFile: v.ConfigFile(), Args: []string{"--log-file", logFile(v)},
-		User: v.Service.User, Group: v.Service.Group,
-		Writable:     writable(v),
-		Readable:     reads,
-		Systemd:      systemd,
-		MaxOpenFiles: v.Service.MaxOpenFiles,
-	}.Render()
-}
-
-func (m *machine) bootHook(v inventory.Server) templates.Boot {
-	return templates.Boot{
-		Name: v.Service.Name, Description: "ZooKeeper server " + v.Name + " of " + v.Ensemble + " (zkctl)",
-		Binary: v.Paths.Binary, ConfigFile: v.ConfigFile(), LogFile: logFile(v), User: v.Service.User, MaxOpenFiles: v.Service.MaxOpenFiles,
-	}
-}
 
 func (m *machine) purgeJob(v inventory.Server) (templates.Purge, error) {
 	calendar, err1 := v.Purge.Schedule.OnCalendar()

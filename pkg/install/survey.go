@@ -144,7 +144,7 @@ func (s *Session) missingData(ctx context.Context) (map[string]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			if held = held || files.Data != safety.None || process.pid != 0; process.pid != 0 {
+			if held = held || files.Data != safety.None || process.PID != 0; process.PID != 0 {
 				continue // it has the data in memory, and reports that itself
 			}
 			if text := s.missingMount(v.Name); text != "" {

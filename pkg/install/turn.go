@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -27,7 +28,7 @@ type turn struct {
 	leaves []inventory.Server // the server with the directories of zoo.cfg that it no longer uses
 	before inventory.Paths    // see planner.lastStart
 
-	former  *formerFiles // nil until the turn has begun
+	former  *driver.Kept // nil until the turn has begun
 	logged  string       // the last warning or error in the log before the turn
 	placed  bool         // the server counts as a user of the new program
 	moved   bool         // the data moved in this turn
@@ -37,9 +38,9 @@ type turn struct {
 }
 
 // postpone makes late changes of those that a server would read at its next start, and returns them as its turn.
-func (p *planner) postpone(ctx context.Context, v inventory.Server, st process) (*turn, error) {
-	t := &turn{managed: st.managed || st.pid == 0 && p.m.systemd(v)}
-	if p.s.found[v.Name].conf.file == "" && st.pid == 0 { // it is new, and has nothing to go back to
+func (p *planner) postpone(ctx context.Context, v inventory.Server, st driver.Process) (*turn, error) {
+	t := &turn{managed: st.Managed || st.PID == 0 && p.m.systemd(v)}
+	if p.s.found[v.Name].conf.file == "" && st.PID == 0 { // it is new, and has nothing to go back to
 		return t, nil
 	}
 	before, err := p.lastStart(ctx, v, st)
@@ -98,7 +99,7 @@ func (r *roller) begin(ctx context.Context, st Start) (err error) {
 	}
 	r.files.Lock()
 	defer r.files.Unlock()
-	t.logged = st.do.m.lastComplaint(ctx, st.do.v)
+	t.logged = st.do.starter().LastComplaint(ctx)
 	if t.former, err = st.do.m.keepFiles(ctx, st.do.v); err != nil {
 		return &problem.Problem{Op: "read the present files of", On: st.Server, Err: err}
 	}
@@ -174,10 +175,10 @@ func (r *roller) failed(ctx context.Context, st Start, cause error, wait bool) e
 	if t.started && ctx.Err() != nil { // it is unknown whether the server works; the next run finds out
 		return cause
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), st.do.startLimit()+r.s.opts.Timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), st.do.starter().StartLimit()+r.s.opts.Timeout)
 	defer cancel()
 	var shut *shutOutError
-	if line := st.do.m.lastComplaint(ctx, v); t.started && line != t.logged && !errors.As(cause, &shut) {
+	if line := st.do.starter().LastComplaint(ctx); t.started && line != t.logged && !errors.As(cause, &shut) {
 		cause = fmt.Errorf("%w; it logged last: %s", cause, line)
 	}
 	if t.former == nil {
@@ -242,7 +243,7 @@ func (r *roller) putBack(ctx context.Context, st Start, again bool) error {
 	}
 	c.systemd, c.rename = t.managed, nil
 	if c.systemd {
-		_ = c.m.run(ctx, "systemctl", "reset-failed", c.m.installed(c.v).Service.Name+".service") // it fails if the unit has not failed
+		c.m.unit(c.m.installed(c.v)).ResetFailed(ctx)
 	}
 	return c.startAsBefore(ctx)
 }
@@ -252,7 +253,7 @@ func (r *roller) restoreFiles(ctx context.Context, st Start) error {
 	r.files.Lock()
 	defer r.files.Unlock()
 	c, t := st.do, st.do.turn
-	if err := c.m.keepMemberFile(ctx, c.v, func() error { return t.former.restore(ctx) }); err != nil {
+	if err := c.m.keepMemberFile(ctx, c.v, func() error { return t.former.Restore(ctx) }); err != nil {
 		return err
 	}
 	for _, change := range t.changes {
@@ -292,20 +293,10 @@ func (r *roller) checkStillAlone(ctx context.Context, c controller) error {
 
 // stopChanged stops a server that was started with its new paths and its new name.
 func (c controller) stopChanged(ctx context.Context) error {
-	m := *c.m
-	m.current = nil
-	c.m, c.rename, c.stray = &m, nil, false
-	err := c.stop(ctx)
-	if st, lookErr := m.process(ctx, c.v); lookErr == nil && st.pid == 0 {
+	d := c.m.driver(c.v, c.systemd)
+	err := d.Stop(ctx)
+	if st, lookErr := d.Process(ctx); lookErr == nil && st.PID == 0 {
 		return nil // the new files may be unfit for a stop, too
 	}
 	return err
-}
-
-// lastComplaint returns the last warning or error in the log of a server, or "".
-func (m *machine) lastComplaint(ctx context.Context, v inventory.Server) string {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	line, _ := m.output(ctx, "/bin/sh", "-c", complaintScript, "sh", logFile(v)) // the log only adds to another error
-	return strings.TrimSpace(line)
 }

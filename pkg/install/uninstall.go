@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -51,86 +52,30 @@ func (s *Session) checkDeletable(plan Plan) error {
 
 func (p *planner) stop(ctx context.Context, v inventory.Server) error {
 	st, err := p.m.process(ctx, v)
-	if err != nil || st.pid == 0 {
+	if err != nil || st.PID == 0 {
 		return err
 	}
-	c := controller{m: p.m, v: v, systemd: st.managed}
+	c := controller{m: p.m, v: v, systemd: st.Managed}
 	p.add(v.Name, "stop server "+v.Name, c.stop)
 	return nil
 }
 
 func (p *planner) removePurge(ctx context.Context, v inventory.Server) error {
 	name := purgeName(v)
+	var removals []driver.Removal
 	if p.m.facts.Systemd {
-		gone, err := p.removeManaged(ctx, v.Name, unitFile(name+".timer"), nil)
-		if err != nil {
-			return err
-		}
-		if gone { // before the file is removed
-			disable := Change{Server: v.Name, Step: p.step, What: "systemctl stop and disable " + name + ".timer", apply: func(ctx context.Context) error {
-				return p.m.disable(ctx, name+".timer")
-			}}
-			p.out.Changes = slices.Insert(p.out.Changes, len(p.out.Changes)-1, disable)
-		}
-		service, err := p.removeManaged(ctx, v.Name, unitFile(name+".service"), nil)
-		if err != nil {
-			return err
-		}
-		p.reload = p.reload || gone || service
+		removals = []driver.Removal{p.m.on().UnitRemoval(name + ".timer"), {File: driver.UnitFile(name + ".service")}}
 	}
-	if _, err := p.removeManaged(ctx, v.Name, cronFile(name), nil); err != nil {
-		return err
+	for _, r := range append(removals, driver.Removal{File: driver.CronFile(name)}) {
+		if err := (serverPlan{p, v}).Remove(ctx, r); err != nil {
+			return err
+		}
 	}
 	return p.crontab(ctx, v, purgeWords(v), "")
 }
 
-// disable stops a unit and disables its start at boot. It is not an error if the unit does not exist. It does not use
-// `systemctl disable --now`, which needs systemd 220.
-func (m *machine) disable(ctx context.Context, unit string) error {
-	for _, step := range []struct{ verb, ask, undone string }{{"stop", "is-active", "active"}, {"disable", "is-enabled", "enabled"}} {
-		failed := m.run(ctx, "systemctl", step.verb, unit)
-		if failed == nil {
-			continue
-		}
-		state, err := m.output(ctx, "systemctl", step.ask, unit)
-		if err != nil || strings.TrimSpace(state) == step.undone {
-			return failed
-		}
-	}
-	return nil
-}
-
 func (p *planner) removeService(ctx context.Context, v inventory.Server) error {
-	name := v.Service.Name + ".service"
-	if p.m.facts.Systemd {
-		gone, err := p.removeManaged(ctx, v.Name, unitFile(name), nil)
-		if err != nil {
-			return err
-		}
-		if gone {
-			disable := Change{Server: v.Name, Step: p.step, What: "systemctl stop and disable " + name, apply: func(ctx context.Context) error {
-				return p.m.disable(ctx, name)
-			}}
-			p.out.Changes = slices.Insert(p.out.Changes, len(p.out.Changes)-1, disable)
-		}
-		p.reload = p.reload || gone
-	}
-	return p.removeBootHook(ctx, v)
-}
-
-func (p *planner) removeBootHook(ctx context.Context, v inventory.Server) error {
-	name := v.Service.Name
-	var unlink func(context.Context) error
-	if p.m.facts.Tools["update-rc.d"] != "" {
-		unlink = func(ctx context.Context) error { return p.m.run(ctx, "update-rc.d", name, "remove") }
-	}
-	if _, err := p.removeManaged(ctx, v.Name, initFile(name), unlink); err != nil {
-		return err
-	}
-	if _, err := p.removeManaged(ctx, v.Name, cronFile(name), nil); err != nil {
-		return err
-	}
-	return p.crontab(ctx, v, bootWords(v), "")
+	return p.m.driver(v, p.m.systemd(v)).PlanRemoval(ctx, serverPlan{p, v})
 }
 
 // removeData plans the removal of a server's data and logs, and of their directories if these are empty then.
@@ -373,8 +318,7 @@ func (p *planner) mine(user string) bool {
 		return true // a zkctl command that is no server
 	}
 	return slices.ContainsFunc(p.m.servers, func(v inventory.Server) bool {
-		files := []string{v.ConfigFile(), unitFile(v.Service.Name + ".service"), unitFile(purgeName(v) + ".service"),
-			initFile(v.Service.Name), cronFile(v.Service.Name), cronFile(purgeName(v))}
+		files := append(p.m.driver(v, p.m.systemd(v)).Files(), purgeFiles(v)...)
 		return slices.ContainsFunc(files, func(f string) bool { return slices.Contains(words, f) })
 	})
 }

@@ -198,7 +198,7 @@ func (p *planner) replace(ctx context.Context, r *replacement, users []inventory
 			return err
 		}
 		// A server whose program is replaced restarts: somebody may have put another program there and restarted it.
-		if st.pid == 0 || !r.placed || p.s.records[v.Name].Started["zkctl"] != r.sum {
+		if st.PID == 0 || !r.placed || p.s.records[v.Name].Started["zkctl"] != r.sum {
 			stale = append(stale, v)
 		}
 	}

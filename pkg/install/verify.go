@@ -13,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -97,9 +98,6 @@ func (s *Session) Status(ctx context.Context) fourletter.Ensemble {
 	return fourletter.Evaluate(statuses, s.voters())
 }
 
-// complaintScript prints the last warning or error in a log.
-const complaintScript = `tail -n 1000 "$1" 2>/dev/null | grep -E ' level=(WARN|ERROR) ' | tail -n 1; :`
-
 // Complaints returns the last warning or error in the log of each server that does not serve. Logs that cannot be read
 // are skipped.
 func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []string {
@@ -111,7 +109,7 @@ func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []strin
 			continue
 		}
 		wg.Go(func() {
-			if line := m.lastComplaint(ctx, v); line != "" {
+			if line := m.driver(v, m.systemd(v)).LastComplaint(ctx); line != "" {
 				said[i] = fmt.Sprintf("%s logged last: %s", v.Name, line)
 			}
 		})
@@ -142,7 +140,7 @@ func (s *Session) logFiles() string {
 	var files []string
 	for _, m := range s.machines {
 		for _, v := range m.servers {
-			if f := logFile(v); !slices.Contains(files, f) {
+			if f := driver.LogFile(v); !slices.Contains(files, f) {
 				files = append(files, f)
 			}
 		}

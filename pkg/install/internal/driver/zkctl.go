@@ -1,0 +1,232 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/server/daemon"
+)
+
+// Zkctl is a server of zkctl on its host. It has what [Unit] and [Daemon] share.
+type Zkctl struct {
+	Host   Host
+	Server inventory.Server // with the paths and the service name to use
+}
+
+// PartOfRun is the environment variable that tells a zkctl command on a host that a run has started it.
+const PartOfRun = "ZKCTL_PART_OF_RUN"
+
+// complaintTimeout limits the reading of the log.
+const complaintTimeout = 3 * time.Second
+
+// LogFile returns the path of a server's log.
+func LogFile(v inventory.Server) string { return path.Join(v.Paths.LogDir, "zookeeper.log") }
+
+// StateScript prints "process" with the process id, and then the command line, of the process in the pid file $1, and of
+// those with $2 in their command line. The pid file is gone if someone deleted the data directory of a running server.
+// Processes of containers are left out. The first line is "pid file" if there is one.
+const StateScript = `own=$(cat "$1" 2>/dev/null) && echo "pid file"
+for p in "/proc/${own:-none}" $(grep -lsF -- "$2" /proc/[0-9]*/cmdline); do
+  p=${p%/cmdline}; [ "$p" = "/proc/$own" ] || [ "$p/root" -ef / ] || continue
+  [ -r "$p/cmdline" ] && echo "process ${p#/proc/}" && tr '\0' '\n' <"$p/cmdline"
+done 2>/dev/null; :`
+
+// terminateScript stops process $1, and kills it if it still runs after 30 seconds.
+const terminateScript = `runs() { [ -n "$(tr -d '\0' 2>/dev/null <"/proc/$1/cmdline")" ]; } 2>/dev/null
+kill "$1" || ! runs "$1" || exit 1
+n=0; while runs "$1"; do n=$((n+1)); [ $n -ne 300 ] || kill -9 "$1"; sleep 0.1 2>/dev/null || sleep 1; done`
+
+// Process implements [Driver]. A process counts only if it was started with this server's zoo.cfg.
+func (z Zkctl) Process(ctx context.Context) (Process, error) {
+	h, v := z.Host, z.Server
+	out, err := h.Output(ctx, "/bin/sh", "-c", StateScript, "sh", path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())
+	if err != nil {
+		return Process{}, err
+	}
+	lost := !strings.HasPrefix(out, "pid file\n")
+	st := Process{PID: findServer(out, v.ConfigFile()), Lost: lost}
+	if _, rest, found := strings.Cut("\n"+out, fmt.Sprintf("\nprocess %d\n", st.PID)); found {
+		rest, _, _ = strings.Cut(rest, "\nprocess ")
+		st.Argv = strings.Split(rest, "\n")
+	}
+	if !h.Systemd(v) || !h.Facts.Systemd {
+		return st, nil
+	}
+	out, err = h.Output(ctx, "systemctl", "show", "-p", "MainPID", v.Service.Name+".service") // --value needs systemd 230
+	if err != nil {
+		return Process{}, err
+	}
+	if pid, err := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(out), "MainPID=")); err == nil && pid > 0 {
+		return Process{PID: pid, Managed: true, Lost: lost}, nil
+	}
+	return st, nil
+}
+
+// findServer returns the process of the server with that zoo.cfg from the output of StateScript, or 0.
+func findServer(out, config string) int {
+	for _, found := range strings.Split("\n"+out, "\nprocess ")[1:] {
+		argv := strings.Split(found, "\n")
+		if pid, err := strconv.Atoi(argv[0]); err == nil && slices.Contains(argv, "start-foreground") && RunsServer(argv[1:], config) {
+			return pid
+		}
+	}
+	return 0
+}
+
+// RunsServer reports whether argv is a zkctl server with that zoo.cfg.
+func RunsServer(argv []string, config string) bool {
+	return len(argv) > 2 && slices.Contains(argv[1:], "server") && slices.Contains(argv[2:], config)
+}
+
+// Files implements [Driver]. It includes the files of both drivers, because the inventory may have named the other one before.
+func (z Zkctl) Files() []string {
+	name := z.Server.Service.Name
+	return []string{z.Server.ConfigFile(), UnitFile(name + ".service"), InitFile(name), CronFile(name)}
+}
+
+// PlanRemoval implements [Driver]. It removes the files of both drivers.
+func (z Zkctl) PlanRemoval(ctx context.Context, p Plan) error {
+	if z.Host.Facts.Systemd {
+		if err := p.Remove(ctx, z.Host.UnitRemoval(z.Server.Service.Name+".service")); err != nil {
+			return err
+		}
+	}
+	return z.removeBootHook(ctx, p)
+}
+
+func (z Zkctl) removeBootHook(ctx context.Context, p Plan) error {
+	name := z.Server.Service.Name
+	var unlink func(context.Context) error
+	if z.Host.Facts.Tools["update-rc.d"] != "" {
+		unlink = func(ctx context.Context) error { return z.Host.Run(ctx, "update-rc.d", name, "remove") }
+	}
+	if err := p.Remove(ctx, Removal{File: InitFile(name), After: unlink}); err != nil {
+		return err
+	}
+	if err := p.Remove(ctx, Removal{File: CronFile(name)}); err != nil {
+		return err
+	}
+	return p.Crontab(ctx, BootWords(z.Server), "")
+}
+
+// description returns the text that names the server in its unit or boot hook.
+func (z Zkctl) description() string {
+	return "ZooKeeper server " + z.Server.Name + " of " + z.Server.Ensemble + " (zkctl)"
+}
+
+// stopProcess stops a server that systemd did not start.
+func (z Zkctl) stopProcess(ctx context.Context) error {
+	err := z.Command(ctx, "stop")
+	if err != nil && ctx.Err() == nil && z.rootMayHaveRun() {
+		err = z.Host.Run(ctx, z.Server.Paths.Binary, "server", "stop", "--config", z.Server.ConfigFile())
+	}
+	if ctx.Err() == nil { // zkctl server stop finds no server whose data directory was deleted
+		if st, lookErr := z.Process(ctx); lookErr == nil && st.PID != 0 && !st.Managed {
+			err = z.Host.Run(ctx, "/bin/sh", "-c", terminateScript, "sh", strconv.Itoa(st.PID))
+		}
+	}
+	return z.Failed("stop", err)
+}
+
+// ComplaintScript prints the last warning or error in a log.
+const ComplaintScript = `tail -n 1000 "$1" 2>/dev/null | grep -E ' level=(WARN|ERROR) ' | tail -n 1; :`
+
+// LastComplaint implements [Driver].
+func (z Zkctl) LastComplaint(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, complaintTimeout)
+	defer cancel()
+	line, _ := z.Host.Output(ctx, "/bin/sh", "-c", ComplaintScript, "sh", LogFile(z.Server)) // the log only adds to another error
+	return strings.TrimSpace(line)
+}
+
+// ProgramScript prints "installed" if process $1 runs the program $2. If it runs one that was replaced there, the script
+// prints its SHA-256. It prints nothing if the user may not know, or if $2 is a script that starts another program.
+const ProgramScript = `if [ "/proc/$1/exe" -ef "$2" ]; then
+  echo installed
+elif [ "$(readlink "/proc/$1/exe")" = "$(cd "${2%/*}" && pwd -P)/${2##*/} (deleted)" ]; then
+  sha256sum <"/proc/$1/exe"
+fi 2>/dev/null; :`
+
+// ReplacedProgram returns the SHA-256 of the program that the server's process runs, if another one has replaced that on the
+// host. It returns "" otherwise, or if that is unknown.
+func (z Zkctl) ReplacedProgram(ctx context.Context, pid int) (string, error) {
+	out, err := z.Host.Output(ctx, "/bin/sh", "-c", ProgramScript, "sh", strconv.Itoa(pid), z.Server.Paths.Binary)
+	if sum, _, _ := strings.Cut(strings.TrimSpace(out), " "); err == nil && sum != "installed" {
+		return sum, nil
+	}
+	return "", err
+}
+
+// NewerScript prints yes if the file $1 is newer than $2.
+const NewerScript = `[ "$1" -nt "$2" ] && echo yes; :`
+
+// StartedEdited reports whether a server was started after its zoo.cfg last changed. If that is not the planned file, somebody
+// edited it and restarted the server without zkctl. The server writes its pid file when it starts.
+func (z Zkctl) StartedEdited(ctx context.Context) (bool, error) {
+	v := z.Server
+	out, err := z.Host.Output(ctx, "/bin/sh", "-c", NewerScript, "sh", path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())
+	return strings.TrimSpace(out) == "yes", err
+}
+
+// Command runs a `zkctl server` command on the host as the server's account.
+func (z Zkctl) Command(ctx context.Context, verb string, args ...string) error {
+	argv := append([]string{z.Server.Paths.Binary, "server", verb, "--config", z.Server.ConfigFile()}, args...)
+	_, err := z.Host.Conn.Run(ctx, transport.Command{Argv: z.Host.As(z.Server, argv), Dir: "/", Env: map[string]string{PartOfRun: "1"}})
+	return err
+}
+
+// Failed converts the error of a `zkctl server` command on the host: it takes the reason and the advice from the
+// command's output.
+func (z Zkctl) Failed(op string, err error) error {
+	var exit *transport.ExitError
+	if !errors.As(err, &exit) {
+		return err
+	}
+	reason := error(exit)
+	if line := LastError(string(exit.Stderr)); line != "" {
+		reason = errors.New(line)
+	}
+	return &problem.Problem{Op: op, On: z.Server.Name, Err: reason, Do: hostAdvice(lastAdvice(string(exit.Stderr))) + "see " + LogFile(z.Server) + " on that host"}
+}
+
+// hostAdvice returns the advice that a command printed on the host, so that another advice can follow.
+func hostAdvice(advice string) string {
+	if advice == "" {
+		return ""
+	}
+	return "on that host: " + advice + "; or "
+}
+
+// lastAdvice returns the last advice ("try: ...") that zkctl printed, or "".
+func lastAdvice(said string) string {
+	last := ""
+	for line := range strings.Lines(said) {
+		if text, ok := strings.CutPrefix(strings.TrimSpace(line), "try: "); ok {
+			last = text
+		}
+	}
+	return last
+}
+
+// LastError returns the last error that zkctl printed, without the prefix "zkctl: ".
+func LastError(said string) string {
+	last := ""
+	for line := range strings.Lines(said) {
+		line = strings.TrimSpace(line)
+		if text, ok := strings.CutPrefix(line, "zkctl: "); ok && !strings.HasPrefix(text, "warning: ") {
+			last = text
+		} else if last != "" && line != "" && !strings.HasPrefix(line, "try: ") {
+			last += "; " + line
+		}
+	}
+	return last
+}

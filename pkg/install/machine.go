@@ -1,0 +1,84 @@
+package install
+
+import (
+	"context"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// machine is one host with its chosen servers.
+type machine struct {
+	name       string
+	servers    []inventory.Server
+	host       *gate.Host // as root if the inventory says so
+	connectErr error      // why the connection failed; only for machines that may be unreachable
+	facts      transport.Facts
+	local      bool
+	held       []inventory.Server          // servers that this run has locked
+	shared     []string                    // the other lock files of this run: see lockPlaces
+	lockDirs   map[string]string           // see keepOnlyForLock
+	current    map[string]inventory.Server // servers with the paths that they use on the host, by name
+	traits     *traits                     // nil until they are read
+	renamed    map[string]inventory.Server // servers as they were under their former names, by current name
+	damaged    []string                    // records that were reported as damaged
+
+	own map[string][]gate.Installation // see gate.Identity.Own
+}
+
+// on returns the machine as the drivers see it.
+func (m *machine) on() driver.Host { return driver.Host{Conn: m.host, Facts: m.facts} }
+
+// The next five methods are short for those of [driver.Host].
+
+func (m *machine) run(ctx context.Context, argv ...string) error { return m.on().Run(ctx, argv...) }
+
+func (m *machine) output(ctx context.Context, argv ...string) (string, error) {
+	return m.on().Output(ctx, argv...)
+}
+
+func (m *machine) owner(v inventory.Server) (user, group string) { return m.on().Owner(v) }
+
+func (m *machine) as(v inventory.Server, argv []string) []string { return m.on().As(v, argv) }
+
+func (m *machine) systemd(v inventory.Server) bool { return m.on().Systemd(v) }
+
+// installed returns a server with the paths that it currently uses on its host. They differ from the inventory if that
+// was changed.
+func (m *machine) installed(v inventory.Server) inventory.Server {
+	if was, ok := m.current[v.Name]; ok {
+		return was
+	}
+	return v
+}
+
+// zkctl returns the server with exactly these paths on the machine.
+func (m *machine) zkctl(v inventory.Server) driver.Zkctl {
+	return driver.Zkctl{Host: m.on(), Server: v}
+}
+
+// driver returns the driver of a server, with or without systemd.
+func (m *machine) driver(v inventory.Server, systemd bool) driver.Driver {
+	if systemd {
+		return m.unit(v)
+	}
+	return driver.Daemon{Zkctl: m.zkctl(v)}
+}
+
+func (m *machine) unit(v inventory.Server) driver.Unit {
+	u := driver.Unit{Zkctl: m.zkctl(v), Writable: writable(v)}
+	for _, c := range filesRead(v) {
+		u.Readable = append(u.Readable, c.Value)
+	}
+	if m.traits != nil {
+		u.Version = m.traits.systemd
+	}
+	return u
+}
+
+// process finds the process of a server with the paths that it currently uses.
+func (m *machine) process(ctx context.Context, v inventory.Server) (driver.Process, error) {
+	return m.driver(m.installed(v), m.systemd(v)).Process(ctx)
+}
