@@ -25,11 +25,10 @@ const (
 // PlanAction returns what the action would do on each machine. It changes nothing. It fails if a chosen server is not
 // installed.
 func (s *Session) PlanAction(ctx context.Context, a Action) (Plan, error) {
-	s.mayInterrupt = a == RestartAtOnce
 	if a == StopServers {
-		return s.plan(ctx, job{[]step{{"stop", eachServer((*planner).stop)}}, []safety.Kind{safety.Stop}})
+		return s.plan(ctx, job{steps: []step{{"stop", eachServer((*planner).stop)}}, asks: []safety.Kind{safety.Stop}})
 	}
-	return s.plan(ctx, job{steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
+	return s.plan(ctx, job{mode: mode{mayInterrupt: a == RestartAtOnce}, steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
 		return p.startInstalled(ctx, v, a != StartServers)
 	})}}})
 }

@@ -67,7 +67,7 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 		err := Result{Hosts: results}.err()
 		for _, st := range plan.Then {
 			if err == nil {
-				err = s.continueWith(ctx, Plan{Hosts: st.Hosts}, results)
+				err = s.continueWith(ctx, Plan{Hosts: st.Hosts, job: job{mode: plan.job.mode}}, results)
 			}
 		}
 		return err
@@ -98,7 +98,7 @@ func (s *Session) carryOut(ctx context.Context, plan Plan, do func([]HostResult)
 		}
 		defer s.unlockAll(ctx)
 	}
-	if err := s.admitLocked(ctx, plan.job.leaves()); err != nil {
+	if err := s.admitLocked(ctx, plan.job); err != nil {
 		return Result{}, err
 	}
 	if err := cmp.Or(s.checkReach(plan), s.locks.check(ctx, s.machines[0])); err != nil {

@@ -187,7 +187,7 @@ func cutRestore(t *testing.T, inv *inventory.Inventory, b Backup, done string) {
 func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	cutRestore(t, inv, b, "restore the backup on zk1")
 	after := session(t, inv, nil)
-	if err := after.admit(t.Context(), false); err != nil {
+	if err := after.admit(t.Context(), job{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, v := range after.Servers() {

@@ -98,8 +98,9 @@ func (s *Session) canSign() error {
 	return nil
 }
 
-// changesHere returns the changes on this machine: of the authority, and of the inventory.
-func (s *Session) changesHere() ([]Change, error) {
+// changesHere returns the changes on this machine: of the authority, and of the inventory. renewAll replaces the
+// certificate of zkctl before it is due.
+func (s *Session) changesHere(renewAll bool) ([]Change, error) {
 	var out []Change
 	if edit := s.opts.Edit; edit != nil {
 		diff, added, removed := unifiedDiff(edit.Path, string(edit.Before), string(edit.After))
@@ -125,7 +126,7 @@ func (s *Session) changesHere() ([]Change, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return out, &problem.Problem{Op: "read", On: filepath.Join(dir, authority.OperatorFile), Err: err, Do: "remove the file; the next run creates a new one"}
 	}
-	if s.canSign() == nil && (s.renewAll || err != nil || authority.Due(cert, s.events.now())) {
+	if s.canSign() == nil && (renewAll || err != nil || authority.Due(cert, s.events.now())) {
 		out = append(out, Change{Step: certificateStep, What: "create a new key and a certificate for zkctl in " + filepath.Join(dir, authority.OperatorFile),
 			apply: func(context.Context) error { return s.authority.RenewOperator() }})
 	}
@@ -152,7 +153,7 @@ func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
 	if err != nil || why == "" {
 		return err
 	}
-	if err := p.s.canSign(); err != nil && !urgent && !p.s.rotates {
+	if err := p.s.canSign(); err != nil && !urgent && !p.mode.rotates {
 		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "a new certificate is needed soon (" + why + "): run " + renewCommand + " where the key of the authority is"})
 		return nil
 	} else if err != nil {
@@ -215,7 +216,7 @@ func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, 
 		return "the former one expires on " + day(cert.NotAfter), false, nil
 	case !cert.Equal(public):
 		return authority.ServerCertFile + " does not have its certificate", false, nil
-	case p.s.renewAll:
+	case p.mode.renewAll:
 		return "to replace the former one", false, nil
 	}
 	user, group := p.m.owner(v)

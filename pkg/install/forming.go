@@ -55,7 +55,7 @@ func (s *Session) checkForming(ctx context.Context, plan Plan, prepared bool) er
 		faults = append(faults, s.faultOf(c, all))
 	}
 	err := errors.Join(faults...)
-	if err == nil && !s.mayInterrupt {
+	if err == nil && !plan.job.mayInterrupt {
 		err = s.checkLoaded(ctx, all)
 	}
 	if err != nil {

@@ -177,14 +177,14 @@ func (s *Session) revisionOf(inv *inventory.Inventory) (hostrecord.Revision, err
 	return r, err
 }
 
-// request describes the session to the gate.
-func (s *Session) request() (r gate.Request, err error) {
+// request describes the session and a job to the gate.
+func (s *Session) request(j job) (r gate.Request, err error) {
 	r = gate.Request{Chosen: s.chosenNames(), Revert: s.opts.Revert}
 	if r.Inventory, err = s.revisionOf(cmp.Or(s.opts.Unedited, s.opts.Inventory)); err != nil {
 		return r, err
 	}
-	if s.opts.Unedited != nil || s.opts.Edited != nil {
-		edited, err := s.revisionOf(cmp.Or(s.opts.Edited, s.opts.Inventory))
+	if s.opts.Unedited != nil || s.opts.Edited != nil || j.edited != nil {
+		edited, err := s.revisionOf(cmp.Or(j.edited, s.opts.Edited, s.opts.Inventory))
 		r.Edited = &edited
 		return r, err
 	}
@@ -192,8 +192,8 @@ func (s *Session) request() (r gate.Request, err error) {
 }
 
 // compare finds the revisions that the inventory would undo.
-func (s *Session) compare() error {
-	r, err := s.request()
+func (s *Session) compare(j job) error {
+	r, err := s.request(j)
 	if err != nil {
 		return err
 	}
@@ -205,30 +205,29 @@ func (s *Session) compare() error {
 	return err
 }
 
-// verdict asks the gate, with the facts of the last call of identify. leaves means that the operation only stops or
-// removes servers.
-func (s *Session) verdict(leaves bool) (gate.Pass, error) {
+// verdict asks the gate, with the facts of the last call of identify.
+func (s *Session) verdict(j job) (gate.Pass, error) {
 	if s.gate.shared {
 		return s.gate.pass, nil
 	}
-	r, err := s.request()
+	r, err := s.request(j)
 	if err != nil {
 		return gate.Pass{}, err
 	}
-	r.Leaves = leaves
+	r.Leaves = j.leaves()
 	return s.gate.identity.Admit(r)
 }
 
 // admit reads the records of the hosts and asks the gate. The hosts refuse all changes until it has succeeded.
-func (s *Session) admit(ctx context.Context, leaves bool) error {
+func (s *Session) admit(ctx context.Context, j job) error {
 	if err := s.identify(ctx); err != nil {
 		s.open(gate.Pass{})
 		return err
 	}
 	shown := s.gate.undone
-	pass, err := s.verdict(leaves)
+	pass, err := s.verdict(j)
 	if err == nil && !s.gate.shared {
-		err = s.compare()
+		err = s.compare(j)
 	}
 	if n := len(s.gate.undone); err == nil && n > 0 && (len(shown) == 0 || shown[len(shown)-1].Revision != s.gate.undone[n-1].Revision) {
 		pass, err = gate.Pass{}, &problem.Problem{Err: fmt.Errorf("%w: %s has just changed the ensemble", ErrOutdated, s.gate.undone[n-1].Author), Do: "run the command again to see the change"}
@@ -238,12 +237,12 @@ func (s *Session) admit(ctx context.Context, leaves bool) error {
 }
 
 // admitLocked is admit for an operation that may have been planned before the locks were taken.
-func (s *Session) admitLocked(ctx context.Context, leaves bool) error {
+func (s *Session) admitLocked(ctx context.Context, j job) error {
 	if s.gate.pass.Valid() && (s.gate.shared || s.gate.under == s.locks) {
 		return nil
 	}
 	defer s.prefetch(ctx)()
-	return s.admit(ctx, leaves)
+	return s.admit(ctx, j)
 }
 
 func (s *Session) open(pass gate.Pass) {
@@ -273,7 +272,7 @@ func (s *Session) checkMounts(plan Plan) error {
 		for _, name := range h.Servers {
 			writes := slices.ContainsFunc(h.Changes, func(c Change) bool { return c.Server == name }) ||
 				slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Server == name })
-			if text := s.missingMount(name); text != "" && writes && !slices.Contains(s.newDisks, name) {
+			if text := s.missingMount(name); text != "" && writes && !slices.Contains(plan.job.newDisks, name) {
 				errs = append(errs, &problem.Problem{Op: "use the data of", On: name, Err: errors.New(text),
 					Do: "mount it again, or choose other hosts with --only. If the disk is lost, zkctl replace " + name + " copies the data from the others; if most disks are, zkctl recover; if all are, add --start-empty"})
 			}

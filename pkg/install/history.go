@@ -131,7 +131,7 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 		}
 		defer s.unlockAll(ctx)
 	}
-	if err := cmp.Or(s.locks.check(ctx, s.machines[0]), s.admitLocked(ctx, false)); err != nil {
+	if err := cmp.Or(s.locks.check(ctx, s.machines[0]), s.admitLocked(ctx, job{})); err != nil {
 		return err
 	}
 	installed := func(_ *machine, v inventory.Server) bool {

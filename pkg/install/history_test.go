@@ -84,7 +84,7 @@ func TestHistory(t *testing.T) {
 func TestHistoryFile(t *testing.T) {
 	s := operator(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), "alice", nil)
 	m, v := s.machines[0], s.Servers()[0]
-	if err := s.admit(t.Context(), false); err != nil {
+	if err := s.admit(t.Context(), job{}); err != nil {
 		t.Fatal(err)
 	}
 	file := HistoryFile(v)

@@ -22,7 +22,6 @@ type HostChange struct {
 	after    *Session          // for the changed inventory
 	renamed  map[string]string // see Options.Renamed
 	noSpare  bool              // there is no quorum while one of the other servers restarts
-	newDisks []string          // see Session.newDisks
 }
 
 // stage is a part of a change: the plan of a session.
@@ -145,7 +144,11 @@ func (st stage) apply(ctx context.Context) (Result, error) {
 // sibling opens a session for other hosts or another inventory. It uses the connections of s, and does not try again to
 // reach the hosts that s could not reach.
 func (c *HostChange) sibling(ctx context.Context, s *Session, inv *inventory.Inventory, only []string) (*Session, error) {
-	opts := s.opts
+	return c.siblingWith(ctx, s, s.opts, inv, only)
+}
+
+// siblingWith is sibling with other options than those of s.
+func (c *HostChange) siblingWith(ctx context.Context, s *Session, opts Options, inv *inventory.Inventory, only []string) (*Session, error) {
 	opts.Inventory, opts.Only, opts.SkipUnreachable, opts.Reporter = inv, only, false, withoutConnect{&s.events}
 	if slices.ContainsFunc(only, func(name string) bool { return c.renamed[name] != "" }) {
 		opts.Renamed = c.renamed
@@ -205,12 +208,12 @@ func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.
 	if c.after, err = c.sibling(ctx, s, inv, names); err != nil {
 		return Plan{}, err
 	}
-	c.after.mayInterrupt = c.noSpare
-	plan, err := c.after.plan(ctx, job{steps: installSteps()})
+	how := mode{mayInterrupt: c.noSpare}
+	plan, err := c.after.plan(ctx, job{steps: installSteps(), mode: how})
 	if err = errors.Join(err, c.after.checkIDs()); err != nil {
 		return plan, err
 	}
-	if err := c.after.checkForming(ctx, Plan{}, false); err != nil { // a server leaves before the plan repairs anything
+	if err := c.after.checkForming(ctx, Plan{job: job{mode: how}}, false); err != nil { // a server leaves before the plan repairs anything
 		return plan, err
 	}
 	return c.after.planAgain(plan), nil

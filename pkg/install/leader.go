@@ -25,7 +25,7 @@ type LeaderMove struct {
 // PlanLeader plans to make the server with the given name the leader, or the best follower if the name is "". It changes
 // nothing. It fails if no server leads, or if the chosen one does not follow the leader.
 func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error) {
-	if _, err := s.verdict(false); err != nil {
+	if _, err := s.verdict(job{}); err != nil {
 		return LeaderMove{}, err
 	}
 	servers, statuses := s.statuses(ctx)

@@ -121,12 +121,24 @@ type step struct {
 type job struct {
 	steps []step
 	asks  []safety.Kind
+	mode
+}
+
+// mode has what an operation permits or wants beyond the options of its session. It stays with the plan, and does not affect
+// other plans of the session.
+type mode struct {
+	mayInterrupt bool                 // restarts may interrupt the service
+	newDisks     []string             // servers that are to start empty, wherever their data was
+	rotates      bool                 // the operation is a renewal of certificates
+	renewAll     bool                 // create new certificates for all servers
+	edited       *inventory.Inventory // replaces Options.Edited; may be nil
 }
 
 // planner collects the changes of one machine.
 type planner struct {
 	s       *Session
 	m       *machine
+	mode    mode
 	step    string
 	out     HostPlan
 	reload  bool               // unit files change, so systemd needs a daemon-reload
@@ -145,7 +157,12 @@ type planner struct {
 //
 // If the plan could lose acknowledged data, the error is an [UnsafeError].
 func (s *Session) Plan(ctx context.Context) (Plan, error) {
-	return s.plan(ctx, job{installSteps(), []safety.Kind{safety.Members}})
+	return s.plan(ctx, installation(mode{}))
+}
+
+// installation returns the job of [Session.Plan].
+func installation(how mode) job {
+	return job{steps: installSteps(), asks: []safety.Kind{safety.Members}, mode: how}
 }
 
 func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
@@ -154,7 +171,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	defer s.events.quietly(PhasePlan, "", "read the hosts and make the plan")()
 	defer s.prefetch(ctx)()
-	if err := s.admit(ctx, j.leaves()); err != nil {
+	if err := s.admit(ctx, j); err != nil {
 		return Plan{}, err
 	}
 	results := make([]HostPlan, len(s.machines))
@@ -185,7 +202,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 		}
 	}
 	err := s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
-		plan, err := s.planMachine(ctx, m, j.steps)
+		plan, err := s.planMachine(ctx, m, j)
 		if err != nil {
 			s.events.reportFailure(PhasePlan, m.name, "plan", err)
 		}
@@ -194,7 +211,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	})
 	plan := Plan{Hosts: results, Then: later(results), job: j, made: s.events.now()}
 	if err == nil && certifies {
-		plan.Here, err = s.changesHere()
+		plan.Here, err = s.changesHere(j.renewAll)
 	}
 	if err == nil {
 		plan.Notes = append(s.risks(facts, plan), s.sharingNotes(plan)...)
@@ -209,14 +226,14 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	return plan, err
 }
 
-func (s *Session) planMachine(ctx context.Context, m *machine, steps []step) (HostPlan, error) {
-	p := &planner{s: s, m: m, units: make(map[string]string), moves: make(map[string]*move), rewritten: make(map[string]bool)}
+func (s *Session) planMachine(ctx context.Context, m *machine, j job) (HostPlan, error) {
+	p := &planner{s: s, m: m, mode: j.mode, units: make(map[string]string), moves: make(map[string]*move), rewritten: make(map[string]bool)}
 	p.programs = make(map[string]*replacement)
 	p.out = HostPlan{Host: m.name, Changes: []Change{}}
 	for _, v := range m.servers {
 		p.out.Servers = append(p.out.Servers, v.Name)
 	}
-	for _, st := range steps {
+	for _, st := range j.steps {
 		p.step = st.name
 		if err := st.plan(p, ctx); err != nil {
 			return p.out, err

@@ -91,7 +91,7 @@ func (s *Session) Preflight(ctx context.Context) ([]Finding, error) {
 	if err := s.checkLocked(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := s.verdict(false); err != nil {
+	if _, err := s.verdict(job{}); err != nil {
 		return nil, err
 	}
 	defer s.events.quietly(PhasePreflight, "", "check the hosts")()

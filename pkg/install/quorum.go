@@ -39,7 +39,7 @@ func (s *Session) checkQuorum(facts []safety.Server, plan Plan) error {
 	}
 	voters := s.formerVoters(starts)
 	serves := slices.ContainsFunc(facts, func(f safety.Server) bool { return f.Serves })
-	if s.mayInterrupt || len(voters) <= 2 || !serves {
+	if plan.job.mayInterrupt || len(voters) <= 2 || !serves {
 		return nil
 	}
 	var down []string

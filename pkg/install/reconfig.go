@@ -49,7 +49,7 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	if err := s.lockForRun(ctx); err != nil {
 		return Reconfig{}, err
 	}
-	if err := s.admitLocked(ctx, false); err != nil {
+	if err := s.admitLocked(ctx, job{}); err != nil {
 		return Reconfig{}, err
 	}
 	servers, statuses := s.statuses(ctx)

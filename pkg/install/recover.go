@@ -32,10 +32,11 @@ type Recovery struct {
 	Servers []RecoveryServer // all former members
 	Resumed bool             // an interrupted run has restored the service; nothing more is lost
 
-	s     *Session
-	found []survivor
-	data  Plan // the changes before those of the HostChange's stages
-	epoch sharedEpoch
+	s      *Session
+	found  []survivor
+	data   Plan // the changes before those of the HostChange's stages
+	epoch  sharedEpoch
+	edited *inventory.Inventory // see mode
 }
 
 // A RecoveryServer is a member of the ensemble as a recovery found it.
@@ -69,10 +70,10 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 		return r, err
 	}
 	// The gate lets a run repeat that was interrupted before it edited the inventory. An error shows below if it matters.
-	s.opts.Edited, _ = changed(away, promoted)
-	r.found, err = s.survivors(ctx, true)
+	r.edited, _ = changed(away, promoted)
+	r.found, err = s.survivors(ctx, r.edited, true)
 	if err == nil && minorityServes(r.found) && s.stopsServing(ctx) {
-		r.found, err = s.survivors(ctx, true)
+		r.found, err = s.survivors(ctx, r.edited, true)
 	}
 	if err != nil {
 		return r, err
@@ -89,9 +90,8 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil); err != nil {
 		return r, err
 	}
-	r.after.newDisks = r.after.chosenNames() // the notes name the servers without data
 	if c.serves {
-		plan, err := r.after.Plan(ctx)
+		plan, err := r.after.plan(ctx, installation(r.mode()))
 		r.add(stage{s: r.after, plan: plan})
 		return r, err
 	}
@@ -99,17 +99,21 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	if err != nil {
 		return r, err
 	}
-	r.data, err = s.plan(ctx, job{[]step{
+	r.data, err = s.plan(ctx, job{mode: mode{edited: r.edited}, steps: []step{
 		{stepCopy, eachServer(r.prepare)},
 		{stepStop, eachServer((*planner).stop)},
 		{stepNewHistory, eachServer(r.newHistory)},
 		{stepSetAside, eachServer(r.setAside)},
 		{stepMembers, eachServer(r.members)},
-	}, []safety.Kind{safety.Stop}})
+	}, asks: []safety.Kind{safety.Stop}})
 	r.Plan.Hosts = slices.DeleteFunc(slices.Clone(r.data.Hosts), func(h HostPlan) bool { return len(h.Changes) == 0 })
 	r.add(stage{s: r.after, plan: install})
 	return r, err
 }
+
+// mode returns the mode for the installation of the changed inventory. Any server may start empty, because the notes name
+// those without data.
+func (r *Recovery) mode() mode { return mode{newDisks: r.after.chosenNames()} }
 
 // describe fills in what is shown besides the changes.
 func (r *Recovery) describe(c choice) {
@@ -135,7 +139,7 @@ func (r *Recovery) describe(c choice) {
 func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 	s := r.after
 	steps := slices.DeleteFunc(installSteps(), func(st step) bool { return slices.Contains([]string{"new ensemble", "start", laterStep}, st.name) })
-	plan, err := s.plan(ctx, job{steps: steps})
+	plan, err := s.plan(ctx, job{steps: steps, mode: r.mode()})
 	if err != nil {
 		return plan, err
 	}
@@ -275,7 +279,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 		return r.unmark(ctx)
 	})
 	if err == nil {
-		r.stages[0].plan, err = r.after.Plan(ctx) // instead of the preview
+		r.stages[0].plan, err = r.after.plan(ctx, installation(r.mode())) // instead of the preview
 	}
 	if err != nil {
 		for _, st := range r.stages {
@@ -290,7 +294,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 
 // checkStillLost fails if there was a quorum after the plan was made. Its leader has begun a new epoch.
 func (r *Recovery) checkStillLost(ctx context.Context) error {
-	now, err := r.s.survivors(ctx, false)
+	now, err := r.s.survivors(ctx, r.edited, false)
 	if err != nil {
 		return err
 	}

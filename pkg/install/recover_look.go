@@ -24,8 +24,8 @@ import (
 
 // survivors reads the state of all members for a recovery. The servers of the inventory come first, in its order. The logs
 // are read only if readLogs is true and no quorum serves.
-func (s *Session) survivors(ctx context.Context, readLogs bool) ([]survivor, error) {
-	facts, err := s.look(ctx)
+func (s *Session) survivors(ctx context.Context, edited *inventory.Inventory, readLogs bool) ([]survivor, error) {
+	facts, err := s.look(ctx, edited)
 	if err != nil {
 		return nil, err
 	}

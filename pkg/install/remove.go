@@ -21,8 +21,7 @@ import (
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.Inventory, creds Credentials) (*HostChange, error) {
 	c := &HostChange{}
-	s.opts.Edited = after
-	facts, err := s.look(ctx)
+	facts, err := s.look(ctx, after)
 	if err != nil {
 		return c, err
 	}
@@ -64,11 +63,12 @@ func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.
 // leaving returns the stages that stop a server and remove its installation, but not its data. After the stop, another
 // server must lead.
 func (c *HostChange) leaving(ctx context.Context, s *Session, name string, facts []safety.Server) (stop, uninstall stage, err error) {
-	leaving, err := c.sibling(ctx, s, s.opts.Inventory, []string{name})
+	opts := s.opts
+	opts.Binary = nil // as for zkctl uninstall
+	leaving, err := c.siblingWith(ctx, s, opts, s.opts.Inventory, []string{name})
 	if err != nil {
 		return stop, uninstall, err
 	}
-	leaving.opts.Binary = nil // as for zkctl uninstall
 	first, err1 := leaving.PlanAction(ctx, StopServers)
 	second, err2 := leaving.PlanUninstall(ctx, false)
 	for i := range second.Hosts { // the server is stopped then
@@ -78,13 +78,13 @@ func (c *HostChange) leaving(ctx context.Context, s *Session, name string, facts
 	return stop, stage{s: leaving, plan: leaving.planAgain(second)}, cmp.Or(err1, err2)
 }
 
-// look reads the state of all servers.
-func (s *Session) look(ctx context.Context) ([]safety.Server, error) {
+// look reads the state of all servers. edited is the inventory that the operation leads to, or nil.
+func (s *Session) look(ctx context.Context, edited *inventory.Inventory) ([]safety.Server, error) {
 	if err := s.lockForRun(ctx); err != nil {
 		return nil, err
 	}
 	defer s.prefetch(ctx)()
-	if err := s.admit(ctx, false); err != nil {
+	if err := s.admit(ctx, job{mode: mode{edited: edited}}); err != nil {
 		return nil, err
 	}
 	if err := cmp.Or(s.readMembership(ctx), s.readHosts(ctx)); err != nil {

@@ -234,8 +234,7 @@ func (s *Session) wasNamed(ctx context.Context, name, former string) bool {
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanRename(ctx context.Context, name, to string, after *inventory.Inventory) (*HostChange, error) {
 	c := &HostChange{renamed: map[string]string{to: name}}
-	s.opts.Edited = after
-	facts, err := s.look(ctx)
+	facts, err := s.look(ctx, after)
 	if err != nil {
 		return c, err
 	}
@@ -244,7 +243,7 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	case at < 0 && s.wasNamed(ctx, to, name):
 		c.renamed = nil // it finds out itself what an interrupted run has left to do
 		c.note("the inventory has %s, and not %s: the host has its new name already", to, name)
-		return c, c.planSame(ctx, s, after, to)
+		return c, c.planSame(ctx, s, after, to, mode{})
 	case at < 0:
 		return c, &problem.Problem{Op: "rename", On: name, Err: errors.New("the inventory has no such host")}
 	case !facts[at].Reached:
@@ -266,11 +265,11 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 		voters += b2i(f.Role != inventory.Observer)
 		others += b2i(f.Role != inventory.Observer && f.Serves && i != at)
 	}
-	if facts[at].Role != inventory.Observer && others < voters/2+1 {
+	how := mode{mayInterrupt: facts[at].Role != inventory.Observer && others < voters/2+1}
+	if how.mayInterrupt {
 		c.note("clients wait while %s restarts, because the others have no quorum without it", name)
-		c.after.mayInterrupt = true
 	}
-	plan, err := c.after.Plan(ctx)
+	plan, err := c.after.plan(ctx, installation(how))
 	if err != nil {
 		return c, err
 	}

@@ -21,8 +21,7 @@ import (
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory.Inventory) (*HostChange, error) {
 	c := &HostChange{}
-	s.opts.Edited = after
-	facts, err := s.look(ctx)
+	facts, err := s.look(ctx, after)
 	if err != nil {
 		return c, err
 	}
@@ -49,7 +48,7 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 		return refuse("make the host reachable, or name its new machine with --address", "the host cannot be reached")
 	case !moves && facts[at].Data != safety.None && facts[at].Serves: // as after an earlier run that was interrupted while it waited
 		c.note("%s has its data and serves; to copy the data from the others again, run zkctl server rejoin on its host", name)
-		return c, c.planSame(ctx, s, after, name)
+		return c, c.planSame(ctx, s, after, name, mode{})
 	case !moves && facts[at].Data != safety.None:
 		return refuse("zkctl install repairs the installation and keeps the data; to copy the data from the others again, use zkctl server rejoin on the host",
 			"it still has its data in "+s.found[name].current.Paths.DataDir)
@@ -63,8 +62,7 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 		if text := s.missingMount(name); text != "" {
 			c.note("%s: %s; the server starts empty on the file system that is there", name, text)
 		}
-		c.newDisks = []string{name}
-		return c, c.planSame(ctx, s, after, name)
+		return c, c.planSame(ctx, s, after, name, mode{newDisks: []string{name}})
 	}
 	if !facts[at].Reached {
 		c.note("the former machine of %s could not be reached: its id %d goes to the new one. Servers of this zkctl keep it out if it returns, but those of Apache ZooKeeper and of earlier releases do not", name, was.ID)
@@ -98,12 +96,11 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 }
 
 // planSame plans the installation of one server, on its present machine.
-func (c *HostChange) planSame(ctx context.Context, s *Session, inv *inventory.Inventory, name string) (err error) {
+func (c *HostChange) planSame(ctx context.Context, s *Session, inv *inventory.Inventory, name string, how mode) (err error) {
 	if c.after, err = c.sibling(ctx, s, inv, []string{name}); err != nil {
 		return err
 	}
-	c.after.newDisks = c.newDisks
-	plan, err := c.after.Plan(ctx)
+	plan, err := c.after.plan(ctx, installation(how))
 	c.add(stage{s: c.after, plan: plan})
 	return cmp.Or(c.checkHost(ctx, s, name), err)
 }

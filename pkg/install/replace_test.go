@@ -119,7 +119,7 @@ func TestFormerServerStillRuns(t *testing.T) {
 	for _, knock := range []string{"open", "refused"} {
 		f["zk1"].knock = knock
 		s := f.session(t, f.inventory(t, 2), nil)
-		if _, err := s.look(t.Context()); err != nil {
+		if _, err := s.look(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
 		in := &inspector{s: s, m: s.machines[0]}

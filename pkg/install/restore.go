@@ -52,12 +52,12 @@ type restore struct {
 // never mixed. All sessions expire, and zxids continue above all earlier ones.
 func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
 	r := restore{Backup: b, history: rand.Uint64()>>1 + 1, epoch: &sharedEpoch{s: s, known: b.Epoch}}
-	return s.plan(ctx, job{[]step{
+	return s.plan(ctx, job{steps: []step{
 		{stepCopy, eachServer(r.copy)},
 		{stepStop, eachServer((*planner).stop)},
 		{stepRestore, eachServer(r.replace)},
 		{stepStart, eachServer(r.start)},
-	}, []safety.Kind{safety.Restore}})
+	}, asks: []safety.Kind{safety.Restore}})
 }
 
 // copy plans the copy of the backup to the server's data directory.

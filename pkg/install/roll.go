@@ -19,12 +19,13 @@ const joinPatience = 20 * time.Second
 
 // roller starts and restarts the servers of a plan.
 type roller struct {
-	s           *Session
-	results     []HostResult
-	base        []inventory.Server // participants of the running ensemble, without new ones
-	readdressed map[string]bool    // see Session.readdressed
-	programs    bool               // only programs are replaced
-	pending     []Start            // restarts that are not complete
+	s            *Session
+	results      []HostResult
+	base         []inventory.Server // participants of the running ensemble, without new ones
+	readdressed  map[string]bool    // see Session.readdressed
+	programs     bool               // only programs are replaced
+	mayInterrupt bool               // see mode
+	pending      []Start            // restarts that are not complete
 
 	files sync.Mutex // lets one turn at a time write, because servers may share a program and a crontab
 	mu    sync.Mutex // for results
@@ -39,7 +40,7 @@ func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
 		s.rollPrograms(ctx, plan, results)
 		return
 	}
-	r := &roller{s: s, results: results}
+	r := &roller{s: s, results: results, mayInterrupt: plan.job.mayInterrupt}
 	r.renewInTurn(ctx, plan)
 	var starts, restarts []Start
 	for i, h := range plan.Hosts {
@@ -355,7 +356,7 @@ func (r *roller) standsAlone(ctx context.Context, server string) bool {
 // the former member list, they must be a quorum of that one, too. It does not wait in ensembles of one or two servers, where
 // that is impossible.
 func (r *roller) waitQuorumWithout(ctx context.Context, server string) error {
-	if len(r.base) <= 2 && len(r.leaderVoters("")) <= 2 || r.s.mayInterrupt || r.standsAlone(ctx, server) {
+	if len(r.base) <= 2 && len(r.leaderVoters("")) <= 2 || r.mayInterrupt || r.standsAlone(ctx, server) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.s.opts.Timeout)

@@ -91,13 +91,8 @@ type Session struct {
 	history  *history              // nil except during Apply
 	gate     admission
 	parent   *Session // whose connections this session uses; nil for none
-	newDisks []string // servers that are to start empty, wherever their data was
 
 	authority *authority.Authority // for managed TLS; nil if it does not exist yet
-	rotates   bool                 // the operation is a renewal of certificates
-	renewAll  bool                 // create new certificates for all servers
-
-	mayInterrupt bool // restarts may interrupt the service
 }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory
@@ -301,7 +296,7 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 	s.records = make(map[string]record)
 	err := s.identify(ctx)
 	if err == nil && s.parent == nil {
-		err = s.compare()
+		err = s.compare(job{})
 	}
 	if err != nil {
 		return err
@@ -334,7 +329,7 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 		}
 	}
 	if err != nil {
-		_, refusal := s.verdict(false) // an outdated inventory is the likely cause
+		_, refusal := s.verdict(job{}) // an outdated inventory is the likely cause
 		return cmp.Or(refusal, err)
 	}
 	for _, m := range s.machines {

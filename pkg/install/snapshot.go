@@ -47,7 +47,7 @@ type Snapshot struct {
 // If no server serves, the snapshot comes from the memory of one whose files are gone. It then also has the transactions
 // that this server had logged, whether they were committed or not.
 func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
-	if err := s.admitLocked(ctx, false); err != nil {
+	if err := s.admitLocked(ctx, job{}); err != nil {
 		return Snapshot{}, err
 	}
 	if s.gate.identity.ID == "" { // it is not new, although zkctl may not have installed it

@@ -35,8 +35,8 @@ func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, 
 	defer func() { err = errors.Join(err, s.Close()) }()
 	forget := s.prefetch(ctx)
 	if err = s.identify(ctx); err == nil {
-		if err = s.compare(); err == nil {
-			err = s.admit(ctx, false)
+		if err = s.compare(job{}); err == nil {
+			err = s.admit(ctx, job{})
 		}
 	}
 	if forget(); err != nil {
@@ -77,8 +77,8 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	defer func() { err = errors.Join(err, s.Close()) }()
 	defer s.prefetch(ctx)()
 	if err = s.identify(ctx); err == nil {
-		if err = s.compare(); err == nil {
-			_, err = s.verdict(false)
+		if err = s.compare(job{}); err == nil {
+			_, err = s.verdict(job{})
 		}
 	}
 	if errors.Is(err, ErrMismatch) || errors.Is(err, ErrOutdated) {

@@ -203,6 +203,5 @@ func (s *Session) PlanCertificates(ctx context.Context, onlyDue bool) (Plan, err
 	if !s.managedTLS() {
 		return Plan{}, &problem.Problem{Op: "renew the certificates", Err: errors.New("zkctl does not manage them: the inventory does not set tls.managed"), Do: "zkctl tls enable"}
 	}
-	s.rotates, s.renewAll = true, !onlyDue
-	return s.plan(ctx, job{steps: []step{{certificateStep, eachServer((*planner).certificate)}}})
+	return s.plan(ctx, job{steps: []step{{certificateStep, eachServer((*planner).certificate)}}, mode: mode{rotates: true, renewAll: !onlyDue}})
 }

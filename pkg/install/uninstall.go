@@ -29,7 +29,7 @@ func (s *Session) PlanUninstall(ctx context.Context, deleteData bool) (Plan, err
 	if deleteData {
 		kind = safety.Delete
 	}
-	plan, err := s.plan(ctx, job{uninstallSteps(deleteData), []safety.Kind{kind}})
+	plan, err := s.plan(ctx, job{steps: uninstallSteps(deleteData), asks: []safety.Kind{kind}})
 	if err != nil || !deleteData {
 		return plan, err
 	}

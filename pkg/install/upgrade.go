@@ -27,7 +27,7 @@ type HostProgram struct {
 
 // Programs returns the zkctl programs of the chosen machines, in inventory order.
 func (s *Session) Programs(ctx context.Context) ([]HostProgram, error) {
-	if _, err := s.verdict(false); err != nil { // else a former host would only be reported as not installed
+	if _, err := s.verdict(job{}); err != nil { // else a former host would only be reported as not installed
 		return nil, err
 	}
 	found := make([][]HostProgram, len(s.machines))
