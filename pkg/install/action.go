@@ -74,7 +74,7 @@ func (p *planner) startWith(ctx context.Context, v inventory.Server, text []byte
 	}
 	c.rec = p.s.newRecord(v, now)
 	if found := p.s.found[v.Name]; found.usesManaged() {
-		c.rec.TLS = found.conf.tls.level
+		c.rec.TLS = found.conf.tls.Level
 	}
 	c.stray = st.PID != 0 && c.systemd && !st.Managed
 	start := Start{Server: v.Name, do: c, Restart: st.PID != 0, Empty: p.startsEmpty(v)}

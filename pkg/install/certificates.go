@@ -13,7 +13,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,6 +22,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -32,21 +32,6 @@ const certificateStep = "certificates"
 
 // reloadPatience limits how long a server may take to use a new certificate.
 const reloadPatience = 30 * time.Second
-
-// certNames returns the names and addresses in the inventory for which a server's certificate must be valid.
-func certNames(v inventory.Server) []string {
-	var out []string
-	for _, name := range []string{v.Address, v.ClientAddress} {
-		name = strings.ToLower(strings.TrimSuffix(name, "."))
-		if !slices.Contains(out, name) {
-			out = append(out, name)
-		}
-	}
-	if slices.Contains(out, "localhost") { // connections to it come from these addresses
-		out = append(out, "127.0.0.1", "::1")
-	}
-	return out
-}
 
 // openAuthority reads the authority of managed TLS. If its directory is not on this machine, it reads the certificate on
 // a host: this is enough unless a certificate must be signed. It returns no error if there is no authority yet.
@@ -88,7 +73,7 @@ func (s *Session) canSign() error {
 		return nil
 	}
 	if end := s.authority.Cert.NotAfter; s.events.now().After(end) {
-		return &problem.Problem{Op: "sign certificates", Err: fmt.Errorf("the certificate authority in %s expired on %s", s.authority.Dir, day(end)), Do: newAuthority}
+		return &problem.Problem{Op: "sign certificates", Err: fmt.Errorf("the certificate authority in %s expired on %s", s.authority.Dir, tlsplan.Day(end)), Do: newAuthority}
 	}
 	file := filepath.Join(s.authority.Dir, authority.KeyFile)
 	if _, err := os.Stat(file); err != nil {
@@ -205,18 +190,13 @@ func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, 
 		return fault, true, err
 	}
 	public, err := p.m.certificate(ctx, v)
-	switch now := p.s.events.now(); {
-	case err != nil:
+	if err != nil {
 		return "", false, err
-	case !p.s.authority.ValidFor(cert, certNames(v)):
-		return "its address changed", true, nil
-	case now.After(cert.NotAfter):
-		return "the former one expired on " + day(cert.NotAfter), true, nil
-	case authority.Due(cert, now):
-		return "the former one expires on " + day(cert.NotAfter), false, nil
-	case !cert.Equal(public):
-		return authority.ServerCertFile + " does not have its certificate", false, nil
-	case p.mode.renewAll:
+	}
+	if why, urgent := tlsplan.Renewal(p.s.authority, v, cert, public, p.s.events.now()); why != "" {
+		return why, urgent, nil
+	}
+	if p.mode.renewAll {
 		return "to replace the former one", false, nil
 	}
 	user, group := p.m.owner(v)
@@ -257,7 +237,7 @@ func (m *machine) certificate(ctx context.Context, v inventory.Server) (*x509.Ce
 func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
 	h := p.s.found[v.Name]
 	if !h.usesManaged() {
-		if other := cmp.Or(h.conf.tls.store, h.conf.tls.clients); other != "" && h.runs {
+		if other := cmp.Or(h.conf.tls.Store, h.conf.tls.Clients); other != "" && h.runs {
 			return &problem.Problem{Op: "create the certificates of", On: v.Name, Err: fmt.Errorf("it uses TLS with your own certificates (%s), and clients or other servers trust only those", other),
 				Do: "first switch TLS off with your own settings (docs/security.md, TLS between the servers with your own authority), then set tls.managed"}
 		}
@@ -306,10 +286,10 @@ func (s *Session) certify(ctx context.Context, m *machine, v inventory.Server) e
 	var others []string
 	for _, o := range s.servers {
 		if o.Machine() != v.Machine() {
-			others = append(others, certNames(o)...)
+			others = append(others, tlsplan.Names(o)...)
 		}
 	}
-	cert, err := s.authority.Sign(request, v.Name, certNames(v), others)
+	cert, err := s.authority.Sign(request, v.Name, tlsplan.Names(v), others)
 	if err != nil {
 		return &problem.Problem{Op: "sign the certificate of", On: v.Name, Err: err}
 	}
@@ -321,7 +301,7 @@ func (s *Session) certify(ctx context.Context, m *machine, v inventory.Server) e
 	} else if fault := cmp.Or(found.fault, found.Outdated(found.now)); fault != "" {
 		return &problem.Problem{Op: "create the certificate of", On: v.Name, Err: errors.New(fault), Do: "compare the clock of that host with the one here"}
 	}
-	if h := s.found[v.Name]; !h.runs || !h.usesManaged() || s.runningLevel(v) == tlsOff || h.current.ManagedTLSDir() != v.ManagedTLSDir() {
+	if h := s.found[v.Name]; !h.runs || !h.usesManaged() || s.runningLevel(v) == tlsplan.Off || h.current.ManagedTLSDir() != v.ManagedTLSDir() {
 		return nil // it reads the files when it starts
 	}
 	return s.waitCertificate(ctx, v, cert)
@@ -404,7 +384,7 @@ func (p *planner) removeCertificate(ctx context.Context, v inventory.Server) err
 
 func (p *planner) usesCertificate(v inventory.Server) bool {
 	h := p.s.found[v.Name]
-	return h.usesManaged() || h.runs && p.s.runningLevel(v) != tlsOff
+	return h.usesManaged() || h.runs && p.s.runningLevel(v) != tlsplan.Off
 }
 
 func (p *planner) removal(v inventory.Server) Change {

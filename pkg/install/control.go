@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -28,7 +29,7 @@ type record struct {
 	Started  map[string]string `json:"started"`          // file -> its SHA-256
 	Alone    bool              `json:"alone,omitempty"`  // it was standalone then, so no other server has its data
 	Former   map[string]string `json:"former,omitempty"` // id -> address of servers that left the ensemble, and may still run
-	TLS      tlsLevel          `json:"tls,omitempty"`    // of connections between the servers, if zkctl manages that
+	TLS      tlsplan.Level     `json:"tls,omitempty"`    // of connections between the servers, if zkctl manages that
 
 	Changes string `json:"changes,omitempty"` // path of the server's changes.log
 	Program string `json:"program,omitempty"` // path of the program

@@ -10,9 +10,8 @@ import (
 
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
 // A candidate is a running server that must be able to come back after a restart or an election.
@@ -156,7 +155,7 @@ func (s *Session) checkLoaded(ctx context.Context, all []candidate) error {
 	var stale []string
 	restarts := false
 	for _, c := range all {
-		if s.found[c.v.Name].conf.tls.level >= tlsPreferred && len(s.servers) > 1 && hasInvalidCertificate(s.status(ctx, c.v)) {
+		if s.found[c.v.Name].conf.tls.Level >= tlsplan.Preferred && len(s.servers) > 1 && tlsplan.HasInvalidCertificate(s.status(ctx, c.v)) {
 			stale, restarts = append(stale, c.v.Name), c.restarts
 		}
 	}
@@ -168,11 +167,4 @@ func (s *Session) checkLoaded(ctx context.Context, all []candidate) error {
 		do = "zkctl restart --only " + stale[0]
 	}
 	return &problem.Problem{On: strings.Join(stale, ", "), Err: errors.New("the certificate in use is not valid, and the new one has not been read"), Do: do}
-}
-
-// hasInvalidCertificate reports whether a server says that it uses a certificate that others refuse.
-func hasInvalidCertificate(status fourletter.Status) bool {
-	return slices.ContainsFunc(status.Conditions, func(c condition.Condition) bool {
-		return c.Code == condition.CertificateInvalid || c.Code == condition.CertificateExpires && c.Gravity == condition.Error
-	})
 }

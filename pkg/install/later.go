@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 )
 
 // laterStep is the name of the step that plans the stages after the first one.
@@ -31,14 +32,14 @@ func (p *planner) later(ctx context.Context, v inventory.Server) error {
 		}
 		h := p.stage(stage)
 		h.Changes = append(h.Changes, change)
-		h.Starts = append(h.Starts, Start{Server: v.Name, Restart: true, Why: p.s.levelReason(level),
+		h.Starts = append(h.Starts, Start{Server: v.Name, Restart: true, Why: tlsplan.Reason(level, p.s.managedTLS()),
 			do: controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, turn: &turn{changes: []Change{change}, config: text, managed: p.m.systemd(v)}}})
 	}
-	if !p.s.managedTLS() && p.s.levelsComplete() && p.usesCertificate(v) {
+	if !p.s.managedTLS() && p.s.levels.Complete(p.s.managedTLS()) && p.usesCertificate(v) {
 		h := p.stage(len(p.s.levels))
 		h.Changes = append(h.Changes, p.removal(v))
 	}
-	if !p.s.levelsComplete() && v.Name == p.s.machines[0].servers[0].Name {
+	if !p.s.levels.Complete(p.s.managedTLS()) && v.Name == p.s.machines[0].servers[0].Name {
 		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "the switch of TLS between the servers needs all hosts, and continues when zkctl install reaches them"})
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -39,7 +40,7 @@ type hostConfig struct {
 	dataDir    string
 	dataLogDir string          // the same as dataDir if zoo.cfg does not set it
 	members    []config.Server // empty if the server is standalone
-	tls        tlsFound
+	tls        tlsplan.Found
 	settings   inventory.Config // all keys
 }
 
@@ -87,7 +88,8 @@ func (m *machine) readHostConfig(ctx context.Context, file string) (hostConfig, 
 	if c.dataLogDir == "" {
 		c.dataLogDir = c.dataDir
 	}
-	c.tls, c.settings = readTLS(props), settingsOf(props)
+	c.settings = settingsOf(props)
+	c.tls = tlsplan.Read(c.settings)
 	return c, nil
 }
 

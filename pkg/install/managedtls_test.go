@@ -17,6 +17,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -225,7 +226,7 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		names := []string{"a", "b", "c", "d", "e"}[:2+r.IntN(4)]
-		running := make(map[string]tlsLevel)
+		running := make(map[string]tlsplan.Level)
 		s := &Session{found: make(map[string]hostState), records: make(map[string]record)}
 		var trace []string
 		for run := range 8 {
@@ -238,9 +239,9 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 				v := inventory.Server{Name: name, TLS: managed}
 				v.Paths.ConfDir = "/etc/zkctl"
 				s.servers = append(s.servers, v)
-				conf := hostConfig{file: "zoo.cfg", tls: tlsFound{level: running[name]}}
-				if running[name] != tlsOff {
-					conf.tls.store = storeOf(v)
+				conf := hostConfig{file: "zoo.cfg", tls: tlsplan.Found{Level: running[name]}}
+				if running[name] != tlsplan.Off {
+					conf.tls.Store = storeOf(v)
 				}
 				s.found[name] = hostState{conf: conf, runs: true, current: v}
 				s.records[name] = record{Started: map[string]string{}, TLS: running[name]}
@@ -279,7 +280,7 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 					break
 				}
 			}
-			if left >= 0 && len(s.away) == 0 && len(s.opts.Only) == 0 && !s.levelsComplete() {
+			if left >= 0 && len(s.away) == 0 && len(s.opts.Only) == 0 && !s.levels.Complete(s.managedTLS()) {
 				t.Fatalf("seed %d: an uninterrupted run ends with %v", seed, running)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -33,7 +34,7 @@ func (r *roller) renewInTurn(ctx context.Context, plan Plan) {
 	defer cancel()
 	for _, v := range r.s.servers {
 		if slices.Contains(renewed, v.Name) { // if it keeps reporting an invalid one, the next check says so
-			_ = r.s.until(ctx, func() bool { return !hasInvalidCertificate(r.s.status(ctx, v)) })
+			_ = r.s.until(ctx, func() bool { return !tlsplan.HasInvalidCertificate(r.s.status(ctx, v)) })
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -266,7 +267,7 @@ func (r *roller) next(ctx context.Context, restarts []Start) int {
 		at := slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Name == st.Server })
 		cost := 2
 		switch status := statuses[at]; {
-		case status.State != fourletter.Serving || r.readdressed[st.Server] || hasInvalidCertificate(status):
+		case status.State != fourletter.Serving || r.readdressed[st.Server] || tlsplan.HasInvalidCertificate(status):
 			cost = 0
 		case status.Role == fourletter.ModeObserver:
 			cost = 1

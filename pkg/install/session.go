@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -74,21 +75,21 @@ type Owner struct {
 type Session struct {
 	opts     Options
 	events   eventSender
-	servers  []inventory.Server    // all of the inventory
-	machines []*machine            // machines with chosen servers, in inventory order
-	others   []*machine            // other machines, which are only read
-	records  map[string]record     // by server name
-	members  membership            // of servers with reconfigEnabled
-	own      map[string]int        // ids in the servers' myid files, by name
-	claims   []claim               // ids that servers list for each other
-	found    map[string]hostState  // by server name; without servers on hosts that are not connected
-	levels   []map[string]tlsLevel // see planLevels
-	serving  map[string]bool       // servers that served at the last check, by name
-	away     []Unreachable         // hosts without a connection
-	isNew    bool                  // the ensemble has never had data
-	poll     time.Duration         // interval in which servers are asked while waiting
-	locks    *locks                // nil while the hosts are not locked
-	history  *history              // nil except during Apply
+	servers  []inventory.Server   // all of the inventory
+	machines []*machine           // machines with chosen servers, in inventory order
+	others   []*machine           // other machines, which are only read
+	records  map[string]record    // by server name
+	members  membership           // of servers with reconfigEnabled
+	own      map[string]int       // ids in the servers' myid files, by name
+	claims   []claim              // ids that servers list for each other
+	found    map[string]hostState // by server name; without servers on hosts that are not connected
+	levels   tlsplan.Stages       // see planLevels
+	serving  map[string]bool      // servers that served at the last check, by name
+	away     []Unreachable        // hosts without a connection
+	isNew    bool                 // the ensemble has never had data
+	poll     time.Duration        // interval in which servers are asked while waiting
+	locks    *locks               // nil while the hosts are not locked
+	history  *history             // nil except during Apply
 	gate     admission
 	parent   *Session // whose connections this session uses; nil for none
 

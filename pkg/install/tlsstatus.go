@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -70,7 +71,7 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 		if err := check(ctx, &out, &row, v); err != nil {
 			return out, err
 		}
-		if len(out.Warnings) == warnings && row.Expires != nil && hasInvalidCertificate(s.status(ctx, v)) {
+		if len(out.Warnings) == warnings && row.Expires != nil && tlsplan.HasInvalidCertificate(s.status(ctx, v)) {
 			out.warn("%s still uses a certificate that is not valid: zkctl status says which", v.Name)
 		}
 		out.Servers = append(out.Servers, row)
@@ -86,7 +87,7 @@ func (t *TLSStatus) warn(format string, args ...any) {
 func (s *Session) checkAuthority(out *TLSStatus) {
 	a, now := s.authority, s.events.now()
 	if authority.Due(a.Cert, now) {
-		out.warn("the certificate authority expires on %s, and all certificates with it", day(a.Cert.NotAfter))
+		out.warn("the certificate authority expires on %s, and all certificates with it", tlsplan.Day(a.Cert.NotAfter))
 	}
 	if now.After(a.Cert.NotAfter) {
 		out.warn("%s", newAuthority)
@@ -100,18 +101,18 @@ func (s *Session) checkAuthority(out *TLSStatus) {
 // tlsOf describes how a server runs.
 func (s *Session) tlsOf(v inventory.Server) ServerTLS {
 	h := s.found[v.Name]
-	level := h.conf.tls.level
+	level := h.conf.tls.Level
 	if h.usesManaged() {
 		level = s.runningLevel(v)
 	}
 	row := ServerTLS{Server: v.Name, Between: "both"}
 	switch level {
-	case tlsOff:
+	case tlsplan.Off:
 		row.Between = "plain"
-	case tlsRequired:
+	case tlsplan.Required:
 		row.Between = "TLS"
 	}
-	port, _ := h.conf.tls.settings.Get("secureClientPort")
+	port, _ := h.conf.tls.Settings.Get("secureClientPort")
 	row.Port, _ = strconv.Atoi(port)
 	return row
 }
@@ -137,8 +138,8 @@ func (s *Session) checkManagedFiles(ctx context.Context, out *TLSStatus, row *Se
 		return err
 	case s.authority != nil && !bytes.Equal(trusted, s.authority.CertPEM()):
 		fault = file + " is not the certificate of the authority in " + s.authority.Dir
-	case fault == "" && !s.authority.ValidFor(cert, certNames(v)):
-		fault = "it is not valid for " + strings.Join(certNames(v), " and ")
+	case fault == "" && !s.authority.ValidFor(cert, tlsplan.Names(v)):
+		fault = "it is not valid for " + strings.Join(tlsplan.Names(v), " and ")
 	case fault == "" && s.found[v.Name].usesManaged(): // the server's account must be able to read them
 		c := candidate{v: v, program: v.Paths.Binary}
 		if err := m.readReadiness(ctx, &c); err != nil {
@@ -158,7 +159,7 @@ func (s *Session) checkManagedFiles(ctx context.Context, out *TLSStatus, row *Se
 
 // checkOwnFiles checks the keys and certificates of a server that zkctl did not create.
 func (s *Session) checkOwnFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
-	if found := s.found[v.Name].conf.tls; found.store == "" && found.clients == "" {
+	if found := s.found[v.Name].conf.tls; found.Store == "" && found.Clients == "" {
 		return nil
 	}
 	c := candidate{v: v, program: v.Paths.Binary}
@@ -189,13 +190,11 @@ func (s *Session) checkExpiry(out *TLSStatus, row *ServerTLS, cert *x509.Certifi
 	row.Expires = &cert.NotAfter
 	switch left := cert.NotAfter.Sub(s.events.now()); {
 	case left <= 0:
-		out.warn("the certificate of %s expired on %s: %s", row.Server, day(cert.NotAfter), renewCommand)
+		out.warn("the certificate of %s expired on %s: %s", row.Server, tlsplan.Day(cert.NotAfter), renewCommand)
 	case authority.Due(cert, s.events.now()):
 		out.warn("the certificate of %s expires in %s: %s", row.Server, humanize.Count(int(left.Hours()/24), "day"), renewCommand)
 	}
 }
-
-func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
 // PlanCertificates plans new keys and certificates for all servers, or only for those with less than a third of their
 // life left. The servers use them without a restart.
