@@ -44,26 +44,9 @@ func (r *roller) startVoter(ctx context.Context, st Start) bool {
 		return false
 	}
 	what := "start server " + st.Server + " with its vote, which the others need until they have restarted"
-	if err := r.s.controlled(ctx, st.Server, what, st.do.startAsBefore); err != nil {
+	if err := r.controlled(ctx, st.Server, what, st.do.startAsBefore); err != nil {
 		return false
 	}
 	r.result(st.Server).done(st.What())
 	return true
-}
-
-// leaderVoters returns the ids of the voters in the leader's member list, if that is known to differ from the new one: while
-// the leader and a voter that becomes an observer have yet to restart. A leader "" is unknown.
-func (r *roller) leaderVoters(leader string) []int {
-	var voters []int
-	restarted := leader != ""
-	for _, st := range r.pending {
-		if st.do.demotion != nil {
-			voters = st.do.demotion.voters
-		}
-		restarted = restarted && st.Server != leader
-	}
-	if restarted {
-		return nil
-	}
-	return voters
 }

@@ -320,7 +320,7 @@ func (r *roller) relocate(ctx context.Context, st Start) error {
 	if st.do.move == nil {
 		return nil
 	}
-	return r.s.controlled(ctx, st.Server, "move the data: "+st.do.move.where(), func(ctx context.Context) error {
+	return r.controlled(ctx, st.Server, "move the data: "+st.do.move.where(), func(ctx context.Context) error {
 		return st.do.relocate(ctx, func() error {
 			r.files.Lock()
 			defer r.files.Unlock()
@@ -337,7 +337,7 @@ func (r *roller) finishMoves(ctx context.Context, starts []Start) {
 	defer cancel()
 	for _, st := range starts {
 		res := r.result(st.Server)
-		if st.do.move == nil || !st.do.move.copied || st.do.turn.failed { // another server of the machine may have failed
+		if st.do.move == nil || !st.do.move.copied || st.do.turn.Failed { // another server of the machine may have failed
 			continue
 		}
 		if _, err := r.s.waitServing(ctx, st.do.v); err != nil {

@@ -243,7 +243,7 @@ func unfinishedMoveIsTakenBack(t *testing.T, inv *inventory.Inventory, dir strin
 	v := serverOf(t, inv, "zk1")
 	s := session(t, elsewhere(inv, filepath.Join(dir, "a"), filepath.Join(dir, "b")), nil)
 	plan := mustPlan(t, s)
-	plan.Hosts[0].Starts[0].do.turn.failed = true // the former files stay, as after an interruption
+	plan.Hosts[0].Starts[0].do.turn.Failed = true // the former files stay, as after an interruption
 	mustApply(t, s, plan)
 	if _, err := os.Stat(filepath.Join(v.Paths.DataDir, "version-2")); err != nil {
 		t.Fatal(err)

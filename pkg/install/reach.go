@@ -13,22 +13,10 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 )
 
-// A shutOutError means that a server answers on its own host, but that clients cannot connect to it.
-type shutOutError struct {
-	endpoint string
-	why, do  string
-}
-
-func (e *shutOutError) Error() string {
-	return "clients cannot connect to " + e.endpoint + ": " + e.why
-}
-
-// Remedy returns what the user can do.
-func (e *shutOutError) Remedy() string { return e.do }
-
-// checkClients returns a [shutOutError] if clients cannot connect to a running server. It tries from this machine first.
+// checkClients returns a [roll.ShutOutError] if clients cannot connect to a running server. It tries from this machine first.
 // A firewall may allow only SSH from here, so it then tries the server's client address from the hosts.
 func (s *Session) checkClients(ctx context.Context, v inventory.Server) error {
 	m := s.connectedTo(v)
@@ -41,7 +29,7 @@ func (s *Session) checkClients(ctx context.Context, v inventory.Server) error {
 	case status.State != fourletter.Unreachable:
 		return nil
 	case v.TLS.CA != "" && errors.As(status.Err, &untrusted):
-		return &shutOutError{ClientEndpoint(v), untrusted.Err.Error(), "give the server a valid certificate for " + v.ClientAddress + " that the authority in " + v.TLS.CA + " has signed"}
+		return &roll.ShutOutError{Endpoint: ClientEndpoint(v), Why: untrusted.Err.Error(), Do: "give the server a valid certificate for " + v.ClientAddress + " that the authority in " + v.TLS.CA + " has signed"}
 	}
 	for range 2 { // one lost packet must not end a roll
 		if s.openFromHosts(ctx, m, v) {
@@ -53,11 +41,11 @@ func (s *Session) checkClients(ctx context.Context, v inventory.Server) error {
 	}
 	key, bind := clientBinding(v)
 	if bind == "" {
-		return &shutOutError{ClientEndpoint(v), "the server answers only on its own host",
-			"check clientAddress in the inventory, " + key + " in " + v.ConfigFile() + ", and the firewall"}
+		return &roll.ShutOutError{Endpoint: ClientEndpoint(v), Why: "the server answers only on its own host",
+			Do: "check clientAddress in the inventory, " + key + " in " + v.ConfigFile() + ", and the firewall"}
 	}
-	return &shutOutError{ClientEndpoint(v), fmt.Sprintf("with %s=%s, the server listens only there", key, bind),
-		fmt.Sprintf("remove %s from the inventory; if clients are meant to use %s, set the host's clientAddress to that", key, bind)}
+	return &roll.ShutOutError{Endpoint: ClientEndpoint(v), Why: fmt.Sprintf("with %s=%s, the server listens only there", key, bind),
+		Do: fmt.Sprintf("remove %s from the inventory; if clients are meant to use %s, set the host's clientAddress to that", key, bind)}
 }
 
 // clientBinding returns the key of zoo.cfg that binds the server's client port to an address, and that address. The
@@ -133,11 +121,11 @@ func (s *Session) forClients(ctx context.Context, statuses []fourletter.Status) 
 			continue
 		}
 		wg.Go(func() {
-			var shut *shutOutError
+			var shut *roll.ShutOutError
 			if !errors.As(s.checkClients(ctx, v), &shut) {
 				return
 			}
-			out[i] = fourletter.Unasked(shut.endpoint, shut)
+			out[i] = fourletter.Unasked(shut.Endpoint, shut)
 			out[i].Address = statuses[i].Address
 			if s.chosen(v) {
 				errs[i] = fmt.Errorf("%s: %w", v.Name, shut)

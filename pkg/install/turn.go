@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -28,13 +29,10 @@ type turn struct {
 	leaves []inventory.Server // the server with the directories of zoo.cfg that it no longer uses
 	before inventory.Paths    // see planner.lastStart
 
-	former  *driver.Kept // nil until the turn has begun
-	logged  string       // the last warning or error in the log before the turn
-	placed  bool         // the server counts as a user of the new program
-	moved   bool         // the data moved in this turn
-	stopped bool
-	started bool
-	failed  bool
+	former *driver.Kept // nil until the turn has begun
+	placed bool         // the server counts as a user of the new program
+	moved  bool         // the data moved in this turn
+	roll.Progress
 }
 
 // postpone makes late changes of those that a server would read at its next start, and returns them as its turn.
@@ -85,21 +83,89 @@ func (p *planner) postponeProgram(v inventory.Server) *replacement {
 	return r
 }
 
-// changes reports whether a start changes any file of the server.
-func (st Start) changes() bool {
-	return len(st.do.turn.changes) > 0 || st.do.rename != nil || st.do.program != nil && st.do.program.late
+// turnChange writes the files of a server in its turn. It implements [roll.Change].
+type turnChange struct {
+	r  *roller
+	st Start
 }
+
+func (ch turnChange) Empty() bool {
+	c := ch.st.do
+	return len(c.turn.changes) == 0 && c.rename == nil && (c.program == nil || !c.program.late)
+}
+
+func (ch turnChange) Write(ctx context.Context) (kept bool, err error) {
+	err = ch.r.begin(ctx, ch.st)
+	return ch.st.do.turn.former != nil, err
+}
+
+func (ch turnChange) Switch(ctx context.Context) error {
+	c := ch.st.do
+	if err := ch.r.relocate(ctx, ch.st); err != nil {
+		return err
+	}
+	for _, was := range c.turn.leaves { // the former inventory would take these files for the server, and start it on old data
+		if err := errors.Join(hostfile.Remove(ctx, c.m.host, was.ConfigFile()), hostfile.Remove(ctx, c.m.host, recordFile(was))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (ch turnChange) Undo(ctx context.Context) error {
+	r, st := ch.r, ch.st
+	c, t := st.do, st.do.turn
+	if t.Started && len(r.s.servers) > 1 && r.s.found[st.Server].standalone {
+		if err := r.checkStillAlone(ctx, c); err != nil {
+			return errors.Join(err, c.start(ctx))
+		}
+	}
+	var left []string
+	var err error
+	if restore := func() error { return r.restoreFiles(ctx, st) }; t.moved {
+		left, err = c.moveBack(ctx, restore)
+	} else {
+		err = restore()
+	}
+	for _, dir := range left {
+		r.s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "its data moved back; delete the copy when you no longer need it: rm -r " + quote.Path(dir)})
+	}
+	return err
+}
+
+// beforeTurn is the driver of a server with its former files, paths and name.
+type beforeTurn struct {
+	driver.Driver
+	c controller
+}
+
+func (d beforeTurn) Stop(ctx context.Context) error { return d.c.stop(ctx) }
+
+func (d beforeTurn) Start(ctx context.Context) error {
+	c := d.c
+	c.systemd, c.rename = c.turn.managed, nil
+	if c.systemd {
+		c.m.unit(c.m.installed(c.v)).ResetFailed(ctx)
+	}
+	return c.startAsBefore(ctx)
+}
+
+// afterTurn is the driver of a server with its new files, paths and name.
+type afterTurn struct {
+	driver.Driver
+	c controller
+}
+
+func (d afterTurn) Start(ctx context.Context) error { return d.c.start(ctx) }
+
+func (d afterTurn) Stop(ctx context.Context) error { return d.c.stopChanged(ctx) }
 
 // begin keeps the present files of a server and writes the new ones. If its data has to move, the files that name the new
 // directories are written after that: see [roller.relocate].
 func (r *roller) begin(ctx context.Context, st Start) (err error) {
 	t := st.do.turn
-	if !st.changes() {
-		return nil
-	}
 	r.files.Lock()
 	defer r.files.Unlock()
-	t.logged = st.do.starter().LastComplaint(ctx)
 	if t.former, err = st.do.m.keepFiles(ctx, st.do.v); err != nil {
 		return &problem.Problem{Op: "read the present files of", On: st.Server, Err: err}
 	}
@@ -119,7 +185,7 @@ func (r *roller) place(ctx context.Context, st Start) error {
 		return nil
 	}
 	if !p.placed {
-		if err := r.s.controlled(ctx, st.Server, p.what, p.place); err != nil {
+		if err := r.controlled(ctx, st.Server, p.what, p.place); err != nil {
 			return err
 		}
 		r.record(st, func(res *HostResult) { res.done(p.what) })
@@ -144,108 +210,6 @@ func (r *roller) write(ctx context.Context, st Start) error {
 		}
 		return nil
 	})
-}
-
-// launch moves the data of a stopped server if it has to, and starts the server.
-func (r *roller) launch(ctx context.Context, st Start) error {
-	st.do.turn.stopped = true
-	if err := r.relocate(ctx, st); err != nil {
-		return err
-	}
-	for _, was := range st.do.turn.leaves { // the former inventory would take these files for the server, and start it on old data
-		if err := errors.Join(hostfile.Remove(ctx, st.do.m.host, was.ConfigFile()), hostfile.Remove(ctx, st.do.m.host, recordFile(was))); err != nil {
-			return err
-		}
-	}
-	if st.Restart { // start the server again even if the run is cancelled now
-		up, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.s.opts.Timeout)
-		defer cancel()
-		ctx = up
-	}
-	err := st.do.start(ctx)
-	st.do.turn.started = err == nil
-	return err
-}
-
-// failed handles a turn that ended with cause: it puts the server back, if the turn has changed it. It returns the error
-// for the user. If wait is true, it waits until the server serves again.
-func (r *roller) failed(ctx context.Context, st Start, cause error, wait bool) error {
-	t, v := st.do.turn, st.do.v
-	t.failed = true
-	if t.started && ctx.Err() != nil { // it is unknown whether the server works; the next run finds out
-		return cause
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), st.do.starter().StartLimit()+r.s.opts.Timeout)
-	defer cancel()
-	var shut *shutOutError
-	if line := st.do.starter().LastComplaint(ctx); t.started && line != t.logged && !errors.As(cause, &shut) {
-		cause = fmt.Errorf("%w; it logged last: %s", cause, line)
-	}
-	if t.former == nil {
-		return cause
-	}
-	const what = "put the former files back"
-	again := t.stopped && (st.Restart || r.sameVoters(v))
-	err := r.s.controlled(ctx, st.Server, what, func(ctx context.Context) error { return r.putBack(ctx, st, again) })
-	if err != nil {
-		return errors.Join(cause, &problem.Problem{Op: what + " on", On: st.Server, Err: err,
-			Do: "correct the cause and run the command again; do not restart another server until " + st.Server + " serves"})
-	}
-	outcome := "its former files were put back"
-	if again {
-		outcome += ", and it was started again"
-	}
-	if again && wait {
-		ctx, cancel := context.WithTimeout(ctx, r.s.opts.Timeout)
-		defer cancel()
-		if _, err := r.s.waitServing(ctx, v); err != nil {
-			outcome += ", but does not serve yet"
-		} else {
-			outcome += " and serves"
-		}
-	}
-	return fmt.Errorf("%w\n%s: %s", cause, st.Server, outcome)
-}
-
-// sameVoters reports whether the zoo.cfg on the host of a server has the voters of the inventory.
-func (r *roller) sameVoters(v inventory.Server) bool {
-	former := r.s.found[v.Name].conf.voters(v.ID)
-	return len(former) == r.s.voters() && !slices.ContainsFunc(r.s.servers, func(o inventory.Server) bool {
-		return o.Role == inventory.Participant && !slices.Contains(former, o.ID)
-	})
-}
-
-// putBack gives a server the files that it had before its turn. If again is true, it starts the server with them.
-func (r *roller) putBack(ctx context.Context, st Start, again bool) error {
-	c, t := st.do, st.do.turn
-	if t.stopped {
-		if err := c.stopChanged(ctx); err != nil {
-			return err
-		}
-	}
-	if t.started && r.s.includesStandalone([]Start{st}) {
-		if err := r.checkStillAlone(ctx, c); err != nil {
-			return errors.Join(err, c.start(ctx))
-		}
-	}
-	var left []string
-	var err error
-	if restore := func() error { return r.restoreFiles(ctx, st) }; t.moved {
-		left, err = c.moveBack(ctx, restore)
-	} else {
-		err = restore()
-	}
-	for _, dir := range left {
-		r.s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "its data moved back; delete the copy when you no longer need it: rm -r " + quote.Path(dir)})
-	}
-	if err != nil || !again {
-		return err
-	}
-	c.systemd, c.rename = t.managed, nil
-	if c.systemd {
-		c.m.unit(c.m.installed(c.v)).ResetFailed(ctx)
-	}
-	return c.startAsBefore(ctx)
 }
 
 // restoreFiles brings back the former files and the former program. A program stays if another server runs it by now.

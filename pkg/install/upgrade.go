@@ -227,22 +227,22 @@ func (p *planner) replace(ctx context.Context, r *replacement, users []inventory
 // rollPrograms restarts one server after another with its new program: first those that do not serve, then observers
 // and followers, and the leader last. It stops at the first server that does not serve again, which gets its former program
 // back, or if a machine could not be prepared. The programs of the remaining servers are not replaced.
-func (s *Session) rollPrograms(ctx context.Context, plan Plan, results []HostResult) {
-	r := &roller{s: s, results: results, programs: true}
+func (r *roller) rollPrograms(ctx context.Context, plan Plan) {
+	s, run := r.s, r.newRoll(plan)
 	var starts []Start
 	for _, h := range plan.Hosts {
 		starts = append(starts, h.Starts...)
 	}
-	if slices.ContainsFunc(results, func(r HostResult) bool { return r.err != nil }) {
+	if slices.ContainsFunc(r.results, func(r HostResult) bool { return r.err != nil }) {
 		s.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no program was replaced and no server was restarted, because a host could not be prepared"})
 		return
 	}
 	for _, v := range s.servers {
 		if v.Role == inventory.Participant && s.found[v.Name].conf.file != "" {
-			r.base = append(r.base, v)
+			run.Base = append(run.Base, v)
 		}
 	}
-	r.restartAll(ctx, plan, slices.Clone(starts))
+	r.restartAll(ctx, plan, run, r.steps(plan, starts))
 }
 
 // Replaced reports whether a run of [Session.PlanUpgrade] or [Session.PlanRollback] has replaced a program. It may have
