@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -95,10 +96,10 @@ type controller struct {
 	systemd  bool
 	stray    bool // it runs, but systemd did not start it although it should
 	rec      record
-	move     *move     // of its data before the start; nil for none
-	rename   *rename   // nil if the server keeps its name
-	forceNew bool      // it needs force-new-ensemble: see planner.needsForceNew
-	demotion *demotion // nil if the server keeps its vote, or has none
+	move     *datamove.Move // of its data before the start; nil for none
+	rename   *rename        // nil if the server keeps its name
+	forceNew bool           // it needs force-new-ensemble: see planner.needsForceNew
+	demotion *demotion      // nil if the server keeps its vote, or has none
 
 	program *replacement // of the program before the start; nil for none
 	turn    *turn        // nil if the controller is not part of a Start
@@ -161,8 +162,8 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 			start.Why = "it is unknown with which files it was started"
 		}
 	}
-	if c.move != nil && !c.move.copied {
-		start.Moves = c.move.where()
+	if c.move != nil && !c.move.Copied {
+		start.Moves = c.move.Where()
 	}
 	start.do.demotion, start.do.program = p.demote(v), p.postponeProgram(v)
 	if start.do.turn, err = p.postpone(ctx, v, st); err != nil {
@@ -278,7 +279,7 @@ func (c controller) startAsBefore(ctx context.Context) error {
 	if c.systemd {
 		return c.starter().Start(ctx)
 	}
-	if c.move == nil || !c.move.copied {
+	if c.move == nil || !c.move.Copied {
 		c.v = c.m.installed(c.v)
 	}
 	if was, ok := c.m.renamed[c.v.Name]; ok {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -141,10 +142,10 @@ type planner struct {
 	mode    mode
 	step    string
 	out     HostPlan
-	reload  bool               // unit files change, so systemd needs a daemon-reload
-	units   map[string]string  // server -> unit file as it should be
-	moves   map[string]*move   // server -> move of its data
-	renames map[string]*rename // server -> what its new name needs
+	reload  bool                      // unit files change, so systemd needs a daemon-reload
+	units   map[string]string         // server -> unit file as it should be
+	moves   map[string]*datamove.Move // server -> move of its data
+	renames map[string]*rename        // server -> what its new name needs
 
 	rewritten map[string]bool         // server -> its zoo.cfg changes
 	programs  map[string]*replacement // path -> the program that is installed there
@@ -227,7 +228,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 }
 
 func (s *Session) planMachine(ctx context.Context, m *machine, j job) (HostPlan, error) {
-	p := &planner{s: s, m: m, mode: j.mode, units: make(map[string]string), moves: make(map[string]*move), rewritten: make(map[string]bool)}
+	p := &planner{s: s, m: m, mode: j.mode, units: make(map[string]string), moves: make(map[string]*datamove.Move), rewritten: make(map[string]bool)}
 	p.programs = make(map[string]*replacement)
 	p.out = HostPlan{Host: m.name, Changes: []Change{}}
 	for _, v := range m.servers {

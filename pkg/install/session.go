@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
@@ -269,7 +270,7 @@ func (s *Session) prefetch(ctx context.Context) (forget func()) {
 
 // filesOf returns the files and directories that a plan reads for a server.
 func filesOf(v inventory.Server) []string {
-	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), v.Paths.LogDir, moveNote(v), profileFile, driver.InitFile(v.Service.Name)}
+	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), v.Paths.LogDir, datamove.NoteFile(v), profileFile, driver.InitFile(v.Service.Name)}
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, markFile(dir), path.Join(dir, "version-2"))
 	}

@@ -123,7 +123,7 @@ func (ch turnChange) Undo(ctx context.Context) error {
 	var left []string
 	var err error
 	if restore := func() error { return r.restoreFiles(ctx, st) }; t.moved {
-		left, err = c.moveBack(ctx, restore)
+		left, err = c.move.Back(ctx, restore)
 	} else {
 		err = restore()
 	}
@@ -172,7 +172,7 @@ func (r *roller) begin(ctx context.Context, st Start) (err error) {
 	if err := r.place(ctx, st); err != nil {
 		return err
 	}
-	if m := st.do.move; m != nil && !m.copied {
+	if m := st.do.move; m != nil && !m.Copied {
 		return nil
 	}
 	return r.write(ctx, st)
