@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -62,7 +63,7 @@ func readRecord(ctx context.Context, h transport.Host, v inventory.Server) (reco
 // newRecord returns the record of a server that is started with these files.
 func (s *Session) newRecord(v inventory.Server, started map[string]string) record {
 	return record{Note: "Written by zkctl: what the server was started with.", Ensemble: v.Ensemble, Server: v.Name, Started: started, Alone: s.growsByRestart(v),
-		Former: formerMembers(s.records[v.Name], s.found[v.Name].conf.members, s.servers), Changes: HistoryFile(v), Program: v.Paths.Binary}
+		Former: serverid.Former(s.records[v.Name].Former, s.found[v.Name].conf.members, s.servers), Changes: HistoryFile(v), Program: v.Paths.Binary}
 }
 
 func (r record) text() []byte {

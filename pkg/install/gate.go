@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -154,7 +155,7 @@ func (s *Session) newID() string {
 func (s *Session) derivedID() string {
 	members := []string{s.servers[0].Ensemble}
 	for _, v := range s.servers {
-		members = append(members, addressOf(v)+" "+v.Paths.DataDir)
+		members = append(members, serverid.AddressOf(v)+" "+v.Paths.DataDir)
 	}
 	slices.Sort(members[1:])
 	return digest([]byte(strings.Join(members, "\n")))[:16]

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -57,7 +58,7 @@ func movedSince(conf string, asked inventory.Server, servers []inventory.Server)
 			continue
 		}
 		if !slices.ContainsFunc(listed.Addresses, func(a config.Address) bool {
-			return quorumAddress(a.Host, a.QuorumPort) == addressOf(servers[at])
+			return serverid.Address(a.Host, a.QuorumPort) == serverid.AddressOf(servers[at])
 		}) {
 			out = append(out, servers[at].Name)
 		}

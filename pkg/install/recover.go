@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -250,7 +251,7 @@ func (r *Recovery) members(p *planner, ctx context.Context, was inventory.Server
 		return err
 	}
 	rec := p.s.records[v.Name]
-	if rec.Former = formerMembers(rec, p.s.found[v.Name].conf.members, r.after.servers); rec.Former != nil {
+	if rec.Former = serverid.Former(rec.Former, p.s.found[v.Name].conf.members, r.after.servers); rec.Former != nil {
 		p.add(v.Name, "reserve the ids of the lost servers in "+recordFile(v), func(ctx context.Context) error {
 			return p.m.host.WriteFile(ctx, recordFile(v), rec.text(), transport.FileMeta{Mode: 0o644})
 		})

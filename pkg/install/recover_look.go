@@ -16,6 +16,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -97,15 +98,15 @@ func (s *Session) unlisted(ctx context.Context) []survivor {
 	var out []survivor
 	var seen, endpoints []string
 	for _, v := range s.servers {
-		seen, endpoints = append(seen, addressOf(v)), append(endpoints, ClientEndpoint(v))
+		seen, endpoints = append(seen, serverid.AddressOf(v)), append(endpoints, ClientEndpoint(v))
 	}
 	for _, v := range s.servers {
 		for _, m := range s.found[v.Name].conf.members {
-			if len(m.Addresses) == 0 || slices.Contains(seen, quorumAddress(m.Addresses[0].Host, m.Addresses[0].QuorumPort)) {
+			if len(m.Addresses) == 0 || slices.Contains(seen, serverid.Address(m.Addresses[0].Host, m.Addresses[0].QuorumPort)) {
 				continue
 			}
 			at := m.Addresses[0]
-			seen = append(seen, quorumAddress(at.Host, at.QuorumPort))
+			seen = append(seen, serverid.Address(at.Host, at.QuorumPort))
 			found := survivor{Server: safety.Server{Name: fmt.Sprintf("server %d (%s)", m.ID, at.Host), ID: int(m.ID)}}
 			if m.Role == config.Observer {
 				found.Role = inventory.Observer

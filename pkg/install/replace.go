@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -40,7 +41,7 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 		return c, err
 	}
 	was, is := s.servers[at], servers[at]
-	moves := addressOf(was) != addressOf(is)
+	moves := serverid.AddressOf(was) != serverid.AddressOf(is)
 	switch {
 	case moves && !facts[at].Reached && facts[at].Serves:
 		return refuse("stop the server there first: the same id must never run twice", "its server still serves at "+was.Address+", but the host cannot be reached")
@@ -73,7 +74,7 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 	} else {
 		c.noteRestarts(facts, name, true)
 	}
-	others, err := c.planOthers(ctx, s, withID(after, at, s.idOf(was, is)))
+	others, err := c.planOthers(ctx, s, withID(after, at, serverid.AtNewAddress(s.claims, was, is)))
 	if err == nil {
 		err = c.checkHost(ctx, s, is.Name)
 	}
@@ -118,17 +119,6 @@ func (c *HostChange) noteReplaced(facts []safety.Server, name string) {
 	if len(serve) <= voters/2+1 && slices.ContainsFunc(facts, func(f safety.Server) bool { return f.Name == name && f.Role != inventory.Observer }) {
 		c.note("only %s can vote until %s has copied the data: if one of them fails, the ensemble does not serve", listed(serve), name)
 	}
-}
-
-// idOf returns the id of a server that gets a new address. After an interruption, only the new address may be known to
-// the others.
-func (s *Session) idOf(was, is inventory.Server) int {
-	for _, c := range s.claims {
-		if c.address == addressOf(is) && !c.former {
-			return c.id
-		}
-	}
-	return was.ID
 }
 
 // withID returns an inventory in which a host has an id.

@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -213,8 +214,8 @@ func (s *Session) describesHosts() bool {
 		if h.conf.file == "" || h.usesManaged() != s.servers[0].TLS.IsManaged() || max(len(h.conf.members), 1) != len(s.servers) {
 			return false
 		}
-		for _, c := range hostClaims("", h.conf, record{}) {
-			if !slices.ContainsFunc(s.servers, func(v inventory.Server) bool { return addressOf(v) == c.address }) {
+		for _, c := range serverid.Claims("", h.conf.file, h.conf.members, nil) {
+			if !slices.ContainsFunc(s.servers, func(v inventory.Server) bool { return serverid.AddressOf(v) == c.Address }) {
 				return false
 			}
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -82,7 +83,7 @@ type Session struct {
 	records  map[string]record    // by server name
 	members  membership           // of servers with reconfigEnabled
 	own      map[string]int       // ids in the servers' myid files, by name
-	claims   []claim              // ids that servers list for each other
+	claims   []serverid.Claim     // ids that servers list for each other
 	found    map[string]hostState // by server name; without servers on hosts that are not connected
 	levels   tlsplan.Stages       // see planLevels
 	serving  map[string]bool      // servers that served at the last check, by name
@@ -315,7 +316,7 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 	if s.own, s.claims, err = s.readIDs(ctx, all); err != nil {
 		return err
 	}
-	installed, err := s.installedIDs()
+	installed, err := serverid.Installed(s.opts.Inventory, s.servers, s.own, s.claims)
 	if err != nil {
 		return err
 	}
