@@ -21,7 +21,6 @@ type HostChange struct {
 	sessions []*Session        // that were opened for the change
 	after    *Session          // for the changed inventory
 	renamed  map[string]string // see Options.Renamed
-	noSpare  bool              // there is no quorum while one of the other servers restarts
 }
 
 // stage is a part of a change: the plan of a session.
@@ -196,7 +195,7 @@ func (s *Session) reachable(servers []inventory.Server) (names, others []string)
 
 // planOthers plans the installation of the changed inventory on the hosts that can be reached. The plan is checked again
 // when it is applied, because the stages before it change the ensemble.
-func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.Inventory) (Plan, error) {
+func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.Inventory, how mode) (Plan, error) {
 	servers, err := inv.Resolve(nil)
 	if err != nil {
 		return Plan{}, err
@@ -208,7 +207,6 @@ func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.
 	if c.after, err = c.sibling(ctx, s, inv, names); err != nil {
 		return Plan{}, err
 	}
-	how := mode{mayInterrupt: c.noSpare}
 	plan, err := c.after.plan(ctx, job{steps: installSteps(), mode: how})
 	if err = errors.Join(err, c.after.checkIDs()); err != nil {
 		return plan, err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -215,7 +216,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 		plan.Here, err = s.changesHere(j.renewAll)
 	}
 	if err == nil {
-		plan.Notes = append(s.risks(facts, plan), s.sharingNotes(plan)...)
+		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.servers, reconfigures)), s.sharingNotes(plan)...)
 		err = cmp.Or(s.checkMounts(plan), s.checkSafety(facts, plan), s.checkQuorum(facts, plan))
 	}
 	if err == nil {
@@ -332,4 +333,11 @@ func (p *planner) removeManaged(ctx context.Context, server, path string, after 
 		return nil
 	})
 	return true, nil
+}
+
+// restarts reports whether the plan restarts a server.
+func (p Plan) restarts(server string) bool {
+	return slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
+		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart && st.Server == server })
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -108,7 +109,7 @@ func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
 			voters = append(voters, v.Name)
 		}
 	}
-	if text := survives(before, voters); text != "" {
+	if text := hostchange.Survives(before, voters); text != "" {
 		r.Notes = []string{text}
 	}
 	return r

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -91,7 +92,7 @@ func choose(all []survivor, from string) (choice, error) {
 	}
 	at := slices.IndexFunc(best, func(s survivor) bool { return from == "" || s.Name == from })
 	if at < 0 {
-		return choice{}, refuseRecovery("leave --from out, or name one of these: "+listed(survivorNames(best, survivor.usable)),
+		return choice{}, refuseRecovery("leave --from out, or name one of these: "+humanize.List(survivorNames(best, survivor.usable)),
 			"%s is not a reachable server with usable data", from)
 	}
 	return choice{source: best[at], promote: promotions(all, best[at])}, nil
@@ -105,7 +106,7 @@ func severalHistories(all []survivor) error {
 			parts = append(parts, fmt.Sprintf("%s has history %x up to %s", s.Name, s.History, s.end()))
 		}
 	}
-	return refuseRecovery("after an interrupted zkctl restore, run that again; else name the server with the right data with --from: "+listed(survivorNames(all, survivor.usable))+" can be used",
+	return refuseRecovery("after an interrupted zkctl restore, run that again; else name the server with the right data with --from: "+humanize.List(survivorNames(all, survivor.usable))+" can be used",
 		"the servers have data of different histories, and some may be those of another ensemble: %s", strings.Join(parts, "; "))
 }
 
@@ -113,15 +114,15 @@ func severalHistories(all []survivor) error {
 func needsRecovery(all []survivor) error {
 	if names := survivorNames(all, func(s survivor) bool { return s.Reached && s.inQuorum() }); len(names) > 0 {
 		return refuseRecovery("zkctl doctor says what is wrong with the others; for a lost host, use zkctl replace or zkctl remove",
-			"there is nothing to recover: the ensemble has a quorum, and clients are served by %s", listed(names))
+			"there is nothing to recover: the ensemble has a quorum, and clients are served by %s", humanize.List(names))
 	}
 	if names := survivorNames(all, survivor.inQuorum); len(names) > 0 {
 		return refuseRecovery("repair the network or the SSH login, and run zkctl doctor; to give up their data, switch these hosts off first",
-			"zkctl cannot log in to %s, but a quorum still serves clients there: two ensembles would accept writes", listed(names))
+			"zkctl cannot log in to %s, but a quorum still serves clients there: two ensembles would accept writes", humanize.List(names))
 	}
 	if names := survivorNames(all, func(s survivor) bool { return s.InMemory }); len(names) > 0 {
 		return refuseRecovery("zkctl restart --rescue writes them to disk again; run this command again if no quorum serves then",
-			"the data of %s are only in memory, and may be the newest", listed(names))
+			"the data of %s are only in memory, and may be the newest", humanize.List(names))
 	}
 	for _, s := range all {
 		if !s.usable() || s.recovered {
@@ -137,7 +138,7 @@ func needsRecovery(all []survivor) error {
 			}
 			return refuseRecovery(start+", and zkctl doctor if they do not serve then; if one of them has damaged data, "+
 				"set these aside with zkctl server rejoin --force on its host, and run this command again",
-				"no write has to be given up: a quorum has its data (%s: %d of %d voters)", listed(with), len(with), len(s.Members))
+				"no write has to be given up: a quorum has its data (%s: %d of %d voters)", humanize.List(with), len(with), len(s.Members))
 		}
 	}
 	return nil
@@ -205,7 +206,7 @@ func recoveryNotes(all []survivor, c choice) []string {
 	lost := survivorNames(all, func(s survivor) bool { return !s.Reached })
 	lostVoters := survivorNames(all, func(s survivor) bool { return !s.Reached && !s.observes() })
 	if len(lost) > 0 {
-		note("this ensemble keeps %s out from now on. Take these addresses out of the clients' settings", listed(lost))
+		note("this ensemble keeps %s out from now on. Take these addresses out of the clients' settings", humanize.List(lost))
 	}
 	if quorum := len(survivorNames(all, func(s survivor) bool { return !s.observes() }))/2 + 1; len(lostVoters) >= quorum {
 		note("if %d of them start again, they elect their own leader, and serve the old data to clients that have their addresses. "+

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -32,12 +33,13 @@ func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.
 	if err := s.allInstalled(name); err != nil {
 		return c, err
 	}
-	if a := safety.Check(facts, safety.Step{Kind: safety.Remove, Servers: []string{name}}); !a.Safe() {
-		return c, &problem.Problem{Op: "remove", On: name, Err: errors.New(a.Why), Do: a.Do}
-	}
 	byReconfig := slices.ContainsFunc(s.servers, reconfigures)
-	c.removalNotes(facts, at, byReconfig)
-	others, err := c.planOthers(ctx, s, after)
+	outlook, err := hostchange.Remove(facts, at, byReconfig)
+	if err != nil {
+		return c, err
+	}
+	c.Notes = outlook.Notes
+	others, err := c.planOthers(ctx, s, after, mode{mayInterrupt: outlook.NoSpare})
 	if err != nil {
 		return c, err
 	}
@@ -117,61 +119,6 @@ func (s *Session) allInstalled(except string) error {
 	return &problem.Problem{Op: "change the hosts", Err: errors.New("not installed yet: " + strings.Join(missing, ", ")), Do: "run zkctl install first"}
 }
 
-// removalNotes describes the risks of a removal.
-func (c *HostChange) removalNotes(facts []safety.Server, at int, byReconfig bool) {
-	leaves := facts[at]
-	var stay []string
-	for i, f := range facts {
-		if i != at && f.Role != inventory.Observer {
-			stay = append(stay, f.Name)
-		}
-	}
-	if !leaves.Reached {
-		c.note("%s could not be reached: its server may still run, and must not be started again", leaves.Name)
-	}
-	if leaves.Role == inventory.Observer {
-		return
-	}
-	if leaves.Mode == fourletter.ModeLeader {
-		c.note("%s leads: clients wait for a moment while the others elect a new leader", leaves.Name)
-	}
-	if !byReconfig {
-		c.noteRestarts(facts, leaves.Name, false)
-	}
-	if text := survives(len(stay)+1, stay); text != "" {
-		c.Notes = append(c.Notes, text)
-	}
-}
-
-// noteRestarts warns if the ensemble has no quorum while one of the others restarts. These restarts do not wait for one.
-// stays reports whether the given server remains a voter.
-func (c *HostChange) noteRestarts(facts []safety.Server, name string, stays bool) {
-	var serve []string
-	voters := 0
-	for _, f := range facts {
-		if f.Role == inventory.Observer {
-			continue
-		}
-		voters += b2i(stays || f.Name != name)
-		if f.Serves && f.Name != name {
-			serve = append(serve, f.Name)
-		}
-	}
-	if len(serve) == 0 || len(serve)-1 >= voters/2+1 {
-		return
-	}
-	c.noSpare = true
-	c.Notes = append(c.Notes, onlyTheseVote(serve))
-}
-
-// listed joins names with commas and "and".
-func listed(names []string) string {
-	if len(names) < 3 {
-		return strings.Join(names, " and ")
-	}
-	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
-}
-
 // reconfigure adds the change of the member list that servers with reconfigEnabled have.
 func (c *HostChange) reconfigure(ctx context.Context, creds Credentials) error {
 	r, err := c.after.PlanReconfig(ctx, creds)
@@ -187,12 +134,7 @@ func (c *HostChange) reconfigure(ctx context.Context, creds Credentials) error {
 // waitLeader waits until a server other than the one that was stopped leads. It does not wait if the others are too few
 // to elect a leader before they know the new members.
 func (s *Session) waitLeader(ctx context.Context, before []safety.Server, stopped string) error {
-	voters, serving := 0, 0
-	for _, f := range before {
-		voters += b2i(f.Role != inventory.Observer)
-		serving += b2i(f.Role != inventory.Observer && f.Serves && f.Name != stopped)
-	}
-	if serving < voters/2+1 {
+	if !hostchange.QuorumWithout(before, stopped) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -257,19 +257,9 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	if err := c.checkHost(ctx, s, to); err != nil {
 		return c, err
 	}
-	if facts[at].Mode == fourletter.ModeLeader {
-		c.note("%s leads: clients wait for a moment while the others elect a new leader", name)
-	}
-	voters, others := 0, 0
-	for i, f := range facts {
-		voters += b2i(f.Role != inventory.Observer)
-		others += b2i(f.Role != inventory.Observer && f.Serves && i != at)
-	}
-	how := mode{mayInterrupt: facts[at].Role != inventory.Observer && others < voters/2+1}
-	if how.mayInterrupt {
-		c.note("clients wait while %s restarts, because the others have no quorum without it", name)
-	}
-	plan, err := c.after.plan(ctx, installation(how))
+	outlook := hostchange.Rename(facts, at)
+	c.Notes = append(c.Notes, outlook.Notes...)
+	plan, err := c.after.plan(ctx, installation(mode{mayInterrupt: outlook.NoSpare}))
 	if err != nil {
 		return c, err
 	}

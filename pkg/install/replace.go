@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
 // PlanReplace plans to install a server again that has lost its machine or its disk. It keeps its name and id, starts
@@ -30,9 +30,6 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 	if at < 0 {
 		return c, &problem.Problem{Op: "replace", On: name, Err: errors.New("the inventory has no such host")}
 	}
-	refuse := func(do, why string) (*HostChange, error) {
-		return c, &problem.Problem{Op: "replace", On: name, Err: errors.New(why), Do: do}
-	}
 	if err := s.allInstalled(name); err != nil {
 		return c, err
 	}
@@ -42,22 +39,13 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 	}
 	was, is := s.servers[at], servers[at]
 	moves := serverid.AddressOf(was) != serverid.AddressOf(is)
-	switch {
-	case moves && !facts[at].Reached && facts[at].Serves:
-		return refuse("stop the server there first: the same id must never run twice", "its server still serves at "+was.Address+", but the host cannot be reached")
-	case !moves && !facts[at].Reached:
-		return refuse("make the host reachable, or name its new machine with --address", "the host cannot be reached")
-	case !moves && facts[at].Data != safety.None && facts[at].Serves: // as after an earlier run that was interrupted while it waited
+	done, err := hostchange.CheckReplace(facts, at, moves, s.found[name].current.Paths.DataDir, was.Address)
+	if err != nil {
+		return c, err
+	}
+	if done {
 		c.note("%s has its data and serves; to copy the data from the others again, run zkctl server rejoin on its host", name)
 		return c, c.planSame(ctx, s, after, name, mode{})
-	case !moves && facts[at].Data != safety.None:
-		return refuse("zkctl install repairs the installation and keeps the data; to copy the data from the others again, use zkctl server rejoin on the host",
-			"it still has its data in "+s.found[name].current.Paths.DataDir)
-	case !moves && facts[at].Serves:
-		return refuse("stop it first: zkctl stop --only "+name+" refuses that if no other server has its data", "it serves, although its data directory is empty")
-	}
-	if a := safety.Check(facts, safety.Step{Kind: safety.Replace, Servers: []string{name}}); !a.Safe() {
-		return refuse(a.Do, a.Why)
 	}
 	if !moves {
 		if text := s.missingMount(name); text != "" {
@@ -65,16 +53,10 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 		}
 		return c, c.planSame(ctx, s, after, name, mode{newDisks: []string{name}})
 	}
-	if !facts[at].Reached {
-		c.note("the former machine of %s could not be reached: its id %d goes to the new one. Servers of this zkctl keep it out if it returns, but those of Apache ZooKeeper and of earlier releases do not", name, was.ID)
-	}
 	byReconfig := slices.ContainsFunc(s.servers, reconfigures)
-	if byReconfig {
-		c.noteReplaced(facts, name)
-	} else {
-		c.noteRestarts(facts, name, true)
-	}
-	others, err := c.planOthers(ctx, s, withID(after, at, serverid.AtNewAddress(s.claims, was, is)))
+	outlook := hostchange.Replace(facts, at, byReconfig)
+	c.Notes = outlook.Notes
+	others, err := c.planOthers(ctx, s, withID(after, at, serverid.AtNewAddress(s.claims, was, is)), mode{mayInterrupt: outlook.NoSpare})
 	if err == nil {
 		err = c.checkHost(ctx, s, is.Name)
 	}
@@ -104,21 +86,6 @@ func (c *HostChange) planSame(ctx context.Context, s *Session, inv *inventory.In
 	plan, err := c.after.plan(ctx, installation(how))
 	c.add(stage{s: c.after, plan: plan})
 	return cmp.Or(c.checkHost(ctx, s, name), err)
-}
-
-// noteReplaced warns if the ensemble has no quorum without one of the others while the new server copies the data.
-func (c *HostChange) noteReplaced(facts []safety.Server, name string) {
-	var serve []string
-	voters := 0
-	for _, f := range facts {
-		voters += b2i(f.Role != inventory.Observer)
-		if f.Role != inventory.Observer && f.Serves && f.Name != name {
-			serve = append(serve, f.Name)
-		}
-	}
-	if len(serve) <= voters/2+1 && slices.ContainsFunc(facts, func(f safety.Server) bool { return f.Name == name && f.Role != inventory.Observer }) {
-		c.note("only %s can vote until %s has copied the data: if one of them fails, the ensemble does not serve", listed(serve), name)
-	}
 }
 
 // withID returns an inventory in which a host has an id.

@@ -1,15 +1,17 @@
-package install
+package hostchange
 
 import (
 	"fmt"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
-// risks returns what clients notice of the restarts in a plan, and what the ensemble can survive less afterwards.
-func (s *Session) risks(facts []safety.Server, plan Plan) []string {
+// Risks returns what clients notice of the restarts in a plan, and what the ensemble can survive less afterwards. byReconfig
+// tells that restarts do not change the members.
+func Risks(facts []safety.Server, restarts func(server string) bool, byReconfig bool) []string {
 	var vote, voters []string
 	before := 0 // voters of the running ensemble
 	for _, f := range facts {
@@ -28,25 +30,18 @@ func (s *Session) risks(facts []safety.Server, plan Plan) []string {
 		return nil
 	}
 	var out []string
-	if slices.ContainsFunc(facts, func(f safety.Server) bool { return plan.restarts(f.Name) && s.interrupts(f, facts) }) {
+	if slices.ContainsFunc(facts, func(f safety.Server) bool { return restarts(f.Name) && interrupts(f, facts) }) {
 		out = append(out, onlyTheseVote(vote))
 	}
-	if text := survives(before, voters); text != "" && !slices.ContainsFunc(s.servers, reconfigures) {
+	if text := Survives(before, voters); text != "" && !byReconfig {
 		out = append(out, text)
 	}
 	return out
 }
 
-// restarts reports whether the plan restarts a server.
-func (p Plan) restarts(server string) bool {
-	return slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
-		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart && st.Server == server })
-	})
-}
-
 // interrupts reports whether there is no quorum while a server restarts: too few of the voters in its present list stay. A
 // voter that becomes an observer votes until the others have restarted, but not in the new list.
-func (s *Session) interrupts(v safety.Server, facts []safety.Server) bool {
+func interrupts(v safety.Server, facts []safety.Server) bool {
 	if v.Role == inventory.Observer || len(v.Members) == 0 {
 		return false
 	}
@@ -63,12 +58,12 @@ func (s *Session) interrupts(v safety.Server, facts []safety.Server) bool {
 }
 
 func onlyTheseVote(names []string) string {
-	return fmt.Sprintf("only %s can vote during this change: clients wait for a moment at each restart", listed(names))
+	return fmt.Sprintf("only %s can vote during this change: clients wait for a moment at each restart", humanize.List(names))
 }
 
-// survives describes what an ensemble survives less when it has only the given voters. It returns "" if there is no
+// Survives describes what an ensemble survives less when it has only the given voters. It returns "" if there is no
 // difference.
-func survives(before int, voters []string) string {
+func Survives(before int, voters []string) string {
 	switch was, is := (before-1)/2, (len(voters)-1)/2; {
 	case before <= len(voters):
 		return ""
@@ -77,8 +72,15 @@ func survives(before int, voters []string) string {
 	case is == was:
 		return ""
 	case is == 0:
-		return fmt.Sprintf("afterwards, both %s must run: the ensemble does not survive the failure of a server", listed(voters))
+		return fmt.Sprintf("afterwards, both %s must run: the ensemble does not survive the failure of a server", humanize.List(voters))
 	default:
 		return fmt.Sprintf("afterwards, the ensemble survives the failure of %d of its servers instead of %d", is, was)
 	}
+}
+
+func b2i(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
 }
