@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -34,7 +35,7 @@ type Recovery struct {
 	Resumed bool             // an interrupted run has restored the service; nothing more is lost
 
 	s      *Session
-	found  []survivor
+	found  []recovery.Survivor
 	data   Plan // the changes before those of the HostChange's stages
 	epoch  sharedEpoch
 	edited *inventory.Inventory // see mode
@@ -73,25 +74,25 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	// The gate lets a run repeat that was interrupted before it edited the inventory. An error shows below if it matters.
 	r.edited, _ = changed(away, promoted)
 	r.found, err = s.survivors(ctx, r.edited, true)
-	if err == nil && minorityServes(r.found) && s.stopsServing(ctx) {
+	if err == nil && recovery.MinorityServes(r.found) && s.stopsServing(ctx) {
 		r.found, err = s.survivors(ctx, r.edited, true)
 	}
 	if err != nil {
 		return r, err
 	}
-	c, err := choose(r.found, from)
+	c, err := recovery.Choose(r.found, from)
 	if err != nil {
 		return r, err
 	}
 	r.describe(c)
-	inv, err := changed(away, c.promote)
+	inv, err := changed(away, c.Promote)
 	if err != nil {
 		return r, err
 	}
 	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil); err != nil {
 		return r, err
 	}
-	if c.serves {
+	if c.Serves {
 		plan, err := r.after.plan(ctx, installation(r.mode()))
 		r.add(stage{s: r.after, plan: plan})
 		return r, err
@@ -117,11 +118,11 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 func (r *Recovery) mode() mode { return mode{newDisks: r.after.chosenNames()} }
 
 // describe fills in what is shown besides the changes.
-func (r *Recovery) describe(c choice) {
-	r.Source, r.Resumed, r.Notes = c.source.Name, c.serves, recoveryNotes(r.found, c)
+func (r *Recovery) describe(c recovery.Choice) {
+	r.Source, r.Resumed, r.Notes = c.Source.Name, c.Serves, recovery.Notes(r.found, c)
 	for _, f := range r.found {
-		out := RecoveryServer{Name: f.Name, Fate: "copies", Epoch: f.epoch, LastWrite: f.lastWrite, Damage: f.damage, Promoted: slices.Contains(c.promote, f.Name)}
-		out.OtherHistory = f.differsFrom(c.source)
+		out := RecoveryServer{Name: f.Name, Fate: "copies", Epoch: f.Epoch, LastWrite: f.LastWrite, Damage: f.Damage, Promoted: slices.Contains(c.Promote, f.Name)}
+		out.OtherHistory = f.DiffersFrom(c.Source)
 		switch {
 		case !f.Reached:
 			out.Fate = "lost"
@@ -171,15 +172,11 @@ func (r *Recovery) prepare(p *planner, _ context.Context, v inventory.Server) er
 	return nil
 }
 
-// sourceMark is a file that the source has until the others have set their data aside. Meanwhile it has another history than
-// they, and the file tells the next run that this is no conflict.
-func sourceMark(v inventory.Server) string { return path.Join(v.Paths.DataDir, ".zkctl.source") }
-
 // unmark removes the marks of this run and of interrupted ones.
 func (r *Recovery) unmark(ctx context.Context) error {
 	return r.s.each(ctx, r.s.machines, func(ctx context.Context, m *machine) (err error) {
 		for _, v := range m.servers {
-			err = errors.Join(err, hostfile.Remove(ctx, m.host, sourceMark(m.installed(v))))
+			err = errors.Join(err, hostfile.Remove(ctx, m.host, recovery.SourceMark(m.installed(v))))
 		}
 		return err
 	})
@@ -200,7 +197,7 @@ func (r *Recovery) newHistory(p *planner, _ context.Context, v inventory.Server)
 		if z.Server.Paths.Binary, err = p.s.restoreProgram(ctx, p.m, v); err != nil {
 			return err
 		}
-		if err := cmp.Or(r.unmark(ctx), p.m.host.WriteFile(ctx, sourceMark(v), nil, transport.FileMeta{Mode: 0o644})); err != nil {
+		if err := cmp.Or(r.unmark(ctx), p.m.host.WriteFile(ctx, recovery.SourceMark(v), nil, transport.FileMeta{Mode: 0o644})); err != nil {
 			return err
 		}
 		if err := z.Command(ctx, "force-new-ensemble", "--expire-sessions", "--epoch", strconv.FormatInt(next, 10), "--yes"); err != nil {
@@ -299,8 +296,8 @@ func (r *Recovery) checkStillLost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if slices.EqualFunc(now, r.found, func(a, b survivor) bool { return a.epoch == b.epoch && !a.inQuorum() }) {
+	if slices.EqualFunc(now, r.found, func(a, b recovery.Survivor) bool { return a.Epoch == b.Epoch && !a.InQuorum() }) {
 		return nil
 	}
-	return refuseRecovery("zkctl status", "a quorum has formed since the plan was made; no server was stopped")
+	return recovery.Refuse("zkctl status", "a quorum has formed since the plan was made; no server was stopped")
 }

@@ -3,47 +3,50 @@ package install
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // survivors reads the state of all members for a recovery. The servers of the inventory come first, in its order. The logs
 // are read only if readLogs is true and no quorum serves.
-func (s *Session) survivors(ctx context.Context, edited *inventory.Inventory, readLogs bool) ([]survivor, error) {
+func (s *Session) survivors(ctx context.Context, edited *inventory.Inventory, readLogs bool) ([]recovery.Survivor, error) {
 	facts, err := s.look(ctx, edited)
 	if err != nil {
 		return nil, err
 	}
 	defer s.events.quietly(PhasePlan, "", "find the newest data")()
-	all := make([]survivor, len(facts))
+	all := make([]recovery.Survivor, len(facts))
 	for i, f := range facts {
-		all[i] = survivor{Server: f, recovered: f.Reached && s.gaveUpAway(f.Name)}
+		all[i] = recovery.Survivor{Server: f, Recovered: f.Reached && s.gaveUpAway(f.Name)}
 		if !f.Reached {
-			all[i].answers = s.status(ctx, s.servers[i]).State != fourletter.Unreachable
+			all[i].Answers = s.status(ctx, s.servers[i]).State != fourletter.Unreachable
 		}
 	}
 	all = append(all, s.unlisted(ctx)...)
-	readLogs = readLogs && !slices.ContainsFunc(all, survivor.inQuorum)
+	readLogs = readLogs && !slices.ContainsFunc(all, recovery.Survivor.InQuorum)
 	return all, s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
 		for _, v := range m.servers {
-			at := slices.IndexFunc(all, func(o survivor) bool { return o.Name == v.Name })
-			if err := m.readSurvivor(ctx, s.found[v.Name], &all[at], readLogs); err != nil {
+			at := slices.IndexFunc(all, func(o recovery.Survivor) bool { return o.Name == v.Name })
+			h := s.found[v.Name]
+			if h.Data == safety.None || all[at].InMemory {
+				continue
+			}
+			if h.conf.file == "" {
+				return &problem.Problem{Op: "recover", On: v.Name, Err: errors.New("it has data, but it is not installed"),
+					Do: "zkctl install --only " + v.Name + ", which keeps the data"}
+			}
+			if err := recovery.Read(ctx, m.zkctl(h.current), h.Files, &all[at], readLogs); err != nil {
 				return err
 			}
 		}
@@ -94,8 +97,8 @@ func (s *Session) gaveUpAway(name string) bool {
 
 // unlisted returns the members that the hosts list and the inventory does not, because somebody has taken the lost hosts
 // out by hand. Their client port is assumed to be that of the server that lists them.
-func (s *Session) unlisted(ctx context.Context) []survivor {
-	var out []survivor
+func (s *Session) unlisted(ctx context.Context) []recovery.Survivor {
+	var out []recovery.Survivor
 	var seen, endpoints []string
 	for _, v := range s.servers {
 		seen, endpoints = append(seen, serverid.AddressOf(v)), append(endpoints, ClientEndpoint(v))
@@ -107,7 +110,7 @@ func (s *Session) unlisted(ctx context.Context) []survivor {
 			}
 			at := m.Addresses[0]
 			seen = append(seen, serverid.Address(at.Host, at.QuorumPort))
-			found := survivor{Server: safety.Server{Name: fmt.Sprintf("server %d (%s)", m.ID, at.Host), ID: int(m.ID)}}
+			found := recovery.Survivor{Server: safety.Server{Name: fmt.Sprintf("server %d (%s)", m.ID, at.Host), ID: int(m.ID)}}
 			if m.Role == config.Observer {
 				found.Role = inventory.Observer
 			}
@@ -115,110 +118,10 @@ func (s *Session) unlisted(ctx context.Context) []survivor {
 			other.Address, other.ClientAddress, other.Ports.Client = at.Host, at.Host, cmp.Or(m.ClientPort, v.Ports.Client)
 			if endpoint := ClientEndpoint(other); !slices.Contains(endpoints, endpoint) {
 				st := askServer(ctx, directTimeout, other, endpoint)
-				found.answers, found.Serves, found.Mode = st.State != fourletter.Unreachable, st.State == fourletter.Serving, st.Role
+				found.Answers, found.Serves, found.Mode = st.State != fourletter.Unreachable, st.State == fourletter.Serving, st.Role
 			}
 			out = append(out, found)
 		}
 	}
 	return out
-}
-
-// readSurvivor adds the epoch of a server's history, and with readLogs its end.
-func (m *machine) readSurvivor(ctx context.Context, h hostState, to *survivor, readLogs bool) error {
-	v := h.current
-	if h.Data == safety.None || to.InMemory {
-		return nil
-	}
-	if h.conf.file == "" {
-		return &problem.Problem{Op: "recover", On: v.Name, Err: errors.New("it has data, but it is not installed"),
-			Do: "zkctl install --only " + v.Name + ", which keeps the data"}
-	}
-	current, err := datadir.ReadEpoch(ctx, m.host, v, datadir.CurrentEpochFile)
-	if err != nil {
-		return err
-	}
-	rejoins, err := hostfile.Stat(ctx, m.host, path.Join(v.Paths.DataDir, "version-2", datadir.RejoinFile))
-	if err != nil {
-		return err
-	}
-	if rejoins != nil && current == 0 { // it was started empty, and has not copied the data yet
-		to.Data, to.Zxid = safety.None, 0
-		return nil
-	}
-	if to.chosen, err = m.anyExists(ctx, sourceMark(v)); err != nil {
-		return err
-	}
-	to.epoch = max(current, epoch.Of(h.Zxid))
-	if !readLogs || h.Snapshots != nil { // there is no log
-		return nil
-	}
-	return m.readLogEnd(ctx, v, to)
-}
-
-// hexZxid is a zxid in the JSON output of zkctl.
-type hexZxid int64
-
-func (z *hexZxid) UnmarshalText(text []byte) error {
-	n, err := strconv.ParseInt(string(text), 0, 64)
-	*z = hexZxid(n)
-	return err
-}
-
-// logReport is the output of zkctl txnlog verify.
-type logReport struct {
-	Files []struct {
-		File string  `json:"file"`
-		Last hexZxid `json:"last"`
-	} `json:"files"`
-	Findings []struct {
-		Grade string `json:"grade"`
-		File  string `json:"file"`
-		What  string `json:"what"`
-	} `json:"findings"`
-}
-
-// readLogEnd finds the last transaction of a server, and damage that keeps the server from reading its logs.
-func (m *machine) readLogEnd(ctx context.Context, v inventory.Server, to *survivor) error {
-	var report logReport
-	if err := m.readJSON(ctx, v, &report, append([]string{"txnlog", "verify", "--no-digests", "-o", "json"}, datadir.Of(v)...)...); err != nil {
-		return m.zkctl(v).Failed("read the transaction log of", err)
-	}
-	snapshot, err := datadir.NewestSnapshot(ctx, m.host, v)
-	if err != nil {
-		return err
-	}
-	var needed []string // the logs that a start reads
-	lastFile := ""
-	to.Zxid = snapshot
-	for _, f := range report.Files {
-		if _, first, _ := datadir.ParseName(path.Base(f.File)); first <= snapshot+1 {
-			needed = nil
-		}
-		needed = append(needed, f.File)
-		if f.Last != 0 && int64(f.Last) >= to.Zxid {
-			to.Zxid, lastFile = int64(f.Last), f.File
-		}
-	}
-	for _, f := range report.Findings {
-		if f.Grade == "damage" && to.damage == "" && slices.Contains(needed, f.File) {
-			to.damage = f.File + ": " + f.What
-		}
-	}
-	var last struct {
-		Time time.Time `json:"time"`
-	}
-	if lastFile != "" && m.readJSON(ctx, v, &last, "txnlog", "dump", "-o", "json", "--from", fmt.Sprintf("%#x", to.Zxid), lastFile) == nil {
-		to.lastWrite = last.Time // it is only shown, so an error does not matter
-	}
-	return nil
-}
-
-// readJSON decodes the output of a command of the host's zkctl that changes nothing. The exit status of such a command
-// also reports damage, so it counts only if there is no output.
-func (m *machine) readJSON(ctx context.Context, v inventory.Server, to any, args ...string) error {
-	res, err := m.host.Run(ctx, transport.Command{Argv: m.as(v, append([]string{v.Paths.Binary}, args...)), Dir: "/", Reads: true})
-	if decodeErr := json.Unmarshal(res.Stdout, to); decodeErr != nil {
-		return cmp.Or(err, decodeErr)
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package install
+package recovery
 
 import (
 	"fmt"
@@ -12,11 +12,11 @@ import (
 
 // survivorsOf returns servers zk1, zk2 and so on, each described by words. "3.7" is data in epoch 3 that end with
 // transaction 7 of that epoch, and "4:3.7" are the same data after joining epoch 4.
-func survivorsOf(described ...string) []survivor {
-	var all []survivor
+func survivorsOf(described ...string) []Survivor {
+	var all []Survivor
 	var voters []int
 	for i, words := range described {
-		s := survivor{Server: safety.Server{Name: fmt.Sprint("zk", i+1), ID: i + 1, Reached: true, Data: safety.None, History: 1}}
+		s := Survivor{Server: safety.Server{Name: fmt.Sprint("zk", i+1), ID: i + 1, Reached: true, Data: safety.None, History: 1}}
 		for _, word := range strings.Fields(words) {
 			var e, n int64
 			switch word {
@@ -27,20 +27,20 @@ func survivorsOf(described ...string) []survivor {
 			case "follower", "standalone", "read-only":
 				s.Serves, s.Mode = true, word
 			case "damaged":
-				s.damage = "a checksum does not match"
+				s.Damage = "a checksum does not match"
 			case "memory":
 				s.InMemory = true
 			case "foreign":
 				s.History = 2
 			case "recovered":
-				s.recovered = true
+				s.Recovered = true
 			case "chosen":
-				s.chosen = true
+				s.Chosen = true
 			case "empty":
 			default:
-				if _, err := fmt.Sscanf(word, "%d:%d.%d", &s.epoch, &e, &n); err != nil {
+				if _, err := fmt.Sscanf(word, "%d:%d.%d", &s.Epoch, &e, &n); err != nil {
 					_, _ = fmt.Sscanf(word, "%d.%d", &e, &n)
-					s.epoch = e
+					s.Epoch = e
 				}
 				s.Data, s.Zxid = safety.Held, e<<32|n
 			}
@@ -87,9 +87,9 @@ func TestRecoveryChoice(t *testing.T) {
 		{"only damaged data", "1.5 damaged, lost, lost", "", "zk1: a checksum"},
 		{"a choice without data", "1.5, empty, lost", "zk2", "name one of these: zk1"},
 	} {
-		c, err := choose(survivorsOf(strings.Split(tc.servers, ",")...), tc.from)
-		got := fmt.Sprint(c.source.Name, " ", c.promote)
-		if c.serves {
+		c, err := Choose(survivorsOf(strings.Split(tc.servers, ",")...), tc.from)
+		got := fmt.Sprint(c.Source.Name, " ", c.Promote)
+		if c.Serves {
 			got += " serves"
 		}
 		if err != nil {
@@ -111,8 +111,8 @@ func TestRecoveryNotes(t *testing.T) {
 		{"1.5, empty, empty", "writes after 0x100000005", "keeps"},
 	} {
 		all := survivorsOf(strings.Split(tc.servers, ",")...)
-		c, err := choose(all, "")
-		if notes := strings.Join(recoveryNotes(all, c), "\n"); err != nil || !strings.Contains(notes, tc.says) || strings.Contains(notes, tc.saysNot) {
+		c, err := Choose(all, "")
+		if notes := strings.Join(Notes(all, c), "\n"); err != nil || !strings.Contains(notes, tc.says) || strings.Contains(notes, tc.saysNot) {
 			t.Errorf("%s: %v\n%s", tc.servers, err, notes)
 		}
 	}
