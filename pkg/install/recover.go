@@ -165,7 +165,7 @@ func (r *Recovery) installed(name string) bool { return r.s.found[name].conf.fil
 func (r *Recovery) prepare(p *planner, _ context.Context, v inventory.Server) error {
 	if v.Name == r.Source {
 		p.add(v.Name, "check that "+v.Name+" has this version of zkctl, or copy it", func(ctx context.Context) error {
-			_, err := p.s.restoreProgram(ctx, p.m, p.m.installed(v))
+			_, err := p.restoreTarget(p.m.installed(v)).Program(ctx)
 			return err
 		})
 	}
@@ -193,8 +193,8 @@ func (r *Recovery) newHistory(p *planner, _ context.Context, v inventory.Server)
 		if err != nil {
 			return err
 		}
-		z := p.m.zkctl(v)
-		if z.Server.Paths.Binary, err = p.s.restoreProgram(ctx, p.m, v); err != nil {
+		t, z := p.restoreTarget(v), p.m.zkctl(v)
+		if z.Server.Paths.Binary, err = t.Program(ctx); err != nil {
 			return err
 		}
 		if err := cmp.Or(r.unmark(ctx), p.m.host.WriteFile(ctx, recovery.SourceMark(v), nil, transport.FileMeta{Mode: 0o644})); err != nil {
@@ -203,7 +203,7 @@ func (r *Recovery) newHistory(p *planner, _ context.Context, v inventory.Server)
 		if err := z.Command(ctx, "force-new-ensemble", "--expire-sessions", "--epoch", strconv.FormatInt(next, 10), "--yes"); err != nil {
 			return &problem.Problem{Err: z.Failed("start a new history on", err), Do: "if its data are damaged, choose another server with --from"}
 		}
-		return p.m.host.RemoveAll(ctx, path.Join(v.Paths.DataDir, restoreDir))
+		return t.Clean(ctx)
 	})
 	return nil
 }

@@ -1,7 +1,6 @@
 package install
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,14 +8,13 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strconv"
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/restore"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // A Backup is a file that zkctl server restore reads.
@@ -35,11 +33,8 @@ const (
 	stepStart   = "start"
 )
 
-// restoreDir is the directory in a data directory to which a backup is copied.
-const restoreDir = ".zkctl-restore"
-
-// restore is one restore of a backup.
-type restore struct {
+// restoring is one restore of a backup.
+type restoring struct {
 	Backup
 	history uint64 // the number of the new history: see below
 	epoch   *sharedEpoch
@@ -51,7 +46,7 @@ type restore struct {
 // do not follow each other, so after an interruption, or if a host was not reached, the former and the restored data are
 // never mixed. All sessions expire, and zxids continue above all earlier ones.
 func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
-	r := restore{Backup: b, history: rand.Uint64()>>1 + 1, epoch: &sharedEpoch{s: s, known: b.Epoch}}
+	r := restoring{Backup: b, history: rand.Uint64()>>1 + 1, epoch: &sharedEpoch{s: s, known: b.Epoch}}
 	return s.plan(ctx, job{steps: []step{
 		{stepCopy, eachServer(r.copy)},
 		{stepStop, eachServer((*planner).stop)},
@@ -61,7 +56,7 @@ func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
 }
 
 // copy plans the copy of the backup to the server's data directory.
-func (r restore) copy(p *planner, ctx context.Context, v inventory.Server) error {
+func (r restoring) copy(p *planner, ctx context.Context, v inventory.Server) error {
 	v = p.m.installed(v)
 	info, err := os.Stat(r.File)
 	if err != nil {
@@ -76,79 +71,35 @@ func (r restore) copy(p *planner, ctx context.Context, v inventory.Server) error
 	if err := p.m.needSpace(ctx, v.Name, v.Paths.DataDir, info.Size()+r.Bytes); err != nil {
 		return err
 	}
-	dir := path.Join(v.Paths.DataDir, restoreDir)
-	to := path.Join(dir, "backup.tar.gz")
-	p.out.files = append(p.out.files, to)
-	p.add(v.Name, "copy the backup to "+v.Name, func(ctx context.Context) error {
-		user, group := p.m.owner(v)
-		if _, err := p.s.restoreProgram(ctx, p.m, v); err != nil {
-			return err
-		}
-		if sum, err := p.m.host.SHA256(ctx, to); err == nil && sum == r.SHA256 {
-			return nil // an interrupted run has copied it
-		}
-		f, err := os.Open(r.File)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		return p.m.host.Upload(ctx, to, transport.Source{Reader: f, Size: info.Size()}, transport.FileMeta{Mode: 0o600, Owner: user, Group: group}, func(sent int64) {
-			p.s.events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy the backup", Sent: sent, Size: info.Size()})
-		})
+	t := p.restoreTarget(v)
+	p.out.files = append(p.out.files, t.BackupFile())
+	step := t.Copy(restore.Backup{File: r.File, Size: info.Size(), SHA256: r.SHA256}, func(sent int64) {
+		p.s.events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy the backup", Sent: sent, Size: info.Size()})
 	})
+	p.add(v.Name, step.What, step.Apply)
 	return nil
 }
 
-// restoreProgram creates restoreDir, and returns the path of a zkctl on the host that can move data to a later epoch. Call
-// it before the servers stop, because it may fail or take long. The next call is quick.
-func (s *Session) restoreProgram(ctx context.Context, m *machine, v inventory.Server) (string, error) {
-	dir := path.Join(v.Paths.DataDir, restoreDir)
-	user, group := m.owner(v)
-	if err := m.host.MkdirAll(ctx, dir, transport.FileMeta{Mode: 0o700, Owner: user, Group: group}); err != nil {
-		return "", err
-	}
-	program := path.Join(dir, "zkctl")
-	if sum, err := m.host.SHA256(ctx, program); err != nil || sum != s.opts.Binary.SHA256 {
-		if program, err = s.programOn(ctx, m, v, dir); err != nil {
-			return "", err
+// restoreTarget returns a server whose data a restore or a recovery replaces. v has the paths that it uses.
+func (p *planner) restoreTarget(v inventory.Server) restore.Target {
+	return restore.Target{Zkctl: p.m.zkctl(v), Bring: func(ctx context.Context, dir string) (string, error) {
+		program := path.Join(dir, "zkctl")
+		if sum, err := p.m.host.SHA256(ctx, program); err == nil && sum == p.s.opts.Binary.SHA256 {
+			return program, nil
 		}
-	}
-	res, err := m.host.Run(ctx, transport.Command{Argv: m.as(v, []string{program, "server", "restore", "--help"}), Dir: "/", Reads: true})
-	if err == nil && !bytes.Contains(res.Stdout, []byte("--epoch")) {
-		err = errors.New("it is an older version, which cannot move the data to a later epoch")
-	}
-	if err != nil {
-		return "", &problem.Problem{Op: "run " + program + " on", On: v.Name, Err: err, Do: "name this version of zkctl, built for that host, with --binary"}
-	}
-	return program, nil
+		return p.s.programOn(ctx, p.m, v, dir)
+	}}
 }
 
 // replace plans the replacement of the data.
-func (r restore) replace(p *planner, _ context.Context, v inventory.Server) error {
-	v = p.m.installed(v)
-	p.add(v.Name, fmt.Sprintf("restore the backup on %s; the present data move to %s", v.Name, path.Join(v.Paths.DataDir, "replaced-<time>")), func(ctx context.Context) error {
-		dir := path.Join(v.Paths.DataDir, restoreDir)
-		program, err := p.s.restoreProgram(ctx, p.m, v)
-		if err != nil {
-			return err
-		}
-		next, err := r.epoch.get(ctx)
-		if err != nil {
-			return err
-		}
-		argv := []string{program, "server", "restore", "--config", v.ConfigFile(), "--history", strconv.FormatUint(r.history, 10),
-			"--epoch", strconv.FormatInt(next, 10), "--expire-sessions", "--yes", path.Join(dir, "backup.tar.gz")}
-		_, err = p.m.host.Run(ctx, transport.Command{Argv: p.m.as(v, argv), Dir: "/"})
-		if err != nil {
-			return p.m.zkctl(v).Failed("restore", err)
-		}
-		return p.m.host.RemoveAll(ctx, dir)
-	})
+func (r restoring) replace(p *planner, _ context.Context, v inventory.Server) error {
+	step := p.restoreTarget(p.m.installed(v)).Replace(r.history, r.epoch.get)
+	p.add(v.Name, step.What, step.Apply)
 	return nil
 }
 
 // start adds the start of the server to the plan that is shown. Restore plans it again when the data is there.
-func (r restore) start(p *planner, _ context.Context, v inventory.Server) error {
+func (r restoring) start(p *planner, _ context.Context, v inventory.Server) error {
 	p.add(v.Name, Start{Server: v.Name}.What(), func(context.Context) error { return errors.New("a restore is carried out by Session.Restore") })
 	return nil
 }
