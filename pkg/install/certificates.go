@@ -33,33 +33,39 @@ const certificateStep = "certificates"
 // reloadPatience limits how long a server may take to use a new certificate.
 const reloadPatience = 30 * time.Second
 
+// certifier checks and creates the certificates of a session's servers. Each plan has its own, because a plan may create the
+// authority.
+type certifier struct {
+	s         *Session
+	authority *authority.Authority // for managed TLS; nil if it does not exist yet
+}
+
 // openAuthority reads the authority of managed TLS. If its directory is not on this machine, it reads the certificate on
 // a host: this is enough unless a certificate must be signed. It returns no error if there is no authority yet.
-func (s *Session) openAuthority(ctx context.Context) error {
-	s.authority = nil
-	if !s.managedTLS() {
+func (cf *certifier) openAuthority(ctx context.Context) error {
+	if !cf.s.managedTLS() {
 		return nil
 	}
-	dir := s.servers[0].TLS.AuthorityDir()
+	dir := cf.s.servers[0].TLS.AuthorityDir()
 	a, err := authority.Open(dir)
 	if err == nil {
-		s.authority = a
+		cf.authority = a
 		return nil
 	}
 	if _, statErr := os.Stat(dir); statErr == nil || !errors.Is(err, fs.ErrNotExist) {
 		return &problem.Problem{Op: "read the certificate authority in", On: dir, Err: err, Do: "restore the directory from a backup, or remove it if no server was ever installed with it"}
 	}
-	for _, v := range s.servers {
-		h := s.found[v.Name]
+	for _, v := range cf.s.servers {
+		h := cf.s.found[v.Name]
 		if !h.usesManaged() {
 			continue
 		}
-		text, err := hostfile.Read(ctx, s.connectedTo(v).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
+		text, err := hostfile.Read(ctx, cf.s.connectedTo(v).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
 		if err != nil {
 			return err
 		}
 		if cert, err := authority.ParseCert(text); err == nil {
-			s.authority = &authority.Authority{Dir: dir, Cert: cert}
+			cf.authority = &authority.Authority{Dir: dir, Cert: cert}
 			return nil
 		}
 	}
@@ -68,52 +74,52 @@ func (s *Session) openAuthority(ctx context.Context) error {
 
 // canSign returns an error if the key of the authority is not on this machine, or if the authority has expired. It
 // may not exist yet.
-func (s *Session) canSign() error {
-	if s.authority == nil {
+func (cf *certifier) canSign() error {
+	if cf.authority == nil {
 		return nil
 	}
-	if end := s.authority.Cert.NotAfter; s.events.now().After(end) {
-		return &problem.Problem{Op: "sign certificates", Err: fmt.Errorf("the certificate authority in %s expired on %s", s.authority.Dir, tlsplan.Day(end)), Do: newAuthority}
+	if end := cf.authority.Cert.NotAfter; cf.s.events.now().After(end) {
+		return &problem.Problem{Op: "sign certificates", Err: fmt.Errorf("the certificate authority in %s expired on %s", cf.authority.Dir, tlsplan.Day(end)), Do: newAuthority}
 	}
-	file := filepath.Join(s.authority.Dir, authority.KeyFile)
+	file := filepath.Join(cf.authority.Dir, authority.KeyFile)
 	if _, err := os.Stat(file); err != nil {
 		return &problem.Problem{Op: "sign certificates", Err: err,
-			Do: "copy the directory of the authority to " + s.authority.Dir + "; it was created beside the inventory with which TLS was switched on. If it is lost, run zkctl tls disable, and then zkctl tls enable"}
+			Do: "copy the directory of the authority to " + cf.authority.Dir + "; it was created beside the inventory with which TLS was switched on. If it is lost, run zkctl tls disable, and then zkctl tls enable"}
 	}
 	return nil
 }
 
 // changesHere returns the changes on this machine: of the authority, and of the inventory. renewAll replaces the
 // certificate of zkctl before it is due.
-func (s *Session) changesHere(renewAll bool) ([]Change, error) {
+func (cf *certifier) changesHere(renewAll bool) ([]Change, error) {
 	var out []Change
-	if edit := s.opts.Edit; edit != nil {
+	if edit := cf.s.opts.Edit; edit != nil {
 		diff, added, removed := unifiedDiff(edit.Path, string(edit.Before), string(edit.After))
 		out = append(out, Change{Step: "inventory", What: fmt.Sprintf("write %s (+%d -%d lines)", edit.Path, added, removed), Diff: diff,
 			apply: func(context.Context) error { return edit.Write() }})
 	}
-	if !s.managedTLS() {
+	if !cf.s.managedTLS() {
 		return out, nil
 	}
-	dir := s.servers[0].TLS.AuthorityDir()
-	if s.authority == nil && len(s.away) > 0 {
-		return out, &problem.Problem{Op: "create the certificate authority in", On: dir, Err: errors.New("hosts that cannot be reached may have certificates of another one: " + s.away[0].Error),
+	dir := cf.s.servers[0].TLS.AuthorityDir()
+	if cf.authority == nil && len(cf.s.away) > 0 {
+		return out, &problem.Problem{Op: "create the certificate authority in", On: dir, Err: errors.New("hosts that cannot be reached may have certificates of another one: " + cf.s.away[0].Error),
 			Do: "run the command again when all hosts can be reached, or copy the directory from where TLS was switched on"}
 	}
-	if s.authority == nil {
+	if cf.authority == nil {
 		return append(out, Change{Step: certificateStep, What: "create the certificate authority in " + dir + "; keep " + authority.KeyFile + " secret, and make a backup of it",
 			apply: func(context.Context) (err error) {
-				s.authority, err = authority.Create(dir, s.servers[0].Ensemble)
+				cf.authority, err = authority.Create(dir, cf.s.servers[0].Ensemble)
 				return err
 			}}), nil
 	}
-	cert, err := s.authority.Operator()
+	cert, err := cf.authority.Operator()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return out, &problem.Problem{Op: "read", On: filepath.Join(dir, authority.OperatorFile), Err: err, Do: "remove the file; the next run creates a new one"}
 	}
-	if s.canSign() == nil && (renewAll || err != nil || authority.Due(cert, s.events.now())) {
+	if cf.canSign() == nil && (renewAll || err != nil || authority.Due(cert, cf.s.events.now())) {
 		out = append(out, Change{Step: certificateStep, What: "create a new key and a certificate for zkctl in " + filepath.Join(dir, authority.OperatorFile),
-			apply: func(context.Context) error { return s.authority.RenewOperator() }})
+			apply: func(context.Context) error { return cf.authority.RenewOperator() }})
 	}
 	return out, nil
 }
@@ -138,7 +144,7 @@ func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
 	if err != nil || why == "" {
 		return err
 	}
-	if err := p.s.canSign(); err != nil && !urgent && !p.mode.rotates {
+	if err := p.certs.canSign(); err != nil && !urgent && !p.mode.rotates {
 		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "a new certificate is needed soon (" + why + "): run " + renewCommand + " where the key of the authority is"})
 		return nil
 	} else if err != nil {
@@ -153,9 +159,9 @@ func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
 			v := v
 			v.Paths.Binary = p.programs[v.Paths.Binary].newest(v.Paths.Binary) // the installed one may be too old for managed TLS
 			if inUse {
-				return p.s.recertify(ctx, p.m, v)
+				return p.certs.recertify(ctx, p.m, v)
 			}
-			return p.s.certify(ctx, p.m, v)
+			return p.certs.certify(ctx, p.m, v)
 		}})
 	return nil
 }
@@ -165,13 +171,13 @@ func (p *planner) trust(ctx context.Context, v inventory.Server) error {
 	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
 	user, group := p.m.owner(v)
 	meta := transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
-	if p.s.authority != nil {
-		_, err := p.file(ctx, v.Name, file, p.s.authority.CertPEM(), meta)
+	if p.certs.authority != nil {
+		_, err := p.file(ctx, v.Name, file, p.certs.authority.CertPEM(), meta)
 		return err
 	}
 	p.out.files = append(p.out.files, file)
 	p.add(v.Name, "write "+file+", the certificate of the authority", func(ctx context.Context) error {
-		return p.m.host.WriteFile(ctx, file, p.s.authority.CertPEM(), meta)
+		return p.m.host.WriteFile(ctx, file, p.certs.authority.CertPEM(), meta)
 	})
 	return nil
 }
@@ -185,7 +191,7 @@ func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, 
 	if store == nil {
 		return "it has none", true, nil
 	}
-	cert, fault, err := p.s.storedCertificate(ctx, p.m, v)
+	cert, fault, err := p.certs.storedCertificate(ctx, p.m, v)
 	if err != nil || fault != "" {
 		return fault, true, err
 	}
@@ -193,7 +199,7 @@ func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, 
 	if err != nil {
 		return "", false, err
 	}
-	if why, urgent := tlsplan.Renewal(p.s.authority, v, cert, public, p.s.events.now()); why != "" {
+	if why, urgent := tlsplan.Renewal(p.certs.authority, v, cert, public, p.s.events.now()); why != "" {
 		return why, urgent, nil
 	}
 	if p.mode.renewAll {
@@ -206,13 +212,13 @@ func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, 
 
 // storedCertificate returns the certificate in a server's key store of managed TLS. If the server cannot use it for
 // another reason than its expiry, it returns that reason.
-func (s *Session) storedCertificate(ctx context.Context, m *machine, v inventory.Server) (cert *x509.Certificate, fault string, err error) {
+func (cf *certifier) storedCertificate(ctx context.Context, m *machine, v inventory.Server) (cert *x509.Certificate, fault string, err error) {
 	found, err := m.readStore(ctx, v, storeOf(v), "")
 	cert = found.Leaf()
 	switch {
 	case err != nil || found.fault != "":
 		return nil, found.fault, err
-	case s.authority == nil || cert.CheckSignatureFrom(s.authority.Cert) != nil:
+	case cf.authority == nil || cert.CheckSignatureFrom(cf.authority.Cert) != nil:
 		return nil, "another authority has signed its certificate", nil
 	case found.now.Before(cert.NotBefore):
 		return nil, found.Outdated(found.now), nil
@@ -248,10 +254,10 @@ func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
 		return nil
 	}
 	trusted, err := hostfile.Read(ctx, p.m.host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
-	if err != nil || trusted == nil || p.s.authority != nil && bytes.Equal(trusted, p.s.authority.CertPEM()) {
+	if err != nil || trusted == nil || p.certs.authority != nil && bytes.Equal(trusted, p.certs.authority.CertPEM()) {
 		return err
 	}
-	if ours, err := p.s.ownsEnsemble(ctx); ours || err != nil { // the file is damaged, and is written again
+	if ours, err := p.certs.ownsEnsemble(ctx); ours || err != nil { // the file is damaged, and is written again
 		return err
 	}
 	return &problem.Problem{Op: "check the certificates of", On: v.Name,
@@ -260,17 +266,17 @@ func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
 }
 
 // ownsEnsemble reports whether the authority on this machine has signed the certificate of a server.
-func (s *Session) ownsEnsemble(ctx context.Context) (bool, error) {
-	if s.authority == nil || s.canSign() != nil {
+func (cf *certifier) ownsEnsemble(ctx context.Context) (bool, error) {
+	if cf.authority == nil || cf.canSign() != nil {
 		return false, nil
 	}
-	for _, v := range s.servers {
-		h := s.found[v.Name]
+	for _, v := range cf.s.servers {
+		h := cf.s.found[v.Name]
 		if !h.usesManaged() {
 			continue
 		}
-		cert, err := s.connectedTo(v).certificate(ctx, h.current)
-		if err != nil || cert != nil && cert.CheckSignatureFrom(s.authority.Cert) == nil {
+		cert, err := cf.s.connectedTo(v).certificate(ctx, h.current)
+		if err != nil || cert != nil && cert.CheckSignatureFrom(cf.authority.Cert) == nil {
 			return err == nil, err
 		}
 	}
@@ -278,18 +284,18 @@ func (s *Session) ownsEnsemble(ctx context.Context) (bool, error) {
 }
 
 // certify lets a host create a key, signs a certificate for it and puts both into use. The key does not leave the host.
-func (s *Session) certify(ctx context.Context, m *machine, v inventory.Server) error {
+func (cf *certifier) certify(ctx context.Context, m *machine, v inventory.Server) error {
 	request, err := m.serverFiles(ctx, v, "new-key", nil)
 	if err != nil {
 		return err
 	}
 	var others []string
-	for _, o := range s.servers {
+	for _, o := range cf.s.servers {
 		if o.Machine() != v.Machine() {
 			others = append(others, tlsplan.Names(o)...)
 		}
 	}
-	cert, err := s.authority.Sign(request, v.Name, tlsplan.Names(v), others)
+	cert, err := cf.authority.Sign(request, v.Name, tlsplan.Names(v), others)
 	if err != nil {
 		return &problem.Problem{Op: "sign the certificate of", On: v.Name, Err: err}
 	}
@@ -301,10 +307,10 @@ func (s *Session) certify(ctx context.Context, m *machine, v inventory.Server) e
 	} else if fault := cmp.Or(found.fault, found.Outdated(found.now)); fault != "" {
 		return &problem.Problem{Op: "create the certificate of", On: v.Name, Err: errors.New(fault), Do: "compare the clock of that host with the one here"}
 	}
-	if h := s.found[v.Name]; !h.runs || !h.usesManaged() || s.runningLevel(v) == tlsplan.Off || h.current.ManagedTLSDir() != v.ManagedTLSDir() {
+	if h := cf.s.found[v.Name]; !h.runs || !h.usesManaged() || cf.s.runningLevel(v) == tlsplan.Off || h.current.ManagedTLSDir() != v.ManagedTLSDir() {
 		return nil // it reads the files when it starts
 	}
-	return s.waitCertificate(ctx, v, cert)
+	return cf.waitCertificate(ctx, v, cert)
 }
 
 // serverFiles runs a `zkctl server` command for the directory of managed TLS as the server's account, and returns its
@@ -325,7 +331,7 @@ func (m *machine) serverFiles(ctx context.Context, v inventory.Server, verb stri
 
 // waitCertificate waits until a running server shows its new certificate to clients. It does not wait if the port cannot
 // be reached from here.
-func (s *Session) waitCertificate(ctx context.Context, v inventory.Server, text []byte) error {
+func (cf *certifier) waitCertificate(ctx context.Context, v inventory.Server, text []byte) error {
 	want, err := authority.ParseCert(text)
 	if err != nil {
 		return err
@@ -333,7 +339,7 @@ func (s *Session) waitCertificate(ctx context.Context, v inventory.Server, text 
 	ctx, cancel := context.WithTimeout(ctx, reloadPatience)
 	defer cancel()
 	reached := true
-	err = s.until(ctx, func() bool {
+	err = cf.s.until(ctx, func() bool {
 		var shown *x509.Certificate
 		shown, reached = shownCertificate(ctx, v)
 		return !reached || shown != nil && shown.Equal(want)

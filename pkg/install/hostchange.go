@@ -214,5 +214,5 @@ func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.
 	if err := c.after.checkForming(ctx, Plan{job: job{mode: how}}, false); err != nil { // a server leaves before the plan repairs anything
 		return plan, err
 	}
-	return c.after.planAgain(plan), nil
+	return plan.again(), nil
 }

@@ -141,7 +141,7 @@ func (s *Session) checkLocked(ctx context.Context) error {
 	return s.each(ctx, s.connected()[:1], func(ctx context.Context, m *machine) error {
 		for _, v := range s.serversOn(m) {
 			at := m.lockPlaces(v)[0] // enough for most runs; the plan tries them all
-			busy, _, err := s.lockCommand(ctx, m, v, at, transport.Command{Argv: []string{"/bin/sh", "-c", readLock, "sh", at.dir, at.name}, Reads: true})
+			busy, _, err := m.lockCommand(ctx, v, at, transport.Command{Argv: []string{"/bin/sh", "-c", readLock, "sh", at.dir, at.name}, Reads: true})
 			if err == nil && busy != nil && s.takeoverReason(*busy) == "" {
 				return busy.problem()
 			}
@@ -265,7 +265,7 @@ func (l *locks) try(ctx context.Context, m *machine, v inventory.Server, at lock
 	var out string
 	var err error
 	for range 3 { // the lock of another run may be just released or written
-		busy, out, err = l.s.lockCommand(ctx, m, v, at, transport.Command{
+		busy, out, err = m.lockCommand(ctx, v, at, transport.Command{
 			Argv:  []string{"/bin/sh", "-c", script, "sh", at.dir, at.name},
 			Stdin: strings.NewReader(l.text + "\n"),
 		})
@@ -291,7 +291,7 @@ func (l *locks) try(ctx context.Context, m *machine, v inventory.Server, at lock
 }
 
 // lockCommand runs a script that prints the lock of another run, if there is one, or something else.
-func (s *Session) lockCommand(ctx context.Context, m *machine, v inventory.Server, at lockPlace, cmd transport.Command) (*busyLock, string, error) {
+func (m *machine) lockCommand(ctx context.Context, v inventory.Server, at lockPlace, cmd transport.Command) (*busyLock, string, error) {
 	res, err := m.host.RunLock(ctx, cmd)
 	var exit *transport.ExitError
 	if !errors.As(err, &exit) || exit.Code != lockIsTaken {

@@ -141,6 +141,7 @@ type planner struct {
 	s       *Session
 	m       *machine
 	mode    mode
+	certs   *certifier // has read the authority if the job has the step for certificates
 	step    string
 	out     HostPlan
 	reload  bool                      // unit files change, so systemd needs a daemon-reload
@@ -197,14 +198,15 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	facts := s.facts(ctx)
 	s.newEnsemble(facts)
 	s.planLevels()
+	certs := &certifier{s: s}
 	certifies := slices.ContainsFunc(j.steps, func(st step) bool { return st.name == certificateStep })
 	if certifies {
-		if err := s.openAuthority(ctx); err != nil {
+		if err := certs.openAuthority(ctx); err != nil {
 			return Plan{}, err
 		}
 	}
 	err := s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
-		plan, err := s.planMachine(ctx, m, j)
+		plan, err := s.planMachine(ctx, m, j, certs)
 		if err != nil {
 			s.events.reportFailure(PhasePlan, m.name, "plan", err)
 		}
@@ -213,7 +215,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	})
 	plan := Plan{Hosts: results, Then: later(results), job: j, made: s.events.now()}
 	if err == nil && certifies {
-		plan.Here, err = s.changesHere(j.renewAll)
+		plan.Here, err = certs.changesHere(j.renewAll)
 	}
 	if err == nil {
 		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.servers, reconfigures)), s.sharingNotes(plan)...)
@@ -228,8 +230,8 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	return plan, err
 }
 
-func (s *Session) planMachine(ctx context.Context, m *machine, j job) (HostPlan, error) {
-	p := &planner{s: s, m: m, mode: j.mode, units: make(map[string]string), moves: make(map[string]*datamove.Move), rewritten: make(map[string]bool)}
+func (s *Session) planMachine(ctx context.Context, m *machine, j job, certs *certifier) (HostPlan, error) {
+	p := &planner{s: s, m: m, mode: j.mode, certs: certs, units: make(map[string]string), moves: make(map[string]*datamove.Move), rewritten: make(map[string]bool)}
 	p.programs = make(map[string]*replacement)
 	p.out = HostPlan{Host: m.name, Changes: []Change{}}
 	for _, v := range m.servers {

@@ -67,15 +67,15 @@ type RecoveryServer struct {
 func (s *Session) PlanRecover(ctx context.Context, from string, changed func(remove, promote []string) (*inventory.Inventory, error)) (*Recovery, error) {
 	r := &Recovery{HostChange: &HostChange{}, s: s, epoch: sharedEpoch{s: s}}
 	_, away := s.reachable(s.servers)
-	promoted, err := s.promoted(ctx)
+	promoted, err := r.promoted(ctx)
 	if err != nil {
 		return r, err
 	}
 	// The gate lets a run repeat that was interrupted before it edited the inventory. An error shows below if it matters.
 	r.edited, _ = changed(away, promoted)
-	r.found, err = s.survivors(ctx, r.edited, true)
-	if err == nil && recovery.MinorityServes(r.found) && s.stopsServing(ctx) {
-		r.found, err = s.survivors(ctx, r.edited, true)
+	r.found, err = r.survivors(ctx, true)
+	if err == nil && recovery.MinorityServes(r.found) && r.stopsServing(ctx) {
+		r.found, err = r.survivors(ctx, true)
 	}
 	if err != nil {
 		return r, err
@@ -292,7 +292,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 
 // checkStillLost fails if there was a quorum after the plan was made. Its leader has begun a new epoch.
 func (r *Recovery) checkStillLost(ctx context.Context) error {
-	now, err := r.s.survivors(ctx, r.edited, false)
+	now, err := r.survivors(ctx, false)
 	if err != nil {
 		return err
 	}

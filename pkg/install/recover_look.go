@@ -20,25 +20,25 @@ import (
 
 // survivors reads the state of all members for a recovery. The servers of the inventory come first, in its order. The logs
 // are read only if readLogs is true and no quorum serves.
-func (s *Session) survivors(ctx context.Context, edited *inventory.Inventory, readLogs bool) ([]recovery.Survivor, error) {
-	facts, err := s.look(ctx, edited)
+func (r *Recovery) survivors(ctx context.Context, readLogs bool) ([]recovery.Survivor, error) {
+	facts, err := r.s.look(ctx, r.edited)
 	if err != nil {
 		return nil, err
 	}
-	defer s.events.quietly(PhasePlan, "", "find the newest data")()
+	defer r.s.events.quietly(PhasePlan, "", "find the newest data")()
 	all := make([]recovery.Survivor, len(facts))
 	for i, f := range facts {
-		all[i] = recovery.Survivor{Server: f, Recovered: f.Reached && s.gaveUpAway(f.Name)}
+		all[i] = recovery.Survivor{Server: f, Recovered: f.Reached && r.gaveUpAway(f.Name)}
 		if !f.Reached {
-			all[i].Answers = s.status(ctx, s.servers[i]).State != fourletter.Unreachable
+			all[i].Answers = r.s.status(ctx, r.s.servers[i]).State != fourletter.Unreachable
 		}
 	}
-	all = append(all, s.unlisted(ctx)...)
+	all = append(all, r.unlisted(ctx)...)
 	readLogs = readLogs && !slices.ContainsFunc(all, recovery.Survivor.InQuorum)
-	return all, s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
+	return all, r.s.each(ctx, r.s.machines, func(ctx context.Context, m *machine) error {
 		for _, v := range m.servers {
 			at := slices.IndexFunc(all, func(o recovery.Survivor) bool { return o.Name == v.Name })
-			h := s.found[v.Name]
+			h := r.s.found[v.Name]
 			if h.Data == safety.None || all[at].InMemory {
 				continue
 			}
@@ -55,9 +55,9 @@ func (s *Session) survivors(ctx context.Context, edited *inventory.Inventory, re
 }
 
 // promoted returns the observers of the inventory that are voters in their own zoo.cfg.
-func (s *Session) promoted(ctx context.Context) (names []string, err error) {
-	for _, v := range s.servers {
-		if m := s.machineOf(v.Name); m != nil && v.Role == inventory.Observer {
+func (r *Recovery) promoted(ctx context.Context) (names []string, err error) {
+	for _, v := range r.s.servers {
+		if m := r.s.machineOf(v.Name); m != nil && v.Role == inventory.Observer {
 			conf, _, err := m.installedAs(ctx, v)
 			if err != nil {
 				return nil, err
@@ -74,37 +74,37 @@ func (s *Session) promoted(ctx context.Context) (names []string, err error) {
 const noticeLimit = 20 * time.Second
 
 // stopsServing reports whether all servers soon stop to accept writes.
-func (s *Session) stopsServing(ctx context.Context) bool {
-	defer s.events.quietly(PhasePlan, "", "wait until the servers notice the loss")()
-	wait, cancel := context.WithTimeout(ctx, min(noticeLimit, s.opts.Timeout))
+func (r *Recovery) stopsServing(ctx context.Context) bool {
+	defer r.s.events.quietly(PhasePlan, "", "wait until the servers notice the loss")()
+	wait, cancel := context.WithTimeout(ctx, min(noticeLimit, r.s.opts.Timeout))
 	defer cancel()
-	return s.until(wait, func() bool {
-		_, statuses := s.statuses(ctx)
+	return r.s.until(wait, func() bool {
+		_, statuses := r.s.statuses(ctx)
 		return !slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving && !st.ReadOnly })
 	}) == nil
 }
 
 // gaveUpAway reports whether hosts cannot be reached, and all their servers have left the member list of a server.
-func (s *Session) gaveUpAway(name string) bool {
-	for _, v := range s.servers {
-		member := slices.ContainsFunc(s.found[name].conf.members, func(m config.Server) bool { return m.ID == int64(v.ID) })
-		if s.isAway(v) && (member || s.records[name].Former[strconv.Itoa(v.ID)] == "") {
+func (r *Recovery) gaveUpAway(name string) bool {
+	for _, v := range r.s.servers {
+		member := slices.ContainsFunc(r.s.found[name].conf.members, func(m config.Server) bool { return m.ID == int64(v.ID) })
+		if r.s.isAway(v) && (member || r.s.records[name].Former[strconv.Itoa(v.ID)] == "") {
 			return false
 		}
 	}
-	return len(s.away) > 0
+	return len(r.s.away) > 0
 }
 
 // unlisted returns the members that the hosts list and the inventory does not, because somebody has taken the lost hosts
 // out by hand. Their client port is assumed to be that of the server that lists them.
-func (s *Session) unlisted(ctx context.Context) []recovery.Survivor {
+func (r *Recovery) unlisted(ctx context.Context) []recovery.Survivor {
 	var out []recovery.Survivor
 	var seen, endpoints []string
-	for _, v := range s.servers {
+	for _, v := range r.s.servers {
 		seen, endpoints = append(seen, serverid.AddressOf(v)), append(endpoints, ClientEndpoint(v))
 	}
-	for _, v := range s.servers {
-		for _, m := range s.found[v.Name].conf.members {
+	for _, v := range r.s.servers {
+		for _, m := range r.s.found[v.Name].conf.members {
 			if len(m.Addresses) == 0 || slices.Contains(seen, serverid.Address(m.Addresses[0].Host, m.Addresses[0].QuorumPort)) {
 				continue
 			}

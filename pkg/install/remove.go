@@ -77,7 +77,7 @@ func (c *HostChange) leaving(ctx context.Context, s *Session, name string, facts
 		second.Hosts[i].Changes = slices.DeleteFunc(second.Hosts[i].Changes, func(ch Change) bool { return ch.Step == "stop" })
 	}
 	stop = stage{s: leaving, plan: first, after: func(ctx context.Context) error { return c.after.waitLeader(ctx, facts, name) }}
-	return stop, stage{s: leaving, plan: leaving.planAgain(second)}, cmp.Or(err1, err2)
+	return stop, stage{s: leaving, plan: second.again()}, cmp.Or(err1, err2)
 }
 
 // look reads the state of all servers. edited is the inventory that the operation leads to, or nil.
@@ -95,9 +95,9 @@ func (s *Session) look(ctx context.Context, edited *inventory.Inventory) ([]safe
 	return s.facts(ctx), nil
 }
 
-// planAgain returns a plan that is checked again when it is applied, whatever its age. An installation is then also
+// again returns the plan so that it is checked again when it is applied, whatever its age. An installation is then also
 // checked for the change of the members.
-func (s *Session) planAgain(p Plan) Plan {
+func (p Plan) again() Plan {
 	p.made = time.Time{}
 	if len(p.job.asks) == 0 {
 		p.job.asks = []safety.Kind{safety.Members}

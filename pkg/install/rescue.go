@@ -129,17 +129,17 @@ func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) 
 
 // snapshotFromMemory copies the tree of the server with the highest zxid among the chosen ones whose files are gone. found is
 // false if there is no such server, or if a chosen one serves.
-func (s *Session) snapshotFromMemory(ctx context.Context, dir string) (snap Snapshot, found bool, err error) {
+func (b snapshotter) snapshotFromMemory(ctx context.Context) (snap Snapshot, found bool, err error) {
 	var best inventory.Server
 	var highest int64
 	var silent []string
-	servers, statuses := s.statuses(ctx)
+	servers, statuses := b.s.statuses(ctx)
 	for i, v := range servers {
-		if statuses[i].State == fourletter.Serving && !statuses[i].ReadOnly && s.chosen(v) {
+		if statuses[i].State == fourletter.Serving && !statuses[i].ReadOnly && b.s.chosen(v) {
 			return snap, false, nil // it has newer data
 		}
-		state := s.inMemoryOf(ctx, v, statuses[i])
-		if m := s.machineOf(v.Name); state == nil || !s.chosen(v) || m == nil || m.host == nil {
+		state := b.s.inMemoryOf(ctx, v, statuses[i])
+		if m := b.s.machineOf(v.Name); state == nil || !b.s.chosen(v) || m == nil || m.host == nil {
 			silent = append(silent, v.Name)
 		} else if !found || state.zxid > highest {
 			best, highest, found = v, state.zxid, true
@@ -152,13 +152,13 @@ func (s *Session) snapshotFromMemory(ctx context.Context, dir string) (snap Snap
 	if len(silent) > 0 {
 		note += "; later writes may be on " + strings.Join(silent, ", ")
 	}
-	s.events.report(Event{Phase: PhaseCopy, Host: best.Name, Kind: Note, What: note})
-	snap, err = s.copyMemory(ctx, s.machineOf(best.Name), best, dir)
+	b.s.events.report(Event{Phase: PhaseCopy, Host: best.Name, Kind: Note, What: note})
+	snap, err = b.copyMemory(ctx, b.s.machineOf(best.Name), best)
 	return snap, true, err
 }
 
-func (s *Session) copyMemory(ctx context.Context, m *machine, v inventory.Server, dir string) (snap Snapshot, err error) {
-	src := source{s: s, m: m, work: path.Join("/var/tmp", workPrefix+rand.Text())} // the data directory may be gone, or unmounted
+func (b snapshotter) copyMemory(ctx context.Context, m *machine, v inventory.Server) (snap Snapshot, err error) {
+	src := source{s: b.s, m: m, work: path.Join("/var/tmp", workPrefix+rand.Text())} // the data directory may be gone, or unmounted
 	if _, src.v, err = m.installedAs(ctx, v); err != nil {
 		return snap, err
 	}
@@ -170,8 +170,8 @@ func (s *Session) copyMemory(ctx context.Context, m *machine, v inventory.Server
 		defer cancel()
 		err = errors.Join(err, m.host.RemoveAll(ctx, src.work))
 	}()
-	snap = Snapshot{Server: v.Name, Time: s.events.now().UTC()}
-	cmd, err := s.commandFor(ctx, m, src.v, "snapshot", "create", "--to", src.work, "--output", "json", "--from-memory")
+	snap = Snapshot{Server: v.Name, Time: b.s.events.now().UTC()}
+	cmd, err := b.s.commandFor(ctx, m, src.v, "snapshot", "create", "--to", src.work, "--output", "json", "--from-memory")
 	if err != nil {
 		return snap, err
 	}
@@ -183,6 +183,6 @@ func (s *Session) copyMemory(ctx context.Context, m *machine, v inventory.Server
 	if err := json.Unmarshal(res.Stdout, &made); err != nil || path.Dir(made.File) != src.work {
 		return snap, &problem.Problem{Op: "make a snapshot on", On: v.Name, Err: fmt.Errorf("unexpected output %.200q", res.Stdout)}
 	}
-	snap.File = filepath.Join(dir, path.Base(made.File))
+	snap.File = filepath.Join(b.dir, path.Base(made.File))
 	return snap, src.fetch(ctx, made, snap.File)
 }

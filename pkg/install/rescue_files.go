@@ -142,12 +142,12 @@ func (p *planner) configForRescue(ctx context.Context, v inventory.Server) ([]by
 	if file := p.s.found[v.Name].conf.file; file == v.ConfigFile() {
 		return p.m.host.ReadFile(ctx, file)
 	} else if file != "" {
-		return nil, p.s.needsApplied(v, "its zoo.cfg is "+file+", and not "+v.ConfigFile())
+		return nil, p.needsApplied(v, "its zoo.cfg is "+file+", and not "+v.ConfigFile())
 	}
-	if applied, err := p.s.inventoryIsApplied(); err != nil {
+	if applied, err := p.inventoryIsApplied(); err != nil {
 		return nil, err
 	} else if !applied { // other members or directories need the checks of an installation
-		return nil, p.s.needsApplied(v, v.ConfigFile()+" must be written again, but the inventory has changes that were not applied")
+		return nil, p.needsApplied(v, v.ConfigFile()+" must be written again, but the inventory has changes that were not applied")
 	}
 	text, err := p.s.zooCfg(v)
 	if err == nil {
@@ -156,19 +156,19 @@ func (p *planner) configForRescue(ctx context.Context, v inventory.Server) ([]by
 	return text, err
 }
 
-func (s *Session) needsApplied(v inventory.Server, why string) error {
+func (p *planner) needsApplied(v inventory.Server, why string) error {
 	return &problem.Problem{Op: "rescue", On: v.Name, Err: errors.New(why),
-		Do: "run the command with the inventory that zkctl inventory pull " + s.gate.identity.Source() + " prints"}
+		Do: "run the command with the inventory that zkctl inventory pull " + p.s.gate.identity.Source() + " prints"}
 }
 
 // inventoryIsApplied reports whether the inventory is that of the last complete revision, or of a later one. It is if the
 // hosts have none.
-func (s *Session) inventoryIsApplied() (bool, error) {
-	own, err := s.revisionOf(s.opts.Inventory)
+func (p *planner) inventoryIsApplied() (bool, error) {
+	own, err := p.s.revisionOf(p.s.opts.Inventory)
 	if err != nil {
 		return false, err
 	}
-	for _, r := range slices.Backward(s.gate.identity.Revisions) {
+	for _, r := range slices.Backward(p.s.gate.identity.Revisions) {
 		if same, err := hostrecord.Same(r, own); err != nil || same || r.Done {
 			return same, err
 		}

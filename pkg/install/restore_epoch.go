@@ -20,14 +20,14 @@ type sharedEpoch struct {
 }
 
 func (e *sharedEpoch) get(ctx context.Context) (int64, error) {
-	e.once.Do(func() { e.next, e.err = e.s.nextEpoch(ctx, e.known) })
+	e.once.Do(func() { e.next, e.err = e.nextEpoch(ctx, e.known) })
 	return e.next, e.err
 }
 
 // nextEpoch returns an epoch above known and above those on all connected hosts. Call it when the servers are stopped.
-func (s *Session) nextEpoch(ctx context.Context, known int64) (int64, error) {
-	for _, v := range s.servers {
-		m := s.machineOf(v.Name)
+func (e *sharedEpoch) nextEpoch(ctx context.Context, known int64) (int64, error) {
+	for _, v := range e.s.servers {
+		m := e.s.machineOf(v.Name)
 		if m == nil {
 			continue
 		}

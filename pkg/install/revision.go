@@ -67,7 +67,7 @@ func (s *Session) recording(ctx context.Context, e effect, results []HostResult,
 	s.gate.recording = true
 	defer func() { s.gate.recording = false }()
 	if e != removes {
-		if written, err := s.writeRecords(ctx, e, beginning, results); err != nil && written == 0 {
+		if written, err := (recorder{s, e, beginning}).writeRecords(ctx, results); err != nil && written == 0 {
 			return err
 		}
 	}
@@ -77,17 +77,24 @@ func (s *Session) recording(ctx context.Context, e effect, results []HostResult,
 			at = withdrawn
 		}
 		if ctx.Err() == nil {
-			_, _ = s.writeRecords(ctx, e, at, nil) // the next run writes them if this fails too
+			_, _ = (recorder{s, e, at}).writeRecords(ctx, nil) // the next run writes them if this fails too
 		}
 		return err
 	}
-	_, err := s.writeRecords(ctx, e, finished, results)
+	_, err := (recorder{s, e, finished}).writeRecords(ctx, results)
 	return err
 }
 
 // leftChanges reports whether the run has left the host different. A daemon-reload alone does not.
 func (r HostResult) leftChanges() bool {
 	return slices.ContainsFunc(r.Done, func(what string) bool { return what != reloadUnits })
+}
+
+// recorder updates the records for one phase of an operation.
+type recorder struct {
+	s      *Session
+	effect effect
+	at     phase
 }
 
 // recordUpdate has what must be written on a machine.
@@ -100,30 +107,30 @@ func (u recordUpdate) empty() bool { return len(u.records)+len(u.idFiles) == 0 }
 
 // writeRecords updates the records on all connected machines, and returns on how many it did so. An error on a machine
 // that the run does not change is only reported.
-func (s *Session) writeRecords(ctx context.Context, e effect, at phase, results []HostResult) (written int, err error) {
-	updates, _, err := s.recordUpdates(ctx, e, at)
+func (r recorder) writeRecords(ctx context.Context, results []HostResult) (written int, err error) {
+	updates, _, err := r.recordUpdates(ctx)
 	var mu sync.Mutex
-	err = errors.Join(err, s.each(ctx, s.reached(), func(ctx context.Context, m *machine) error {
+	err = errors.Join(err, r.s.each(ctx, r.s.reached(), func(ctx context.Context, m *machine) error {
 		if updates[m].empty() {
 			return nil
 		}
-		err := cmp.Or(s.locks.check(ctx, m), s.writeRecord(ctx, m, updates[m]))
-		if err != nil && !slices.Contains(s.machines, m) {
-			s.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: " + err.Error()})
+		err := cmp.Or(r.s.locks.check(ctx, m), r.writeRecord(ctx, m, updates[m]))
+		if err != nil && !slices.Contains(r.s.machines, m) {
+			r.s.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: " + err.Error()})
 			return nil
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		if written += b2i(err == nil); err != nil && results != nil {
-			results[slices.Index(s.machines, m)].fail(err)
+			results[slices.Index(r.s.machines, m)].fail(err)
 		}
 		return err
 	}))
 	return written, err
 }
 
-func (s *Session) writeRecord(ctx context.Context, m *machine, u recordUpdate) error {
-	if err := m.sweep(ctx, append(slices.Collect(maps.Keys(u.idFiles)), hostrecord.File(m.recordDir(), s.gate.id))); err != nil {
+func (r recorder) writeRecord(ctx context.Context, m *machine, u recordUpdate) error {
+	if err := m.sweep(ctx, append(slices.Collect(maps.Keys(u.idFiles)), hostrecord.File(m.recordDir(), r.s.gate.id))); err != nil {
 		return err
 	}
 	for _, e := range u.records {
@@ -132,7 +139,7 @@ func (s *Session) writeRecord(ctx context.Context, m *machine, u recordUpdate) e
 		}
 	}
 	for file, meta := range u.idFiles {
-		if err := m.host.WriteFile(ctx, file, []byte(s.gate.id+"\n"), meta); err != nil {
+		if err := m.host.WriteFile(ctx, file, []byte(r.s.gate.id+"\n"), meta); err != nil {
 			return err
 		}
 	}
@@ -141,30 +148,30 @@ func (s *Session) writeRecord(ctx context.Context, m *machine, u recordUpdate) e
 
 // recordUpdates compares the records of the connected machines with what they should be. It also returns the revisions.
 // Machines that cannot be read are left out.
-func (s *Session) recordUpdates(ctx context.Context, e effect, at phase) (map[*machine]recordUpdate, []hostrecord.Revision, error) {
-	defer s.prefetch(ctx)()
+func (r recorder) recordUpdates(ctx context.Context) (map[*machine]recordUpdate, []hostrecord.Revision, error) {
+	defer r.s.prefetch(ctx)()
 	have, updates := make(map[*machine][]hostrecord.Ensemble), make(map[*machine]recordUpdate)
 	var revisions []hostrecord.Revision
 	var read []*machine
 	var mu sync.Mutex
-	readErr := s.each(ctx, s.reached(), func(ctx context.Context, m *machine) error {
-		records, err := s.readRecords(ctx, m)
+	readErr := r.s.each(ctx, r.s.reached(), func(ctx context.Context, m *machine) error {
+		records, err := r.s.readRecords(ctx, m)
 		if err != nil {
-			return s.unlessOnlyRead(m, err)
+			return r.unlessOnlyRead(m, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		have[m], read, revisions = records, append(read, m), hostrecord.Newest(revisions, s.ownRecord(records).Revisions)
+		have[m], read, revisions = records, append(read, m), hostrecord.Newest(revisions, r.ownRecord(records).Revisions)
 		return nil
 	})
-	revisions, err := s.nextRevisions(revisions, e, at)
+	revisions, err := r.nextRevisions(revisions)
 	if err != nil {
 		return nil, nil, err
 	}
-	err = s.each(ctx, read, func(ctx context.Context, m *machine) error {
-		u, err := s.recordUpdate(ctx, m, have[m], revisions, e, at)
+	err = r.s.each(ctx, read, func(ctx context.Context, m *machine) error {
+		u, err := r.recordUpdate(ctx, m, have[m], revisions)
 		if err != nil {
-			return s.unlessOnlyRead(m, err)
+			return r.unlessOnlyRead(m, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -175,35 +182,35 @@ func (s *Session) recordUpdates(ctx context.Context, e effect, at phase) (map[*m
 }
 
 // unlessOnlyRead returns err if the run changes the machine, and nil otherwise.
-func (s *Session) unlessOnlyRead(m *machine, err error) error {
-	if !slices.Contains(s.machines, m) {
+func (r recorder) unlessOnlyRead(m *machine, err error) error {
+	if !slices.Contains(r.s.machines, m) {
 		return nil
 	}
 	return err
 }
 
 // ownRecord returns the record of the session's ensemble, or an empty one.
-func (s *Session) ownRecord(records []hostrecord.Ensemble) hostrecord.Ensemble {
-	if at := slices.IndexFunc(records, func(e hostrecord.Ensemble) bool { return e.ID == s.gate.id }); at >= 0 {
+func (r recorder) ownRecord(records []hostrecord.Ensemble) hostrecord.Ensemble {
+	if at := slices.IndexFunc(records, func(e hostrecord.Ensemble) bool { return e.ID == r.s.gate.id }); at >= 0 {
 		return records[at]
 	}
-	return hostrecord.Ensemble{ID: s.gate.id, Name: s.servers[0].Ensemble}
+	return hostrecord.Ensemble{ID: r.s.gate.id, Name: r.s.servers[0].Ensemble}
 }
 
 // nextRevisions returns the revisions with the session's inventory, if the operation records it.
-func (s *Session) nextRevisions(revisions []hostrecord.Revision, e effect, at phase) ([]hostrecord.Revision, error) {
-	if e != applies && (e != adopts || len(revisions) > 0 || !s.describesHosts()) {
+func (r recorder) nextRevisions(revisions []hostrecord.Revision) ([]hostrecord.Revision, error) {
+	if r.effect != applies && (r.effect != adopts || len(revisions) > 0 || !r.s.describesHosts()) {
 		return revisions, nil
 	}
-	if before := s.gate.identity.Revisions; at == withdrawn && len(before) > 0 {
+	if before := r.s.gate.identity.Revisions; r.at == withdrawn && len(before) > 0 {
 		return before, nil
 	}
-	next, err := s.revisionOf(s.opts.Inventory)
+	next, err := r.s.revisionOf(r.s.opts.Inventory)
 	if err != nil {
 		return nil, err
 	}
-	next.Time, next.Done = s.events.now().UTC().Truncate(time.Second), at == finished || e == adopts
-	next.EarlierUnknown = len(revisions) == 0 && s.hasServed()
+	next.Time, next.Done = r.s.events.now().UTC().Truncate(time.Second), r.at == finished || r.effect == adopts
+	next.EarlierUnknown = len(revisions) == 0 && r.s.hasServed()
 	return hostrecord.Add(revisions, next)
 }
 
@@ -224,12 +231,12 @@ func (s *Session) describesHosts() bool {
 }
 
 // recordUpdate returns what must be written on one machine.
-func (s *Session) recordUpdate(ctx context.Context, m *machine, have []hostrecord.Ensemble, revisions []hostrecord.Revision, e effect, at phase) (u recordUpdate, err error) {
+func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecord.Ensemble, revisions []hostrecord.Revision) (u recordUpdate, err error) {
 	u.idFiles = make(map[string]transport.FileMeta)
-	before := s.ownRecord(have)
+	before := r.ownRecord(have)
 	after := before
 	after.Servers, after.Revisions = slices.Clone(before.Servers), revisions
-	for _, v := range s.serversOn(m) {
+	for _, v := range r.s.serversOn(m) {
 		var old *hostrecord.Server
 		if i := slices.IndexFunc(after.Servers, func(o hostrecord.Server) bool {
 			return o.Name == v.Name || usesFilesOf(v, o) || o.Name == m.renamed[v.Name].Name
@@ -237,7 +244,7 @@ func (s *Session) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 			old = new(after.Servers[i])
 			after.Servers = slices.Delete(after.Servers, i, i+1)
 		}
-		entry, err := s.entryOf(ctx, m, v, old, e, at)
+		entry, err := r.entryOf(ctx, m, v, old)
 		if err != nil {
 			return u, err
 		}
@@ -245,7 +252,7 @@ func (s *Session) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 			continue
 		}
 		after.Servers = append(after.Servers, *entry)
-		if err := s.addIDFile(ctx, m, v, *entry, u.idFiles); err != nil {
+		if err := r.addIDFile(ctx, m, v, *entry, u.idFiles); err != nil {
 			return u, err
 		}
 	}
@@ -257,11 +264,11 @@ func (s *Session) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 		n := len(other.Servers)
 		other.Servers = slices.DeleteFunc(slices.Clone(other.Servers), func(o hostrecord.Server) bool {
 			return slices.ContainsFunc(m.servers, func(v inventory.Server) bool {
-				anew := s.opts.StartEmpty && other.Name == v.Ensemble && o.Name == v.Name && usesPortOf(v, o) && !s.isNeighbour(m, o)
-				return s.chosen(v) && (usesFilesOf(v, o) || anew)
+				anew := r.s.opts.StartEmpty && other.Name == v.Ensemble && o.Name == v.Name && usesPortOf(v, o) && !r.isNeighbour(m, o)
+				return r.s.chosen(v) && (usesFilesOf(v, o) || anew)
 			})
 		})
-		if other.ID != s.gate.id && len(other.Servers) < n {
+		if other.ID != r.s.gate.id && len(other.Servers) < n {
 			u.records = append(u.records, other)
 		}
 	}
@@ -274,8 +281,8 @@ func (s *Session) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 }
 
 // isNeighbour reports whether a recorded server is installed, and belongs to another ensemble.
-func (s *Session) isNeighbour(m *machine, o hostrecord.Server) bool {
-	for _, in := range s.neighbours(m) {
+func (r recorder) isNeighbour(m *machine, o hostrecord.Server) bool {
+	for _, in := range r.s.neighbours(m) {
 		if in.ConfDir == o.ConfDir {
 			return true
 		}
@@ -289,14 +296,14 @@ func usesFilesOf(v inventory.Server, o hostrecord.Server) bool {
 }
 
 // addIDFile adds the file for the ensemble's id in a server's data directory to files, unless it has the id already.
-func (s *Session) addIDFile(ctx context.Context, m *machine, v inventory.Server, entry hostrecord.Server, files map[string]transport.FileMeta) error {
+func (r recorder) addIDFile(ctx context.Context, m *machine, v inventory.Server, entry hostrecord.Server, files map[string]transport.FileMeta) error {
 	if !entry.Installed || len(entry.DataDirs) == 0 {
 		return nil
 	}
 	file := path.Join(entry.DataDirs[0].Path, idName)
 	marked, err1 := m.anyExists(ctx, markFile(path.Dir(file)))
 	text, err2 := hostfile.Read(ctx, m.host, file)
-	if marked && strings.TrimSpace(string(text)) != s.gate.id {
+	if marked && strings.TrimSpace(string(text)) != r.s.gate.id {
 		user, group := m.owner(v)
 		files[file] = transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
 	}
@@ -305,8 +312,8 @@ func (s *Session) addIDFile(ctx context.Context, m *machine, v inventory.Server,
 
 // entryOf returns what the record should say about a server, or nil. old is what it says now. Only an uninstall removes
 // a server from the record: missing files may be on a disk that is not mounted.
-func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server, e effect, at phase) (*hostrecord.Server, error) {
-	if old != nil && (!s.chosen(v) || (at == beginning || at == withdrawn) && old.Installed) {
+func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
+	if old != nil && (!r.s.chosen(v) || (r.at == beginning || r.at == withdrawn) && old.Installed) {
 		return old, nil
 	}
 	conf, current, err := m.installedAs(ctx, v)
@@ -318,17 +325,17 @@ func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 	case err != nil:
 		return nil, err
 	case conf.file != "" && in.Ensemble == v.Ensemble:
-		if at == failed { // the server may have been put back, or its turn has not come
+		if r.at == failed { // the server may have been put back, or its turn has not come
 			rec, err := readRecord(ctx, m.host, current)
 			if err != nil {
 				return nil, err
 			}
 			current.Paths.Binary, current.Paths.LogDir = cmp.Or(rec.Program, current.Paths.Binary), cmp.Or(rec.logDir(), current.Paths.LogDir)
 		}
-		return s.observe(ctx, m, current, old)
-	case e == applies && at == beginning && s.chosen(v):
-		return s.observe(ctx, m, v, old)
-	case e != removes || old == nil:
+		return r.observe(ctx, m, current, old)
+	case r.effect == applies && r.at == beginning && r.s.chosen(v):
+		return r.observe(ctx, m, v, old)
+	case r.effect != removes || old == nil:
 		return old, nil
 	}
 	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}
@@ -337,7 +344,7 @@ func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 		if err != nil {
 			return nil, err
 		}
-		if marked || slices.Contains(s.gate.identity.Unmounted(v.Name), d) {
+		if marked || slices.Contains(r.s.gate.identity.Unmounted(v.Name), d) {
 			left.DataDirs = append(left.DataDirs, d)
 		}
 	}
@@ -348,9 +355,9 @@ func (s *Session) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 }
 
 // observe returns the entry of an installed server.
-func (s *Session) observe(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
+func (r recorder) observe(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
 	entry := &hostrecord.Server{Name: v.Name, ID: v.ID, Installed: true, Address: v.Address, Ports: portNumbers(v), ConfDir: v.Paths.ConfDir,
-		Binary: v.Paths.Binary, LogDir: v.Paths.LogDir, Profile: *v.Service.Profile, Qualified: s.gate.identity.Qualified[v.Name]}
+		Binary: v.Paths.Binary, LogDir: v.Paths.LogDir, Profile: *v.Service.Profile, Qualified: r.s.gate.identity.Qualified[v.Name]}
 	rec, err1 := readRecord(ctx, m.host, v)
 	service, err2 := m.configOfService(ctx, v.Service.Name)
 	if err := cmp.Or(err1, err2); err != nil {
@@ -388,7 +395,8 @@ func (s *Session) planRecords(ctx context.Context, plan *Plan) error {
 	if e == applies && (len(s.opts.Only) > 0 || !s.describesHosts()) { // the rest is for other servers, or for reconfig
 		e = adopts
 	}
-	updates, revisions, err := s.recordUpdates(ctx, e, finished)
+	r := recorder{s, e, finished}
+	updates, revisions, err := r.recordUpdates(ctx)
 	for i, m := range s.machines {
 		if updates[m].empty() {
 			continue
@@ -398,7 +406,7 @@ func (s *Session) planRecords(ctx context.Context, plan *Plan) error {
 			what += fmt.Sprintf(" (revision %d of the inventory)", revisions[len(revisions)-1].Number)
 		}
 		plan.Hosts[i].Changes = append(plan.Hosts[i].Changes, Change{Step: "record", What: what, apply: func(ctx context.Context) error {
-			return s.writeRecord(ctx, m, updates[m])
+			return r.writeRecord(ctx, m, updates[m])
 		}})
 	}
 	return err

@@ -94,8 +94,6 @@ type Session struct {
 	history  *history             // nil except during Apply
 	gate     admission
 	parent   *Session // whose connections this session uses; nil for none
-
-	authority *authority.Authority // for managed TLS; nil if it does not exist yet
 }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory

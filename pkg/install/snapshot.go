@@ -53,9 +53,10 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	if s.gate.identity.ID == "" { // it is not new, although zkctl may not have installed it
 		s.gate.id, s.gate.revision = s.derivedID(), nil
 	}
-	servers, err := s.sources(ctx)
+	b := snapshotter{s: s, dir: dir}
+	servers, err := b.sources(ctx)
 	if err != nil {
-		if snap, found, err := s.snapshotFromMemory(ctx, dir); found {
+		if snap, found, err := b.snapshotFromMemory(ctx); found {
 			return snap, err
 		}
 		return Snapshot{}, err
@@ -63,7 +64,7 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	var errs []error
 	for _, v := range servers {
 		m := s.machineOf(v.Name)
-		snap, err := s.snapshotFrom(ctx, m, v, dir)
+		snap, err := b.snapshotFrom(ctx, m, v)
 		if err == nil {
 			return snap, nil
 		}
@@ -73,26 +74,32 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 		}
 		s.events.reportFailure(PhaseCopy, v.Name, "make a snapshot", err)
 	}
-	if snap, found, err := s.snapshotFromMemory(ctx, dir); found { // they may have noticed meanwhile that their files are gone
+	if snap, found, err := b.snapshotFromMemory(ctx); found { // they may have noticed meanwhile that their files are gone
 		return snap, err
 	}
 	return Snapshot{}, errors.Join(errs...)
 }
 
+// snapshotter makes one snapshot of a session's ensemble.
+type snapshotter struct {
+	s   *Session
+	dir string // on this machine
+}
+
 // sources returns the chosen servers that can provide a snapshot, the best one first.
-func (s *Session) sources(ctx context.Context) ([]inventory.Server, error) {
+func (b snapshotter) sources(ctx context.Context) ([]inventory.Server, error) {
 	order := []string{fourletter.ModeFollower, fourletter.ModeObserver, fourletter.ModeLeader, fourletter.ModeStandalone}
 	rank := make(map[string]int)
 	var out []inventory.Server
-	servers, statuses := s.statuses(ctx)
+	servers, statuses := b.s.statuses(ctx)
 	for i, v := range servers {
 		at := slices.Index(order, statuses[i].Role)
-		if m := s.machineOf(v.Name); s.chosen(v) && m != nil && m.host != nil && at >= 0 {
+		if m := b.s.machineOf(v.Name); b.s.chosen(v) && m != nil && m.host != nil && at >= 0 {
 			out, rank[v.Name] = append(out, v), at
 		}
 	}
 	if len(out) == 0 {
-		e := fourletter.Evaluate(statuses, s.voters())
+		e := fourletter.Evaluate(statuses, b.s.voters())
 		return nil, &problem.Problem{Op: "make a snapshot", Err: fmt.Errorf("no server with a reachable host serves: %s", strings.Join(e.Reasons, "; ")),
 			Do: "start the servers, or create a snapshot from the files of a stopped one with zkctl snapshot create on its host"}
 	}
@@ -103,8 +110,8 @@ func (s *Session) sources(ctx context.Context) ([]inventory.Server, error) {
 // committed returns the last transaction that any server has applied. A server applies a transaction before it answers
 // its client, so this includes all that were acknowledged. The leader must be among them: it may answer its clients before
 // the others apply the transaction.
-func (s *Session) committed(ctx context.Context) (zxid uint64, err error) {
-	_, statuses := s.statuses(ctx)
+func (b snapshotter) committed(ctx context.Context) (zxid uint64, err error) {
+	_, statuses := b.s.statuses(ctx)
 	led := false
 	for _, st := range statuses {
 		if st.State == fourletter.Serving && !st.ReadOnly {
@@ -134,8 +141,8 @@ type source struct {
 	program string           // zkctl on the host
 }
 
-func (s *Session) snapshotFrom(ctx context.Context, m *machine, v inventory.Server, dir string) (snap Snapshot, err error) {
-	src := source{s: s, m: m}
+func (b snapshotter) snapshotFrom(ctx context.Context, m *machine, v inventory.Server) (snap Snapshot, err error) {
+	src := source{s: b.s, m: m}
 	if _, src.v, err = m.installedAs(ctx, v); err != nil {
 		return snap, err
 	}
@@ -150,8 +157,8 @@ func (s *Session) snapshotFrom(ctx context.Context, m *machine, v inventory.Serv
 	if err := src.begin(ctx); err != nil {
 		return snap, err
 	}
-	snap = Snapshot{Server: v.Name, Time: s.events.now().UTC()}
-	zxid, err := s.committed(ctx)
+	snap = Snapshot{Server: v.Name, Time: b.s.events.now().UTC()}
+	zxid, err := b.committed(ctx)
 	if err != nil {
 		return snap, err
 	}
@@ -159,7 +166,7 @@ func (s *Session) snapshotFrom(ctx context.Context, m *machine, v inventory.Serv
 	if err != nil {
 		return snap, err
 	}
-	snap.File = filepath.Join(dir, path.Base(made.File))
+	snap.File = filepath.Join(b.dir, path.Base(made.File))
 	return snap, src.fetch(ctx, made, snap.File)
 }
 

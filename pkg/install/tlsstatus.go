@@ -47,12 +47,13 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 	defer s.events.quietly(PhasePlan, "", "read the certificates")()
 	defer s.prefetch(ctx)()
 	out := TLSStatus{Managed: s.managedTLS(), Servers: []ServerTLS{}, Warnings: []string{}}
-	if err := cmp.Or(s.readHosts(ctx), s.openAuthority(ctx)); err != nil {
+	certs := &certifier{s: s}
+	if err := cmp.Or(s.readHosts(ctx), certs.openAuthority(ctx)); err != nil {
 		return out, err
 	}
-	if a := s.authority; a != nil {
+	if a := certs.authority; a != nil {
 		out.Authority, out.Expires = a.Dir, &a.Cert.NotAfter
-		s.checkAuthority(&out)
+		certs.checkAuthority(&out)
 	}
 	for _, v := range s.servers {
 		if _, ok := s.found[v.Name]; !ok {
@@ -63,9 +64,9 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 		if !out.Managed && s.found[v.Name].usesManaged() || out.Managed && row.Between != "TLS" && len(s.servers) > 1 {
 			out.warn("%s is not as the inventory says: zkctl install", v.Name)
 		}
-		check := s.checkOwnFiles
+		check := certs.checkOwnFiles
 		if out.Managed {
-			check = s.checkManagedFiles
+			check = certs.checkManagedFiles
 		}
 		warnings := len(out.Warnings)
 		if err := check(ctx, &out, &row, v); err != nil {
@@ -84,14 +85,14 @@ func (t *TLSStatus) warn(format string, args ...any) {
 }
 
 // checkAuthority warns about the files of the authority.
-func (s *Session) checkAuthority(out *TLSStatus) {
-	a, now := s.authority, s.events.now()
+func (cf *certifier) checkAuthority(out *TLSStatus) {
+	a, now := cf.authority, cf.s.events.now()
 	if authority.Due(a.Cert, now) {
 		out.warn("the certificate authority expires on %s, and all certificates with it", tlsplan.Day(a.Cert.NotAfter))
 	}
 	if now.After(a.Cert.NotAfter) {
 		out.warn("%s", newAuthority)
-	} else if s.canSign() != nil {
+	} else if cf.canSign() != nil {
 		out.warn("%s is not in %s, so certificates cannot be renewed from here", authority.KeyFile, a.Dir)
 	} else if cert, err := a.Operator(); err != nil || authority.Due(cert, now) {
 		out.warn("the certificate of zkctl itself must be renewed: %s", renewCommand)
@@ -118,16 +119,16 @@ func (s *Session) tlsOf(v inventory.Server) ServerTLS {
 }
 
 // checkManagedFiles checks the files of managed TLS on the host of a server.
-func (s *Session) checkManagedFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
-	m := s.machineOf(v.Name)
+func (cf *certifier) checkManagedFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
+	m := cf.s.machineOf(v.Name)
 	if store, err := hostfile.Stat(ctx, m.host, storeOf(v)); err != nil || store == nil {
-		if s.found[v.Name].usesManaged() {
+		if cf.s.found[v.Name].usesManaged() {
 			row.Fault = storeOf(v) + " is missing"
 		}
 		out.warn("%s has no certificate: zkctl install", v.Name)
 		return err
 	}
-	cert, fault, err := s.storedCertificate(ctx, m, v)
+	cert, fault, err := cf.storedCertificate(ctx, m, v)
 	if err != nil {
 		return err
 	}
@@ -136,16 +137,16 @@ func (s *Session) checkManagedFiles(ctx context.Context, out *TLSStatus, row *Se
 	switch {
 	case err != nil:
 		return err
-	case s.authority != nil && !bytes.Equal(trusted, s.authority.CertPEM()):
-		fault = file + " is not the certificate of the authority in " + s.authority.Dir
-	case fault == "" && !s.authority.ValidFor(cert, tlsplan.Names(v)):
+	case cf.authority != nil && !bytes.Equal(trusted, cf.authority.CertPEM()):
+		fault = file + " is not the certificate of the authority in " + cf.authority.Dir
+	case fault == "" && !cf.authority.ValidFor(cert, tlsplan.Names(v)):
 		fault = "it is not valid for " + strings.Join(tlsplan.Names(v), " and ")
-	case fault == "" && s.found[v.Name].usesManaged(): // the server's account must be able to read them
+	case fault == "" && cf.s.found[v.Name].usesManaged(): // the server's account must be able to read them
 		c := candidate{v: v, program: v.Paths.Binary}
 		if err := m.readReadiness(ctx, &c); err != nil {
 			return err
 		}
-		if c.report.TLS && s.events.now().Before(cert.NotAfter) {
+		if c.report.TLS && cf.s.events.now().Before(cert.NotAfter) {
 			fault = c.report.Fault
 		}
 	}
@@ -153,17 +154,17 @@ func (s *Session) checkManagedFiles(ctx context.Context, out *TLSStatus, row *Se
 		out.warn("the certificate of %s cannot be used (%s): %s", v.Name, fault, renewCommand)
 		return nil
 	}
-	s.checkExpiry(out, row, cert)
+	cf.checkExpiry(out, row, cert)
 	return nil
 }
 
 // checkOwnFiles checks the keys and certificates of a server that zkctl did not create.
-func (s *Session) checkOwnFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
-	if found := s.found[v.Name].conf.tls; found.Store == "" && found.Clients == "" {
+func (cf *certifier) checkOwnFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
+	if found := cf.s.found[v.Name].conf.tls; found.Store == "" && found.Clients == "" {
 		return nil
 	}
 	c := candidate{v: v, program: v.Paths.Binary}
-	if err := s.machineOf(v.Name).readReadiness(ctx, &c); err != nil {
+	if err := cf.s.machineOf(v.Name).readReadiness(ctx, &c); err != nil {
 		return err
 	}
 	if c.report.TLS {
@@ -186,12 +187,12 @@ func (s *Session) checkOwnFiles(ctx context.Context, out *TLSStatus, row *Server
 }
 
 // checkExpiry adds the expiry date of a server's certificate, and warns if it must be renewed.
-func (s *Session) checkExpiry(out *TLSStatus, row *ServerTLS, cert *x509.Certificate) {
+func (cf *certifier) checkExpiry(out *TLSStatus, row *ServerTLS, cert *x509.Certificate) {
 	row.Expires = &cert.NotAfter
-	switch left := cert.NotAfter.Sub(s.events.now()); {
+	switch left := cert.NotAfter.Sub(cf.s.events.now()); {
 	case left <= 0:
 		out.warn("the certificate of %s expired on %s: %s", row.Server, tlsplan.Day(cert.NotAfter), renewCommand)
-	case authority.Due(cert, s.events.now()):
+	case authority.Due(cert, cf.s.events.now()):
 		out.warn("the certificate of %s expires in %s: %s", row.Server, humanize.Count(int(left.Hours()/24), "day"), renewCommand)
 	}
 }
