@@ -1,7 +1,24 @@
-// Package install brings hosts to the state that an inventory describes. The ensemble keeps serving while it does so. The
-// files, in the order of a run:
+// Package install brings hosts to the state that an inventory describes. The ensemble keeps serving while it does so.
+//
+// A [Session] connects to the hosts, reads the facts, and carries out plans. The packages below internal never see it:
+//
+//	driver      one server on one host, under systemd or not: its process, start, stop, start at boot, and log
+//	roll        starts and restarts servers. Never two servers of a quorum are down at the same time
+//	gate        whether the inventory may be used; package record has the hosts' records that it reads
+//	serverid    the ids of the servers
+//	hostchange  refusals and risks of remove, replace and rename
+//	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates
+//	restore     the steps of a restore on one server
+//	recovery    the data to continue with after the loss of a majority
+//	takeover    compares the inventory with an installation that zkctl did not make
+//	datamove    moves data to other directories
+//	datadir     reads which data a server has; package hostfile reads files that may not exist
+//
+// An operation is a job: its steps, and a mode with what it permits. Both stay with its [Plan]. The files of an installation,
+// in the order of a run:
 //
 //	session.go    connects to each machine once, and finds the ids of the servers
+//	machine.go    one host, and the drivers of its servers
 //	identity.go   reads which ensembles and servers each host has
 //	gate.go       asks package gate whether the inventory may be used; until then the hosts refuse changes
 //	look.go       reads what is on every host: data, zoo.cfg, running servers. Package safety uses this
@@ -9,19 +26,18 @@
 //	plan.go       compares the hosts with the inventory, and plans the changes; only reads
 //	steps.go      the steps of an installation and of a removal
 //	certificates.go  keys and certificates for managed TLS
-//	tlslevel.go   the stages in which TLS between the servers is switched on and off
-//	later.go      plans these stages
+//	tlslevel.go   gives package tlsplan the facts; later.go plans its stages
 //	lock.go       locks the ensemble before the plan
 //	lock_keep.go  checks before each change that the locks are still there
 //	apply.go      makes the changes
 //	history.go    records them on the hosts
 //	revision.go   keeps the hosts' records of the ensemble and its inventory; pull.go reads them
 //	forming.go    refuses restarts and elections after which the ensemble could not form again
-//	roll.go       starts and restarts servers. Never two servers of a quorum are down at the same time
+//	roll.go       makes the starts of a plan into steps for package roll
 //	turn.go       writes the files of a server right before its start, and puts them back if it fails
 //	reach.go      checks that clients can connect to a server
 //	demote.go     lets a voter that becomes an observer vote until the others have restarted
-//	move.go       moves data to other directories
+//	move.go       plans the moves of data, and makes them in the turn of their server
 //	verify.go     waits until there is a leader and every server serves
 //
 // All changes are planned before the first one is made, and each is idempotent. After an error, the next run plans again
