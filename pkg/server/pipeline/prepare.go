@@ -305,7 +305,10 @@ func (p *preparer) multi(w *write, t *txn.Txn) (txn.Body, error) {
 			} else {
 				part = txn.Part{Type: sub.Type, Body: b}
 			}
-			if acls += aclBytes(b); acls > p.maxTxn {
+			if c, ok := b.(*txn.Create); ok {
+				acls += aclSize(c.ACL)
+			}
+			if acls > p.maxTxn {
 				return nil, errTooLong
 			}
 		}

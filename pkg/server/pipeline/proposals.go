@@ -26,16 +26,6 @@ func (p *preparer) encode(t *txn.Txn, w *write) []byte {
 	return t.Append(nil)
 }
 
-// aclBytes returns the encoded size of the ACL of a create, and 0 for other transactions.
-func aclBytes(b txn.Body) (n int) {
-	if c, ok := b.(*txn.Create); ok {
-		for _, e := range c.ACL {
-			n += 12 + len(e.ID.Scheme) + len(e.ID.ID)
-		}
-	}
-	return n
-}
-
 // logTooLong reports the last write that was refused for its length; the tree is not locked.
 func (p *Pipeline) logTooLong(prep *preparer) {
 	if prep.tooLong != 0 {

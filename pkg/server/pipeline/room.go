@@ -97,6 +97,7 @@ func (ch *change) size() int64 {
 	return int64(znodeBytes + name + len(ch.data) + aclSize(ch.acl))
 }
 
+// aclSize returns the encoded size of the entries of an ACL.
 func aclSize(list []proto.ACL) (n int) {
 	for i := range list {
 		n += 12 + len(list[i].ID.Scheme) + len(list[i].ID.ID)
