@@ -177,6 +177,7 @@ type suite struct {
 	launchers []namedLauncher
 	figures   figures
 	log       io.Writer
+	heapGB    int // of the Apache servers that start next
 }
 
 type namedLauncher struct {
@@ -195,9 +196,9 @@ func measure(ctx context.Context, o options, log io.Writer) (figures, error) {
 	if err != nil {
 		return figures{}, err
 	}
-	s := &suite{o: o, dir: dir, launchers: []namedLauncher{{nameZkctl, ours}}, log: log}
+	s := &suite{o: o, dir: dir, launchers: []namedLauncher{{nameZkctl, ours}}, log: log, heapGB: 1}
 	if o.withJava {
-		if apache, err := java(o.apache); err != nil {
+		if apache, err := java(o.apache, &s.heapGB); err != nil {
 			fmt.Fprintln(log, err)
 		} else {
 			s.launchers = append(s.launchers, namedLauncher{nameApache, apache})

@@ -47,8 +47,8 @@ const (
 	apacheInstalled = "installed"
 )
 
-// java returns a launcher for a version of Apache's server from Debian's jars.
-func java(version string) (launcher, error) {
+// java returns a launcher for a version of Apache's server from Debian's jars. It reads heapGB at each start.
+func java(version string, heapGB *int) (launcher, error) {
 	const dir = "/usr/share/java/"
 	if _, err := exec.LookPath("java"); err != nil {
 		return nil, fmt.Errorf("%w (%w)", errNoJava, err)
@@ -73,7 +73,7 @@ func java(version string) (launcher, error) {
 		}
 	}
 	return func(config string) *exec.Cmd {
-		return exec.Command("java", "-Xmx1g", "-Dzookeeper.admin.enableServer=false", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+		return exec.Command("java", fmt.Sprintf("-Xmx%dg", *heapGB), "-Dzookeeper.admin.enableServer=false", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 			"-cp", classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
 	}, nil
 }

@@ -14,14 +14,18 @@ import (
 const (
 	valueClients = 8
 	valueZnodes  = 64
+	valueHeapGB  = 4 // Apache's server keeps the last 500 transactions, and runs out of memory with 1 GB
 )
 
 // measureValues measures requests with large values.
 func (s *suite) measureValues(ctx context.Context) error {
 	text := fmt.Sprintf("Processor time of all servers for a request, and requests per second. %d clients wait for each answer, and use %d\n"+
-		"znodes with random bytes. Each load runs for %v before it is measured for %v, in %d rounds that alternate.\n\n"+
+		"znodes with random bytes. Each load runs for %v before it is measured for %v, in %d rounds that alternate.\n"+
+		"Apache's servers have a heap of %d GB here, because 1 GB is too small for this load.\n\n"+
 		"| servers | load | value | zkctl | Apache | ratio |\n|---|---|---|---|---|---|\n",
-		valueClients, valueZnodes, s.o.warmup, s.o.duration, s.o.rounds)
+		valueClients, valueZnodes, s.o.warmup, s.o.duration, s.o.rounds, valueHeapGB)
+	defer func(usual int) { s.heapGB = usual }(s.heapGB)
+	s.heapGB = valueHeapGB
 	for _, servers := range []int{1, 3} {
 		for _, size := range []int{100_000, 1_000_000} {
 			rows, err := s.valueRows(ctx, servers, size)
