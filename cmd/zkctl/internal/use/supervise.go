@@ -86,14 +86,17 @@ func (s *supervisor) wait(ctx context.Context, do func(context.Context) error) e
 	return err
 }
 
-// guardMargin is how long before the end of the session the guard kills the command.
-const guardMargin = 100 * time.Millisecond
+// guardDeadline returns when the guard kills the command, for a session that exists until the given time. The guard must
+// first find the descendants, which takes a while on a busy machine. So it gets about as much time as with lastMoment.
+func guardDeadline(until time.Time) time.Time {
+	return until.Add(-max(time.Until(until)/12, 100*time.Millisecond))
+}
 
 // start runs the command with additional variables in its environment.
 func (s *supervisor) start(hold *recipes.Hold, environment []string, t *terminal) (*guard.Process, error) {
 	command := guard.Command{Path: s.program, Args: s.argv, Env: withVariables(environment), Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Foreground: t.handed}
 	if hold != nil {
-		command.Deadline = hold.Until().Add(-guardMargin)
+		command.Deadline = guardDeadline(hold.Until())
 	}
 	c, err := guard.Start(command)
 	switch {
@@ -121,7 +124,7 @@ func withVariables(variables []string) []string {
 // renew is called with the time until which the session exists.
 func (s *supervisor) renew(until time.Time) {
 	if c := s.running.Load(); c != nil {
-		c.SetDeadline(until.Add(-guardMargin))
+		c.SetDeadline(guardDeadline(until))
 	}
 }
 
