@@ -220,18 +220,18 @@ func TestWordsTLS(t *testing.T) {
 	bothServers(t, "", func(t *testing.T, java bool) string {
 		secure := "127.0.0.1:" + secureServer(t, java, k.path("server.pem"), k.path("ca.pem"), nil)
 		for _, word := range []string{fourletter.Srvr, fourletter.Mntr, fourletter.Ruok} {
-			if _, err := (fourletter.Client{TLS: k.tls("client")}).Ask(t.Context(), secure, word); err != nil {
+			if _, err := (fourletter.Client{TLS: k.tls("client"), Timeout: patience}).Ask(t.Context(), secure, word); err != nil {
 				t.Error(err)
 			}
 		}
-		if st := (fourletter.Client{TLS: k.tls("client")}).Status(t.Context(), secure); st.Role != fourletter.ModeStandalone {
+		if st := (fourletter.Client{TLS: k.tls("client"), Timeout: patience}).Status(t.Context(), secure); st.Role != fourletter.ModeStandalone {
 			t.Error(st.Role, st.Err)
 		}
-		if _, err := (fourletter.Client{TLS: k.tls("expired")}).Ask(t.Context(), secure, fourletter.Srvr); err == nil {
+		if _, err := (fourletter.Client{TLS: k.tls("expired"), Timeout: patience}).Ask(t.Context(), secure, fourletter.Srvr); err == nil {
 			t.Error("with an expired certificate")
 		}
 		var unknown x509.UnknownAuthorityError
-		if _, err := (fourletter.Client{TLS: &tls.Config{}}).Ask(t.Context(), secure, fourletter.Srvr); !errors.As(err, &unknown) {
+		if _, err := (fourletter.Client{TLS: &tls.Config{}, Timeout: patience}).Ask(t.Context(), secure, fourletter.Srvr); !errors.As(err, &unknown) {
 			t.Error(err)
 		}
 		return ""
