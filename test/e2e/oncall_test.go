@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,7 +38,18 @@ func statusWords(t *testing.T, w *world) {
 		t.Errorf("ruok: %q", r.stdout)
 	}
 	says(t, w.ok(t, "4lw", "-i", inv, "mntr").stdout, "zk_server_state\tleader", "zk_synced_followers\t2")
+	w.checkWatches(t, inv)
 	w.checkDegraded(t, inv, servers)
+}
+
+// checkWatches lists a watch. The default whitelist hides it, so zkctl asks the AdminServers over SSH.
+func (w *world) checkWatches(t *testing.T, inv string) {
+	t.Helper()
+	conn, _ := w.connect(t, w.hosts())
+	defer conn.Close()
+	_, _, _, err := conn.ChildrenW("/zookeeper")
+	must(t, err)
+	says(t, w.ok(t, "watches", "-i", inv, "/zookeeper").stdout, fmt.Sprintf("0x%x", conn.SessionID()), "children")
 }
 
 // checkDegraded disconnects servers and checks the output of status and leader.
@@ -101,7 +113,34 @@ func purgeAndSchedule(t *testing.T, w *world) {
 		}
 	}
 	w.exits(t, 2, "purge", "-i", inv, "--keep", "2")
+	w.purgeWhileDiskFills(t, h)
 	w.survivesPurge(t, inv)
+}
+
+// purgeWhileDiskFills leaves a tenth of a host's disk free. The server must find the schedule that install has written,
+// and keep as many snapshots as that.
+func (w *world) purgeWhileDiskFills(t *testing.T, h *testbed.Host) {
+	t.Helper()
+	const versions, filler = "/var/lib/zkctl/zkdata/version-2", "/var/lib/filler"
+	before := strings.Fields(execIn(t, h, "ls "+versions+"/snapshot.*"))
+	execIn(t, h, `set -- $(df -B1 --output=used,avail /var/lib | tail -n 1); fallocate -l $(($2 - ($1 + $2) / 10)) `+filler)
+	defer execIn(t, h, "rm "+filler)
+	conn, _ := w.connect(t, w.hosts())
+	defer conn.Close()
+	eventually(t, "a purge ahead of the schedule", func() error {
+		for range 50 {
+			_, err := conn.Set("/p000000", nil, -1)
+			must(t, err)
+		}
+		now := strings.Fields(execIn(t, h, "ls "+versions+"/snapshot.*"))
+		if len(now) < 3 {
+			t.Fatalf("only %v are left", now)
+		}
+		if slices.ContainsFunc(before, func(old string) bool { return slices.Contains(now, old) }) {
+			return fmt.Errorf("snapshots %v, before %v", now, before)
+		}
+		return nil
+	})
 }
 
 func snapshots(t *testing.T, h *testbed.Host) int {
