@@ -45,9 +45,15 @@ func TestLargeSessionEnds(t *testing.T) {
 			createEphemerals(t, owner, "/large", *ephemerals)
 			epoch := owner.LastZxid() >> 32
 			refuseLongACLs(t, openClient(t, e.Addr(2)))
+			other := openClient(t, e.Addr(2))
+			began := time.Now()
 			if err := owner.Close(); err != nil && !errors.Is(err, context.DeadlineExceeded) { // it waits for two seconds only
 				t.Fatal(err)
 			}
+			if _, err := other.Set(t.Context(), "/large", nil, client.AnyVersion); err != nil {
+				t.Fatal(err)
+			}
+			t.Logf("the write of another client was answered %v after the session began to end", time.Since(began))
 			wantEmpty(t, e, "/large")
 			for sid := 1; sid <= 3; sid++ {
 				if now := int64(e.Status(sid).Zxid) >> 32; now != epoch {
