@@ -72,10 +72,10 @@ func encodedIn(t *testing.T, dir string, files *token.FileSet, imports types.Imp
 
 // encoded returns the argument of a call that is encoded as JSON, or nil.
 func encoded(info *types.Info, call *ast.CallExpr) ast.Expr {
-	name, method := "", false
+	name := ""
 	switch f := call.Fun.(type) {
 	case *ast.SelectorExpr:
-		name, method = f.Sel.Name, true
+		name = f.Sel.Name
 		if on := info.TypeOf(f.X); on != nil && strings.Contains(on.String(), "yaml") {
 			return nil
 		}
@@ -86,7 +86,7 @@ func encoded(info *types.Info, call *ast.CallExpr) ast.Expr {
 	case (name == "Encode" || name == "Marshal") && len(call.Args) == 1:
 		return call.Args[0]
 	case name == "Print" && len(call.Args) == 3, (name == "printJSON" || name == "PrintYAML") && len(call.Args) == 2,
-		method && name == "Run" && len(call.Args) == 3: // the report of a command that runs on hosts
+		name == "Run" && strings.Contains(info.TypeOf(call.Fun).String(), "hostrun.Session"): // the report of a command that runs on hosts
 		return call.Args[1]
 	}
 	return nil
