@@ -243,10 +243,8 @@ func (b *Bench) pace(l *load) {
 		if at >= l.to.Load() {
 			return
 		}
-		// time.Sleep would wake up to a millisecond late.
 		for wait := at - b.now(); wait > 0 && b.now() < l.to.Load(); wait = at - b.now() {
-			t := syscall.NsecToTimespec(min(wait, int64(100*time.Millisecond)))
-			_ = syscall.Nanosleep(&t, nil) // a signal may end it early
+			sleepExactly(min(time.Duration(wait), 100*time.Millisecond))
 		}
 		b.conns[n%len(b.conns)].kick()
 	}

@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -10,11 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process is a process on this machine whose use of processors and memory is measured.
+// Process is a process on this machine whose use of processors and memory is measured. Only Linux tells that of other
+// processes.
 type Process int
 
 // CPU returns the processor time that the process has used.
 func (p Process) CPU() (time.Duration, error) {
+	if runtime.GOOS != "linux" && int(p) == os.Getpid() {
+		var used unix.Rusage
+		err := unix.Getrusage(unix.RUSAGE_SELF, &used)
+		return time.Duration(used.Utime.Nano() + used.Stime.Nano()), err
+	}
 	const scheduled = 2 // the kind of clock: user and system time, as the scheduler counts it (posix-timers.h)
 	var t unix.Timespec
 	if err := unix.ClockGettime(int32(^int(p)<<3|scheduled), &t); err != nil {

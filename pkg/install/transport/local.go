@@ -3,10 +3,14 @@ package transport
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os/exec"
+	"runtime"
 	"sync"
 	"syscall"
+
+	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // Local returns this machine as a Host with the given name. Commands run with the environment of this process. ask
@@ -23,6 +27,10 @@ func Local(name string, ask Prompter) Host {
 type localStarter struct{}
 
 func (localStarter) start(_ context.Context, script string, _ bool) (*process, error) {
+	if runtime.GOOS != "linux" { // the scripts use /proc and the tools of Linux
+		return nil, &problem.Problem{Err: fmt.Errorf("a server's host needs Linux, and this machine has %s", runtime.GOOS),
+			Do: "use an inventory with Linux hosts that zkctl reaches over SSH, without connection: local"}
+	}
 	cmd := exec.Command("/bin/sh", "-c", script)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	stdin, err1 := cmd.StdinPipe()

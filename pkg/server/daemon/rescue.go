@@ -27,17 +27,8 @@ func rescueAddress(pidFile string) string {
 	return fmt.Sprintf("@zkctl-%x", sum[:16])
 }
 
-func peerOf(conn *net.UnixConn) (cred *syscall.Ucred, err error) {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return nil, err
-	}
-	var credErr error
-	err = raw.Control(func(fd uintptr) {
-		cred, credErr = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
-	})
-	return cred, errors.Join(err, credErr)
-}
+// A peer is the process at the other end of a connection.
+type peer struct{ pid, uid, gid int }
 
 // OfferRescue listens on the socket until stop is called. It answers root and the server's account
 // with one line from state, which is empty while the server has its files. If the other side asks
@@ -67,7 +58,7 @@ const askData = "data\n"
 
 func offer(conn *net.UnixConn, state func() string, send func(io.Writer) error) {
 	defer conn.Close()
-	if peer, err := peerOf(conn); err != nil || peer.Uid != 0 && int(peer.Uid) != os.Geteuid() {
+	if other, err := peerOf(conn); err != nil || other.uid != 0 && other.uid != os.Geteuid() {
 		return
 	}
 	if _, err := io.WriteString(conn, state()+"\n"); err != nil {
@@ -112,11 +103,11 @@ func Find(ctx context.Context, pidFile string) (*Process, error) {
 }
 
 func (p *Process) greet() error {
-	peer, err := peerOf(p.conn)
+	other, err := peerOf(p.conn)
 	if err != nil {
 		return fmt.Errorf("connect to the server: %w", err)
 	}
-	p.PID, p.UID, p.GID = int(peer.Pid), int(peer.Uid), int(peer.Gid)
+	p.PID, p.UID, p.GID = other.pid, other.uid, other.gid
 	if self := os.Geteuid(); self != 0 && self != p.UID {
 		return fmt.Errorf("process %d belongs to another user: %w", p.PID, fs.ErrPermission)
 	}
@@ -171,6 +162,6 @@ func (p *Process) listens() bool {
 		return !errors.Is(err, syscall.ECONNREFUSED)
 	}
 	defer conn.Close()
-	peer, err := peerOf(conn)
-	return err != nil || int(peer.Pid) == p.PID
+	other, err := peerOf(conn)
+	return err != nil || other.pid == p.PID
 }
