@@ -144,10 +144,10 @@ func TestFindings(t *testing.T) {
 		"member lists": {func(f *Facts) {
 			f.Servers[0].Members = strings.ReplaceAll(members, "server.3=c:2888:3888:participant\n", "")
 			f.Servers[0].Host.Config.Differs = []string{"no server 3"}
-		}, MembersDiffer, "", "zk1: servers 1 2; zk2, zk3: servers 1 2 3",
+		}, MembersDiffer, "", "lists: server.3 is missing on zk1 but c:2888:3888:participant on zk2, zk3",
 			"zkctl install -i hosts.yaml"},
 		"member addresses": {func(f *Facts) { f.Servers[0].Members = strings.ReplaceAll(members, "server.3=c:", "server.3=d:") },
-			MembersDiffer, "", "zk1: servers 1 2 3=d:2888:3888:participant; zk2, zk3: servers 1 2 3=c:", "zkctl install -i hosts.yaml"},
+			MembersDiffer, "", "lists: server.3 is d:2888:3888:participant on zk1 but c:2888:3888:participant on zk2, zk3", "zkctl install -i hosts.yaml"},
 
 		"lost zoo.cfg": {func(f *Facts) { f.Servers[0].Host.Config.Exists = false }, ConfigInvalid, "zk1", "is missing", "zkctl install -i hosts.yaml"},
 		"lost myid":    {func(f *Facts) { f.Servers[0].Host.MyID.Exists = false }, MyIDMissing, "zk1", "is missing", "zkctl install -i hosts.yaml"},

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -287,8 +288,9 @@ func (f Facts) alone(s Server) bool {
 
 // memberLists: servers have different lists of the members.
 func memberLists(f Facts) []Finding {
-	groups := make(map[string][]string)
-	var order []string
+	var names []string
+	var lists []config.Membership
+	ids := make(map[int64]bool)
 	for _, s := range f.Servers {
 		members := s.Members
 		if seeks(s) && s.Host != nil { // it does not tell its list before it serves
@@ -298,37 +300,47 @@ func memberLists(f Facts) []Finding {
 		if err != nil || len(m.Servers) == 0 {
 			continue
 		}
-		list := ""
+		names, lists = append(names, s.Name), append(lists, m)
 		for _, member := range m.Servers {
-			list += fmt.Sprintf("%d=%s\n", member.ID, member)
+			ids[member.ID] = true
 		}
-		if groups[list] == nil {
-			order = append(order, list)
-		}
-		groups[list] = append(groups[list], s.Name)
-	}
-	if len(order) < 2 {
-		return nil
 	}
 	var parts []string
-	for _, list := range order {
-		lines := strings.Split(strings.TrimSpace(list), "\n")
-		var ids []string
-		for _, l := range lines {
-			id, _, _ := strings.Cut(l, "=")
-			if slices.ContainsFunc(order, func(other string) bool {
-				return strings.Contains("\n"+other, "\n"+id+"=") && !strings.Contains("\n"+other, "\n"+l+"\n")
-			}) {
-				id = l // the lists have this server with different addresses or roles
-			}
-			ids = append(ids, id)
+	for _, id := range slices.Sorted(maps.Keys(ids)) {
+		if text := memberDifference(id, names, lists); text != "" {
+			parts = append(parts, text)
 		}
-		parts = append(parts, fmt.Sprintf("%s: servers %s", strings.Join(groups[list], ", "), strings.Join(ids, " ")))
 	}
-	found := Finding{Code: MembersDiffer, What: "the servers have different member lists. " + strings.Join(parts, "; "),
+	if len(parts) == 0 {
+		return nil
+	}
+	found := Finding{Code: MembersDiffer, What: "the servers have different member lists: " + strings.Join(parts, "; "),
 		Advice: "give all servers the same server.N lines, and restart them one by one", Commands: []string{f.word("conf", f.Servers[0])}}
 	if f.Inventory != "" && !slices.ContainsFunc(f.Servers, func(s Server) bool { return !f.managed(s) }) {
 		found.Advice, found.Commands = "install writes the list of the inventory to all servers, and restarts them one by one", []string{"zkctl install " + f.Inventory}
 	}
 	return []Finding{found}
+}
+
+// memberDifference says what the servers with these names have for one id in their lists. It returns "" if all have the same.
+func memberDifference(id int64, names []string, lists []config.Membership) string {
+	on := make(map[string][]string)
+	var order []string
+	for i, list := range lists {
+		entry := "missing"
+		if member, ok := list.Server(id); ok {
+			entry = member.String()
+		}
+		if on[entry] == nil {
+			order = append(order, entry)
+		}
+		on[entry] = append(on[entry], names[i])
+	}
+	if len(order) < 2 {
+		return ""
+	}
+	for i, entry := range order {
+		order[i] = entry + " on " + strings.Join(on[entry], ", ")
+	}
+	return fmt.Sprintf("server.%d is %s", id, strings.Join(order, " but "))
 }
