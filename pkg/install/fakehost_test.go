@@ -28,6 +28,8 @@ import (
 // fakeHost is a host in memory on which the user is root. It supports the commands that an installation needs. Any
 // other command fails the test.
 type fakeHost struct {
+	stderr string // of each command that fails
+
 	t     *testing.T
 	name  string
 	facts transport.Facts
@@ -260,7 +262,7 @@ func (h *fakeHost) Run(_ context.Context, cmd transport.Command) (transport.Resu
 	}
 	res := transport.Result{Stdout: []byte(out), ExitCode: code}
 	if err == nil && code != 0 {
-		err = &transport.ExitError{Host: h.name, Command: cmd.Argv[0], Code: code, Stdout: res.Stdout}
+		err = &transport.ExitError{Host: h.name, Command: cmd.Argv[0], Code: code, Stdout: res.Stdout, Stderr: []byte(h.stderr)}
 	}
 	return res, err
 }

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -274,6 +275,9 @@ func (m *machine) answer(ctx context.Context, v inventory.Server, conn net.Conn)
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		return
+	}
+	if exit != nil && bytes.Contains(exit.Stderr, []byte(fourletter.ErrNotServing.Error())) { // zkctl 4lw prints this answer as an error
+		res.Stdout = []byte(fourletter.NotServingAnswer)
 	}
 	_, _ = conn.Write(res.Stdout) // if this fails, the client gets an incomplete answer and reports that
 }

@@ -22,3 +22,14 @@ func TestVerifyWithLeaderOutside(t *testing.T) {
 		t.Error("one does not run, and Verify did not notice")
 	}
 }
+
+// Only SSH reaches these hosts, so their servers are asked with zkctl 4lw, which fails for a server without a leader.
+func TestServerWithoutLeaderIsNotUnreachable(t *testing.T) {
+	f := runFakes(t, 3)
+	f["zk2"].mode, f["zk2"].stderr = "", "zkctl: srvr 127.0.0.1:20: "+fourletter.ErrNotServing.Error()+"\n"
+	f["zk3"].mode, f["zk3"].stderr = "", "zkctl: srvr 127.0.0.1:30: connection refused\n"
+	e := f.session(t, f.inventory(t, 3), nil).Status(t.Context())
+	if second, third := e.Members[1].State, e.Members[2].State; second != fourletter.NotServing || third != fourletter.Unreachable {
+		t.Errorf("zk2 is %v, and zk3 is %v", second, third)
+	}
+}
