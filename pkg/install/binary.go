@@ -5,9 +5,12 @@ import (
 	"crypto/sha256"
 	"debug/buildinfo"
 	"debug/elf"
+	"debug/macho"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,11 +35,109 @@ type Binary struct {
 	// Program is the version. It is the zero value if it is not known before the program runs on a host.
 	Program program.Info
 
-	file *os.File
+	file   *os.File
+	others []*Binary // the same version for other architectures
 }
 
+// linuxPrograms matches the executables that an archive of zkctl has for hosts, seen from the directory of its own.
+const linuxPrograms = "../libexec/zkctl/zkctl-linux-*"
+
 // OpenBinary opens the executable at path and reads for which platform it was built. The caller must close it.
+//
+// If path is bin/zkctl of an archive, hosts of other architectures get the executables of the same version in
+// libexec/zkctl. The executable for macOS cannot be installed, so the result is then one of those.
 func OpenBinary(path string) (*Binary, error) {
+	if arch, ok := macArch(path); ok {
+		return openForMac(path, arch)
+	}
+	b, err := openLinux(path)
+	if err != nil {
+		return nil, err
+	}
+	if b.Program.Version != "" {
+		b.others, _ = openBeside(path, b.Program) // the check of a host names the one that it needs
+	}
+	return b, nil
+}
+
+// macArch returns the GOARCH of an executable for macOS. ok is false for other files.
+func macArch(path string) (arch string, ok bool) {
+	f, err := macho.Open(path)
+	if err != nil {
+		return "", false
+	}
+	defer f.Close()
+	return map[macho.Cpu]string{macho.CpuAmd64: "amd64", macho.CpuArm64: "arm64"}[f.Cpu], true
+}
+
+// openForMac opens the Linux executables that belong to the one for macOS at path.
+func openForMac(path, arch string) (*Binary, error) {
+	mac := &Binary{Path: path, OS: "darwin", Arch: arch}
+	var err error
+	if mac.file, err = os.Open(path); err != nil {
+		return nil, err
+	}
+	defer mac.Close()
+	found, err := openBeside(path, mac.ask())
+	if len(found) == 0 {
+		return nil, &problem.Problem{Op: "find a zkctl for Linux hosts", Err: errors.Join(fmt.Errorf("%s is for macOS, and there is no %s of its version", path, besidePattern(path)), err),
+			Do: "unpack the whole archive of zkctl, with bin and libexec, or name a zkctl for Linux with --binary"}
+	}
+	found[0].others = found[1:]
+	return found[0], nil
+}
+
+// besidePattern returns the pattern of the Linux executables that belong to the one at path, which may be a link.
+func besidePattern(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	return filepath.Join(filepath.Dir(path), linuxPrograms)
+}
+
+// openBeside opens the Linux executables that belong to the one at path. They must have the version want, or that of
+// the first one if want is the zero value. The error describes those that were left out.
+func openBeside(path string, want program.Info) (found []*Binary, err error) {
+	dir, pattern := filepath.Split(besidePattern(path))
+	names, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
+	for _, name := range names {
+		b, openErr := openLinux(filepath.Join(dir, name))
+		if openErr != nil {
+			err = errors.Join(err, openErr)
+			continue
+		}
+		if want.Version == "" {
+			want = b.Program
+		}
+		if b.Program.String() != want.String() {
+			err = errors.Join(err, fmt.Errorf("%s is %s instead of %s", b.Path, b.Program, want), b.Close())
+			continue
+		}
+		found = append(found, b)
+	}
+	return found, err
+}
+
+// binaryFor returns the executable for a machine. If there is none for its architecture, it returns that of the options,
+// which may be nil.
+func (s *Session) binaryFor(m *machine) *Binary { return s.opts.Binary.forArch(m.facts.Arch) }
+
+// forArch returns the executable for an architecture, or b if there is none.
+func (b *Binary) forArch(arch string) *Binary {
+	if b == nil || b.Arch == arch {
+		return b
+	}
+	if at := slices.IndexFunc(b.others, func(o *Binary) bool { return o.Arch == arch }); at >= 0 {
+		return b.others[at]
+	}
+	return b
+}
+
+// otherArch is the remedy if there is no executable for the architecture of a host.
+const otherArch = "use a zkctl built for this platform: --binary FILE; or use an archive of zkctl, whose libexec has the same version for amd64 and arm64"
+
+// openLinux opens one executable for Linux.
+func openLinux(path string) (*Binary, error) {
 	fail := func(err error) (*Binary, error) {
 		return nil, &problem.Problem{Op: "read the binary " + path, Err: err,
 			Do: "name a zkctl executable for the hosts with --binary"}
@@ -88,8 +189,8 @@ func (b *Binary) read() error {
 	return nil
 }
 
-// ask returns the version that the program prints. It is for the first releases, whose files do not contain it. The
-// result is the zero value if the program is not zkctl or does not run on this machine.
+// ask returns the version that the program prints. It is for macOS and the first releases, whose files are not
+// read for it. The result is the zero value if the program is not zkctl or does not run on this machine.
 func (b *Binary) ask() program.Info {
 	info, err := buildinfo.Read(b.file)
 	if err != nil || !strings.HasSuffix(info.Path, program.Path) || b.Arch != runtime.GOARCH || b.OS != runtime.GOOS {
@@ -133,8 +234,14 @@ func goArch(file io.ReaderAt) (string, error) {
 	return "", nil
 }
 
-// Close closes the file.
-func (b *Binary) Close() error { return b.file.Close() }
+// Close closes the files.
+func (b *Binary) Close() error {
+	err := b.file.Close()
+	for _, o := range b.others {
+		err = errors.Join(err, o.Close())
+	}
+	return err
+}
 
 func (b *Binary) source() transport.Source {
 	return transport.Source{Reader: b.file, Size: b.Size}

@@ -180,7 +180,7 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 func (p *planner) runsOther(ctx context.Context, v inventory.Server, pid int) (bool, error) {
 	sum, err := p.m.zkctl(v).ReplacedProgram(ctx, pid)
 	if sum != "" {
-		return sum != p.s.opts.Binary.SHA256, nil
+		return sum != p.s.binaryFor(p.m).SHA256, nil
 	}
 	return slices.Contains(p.replaced, v.Paths.Binary), err
 }
@@ -191,7 +191,7 @@ func (p *planner) recordAt(v inventory.Server, stage int) (record, error) {
 	if err != nil {
 		return record{}, err
 	}
-	now := map[string]string{"zoo.cfg": digest(startedWith(v, cfg)), "zkctl": p.s.opts.Binary.SHA256}
+	now := map[string]string{"zoo.cfg": digest(startedWith(v, cfg)), "zkctl": p.s.binaryFor(p.m).SHA256}
 	if unit, ok := p.units[v.Name]; ok {
 		now["unit"] = digest([]byte(unit))
 	}

@@ -140,13 +140,13 @@ func FailedChecks(findings []Finding) error {
 }
 
 func (i *inspector) platform(context.Context) error {
-	f, b := i.m.facts, i.s.opts.Binary
+	f, b := i.m.facts, i.s.binaryFor(i.m)
 	about := fmt.Sprintf("%s/%s, %s", f.OS, f.Arch, cmp.Or(f.Distribution, "Linux "+f.Kernel))
 	switch {
 	case f.OS != "linux":
 		i.find(i.m.name, Fail, "use a Linux host", "%s: the server needs Linux", about)
 	case b != nil && b.Arch != f.Arch:
-		i.find(i.m.name, Fail, "use a zkctl built for this platform: --binary FILE", "%s, but the binary %s is for %s", about, b.Path, b.Arch)
+		i.find(i.m.name, Fail, otherArch, "%s, but the binary %s is for %s", about, b.Path, b.Arch)
 	case b != nil && b.Dynamic:
 		i.find(i.m.name, Warn, "build with CGO_ENABLED=0", "%s; the binary needs the C library of the machine it was built on", about)
 	default:

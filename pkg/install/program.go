@@ -66,7 +66,7 @@ func staged(dst string) string {
 
 // uploaded returns the replacement of a program with the session's Binary.
 func (p *planner) uploaded(ctx context.Context, dst string, installed bool) (*replacement, error) {
-	b := p.s.opts.Binary
+	b := p.s.binaryFor(p.m)
 	r := &replacement{s: p.s, m: p.m, dst: dst, source: staged(dst),
 		upload: b, sum: b.SHA256, installed: installed, next: b.Program}
 	if installed {
@@ -137,7 +137,7 @@ func (r *replacement) describe() string {
 func (r *replacement) bring(ctx context.Context) error {
 	if r.upload.Arch != r.m.facts.Arch { // a shell would run the program as a script
 		return &problem.Problem{Op: "install zkctl on", On: r.m.name, Err: fmt.Errorf("%s is for %s, but the host is %s", r.upload.Path, r.upload.Arch, r.m.facts.Arch),
-			Do: "use a zkctl built for this platform: --binary FILE"}
+			Do: otherArch}
 	}
 	if err := r.m.host.MkdirAll(ctx, path.Dir(r.dst), transport.FileMeta{Mode: 0o755}); err != nil {
 		return err

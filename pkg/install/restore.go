@@ -84,7 +84,7 @@ func (r restoring) copy(p *planner, ctx context.Context, v inventory.Server) err
 func (p *planner) restoreTarget(v inventory.Server) restore.Target {
 	return restore.Target{Zkctl: p.m.zkctl(v), Bring: func(ctx context.Context, dir string) (string, error) {
 		program := path.Join(dir, "zkctl")
-		if sum, err := p.m.host.SHA256(ctx, program); err == nil && sum == p.s.opts.Binary.SHA256 {
+		if sum, err := p.m.host.SHA256(ctx, program); err == nil && sum == p.s.binaryFor(p.m).SHA256 {
 			return program, nil
 		}
 		return p.s.programOn(ctx, p.m, v, dir)

@@ -238,7 +238,7 @@ func (src *source) begin(ctx context.Context) error {
 // programOn returns the path of this version of zkctl on a host. If it is not installed there, it is copied to a
 // directory.
 func (s *Session) programOn(ctx context.Context, m *machine, v inventory.Server, dir string) (string, error) {
-	b := s.opts.Binary
+	b := s.binaryFor(m)
 	installed, err := m.host.SHA256(ctx, v.Paths.Binary)
 	if err != nil && !hostfile.IsNotExist(err) {
 		return "", err

@@ -88,7 +88,7 @@ func (p *planner) oneBinary(ctx context.Context, dst string) error {
 		if err != nil {
 			return err
 		}
-		if sum == p.s.opts.Binary.SHA256 {
+		if sum == p.s.binaryFor(p.m).SHA256 {
 			p.meta("", dst, *info, transport.FileMeta{Mode: 0o755})
 			return nil
 		}

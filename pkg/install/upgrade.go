@@ -84,7 +84,7 @@ func (m *machine) programSum(ctx context.Context, dst string) (string, error) {
 func (s *Session) PlanUpgrade(ctx context.Context) (Plan, error) {
 	return s.planPrograms(ctx, func(ctx context.Context, p *planner, dst string) (*replacement, error) {
 		sum, err := p.m.programSum(ctx, dst)
-		if err != nil || sum == p.s.opts.Binary.SHA256 {
+		if err != nil || sum == p.s.binaryFor(p.m).SHA256 {
 			return &replacement{sum: sum, placed: true}, err
 		}
 		return p.uploaded(ctx, dst, true)
