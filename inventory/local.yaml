@@ -2,6 +2,7 @@
 #
 #   zkctl install -i inventory/local.yaml
 #   zkctl status -i inventory/local.yaml
+#   zkctl web -i inventory/local.yaml
 #   zkctl uninstall -i inventory/local.yaml
 
 name: local
@@ -18,9 +19,12 @@ hosts:
   - name: zk1
     address: 127.0.0.1
     ports: {client: 2181, quorum: 2888, election: 3888}
+    config: {admin.serverPort: 8181}
   - name: zk2
     address: 127.0.0.1
     ports: {client: 2182, quorum: 2889, election: 3889}
+    config: {admin.serverPort: 8182}
   - name: zk3
     address: 127.0.0.1
     ports: {client: 2183, quorum: 2890, election: 3890}
+    config: {admin.serverPort: 8183}

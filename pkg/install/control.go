@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -35,6 +36,8 @@ type record struct {
 
 	Changes string `json:"changes,omitempty"` // path of the server's changes.log
 	Program string `json:"program,omitempty"` // path of the program
+
+	Clients clientaddr.Book `json:"clients,omitempty"` // see clientBook
 }
 
 // logDir returns the directory of the log with which the server was started, or "" if that is unknown.
@@ -45,7 +48,7 @@ func (r record) logDir() string {
 	return path.Dir(r.Changes)
 }
 
-func recordFile(v inventory.Server) string { return path.Join(v.Paths.ConfDir, "zkctl.json") }
+func recordFile(v inventory.Server) string { return path.Join(v.Paths.ConfDir, clientaddr.RecordName) }
 
 // readRecord reads the record of a server. It returns the zero record if the file is missing or invalid.
 func readRecord(ctx context.Context, h transport.Host, v inventory.Server) (record, error) {
@@ -63,7 +66,8 @@ func readRecord(ctx context.Context, h transport.Host, v inventory.Server) (reco
 // newRecord returns the record of a server that is started with these files.
 func (s *Session) newRecord(v inventory.Server, started map[string]string) record {
 	return record{Note: "Written by zkctl: what the server was started with.", Ensemble: v.Ensemble, Server: v.Name, Started: started, Alone: s.growsByRestart(v),
-		Former: serverid.Former(s.records[v.Name].Former, s.found[v.Name].conf.members, s.servers), Changes: HistoryFile(v), Program: v.Paths.Binary}
+		Former: serverid.Former(s.records[v.Name].Former, s.found[v.Name].conf.members, s.servers), Changes: HistoryFile(v), Program: v.Paths.Binary,
+		Clients: clientBook(s.servers)}
 }
 
 func (r record) text() []byte {
@@ -156,6 +160,7 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 		}
 		if len(stale) == 0 {
 			p.finishMove(c)
+			p.recordClients(v)
 			return nil
 		}
 		start.Restart, start.Why = true, "changed: "+strings.Join(stale, ", ")

@@ -337,6 +337,7 @@ func TestMembersToAsk(t *testing.T) {
 		{"clientPort=2184\nserver.1=a:1:2\nserver.2=b:1:2\nserver.3=[::1]:1:2\n", "a:2184 here, b:2184, [::1]:2184"},
 		{"clientPort=2184\nclientPortAddress=10.0.0.1\nserver.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\n", "10.0.0.1:2184 here, b:2184, c:2184"},
 		{"secureClientPort=2281\nserver.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\n", "a:2281 TLS here, b:2281 TLS, c:2281 TLS"},
+		{"clientPort=2184\nserver.1=a:1:2\nserver.2=a:3:4\nserver.3=c:1:2\n", "a:2184 here, a (server 2), c:2184"},
 		{"clientPort=2184\nserver.2=b:1:2\nserver.3=c:1:2\nserver.4=d:1:2\n", "b:2184, c:2184, d:2184, :2184 here"}, // not a member yet
 	} {
 		cfg, _, err := config.Parse("zoo.cfg", strings.NewReader("dataDir=/nowhere\n"+test.cfg))
@@ -357,6 +358,25 @@ func TestMembersToAsk(t *testing.T) {
 		}
 		if list := strings.Join(got, ", "); list != test.want {
 			t.Errorf("%s: %s, want %s", test.cfg, list, test.want)
+		}
+	}
+}
+
+// TestMembersWithoutPortAreNoFault checks the verdict of a page that knows only the client port of its own server.
+func TestMembersWithoutPortAreNoFault(t *testing.T) {
+	cfg, _, err := config.Parse("zoo.cfg", strings.NewReader("dataDir=/nowhere\nclientPort=2181\nserver.1=a:1:2\nserver.2=a:3:4\nserver.3=a:5:6\n"))
+	if cfg == nil {
+		t.Fatal(err)
+	}
+	cfg.MyID = 1
+	s := &Server{cfg: cfg}
+	for state, want := range map[fourletter.State]string{fourletter.Serving: "serving", fourletter.NotServing: "down"} {
+		own, unasked := fourletter.Unasked("a:2181", nil), fourletter.Status{State: fourletter.Mute, Err: errNoPort}
+		own.State, own.Role = state, fourletter.ModeFollower
+		x := &surveyed{members: s.toAsk(), statuses: []fourletter.Status{own, unasked, unasked}}
+		x.judge(s, nil)
+		if e := x.ensemble; e.Verdict != want || len(e.Servers) != 3 || e.Servers[2].State != "unknown" || want == "serving" && len(e.Findings) > 0 {
+			t.Errorf("%v: %+v", state, e)
 		}
 	}
 }

@@ -5,16 +5,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
+	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
@@ -49,6 +52,7 @@ type member struct {
 	tls     bool
 	here    bool // it is this server
 	voter   bool
+	noPort  bool // its port is unknown, so it is not asked
 }
 
 func newSurvey(s *Server) *survey { return &survey{s: s} }
@@ -104,6 +108,8 @@ func (v *survey) ask(before *surveyed) {
 			switch {
 			case m.here:
 				now.statuses[i] = fourletter.StatusFrom(m.address, v.s.words.own)
+			case m.noPort:
+				now.statuses[i] = fourletter.Status{Address: m.address, State: fourletter.Mute, Err: errNoPort}
 			case m.tls:
 				now.statuses[i] = secure.Status(context.Background(), m.address)
 			default:
@@ -131,53 +137,52 @@ func (w *words) own(word string) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// toAsk returns the members with their addresses for clients. A member list may leave these out; then the port is assumed
-// to be that of this server.
+// toAsk returns the members with their addresses for clients.
 func (s *Server) toAsk() []member {
-	host, port := s.clientAddress()
-	secure := port == 0
-	if secure {
-		host, port = s.cfg.SecureClientPortAddress, s.cfg.SecureClientPort
+	var own clientaddr.Endpoint
+	if own.Host, own.Port = s.clientAddress(); own.Port == 0 {
+		own = clientaddr.Endpoint{Host: s.cfg.SecureClientPortAddress, Port: s.cfg.SecureClientPort, TLS: true}
 	}
 	if !s.cfg.Distributed() {
-		if unspecified(host) {
-			host, _ = os.Hostname() // "" is shown as an address without a host
+		if clientaddr.IsWildcard(own.Host) {
+			own.Host, _ = os.Hostname() // "" is shown as an address without a host
 		}
-		return []member{{address: hostPort(host, port), here: true, voter: true}}
+		return []member{{address: own.String(), here: true, voter: true}}
 	}
 	var out []member
-	for _, m := range s.members().Servers {
-		one := member{id: m.ID, here: m.ID == s.cfg.MyID, voter: m.Role != config.Observer}
-		at, number := m.ClientHost, m.ClientPort
-		if number == 0 {
-			at, number, one.tls = "", port, secure
-			if one.here {
-				at = host
+	book, members := clientaddr.Read(s.cfg.File), s.members().Servers
+	for _, m := range members {
+		at, here := book.Find(m, members, own), m.ID == s.cfg.MyID
+		if here && m.ClientPort == 0 {
+			if at.Port, at.TLS = own.Port, own.TLS; !clientaddr.IsWildcard(own.Host) {
+				at.Host = strings.Trim(own.Host, "[]")
 			}
 		}
-		if unspecified(at) && len(m.Addresses) > 0 {
-			at = m.Addresses[0].Host
+		one := member{id: m.ID, address: at.String(), tls: at.TLS, here: here, voter: m.Role != config.Observer, noPort: at.Port == 0}
+		if one.noPort {
+			one.address = fmt.Sprintf("%s (server %d)", at.Host, m.ID)
 		}
-		one.address = hostPort(strings.Trim(at, "[]"), number)
 		out = append(out, one)
 	}
 	if !slices.ContainsFunc(out, func(m member) bool { return m.here }) { // it has left the ensemble, or has not joined yet
-		out = append(out, member{id: s.cfg.MyID, address: hostPort(host, port), here: true})
+		out = append(out, member{id: s.cfg.MyID, address: own.String(), here: true})
 	}
 	return out
 }
 
-// unspecified reports whether a host stands for all addresses.
-func unspecified(host string) bool {
-	return slices.Contains([]string{"", "0.0.0.0", "::", "[::]", "0:0:0:0:0:0:0:0", "[0:0:0:0:0:0:0:0]"}, host)
-}
+// errNoPort is the problem of a member that cannot be asked.
+var errNoPort = errors.New("its client port is not known here: run zkctl install, or add ;PORT to its line of the member list")
 
-// judge evaluates the answers. before is the previous survey, or nil.
-func (x *surveyed) judge(s *Server, before *surveyed) {
+// facts returns what is known about the members that were asked. before is the previous survey, or nil.
+func (x *surveyed) facts(s *Server, before *surveyed) doctor.Facts {
 	f := doctor.Facts{At: x.at}
-	addresses := make([]string, len(x.members))
+	var addresses []string
+	var asked []int
 	for i, m := range x.members {
-		addresses[i] = m.address
+		if m.noPort {
+			continue
+		}
+		addresses, asked = append(addresses, m.address), append(asked, i)
 		server := doctor.Server{Name: m.address, Status: x.statuses[i], ID: int(m.id), Voter: m.voter, There: doctor.ShellOn(m.address, "sudo")}
 		if m.here && s.cfg.Distributed() {
 			list := s.members()
@@ -188,15 +193,38 @@ func (x *surveyed) judge(s *Server, before *surveyed) {
 	f.Network = "--servers " + quote.Word(strings.Join(addresses, ","))
 	f.CountVoters()
 	if before != nil && x.at.Sub(before.at) < time.Minute && len(before.statuses) == len(x.statuses) && f.Busy() {
-		for i := range f.Servers { // who was busy a moment ago, too, is
-			f.Servers[i].Before = &before.statuses[i]
+		for k, i := range asked { // who was busy a moment ago, too, is
+			f.Servers[k].Before = &before.statuses[i]
 		}
 	}
-	e := fourletter.Evaluate(x.statuses, f.Voters)
-	x.ensemble = page.Ensemble{
-		Verdict: [...]string{"healthy", "degraded", "down"}[e.Verdict], Reasons: append([]string{}, e.Reasons...),
-		Servers: make([]page.Server, len(x.members)), Findings: []page.Finding{}, Version: s.opts.Version,
+	return f
+}
+
+// verdict returns the verdict and its reasons. Members that were not asked are no reason to call an ensemble degraded.
+func (x *surveyed) verdict(e fourletter.Ensemble) (verdict string, reasons []string) {
+	verdict = [...]string{"healthy", "degraded", "down"}[e.Verdict]
+	reasons, wrong := []string{}, e.Verdict == fourletter.Down
+	for _, r := range e.Reasons {
+		if !slices.ContainsFunc(x.members, func(m member) bool { return m.noPort && strings.HasPrefix(r, m.address) }) {
+			reasons = append(reasons, r)
+		}
 	}
+	for i, m := range e.Members {
+		grave := slices.ContainsFunc(m.Conditions, func(c condition.Condition) bool { return c.Gravity != condition.Warning })
+		wrong = wrong || !x.members[i].noPort && (m.State != fourletter.Serving || m.ReadOnly || m.OtherEpoch || grave)
+	}
+	if !wrong && slices.ContainsFunc(x.members, func(m member) bool { return m.noPort }) {
+		return "serving", []string{}
+	}
+	return verdict, reasons
+}
+
+// judge evaluates the answers. before is the previous survey, or nil.
+func (x *surveyed) judge(s *Server, before *surveyed) {
+	f := x.facts(s, before)
+	e := fourletter.Evaluate(x.statuses, f.Voters)
+	x.ensemble = page.Ensemble{Servers: make([]page.Server, len(x.members)), Findings: []page.Finding{}, Version: s.opts.Version}
+	x.ensemble.Verdict, x.ensemble.Reasons = x.verdict(e)
 	for i, m := range e.Members {
 		x.ensemble.Servers[i] = pageServer(x.members[i], m)
 		if m.State == fourletter.Serving {

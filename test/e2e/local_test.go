@@ -68,14 +68,14 @@ func demoInventory(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("../../inventory/local.yaml")
 	must(t, err)
-	ports := freeport.Many(t, 9)
-	changed := regexp.MustCompile(`(client|quorum|election): \d+`).ReplaceAllStringFunc(string(text), func(key string) string {
+	ports := freeport.Many(t, 12)
+	changed := regexp.MustCompile(`(client|quorum|election|serverPort): \d+`).ReplaceAllStringFunc(string(text), func(key string) string {
 		port := ports[0]
 		ports = ports[1:]
 		return fmt.Sprintf("%s: %d", key[:strings.Index(key, ":")], port)
 	})
 	if len(ports) != 0 {
-		t.Fatalf("inventory/local.yaml has %d ports, want 9", 9-len(ports))
+		t.Fatalf("inventory/local.yaml has %d ports, want 12", 12-len(ports))
 	}
 	path := filepath.Join(t.TempDir(), "local.yaml")
 	must(t, os.WriteFile(path, []byte(changed), 0o600))

@@ -25,6 +25,7 @@ func common() []string {
 func may() map[string][]string {
 	return map[string][]string{
 		"inventory":             {"pkg/authority", "pkg/spelling", "pkg/textfile"},
+		"internal/clientaddr":   {"pkg/server/config"},
 		"internal/epoch":        {},
 		"internal/guard":        {"pkg/recipes/process"},
 		"internal/humanize":     {},
@@ -94,7 +95,7 @@ func may() map[string][]string {
 			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program", "pkg/server/condition",
 			"pkg/install/internal/takeover", "pkg/install/internal/restore", "pkg/install/internal/recovery", "pkg/install/internal/hostchange", "pkg/install/internal/serverid", "pkg/install/internal/datamove", "pkg/install/internal/roll", "pkg/install/internal/tlsplan", "pkg/install/internal/driver", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "internal/epoch",
-			"pkg/server/condition", "internal/readiness",
+			"pkg/server/condition", "internal/readiness", "internal/clientaddr",
 		},
 		"pkg/authority": {"pkg/server/storage/disk"},
 		"pkg/doctor":    {"pkg/four-letter", "pkg/server/condition", "pkg/server/config", "pkg/server/events", "pkg/server/zab"},

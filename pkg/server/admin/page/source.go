@@ -50,7 +50,7 @@ func (e *Error) Error() string { return e.Text }
 
 // Ensemble is the state of the ensemble.
 type Ensemble struct {
-	Verdict  string    `json:"verdict"` // healthy, degraded or down
+	Verdict  string    `json:"verdict"` // healthy, degraded or down; serving if some members cannot be asked
 	Serving  int       `json:"serving"` // number of servers that serve clients
 	Leader   string    `json:"leader"`  // address; "" if none answered
 	Reasons  []string  `json:"reasons"` // why it is not healthy

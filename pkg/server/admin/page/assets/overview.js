@@ -6,6 +6,7 @@ import { charts } from './charts.js';
 
 const verdicts = {
   healthy: ['good', '● Healthy'],
+  serving: ['good', '● Serving'],
   degraded: ['warn', '▲ Degraded, but serving'],
   down: ['bad', '■ Not serving'],
 };
@@ -30,10 +31,11 @@ export function overview(main) {
 function summary(e) {
   const [tone, text] = verdicts[e.verdict];
   const alone = e.servers.length === 1;
+  const unknown = e.servers.filter((s) => s.state === 'unknown').length;
   return [
     el('div', { class: 'row' },
       el('div', { role: 'status' }, el('h2', { class: `verdict ${tone}` }, text)),
-      el('span', {}, alone ? '' : `${e.serving} of ${e.servers.length} servers serve`),
+      el('span', {}, alone ? '' : `${e.serving} of ${e.servers.length} servers serve${unknown ? `, ${unknown} unknown` : ''}`),
       e.leader && el('span', {}, user(e.leader), ' leads')),
     // The findings explain the reasons, with remedies.
     e.findings.length === 0 && e.reasons.map((r) => el('p', {}, user(r))),
@@ -54,7 +56,7 @@ function servers(e) {
           el('td', number, `${digits(s.latency_avg)} / ${count(s.latency_max)} ms`), el('td', number, count(s.znodes)),
           el('td', number, bytes(s.data_bytes)), el('td', number, age(s.uptime)), el('td', {}, s.zxid), el('td', {}, user(s.version.split(',')[0])),
         ]
-        : el('td', { colspan: 10 }, el('strong', { class: 'bad' }, s.state), s.problem && [': ', user(s.problem)]))))));
+        : el('td', { colspan: 10 }, el('strong', { class: s.state === 'unknown' ? 'muted' : 'bad' }, s.state), s.problem && [': ', user(s.problem)]))))));
 }
 
 function finding(f) {

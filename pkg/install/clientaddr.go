@@ -1,0 +1,53 @@
+package install
+
+import (
+	"context"
+	"maps"
+
+	"github.com/zkctl/zkctl/internal/clientaddr"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// clientBook returns where the servers listen for clients. It returns nil if each server can tell that from its own
+// zoo.cfg, because all have the same ports at their addresses in the member list.
+func clientBook(servers []inventory.Server) clientaddr.Book {
+	book, needed := make(clientaddr.Book), false
+	for _, v := range servers {
+		l := clientaddr.Listener{
+			Host: boundHost(v, "clientPortAddress"), Port: plainPort(v),
+			SecureHost: boundHost(v, "secureClientPortAddress"), SecurePort: v.Ports.SecureClient,
+		}
+		book[int64(v.ID)] = l
+		needed = needed || l != clientaddr.Listener{Host: v.Address, Port: plainPort(servers[0]), SecureHost: v.Address, SecurePort: servers[0].Ports.SecureClient}
+	}
+	if !needed || len(servers) == 1 {
+		return nil
+	}
+	return book
+}
+
+// boundHost returns the host at which other servers reach a port that key binds to an address.
+func boundHost(v inventory.Server, key string) string {
+	host, _ := v.Config.Get(key)
+	if clientaddr.IsWildcard(host) || namesLoopback(host) && !namesLoopback(v.Address) {
+		return v.Address
+	}
+	return host
+}
+
+// recordClients plans to update the client ports in the record of a server that keeps running. Each start writes them too.
+func (p *planner) recordClients(v inventory.Server) {
+	book := clientBook(p.s.servers)
+	if maps.Equal(p.s.records[v.Name].Clients, book) {
+		return
+	}
+	p.add(v.Name, "record the client ports of all servers in "+recordFile(v), func(ctx context.Context) error {
+		rec, err := readRecord(ctx, p.m.host, v)
+		if err != nil {
+			return err
+		}
+		rec.Clients = book
+		return p.m.host.WriteFile(ctx, recordFile(v), rec.text(), transport.FileMeta{Mode: 0o644})
+	})
+}

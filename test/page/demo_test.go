@@ -1,0 +1,86 @@
+package page
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/ensemble"
+)
+
+// A demo is an installation of inventory/local.yaml with free ports, in a home directory of its own.
+type demo struct {
+	home  string
+	ports map[string][]string // by key of the inventory, in the order of the servers
+}
+
+func installDemo(t *testing.T) demo {
+	t.Helper()
+	text, err := os.ReadFile("../../inventory/local.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := demo{home: t.TempDir(), ports: make(map[string][]string)}
+	var held []net.Listener
+	inventory := regexp.MustCompile(`(client|quorum|election|serverPort): \d+`).ReplaceAllStringFunc(string(text), func(setting string) string {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		key, _, _ := strings.Cut(setting, ":")
+		_, port, _ := net.SplitHostPort(l.Addr().String())
+		held, d.ports[key] = append(held, l), append(d.ports[key], port)
+		return key + ": " + port
+	})
+	for _, l := range held {
+		_ = l.Close()
+	}
+	if err := os.WriteFile(filepath.Join(d.home, "hosts.yaml"), []byte(inventory), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { d.zkctl(t, "uninstall", "-i", "hosts.yaml", "--yes", "--delete-data") })
+	d.zkctl(t, "install", "-i", "hosts.yaml", "--yes")
+	return d
+}
+
+// zkctl runs a command that must succeed, and returns its output.
+func (d demo) zkctl(t *testing.T, args ...string) string {
+	t.Helper()
+	cmd := exec.Command(ensemble.Binary(t), args...)
+	cmd.Dir, cmd.Env = d.home, []string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH")}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("zkctl %s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
+
+// TestDemo opens the page of each server of the demo. They share an address, and their member list has no client ports.
+func TestDemo(t *testing.T) {
+	b := startBrowser(t)
+	d := installDemo(t)
+	var p *tab
+	for i, port := range d.ports["serverPort"] {
+		if p != nil {
+			p.close()
+		}
+		p = b.open(t, "http://127.0.0.1:"+port, "", 1440, false)
+		p.shows("Healthy")
+		p.shows("3 of 3 servers serve")
+		for _, client := range d.ports["client"] {
+			p.shows("127.0.0.1:" + client)
+		}
+		p.shows(fmt.Sprintf("127.0.0.1:%s (here)", d.ports["client"][i]))
+	}
+	if p == nil {
+		t.Fatal("the demo has no ports for its pages")
+	}
+	d.zkctl(t, "stop", "-i", "hosts.yaml", "--only", "zk1", "--yes")
+	p.shows("Degraded, but serving")
+	p.shows("2 of 3 servers serve")
+}
