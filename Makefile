@@ -10,6 +10,7 @@ DURATION ?= 60s
 SEEDS    ?= 2000
 HOSTS    ?= 3
 INIT     ?= plain
+SYSTEMS  ?= linux darwin
 ARCHS    ?= amd64 arm64
 DIST     ?= dist
 
@@ -27,8 +28,12 @@ help: ## list the targets
 build: ## bin/zkctl, static and stamped with its version
 	$(FAST) go build -trimpath -ldflags "$(LDFLAGS)" -o bin/zkctl ./cmd/zkctl
 
-package: ## dist/: archive, deb and rpm for each of ARCHS; one commit gives the same bytes anywhere
-	@VERSION='$(VERSION)' LDFLAGS="$(LDFLAGS)" SOURCE_DATE_EPOCH='$(SOURCE_DATE_EPOCH)' ARCHS='$(ARCHS)' DIST='$(DIST)' tools/package.sh
+package: ## dist/: archives for each of SYSTEMS and ARCHS, deb and rpm for Linux; one commit gives the same bytes anywhere
+	@VERSION='$(VERSION)' LDFLAGS="$(LDFLAGS)" SOURCE_DATE_EPOCH='$(SOURCE_DATE_EPOCH)' SYSTEMS='$(SYSTEMS)' ARCHS='$(ARCHS)' DIST='$(DIST)' tools/package.sh
+
+.PHONY: cross
+cross: ## check that zkctl builds for macOS, for each of ARCHS
+	for arch in $(ARCHS); do GOOS=darwin GOARCH=$$arch $(FAST) go build -o /dev/null ./cmd/zkctl || exit; done
 
 demo: build ## a three-server ensemble on this machine
 	bin/zkctl install -i inventory/local.yaml --yes

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Makes an archive, a deb and an rpm for each architecture, and SHA256SUMS. The
-# same source and the same Go give the same bytes, in whatever folder.
+# Makes an archive for each system and architecture, a deb and an rpm for Linux,
+# and SHA256SUMS. The same source and the same Go give the same bytes, in whatever
+# folder.
 #
-# make package calls it with VERSION, LDFLAGS, ARCHS, DIST, and SOURCE_DATE_EPOCH,
-# which is the time of every file.
+# make package calls it with VERSION, LDFLAGS, SYSTEMS, ARCHS, DIST, and
+# SOURCE_DATE_EPOCH, which is the time of every file.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export LC_ALL=C TZ=UTC CGO_ENABLED=0 SOURCE_DATE_EPOCH
@@ -16,15 +17,15 @@ trap 'rm -rf "$stage"' EXIT
 version=$(sed -E 's/^v//; s/-([0-9]+)-g([0-9a-f]+)/+\1.g\2/; s/-dirty$/+dirty/; s/-/~/; s/-/./g' <<<"$VERSION")
 [[ $version =~ ^[0-9]+\. ]] || version=0.0.0+$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$version
 
-build() { # ARCH: the program
-  [ -e "$stage/$1/zkctl" ] ||
-    GOOS=linux GOARCH=$1 go build -trimpath -buildvcs=false -ldflags "$LDFLAGS" -o "$stage/$1/zkctl" ./cmd/zkctl
+build() { # SYSTEM ARCH: the program
+  [ -e "$stage/$1-$2/zkctl" ] ||
+    GOOS=$1 GOARCH=$2 go build -trimpath -buildvcs=false -ldflags "$LDFLAGS" -o "$stage/$1-$2/zkctl" ./cmd/zkctl
 }
 
 # What is the same for all architectures; the program itself writes most of it.
 here=$(go env GOHOSTARCH)
-build "$here"
-zkctl=$stage/$here/zkctl
+build linux "$here"
+zkctl=$stage/linux-$here/zkctl
 share=$stage/share
 mkdir -p "$share"/{man/man1,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d,doc/zkctl/inventory}
 "$zkctl" man "$share/man/man1"
@@ -45,23 +46,38 @@ wrap() { # FORMAT: the tree of this architecture as one package
     go tool -modfile=tools/go.mod nfpm package -f tools/nfpm.yaml -p "$1" -t "$DIST" >/dev/null
 }
 
-mkdir -p "$DIST"
-DIST=$(cd "$DIST" && pwd)
-rm -f "$DIST"/zkctl[-_]* "$DIST/SHA256SUMS"
-for arch in $ARCHS; do
-  build "$arch"
-  tree=$stage/zkctl-$version-linux-$arch
-  mkdir -p "$tree/bin"
-  cp "$stage/$arch/zkctl" "$tree/bin"
-  cp -R "$share" "$tree"
+archive() { # the tree, with the programs that install needs for Linux hosts (pkg/install/binary.go)
+  local other
+  for other in $ARCHS; do
+    [ "linux-$other" != "$system-$arch" ] || continue
+    build linux "$other"
+    install -D "$stage/linux-$other/zkctl" "$tree/libexec/zkctl/zkctl-linux-$other"
+  done
   chmod -R u=rwX,go=rX "$tree"
   stamp "$tree"
   tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner --format=gnu -c "${tree##*/}" |
     gzip -9n >"$DIST/${tree##*/}.tar.gz"
-  wrap rpm
-  mv "$tree"/share/zsh/{site-functions,vendor-completions} # where Debian's zsh looks
-  stamp "$tree/share/zsh"
-  wrap deb
+}
+
+mkdir -p "$DIST"
+DIST=$(cd "$DIST" && pwd)
+rm -f "$DIST"/zkctl[-_]* "$DIST/SHA256SUMS"
+for system in $SYSTEMS; do
+  for arch in $ARCHS; do
+    build "$system" "$arch"
+    tree=$stage/zkctl-$version-$system-$arch
+    mkdir -p "$tree/bin"
+    cp "$stage/$system-$arch/zkctl" "$tree/bin"
+    cp -R "$share" "$tree"
+    archive
+    [ "$system" = linux ] || continue
+    rm -rf "$tree/libexec" # a package has one architecture
+    stamp "$tree"
+    wrap rpm
+    mv "$tree"/share/zsh/{site-functions,vendor-completions} # where Debian's zsh looks
+    stamp "$tree/share/zsh"
+    wrap deb
+  done
 done
 cd "$DIST"
 sha256sum zkctl* >SHA256SUMS

@@ -27,8 +27,8 @@ import (
 
 const source = "../.."
 
-// TestPackages builds only for the architecture of this machine. For others,
-// only one word of the command line differs.
+// TestPackages builds only for the system and the architecture of this machine.
+// For others, only one word of the command line differs.
 func TestPackages(t *testing.T) {
 	for _, program := range []string{"make", "bash", "tar", "gzip"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -38,6 +38,7 @@ func TestPackages(t *testing.T) {
 	dist := t.TempDir()
 	pack(t, source, dist)
 	t.Run("sums", func(t *testing.T) { checkSums(t, dist) })
+	t.Run("archives for macOS", checkMacArchives)
 	t.Run("same bytes from another folder", func(t *testing.T) {
 		t.Parallel() // concurrently with the deb test, which mostly waits for its hosts
 		elsewhere, again := filepath.Join(t.TempDir(), "elsewhere"), t.TempDir()
@@ -54,16 +55,47 @@ func TestPackages(t *testing.T) {
 }
 
 // pack runs make package in a folder that has the source.
-func pack(t *testing.T, dir, dist string) {
+func pack(t *testing.T, dir, dist string, settings ...string) {
 	t.Helper()
 	began := time.Now()
 	cmd := exec.CommandContext(t.Context(), "make", "package", "VERSION=v9.8.7-rc.1", "COMMIT=0123456789ab",
-		"SOURCE_DATE_EPOCH=1700000000", "ARCHS="+runtime.GOARCH, "DIST="+dist)
+		"SOURCE_DATE_EPOCH=1700000000", "SYSTEMS=linux", "ARCHS="+runtime.GOARCH, "DIST="+dist)
+	cmd.Args = append(cmd.Args, settings...)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("make package: %v\n%s", err, out)
 	}
 	t.Logf("make package took %v", time.Since(began).Round(time.Millisecond))
+}
+
+// crossGo stands in for go. It builds for this machine, and writes the name of
+// any other platform in place of its program.
+const crossGo = `#!/bin/sh
+if [ "$1" != build ] || [ "$GOOS/$GOARCH" = linux/%s ]; then exec %q "$@"; fi
+while [ "$1" != -o ]; do shift; done
+mkdir -p "${2%%/*}" && echo "$GOOS/$GOARCH" >"$2" && chmod +x "$2"
+`
+
+// checkMacArchives checks that each archive has its own program and those for
+// all Linux hosts. make cross builds the real ones.
+func checkMacArchives(t *testing.T) {
+	goTool, err := exec.LookPath("go")
+	must(t, err)
+	tools, dist := t.TempDir(), t.TempDir()
+	must(t, os.WriteFile(filepath.Join(tools, "go"), fmt.Appendf(nil, crossGo, runtime.GOARCH, goTool), 0o755))
+	pack(t, source, dist, "SYSTEMS=darwin", "ARCHS=amd64 arm64", "PATH="+tools+":"+os.Getenv("PATH"))
+	for _, arch := range []string{"amd64", "arm64"} {
+		dir := t.TempDir()
+		archive := filepath.Join(dist, "zkctl-9.8.7~rc.1-darwin-"+arch+".tar.gz")
+		must(t, exec.Command("tar", "-C", dir, "--strip-components=1", "-xf", archive).Run())
+		want := map[string]string{"bin/zkctl": "darwin/" + arch, "libexec/zkctl/zkctl-linux-amd64": "linux/amd64", "libexec/zkctl/zkctl-linux-arm64": "linux/arm64"}
+		want["libexec/zkctl/zkctl-linux-"+runtime.GOARCH] = "\x7fELF"
+		for file, begins := range want {
+			if got := read(t, dir, file); !strings.HasPrefix(got, begins) {
+				t.Errorf("%s: %s begins with %.20q instead of %q", arch, file, got, begins)
+			}
+		}
+	}
 }
 
 // copySource copies the files from which packages are built.
