@@ -100,7 +100,10 @@ func TestInstallWithoutTerminal(t *testing.T) {
 
 	out, errOut = r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
 	match(t, "install", out, `^HOST +ADDRESS +ID +ROLE`, `^zk1 +127.0.0.1:[0-9]+ +1 +(leader|follower)`, `HEALTHY`)
-	match(t, "progress", errOut, `^apply +zk2: write .*myid`, `^start +zk3: start server zk3$`, `^verify +every server serves$`)
+	match(t, "progress", errOut, `^apply +zk2: made 9 changes$`, `^start +zk3: start server zk3$`, `^verify +every server serves$`)
+	if strings.Contains(errOut, "myid") {
+		t.Errorf("a line for each file without --verbose:\n%s", errOut)
+	}
 	if strings.Contains(out+errOut, "\x1b") {
 		t.Error("escape sequences in a pipe")
 	}
@@ -128,7 +131,8 @@ func TestInstallWithoutTerminal(t *testing.T) {
 	}
 	testLog(t, report.Log)
 
-	out, _ = r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes")
+	out, errOut = r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--verbose")
+	match(t, "uninstall --verbose", errOut, `^apply +zk2: remove the configuration in `)
 	match(t, "uninstall", out, `its data and logs are still there`)
 	out, _ = r.zkctl(cmdutil.ExitOK, "history", "-i", inv)
 	match(t, "history", out, `^2.* zkctl install -i \S+ --binary \S+ --yes$`, `zk3: start server zk3$`, ` zkctl restart -i \S+ --only zk2 --yes$`, ` zkctl uninstall -i \S+ --yes$`, `zk1: stop server zk1$`)
@@ -156,8 +160,11 @@ func (r noTerminal) withUnreachableHost(exe, inv string) {
 	}
 	_, errOut := r.zkctl(cmdutil.ExitFailed, "install", "-i", away, "--binary", exe, "--yes")
 	match(r.t, "install", errOut, `^connect +zk3: connect: FAILED`, `^  try: to go on without zk3, .* add --only zk1 --only zk2$`)
+	if n := strings.Count(errOut, "refused"); n != 1 {
+		r.t.Errorf("the failure is printed %d times:\n%s", n, errOut)
+	}
 	_, errOut = r.zkctl(cmdutil.ExitDegraded, "install", "-i", away, "--binary", exe, "--only", "zk1")
-	match(r.t, "install --only", errOut, `^zk3 could not be reached`)
+	match(r.t, "install --only", errOut, `^connect +zk3: .*refused`, `^zk3 could not be reached`)
 	out, errOut := r.zkctl(cmdutil.ExitDegraded, "start", "-i", away)
 	match(r.t, "start", out+errOut, `^nothing to do$`, `^zk3 could not be reached`, `HEALTHY`)
 }

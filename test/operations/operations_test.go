@@ -190,7 +190,7 @@ func (s *scene) interrupt(t *testing.T, command string, f fault, r *rand.Rand) {
 	}
 	after, delay := 1+r.IntN(max(n-1, 1)), time.Duration(r.Int64N(int64(most))).Round(time.Millisecond)
 	victim := s.servers()[r.IntN(len(s.servers()))]
-	run := s.start(t, s.words(command, "--timeout", "20s")...)
+	run := s.start(t, s.words(command, "--timeout", "20s", "--verbose")...) // each change has a line
 	if !run.reach(phases, after) {
 		t.Fatalf("%s ended before step %d of %d:\n%s", run.words, after, n, run.text())
 	}

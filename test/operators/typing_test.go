@@ -102,6 +102,9 @@ func (w *world) confirmed(line string) string {
 	if name != "" && w.tools.knows(name, "how long servers may take") && !strings.Contains(line, "--timeout") {
 		line += " --timeout 12s"
 	}
+	if name != "" && w.tools.knows(name, "--verbose") { // a run that is killed has then reported all its changes
+		line += " --verbose"
+	}
 	return line
 }
 

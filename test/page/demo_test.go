@@ -2,15 +2,16 @@ package page
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // A demo is an installation of inventory/local.yaml with free ports, in a home directory of its own.
@@ -26,20 +27,12 @@ func installDemo(t *testing.T) demo {
 		t.Fatal(err)
 	}
 	d := demo{home: t.TempDir(), ports: make(map[string][]string)}
-	var held []net.Listener
 	inventory := regexp.MustCompile(`(client|quorum|election|serverPort): \d+`).ReplaceAllStringFunc(string(text), func(setting string) string {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
 		key, _, _ := strings.Cut(setting, ":")
-		_, port, _ := net.SplitHostPort(l.Addr().String())
-		held, d.ports[key] = append(held, l), append(d.ports[key], port)
+		port := strconv.Itoa(freeport.One(t))
+		d.ports[key] = append(d.ports[key], port)
 		return key + ": " + port
 	})
-	for _, l := range held {
-		_ = l.Close()
-	}
 	if err := os.WriteFile(filepath.Join(d.home, "hosts.yaml"), []byte(inventory), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -31,6 +31,8 @@ type Console struct {
 	live   *liveLines // nil if the output is not a terminal
 	screen Screen
 	stop   func() // ends the goroutine that shows slow steps
+
+	summary summary
 }
 
 func NewConsole(env Environment, o Output) *Console {
@@ -92,21 +94,37 @@ func (c *Console) Report(e install.Event) {
 			fmt.Fprintf(c.out, "%s\n", text)
 		}
 	case c.live != nil:
-		c.live.report(e)
+		e = c.summary.withoutReason(e)
+		if c.live.report(e); c.summary.verbose && c.hasLine(e) && e.Kind != install.Note {
+			c.live.note(e)
+		}
 	default:
-		c.plain(e)
+		c.plain(c.summary.withoutReason(e))
 	}
 }
 
-// plain prints the result of each step, but not its start.
-func (c *Console) plain(e install.Event) {
+// hasLine reports whether an event is worth a line. That is so for the result of each step, but not for the start of most.
+func (c *Console) hasLine(e install.Event) bool {
 	switch {
 	case e.Kind == install.Progress, e.Kind == install.Waiting, e.What == "":
-		return
-	case e.Kind == install.Begin && e.Phase != install.PhaseVerify:
-		return
+		return false
+	case e.Kind == install.Begin:
+		return e.Phase == install.PhaseVerify || c.summary.verbose && (e.Phase == install.PhasePreflight || e.Phase == install.PhasePlan)
 	}
-	fmt.Fprintln(c.out, eventLine(e))
+	return true
+}
+
+// plain prints an event without a terminal.
+func (c *Console) plain(e install.Event) {
+	if c.hasLine(e) && !c.summary.count(e) {
+		c.printChanges()
+		fmt.Fprintln(c.out, eventLine(e))
+	}
+}
+
+// failure returns the end of the line about a step that failed.
+func failure(e install.Event) string {
+	return strings.TrimSuffix(": FAILED: "+strings.ReplaceAll(e.Error, "\n", "; "), ": ")
 }
 
 func eventLine(e install.Event) string {
@@ -116,7 +134,7 @@ func eventLine(e install.Event) string {
 	}
 	switch e.Kind {
 	case install.Failed:
-		return line + e.What + ": FAILED: " + strings.ReplaceAll(e.Error, "\n", "; ")
+		return line + e.What + failure(e)
 	case install.Begin:
 		return line + e.What + " ..."
 	}
@@ -143,8 +161,9 @@ func (c *Console) Close() error {
 	return nil
 }
 
-// settle ends the live lines, so that other text can follow.
+// settle prints the counted changes and ends the live lines, so that other text can follow.
 func (c *Console) settle() {
+	c.printChanges()
 	if c.live != nil {
 		c.live.reset()
 	}
@@ -191,7 +210,7 @@ func (l *liveLines) report(e install.Event) {
 	case e.Kind == install.Done:
 		l.state[host] = liveLine{text: text, tone: ToneGood}
 	case e.Kind == install.Failed:
-		l.state[host] = liveLine{text: text + ": " + strings.ReplaceAll(e.Error, "\n", "; "), tone: ToneBad}
+		l.state[host] = liveLine{text: text + failure(e), tone: ToneBad}
 	}
 	l.draw(e.Time)
 }

@@ -7,11 +7,11 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -108,8 +108,7 @@ func UnreadConfig(err error, do string) error {
 	return &problem.Problem{Op: "read the configuration", Err: err, Do: do}
 }
 
-// configured returns the servers in a zoo.cfg on this host. If the other members' client ports are not in it, they are
-// assumed to be the same as here.
+// configured returns the servers in a zoo.cfg on this host. It leaves out those whose client ports are unknown.
 func (f *TargetFlags) configured(file string) (Selection, error) {
 	cfg, _, err := config.Load(file)
 	if cfg == nil {
@@ -123,15 +122,18 @@ func (f *TargetFlags) configured(file string) (Selection, error) {
 		return Selection{}, err
 	}
 	s := Selection{Here: cfg, Own: -1, Flag: "--servers " + quote.Word(own.Address)}
+	book, like := clientaddr.Read(file), clientaddr.Endpoint{Port: cmp.Or(cfg.ClientPort, cfg.SecureClientPort)}
+	if like.TLS = own.TLS != nil; like.TLS {
+		like.Port = cmp.Or(cfg.SecureClientPort, cfg.ClientPort)
+	}
 	for _, m := range cfg.Servers {
 		if s.Own < 0 && (m.ID == cfg.MyID || cfg.MyID == 0 && isHere(m)) {
 			s.Own = len(s.Targets)
 			s.Targets = append(s.Targets, own)
 			continue
 		}
-		address := net.JoinHostPort(m.Addresses[0].Host, strconv.Itoa(cmp.Or(m.ClientPort, cfg.ClientPort, cfg.SecureClientPort)))
-		if address != own.Address { // else it is another server on this host, and its port is not known
-			s.Targets = append(s.Targets, Target{Name: address, Address: address, TLS: own.TLS})
+		if at := book.Find(m, cfg.Servers, like); at.Port != 0 && at.String() != own.Address {
+			s.Targets = append(s.Targets, Target{Name: at.String(), Address: at.String(), TLS: own.TLS})
 		}
 	}
 	if s.Own < 0 {

@@ -75,6 +75,7 @@ type serverReport struct {
 	Learners      *int64   `json:"learners"`         // of a leader: followers and observers connected to it
 	Synced        *int64   `json:"synced_followers"` // of a leader
 	Version       *string  `json:"version"`          // as the server writes it
+	ZkctlVersion  *string  `json:"zkctl_version"`    // null for a server of Apache ZooKeeper
 
 	DataDirFree     *int64 `json:"data_dir_free_bytes"` // in the file system of dataDir; Apache's servers do not report it and the next three
 	DataDirTotal    *int64 `json:"data_dir_total_bytes"`
@@ -303,6 +304,9 @@ func (s *Survey) Server(i int) serverReport {
 		return r
 	}
 	r.Role, r.Version = &m.Role, &m.Version
+	if own := zkctlVersion(m.Version); own != "" {
+		r.ZkctlVersion = &own
+	}
 	r.Zxid, r.Epoch = new(m.Zxid.String()), new(m.Zxid.Epoch())
 	if m.LagKnown {
 		r.Lag = &m.Lag
@@ -353,10 +357,8 @@ func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
 	if err != nil {
 		return err
 	}
-	noSpace := slices.Contains(dropped, freeColumn)
-	if noSpace { // a line below has the least
-		dropped = slices.DeleteFunc(dropped, func(title string) bool { return title == freeColumn })
-	}
+	noSpace, noVersion := slices.Contains(dropped, freeColumn), slices.Contains(dropped, versionColumn)
+	dropped = slices.DeleteFunc(dropped, func(title string) bool { return title == freeColumn || title == versionColumn }) // lines below have them
 	if len(dropped) > 0 {
 		fmt.Fprintf(w, "(no room for %s; --wide shows them)\n", strings.Join(dropped, ", "))
 	}
@@ -369,6 +371,9 @@ func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
 	}
 	if err := s.printVerdict(w, to, append(short, s.Reasons[len(short):]...), s.tryElse()); err != nil {
 		return err
+	}
+	if noVersion {
+		s.writeVersions(w)
 	}
 	if noSpace {
 		s.writeLeastSpace(w)
@@ -422,7 +427,7 @@ func (s *Survey) table() *cmdutil.Table {
 		{Title: "HOST"}, {Title: "ADDRESS", Drop: 1}, {Title: "ID", Right: true}, {Title: "ROLE"}, {Title: "STATE"},
 		{Title: "ZXID"}, {Title: "EPOCH", Right: true, Drop: 10}, {Title: "LAG", Right: true},
 		{Title: "CONN", Right: true, Drop: 2}, {Title: "OUTST", Right: true, Drop: 3}, {Title: "LATENCY", Right: true, Drop: 5},
-		{Title: "ZNODES", Right: true, Drop: 7}, {Title: "DATA", Right: true, Drop: 8}, {Title: "VERSION", Drop: 9}, {Title: "UPTIME", Right: true, Drop: 6},
+		{Title: "ZNODES", Right: true, Drop: 7}, {Title: "DATA", Right: true, Drop: 8}, {Title: versionColumn, Drop: 9}, {Title: "UPTIME", Right: true, Drop: 6},
 	}}
 	space := s.leastSpace() >= 0
 	if space {
@@ -485,21 +490,12 @@ func (s *Survey) row(i int) []string {
 	if m.Uptime >= 0 {
 		uptime = humanize.Age(m.Uptime)
 	}
-	latency := fmt.Sprintf("%d/%s/%d", m.Latency.Min, strconv.FormatFloat(m.Latency.Avg, 'f', -1, 64), m.Latency.Max)
+	latency := fmt.Sprintf("%d/%s/%dms", m.Latency.Min, strconv.FormatFloat(m.Latency.Avg, 'f', -1, 64), m.Latency.Max)
 	return []string{
 		t.Name, t.Address, id, role, state, m.Zxid.String(), strconv.FormatUint(uint64(m.Zxid.Epoch()), 10), lag,
 		strconv.FormatInt(m.Connections, 10), strconv.FormatInt(m.Outstanding, 10), latency,
 		strconv.FormatInt(m.NodeCount, 10), data, shortVersion(m.Version), uptime,
 	}
-}
-
-// shortVersion removes the commit and the date: "3.8.0-<hash>, built on <date>".
-func shortVersion(v string) string {
-	v, _, _ = strings.Cut(v, ",")
-	if i := strings.LastIndexByte(v, '-'); i > 0 {
-		v = v[:i]
-	}
-	return v
 }
 
 // Leads returns the index of the leader or of the standalone server, -1 if there is none.

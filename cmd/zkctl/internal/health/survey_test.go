@@ -148,7 +148,11 @@ func TestShortVersion(t *testing.T) {
 		"3.8.0-5a02a05eddb59aee6ac762f7ea82e92a68eb9c0f, built on 2022-02-25 08:49 UTC": "3.8.0",
 		"3.8.0-${mvngit.commit.id}, built on 2023":                                      "3.8.0",
 		"3.9.3-zkctl-v1.2.0-abc, built on today":                                        "3.9.3-zkctl-v1.2.0",
-		"3.4.13":                                                                        "3.4.13", "": "",
+		"3.9.3-zkctl-v1.2.0-rc.1-0123456789ab, built on today":                          "3.9.3-zkctl-v1.2.0-rc.1",
+		"3.9.3-zkctl-v1.2.0-4-g0123456789ab, built on today":                            "3.9.3-zkctl-v1.2.0-4-g0123456789ab",
+		"3.9.3-zkctl-0123456789ab, built on today":                                      "3.9.3-zkctl-0123456789ab",
+		"3.9.3-zkctl-dev-0123456789ab, built on today":                                  "3.9.3-zkctl-dev-0123456789ab",
+		"3.4.13": "3.4.13", "": "",
 	} {
 		if got := shortVersion(in); got != want {
 			t.Errorf("%q: %q, want %q", in, got, want)

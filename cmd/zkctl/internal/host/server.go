@@ -140,13 +140,23 @@ func ServerCommand(env cmdutil.Environment) *cli.Command {
 		Name: "server", Category: cmdutil.GroupHost, Usage: "run, start and stop a single server, like zkServer.sh",
 		Description: "Commands with -D take settings as a JVM does: -Dzookeeper.snapCount=50000. The " +
 			"prefix \"zookeeper.\" may be left out.",
-		Subcommands: []*cli.Command{
+		Subcommands: onLinux(
 			recorded(env, serverStart(env)), serverForeground(env), recorded(env, serverStop(env)), recorded(env, serverRestart(env)),
 			serverStatus(env), serverPrintCmd(env), serverConfig(env), serverCheck(env), recorded(env, serverLogLevel(env)), recorded(env, serverHandOver(env)),
 			serverNewKey(env), serverNewCertificate(env),
 			recorded(env, serverRejoin(env)), recorded(env, serverReplaced(env)), recorded(env, serverRestore(env)), recorded(env, serverForceNewEnsemble(env)),
-		},
+		),
 	}
+}
+
+// onLinux makes subcommands of zkctl server fail on other systems than Linux.
+func onLinux(commands ...*cli.Command) []*cli.Command {
+	for _, c := range commands {
+		c.Before = func(*cli.Context) error {
+			return cmdutil.NeedsLinux("zkctl server "+c.Name, "run it on the server's host; from here, use zkctl install, start, stop and status with an inventory")
+		}
+	}
+	return commands
 }
 
 func serverStart(env cmdutil.Environment) *cli.Command {

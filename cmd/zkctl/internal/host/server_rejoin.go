@@ -6,11 +6,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -18,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -319,32 +318,26 @@ func (o *rejoinOptions) others(cfg *config.Config, voters []config.Server, secur
 	return list, false, err
 }
 
-// otherClients returns the client addresses of the other voters. If zoo.cfg does not have
-// the client port of a server, it assumes the port of this one. If that would be this server
-// itself, because several run on one host, it returns an error.
+// otherClients returns the client addresses of the other voters. guessed means that it assumes the port of this server for
+// one of them. It returns an error if a port is unknown, because several servers run on one host.
 func (o *rejoinOptions) otherClients(cfg *config.Config, voters []config.Server, secure bool) (list []string, guessed bool, err error) {
-	self := cfg.Self()
+	book, own := clientaddr.Read(cfg.File), clientaddr.Endpoint{Port: cfg.ClientPort, TLS: secure}
+	if secure && cfg.SecureClientPort != 0 {
+		own.Port = cfg.SecureClientPort
+	}
 	for _, s := range voters {
 		if s.ID == cfg.MyID {
 			continue
 		}
-		host, port := s.Addresses[0].Host, cfg.ClientPort
-		if secure && cfg.SecureClientPort != 0 {
-			port = cfg.SecureClientPort
+		if secure {
+			s.ClientPort = 0 // the member list has only ports without TLS
 		}
-		switch {
-		case s.ClientPort != 0 && !secure:
-			port = s.ClientPort
-			if !slices.Contains([]string{"", "0.0.0.0", "::"}, s.ClientHost) {
-				host = s.ClientHost
-			}
-		case len(self.Addresses) > 0 && host == self.Addresses[0].Host:
-			return nil, true, rejoinError(fmt.Errorf("server.%d is on this host, too, and %s does not say its client port", s.ID, o.config),
+		at := book.Find(s, cfg.Servers, own)
+		if at.Port == 0 {
+			return nil, true, rejoinError(fmt.Errorf("server.%d shares its host with another server, and %s does not say its client port", s.ID, o.config),
 				"the same with --servers HOST:PORT,HOST:PORT, the client ports of the other servers")
-		default:
-			guessed = true
 		}
-		list = append(list, net.JoinHostPort(host, strconv.Itoa(port)))
+		list, guessed = append(list, at.String()), guessed || at.Guessed
 	}
 	return list, guessed, nil
 }

@@ -30,6 +30,7 @@ type Options struct {
 	OnePassword bool
 	breakLock   bool
 	revert      bool
+	verbose     bool
 	EditsLater  bool // recover: only its plan tells whether the inventory is outdated
 	startEmpty  bool
 	Binary      string          // install and plan: the zkctl to install
@@ -62,6 +63,7 @@ func (o *Options) Flags() []cli.Flag {
 		&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword},
 		&cli.BoolFlag{Name: "break-lock", Usage: "take the locks on the hosts from another run", Destination: &o.breakLock},
 		revertFlag(&o.revert),
+		&cli.BoolFlag{Name: "verbose", Usage: "show each step, as the log of the run does", Destination: &o.verbose},
 		o.Output.Flag(),
 	}
 }

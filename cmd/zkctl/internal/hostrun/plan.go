@@ -19,7 +19,7 @@ func IsDown(e fourletter.Ensemble) bool {
 	return e.Verdict == fourletter.Down && !mute
 }
 
-// PrintPlan shows the changes, those of servers with equal changes together.
+// PrintPlan shows the dangerous steps and the notes, and then all changes, those of servers with equal changes together.
 func PrintPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 	return printGroups(out, s, plan, "")
 }
@@ -27,7 +27,10 @@ func PrintPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 // printGroups is PrintPlan with a hint at the end.
 func printGroups(out io.Writer, s cmdutil.Screen, plan install.Plan, hint string) error {
 	if plan.Empty() {
-		_, err := fmt.Fprintln(out, "nothing to do")
+		fmt.Fprintln(out, "nothing to do")
+		return PrintNotes(out, s, plan.Notes)
+	}
+	if err := writeDangers(out, s, plan); err != nil {
 		return err
 	}
 	writeHere(out, s, plan)
@@ -40,8 +43,8 @@ func printGroups(out io.Writer, s cmdutil.Screen, plan install.Plan, hint string
 			g.write(out, s)
 		}
 	}
-	fmt.Fprintf(out, "\n%s%s\n", Changes(plan.Len()), hint)
-	return PrintNotes(out, s, plan.Notes)
+	_, err := fmt.Fprintf(out, "\n%s%s\n", Changes(plan.Len()), hint)
+	return err
 }
 
 // PrintNotes prints the risks of a plan.
@@ -58,6 +61,9 @@ func PrintNotes(out io.Writer, s cmdutil.Screen, notes []string) error {
 func printFullPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 	if plan.Empty() {
 		return PrintPlan(out, s, plan)
+	}
+	if err := writeDangers(out, s, plan); err != nil {
+		return err
 	}
 	writeHere(out, s, plan)
 	hosts := slices.Clone(plan.Hosts)
@@ -80,8 +86,8 @@ func printFullPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 			fmt.Fprintf(out, "  %s\n", withServer("", h, st.What()))
 		}
 	}
-	fmt.Fprintf(out, "\n%s\n", Changes(plan.Len()))
-	return PrintNotes(out, s, plan.Notes)
+	_, err := fmt.Fprintf(out, "\n%s\n", Changes(plan.Len()))
+	return err
 }
 
 // writeHere shows the changes on this machine.

@@ -171,6 +171,12 @@ func (g planGroup) common(line func(planPart) string) string {
 	return ""
 }
 
+// what returns the text of a line of the group.
+func (g planGroup) what(i int) string {
+	what := g.common(func(p planPart) string { return p.lines[i].what })
+	return strings.Replace(what, "server "+ownName, "each server", 1)
+}
+
 // write shows the changes of the group: new files by name and size, and changed ones as diffs.
 func (g planGroup) write(out io.Writer, s cmdutil.Screen) {
 	fmt.Fprintf(out, "\n%s\n", s.Paint(cmdutil.ToneLead, g.names()))
@@ -178,8 +184,7 @@ func (g planGroup) write(out io.Writer, s cmdutil.Screen) {
 		fmt.Fprintln(out, "  nothing to do")
 	}
 	for i, l := range g[0].lines {
-		what := g.common(func(p planPart) string { return p.lines[i].what })
-		what = strings.Replace(what, "server "+ownName, "each server", 1)
+		what := g.what(i)
 		if !l.isNew() {
 			fmt.Fprintf(out, "  %s\n", what)
 			printDiff(out, s, g.diff(i))

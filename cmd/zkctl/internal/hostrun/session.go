@@ -47,6 +47,7 @@ func (o *Options) Run(ctx context.Context, report interface{ common() *Report },
 		o.ShowUndone(s)
 	}
 	err = steps(s)
+	s.Console.Explain(err)
 	var status cmdutil.ExitError
 	if err != nil && !errors.As(err, &status) {
 		common.Error = err.Error()
@@ -118,6 +119,7 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 			err = errors.Join(err, s.Close())
 		}
 	}()
+	s.Console.Summarize(o.verbose)
 	s.close = append(s.close, s.Console.Close)
 	logger, err := s.openLog(o.Command)
 	if err != nil {
@@ -140,7 +142,8 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	dialer := o.Dialer(s.Console, logger)
 	s.close = append(s.close, dialer.Close)
 	opts.Connect = install.Connector{Dialer: dialer, Prompter: s.Console.Prompter(o.OnePassword)}.Connect
-	if s.Session, err = install.Open(ctx, opts); err != nil {
+	s.Session, err = install.Open(ctx, opts)
+	if s.Console.Explain(err); err != nil {
 		return nil, err
 	}
 	s.close = append(s.close, s.Session.Close)
@@ -192,12 +195,18 @@ func (o *Options) Approve(ctx context.Context, s *Session, question string) erro
 // Incomplete prints for each host what was done and what was not, and returns the error of a run that failed with err.
 func (o *Options) Incomplete(s *Session, result install.Result, err error) error {
 	for _, h := range result.Hosts {
-		s.Console.Say("%s: %d of %d changes done\n", h.Host, len(h.Done), len(h.Done)+len(h.NotDone))
-		if h.Error != "" {
+		left := ""
+		if len(h.NotDone) > 0 {
+			left = fmt.Sprintf(", %d not done", len(h.NotDone))
+		}
+		s.Console.Say("%s: %d of %d changes done%s\n", h.Host, len(h.Done), len(h.Done)+len(h.NotDone), left)
+		if !strings.Contains(err.Error(), h.Error) {
 			s.Console.Say("  failed: %s\n", strings.ReplaceAll(h.Error, "\n", "\n  "))
 		}
 		for _, n := range h.NotDone {
-			s.Console.Say("  not done: %s\n", n)
+			if o.verbose {
+				s.Console.Say("  not done: %s\n", n)
+			}
 		}
 	}
 	return fmt.Errorf("not everything was done; fix this and run the command again:\n%w", err)

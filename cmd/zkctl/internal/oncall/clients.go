@@ -191,7 +191,7 @@ func clientTable(list []clients.Client, busy *busyClients) *cmdutil.Table {
 			writes = decimal(busy.rate(busy.of(s.ID).Count))
 		}
 		t.Add(cmdutil.ToneNone, cmdutil.PlainText(c.Address), s.ID.String(), c.Server, cmdutil.Age(s.Established), strconv.FormatInt(c.Received, 10), writes, strconv.FormatInt(c.Queued, 10),
-			fmt.Sprintf("%d/%d/%d", s.MinLatency, s.AvgLatency, s.MaxLatency), humanize.Age(s.Timeout), cmdutil.PlainText(s.LastOp))
+			fmt.Sprintf("%d/%d/%dms", s.MinLatency, s.AvgLatency, s.MaxLatency), humanize.Age(s.Timeout), cmdutil.PlainText(s.LastOp))
 	}
 	return t
 }

@@ -31,7 +31,7 @@ type historyOptions struct {
 func HistoryCommand(env cmdutil.Environment) *cli.Command {
 	o := &historyOptions{Options: hostrun.Options{Env: env, Command: "history"}}
 	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool {
-		return slices.ContainsFunc([]string{"parallel", "timeout", "break-lock"}, func(name string) bool { return slices.Contains(f.Names(), name) })
+		return slices.ContainsFunc([]string{"parallel", "timeout", "break-lock", "verbose"}, func(name string) bool { return slices.Contains(f.Names(), name) })
 	})
 	return &cli.Command{
 		Name: "history", Category: cmdutil.GroupOnCall, Usage: "show who changed the hosts, when and how",

@@ -156,6 +156,9 @@ func checkAge(_ *cli.Context, d time.Duration) error {
 
 // here purges the directories of one zoo.cfg on this machine.
 func (o *purgeOptions) here(ctx context.Context) error {
+	if err := cmdutil.NeedsLinux("zkctl purge --config", "purge the hosts of an inventory with -i"); err != nil { // only Linux tells which files are open
+		return err
+	}
 	path, err := filepath.Abs(o.config)
 	if err != nil {
 		return err

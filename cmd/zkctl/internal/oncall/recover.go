@@ -123,7 +123,7 @@ func (o *recoverOptions) steps(ctx context.Context, s *hostrun.Session, r *insta
 	if o.Output == cmdutil.OutputTable {
 		s.Console.Say("")
 		o.describe(r)
-		if err := errors.Join(hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), report.Plan), hostrun.PrintNotes(o.Env.Stdout, o.Env.Screen(), report.Notes)); err != nil {
+		if err := hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), install.Plan{Hosts: report.Plan.Hosts, Notes: report.Notes}); err != nil {
 			return err
 		}
 	}

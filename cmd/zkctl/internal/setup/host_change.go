@@ -127,8 +127,7 @@ func (o *hostChange) show(s *hostrun.Session, report *HostChangeReport) error {
 		return nil
 	}
 	s.Console.Say("")
-	if err := hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), report.Plan); err != nil {
-		return err
-	}
-	return hostrun.PrintNotes(o.Env.Stdout, o.Env.Screen(), report.Notes)
+	plan := report.Plan
+	plan.Notes = slices.Concat(plan.Notes, report.Notes)
+	return hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), plan)
 }

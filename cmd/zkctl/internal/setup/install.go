@@ -128,22 +128,20 @@ func (o *installOptions) show(s *hostrun.Session, report InstallReport, whole, d
 	return nil
 }
 
-// printFindings prints the checks that did not pass, with their remedies.
+// printFindings prints the warnings of the checks, with their remedies. The error of the command has the checks that failed.
 func printFindings(out io.Writer, s cmdutil.Screen, findings []install.Finding) error {
 	if len(findings) == 0 { // the hosts were not checked, because another run has the lock
 		return nil
 	}
 	passed := 0
 	for _, f := range findings {
-		t := cmdutil.ToneWarn
-		switch f.Outcome {
-		case install.Pass:
+		if f.Outcome == install.Pass {
 			passed++
-			continue
-		case install.Fail:
-			t = cmdutil.ToneBad
 		}
-		fmt.Fprintln(out, s.Paint(t, fmt.Sprintf("%s  %s: %s: %s", f.Outcome, f.Host, f.Check, f.Detail)))
+		if f.Outcome != install.Warn {
+			continue
+		}
+		fmt.Fprintln(out, s.Paint(cmdutil.ToneWarn, fmt.Sprintf("%s  %s: %s: %s", f.Outcome, f.Host, f.Check, f.Detail)))
 		if f.Remedy != "" {
 			fmt.Fprintf(out, "      try: %s\n", f.Remedy)
 		}

@@ -165,7 +165,7 @@ type TLSReport struct {
 func tlsStatus(env cmdutil.Environment) *cli.Command {
 	o := &hostrun.Options{Env: env, Command: "tls-status", SkipAway: true}
 	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool {
-		return slices.ContainsFunc([]string{"only", "timeout", "break-lock", "revert"}, func(name string) bool { return slices.Contains(f.Names(), name) })
+		return slices.ContainsFunc([]string{"only", "timeout", "break-lock", "revert", "verbose"}, func(name string) bool { return slices.Contains(f.Names(), name) })
 	})
 	return &cli.Command{
 		Name: "status", Usage: "show which connections use TLS, and when certificates expire",

@@ -184,6 +184,9 @@ func parsePids(flag string, list []string) ([]bench.Process, error) {
 		if err != nil || n < 1 {
 			return nil, cmdutil.Usagef("%s %s: the number of a process, as ps shows it", flag, text)
 		}
+		if err := cmdutil.NeedsLinux(flag, "leave it out"); err != nil {
+			return nil, err
+		}
 		if _, err := bench.Process(n).CPU(); err != nil {
 			return nil, cmdutil.Usagef("%s %d: no such process on this machine", flag, n)
 		}

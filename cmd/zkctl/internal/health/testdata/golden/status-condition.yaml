@@ -45,6 +45,7 @@ servers:
     learners: 1
     synced_followers: 1
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null
@@ -75,6 +76,7 @@ servers:
     learners: null
     synced_followers: null
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null
@@ -105,6 +107,7 @@ servers:
     learners: null
     synced_followers: null
     version: null
+    zkctl_version: null
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null

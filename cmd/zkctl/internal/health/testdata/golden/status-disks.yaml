@@ -32,6 +32,7 @@ servers:
     learners: 2
     synced_followers: 2
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: 64424509440
     data_dir_total_bytes: 107374182400
     data_log_dir_free_bytes: 53687091200
@@ -62,6 +63,7 @@ servers:
     learners: null
     synced_followers: null
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: 64424509440
     data_dir_total_bytes: 107374182400
     data_log_dir_free_bytes: 3221225472
@@ -92,6 +94,7 @@ servers:
     learners: null
     synced_followers: null
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null

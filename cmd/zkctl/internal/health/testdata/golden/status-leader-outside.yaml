@@ -34,6 +34,7 @@ servers:
     learners: null
     synced_followers: null
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null

@@ -40,6 +40,7 @@ servers:
     learners: null
     synced_followers: null
     version: null
+    zkctl_version: null
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null
@@ -70,6 +71,7 @@ servers:
     learners: null
     synced_followers: null
     version: null
+    zkctl_version: null
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null
@@ -100,6 +102,7 @@ servers:
     learners: null
     synced_followers: null
     version: null
+    zkctl_version: null
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null

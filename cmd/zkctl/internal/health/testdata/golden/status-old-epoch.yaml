@@ -33,6 +33,7 @@ servers:
     learners: 2
     synced_followers: 2
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null
@@ -63,6 +64,7 @@ servers:
     learners: null
     synced_followers: null
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null
@@ -93,6 +95,7 @@ servers:
     learners: null
     synced_followers: null
     version: 3.9.3-zkctl-v1.0.0-abc, built on 2026-01-01
+    zkctl_version: v1.0.0
     data_dir_free_bytes: null
     data_dir_total_bytes: null
     data_log_dir_free_bytes: null

@@ -1,0 +1,67 @@
+package hostrun
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/pkg/install"
+)
+
+// A danger is a kind of step that a user must not overlook.
+type danger struct {
+	tone   cmdutil.Tone
+	begins []string // how the steps of this kind begin
+}
+
+// dangers returns the kinds, the worst first: steps that give up data or a newer program, and those that stop a server.
+func dangers() []danger {
+	return []danger{
+		{cmdutil.ToneBad, []string{"delete the ", "set the data of ", "restore the backup ", "start a new history ", "downgrade "}},
+		{cmdutil.ToneWarn, []string{"stop server ", "restart server ", "write the data up to "}},
+	}
+}
+
+func (d danger) has(what string) bool {
+	return slices.ContainsFunc(d.begins, func(begin string) bool { return strings.HasPrefix(what, begin) })
+}
+
+// in returns the steps of this kind in one stage of a plan.
+func (d danger) in(hosts []install.HostPlan) install.Plan {
+	var out install.Plan
+	for _, h := range hosts {
+		h.Changes = slices.DeleteFunc(slices.Clone(h.Changes), func(c install.Change) bool { return !d.has(c.What) })
+		h.Starts = slices.DeleteFunc(slices.Clone(h.Starts), func(s install.Start) bool { return !d.has(s.What()) })
+		out.Hosts = append(out.Hosts, h)
+	}
+	return out
+}
+
+// writeDangers prints the dangerous steps of a plan, unless it has no others, and its notes.
+func writeDangers(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
+	var lines []string
+	steps := 0
+	for _, d := range dangers() {
+		for _, stage := range append([]install.PlanStage{{Hosts: plan.Hosts}}, plan.Then...) {
+			found := d.in(stage.Hosts)
+			steps += found.Len()
+			for _, g := range groupPlan(found) {
+				for i := range g[0].lines {
+					lines = append(lines, s.Paint(d.tone, g.names()+": "+g.what(i)))
+				}
+			}
+		}
+	}
+	if steps == plan.Len() {
+		lines = nil
+	}
+	if len(lines)+len(plan.Notes) > 0 {
+		fmt.Fprintln(out)
+	}
+	if len(lines) > 0 {
+		fmt.Fprintf(out, "%s\n  %s\n", s.Paint(cmdutil.ToneLead, "careful, this plan has these steps:"), strings.Join(lines, "\n  "))
+	}
+	return PrintNotes(out, s, plan.Notes)
+}
