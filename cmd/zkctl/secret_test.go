@@ -40,7 +40,8 @@ func TestOutputsMaskTheSameKeys(t *testing.T) {
 	admin, client := deadAddress(t), deadAddress(t)
 	_, adminPort, _ := net.SplitHostPort(admin)
 	_, clientPort, _ := net.SplitHostPort(client)
-	text := "name: shop\nconnection: local\npaths: {baseDir: ~/zk}\nhosts: [{name: zk1, address: 127.0.0.1, ports: {client: " + clientPort + "}}]\n" +
+	ensemble := "secrets" + clientPort // other tests have ensembles on this host, too
+	text := "name: " + ensemble + "\nconnection: local\npaths: {baseDir: ~/zk}\nhosts: [{name: zk1, address: 127.0.0.1, ports: {client: " + clientPort + "}}]\n" +
 		"config:\n  clientPortAddress: 127.0.0.1\n  preAllocSize: 64\n  admin.enableServer: true\n  admin.serverPort: " + adminPort + "\n"
 	for _, s := range settings {
 		text += fmt.Sprintf("  %s: %q\n", s.key, s.value)
@@ -55,7 +56,7 @@ func TestOutputsMaskTheSameKeys(t *testing.T) {
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
 	outputs["server config"], _ = r.zkctl(cmdutil.ExitOK, "server", "config", filepath.Join(r.home, "zk/conf/zoo.cfg"))
-	outputs["inventory pull"], _ = r.zkctl(cmdutil.ExitOK, "inventory", "pull", "localhost", "--ensemble", "shop")
+	outputs["inventory pull"], _ = r.zkctl(cmdutil.ExitOK, "inventory", "pull", "localhost", "--ensemble", ensemble)
 	for _, command := range []string{"initial_configuration", "system_properties"} {
 		outputs[command] = httpBody(t, "http://"+admin+"/commands/"+command)
 	}
