@@ -55,7 +55,7 @@ func TestOutputsMaskTheSameKeys(t *testing.T) {
 	outputs["plan --diff"], _ = r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe, "--diff")
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
-	outputs["server config"], _ = r.zkctl(cmdutil.ExitOK, "server", "config", filepath.Join(r.home, "zk/conf/zoo.cfg"))
+	outputs["server config"], _ = r.zkctl(cmdutil.ExitOK, "server", "config", "--explain", filepath.Join(r.home, "zk/conf/zoo.cfg"))
 	outputs["inventory pull"], _ = r.zkctl(cmdutil.ExitOK, "inventory", "pull", "localhost", "--ensemble", ensemble)
 	for _, command := range []string{"initial_configuration", "system_properties"} {
 		outputs[command] = httpBody(t, "http://"+admin+"/commands/"+command)
