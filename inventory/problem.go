@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/secret"
 )
 
 // Position is a place in an inventory file. Line and Column start at 1, and Column counts characters. The zero Position
@@ -33,7 +34,7 @@ type Problem struct {
 }
 
 // String returns up to three lines: the position and the message, the line of the file, and a caret below the position
-// with the hint.
+// with the hint. Secrets in the line are masked.
 func (p Problem) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s", p.Position, p.Message)
@@ -43,7 +44,7 @@ func (p Problem) String() string {
 		}
 		return b.String()
 	}
-	fmt.Fprintf(&b, "\n%5d | %s\n      | %s^", p.Line, p.Source, caretIndent(p.Source, p.Column))
+	fmt.Fprintf(&b, "\n%5d | %s\n      | %s^", p.Line, secret.Text(secret.YAML, p.Source), caretIndent(p.Source, p.Column))
 	if p.Hint != "" {
 		b.WriteString(" " + p.Hint)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
@@ -56,7 +57,11 @@ func (d *document) findMistake(err error) (at *node, hint string) {
 		for i := line; i <= len(d.lines); i++ {
 			text := d.lines[i-1]
 			if found := pattern.FindStringSubmatchIndex(text); found != nil {
-				return d.at(i, utf8.RuneCountInString(text[:found[2]])+1), strings.ReplaceAll(m.hint, "%s", text[found[2]:found[3]])
+				value := text[found[2]:found[3]]
+				if !strings.Contains(secret.Text(secret.YAML, text), value) {
+					value = secret.Masked
+				}
+				return d.at(i, utf8.RuneCountInString(text[:found[2]])+1), strings.ReplaceAll(m.hint, "%s", value)
 			}
 		}
 	}

@@ -94,6 +94,7 @@ func TestCommandsPage(t *testing.T) {
 	p := &commandsPage{Page: manual.NewPage("Commands", "the help of the commands")}
 	p.Block("`zkctl COMMAND --help` and the manual pages have the same texts. See also the [exit statuses](exit-statuses.md) and the\n" +
 		"[environment variables](environment.md).")
+	p.Block(cmdutil.Wrap(cmdutil.Conventions))
 	all := shownCommands(app.Commands)
 	for rest := all; len(rest) > 0; {
 		n := 1

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -37,12 +36,19 @@ func TestOutputsMaskTheSameKeys(t *testing.T) {
 		{"ssl.trustStore.passwordPath", passwordFile, false},
 		{"connection_throttle_tokens", "987654321", false},
 	}
-	admin, client := deadAddress(t), deadAddress(t)
-	_, adminPort, _ := net.SplitHostPort(admin)
-	_, clientPort, _ := net.SplitHostPort(client)
-	ensemble := "secrets" + clientPort // other tests have ensembles on this host, too
-	text := "name: " + ensemble + "\nconnection: local\npaths: {baseDir: ~/zk}\nhosts: [{name: zk1, address: 127.0.0.1, ports: {client: " + clientPort + "}}]\n" +
-		"config:\n  clientPortAddress: 127.0.0.1\n  preAllocSize: 64\n  admin.enableServer: true\n  admin.serverPort: " + adminPort + "\n"
+	port := func() string { return strings.TrimPrefix(deadAddress(t), "127.0.0.1:") }
+	admin := port()
+	ensemble := "secrets" + admin // other tests have ensembles on this host, too
+	text := fmt.Sprintf(`name: %s
+connection: local
+paths: {baseDir: ~/zk}
+hosts: [{name: zk1, address: 127.0.0.1, ports: {client: %s, quorum: %s, election: %s}}]
+config:
+  clientPortAddress: 127.0.0.1
+  preAllocSize: 64
+  admin.enableServer: true
+  admin.serverPort: %s
+`, ensemble, port(), port(), port(), admin)
 	for _, s := range settings {
 		text += fmt.Sprintf("  %s: %q\n", s.key, s.value)
 	}
@@ -52,13 +58,14 @@ func TestOutputsMaskTheSameKeys(t *testing.T) {
 	}
 
 	outputs := make(map[string]string)
-	outputs["plan --diff"], _ = r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe, "--diff")
+	plan, warnings := r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe, "--diff")
+	outputs["plan --diff"] = plan + warnings // those about unknown keys quote the inventory
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
 	outputs["server config"], _ = r.zkctl(cmdutil.ExitOK, "server", "config", "--explain", filepath.Join(r.home, "zk/conf/zoo.cfg"))
 	outputs["inventory pull"], _ = r.zkctl(cmdutil.ExitOK, "inventory", "pull", "localhost", "--ensemble", ensemble)
 	for _, command := range []string{"initial_configuration", "system_properties"} {
-		outputs[command] = httpBody(t, "http://"+admin+"/commands/"+command)
+		outputs[command] = httpBody(t, "http://127.0.0.1:"+admin+"/commands/"+command)
 	}
 	r.zkctl(cmdutil.ExitOK, "support-bundle", "-i", inv, "-o", bundle)
 	outputs["support-bundle"] = unpacked(t, bundle)
