@@ -1,36 +1,48 @@
-# golangci-lint v2. `make lint` runs gofmt, vet and staticcheck; this adds what
-# an editor can show while the code is written.
+# golangci-lint, at the version in tools/golangci/go.mod. `make lint` reports its findings in code that is new
+# since bddf668, tests included; test/lint decides what is new. It runs gofmt, vet and staticcheck on all code.
 version: "2"
+run:
+  relative-path-mode: gomod
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
+  uniq-by-line: false
 linters:
+  default: none
   enable:
-    - errorlint
-    - errcheck
-    - depguard
-    - forbidigo
-    - gochecknoinits
     - cyclop
+    - depguard
+    - errcheck
+    - errorlint
+    - forbidigo
     - funlen
-    - revive
+    - gochecknoinits
+    - ineffassign
     - nolintlint
-    - staticcheck
-    - unused
+    - revive
   settings:
     cyclop:
       max-complexity: 22
     funlen:
       lines: 100
       statements: 60
+    errcheck:
+      # Output is checked where it is flushed.
+      exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln]
     nolintlint:
       require-explanation: true
       require-specific: true
     revive:
       rules:
         - name: exported
+          arguments: [disable-stuttering-check]
     forbidigo:
+      analyze-types: true
       forbid:
         - pattern: ^fmt\.Print.*$
           msg: write to the writer that was handed in
-        - pattern: ^log\..*$
+        - pattern: ^log\.(Print|Fatal|Panic).*$
+          pkg: ^log$
           msg: use the logger that was handed in
     depguard:
       rules:
@@ -45,12 +57,6 @@ linters:
             - {pkg: log/slog, desc: errors and Status tell}
             - {pkg: math/rand, desc: chance is handed in with Config.Jitter}
         tables:
-          files: ["**/cmd/zkctl/**/*.go", "!**/render*.go"]
+          files: ["$all", "!**/cmd/zkctl/**/render*.go"]
           deny:
             - {pkg: github.com/olekukonko/tablewriter, desc: render.go is the one place}
-  exclusions:
-    rules:
-      - path: _test\.go
-        linters: [funlen, cyclop, errcheck, forbidigo]
-formatters:
-  enable: [gofmt]

@@ -20,7 +20,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 # Compilers and linters are faster with less garbage collection. Tests run without it.
 FAST := GOGC=400
 
-.PHONY: help build package demo test test-deps race lint e2e checker mutants nemesis operations operators soak findings bench fuzz golden cover clean simulate matrix
+.PHONY: help build package demo check test test-deps race lint e2e checker mutants nemesis operations operators soak findings bench fuzz golden cover clean simulate matrix
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -38,7 +38,13 @@ cross: ## check that zkctl builds for macOS, for each of ARCHS
 demo: build ## a three-server ensemble on this machine
 	bin/zkctl install -i inventory/local.yaml --yes
 
-test: test-deps ## all tests; installs what they need when root, else says what it skips
+# The tests of these packages start servers or try every crash point. make test runs them.
+SLOW := /pkg/(install|install/transport|server|server/(pipeline|quorum|storage))$$
+
+check: lint ## lint and the quick tests; run it before each commit
+	go test -short -vet=off -p 4 -skip '$(REPEATING)' $$(go list ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout | grep -Ev '$(SLOW)')
+
+test: test-deps ## all tests; installs what they need when root, else says what it skips (with CI=true, that fails)
 	go test -count=1 -vet=off -p 4 -timeout 80m ./test/interop ./test/e2e ./... # the longest first, so that others run beside them
 
 test-deps: ## what the tests need beside Go (Debian packages), when root
@@ -54,10 +60,21 @@ race: ## the packages, and servers under kills, under the race detector (needs a
 	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race go test -count=1 -timeout 10m -skip TestNemesis ./test/checker/...
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
 
-lint: ## gofmt, vet, staticcheck
+# golangci-lint leaves out the lines that this commit had.
+LINT_SINCE := bddf668
+
+lint: ## gofmt, vet, staticcheck; golangci-lint on code that is new since bddf668
 	@files=$$(gofmt -l cmd internal pkg inventory templates test); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	$(FAST) go vet ./...
 	$(FAST) go tool -modfile=tools/go.mod staticcheck ./...
+	@if git cat-file -e '$(LINT_SINCE)^{commit}' 2>/dev/null; then $(MAKE) --no-print-directory lint-new; \
+	else echo "golangci-lint is skipped: the history has no commit $(LINT_SINCE); clone the whole repository"; fi
+
+.PHONY: lint-new
+lint-new:
+	$(FAST) go build -modfile=tools/golangci/go.mod -buildvcs=false -gcflags='github.com/...=-N -l -dwarf=false' -ldflags='-s -w' -o bin/ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	$(FAST) bin/golangci-lint run --allow-parallel-runners --issues-exit-code=0 --show-stats=false --output.json.path=bin/lint.json
+	go run ./test/lint $(LINT_SINCE) bin/lint.json
 
 e2e: test-deps ## end to end on real hosts in network namespaces (root)
 	go test -timeout 0 -count=1 -v ./test/e2e/... -both
