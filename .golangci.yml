@@ -27,8 +27,15 @@ linters:
       lines: 100
       statements: 60
     errcheck:
-      # Output is checked where it is flushed.
-      exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln]
+      exclude-functions:
+        # Messages and tables, for which a failed write changes nothing.
+        - fmt.Fprint
+        - fmt.Fprintf
+        - fmt.Fprintln
+        # Flush returns their first error.
+        - (*bufio.Writer).Write
+        - (*bufio.Writer).WriteByte
+        - (*bufio.Writer).WriteString
     nolintlint:
       require-explanation: true
       require-specific: true

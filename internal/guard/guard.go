@@ -111,7 +111,7 @@ func startGuard(c Command) (*os.Process, *os.File, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	defer syscall.Close(ends[1])
+	defer func() { _ = syscall.Close(ends[1]) }()
 	syscall.CloseOnExec(ends[0])
 	conn := os.NewFile(uintptr(ends[0]), name)
 	attr := &os.ProcAttr{Env: c.Env, Files: c.Files, Sys: &syscall.SysProcAttr{Setpgid: true}}

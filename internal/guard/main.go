@@ -82,7 +82,7 @@ func start(o order) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		defer tty.Close()
+		defer func() { _ = tty.Close() }()
 		attr.Sys.Foreground, attr.Sys.Ctty = true, int(tty.Fd())
 	}
 	var args []string

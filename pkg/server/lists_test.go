@@ -50,7 +50,7 @@ func TestListsCopyNoWatches(t *testing.T) {
 				t.Fatal(err)
 			}
 			n, err := io.Copy(io.Discard, answer)
-			answer.Close()
+			_ = answer.Close()
 			runtime.ReadMemStats(&after)
 			if used := after.TotalAlloc - before.TotalAlloc; err != nil || n < watches*pathSize || used > watches*pathSize/2 {
 				t.Errorf("%s %s: %d bytes were allocated for an answer of %d: %v", way, word, used, n, err)

@@ -164,20 +164,7 @@ func (w *world) note(cmd command, r result, owed writes) {
 	}
 	switch name {
 	case "install", "replace", "remove", "tls enable", "recover":
-		// With --only, the other hosts keep what they have. A command that has nothing to do applies nothing.
-		if (r.changed || text != cmd.sheet.text) && (cmd.sheet.kind == "" || !strings.Contains(cmd.line, "--only")) {
-			w.applied(c, text)
-		}
-		for _, h := range w.members(c) {
-			c.writers[h.index].givenUp.Store(false)
-		}
-		if name == "install" && r.outcome == done && c.removed {
-			c.removed = false
-			c.ledger.open()
-		}
-		if name == "recover" && r.changed {
-			w.giveUp(cmd, r, `\b(lost|lose|loses)\b`, w.survived(c))
-		}
+		w.noteApplied(cmd, r)
 	case "restore":
 		kept := w.backupIn(cmd.line).has
 		if r.outcome == failed {
@@ -198,6 +185,25 @@ func (w *world) note(cmd command, r result, owed writes) {
 		c.unfinished = &command{c, w.parse(text).as(cmd.sheet.kind, cmd.sheet.file), cmd.line}
 	} else if c.unfinished != nil && (name == verb(c.unfinished.line) || name == "install" && verb(c.unfinished.line) != "restore") {
 		c.unfinished = nil
+	}
+}
+
+// noteApplied records what a command that applies an inventory has done.
+func (w *world) noteApplied(cmd command, r result) {
+	c, name, text := cmd.c, verb(cmd.line), r.inventory
+	// With --only, the other hosts keep what they have. A command that has nothing to do applies nothing.
+	if (r.changed || text != cmd.sheet.text) && (cmd.sheet.kind == "" || !strings.Contains(cmd.line, "--only")) {
+		w.applied(c, text)
+	}
+	for _, h := range w.members(c) {
+		c.writers[h.index].givenUp.Store(false)
+	}
+	if name == "install" && r.outcome == done && c.removed {
+		c.removed = false
+		c.ledger.open()
+	}
+	if name == "recover" && r.changed {
+		w.giveUp(cmd, r, `\b(lost|lose|loses)\b`, w.survived(c))
 	}
 }
 

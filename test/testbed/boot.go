@@ -117,7 +117,7 @@ func (h *Host) runInit(ctx context.Context, ns *netns, group cgroup, console *os
 			return err
 		}
 		h.mounted.Store(mounted)
-		defer func() { h.mounted.Swap(nil).Close() }()
+		defer func() { _ = h.mounted.Swap(nil).Close() }()
 		cmd, err := h.initCommand(d, ns)
 		if err != nil {
 			return err

@@ -411,7 +411,7 @@ func TestEntriesOfACLAreLimited(t *testing.T) {
 	if got, err := Default().Fix(list[:maxEntries], nil); err != nil || len(got) != maxEntries {
 		t.Errorf("at the limit: %d entries, %v", len(got), err)
 	}
-	if _, err := Default().Fix(list, nil); err != proto.ErrInvalidACL {
+	if _, err := Default().Fix(list, nil); !errors.Is(err, proto.ErrInvalidACL) {
 		t.Errorf("above the limit: %v", err)
 	}
 }

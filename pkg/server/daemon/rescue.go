@@ -94,7 +94,7 @@ func Find(ctx context.Context, pidFile string) (*Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to the server: %w", err)
 	}
-	p := &Process{pidFile: pidFile, conn: conn, in: bufio.NewReader(conn), unwatch: context.AfterFunc(ctx, func() { conn.Close() })}
+	p := &Process{pidFile: pidFile, conn: conn, in: bufio.NewReader(conn), unwatch: context.AfterFunc(ctx, func() { _ = conn.Close() })}
 	if err := p.greet(); err != nil {
 		p.Close()
 		return nil, err

@@ -135,7 +135,7 @@ func TestHerd(t *testing.T) {
 				if len(got) != len(want[n]) || !bytes.Equal(got[:same], want[n][:same]) {
 					t.Errorf("%s: client %d got a wrong answer of %d bytes", h.name, n, len(got))
 				}
-				c.reply(2)
+				_, _ = c.reply(2)
 				_ = c.Close()
 			})
 		}
@@ -166,7 +166,7 @@ func TestAnswerAboveLimit(t *testing.T) {
 	if names := d.Strings(); len(names) != 32 || names[31] != childName(31) {
 		t.Errorf("%d names", len(names))
 	}
-	c.reply(proto.XidEvent)
+	_, _ = c.reply(proto.XidEvent)
 	if _, d := c.reply(2); len(d.Strings()) != 33 {
 		t.Error("the second list lacks the new child")
 	}
@@ -199,11 +199,11 @@ func TestReadBeforeOwnWrite(t *testing.T) {
 	b := c.request(proto.OpSetData, setData("/", nil))
 	b = append(b, c.request(proto.OpGetData, getData("/a"))...)
 	c.raw(append(b, c.request(proto.OpSetData, setData("/a", nil))...))
-	c.reply(3)
+	_, _ = c.reply(3)
 	if _, d := c.reply(4); len(d.Buffer()) != large {
 		t.Error("the read has seen the write after it")
 	}
-	c.reply(5)
+	_, _ = c.reply(5)
 }
 
 // TestSlowClientKeepsSession: the server reads no requests while an answer is being sent. The

@@ -91,7 +91,7 @@ func TestTooLongTransactionIsRefused(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			f := leader(t, func(c *Config) { c.MaxTxn = maxTxn })
 			c := f.connect()
-			c.auth("digest", strings.Repeat("u", 1000)+":secret")
+			_ = c.auth("digest", strings.Repeat("u", 1000)+":secret")
 			c.must(proto.OpCreate, create("/a", 0))
 			if len(tt.body) > maxTxn {
 				t.Fatalf("the request itself has %d bytes", len(tt.body))
