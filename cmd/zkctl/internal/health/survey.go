@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -490,7 +491,7 @@ func (s *Survey) row(i int) []string {
 	if m.Uptime >= 0 {
 		uptime = humanize.Age(m.Uptime)
 	}
-	latency := fmt.Sprintf("%d/%s/%dms", m.Latency.Min, strconv.FormatFloat(m.Latency.Avg, 'f', -1, 64), m.Latency.Max)
+	latency := fmt.Sprintf("%d/%s/%dms", m.Latency.Min, strconv.FormatFloat(math.Round(m.Latency.Avg*100)/100, 'f', -1, 64), m.Latency.Max)
 	return []string{
 		t.Name, t.Address, id, role, state, m.Zxid.String(), strconv.FormatUint(uint64(m.Zxid.Epoch()), 10), lag,
 		strconv.FormatInt(m.Connections, 10), strconv.FormatInt(m.Outstanding, 10), latency,
