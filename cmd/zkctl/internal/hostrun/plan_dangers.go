@@ -28,6 +28,11 @@ func (d danger) has(what string) bool {
 	return slices.ContainsFunc(d.begins, func(begin string) bool { return strings.HasPrefix(what, begin) })
 }
 
+// isDangerous reports whether a step is of one of the kinds.
+func isDangerous(what string) bool {
+	return slices.ContainsFunc(dangers(), func(d danger) bool { return d.has(what) })
+}
+
 // in returns the steps of this kind in one stage of a plan.
 func (d danger) in(hosts []install.HostPlan) install.Plan {
 	var out install.Plan

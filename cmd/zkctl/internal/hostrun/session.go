@@ -119,7 +119,7 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 			err = errors.Join(err, s.Close())
 		}
 	}()
-	s.Console.Summarize(o.verbose)
+	s.Console.Summarize(o.verbose, isDangerous)
 	s.close = append(s.close, s.Console.Close)
 	logger, err := s.openLog(o.Command)
 	if err != nil {
