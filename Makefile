@@ -42,7 +42,7 @@ demo: build ## a three-server ensemble on this machine
 SLOW := /pkg/(install|install/transport|server|server/(pipeline|quorum|storage))$$
 
 check: lint ## lint and the quick tests; run it before each commit
-	go test -short -vet=off -p 4 -skip '$(REPEATING)' $$(go list ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
+	go test -short -vet=off -p 4 -skip '$(REPEATING)' $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
 
 test: test-deps ## all tests; installs what they need when root, else says what it skips (with CI=true, that fails)
 	go test -count=1 -vet=off -p 4 -timeout 80m ./test/interop ./test/e2e ./... # the longest first, so that others run beside them
