@@ -61,13 +61,18 @@ func encodedIn(t *testing.T, dir string, files *token.FileSet, imports types.Imp
 			if !ok {
 				return true
 			}
-			if value := encoded(info, call); value != nil && !types.IsInterface(info.TypeOf(value)) {
+			if value := encoded(info, call); value != nil && hasFields(info.TypeOf(value)) {
 				names = append(names, strings.TrimLeft(types.TypeString(info.TypeOf(value), (*types.Package).Name), "[]*"))
 			}
 			return true
 		})
 	}
 	return names
+}
+
+// hasFields reports whether a type tells what is encoded. Interfaces and text that is JSON already do not.
+func hasFields(t types.Type) bool {
+	return !types.IsInterface(t) && t.String() != "encoding/json.RawMessage"
 }
 
 // encoded returns the argument of a call that is encoded as JSON, or nil.
