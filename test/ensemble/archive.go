@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // These are release lines of Apache's server in Debian, named by the Debian
@@ -38,7 +40,7 @@ var unpacked struct {
 // ReleaseJars returns a directory with the jars of another Debian release's
 // libzookeeper-java. apt-get fetches them once, from the archive that the
 // machine's own packages come from, and they are kept in the user's cache. The
-// test is skipped if they are not available.
+// test needs them; see [need.Installed].
 func ReleaseJars(t testing.TB, release string) string {
 	t.Helper()
 	unpacked.Lock()
@@ -49,9 +51,7 @@ func ReleaseJars(t testing.TB, release string) string {
 	if _, known := unpacked.dirs[release]; !known {
 		unpacked.dirs[release], unpacked.errs[release] = unpackRelease(release)
 	}
-	if err := unpacked.errs[release]; err != nil {
-		t.Skipf("no libzookeeper-java of Debian %s: %v", release, err)
-	}
+	need.Installed(t, unpacked.errs[release], "libzookeeper-java of Debian "+release)
 	return unpacked.dirs[release]
 }
 
@@ -109,7 +109,7 @@ func fetchRelease(release, dir string) error {
 		for _, o := range []string{
 			"Dir::State=" + dir + "/state", "Dir::Cache=" + dir + "/cache", "Dir::Etc::SourceList=" + dir + "/sources.list",
 			"Dir::Etc::SourceParts=/dev/null", "Acquire::Languages=none", "Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false",
-			"Acquire::Retries=0", "Acquire::http::Timeout=20", "APT::Sandbox::User=" + currentUser(),
+			"Acquire::Retries=3", "Acquire::http::Timeout=20", "APT::Sandbox::User=" + currentUser(),
 		} {
 			options = append(options, "-o", o)
 		}
