@@ -110,6 +110,7 @@ func fetchRelease(release, dir string) error {
 			"Dir::State=" + dir + "/state", "Dir::Cache=" + dir + "/cache", "Dir::Etc::SourceList=" + dir + "/sources.list",
 			"Dir::Etc::SourceParts=/dev/null", "Acquire::Languages=none", "Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false",
 			"Acquire::Retries=3", "Acquire::http::Timeout=20", "APT::Sandbox::User=" + currentUser(),
+			"Dir::State::status=/dev/null", // else apt-get prefers the installed version to an older one
 		} {
 			options = append(options, "-o", o)
 		}
