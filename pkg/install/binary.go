@@ -77,7 +77,7 @@ func openForMac(path, arch string) (*Binary, error) {
 	if mac.file, err = os.Open(path); err != nil {
 		return nil, err
 	}
-	defer mac.Close()
+	defer func() { _ = mac.Close() }() // it is only read
 	found, err := openBeside(path, mac.ask())
 	if len(found) == 0 {
 		return nil, &problem.Problem{Op: "find a zkctl for Linux hosts", Err: errors.Join(fmt.Errorf("%s is for macOS, and there is no %s of its version", path, besidePattern(path)), err),

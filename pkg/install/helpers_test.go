@@ -44,7 +44,9 @@ func TestMain(m *testing.M) {
 	if _, err := zkctl(); err != nil { // before the build cache moves with HOME
 		panic(err)
 	}
-	os.Setenv("HOME", buildDir) // installations on this machine keep their records there
+	if err := os.Setenv("HOME", buildDir); err != nil { // installations on this machine keep their records there
+		panic(err)
+	}
 	code := m.Run()
 	os.RemoveAll(buildDir)
 	os.Exit(code)

@@ -260,6 +260,17 @@ func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 	if len(before.Servers)+len(after.Servers) > 0 && !reflect.DeepEqual(before, after) {
 		u.records = append(u.records, after)
 	}
+	u.records = append(u.records, r.displaced(m, have)...)
+	if len(u.records) > 0 && m.recordDir() != hostrecord.SystemDir { // an account without a home directory keeps no records
+		if dir, err := m.placeOf(ctx, m.recordDir()); err != nil || dir.readOnly || m.recordDir() == "" {
+			u.records = nil
+		}
+	}
+	return u, nil
+}
+
+// displaced returns the records of other ensembles that lose a server to this one, without that server.
+func (r recorder) displaced(m *machine, have []hostrecord.Ensemble) (changed []hostrecord.Ensemble) {
 	for _, other := range have { // the gate has found that these servers are gone, or were never complete
 		n := len(other.Servers)
 		other.Servers = slices.DeleteFunc(slices.Clone(other.Servers), func(o hostrecord.Server) bool {
@@ -269,15 +280,10 @@ func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 			})
 		})
 		if other.ID != r.s.gate.id && len(other.Servers) < n {
-			u.records = append(u.records, other)
+			changed = append(changed, other)
 		}
 	}
-	if len(u.records) > 0 && m.recordDir() != hostrecord.SystemDir { // an account without a home directory keeps no records
-		if dir, err := m.placeOf(ctx, m.recordDir()); err != nil || dir.readOnly || m.recordDir() == "" {
-			u.records = nil
-		}
-	}
-	return u, nil
+	return changed
 }
 
 // isNeighbour reports whether a recorded server is installed, and belongs to another ensemble.
