@@ -15,8 +15,12 @@ type recorder struct {
 	ended string
 }
 
-func (r *recorder) Fatalf(format string, args ...any) { r.ended = "fail " + fmt.Sprintf(format, args...) }
-func (r *recorder) Skipf(format string, args ...any)  { r.ended = "skip " + fmt.Sprintf(format, args...) }
+func (r *recorder) Fatalf(format string, args ...any) {
+	r.ended = "fail " + fmt.Sprintf(format, args...)
+}
+func (r *recorder) Skipf(format string, args ...any) {
+	r.ended = "skip " + fmt.Sprintf(format, args...)
+}
 
 func TestMissingFailsOnlyInCI(t *testing.T) {
 	for ci, want := range map[string]string{"": "skip", "false": "skip", "true": "fail"} {
