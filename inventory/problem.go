@@ -31,6 +31,8 @@ type Problem struct {
 	Message string // what is wrong, in one line
 	Hint    string // how to fix it; may be empty
 	Source  string // the line of the file without its line ending; empty if Position is zero
+
+	hidden bool // the whole line belongs to a secret
 }
 
 // String returns up to three lines: the position and the message, the line of the file, and a caret below the position
@@ -44,7 +46,11 @@ func (p Problem) String() string {
 		}
 		return b.String()
 	}
-	fmt.Fprintf(&b, "\n%5d | %s\n      | %s^", p.Line, secret.Text(secret.YAML, p.Source), caretIndent(p.Source, p.Column))
+	line := secret.Text(secret.YAML, p.Source)
+	if p.hidden {
+		line = strings.TrimSuffix(p.Source, strings.TrimLeft(p.Source, " \t")) + secret.Masked
+	}
+	fmt.Fprintf(&b, "\n%5d | %s\n      | %s^", p.Line, line, caretIndent(p.Source, p.Column))
 	if p.Hint != "" {
 		b.WriteString(" " + p.Hint)
 	}

@@ -13,3 +13,26 @@ func TestFaultsMaskSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestMessagesMaskSecrets(t *testing.T) {
+	const key = "ssl.keyStore.password"
+	for _, text := range []string{
+		key + "=hush", "password:hush", "tickTime=2000\n  " + key + "=hush", "{" + key + "=hush}", key + "=hush: x", "- " + key + "=hush",
+		key + ": *hush", key + ": &hush", key + ": !hush", key + ": \"hush", "tickTime: https://bob:hush@a/",
+		key + ":\n    \"hush", key + ":\n    'hush\n", key + ":\n    *hush", key + ":\n    @hush", key + ":\n    [hush]", key + ":\n    # why\n    &hush",
+	} {
+		_, err := Parse(Options{}, Source{Name: "hosts.yaml", Text: []byte("hosts: [{address: a}]\nconfig:\n  " + text + "\n")})
+		if err == nil || strings.Contains(err.Error(), "hush") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
+
+func TestLinesAfterSecretsAreShown(t *testing.T) {
+	for _, before := range []string{"  ssl.keyStore.password:\n    hush", "# the password:"} {
+		_, err := Parse(Options{}, Source{Name: "hosts.yaml", Text: []byte("hosts: [{address: a}]\nconfig:\n" + before + "\n  tickTime: soon\n")})
+		if err == nil || !strings.Contains(err.Error(), "|   tickTime: soon") || strings.Contains(err.Error(), "***") {
+			t.Errorf("%s: %v", before, err)
+		}
+	}
+}

@@ -19,7 +19,21 @@ func (d *document) reportSyntaxError(err error, r *report) {
 	if d.invalidUTF8 && hint == "" {
 		hint = "save the file as UTF-8"
 	}
-	r.fault(at, hint, "not valid YAML: %s", syntaxMessage(err))
+	r.fault(at, hint, "not valid YAML: %s", d.withoutSecretAnchor(syntaxMessage(err)))
+}
+
+// withoutSecretAnchor masks the name of an unknown anchor if it is a secret that begins with a star.
+func (d *document) withoutSecretAnchor(message string) string {
+	m := regexp.MustCompile(`^unknown anchor '(.+)' referenced`).FindStringSubmatch(message)
+	if m == nil {
+		return message
+	}
+	for i, line := range d.lines {
+		if alias := "*" + m[1]; strings.Contains(withoutComment(line), alias) && !strings.Contains(d.masked(i+1), alias) {
+			return strings.Replace(message, "'"+m[1]+"'", "'"+secret.Masked+"'", 1)
+		}
+	}
+	return message
 }
 
 // mistake is a common mistake: text that has a special meaning in YAML.
@@ -58,7 +72,7 @@ func (d *document) findMistake(err error) (at *node, hint string) {
 			text := d.lines[i-1]
 			if found := pattern.FindStringSubmatchIndex(text); found != nil {
 				value := text[found[2]:found[3]]
-				if !strings.Contains(secret.Text(secret.YAML, text), value) {
+				if !strings.Contains(d.masked(i), value) {
 					value = secret.Masked
 				}
 				return d.at(i, utf8.RuneCountInString(text[:found[2]])+1), strings.ReplaceAll(m.hint, "%s", value)

@@ -10,6 +10,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
@@ -49,6 +50,7 @@ type document struct {
 	name  string
 	dir   string // directory for relative paths
 	lines []string
+	shown []string // the lines without secrets; see masked
 	text  []byte // in UTF-8
 	// invalidUTF8 reports whether the text has bytes that are not valid UTF-8. They were replaced with U+FFFD.
 	invalidUTF8 bool
@@ -76,8 +78,35 @@ func (n *node) problem(hint, message string) Problem {
 	p.Position = Position{File: n.src.name, Line: n.line, Column: n.col}
 	if n.line >= 1 && n.line <= len(n.src.lines) {
 		p.Source = n.src.lines[n.line-1]
+		p.hidden = strings.TrimSpace(n.src.masked(n.line)) == secret.Masked
+		quoted := strings.NewReplacer(strconv.Quote(n.text), strconv.Quote(n.masked()))
+		p.Message, p.Hint = quoted.Replace(p.Message), quoted.Replace(p.Hint)
 	}
 	return p
+}
+
+// masked returns the text of n without secrets. n must have a line.
+func (n *node) masked() string {
+	line := []rune(n.src.lines[n.line-1])
+	if start := string(line[:min(n.col, len(line))]); n.text != "" && !strings.HasPrefix(n.src.masked(n.line), start) {
+		return secret.Masked
+	}
+	return secret.Text(secret.Settings, n.text)
+}
+
+// masked returns a line without secrets. The key of a secret may be in an earlier line.
+func (d *document) masked(line int) string {
+	if d.shown == nil {
+		var text strings.Builder
+		for _, l := range d.lines {
+			if !strings.HasPrefix(strings.TrimSpace(l), "#") { // a key in a comment has no value in the next lines
+				text.WriteString(l)
+			}
+			text.WriteByte('\n')
+		}
+		d.shown = strings.Split(secret.Text(secret.YAML, text.String()), "\n")
+	}
+	return d.shown[line-1]
 }
 
 // lookalike returns the first character in a value that only looks like ASCII.
