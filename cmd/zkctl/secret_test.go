@@ -52,6 +52,7 @@ config:
 	for _, s := range settings {
 		text += fmt.Sprintf("  %s: %q\n", s.key, s.value)
 	}
+	text += "  plugin.url: https://bob:hush7@127.0.0.1:1/x\n"
 	exe, inv, bundle := realZkctl(t), filepath.Join(r.home, "hosts.yaml"), filepath.Join(r.home, "bundle.tar.gz")
 	if err := errors.Join(os.WriteFile(inv, []byte(text), 0o600), os.WriteFile(passwordFile, []byte("x"), 0o600)); err != nil {
 		t.Fatal(err)
@@ -63,6 +64,7 @@ config:
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
 	outputs["server config"], _ = r.zkctl(cmdutil.ExitOK, "server", "config", "--explain", filepath.Join(r.home, "zk/conf/zoo.cfg"))
+	outputs["server config -o json"], _ = r.zkctl(cmdutil.ExitOK, "server", "config", "-o", "json", filepath.Join(r.home, "zk/conf/zoo.cfg"))
 	outputs["inventory pull"], _ = r.zkctl(cmdutil.ExitOK, "inventory", "pull", "localhost", "--ensemble", ensemble)
 	for _, command := range []string{"initial_configuration", "system_properties"} {
 		outputs[command] = httpBody(t, "http://127.0.0.1:"+admin+"/commands/"+command)
@@ -71,6 +73,10 @@ config:
 	outputs["support-bundle"] = unpacked(t, bundle)
 
 	for name, output := range outputs {
+		// The inventory on the hosts keeps the login: see docs/security.md.
+		if name != "inventory pull" && (strings.Contains(output, "hush7") || !strings.Contains(output, "********@127.0.0.1:1")) {
+			t.Errorf("%s: the login in a URL is not masked", name)
+		}
 		for _, s := range settings {
 			if !strings.Contains(output, s.key) || strings.Contains(output, s.value) == s.secret {
 				t.Errorf("%s: want the key %s, and its value only if it is no secret (secret: %t)", name, s.key, s.secret)

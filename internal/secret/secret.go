@@ -30,12 +30,15 @@ var (
 // Key reports whether the value of a setting, variable or flag with this name is a secret.
 func Key(name string) bool { return hasWord.MatchString(name) && !harmless.MatchString(name) }
 
-// Value returns Masked for the value of a secret. It returns an empty value and the values of other keys as they are.
+// In reports whether a setting is a secret or has one: the login in a URL.
+func In(key, value string) bool { return Key(key) || inURL.MatchString(value) }
+
+// Value returns Masked for the value of a secret, unless it is empty. In the values of other keys it masks the login in a URL.
 func Value(key, value string) string {
 	if value != "" && Key(key) {
 		return Masked
 	}
-	return value
+	return inURL.ReplaceAllString(value, "${1}"+Masked+"${3}")
 }
 
 // Text returns a text without secrets. It has the same number of lines.

@@ -42,3 +42,13 @@ func TestArgs(t *testing.T) {
 		}
 	}
 }
+
+func TestLoginInURL(t *testing.T) {
+	for value, want := range map[string]string{
+		"https://bob:hush@a:1/x": "https://" + Masked + "@a:1/x", "https://a:1/x@y": "https://a:1/x@y", "bob@a:1": "bob@a:1",
+	} {
+		if got := Value("my.url", value); got != want || In("my.url", value) != (want != value) {
+			t.Errorf("%s: Value is %s, In is %t", value, got, In("my.url", value))
+		}
+	}
+}

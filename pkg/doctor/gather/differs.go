@@ -19,7 +19,7 @@ func differs(cfg *config.Config, v inventory.Server, all []inventory.Server) []s
 		case has == want:
 		case has == "":
 			out = append(out, fmt.Sprintf("zoo.cfg of %s does not set %s=%s", v.Name, key, secret.Value(key, want)))
-		case secret.Key(key):
+		case secret.In(key, has), secret.In(key, want):
 			out = append(out, fmt.Sprintf("zoo.cfg of %s has another %s than the inventory", v.Name, key))
 		default:
 			out = append(out, fmt.Sprintf("zoo.cfg of %s has %s=%s, and the inventory %s", v.Name, key, has, want))

@@ -237,7 +237,7 @@ func change(key, now, next string) string {
 		return "TLS would be switched on again"
 	case next == "":
 		return key + " would be removed"
-	case secret.Key(key):
+	case secret.In(key, now), secret.In(key, next):
 		return key + " would have its former value again"
 	case now == "":
 		return fmt.Sprintf("%s would be %s again", key, next)

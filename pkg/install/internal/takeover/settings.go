@@ -52,15 +52,17 @@ func (c comparison) settingsOf(old Config) []Difference {
 		wanted[e.Key] = e
 	}
 	var dropped, lines []string
+	anySecret := false
 	for _, e := range was.Explain() {
 		_, given := was.Raw[e.Key]
-		same := e.Value == wanted[e.Key].Value && (!secret.Key(e.Key) || was.Raw[e.Key] == now.Raw[e.Key])
+		hidden := secret.In(e.Key, was.Raw[e.Key])
+		same := e.Value == wanted[e.Key].Value && (!hidden || was.Raw[e.Key] == now.Raw[e.Key])
 		if same || e.Note != "" || elsewhere(e.Key) || !given && harm(e.Key) == "" {
 			continue
 		}
 		value := cmp.Or(was.Raw[e.Key], e.Value)
-		if secret.Key(e.Key) {
-			value = "SECRET"
+		if hidden {
+			value, anySecret = "SECRET", true
 		}
 		line := e.Key + ": " + scalar(value)
 		switch {
@@ -72,7 +74,7 @@ func (c comparison) settingsOf(old Config) []Difference {
 	}
 	if len(dropped) > 0 {
 		do := addConfig(lines...)
-		if slices.ContainsFunc(dropped, secret.Key) {
+		if anySecret {
 			do += ", with the old values in place of SECRET"
 		}
 		out = append(out, warn(do, "the inventory drops or changes settings of the old server (%s and its -D options): %s", old.File, strings.Join(dropped, ", ")))
