@@ -72,6 +72,13 @@ func ensembleCommands() []command.Command {
 				if err != nil {
 					return err
 				}
+				if s.JSON {
+					out := identities{Identities: []identity{}}
+					for _, id := range ids {
+						out.Identities = append(out.Identities, identity{Scheme: id.Scheme, ID: id.ID})
+					}
+					return printJSON(s.Out, out)
+				}
 				fmt.Fprintln(s.Out, "Auth scheme: User")
 				for _, id := range ids {
 					fmt.Fprintf(s.Out, "%s: %s\n", shown(s, id.Scheme), shown(s, id.ID))
@@ -79,8 +86,19 @@ func ensembleCommands() []command.Command {
 				return nil
 			},
 			Example: "whoami",
+			JSON:    []any{identities{}},
 		},
 	}
+}
+
+// identities is the output of whoami as JSON.
+type identities struct {
+	Identities []identity `json:"identities"`
+}
+
+type identity struct {
+	Scheme string `json:"scheme"`
+	ID     string `json:"id"`
 }
 
 const membersPath = "/zookeeper/config"

@@ -141,7 +141,9 @@ func setQuota(ctx context.Context, s *command.Session, a command.Args) error {
 	for name, text := range a.Options {
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil && strings.EqualFold(name, "b") {
-			n, err = humanize.ParseSize(text)
+			if n, err = humanize.ParseSize(text); err != nil {
+				return command.Usagef("-%s %s: %v", name, text, err)
+			}
 		}
 		if err != nil || n < 1 {
 			return command.Usagef("-%s %s: not a number of at least 1", name, text)

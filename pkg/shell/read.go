@@ -19,6 +19,12 @@ type Listing struct {
 	Stat     *Stat    `json:"stat,omitempty"`
 }
 
+// descendants is the output of getAllChildrenNumber as JSON.
+type descendants struct {
+	Path  string `json:"path"`
+	Count int64  `json:"count"`
+}
+
 // Znode is the output of get, stat and set as JSON.
 type Znode struct {
 	Path string `json:"path"`
@@ -69,10 +75,14 @@ func readCommands() []command.Command {
 				if err != nil {
 					return explain(err, path)
 				}
+				if s.JSON {
+					return printJSON(s.Out, descendants{Path: path, Count: int64(n)})
+				}
 				_, err = fmt.Fprintln(s.Out, n)
 				return err
 			},
 			Example: "getAllChildrenNumber /app",
+			JSON:    []any{descendants{}},
 		},
 	}
 }
