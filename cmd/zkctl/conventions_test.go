@@ -105,6 +105,10 @@ func (u commandUnderTest) checkHelp(t *testing.T) {
 		if c := u.parse(t, "a", "--", "b", "--help"); !slices.Contains(append(c.Args().Slice(), cmdutil.CommandOf(c.Context)...), "--help") {
 			t.Error("--help after -- is not an argument")
 		}
+		if u.UseShortOptionHandling && u.flag("s") != nil && !u.flag("s").(cli.DocGenerationFlag).TakesValue() {
+			lines = append(lines, u.with("-sh", "/"))
+		}
+		lines = append(lines, u.with("--help=true", "/"))
 	}
 	for _, args := range lines {
 		if r := typeLine(t, true, "", args...); r.status != 0 || r.output != u.CustomHelpTemplate {
@@ -174,7 +178,7 @@ func (u commandUnderTest) checkList(t *testing.T) {
 	}
 }
 
-// checkInventory checks that a command uses ./hosts.yaml, unless it changes the hosts.
+// checkInventory checks that a command uses ./hosts.yaml, unless it changes the hosts, and that its help says so.
 func (u commandUnderTest) checkInventory(t *testing.T) {
 	if u.flag("inventory") == nil {
 		return
@@ -186,6 +190,21 @@ func (u commandUnderTest) checkInventory(t *testing.T) {
 		"start", "stop", "restart", "purge", "backup", "restore", "recover",
 	}, name)
 	r := typeLine(t, false, "", args...)
+	usage := u.flag("inventory").(cli.DocGenerationFlag).GetUsage()
+	dryRun := u.flag("dry-run") != nil
+	if strings.Contains(usage, "or else ./hosts.yaml") == changesHosts || strings.Contains(usage, "--dry-run also ./hosts.yaml") != (changesHosts && dryRun) {
+		t.Errorf("the help of -i is %q", usage)
+	}
+	if dryRun {
+		line := append(slices.Clone(args), "--dry-run")
+		if name == "leader" {
+			line = append(line, "move")
+		}
+		// restore reads its backup first, but only if it has an inventory.
+		if r := typeLine(t, false, "", line...); !strings.Contains(r.output, "hosts.yaml:") && (name != "restore" || r.status == cmdutil.ExitUsage) {
+			t.Errorf("--dry-run does not use ./hosts.yaml: %s", r.output)
+		}
+	}
 	if changesHosts {
 		if r.status != cmdutil.ExitUsage || !strings.Contains(r.output, "which ") {
 			t.Errorf("without -i: exit status %d: %s", r.status, r.output)
@@ -220,6 +239,56 @@ func TestHelpIsNotShown(t *testing.T) {
 	for _, line := range []string{"--help stats", "help stats", "server stats --help"} {
 		if r := typeLine(t, true, "", strings.Fields(line)...); r.status != cmdutil.ExitUsage || !strings.Contains(r.output, `no command "stats"; did you mean "sta`) {
 			t.Errorf("%s: exit status %d: %s", line, r.status, r.output)
+		}
+	}
+}
+
+// urfave/cli takes h for its command help, and the next word for a topic.
+func TestUnknownHelpTopic(t *testing.T) {
+	for line, want := range map[string]string{"h x": "On call:", "--help=true x": "On call:", "server h x": "Usage: zkctl server", "4lw help x": "Usage: zkctl 4lw"} {
+		if r := typeLine(t, true, "", strings.Fields(line)...); r.status != cmdutil.ExitOK || !strings.Contains(r.output, want) {
+			t.Errorf("%s: exit status %d: %s", line, r.status, r.output)
+		}
+	}
+}
+
+func TestWordsAfterDashesAreArguments(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for line, want := range map[string]string{
+		"inventory check -- --help": "--help: no such file",
+		"inventory check -- help":   "help: no such file",
+		"backup ls -- -h":           "-h: no such file",
+		"4lw -- --help":             `"--help"`,
+		"install -- --dry-run":      "zkctl install takes no arguments, and --dry-run is one here",
+	} {
+		if r := typeLine(t, false, "", strings.Fields(line)...); r.status == cmdutil.ExitOK || !strings.Contains(r.output, want) {
+			t.Errorf("%s: exit status %d: %s", line, r.status, r.output)
+		}
+	}
+}
+
+// A dry run shows what the command would do to the servers that it names, whatever is in ./hosts.yaml.
+func TestDryRunKeepsNamedServers(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("hosts.yaml", []byte("hosts: [\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for line, want := range map[string]string{
+		"purge --dry-run --config none.cfg":                        "none.cfg",
+		"install --dry-run -i none.yaml":                           "none.yaml",
+		"config set /a hosts.yaml --dry-run --servers 127.0.0.1:x": "127.0.0.1:x",
+	} {
+		if r := typeLine(t, false, "", strings.Fields(line)...); !strings.Contains(r.output, want) {
+			t.Errorf("%s: %s", line, r.output)
+		}
+	}
+}
+
+func TestSupportBundleWarnsAboutFormats(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for file, want := range map[string]bool{"json": true, "yaml": true, "table": true, "text": true, "./json": false} {
+		if r := typeLine(t, false, "none.yaml", "support-bundle", "-o", file); strings.Contains(r.output, "names a file, not a format") != want {
+			t.Errorf("-o %s: %s", file, r.output)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -52,6 +53,9 @@ func (e ExitError) Error() string { return fmt.Sprintf("exit status %d", int(e))
 func Run(ctx context.Context, app *cli.App, args []string, env Environment) int {
 	ctx = withInvocation(ctx, args)
 	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, helpFirst(app.Commands, args)))
+	if slices.Contains(args, "--") {
+		hideHelpCommand(app.Commands)
+	}
 	err := app.RunContext(withCommand(ctx, command), FlagsFirst(app.Commands, args))
 	var code ExitError
 	var by Signaled
@@ -110,6 +114,7 @@ func NewApp(env Environment, commands []*cli.Command) *cli.App {
 		// Errors are printed by Run, in one place.
 		ExitErrHandler:       func(*cli.Context, error) {},
 		OnUsageError:         onUsageError,
+		CommandNotFound:      helpWithoutTopic,
 		Suggest:              true,
 		EnableBashCompletion: true,
 		BashComplete:         CompleteWords(nil),
@@ -124,22 +129,23 @@ func NewApp(env Environment, commands []*cli.Command) *cli.App {
 		},
 	}
 	for _, c := range app.Commands {
-		prepare(app.Name+" "+c.Name, c)
+		prepare(env, app.Name+" "+c.Name, c)
 	}
 	app.CustomAppHelpTemplate = appHelp(app)
 	return app
 }
 
 // prepare sets what commands do not inherit from the app: the help, completion and the handling of usage errors. It also
-// makes a command refuse flags after its arguments, which urfave/cli takes for arguments.
-func prepare(path string, c *cli.Command) {
+// gives a dry run its default inventory.
+func prepare(env Environment, path string, c *cli.Command) {
+	inventories := dryRunInventory(c)
 	c.OnUsageError = onUsageError
 	c.CustomHelpTemplate = commandHelp(path, c)
 	if c.BashComplete == nil {
 		c.BashComplete = CompleteWords(nil)
 	}
 	for _, sub := range c.Subcommands {
-		prepare(path+" "+sub.Name, sub)
+		prepare(env, path+" "+sub.Name, sub)
 	}
 	if len(c.Subcommands) > 0 {
 		c.Action = func(ctx *cli.Context) error {
@@ -152,19 +158,18 @@ func prepare(path string, c *cli.Command) {
 	}
 	action := c.Action
 	c.Action = func(ctx *cli.Context) error {
-		for _, a := range ctx.Args().Slice() {
-			if strings.HasPrefix(a, "-") && a != "-" && !takesData(path) {
-				return Usagef("%s: flag %s is after an argument: put flags first", ctx.Command.FullName(), a)
+		// The user may have meant a flag, such as --dry-run, so the command must not run without it.
+		if first := ctx.Args().First(); c.ArgsUsage == "" && strings.HasPrefix(first, "-") {
+			return Usagef("%s takes no arguments, and %s is one here (see %[1]s --help)", path, first)
+		}
+		if inventories != nil && ctx.Bool("dry-run") && !ctx.IsSet("servers") && ctx.String("config") == "" {
+			if err := UseDefaultInventory(env, inventories); err != nil {
+				return err
 			}
 		}
 		Invoked(ctx.Context).parsed(ctx)
 		return action(ctx)
 	}
-}
-
-// takesData reports whether the arguments of a command may start with a dash, as the data of a znode may.
-func takesData(path string) bool {
-	return strings.HasPrefix(path, "zkctl znode ") || path == "zkctl shell"
 }
 
 // badValue matches the error of package flag for a value that is no number or duration.

@@ -13,7 +13,9 @@ import (
 // Conventions describes what all commands have in common. This file implements it, with [Output.Flag] for -o and
 // [UseDefaultInventory] for hosts.yaml.
 const Conventions = "Flags may be anywhere before --. Without -i, commands use $" + InventoryEnv + ". If that is not set, those that only read use ./" +
-	defaultInventory + ". -o takes table (or text), json and yaml. -y skips questions; commands that ask nothing accept it too. " +
+	defaultInventory + ", as does every --dry-run. The client commands (znode, shell, config, lock, elect, register, bench) use it for writes too. " +
+	"Where a command has -o, it takes table (or text), json and yaml; only that of support-bundle names a file. " +
+	"-y skips questions; commands that ask nothing accept it too. " +
 	"ls and list are the same. Times are written as 500ms, 5m or 7d, and sizes as 500, 10k or 50MiB."
 
 // helpFirst returns the command line that shows the help, if args ask for it in any position before "--". Otherwise it
@@ -45,6 +47,57 @@ func helpFirst(commands []*cli.Command, args []string) []string {
 		return names // the error suggests a command
 	}
 	return append(names, "--help")
+}
+
+// helpWithoutTopic shows the help if urfave/cli takes an argument for a help topic, as in "znode ls -sh /".
+func helpWithoutTopic(c *cli.Context, _ string) {
+	lacks := func(f cli.Flag) bool {
+		r, ok := f.(cli.RequiredFlag)
+		return ok && r.IsRequired() && !c.IsSet(f.Names()[0])
+	}
+	if !c.Bool("help") && slices.ContainsFunc(c.Command.Flags, lacks) {
+		return // an error follows
+	}
+	_ = cli.ShowSubcommandHelp(c) // it does not fail
+}
+
+// hideHelpCommand makes "help" and "h" ordinary arguments of the commands that take arguments.
+func hideHelpCommand(commands []*cli.Command) {
+	for _, c := range commands {
+		if c.ArgsUsage != "" && len(c.Subcommands) == 0 {
+			c.HideHelpCommand = true
+		}
+		hideHelpCommand(c.Subcommands)
+	}
+}
+
+// dryRunInventory returns the value of -i if a command has that flag and --dry-run, or else nil. Such a command changes
+// hosts, unless it is a client, so the help of its -i names hosts.yaml only for the dry run.
+func dryRunInventory(c *cli.Command) *cli.StringSlice {
+	f := inventoryFlag(c.Flags)
+	if f == nil || !hasFlag(c.Flags, "dry-run") {
+		return nil
+	}
+	if !hasFlag(c.Flags, "servers") {
+		f.Usage = inventoryUsage + "; with --dry-run also ./" + defaultInventory + ")"
+	}
+	return f.Destination
+}
+
+// WithoutDefaultInventory returns the flags of a command that never uses hosts.yaml by itself, with the right help for -i.
+func WithoutDefaultInventory(flags []cli.Flag) []cli.Flag {
+	inventoryFlag(flags).Usage = inventoryUsage + ")"
+	return flags
+}
+
+// inventoryFlag returns the flag -i, or nil.
+func inventoryFlag(flags []cli.Flag) *cli.StringSliceFlag {
+	for _, f := range flags {
+		if f, ok := f.(*cli.StringSliceFlag); ok && f.Name == "inventory" {
+			return f
+		}
+	}
+	return nil
 }
 
 // YesFlag returns the flag --yes of a command that asks before it changes something.

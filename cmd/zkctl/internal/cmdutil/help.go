@@ -66,7 +66,10 @@ func commandHelp(path string, c *cli.Command) string {
 			width = max(width, len(f.Names))
 		}
 		for _, f := range g.Flags {
-			fmt.Fprintf(&b, "  %-*s  %s\n", width, f.Names, f.Usage)
+			// Only the help of -i is too long for one line.
+			usage := strings.Replace(f.Usage, InventoryEnv+", ", InventoryEnv+",\n"+strings.Repeat(" ", width+4), 1)
+			usage = strings.Replace(usage, InventoryEnv+"; ", InventoryEnv+";\n"+strings.Repeat(" ", width+4), 1)
+			fmt.Fprintf(&b, "  %-*s  %s\n", width, f.Names, usage)
 		}
 	}
 	return b.String()

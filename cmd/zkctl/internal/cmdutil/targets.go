@@ -80,10 +80,14 @@ func (f *TargetFlags) Flags() []cli.Flag {
 	}, f.TLS.Flags()...)
 }
 
+// inventoryUsage is the beginning of the help of -i.
+const inventoryUsage = "`FILE` inventory; repeatable (default $" + InventoryEnv
+
+// InventoryFlag returns the flag -i.
 func InventoryFlag(to *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{
 		Name: "inventory", Aliases: []string{"i"}, Destination: to, TakesFile: true,
-		Usage: "`FILE` inventory; repeatable (default $" + InventoryEnv + ")",
+		Usage: inventoryUsage + ", or else ./" + defaultInventory + ")",
 	}
 }
 

@@ -58,7 +58,7 @@ func BackupCommand(env cmdutil.Environment) *cli.Command {
 			"with --only, from the host named there. The servers may be those of Apache ZooKeeper.\n\n" +
 			"--keep then deletes the oldest backups of the same ensemble in DIR.\n\n" +
 			"verify loads backups and checks their checksums, every znode and the digest. list shows the backups in a directory.",
-		Flags: append(flags,
+		Flags: append(cmdutil.WithoutDefaultInventory(flags),
 			&cli.StringFlag{Name: "to", Usage: "`DIR` directory for the backup; it must exist", Destination: &o.to, TakesFile: true},
 			&cli.IntFlag{Name: "keep", Usage: "`N` keep N backups of the ensemble in DIR", Destination: &o.keep, Action: func(_ *cli.Context, n int) error {
 				if n < 1 {

@@ -74,6 +74,9 @@ func SupportBundleCommand(env cmdutil.Environment) *cli.Command {
 			if o.logSize == 0 {
 				return cmdutil.Usagef("--log-size must be greater than 0; --no-logs leaves out the logs")
 			}
+			if slices.Contains([]string{"json", "yaml", "table", "text"}, o.file) {
+				fmt.Fprintf(env.Stderr, "zkctl: warning: -o of support-bundle names a file, not a format: the archive is ./%s\n", o.file)
+			}
 			return o.run(c.Context)
 		},
 	}
