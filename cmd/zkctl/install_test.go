@@ -135,7 +135,7 @@ func TestInstallWithoutTerminal(t *testing.T) {
 	match(t, "uninstall --verbose", errOut, `^apply +zk2: remove the configuration in `)
 	match(t, "uninstall", out, `its data and logs are still there`)
 	out, _ = r.zkctl(cmdutil.ExitOK, "history", "-i", inv)
-	match(t, "history", out, `^2.* zkctl install -i \S+ --binary \S+ --yes$`, `zk3: start server zk3$`, ` zkctl restart -i \S+ --only zk2 --yes$`, ` zkctl uninstall -i \S+ --yes$`, `zk1: stop server zk1$`)
+	match(t, "history", out, `^2.* zkctl install -i \S+ --binary \S+ --yes$`, `zk3: start server zk3$`, ` zkctl restart -i \S+ --only zk2 --yes$`, ` zkctl uninstall -i \S+ (--yes --verbose|--verbose --yes)$`, `zk1: stop server zk1$`)
 	if strings.Contains(out, "no end is recorded") || strings.Contains(out, "zkctl server") {
 		t.Errorf("history has incomplete runs, or commands that were part of one:\n%s", out)
 	}
