@@ -88,7 +88,8 @@ func ParseTarget(s string) (Target, error) {
 		t.Address, t.Port = host, int(n)
 	}
 	t.Address = strings.TrimSuffix(strings.TrimPrefix(t.Address, "["), "]")
-	if t.Address == "" || strings.ContainsAny(t.Address, " \t/") {
+	// A ProxyCommand would take a name that begins with a dash for an option.
+	if t.Address == "" || strings.ContainsAny(t.Address, " \t/") || t.Address[0] == '-' || strings.HasPrefix(t.User, "-") {
 		return Target{}, fmt.Errorf("%q is not user@host:port", s)
 	}
 	return t, nil
