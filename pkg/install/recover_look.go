@@ -96,7 +96,7 @@ func (r *Recovery) gaveUpAway(name string) bool {
 }
 
 // unlisted returns the members that the hosts list and the inventory does not, because somebody has taken the lost hosts
-// out by hand. Their client port is assumed to be that of the server that lists them.
+// out by hand. If no client port of theirs is recorded, it is assumed to be that of the server that lists them.
 func (r *Recovery) unlisted(ctx context.Context) []recovery.Survivor {
 	var out []recovery.Survivor
 	var seen, endpoints []string
@@ -115,7 +115,9 @@ func (r *Recovery) unlisted(ctx context.Context) []recovery.Survivor {
 				found.Role = inventory.Observer
 			}
 			other := v
-			other.Address, other.ClientAddress, other.Ports.Client = at.Host, at.Host, cmp.Or(m.ClientPort, v.Ports.Client)
+			recorded := r.s.records[v.Name].Clients[m.ID]
+			other.Address, other.ClientAddress = at.Host, at.Host
+			other.Ports.Client, other.Ports.SecureClient = cmp.Or(m.ClientPort, recorded.Port, v.Ports.Client), cmp.Or(recorded.SecurePort, v.Ports.SecureClient)
 			if endpoint := ClientEndpoint(other); !slices.Contains(endpoints, endpoint) {
 				st := askServer(ctx, directTimeout, other, endpoint)
 				found.Answers, found.Serves, found.Mode = st.State != fourletter.Unreachable, st.State == fourletter.Serving, st.Role
