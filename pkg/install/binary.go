@@ -35,8 +35,8 @@ type Binary struct {
 	// Program is the version. It is the zero value if it is not known before the program runs on a host.
 	Program program.Info
 
-	file   *os.File
-	others []*Binary // the same version for other architectures
+	file *os.File
+	next *Binary // the same version for another architecture; a slice would keep programs from comparing a Binary
 }
 
 // linuxPrograms matches the executables that an archive of zkctl has for hosts, seen from the directory of its own.
@@ -55,7 +55,7 @@ func OpenBinary(path string) (*Binary, error) {
 		return nil, err
 	}
 	if b.Program.Version != "" {
-		b.others, _ = openBeside(path, b.Program) // the check of a host names the one that it needs
+		b.next, _ = openBeside(path, b.Program) // the check of a host names the one that it needs
 	}
 	return b, nil
 }
@@ -79,12 +79,11 @@ func openForMac(path, arch string) (*Binary, error) {
 	}
 	defer func() { _ = mac.Close() }() // it is only read
 	found, err := openBeside(path, mac.ask())
-	if len(found) == 0 {
+	if found == nil {
 		return nil, &problem.Problem{Op: "find a zkctl for Linux hosts", Err: errors.Join(fmt.Errorf("%s is for macOS, and there is no %s of its version", path, besidePattern(path)), err),
 			Do: "unpack the whole archive of zkctl, with bin and libexec, or name a zkctl for Linux with --binary"}
 	}
-	found[0].others = found[1:]
-	return found[0], nil
+	return found, nil
 }
 
 // besidePattern returns the pattern of the Linux executables that belong to the one at path, which may be a link.
@@ -95,9 +94,10 @@ func besidePattern(path string) string {
 	return filepath.Join(filepath.Dir(path), linuxPrograms)
 }
 
-// openBeside opens the Linux executables that belong to the one at path. They must have the version want, or that of
-// the first one if want is the zero value. The error describes those that were left out.
-func openBeside(path string, want program.Info) (found []*Binary, err error) {
+// openBeside opens the Linux executables that belong to the one at path, and returns the first. They must have the version
+// want, or that of the first one if want is the zero value. The error describes those that were left out.
+func openBeside(path string, want program.Info) (found *Binary, err error) {
+	last := &found
 	dir, pattern := filepath.Split(besidePattern(path))
 	names, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
 	for _, name := range names {
@@ -113,7 +113,7 @@ func openBeside(path string, want program.Info) (found []*Binary, err error) {
 			err = errors.Join(err, fmt.Errorf("%s is %s instead of %s", b.Path, b.Program, want), b.Close())
 			continue
 		}
-		found = append(found, b)
+		*last, last = b, &b.next
 	}
 	return found, err
 }
@@ -124,11 +124,10 @@ func (s *Session) binaryFor(m *machine) *Binary { return s.opts.Binary.forArch(m
 
 // forArch returns the executable for an architecture, or b if there is none.
 func (b *Binary) forArch(arch string) *Binary {
-	if b == nil || b.Arch == arch {
-		return b
-	}
-	if at := slices.IndexFunc(b.others, func(o *Binary) bool { return o.Arch == arch }); at >= 0 {
-		return b.others[at]
+	for o := b; o != nil; o = o.next {
+		if o.Arch == arch {
+			return o
+		}
 	}
 	return b
 }
@@ -237,8 +236,8 @@ func goArch(file io.ReaderAt) (string, error) {
 // Close closes the files.
 func (b *Binary) Close() error {
 	err := b.file.Close()
-	for _, o := range b.others {
-		err = errors.Join(err, o.Close())
+	if b.next != nil {
+		err = errors.Join(err, b.next.Close())
 	}
 	return err
 }
