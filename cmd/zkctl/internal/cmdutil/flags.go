@@ -15,6 +15,7 @@ import (
 // AuthFlags holds the flag --auth-file.
 type AuthFlags struct{ AuthFile string }
 
+// AuthFlag returns --auth-file.
 func (o *AuthFlags) AuthFlag() cli.Flag {
 	return &cli.StringFlag{Name: "auth-file", Usage: "`FILE` credentials (default $ZKCTL_AUTH_FILE)", EnvVars: []string{"ZKCTL_AUTH_FILE"}, TakesFile: true, Destination: &o.AuthFile}
 }
@@ -41,6 +42,7 @@ type RescueOptions struct {
 	Rescue, NewDisk bool
 }
 
+// RescueFlags returns --rescue, with its usage, and --new-disk.
 func (o *RescueOptions) RescueFlags(usage string) []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{Name: "rescue", Usage: usage, Destination: &o.Rescue},
@@ -48,6 +50,7 @@ func (o *RescueOptions) RescueFlags(usage string) []cli.Flag {
 	}
 }
 
+// CheckRescue refuses --new-disk without --rescue.
 func (o *RescueOptions) CheckRescue() error {
 	if o.NewDisk && !o.Rescue {
 		return Usagef("--new-disk needs --rescue")

@@ -48,6 +48,7 @@ type Options struct {
 	Edited *inventory.Inventory // remove, replace and rename: the inventory after the change
 }
 
+// Flags returns the flags that all commands on hosts have.
 func (o *Options) Flags() []cli.Flag {
 	return []cli.Flag{
 		cmdutil.InventoryFlag(&o.Inventories),
@@ -83,18 +84,22 @@ func (o *Options) OnlyHosts() []string {
 	return names
 }
 
+// StartEmptyFlag returns --start-empty.
 func (o *Options) StartEmptyFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "start-empty", Usage: "start without data; refused if a server has any", Destination: &o.startEmpty}
 }
 
+// DowngradeFlag returns --allow-downgrade.
 func (o *Options) DowngradeFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "allow-downgrade", Usage: "replace a newer zkctl on the hosts", Destination: &o.Downgrade}
 }
 
+// YesFlag returns --yes.
 func (o *Options) YesFlag() cli.Flag {
 	return cmdutil.YesFlag("do not ask for confirmation", &o.Yes)
 }
 
+// DryRunFlag returns --dry-run.
 func (o *Options) DryRunFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show the plan and change nothing", Destination: &o.DryRun}
 }
@@ -104,6 +109,7 @@ func UnaskedFlag() cli.Flag {
 	return cmdutil.YesFlag("accepted, but not needed: nothing is asked", nil)
 }
 
+// DiffFlag returns --diff.
 func (o *Options) DiffFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "diff", Usage: "show each host's changes, and new files in full", Destination: &o.diff}
 }
@@ -119,6 +125,7 @@ func (o *Options) ShowPlan(plan install.Plan) error {
 	return PrintPlan(o.Env.Stdout, o.Env.Screen(), plan)
 }
 
+// Dialer returns the dialer for SSH, which asks its questions on the console.
 func (o *Options) Dialer(c *cmdutil.Console, logger *slog.Logger) *transport.Dialer {
 	home := o.Env.Getenv("HOME")
 	opts := transport.Options{

@@ -73,6 +73,7 @@ func (o *Options) ShowUndone(s *Session) {
 	}
 }
 
+// DescribeUndo says which revision an outdated inventory would undo.
 func DescribeUndo(u install.Undo) string {
 	text := fmt.Sprintf("it would undo revision %d, which %s applied on %s UTC", u.Revision, u.Author, u.Time.UTC().Format(time.DateTime))
 	if u.Command != "" {

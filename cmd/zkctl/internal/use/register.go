@@ -171,7 +171,7 @@ func (o *registerOptions) runCheck(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer in.Close()
+	defer func() { _ = in.Close() }()
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
