@@ -51,7 +51,7 @@ type document struct {
 	dir   string // directory for relative paths
 	lines []string
 	shown []string // the lines without secrets; see masked
-	text  []byte // in UTF-8
+	text  []byte   // in UTF-8
 	// invalidUTF8 reports whether the text has bytes that are not valid UTF-8. They were replaced with U+FFFD.
 	invalidUTF8 bool
 }
