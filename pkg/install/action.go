@@ -28,7 +28,7 @@ func (s *Session) PlanAction(ctx context.Context, a Action) (Plan, error) {
 	if a == StopServers {
 		return s.plan(ctx, job{steps: []step{{"stop", eachServer((*planner).stop)}}, asks: []safety.Kind{safety.Stop}})
 	}
-	return s.plan(ctx, job{mode: mode{mayInterrupt: a == RestartAtOnce}, steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
+	return s.plan(ctx, job{mode: mode{mayInterrupt: a == RestartAtOnce, atOnce: a == RestartAtOnce}, steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
 		return p.startInstalled(ctx, v, a != StartServers)
 	})}}})
 }

@@ -25,6 +25,9 @@ type Plan struct {
 	Then  []PlanStage `json:"then,omitempty"`  // further changes; each stage begins when all servers serve
 	Notes []string    `json:"notes,omitempty"` // the risks, and what the changes mean for clients
 
+	// Outage says that the plan stops so many servers that the ensemble does not serve. It is empty otherwise.
+	Outage string `json:"outage,omitempty"`
+
 	job  job // the operation that the plan is for
 	made time.Time
 
@@ -46,6 +49,8 @@ type HostPlan struct {
 	// files are those beside which an interrupted run may have left temporary files. They include all
 	// files of the locked servers. Of files that ensembles share, only those that change are included.
 	files []string
+
+	stops []string // the running servers that its changes stop
 
 	then []HostPlan // the parts of this machine in Plan.Then
 }
@@ -130,6 +135,7 @@ type job struct {
 // other plans of the session.
 type mode struct {
 	mayInterrupt bool                 // restarts may interrupt the service
+	atOnce       bool                 // the caller stops all servers that restart before it starts one
 	newDisks     []string             // servers that are to start empty, wherever their data was
 	rotates      bool                 // the operation is a renewal of certificates
 	renewAll     bool                 // create new certificates for all servers
@@ -219,6 +225,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	if err == nil {
 		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.servers, reconfigures)), s.sharingNotes(plan)...)
+		plan.Outage = outageOf(facts, plan)
 		err = cmp.Or(s.checkMounts(plan), s.checkSafety(facts, plan), s.checkQuorum(facts, plan))
 	}
 	if err == nil {

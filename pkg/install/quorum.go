@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -38,4 +39,24 @@ func (s *Session) checkQuorum(facts []safety.Server, plan Plan) error {
 		}
 	}
 	return roll.CheckQuorum(facts, s.formerVoters(starts), started, restarted)
+}
+
+// outageOf returns [Plan.Outage].
+func outageOf(facts []safety.Server, plan Plan) string {
+	var stopped, started []string
+	for _, h := range plan.Hosts {
+		stopped = append(stopped, h.stops...)
+		for _, c := range h.Changes {
+			if c.Step == stepStart { // a restore lists its starts as changes
+				started = append(started, c.Server)
+			}
+		}
+		for _, st := range h.Starts {
+			started = append(started, st.Server)
+			if st.Restart && plan.job.atOnce {
+				stopped = append(stopped, st.Server)
+			}
+		}
+	}
+	return hostchange.Outage(facts, stopped, started)
 }

@@ -57,6 +57,7 @@ func (p *planner) stop(ctx context.Context, v inventory.Server) error {
 	}
 	c := controller{m: p.m, v: v, systemd: st.Managed}
 	p.add(v.Name, "stop server "+v.Name, c.stop)
+	p.out.stops = append(p.out.stops, v.Name)
 	return nil
 }
 

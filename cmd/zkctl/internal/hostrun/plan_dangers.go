@@ -44,7 +44,7 @@ func (d danger) in(hosts []install.HostPlan) install.Plan {
 	return out
 }
 
-// writeDangers prints the dangerous steps of a plan, unless it has no others, and its notes.
+// writeDangers prints the outage of a plan, its dangerous steps unless it has no others, and its notes.
 func writeDangers(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 	var lines []string
 	steps := 0
@@ -62,8 +62,11 @@ func writeDangers(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 	if steps == plan.Len() {
 		lines = nil
 	}
-	if len(lines)+len(plan.Notes) > 0 {
+	if len(lines)+len(plan.Notes) > 0 || plan.Outage != "" {
 		fmt.Fprintln(out)
+	}
+	if plan.Outage != "" {
+		fmt.Fprintln(out, s.Paint(cmdutil.ToneBad, "careful, "+plan.Outage))
 	}
 	if len(lines) > 0 {
 		fmt.Fprintf(out, "%s\n  %s\n", s.Paint(cmdutil.ToneLead, "careful, this plan has these steps:"), strings.Join(lines, "\n  "))
