@@ -57,6 +57,22 @@ func reasoned(f doctor.Finding) bool {
 		slices.Contains(condition.Codes(), condition.Code(f.Code))
 }
 
+// attention returns the end of the verdict's line if the ensemble is healthy but has findings that are worse than warnings.
+// Findings do not change the verdict: member lists, for example, differ for a moment during each change of the members.
+func (s *Survey) attention(to cmdutil.Screen) string {
+	if s.Verdict != fourletter.Healthy {
+		return ""
+	}
+	switch n := len(slices.DeleteFunc(s.Findings(), func(f doctor.Finding) bool { return reasoned(f) || f.Severity == doctor.Warning })); n {
+	case 0:
+		return ""
+	case 1:
+		return "; " + to.Paint(cmdutil.ToneWarn, "1 finding needs attention")
+	default:
+		return "; " + to.Paint(cmdutil.ToneWarn, fmt.Sprintf("%d findings need attention", n))
+	}
+}
+
 // writeFindings prints the findings that the reasons do not include, and names zkctl doctor if something is wrong.
 func (s *Survey) writeFindings(w io.Writer, to cmdutil.Screen) error {
 	all := s.Findings()

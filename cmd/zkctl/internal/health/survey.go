@@ -215,7 +215,7 @@ func (s *Survey) tryElse() []string {
 		if m.State == fourletter.NotServing && len(m.Conditions) > 0 {
 			continue
 		}
-		for _, do := range problem.Remedies(m.Err) {
+		for _, do := range s.remedies(i) {
 			if !slices.Contains(out, do) {
 				out = append(out, do)
 			}
@@ -237,6 +237,15 @@ func (s *Survey) tryElse() []string {
 			quote.Remote(remote.Paths.Binary, "server", "status", "--config", remote.ConfigFile())))
 	}
 	return out
+}
+
+// remedies returns the advice for the error of one server. That of the error itself does not know whether the others serve.
+func (s *Survey) remedies(i int) []string {
+	err := s.Members[i].Err
+	if s.Verdict == fourletter.Down || !errors.Is(err, fourletter.ErrNotServing) {
+		return problem.Remedies(err)
+	}
+	return []string{"the ensemble serves without " + s.Targets[i].Name + ": look at the log of that server, and check that it reaches the quorum and election ports of the others"}
 }
 
 // notes names the servers without a vote, and the reasons for missing values in the table.
@@ -370,7 +379,7 @@ func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
 			short = append(short, c.Server+" reports "+c.Code)
 		}
 	}
-	if err := s.printVerdict(w, to, append(short, s.Reasons[len(short):]...), s.tryElse()); err != nil {
+	if err := s.printVerdict(w, to, s.attention(to), append(short, s.Reasons[len(short):]...), s.tryElse()); err != nil {
 		return err
 	}
 	if noVersion {
@@ -385,17 +394,17 @@ func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
 
 // WriteVerdict prints the verdict, its reasons and the remedies.
 func (s *Survey) WriteVerdict(w io.Writer, to cmdutil.Screen) error {
-	return s.printVerdict(w, to, s.Reasons, s.try())
+	return s.printVerdict(w, to, "", s.Reasons, s.try())
 }
 
-func (s *Survey) printVerdict(w io.Writer, to cmdutil.Screen, reasons, try []string) error {
+func (s *Survey) printVerdict(w io.Writer, to cmdutil.Screen, attention string, reasons, try []string) error {
 	name := "ensemble"
 	if s.Name != "" {
 		name = "ensemble " + s.Name
 	}
 	verdict := [...]string{"HEALTHY", "DEGRADED, but serving", "NOT SERVING"}[s.Verdict]
 	verdictTone := [...]cmdutil.Tone{cmdutil.ToneGood, cmdutil.ToneWarn, cmdutil.ToneBad}[s.Verdict]
-	fmt.Fprintf(w, "%s: %s%s\n", name, to.Paint(verdictTone, verdict), s.summary())
+	fmt.Fprintf(w, "%s: %s%s%s\n", name, to.Paint(verdictTone, verdict), s.summary(), attention)
 	for _, reason := range reasons {
 		fmt.Fprintf(w, "  - %s\n", reason)
 	}

@@ -128,6 +128,21 @@ func TestStatusTables(t *testing.T) {
 	}
 }
 
+// A finding does not change the verdict or the exit status, but the line of the verdict points to it.
+func TestHealthyWithFinding(t *testing.T) {
+	const three = "server.1=a:2888:3888:participant\nserver.2=b:2888:3888:participant\nserver.3=c:2888:3888:participant\n"
+	s := surveys()["healthy"]
+	s.Lists = []string{three + "server.4=d:2888:3888:participant\nversion=0", three + "version=0", three + "version=0"}
+	s.Judge(s.Statuses())
+	var out bytes.Buffer
+	if err := errors.Join(s.Write(&out, cmdutil.Screen{}), s.Exit()); err != nil {
+		t.Fatal(err)
+	}
+	if want := "HEALTHY (3 of 3 servers serve, zk2 leads); 1 finding needs attention\n  members-differ (error)"; !bytes.Contains(out.Bytes(), []byte(want)) {
+		t.Errorf("no %q in:\n%s", want, &out)
+	}
+}
+
 func TestVerdictIsTheExitStatus(t *testing.T) {
 	want := map[string]int{"dead-member": 3, "no-quorum": 4, "follower-only": 3, "leader-outside": 3, "old-epoch": 3, "condition": 3, "silent": 3, "condition-of-one-that-serves": 3}
 	for name, s := range surveys() {

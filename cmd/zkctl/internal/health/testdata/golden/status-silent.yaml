@@ -4,7 +4,7 @@ verdict: degraded
 reasons:
   - zk3 (10.0.0.3:2181) answers but is not serving
 try:
-  - look at the other servers
+  - 'the ensemble serves without zk3: look at the log of that server, and check that it reaches the quorum and election ports of the others'
 notes:
   - 'envi is not in 4lw.commands.whitelist of zk3: zkctl servers report their problems there'
 leader: zk1
