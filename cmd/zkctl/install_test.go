@@ -115,6 +115,8 @@ func TestInstallWithoutTerminal(t *testing.T) {
 	match(t, "rollback", out, `"installed": {`, `"changed": false`)
 	r.planWithoutQuorum(exe, inv)
 	r.withUnreachableHost(exe, inv)
+	r.plansWithOutage(inv)
+	r.withRefusedSetting(exe, inv)
 
 	out, errOut = r.zkctl(cmdutil.ExitOK, "restart", "-i", inv, "--only", "zk2", "--yes")
 	match(t, "restart", out+errOut, `^  restart server zk2 \(requested\)$`, `^start +zk2: serves as (follower|leader)$`)
@@ -130,6 +132,7 @@ func TestInstallWithoutTerminal(t *testing.T) {
 		t.Errorf("as json: %v\n%s", err, out)
 	}
 	testLog(t, report.Log)
+	r.resultComesLast(exe, inv)
 
 	out, errOut = r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--verbose")
 	match(t, "uninstall --verbose", errOut, `^apply +zk2: remove the configuration in `)
@@ -143,6 +146,52 @@ func TestInstallWithoutTerminal(t *testing.T) {
 	match(t, "second uninstall", out, `^nothing to do$`)
 	_, errOut = r.zkctl(cmdutil.ExitFailed, "start", "-i", inv)
 	match(t, "start of nothing", errOut, `^zkctl: start zk1: it is not installed: `, `^  start zk3: it is not installed`, `^  try: zkctl install`)
+}
+
+// resultComesLast uninstalls a server with both outputs in one stream, and installs it again.
+func (r noTerminal) resultComesLast(exe, inv string) {
+	r.t.Helper()
+	for format, result := range map[string]string{"table": ": uninstalled", "yaml": "changed: true"} {
+		var both bytes.Buffer
+		code := r.run(&both, &both, "uninstall", "-i", inv, "--only", "zk1", "--yes", "-o", format)
+		before, after, found := strings.Cut(both.String(), result)
+		if code != cmdutil.ExitOK || !found || !strings.Contains(before, "zk1: made ") || strings.Contains(after, "zk1: made ") {
+			r.t.Errorf("uninstall -o %s: exit status %d, want the counted changes before %q:\n%s", format, code, result, &both)
+		}
+		r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
+	}
+}
+
+// plansWithOutage checks that a plan starts with a warning if it ends the quorum, and only then.
+func (r noTerminal) plansWithOutage(inv string) {
+	r.t.Helper()
+	for command, when := range map[string]string{
+		"stop": "after", "stop --only zk2 --only zk3": "after", "uninstall": "after", "restart --at-once": "during",
+		"stop --only zk2": "", "restart": "", "restart --at-once --only zk2": "",
+	} {
+		out, _ := r.zkctl(cmdutil.ExitOK, append(strings.Fields(command), "-i", inv, "--dry-run")...)
+		if warns := strings.HasPrefix(out, "\ncareful, the ensemble does not serve "+when); warns != (when != "") {
+			r.t.Errorf("%s, outage %q:\n%s", command, when, out)
+		}
+	}
+}
+
+// withRefusedSetting installs a setting that both the checks and the plan refuse.
+func (r noTerminal) withRefusedSetting(exe, inv string) {
+	r.t.Helper()
+	text, err := os.ReadFile(inv)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	bad := filepath.Join(r.home, "bad.yaml")
+	text = bytes.Replace(text, []byte("config:\n"), []byte("config:\n  DigestAuthenticationProvider.digestAlg: nope\n"), 1)
+	if err := os.WriteFile(bad, text, 0o644); err != nil {
+		r.t.Fatal(err)
+	}
+	out, errOut := r.zkctl(cmdutil.ExitFailed, "install", "-i", bad, "--binary", exe, "--yes")
+	if n := strings.Count(out+errOut, `"nope" is none of`); n != 3 {
+		r.t.Errorf("the failures of 3 servers are printed %d times:\n%s", n, out+errOut)
+	}
 }
 
 // withUnreachableHost runs commands for an ensemble in which the host of zk3 refuses connections.

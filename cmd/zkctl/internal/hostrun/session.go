@@ -54,6 +54,7 @@ func (o *Options) Run(ctx context.Context, report interface{ common() *Report },
 		s.Console.Say("log of this run: %s\n", s.logPath)
 	}
 	if o.Output != cmdutil.OutputTable {
+		s.Console.Say("")
 		err = errors.Join(err, o.Output.Print(o.Env.Stdout, report, nil))
 	}
 	return err
@@ -195,6 +196,7 @@ func (o *Options) Approve(ctx context.Context, s *Session, question string) erro
 
 // Incomplete prints for each host what was done and what was not, and returns the error of a run that failed with err.
 func (o *Options) Incomplete(s *Session, result install.Result, err error) error {
+	told := []error{err}
 	for _, h := range result.Hosts {
 		left := ""
 		if len(h.NotDone) > 0 {
@@ -203,12 +205,16 @@ func (o *Options) Incomplete(s *Session, result install.Result, err error) error
 		s.Console.Say("%s: %d of %d changes done%s\n", h.Host, len(h.Done), len(h.Done)+len(h.NotDone), left)
 		if !strings.Contains(err.Error(), h.Error) {
 			s.Console.Say("  failed: %s\n", strings.ReplaceAll(h.Error, "\n", "\n  "))
+			told = append(told, errors.New(h.Error))
 		}
 		for _, n := range h.NotDone {
 			if o.verbose {
 				s.Console.Say("  not done: %s\n", n)
 			}
 		}
+	}
+	if len(told) > 1 { // so that the end of the run does not print them again
+		s.Console.Explain(errors.Join(told...))
 	}
 	return fmt.Errorf("not everything was done; fix this and run the command again:\n%w", err)
 }

@@ -83,6 +83,7 @@ func handOver(ctx context.Context, o *hostrun.Options, s *hostrun.Session, to st
 	if err != nil {
 		return err
 	}
+	s.Console.Say("")
 	_, err = fmt.Fprintf(show, "%s leads; before, it was %s\n", leader, report.From)
 	return err
 }

@@ -90,7 +90,7 @@ func (o *installOptions) steps(ctx context.Context, s *hostrun.Session, report *
 	}
 	// Show the results of the other hosts even if one failed.
 	if err := errors.Join(o.show(s, *report, err == nil, hostrun.IsDown(now)), err); err != nil {
-		return fmt.Errorf("nothing was changed:\n%w", errors.Join(failed, err))
+		return fmt.Errorf("nothing was changed:\n%w", errors.Join(failed, withoutRepeats(err, report.Checks)))
 	}
 	switch {
 	case failed != nil:

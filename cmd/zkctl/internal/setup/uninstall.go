@@ -66,6 +66,7 @@ func (o *uninstallOptions) steps(ctx context.Context, s *hostrun.Session, report
 		return o.Incomplete(s, result, err)
 	}
 	if o.Output == cmdutil.OutputTable {
+		s.Console.Say("")
 		what := "ensemble " + report.Ensemble
 		if only := o.OnlyHosts(); len(only) > 0 {
 			what = hostrun.ListWords(only) + " of " + what
