@@ -92,7 +92,7 @@ func (s *Session) continueWith(ctx context.Context, stage Plan, results []HostRe
 
 // carryOut calls do, which makes the changes of the plan, with the hosts locked, and records the changes on the hosts.
 func (s *Session) carryOut(ctx context.Context, plan Plan, do func([]HostResult) error) (Result, error) {
-	if s.locks == nil {
+	if s.held == nil {
 		if err := s.lockAll(ctx); err != nil {
 			return Result{}, err
 		}
@@ -101,7 +101,7 @@ func (s *Session) carryOut(ctx context.Context, plan Plan, do func([]HostResult)
 	if err := s.admitLocked(ctx, plan.job); err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(s.checkReach(plan), s.locks.check(ctx, s.machines[0])); err != nil {
+	if err := cmp.Or(s.checkReach(len(s.serving) > 0 && plan.stops()), s.held.Check(ctx, s.machines[0].name)); err != nil {
 		return Result{}, err
 	}
 	if s.events.now().Sub(plan.made) > freshPlan {

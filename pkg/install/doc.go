@@ -5,6 +5,7 @@
 //	driver      one server on one host, under systemd or not: its process, start, stop, start at boot, and log
 //	roll        starts and restarts servers. Never two servers of a quorum are down at the same time
 //	gate        whether the inventory may be used; package record has the hosts' records that it reads
+//	lock        the lock files that keep two runs apart
 //	serverid    the ids of the servers
 //	hostchange  refusals and risks of remove, replace and rename
 //	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates
@@ -13,6 +14,7 @@
 //	takeover    compares the inventory with an installation that zkctl did not make
 //	datamove    moves data to other directories
 //	datadir     reads which data a server has; package hostfile reads files that may not exist
+//	parallel    works on several hosts at the same time
 //
 // An operation is a job: its steps, and a mode with what it permits. Both stay with its [Plan]. The files of an installation,
 // in the order of a run:
@@ -27,8 +29,7 @@
 //	steps.go      the steps of an installation and of a removal
 //	certificates.go  keys and certificates for managed TLS
 //	tlslevel.go   gives package tlsplan the facts; later.go plans its stages
-//	lock.go       locks the ensemble before the plan
-//	lock_keep.go  checks before each change that the locks are still there
+//	lock.go       locks the ensemble before the plan, with package lock
 //	apply.go      makes the changes
 //	history.go    records them on the hosts
 //	revision.go   keeps the hosts' records of the ensemble and its inventory; pull.go reads them

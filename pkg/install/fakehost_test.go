@@ -22,6 +22,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -335,11 +336,11 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 	case keepScript:
 		old := *h.files[args[0]]
 		h.files[args[1]] = &old
-	case takeLock, takeSharedLock:
+	case lock.TakeScript, lock.TakeSharedScript:
 		return h.lock(args[0], args[1], cmd.Stdin)
-	case readLock, keepLock, freeLock:
+	case lock.ReadScript, lock.KeepScript, lock.FreeScript:
 		return h.ownLock(script, args)
-	case dropLock:
+	case lock.DropScript:
 		delete(h.files, path.Join(args[0], args[1]))
 	case historyScript:
 		return h.record(args[0], args[1] == "create", cmd.Stdin)
@@ -392,7 +393,7 @@ func (h *fakeHost) lock(dir, name string, note io.Reader) (string, int, error) {
 	h.mkdir(dir)
 	file := path.Join(dir, name)
 	if h.files[file] != nil {
-		return "0\n" + h.files[file].data, lockIsTaken, nil
+		return "0\n" + h.files[file].data, lock.IsTaken, nil
 	}
 	text, err := io.ReadAll(note)
 	h.files[file] = &fakeFile{data: string(text)}
@@ -401,20 +402,20 @@ func (h *fakeHost) lock(dir, name string, note io.Reader) (string, int, error) {
 
 // ownLock handles the scripts for existing locks.
 func (h *fakeHost) ownLock(script string, args []string) (string, int, error) {
-	if script == readLock {
+	if script == lock.ReadScript {
 		if f := h.files[path.Join(args...)]; f != nil {
-			return "0\n" + f.data, lockIsTaken, nil
+			return "0\n" + f.data, lock.IsTaken, nil
 		}
 		return "", 0, nil
 	}
 	for _, file := range args[1:] {
 		f := h.files[file]
 		switch mine := f != nil && strings.Contains(f.data, args[0]); {
-		case !mine && script == keepLock && f != nil:
-			return f.data, lockIsTaken, nil
-		case !mine && script == keepLock:
-			return "", lockIsTaken, nil
-		case mine && script == freeLock:
+		case !mine && script == lock.KeepScript && f != nil:
+			return f.data, lock.IsTaken, nil
+		case !mine && script == lock.KeepScript:
+			return "", lock.IsTaken, nil
+		case mine && script == lock.FreeScript:
 			delete(h.files, file)
 		}
 	}

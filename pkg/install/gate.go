@@ -14,6 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -45,9 +46,9 @@ type admission struct {
 	revision  *hostrecord.Revision // the session's inventory; nil until it is needed
 	undone    []Undo
 	pass      gate.Pass
-	under     *locks // with which the pass was given
-	shared    bool   // the pass is that of the session that opened this one
-	recording bool   // the records were updated for a run that has not ended
+	under     *lock.Set // with which the pass was given
+	shared    bool      // the pass is that of the session that opened this one
+	recording bool      // the records were updated for a run that has not ended
 }
 
 // EnsembleID returns the id of the ensemble. If the hosts have none yet, it is the one that the next installation or
@@ -239,7 +240,7 @@ func (s *Session) admit(ctx context.Context, j job) error {
 
 // admitLocked is admit for an operation that may have been planned before the locks were taken.
 func (s *Session) admitLocked(ctx context.Context, j job) error {
-	if s.gate.pass.Valid() && (s.gate.shared || s.gate.under == s.locks) {
+	if s.gate.pass.Valid() && (s.gate.shared || s.gate.under == s.held) {
 		return nil
 	}
 	defer s.prefetch(ctx)()
@@ -247,7 +248,7 @@ func (s *Session) admitLocked(ctx context.Context, j job) error {
 }
 
 func (s *Session) open(pass gate.Pass) {
-	s.gate.pass, s.gate.under = pass, s.locks
+	s.gate.pass, s.gate.under = pass, s.held
 	for _, m := range s.reached() {
 		m.host.Open(pass)
 	}

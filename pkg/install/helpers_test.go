@@ -14,6 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -303,7 +304,7 @@ func changesHost(argv []string) bool {
 	if len(argv) > 2 && argv[0] == "/bin/sh" {
 		switch argv[2] {
 		case driver.StateScript, accountScript, driver.LinkedScript, usersScript, listening, probe, folders, searchScript, newestLog, driver.ComplaintScript, systemScript + addressScript, driver.RootScript, typeScript, driver.ProgramScript,
-			readLock, keepLock, historyScript, storeScript, versionScript:
+			lock.ReadScript, lock.KeepScript, historyScript, storeScript, versionScript:
 			return false
 		}
 		return !strings.Contains(argv[2], "start-foreground") && !slices.Contains(argv, accessScript) && !slices.Contains(argv, "check")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -97,7 +98,7 @@ type historyLine struct {
 func (s *Session) beginHistory(ctx context.Context, changes func(*machine, inventory.Server) bool) *history {
 	o := s.opts.Owner
 	h := &history{s: s, pages: make(map[*machine]*historyPage), about: HistoryEntry{
-		Run: s.locks.note.Run[:8], Ensemble: s.servers[0].Ensemble, User: o.User, From: o.Host, Version: s.opts.Version, Command: s.opts.Command}}
+		Run: s.held.ID()[:8], Ensemble: s.servers[0].Ensemble, User: o.User, From: o.Host, Version: s.opts.Version, Command: s.opts.Command}}
 	var changed []*machine
 	for _, m := range s.machines {
 		for _, v := range m.servers {
@@ -125,13 +126,13 @@ func (p HostPlan) concerns(server string) bool {
 
 // recorded makes a change that concerns the whole ensemble, and records it on every host on which a server is installed.
 func (s *Session) recorded(ctx context.Context, what string, do func(context.Context) error) error {
-	if s.locks == nil {
+	if s.held == nil {
 		if err := s.lockAll(ctx); err != nil {
 			return err
 		}
 		defer s.unlockAll(ctx)
 	}
-	if err := cmp.Or(s.locks.check(ctx, s.machines[0]), s.admitLocked(ctx, job{})); err != nil {
+	if err := cmp.Or(s.held.Check(ctx, s.machines[0].name), s.admitLocked(ctx, job{})); err != nil {
 		return err
 	}
 	installed := func(_ *machine, v inventory.Server) bool {
@@ -208,7 +209,7 @@ func (h *history) write(ctx context.Context, m *machine, last bool) {
 	page := h.pages[m]
 	page.mu.Lock()
 	defer page.mu.Unlock()
-	if !last && passed(page.written, h.s.events.now()) < historyPause {
+	if !last && lock.Passed(page.written, h.s.events.now()) < historyPause {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), historyGrace)
@@ -241,7 +242,7 @@ func (m *machine) appendHistory(ctx context.Context, v inventory.Server, text []
 
 // guarded makes a change if this run was not cancelled and still has its locks. It records the result on the host.
 func (s *Session) guarded(ctx context.Context, m *machine, host, what string, do func(context.Context) error) error {
-	if err := s.locks.check(ctx, m); err != nil && ctx.Err() == nil {
+	if err := s.held.Check(ctx, m.name); err != nil && ctx.Err() == nil {
 		return err
 	}
 	var err error

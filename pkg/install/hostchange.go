@@ -38,7 +38,7 @@ func (c *HostChange) After() *Session { return c.after }
 func (c *HostChange) Close() error {
 	var errs []error
 	for _, s := range c.sessions {
-		s.locks = nil // they belong to the session that the change was planned with
+		s.held = nil // they belong to the session that the change was planned with
 		errs = append(errs, s.Close())
 	}
 	return errors.Join(errs...)

@@ -3,7 +3,6 @@ package install
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 )
 
 // otherConfDir returns an inventory that names other directories for zoo.cfg.
@@ -29,7 +29,7 @@ func TestLockWithAnotherConfDir(t *testing.T) {
 	if _, err := bob.Plan(t.Context()); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), "alice@alice-laptop") {
 		t.Errorf("the second operator gets %v", err)
 	}
-	if _, err := os.Stat(lockFile(alice.Servers()[1])); err != nil {
+	if _, err := os.Stat(lock.File(alice.Servers()[1])); err != nil {
 		t.Errorf("the lock that earlier versions know: %v", err)
 	}
 	if err := alice.Close(); err != nil {
@@ -38,17 +38,15 @@ func TestLockWithAnotherConfDir(t *testing.T) {
 	mustPlan(t, bob)
 	breaks := operator(t, inv, "carol", func(o *Options) { o.BreakLock = true })
 	mustPlan(t, breaks)
-	bob.locks.confirm(t.Context(), bob.machines[0])
-	if err := bob.locks.check(t.Context(), bob.machines[0]); !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "carol@") {
+	bob.held.Confirm(t.Context())
+	if err := bob.held.Check(t.Context(), bob.machines[0].name); !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "carol@") {
 		t.Errorf("after another run took the locks: %v", err)
 	}
 	bob.Close()
 	breaks.Close()
-	for _, v := range alice.Servers() {
-		for _, at := range alice.machines[0].lockPlaces(v) {
-			if _, err := os.Stat(at.file()); !errors.Is(err, os.ErrNotExist) {
-				t.Errorf("%s stays: %v", at.file(), err)
-			}
+	for _, file := range alice.lockHosts()[0].Files() {
+		if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%s stays: %v", file, err)
 		}
 	}
 }
@@ -82,21 +80,6 @@ func TestLocksHaveOneWinner(t *testing.T) {
 		wg.Wait()
 		if winners.Load() != 1 {
 			t.Fatalf("%d runs got the locks", winners.Load())
-		}
-	}
-}
-
-// A connection that breaks before the content of a lock has arrived leaves no lock: the next run would have to wait until
-// it expires.
-func TestLockWithoutContent(t *testing.T) {
-	dir := t.TempDir()
-	for _, script := range []string{takeLock, takeSharedLock} {
-		out, err := exec.Command("/bin/sh", "-c", script, "sh", dir, "lock").CombinedOutput()
-		if err == nil || !strings.Contains(string(out), "the connection broke") {
-			t.Errorf("%v: %s", err, out)
-		}
-		if _, err := os.Stat(filepath.Join(dir, "lock")); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("the lock stays: %v", err)
 		}
 	}
 }

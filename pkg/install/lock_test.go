@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 )
 
 // operator returns a session that locks the hosts before its first plan, like the commands of zkctl that change hosts.
@@ -68,14 +69,14 @@ func TestLockWhileReadingThePlan(t *testing.T) {
 func TestLocksOfEarlierVersions(t *testing.T) {
 	inv := localInventory(t, t.TempDir(), 1, freePorts(t, 3), "")
 	s := operator(t, inv, "alice", nil)
-	file := lockFile(s.Servers()[0])
+	file := lock.File(s.Servers()[0])
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(`{"user":"bob","host":"desk","pid":7,"since":"2026-01-02T03:04:05Z"}`+"\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.Plan(t.Context()); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), "bob@desk, process 7, since ") {
 		t.Errorf("beside an earlier version: %v", err)
 	}
-	old := time.Now().Add(-2 * lockStale)
+	old := time.Now().Add(-2 * lock.Stale)
 	if err := os.Chtimes(file, old, old); err != nil {
 		t.Fatal(err)
 	}
@@ -101,9 +102,9 @@ func TestExpiredLockHasOneHeir(t *testing.T) {
 	dead := operator(t, inv, "dead", nil)
 	for range 3 {
 		mustPlan(t, dead)
-		old := time.Now().Add(-2 * lockStale)
-		for _, at := range dead.machines[0].lockPlaces(dead.Servers()[0]) {
-			if err := os.Chtimes(at.file(), old, old); err != nil {
+		old := time.Now().Add(-2 * lock.Stale)
+		for _, file := range dead.lockHosts()[0].Files() {
+			if err := os.Chtimes(file, old, old); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -111,7 +112,7 @@ func TestExpiredLockHasOneHeir(t *testing.T) {
 		var heirs atomic.Int32
 		for _, s := range all {
 			wg.Go(func() {
-				if err := s.lockAll(t.Context()); err == nil && s.locks.check(t.Context(), s.machines[0]) == nil {
+				if err := s.lockAll(t.Context()); err == nil && s.held.Check(t.Context(), s.machines[0].name) == nil {
 					heirs.Add(1)
 				} else if !errors.Is(err, ErrLocked) {
 					t.Error(err)
@@ -126,7 +127,7 @@ func TestExpiredLockHasOneHeir(t *testing.T) {
 			s.unlockAll(t.Context())
 		}
 		dead.unlockAll(t.Context())
-		if _, err := os.Stat(lockFile(dead.Servers()[0])); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(lock.File(dead.Servers()[0])); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("the lock stays: %v", err)
 		}
 	}
@@ -140,18 +141,18 @@ func TestTakeOverLock(t *testing.T) {
 	after := session(t, inv, func(o *Options) { o.Binary, o.Lock = smallBinary(t, "a program"), true })
 	jump := clock(after)
 	mustPlan(t, after)
-	jump(2 * lockStale)
-	if err := after.locks.check(t.Context(), after.machines[0]); err != nil {
+	jump(2 * lock.Stale)
+	if err := after.held.Check(t.Context(), after.machines[0].name); err != nil {
 		t.Errorf("the lock is still there, and: %v", err)
 	}
 	breaks := operator(t, inv, "bob", func(o *Options) { o.BreakLock = true })
 	mustPlan(t, breaks)
-	jump(2 * lockStale)
-	if err := after.locks.check(t.Context(), after.machines[0]); !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "bob@bob-laptop") {
+	jump(2 * lock.Stale)
+	if err := after.held.Check(t.Context(), after.machines[0].name); !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "bob@bob-laptop") {
 		t.Errorf("the lock belongs to another run, and: %v", err)
 	}
 	gone.unlockAll(t.Context()) // must not remove the lock of another run
-	if _, err := os.Stat(lockFile(breaks.Servers()[0])); err != nil {
+	if _, err := os.Stat(lock.File(breaks.Servers()[0])); err != nil {
 		t.Error(err)
 	}
 }
@@ -213,7 +214,7 @@ func TestLostLock(t *testing.T) {
 			return
 		}
 		if changes++; changes == 5 { // the connection is interrupted, and another run takes over
-			jump(2 * lockStale)
+			jump(2 * lock.Stale)
 			other = true
 			for _, h := range hosts {
 				h.mu.Lock()
@@ -226,7 +227,7 @@ func TestLostLock(t *testing.T) {
 	alice = operator(t, hosts.inventory(t, 3), "alice", func(o *Options) { o.Connect, o.Reporter, o.Parallel = hosts.connect, watch, 1 })
 	jump = clock(alice)
 	plan := mustPlan(t, alice)
-	jump(2 * lockStale) // without another run, an interruption does no harm
+	jump(2 * lock.Stale) // without another run, an interruption does no harm
 	result, err := alice.Apply(t.Context(), plan)
 	if !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "bob@desk") {
 		t.Errorf("after the loss of the lock: %v", err)

@@ -6,6 +6,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -17,9 +18,7 @@ type machine struct {
 	connectErr error      // why the connection failed; only for machines that may be unreachable
 	facts      transport.Facts
 	local      bool
-	held       []inventory.Server          // servers that this run has locked
-	shared     []string                    // the other lock files of this run: see lockPlaces
-	lockDirs   map[string]string           // see keepOnlyForLock
+	lockDirs   lock.Dirs                   // shared with the sessions that use the same locks
 	current    map[string]inventory.Server // servers with the paths that they use on the host, by name
 	traits     *traits                     // nil until they are read
 	renamed    map[string]inventory.Server // servers as they were under their former names, by current name

@@ -114,7 +114,7 @@ func (r recorder) writeRecords(ctx context.Context, results []HostResult) (writt
 		if updates[m].empty() {
 			return nil
 		}
-		err := cmp.Or(r.s.locks.check(ctx, m), r.writeRecord(ctx, m, updates[m]))
+		err := cmp.Or(r.s.held.Check(ctx, m.name), r.writeRecord(ctx, m, updates[m]))
 		if err != nil && !slices.Contains(r.s.machines, m) {
 			r.s.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: " + err.Error()})
 			return nil

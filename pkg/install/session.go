@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -20,6 +19,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -90,7 +91,7 @@ type Session struct {
 	away     []Unreachable        // hosts without a connection
 	isNew    bool                 // the ensemble has never had data
 	poll     time.Duration        // interval in which servers are asked while waiting
-	locks    *locks               // nil while the hosts are not locked
+	held     *lock.Set            // nil while the hosts are not locked
 	history  *history             // nil except during Apply
 	gate     admission
 	parent   *Session // whose connections this session uses; nil for none
@@ -183,7 +184,7 @@ func (s *Session) group() []*machine {
 	for _, v := range s.servers {
 		m := index[v.Machine()]
 		if m == nil {
-			m = &machine{local: v.Connection == inventory.ConnectLocal, current: make(map[string]inventory.Server)}
+			m = &machine{local: v.Connection == inventory.ConnectLocal, current: make(map[string]inventory.Server), lockDirs: make(lock.Dirs)}
 			index[v.Machine()] = m
 			all = append(all, m)
 		}
@@ -366,22 +367,20 @@ func readID(ctx context.Context, h transport.Host, v inventory.Server) (int, err
 
 // each runs do for every machine, at most Parallel at the same time, and joins the errors in the order of the machines.
 func (s *Session) each(ctx context.Context, machines []*machine, do func(context.Context, *machine) error) error {
-	errs := make([]error, len(machines))
-	slots := make(chan struct{}, s.opts.Parallel)
-	var wg sync.WaitGroup
-	for i, m := range machines {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if err := ctx.Err(); err != nil {
-				errs[i] = &problem.Problem{Op: "work on", On: m.name, Err: context.Cause(ctx)}
-				return
-			}
-			errs[i] = do(ctx, m)
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
+	return parallel.Each(ctx, s.opts.Parallel, machines, func(m *machine) string { return m.name }, do)
+}
+
+// connected returns all machines with a connection, in an order that is the same for every run. Of two runs that start
+// at the same time, one therefore gets all locks.
+func (s *Session) connected() []*machine {
+	all := append(slices.Clone(s.machines), s.others...)
+	slices.SortStableFunc(all, func(a, b *machine) int { return cmp.Compare(a.servers[0].Machine(), b.servers[0].Machine()) })
+	return all
+}
+
+// serversOn returns the servers of the inventory on a machine, chosen or not.
+func (s *Session) serversOn(m *machine) []inventory.Server {
+	return slices.DeleteFunc(slices.Clone(s.servers), func(v inventory.Server) bool { return v.Machine() != m.servers[0].Machine() })
 }
 
 // machineOf returns the machine of a server, or nil if there is no connection to it.

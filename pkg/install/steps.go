@@ -202,7 +202,7 @@ func (p *planner) directory(ctx context.Context, v inventory.Server, dir string,
 	if err != nil {
 		return err
 	}
-	if p.m.onlyForLock(dir) {
+	if p.m.lockDirs.Has(dir) {
 		info = nil
 	}
 	if info != nil && info.Target != "" { // a symbolic link was made by the administrator; do not change its target

@@ -202,7 +202,7 @@ func (p *planner) removeConfiguration(ctx context.Context, v inventory.Server) e
 		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: v.ConfigFile() + " is kept: zkctl did not write it"})
 	}
 	p.add(v.Name, fmt.Sprintf("remove the configuration in %s", v.Paths.ConfDir), func(ctx context.Context) error {
-		p.m.keepOnlyForLock(v, "")
+		p.m.lockDirs.Add(v, "")
 		return p.m.clear(ctx, v, v.Paths.ConfDir, func(name string) bool {
 			return slices.Contains(names, name) || ours && reconfigures(v) && isMemberFile(name)
 		})
