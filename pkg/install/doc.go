@@ -6,6 +6,7 @@
 //	roll        starts and restarts servers. Never two servers of a quorum are down at the same time
 //	gate        whether the inventory may be used; package record has the hosts' records that it reads
 //	lock        the lock files that keep two runs apart
+//	changelog   changes.log, in which a host records who changed it
 //	serverid    the ids of the servers
 //	hostchange  refusals and risks of remove, replace and rename
 //	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates

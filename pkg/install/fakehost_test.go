@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -342,7 +343,7 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		return h.ownLock(script, args)
 	case lock.DropScript:
 		delete(h.files, path.Join(args[0], args[1]))
-	case historyScript:
+	case changelog.Script:
 		return h.record(args[0], args[1] == "create", cmd.Stdin)
 	case driver.LinkedScript:
 		return map[bool]string{true: "yes\n"}[h.linked[args[0]]], 0, nil
@@ -429,7 +430,7 @@ func (h *fakeHost) record(dir string, create bool, entries io.Reader) (string, i
 	}
 	h.mkdir(dir)
 	text, err := io.ReadAll(entries)
-	file := path.Join(dir, historyName)
+	file := path.Join(dir, changelog.Name)
 	if h.files[file] == nil {
 		h.files[file] = &fakeFile{mode: 0o640, owner: h.files[dir].owner, group: h.files[dir].group}
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -304,7 +305,7 @@ func changesHost(argv []string) bool {
 	if len(argv) > 2 && argv[0] == "/bin/sh" {
 		switch argv[2] {
 		case driver.StateScript, accountScript, driver.LinkedScript, usersScript, listening, probe, folders, searchScript, newestLog, driver.ComplaintScript, systemScript + addressScript, driver.RootScript, typeScript, driver.ProgramScript,
-			lock.ReadScript, lock.KeepScript, historyScript, storeScript, versionScript:
+			lock.ReadScript, lock.KeepScript, changelog.Script, storeScript, versionScript:
 			return false
 		}
 		return !strings.Contains(argv[2], "start-foreground") && !slices.Contains(argv, accessScript) && !slices.Contains(argv, "check")

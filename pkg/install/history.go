@@ -5,16 +5,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
-	"path"
 	"slices"
-	"strconv"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -45,59 +40,20 @@ const (
 	HistoryEnd         = "end"
 )
 
-const (
-	historyName  = "changes.log"
-	historySize  = 2 << 20         // the file is renamed to changes.log.1 when it is larger
-	historyPause = 2 * time.Second // entries wait at most so long for the next change, to save round trips
-	historyGrace = 10 * time.Second
-)
-
 // HistoryFile returns the path of a server's changes.log.
-func HistoryFile(v inventory.Server) string { return path.Join(v.Paths.LogDir, historyName) }
-
-// historyScript appends standard input to changes.log in the directory $1 with the script $3. With $2=create it creates
-// the directory if necessary. The server's account can write there. Root must therefore not open a file in it, which
-// could be a symbolic link: the remaining arguments run the same script as that account. They are not used if the
-// directory belongs to the current user, as when the account does not exist yet.
-const historyScript = `[ -d "$1" ] || { [ "$2" = create ] && mkdir -p -- "$1"; } || exit 3
-[ -O "$1" ] && exec /bin/sh -c "$3" sh "$1" "$4"
-shift 4; exec "$@"`
-
-// appendHistory appends standard input to changes.log in the directory $1. If the file has more than $2 bytes, or is
-// left from an installation as another user, it first becomes changes.log.1.
-const appendHistory = `cd -- "$1" || exit 1
-umask 027
-if [ -e changes.log ]; then
-  size=$(wc -c 2>/dev/null <changes.log) || size=$2
-  [ "$size" -lt "$2" ] && [ -w changes.log ] || mv -f changes.log changes.log.1
-fi
-cat >>changes.log`
+func HistoryFile(v inventory.Server) string { return changelog.File(v) }
 
 // history records the changes of a run on the hosts.
 type history struct {
 	s     *Session
 	about HistoryEntry // the fields that all entries have in common
-	pages map[*machine]*historyPage
-}
-
-// historyPage has the entries that are not on the host yet.
-type historyPage struct {
-	mu      sync.Mutex
-	servers []inventory.Server // whose files have entries of this run
-	waiting []historyLine
-	written time.Time
-	failed  error
-}
-
-type historyLine struct {
-	v    inventory.Server
-	text []byte
+	pages map[*machine]*changelog.Page
 }
 
 // beginHistory records the start of a run for the servers that it changes.
 func (s *Session) beginHistory(ctx context.Context, changes func(*machine, inventory.Server) bool) *history {
 	o := s.opts.Owner
-	h := &history{s: s, pages: make(map[*machine]*historyPage), about: HistoryEntry{
+	h := &history{s: s, pages: make(map[*machine]*changelog.Page), about: HistoryEntry{
 		Run: s.held.ID()[:8], Ensemble: s.servers[0].Ensemble, User: o.User, From: o.Host, Version: s.opts.Version, Command: s.opts.Command}}
 	var changed []*machine
 	for _, m := range s.machines {
@@ -106,13 +62,13 @@ func (s *Session) beginHistory(ctx context.Context, changes func(*machine, inven
 				continue
 			}
 			if h.pages[m] == nil {
-				changed, h.pages[m] = append(changed, m), &historyPage{}
+				changed, h.pages[m] = append(changed, m), &changelog.Page{Host: m.on(), Now: s.events.now}
 			}
 			h.add(m, v.Name, HistoryEntry{Result: HistoryBegin})
 		}
 	}
 	_ = s.each(ctx, changed, func(ctx context.Context, m *machine) error { // an error is reported at the end
-		h.write(ctx, m, false)
+		h.pages[m].Write(ctx, false)
 		return nil
 	})
 	return h
@@ -154,16 +110,10 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 
 // add adds an entry for a server, or for the machine.
 func (h *history) add(m *machine, host string, e HistoryEntry) {
-	page := h.pages[m]
 	v := m.servers[max(0, slices.IndexFunc(m.servers, func(v inventory.Server) bool { return v.Name == host }))]
 	all := h.about
 	all.Time, all.Host, all.Result, all.Change, all.Error = h.s.events.now().UTC().Truncate(time.Millisecond), host, e.Result, e.Change, e.Error
-	page.mu.Lock()
-	defer page.mu.Unlock()
-	page.waiting = append(page.waiting, historyLine{v, all.line()})
-	if !slices.ContainsFunc(page.servers, func(o inventory.Server) bool { return o.Name == v.Name }) {
-		page.servers = append(page.servers, v)
-	}
+	h.pages[m].Add(v, all.line())
 }
 
 // change records a change and its result.
@@ -179,65 +129,28 @@ func (h *history) change(ctx context.Context, m *machine, host, what string, err
 		e.Result = HistoryInterrupted
 	}
 	h.add(m, host, e)
-	h.write(ctx, m, false)
+	h.pages[m].Write(ctx, false)
 }
 
 // end records the end of the run, and why it failed on a machine. It warns if there are hosts on which not everything
 // could be recorded.
 func (h *history) end(ctx context.Context, failed func(*machine) string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), historyGrace)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changelog.Grace)
 	defer cancel()
 	_ = h.s.each(ctx, h.s.machines, func(ctx context.Context, m *machine) error { // a failure only warns
 		page := h.pages[m]
 		if page == nil {
 			return nil
 		}
-		for _, v := range slices.Clone(page.servers) {
+		for _, v := range page.Servers() {
 			h.add(m, v.Name, HistoryEntry{Result: HistoryEnd, Error: failed(m)})
 		}
-		h.write(ctx, m, true)
-		if page.failed != nil {
-			h.s.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: the changes could not be recorded in " + HistoryFile(m.servers[0]) + ": " + page.failed.Error()})
+		page.Write(ctx, true)
+		if err := page.Err(); err != nil {
+			h.s.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: the changes could not be recorded in " + HistoryFile(m.servers[0]) + ": " + err.Error()})
 		}
 		return nil
 	})
-}
-
-// write writes the waiting entries to the host, unless it did so a moment ago. Entries that cannot be written wait for
-// the next call: the directory may not exist yet.
-func (h *history) write(ctx context.Context, m *machine, last bool) {
-	page := h.pages[m]
-	page.mu.Lock()
-	defer page.mu.Unlock()
-	if !last && lock.Passed(page.written, h.s.events.now()) < historyPause {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), historyGrace)
-	defer cancel()
-	for len(page.waiting) > 0 {
-		v, text, n := page.waiting[0].v, []byte(nil), 0
-		for n < len(page.waiting) && page.waiting[n].v.Name == v.Name {
-			text = append(text, page.waiting[n].text...)
-			n++
-		}
-		page.failed = m.appendHistory(ctx, v, text, last)
-		if page.failed != nil {
-			break
-		}
-		page.waiting = page.waiting[n:]
-	}
-	page.written = h.s.events.now()
-}
-
-func (m *machine) appendHistory(ctx context.Context, v inventory.Server, text []byte, create bool) error {
-	dir, size, missing := v.Paths.LogDir, strconv.Itoa(historySize), "keep"
-	if create {
-		missing = "create"
-	}
-	argv := []string{"/bin/sh", "-c", historyScript, "sh", dir, missing, appendHistory, size}
-	argv = append(argv, m.as(v, []string{"/bin/sh", "-c", appendHistory, "sh", dir, size})...)
-	_, err := m.host.Run(ctx, transport.Command{Argv: argv, Stdin: bytes.NewReader(text), Dir: "/"})
-	return err
 }
 
 // guarded makes a change if this run was not cancelled and still has its locks. It records the result on the host.
@@ -255,24 +168,15 @@ func (s *Session) guarded(ctx context.Context, m *machine, host, what string, do
 	return err
 }
 
-// readHistory prints the last $2 lines of changes.log and its predecessor in the directory $1.
-const readHistory = `[ -d "$1" ] || exit 0
-cd -- "$1" || exit 1
-for f in changes.log.1 changes.log; do if [ -e "$f" ]; then cat "$f" || exit 1; fi; done | tail -n "$2"`
-
 // ReadHistory returns the last entries of a server's changes.log, oldest first. Lines that are not complete, as after a
 // full disk, are skipped.
 func ReadHistory(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]HistoryEntry, error) {
-	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", readHistory, "sh", v.Paths.LogDir, strconv.Itoa(last)}, Reads: true})
+	text, err := changelog.Tail(ctx, host, v, last)
 	if err != nil {
-		var exit *transport.ExitError
-		if errors.As(err, &exit) {
-			err = errors.New(strings.TrimSpace(string(exit.Stderr)))
-		}
-		return nil, &problem.Problem{Op: "read " + HistoryFile(v) + " on", On: v.Name, Err: err}
+		return nil, err
 	}
 	var out []HistoryEntry
-	for line := range bytes.Lines(res.Stdout) {
+	for line := range bytes.Lines(text) {
 		var e HistoryEntry
 		if json.Unmarshal(line, &e) == nil && e.Run != "" {
 			out = append(out, e)

@@ -5,14 +5,13 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 )
 
@@ -56,51 +55,12 @@ func RecordHere(confDir string, e HistoryEntry) error {
 	if e.Run == "" {
 		e.Run = rand.Text()[:8]
 	}
-	f, err := openHistory(rec.Changes)
+	f, err := changelog.Open(rec.Changes)
 	if err != nil {
 		return err
 	}
 	_, err = f.Write(e.line())
 	return errors.Join(err, f.Close())
-}
-
-// openHistory opens a changes.log like the script appendHistory. Root does not follow a symbolic link that the server's
-// account could have made.
-func openHistory(file string) (*os.File, error) {
-	for {
-		f, err := os.OpenFile(file, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o640)
-		if err != nil {
-			return nil, err
-		}
-		info, err := f.Stat()
-		if err == nil && !info.Mode().IsRegular() {
-			err = fmt.Errorf("%s is not a regular file", file)
-		}
-		if err == nil && info.Size() == 0 && os.Geteuid() == 0 {
-			err = giveLikeFolder(f)
-		}
-		if err == nil && info.Size() < historySize {
-			return f, nil
-		}
-		if err = errors.Join(err, f.Close()); err == nil {
-			err = os.Rename(file, file+".1")
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-}
-
-// giveLikeFolder gives a file to the owner of its directory.
-func giveLikeFolder(f *os.File) error {
-	info, err := os.Stat(filepath.Dir(f.Name()))
-	if err != nil {
-		return err
-	}
-	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		return f.Chown(int(st.Uid), int(st.Gid))
-	}
-	return nil
 }
 
 // line returns the entry as a line of changes.log.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 )
 
 // brief returns the results of a host's changes.log, and its entries.
@@ -88,7 +90,9 @@ func TestHistoryFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := HistoryFile(v)
-	add := func(text string, create bool) error { return m.appendHistory(t.Context(), v, []byte(text), create) }
+	add := func(text string, create bool) error {
+		return changelog.Append(t.Context(), m.on(), v, []byte(text), create)
+	}
 	if err := add("x\n", false); err == nil {
 		t.Error("the directory was created too early")
 	}
@@ -98,7 +102,7 @@ func TestHistoryFile(t *testing.T) {
 	if info, err := os.Stat(file); err != nil || info.Mode() != 0o640 {
 		t.Errorf("%v %v", info.Mode(), err)
 	}
-	if err := os.WriteFile(file, []byte(`{"run":"two"}`+"\n"+strings.Repeat("x", historySize)+"\n"), 0o640); err != nil {
+	if err := os.WriteFile(file, []byte(`{"run":"two"}`+"\n"+strings.Repeat("x", changelog.MaxSize)+"\n"), 0o640); err != nil {
 		t.Fatal(err)
 	}
 	for _, text := range []string{`{"run":"three"}`, `{"run":"fo`} {

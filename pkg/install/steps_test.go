@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -75,7 +76,7 @@ func TestInstallAndUninstallSteps(t *testing.T) {
 		clear(h.enabled)
 		clear(h.running)
 		clear(h.linked)
-		if left, err := h.ReadDir(t.Context(), "/var/log/zkctl"); err != nil || len(left) != 1 || left[0].Name != historyName {
+		if left, err := h.ReadDir(t.Context(), "/var/log/zkctl"); err != nil || len(left) != 1 || left[0].Name != changelog.Name {
 			t.Errorf("beside the record of the removal: %v %v", left, err)
 		}
 		if err := h.RemoveAll(t.Context(), "/var/log/zkctl"); err != nil {

@@ -95,8 +95,11 @@ func may() map[string][]string {
 		"pkg/install/internal/lock": {
 			"inventory", "pkg/install/internal/gate", "pkg/install/internal/parallel", "pkg/install/problem", "pkg/install/transport",
 		},
+		"pkg/install/internal/changelog": {
+			"inventory", "pkg/install/internal/driver", "pkg/install/internal/lock", "pkg/install/problem", "pkg/install/transport",
+		},
 		"pkg/install": {
-			"pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
+			"pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program", "pkg/server/condition",
