@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 )
 
 // listenOnAllKey makes a server listen on every address of its host for the other servers.
@@ -81,12 +82,7 @@ func (h hostAddresses) has(a netip.Addr) bool {
 
 // apart reports whether two servers run on different machines and talk over the network.
 func apart(a, b inventory.Server) bool {
-	return a.Machine() != b.Machine() && !isLoopback(a.Address) && !isLoopback(b.Address)
-}
-
-func isLoopback(address string) bool {
-	a, err := netip.ParseAddr(address)
-	return err == nil && a.IsLoopback()
+	return a.Machine() != b.Machine() && !probe.IsLoopback(a.Address) && !probe.IsLoopback(b.Address)
 }
 
 // listensOnAll reports whether a server must listen on every address of its host. This is so if the host resolves the

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/backup"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 )
@@ -25,7 +26,7 @@ type orderedWriter struct {
 
 func startOrderedWriter(t *testing.T, v inventory.Server) *orderedWriter {
 	t.Helper()
-	c, err := openClient(t.Context(), localEndpoint(v), nil, Credentials{})
+	c, err := openClient(t.Context(), probe.LocalEndpoint(v), nil, Credentials{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,6 +22,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -362,7 +363,7 @@ func shownCertificate(ctx context.Context, v inventory.Server) (cert *x509.Certi
 		cert = state.PeerCertificates[0]
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
 	defer cancel()
 	conn, err := fourletter.Client{TLS: conf}.Dial(ctx, secureEndpoint(v))
 	if err == nil {

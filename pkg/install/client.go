@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 )
 
 const (
@@ -44,7 +45,7 @@ func openClient(ctx context.Context, address string, conf *tls.Config, creds Cre
 }
 
 func dialClient(ctx context.Context, address string, conf *tls.Config) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
 	defer cancel()
 	return fourletter.Client{TLS: conf}.Dial(ctx, address)
 }

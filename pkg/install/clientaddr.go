@@ -6,6 +6,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -30,7 +31,7 @@ func clientBook(servers []inventory.Server) clientaddr.Book {
 // boundHost returns the host at which other servers reach a port that key binds to an address.
 func boundHost(v inventory.Server, key string) string {
 	host, _ := v.Config.Get(key)
-	if clientaddr.IsWildcard(host) || namesLoopback(host) && !namesLoopback(v.Address) {
+	if clientaddr.IsWildcard(host) || probe.NamesLoopback(host) && !probe.NamesLoopback(v.Address) {
 		return v.Address
 	}
 	return host

@@ -7,6 +7,7 @@
 //	gate        whether the inventory may be used; package record has the hosts' records that it reads
 //	lock        the lock files that keep two runs apart
 //	changelog   changes.log, in which a host records who changed it
+//	probe       asks servers for their state, and checks that clients can connect
 //	serverid    the ids of the servers
 //	hostchange  refusals and risks of remove, replace and rename
 //	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates

@@ -24,6 +24,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -363,7 +364,7 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 				return strings.HasPrefix(p, path.Dir(f)+"/."+path.Base(f)+transport.TemporaryTag)
 			})
 		}
-	case probe:
+	case probe.Script:
 		return fmt.Sprintf("%s %s %s \n", args[0], args[1], h.knock), 0, nil
 	case searchScript:
 		return h.leads, 0, nil

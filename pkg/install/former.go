@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 )
 
 // former warns of servers that the inventory no longer has, but that still run. They are known from the member lists of
@@ -17,7 +18,7 @@ func (i *inspector) former(ctx context.Context) error {
 	if i.m != i.s.machines[0] { // it is the same for all machines
 		return nil
 	}
-	argv := []string{"/bin/sh", "-c", probe, "sh"}
+	argv := []string{"/bin/sh", "-c", probe.Script, "sh"}
 	names := make(map[string]string) // "host port" -> server
 	for _, v := range i.s.servers {
 		if reconfigures(v) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 )
 
 // A standalone server grows to an ensemble of three, shrinks to one and grows again. No acknowledged data may be lost.
@@ -121,7 +122,7 @@ func TestGrowthInterrupted(t *testing.T) {
 		if _, err := s.Apply(t.Context(), mustPlan(t, s)); !errors.Is(err, errCut) {
 			t.Fatalf("it was not cut: %v", err)
 		}
-		if st := askServer(t.Context(), askTimeout, serverOf(t, one, "zk1"), localEndpoint(serverOf(t, one, "zk1"))); (st.State == fourletter.Serving) != (cut <= 5) {
+		if st := probe.Ask(t.Context(), probe.Timeout, serverOf(t, one, "zk1"), probe.LocalEndpoint(serverOf(t, one, "zk1"))); (st.State == fourletter.Serving) != (cut <= 5) {
 			t.Errorf("cut after %d changes of the starts: zk1 is %v", cut, st.State)
 		}
 		install(t, three, nil)

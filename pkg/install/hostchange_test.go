@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 )
 
 // writer is a client that creates znodes all the time. It reconnects to any server.
@@ -40,7 +41,7 @@ func startWriter(t *testing.T, servers []inventory.Server) *writer {
 			case <-pace.C:
 			}
 			if c == nil {
-				if c, _ = openClient(t.Context(), localEndpoint(servers[i%len(servers)]), nil, Credentials{}); c == nil {
+				if c, _ = openClient(t.Context(), probe.LocalEndpoint(servers[i%len(servers)]), nil, Credentials{}); c == nil {
 					continue
 				}
 			}
@@ -88,7 +89,7 @@ func (w *writer) check(t *testing.T, servers []inventory.Server) {
 	t.Helper()
 	w.end()
 	for _, v := range servers {
-		c, err := openClient(t.Context(), localEndpoint(v), nil, Credentials{})
+		c, err := openClient(t.Context(), probe.LocalEndpoint(v), nil, Credentials{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 )
 
@@ -79,7 +80,7 @@ func (i *inspector) ids(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		out, err := i.m.output(ctx, "/bin/sh", "-c", probe, "sh", host, strconv.Itoa(cmp.Or(c.Election, v.Ports.Election)))
+		out, err := i.m.output(ctx, "/bin/sh", "-c", probe.Script, "sh", host, strconv.Itoa(cmp.Or(c.Election, v.Ports.Election)))
 		if err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -429,20 +430,9 @@ func (i *inspector) oneOfOurs(words []string) bool {
 	return words[0] == "grep" || words[0] == "/bin/sh" || slices.ContainsFunc(i.s.servers, func(v inventory.Server) bool { return driver.RunsServer(words, v.ConfigFile()) })
 }
 
-// probe tries to connect to each "host port" of its arguments, all in parallel. Both "open" and "refused" mean that the
-// host can be reached.
-const probe = `command -v bash >/dev/null && command -v timeout >/dev/null || { echo unable; exit 0; }
-while [ $# -gt 1 ]; do
-  ( out=$(timeout 3 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1); s=$?
-    case "$s $out" in
-      "0 "*) r=open;; 124*) r="no answer within 3s";; *[Rr]"efused"*) r=refused;; *) r=${out##*: };;
-    esac; printf '%s %s %s\n' "$1" "$2" "$(printf %s "$r" | tr '\n' ' ')" ) &
-  shift 2
-done; wait`
-
 // network checks that this machine can reach the quorum and election ports of the others.
 func (i *inspector) network(ctx context.Context) error {
-	argv := []string{"/bin/sh", "-c", probe, "sh"}
+	argv := []string{"/bin/sh", "-c", probe.Script, "sh"}
 	names := make(map[string]string)
 	for _, o := range i.s.servers {
 		if o.Machine() == i.m.servers[0].Machine() || i.s.isAway(o) {

@@ -2,11 +2,13 @@ package install
 
 import (
 	"context"
+	"net/netip"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -43,6 +45,21 @@ func (m *machine) owner(v inventory.Server) (user, group string) { return m.on()
 func (m *machine) as(v inventory.Server, argv []string) []string { return m.on().As(v, argv) }
 
 func (m *machine) systemd(v inventory.Server) bool { return m.on().Systemd(v) }
+
+// probed returns the machine as package probe sees it, or nil if m is nil or cannot be asked.
+func (m *machine) probed() *probe.Host {
+	if m == nil || m.host == nil && !m.local { // Judge keeps the machines that it cannot reach
+		return nil
+	}
+	h := &probe.Host{Host: m.on(), Local: m.local}
+	if t := m.traits; t != nil {
+		h.Resolve = func(name string) netip.Addr {
+			a, _ := t.addresses.of(name)
+			return a
+		}
+	}
+	return h
+}
 
 // installed returns a server with the paths that it currently uses on its host. They differ from the inventory if that
 // was changed.

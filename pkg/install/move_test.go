@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -20,7 +21,7 @@ import (
 // createZnode creates a znode through a server of the inventory.
 func createZnode(t *testing.T, v inventory.Server, path string) error {
 	t.Helper()
-	c, err := openClient(t.Context(), localEndpoint(v), nil, Credentials{})
+	c, err := openClient(t.Context(), probe.LocalEndpoint(v), nil, Credentials{})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -26,8 +27,8 @@ func (s *Session) readdressed(ctx context.Context) map[string]bool {
 			if v.Machine() != m.servers[0].Machine() {
 				continue
 			}
-			ctx, cancel := context.WithTimeout(ctx, askTimeout)
-			conf, err := m.output(ctx, askOnHost(m.installed(v), "conf")...)
+			ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
+			conf, err := m.output(ctx, probe.Command(m.installed(v), "conf")...)
 			cancel()
 			if err != nil {
 				continue

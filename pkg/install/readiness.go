@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -146,7 +147,7 @@ type foundStore struct {
 // readStore checks a key store in PEM on the host, and reads its certificates. trust may be "".
 func (m *machine) readStore(ctx context.Context, v inventory.Server, keys, trust string) (foundStore, error) {
 	found := foundStore{Store: readiness.Store{File: keys}}
-	out, err := m.output(ctx, "/bin/sh", "-c", storeScript, "sh", v.Paths.Binary, keys, trust, localEndpoint(v))
+	out, err := m.output(ctx, "/bin/sh", "-c", storeScript, "sh", v.Paths.Binary, keys, trust, probe.LocalEndpoint(v))
 	if err != nil {
 		return found, err
 	}

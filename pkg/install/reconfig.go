@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -152,9 +153,9 @@ func (s *Session) clientOf(ctx context.Context, servers []inventory.Server, stat
 			}
 			address := ClientEndpoint(v)
 			if v.Connection == inventory.ConnectLocal {
-				address = localEndpoint(v)
+				address = probe.LocalEndpoint(v)
 			}
-			conf, err := clientTLS(v)
+			conf, err := probe.ClientTLS(v)
 			if err == nil && conf == nil && v.TLS.IsManaged() && creds.Scheme != "" { // do not send the password without TLS
 				address = secureEndpoint(v)
 				conf, err = TLSFiles(v).Config()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -119,7 +120,7 @@ func (r *Recovery) unlisted(ctx context.Context) []recovery.Survivor {
 			other.Address, other.ClientAddress = at.Host, at.Host
 			other.Ports.Client, other.Ports.SecureClient = cmp.Or(m.ClientPort, recorded.Port, v.Ports.Client), cmp.Or(recorded.SecurePort, v.Ports.SecureClient)
 			if endpoint := ClientEndpoint(other); !slices.Contains(endpoints, endpoint) {
-				st := askServer(ctx, directTimeout, other, endpoint)
+				st := probe.Ask(ctx, probe.DirectTimeout, other, endpoint)
 				found.Answers, found.Serves, found.Mode = st.State != fourletter.Unreachable, st.State == fourletter.Serving, st.Role
 			}
 			out = append(out, found)

@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -74,7 +75,7 @@ func TestRestoreOnMajority(t *testing.T) {
 
 func waitServing(t *testing.T, v inventory.Server) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); askServer(t.Context(), askTimeout, v, localEndpoint(v)).State != fourletter.Serving; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); probe.Ask(t.Context(), probe.Timeout, v, probe.LocalEndpoint(v)).State != fourletter.Serving; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%s does not serve", v.Name)
 		}

@@ -2,13 +2,13 @@ package install
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 )
 
@@ -195,17 +195,5 @@ func (r *roller) ended(st Start, err error) {
 
 // until polls until is returns true or ctx ends.
 func (s *Session) until(ctx context.Context, is func() bool) error {
-	tick := time.NewTicker(s.poll)
-	defer tick.Stop()
-	for !is() {
-		select {
-		case <-ctx.Done():
-			if err := context.Cause(ctx); !errors.Is(err, context.DeadlineExceeded) {
-				return err
-			}
-			return errors.New("timed out")
-		case <-tick.C:
-		}
-	}
-	return nil
+	return probe.Until(ctx, s.poll, is)
 }

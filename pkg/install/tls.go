@@ -2,12 +2,12 @@ package install
 
 import (
 	"context"
-	"crypto/tls"
 	"path"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
 
@@ -21,33 +21,7 @@ func plainPort(v inventory.Server) int {
 
 // TLSFiles returns the TLS settings for requests to a server. The server's certificate must be valid for the address
 // that clients use, even if the request comes from the server's own machine.
-func TLSFiles(v inventory.Server) tlsconf.Files {
-	t := v.TLS
-	name := t.ServerName
-	if name == "" {
-		name = v.ClientAddress
-	}
-	return tlsconf.Files{
-		CA: t.CA, Cert: t.Cert, Key: t.Key, KeyPasswordFile: t.KeyPasswordFile, ServerName: name, Insecure: t.Insecure(),
-	}
-}
-
-// clientTLS returns the TLS configuration for requests to a server, or nil if they do not use TLS.
-func clientTLS(v inventory.Server) (*tls.Config, error) {
-	if _, secure := v.ClientPort(); !secure {
-		return nil, nil
-	}
-	return TLSFiles(v).Config()
-}
-
-// askOnHost returns the command that sends a four-letter word to a server on its own machine. With TLS, the command
-// finds the certificates in the server's zoo.cfg.
-func askOnHost(v inventory.Server, word string) []string {
-	if _, secure := v.ClientPort(); secure {
-		return []string{v.Paths.Binary, "4lw", "--config", v.ConfigFile(), word}
-	}
-	return []string{v.Paths.Binary, "4lw", "--servers", localEndpoint(v), word}
-}
+func TLSFiles(v inventory.Server) tlsconf.Files { return probe.TLSFiles(v) }
 
 // certificates checks that the files named by ssl.* keys exist on the machine. The user has to copy them there.
 func (i *inspector) certificates(ctx context.Context) error {

@@ -1,48 +1,23 @@
 package install
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/transport"
-)
-
-// askTimeout limits a request to a server. directTimeout is used instead if the server can also be asked on its host.
-const (
-	askTimeout    = 3 * time.Second
-	directTimeout = time.Second
 )
 
 // ClientEndpoint returns the host:port at which this machine reaches a server.
 func ClientEndpoint(v inventory.Server) string {
 	address, _ := v.ClientEndpoint()
 	return address
-}
-
-// localEndpoint returns the host:port at which a server is reached from its own machine.
-func localEndpoint(v inventory.Server) string {
-	port, _ := v.ClientPort()
-	key, _ := clientBinding(v)
-	host, _ := v.Config.Get(key)
-	switch host {
-	case "", "0.0.0.0":
-		host = "127.0.0.1"
-	case "::":
-		host = "::1"
-	}
-	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
 // Verify waits until there is a leader and every server of the inventory serves. The leader may be a server that was taken
@@ -165,57 +140,16 @@ func (s *Session) statuses(ctx context.Context) ([]inventory.Server, []fourlette
 
 // status returns the state of a server in the ensemble. Clients may be unable to connect to it: see [Session.checkClients].
 func (s *Session) status(ctx context.Context, v inventory.Server) fourletter.Status {
-	status := s.statusAtInventory(ctx, v)
+	status := probe.Status(ctx, s.machineOf(v.Name).probed(), v)
 	m := s.connectedTo(v)
 	if status.State != fourletter.Unreachable || m == nil || !s.listensElsewhere(v) {
 		return status
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	former := fourletter.StatusFrom(status.Address, func(word string) ([]byte, error) {
-		res, err := m.host.Run(ctx, transport.Command{Argv: []string{v.Paths.Binary, "4lw", "--config", m.installed(v).ConfigFile(), word}, Reads: true})
-		return res.Stdout, err
-	})
+	former := m.probed().StatusByConfig(ctx, v.Paths.Binary, m.installed(v).ConfigFile(), status.Address)
 	if former.State == fourletter.Serving {
 		return former
 	}
 	return status
-}
-
-// statusAtInventory asks one server over the network, at the port in the inventory. If that fails, it asks on the server's
-// own machine.
-func (s *Session) statusAtInventory(ctx context.Context, v inventory.Server) fourletter.Status {
-	m := s.machineOf(v.Name)
-	if v.Connection == inventory.ConnectLocal {
-		return askServer(ctx, askTimeout, v, localEndpoint(v))
-	}
-	if m == nil || m.host == nil && !m.local { // Judge keeps the machines that it cannot reach
-		return askServer(ctx, directTimeout, v, ClientEndpoint(v))
-	}
-	if m.local {
-		return askServer(ctx, askTimeout, v, ClientEndpoint(v))
-	}
-	status := askServer(ctx, directTimeout, v, ClientEndpoint(v))
-	if status.State != fourletter.Unreachable || ctx.Err() != nil {
-		return status
-	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	if inside, err := m.statusFromHost(ctx, v); err == nil && inside.State != fourletter.Unreachable {
-		inside.Address = status.Address
-		return inside
-	}
-	return status
-}
-
-func askServer(ctx context.Context, timeout time.Duration, v inventory.Server, address string) fourletter.Status {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	conf, err := clientTLS(v)
-	if err != nil {
-		return fourletter.Unasked(address, err)
-	}
-	return fourletter.Client{TLS: conf}.Status(ctx, address)
 }
 
 // waitServing waits until a server serves clients.
@@ -237,47 +171,4 @@ func (s *Session) waitServing(ctx context.Context, v inventory.Server) (fourlett
 	}
 	s.events.report(Event{Phase: PhaseStart, Host: v.Name, Kind: Done, What: "serves as " + status.Role})
 	return status, nil
-}
-
-// statusFromHost asks a server on its own machine with `zkctl 4lw`. This works if the network permits only SSH. It
-// opens a listener on the loopback interface that forwards each request to that command.
-func (m *machine) statusFromHost(ctx context.Context, v inventory.Server) (fourletter.Status, error) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return fourletter.Status{}, err
-	}
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			conn, err := lis.Accept()
-			if err != nil {
-				return
-			}
-			wg.Go(func() { m.answer(ctx, v, conn) })
-		}
-	})
-	status := fourletter.Client{}.Status(ctx, lis.Addr().String())
-	err = lis.Close()
-	wg.Wait()
-	return status, err
-}
-
-// answer reads a four-letter word from conn, sends it to the server on its machine, and writes the answer to conn.
-func (m *machine) answer(ctx context.Context, v inventory.Server, conn net.Conn) {
-	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
-	word := make([]byte, 4)
-	if n, err := conn.Read(word); err != nil || n != len(word) {
-		return
-	}
-	res, err := m.host.Run(ctx, transport.Command{Argv: askOnHost(v, string(word)), Reads: true})
-	var exit *transport.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		return
-	}
-	if exit != nil && bytes.Contains(exit.Stderr, []byte(fourletter.ErrNotServing.Error())) { // zkctl 4lw prints this answer as an error
-		res.Stdout = []byte(fourletter.NotServingAnswer)
-	}
-	_, _ = conn.Write(res.Stdout) // if this fails, the client gets an incomplete answer and reports that
 }

@@ -98,8 +98,11 @@ func may() map[string][]string {
 		"pkg/install/internal/changelog": {
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/lock", "pkg/install/problem", "pkg/install/transport",
 		},
+		"pkg/install/internal/probe": {
+			"inventory", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/roll", "pkg/install/transport", "pkg/server/tlsconf",
+		},
 		"pkg/install": {
-			"pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
+			"pkg/install/internal/probe", "pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program", "pkg/server/condition",
