@@ -13,7 +13,8 @@
 //	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates
 //	restore     the steps of a restore on one server
 //	recovery    the data to continue with after the loss of a majority
-//	takeover    compares the inventory with an installation that zkctl did not make
+//	oldinstall  finds and reads installations that zkctl did not make
+//	takeover    compares the inventory with such an installation
 //	datamove    moves data to other directories
 //	datadir     reads which data a server has; package hostfile reads files that may not exist
 //	parallel    works on several hosts at the same time

@@ -1,12 +1,8 @@
 package install
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
-	"encoding/binary"
 	"fmt"
-	"io"
 	"path"
 	"slices"
 	"strconv"
@@ -17,8 +13,8 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/safety"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // earlier is ZooKeeper data on a host that does not belong to a server of the inventory. It comes from an installation
@@ -32,104 +28,10 @@ type earlier struct {
 	zxid    int64
 }
 
-// searchScript prints hints to a zoo.cfg or to data: lines of units and boot scripts that mention ZooKeeper, the
-// command lines of its processes, and the usual files and directories.
-const searchScript = `units=$(grep -lsiE 'zookeeper|zkServer|zkctl server' /etc/systemd/system/*.service /run/systemd/system/*.service /lib/systemd/system/*.service /usr/lib/systemd/system/*.service /etc/init.d/* /etc/cron.d/* /etc/default/zookeeper 2>/dev/null)
-for f in $units; do grep -sE '^[^#]*/' "$f" | while read -r line; do printf 'line\t%s\t%s\n' "$f" "$line"; done; done
-for p in $(grep -lsaE -e 'org.apache.zookeeper.server' -e 'start-foreground' /proc/[0-9]*/cmdline 2>/dev/null); do
-  d=${p%/cmdline}; printf 'process\t%s\t%s\t%s\n' "${d#/proc/}" "$(tr '\0\n\t' '   ' <"$p" 2>/dev/null)" "$(readlink "$d/cwd")"
-done
-for f in /etc/zookeeper/conf/zoo.cfg /etc/zookeeper/zoo.cfg /opt/*/conf/zoo.cfg /usr/local/*/conf/zoo.cfg /srv/*/conf/zoo.cfg /opt/zookeeper/zoo.cfg /etc/kafka/zookeeper.properties /opt/kafka/config/zookeeper.properties; do
-  [ -f "$f" ] && printf 'conf\t%s\t\n' "$f"
-done
-for d in /var/lib/zookeeper /var/lib/zookeeper/data /var/lib/zkctl/zkdata /data/zookeeper /data/zk /data/zkdata /opt/zookeeper/data /opt/zookeeper/zkdata /srv/zookeeper /var/zookeeper /usr/local/zookeeper/data /tmp/zookeeper; do
-  [ -d "$d/version-2" ] && printf 'data\t%s\t\n' "$d"
-done; :`
-
-// lead is a zoo.cfg, or a data directory without one, and where it was found.
-type lead struct {
-	conf, data string
-	source     string
-	process    bool
-	command    string // of the process
-	dir        string // its working directory; "" if unknown
-}
-
-// parseLeads parses the output of searchScript.
-func parseLeads(out string) []lead {
-	var leads []lead
-	for line := range strings.Lines(out) {
-		f := strings.SplitN(strings.TrimSuffix(line, "\n"), "\t", 3)
-		if len(f) != 3 {
-			continue
-		}
-		switch f[0] {
-		case "conf":
-			leads = append(leads, lead{conf: f[1], source: f[1]})
-		case "data":
-			leads = append(leads, lead{data: f[1], source: f[1]})
-		case "line":
-			for _, file := range configsIn(f[2]) {
-				leads = append(leads, lead{conf: file, source: f[1]})
-			}
-		case "process":
-			command, dir, _ := strings.Cut(f[2], "\t")
-			program, _, _ := strings.Cut(strings.TrimSpace(command), " ")
-			if base := path.Base(program); !strings.Contains(base, "java") && !strings.Contains(base, "zkctl") {
-				continue // a shell or grep with these words in its command line, such as this search
-			}
-			for _, file := range processConfigs(command, dir) {
-				leads = append(leads, lead{conf: file, source: "process " + f[1], process: true, command: command, dir: dir})
-			}
-		}
-	}
-	return leads
-}
-
-// processConfigs returns the configuration files of a process that works in dir. That of Apache's server is its last
-// argument, which may have any name.
-func processConfigs(command, dir string) []string {
-	words := strings.Fields(command)
-	if n := len(words); n > 1 && strings.HasPrefix(words[n-2], "org.apache.zookeeper.server.") {
-		if path.IsAbs(words[n-1]) {
-			return words[n-1:]
-		}
-		if dir != "" {
-			return []string{path.Join(dir, words[n-1])}
-		}
-	}
-	return configsIn(command)
-}
-
-// configsIn returns the configuration files that a command line or a line of a unit refers to. zkServer.sh uses its own
-// by default.
-func configsIn(line string) []string {
-	words := strings.FieldsFunc(line, func(c rune) bool { return strings.ContainsRune(" \t'\"=", c) })
-	var out []string
-	for i, w := range words {
-		if !strings.HasPrefix(w, "/") {
-			continue
-		}
-		before := ""
-		if i > 0 {
-			before = words[i-1]
-		}
-		switch {
-		case strings.HasSuffix(w, ".cfg") || strings.HasSuffix(w, ".properties") && !strings.Contains(w, "log"):
-			out = append(out, w)
-		case path.Base(w) == "zkServer.sh":
-			out = append(out, path.Join(path.Dir(path.Dir(w)), "conf", "zoo.cfg"))
-		case before == "--config" || strings.HasSuffix(before, "ZOOCFGDIR"):
-			out = append(out, path.Join(w, "zoo.cfg"))
-		}
-	}
-	return out
-}
-
 // search finds earlier installations with data on a machine. It skips directories that belong to servers of the
 // inventory or to other ensembles of zkctl.
 func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
-	out, err := m.output(ctx, "/bin/sh", "-c", searchScript, "sh")
+	leads, err := oldinstall.Search(ctx, m.on())
 	if err != nil {
 		return nil, err
 	}
@@ -140,10 +42,10 @@ func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
 		}
 	}
 	var found []*earlier
-	for _, l := range parseLeads(out) {
-		conf := hostConfig{dataDir: l.data, dataLogDir: l.data}
-		if l.conf != "" {
-			if conf, err = m.readHostConfig(ctx, l.conf); err != nil {
+	for _, l := range leads {
+		conf := hostConfig{dataDir: l.Data, dataLogDir: l.Data}
+		if l.Conf != "" {
+			if conf, err = m.readHostConfig(ctx, l.Conf); err != nil {
 				return nil, err
 			}
 		}
@@ -152,8 +54,8 @@ func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
 		}
 		at := slices.IndexFunc(found, func(e *earlier) bool { return slices.Contains(e.conf.dirs(), conf.dataDir) })
 		if at >= 0 {
-			if e := found[at]; !slices.Contains(e.sources, l.source) {
-				e.sources, e.runs = append(e.sources, l.source), e.runs || l.process
+			if e := found[at]; !slices.Contains(e.sources, l.Source) {
+				e.sources, e.runs = append(e.sources, l.Source), e.runs || l.Process
 			}
 			continue
 		}
@@ -161,8 +63,8 @@ func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
 		if err != nil {
 			return nil, err
 		}
-		if e != nil && (e.server == "" || l.process) { // former servers only matter while they run
-			e.sources, e.runs = []string{l.source}, l.process
+		if e != nil && (e.server == "" || l.Process) { // former servers only matter while they run
+			e.sources, e.runs = []string{l.Source}, l.Process
 			found = append(found, e)
 		}
 	}
@@ -176,12 +78,12 @@ func (s *Session) inspectEarlier(ctx context.Context, m *machine, conf hostConfi
 	if err != nil || files.Data != safety.Held {
 		return nil, err
 	}
-	mark, err := hostfile.Read(ctx, m.host, markFile(conf.dataDir))
+	mark, err := hostfile.Read(ctx, m.host, datadir.MarkFile(conf.dataDir))
 	if err != nil {
 		return nil, err
 	}
 	former := ""
-	if mark != nil && !slices.ContainsFunc(s.servers, func(v inventory.Server) bool { return string(markOf(v)) == string(mark) }) {
+	if mark != nil && !slices.ContainsFunc(s.servers, func(v inventory.Server) bool { return string(datadir.Mark(v)) == string(mark) }) {
 		if former = nameIn(mark, s.servers[0]); former == "" {
 			return nil, nil
 		}
@@ -191,54 +93,10 @@ func (s *Session) inspectEarlier(ctx context.Context, m *machine, conf hostConfi
 		return nil, err
 	}
 	zxid := files.Zxid
-	if last, err := m.lastZxid(ctx, path.Join(conf.dataLogDir, "version-2")); err == nil {
+	if last, err := oldinstall.LastZxid(ctx, m.host, path.Join(conf.dataLogDir, "version-2")); err == nil {
 		zxid = max(zxid, last)
 	}
 	return &earlier{conf: conf, server: former, id: strings.TrimSpace(string(id)), zxid: zxid}, nil
-}
-
-const (
-	newestLog = `cd "$1" && f=$(ls | grep -E '^log\.[0-9a-f]+$' | while read -r n; do printf '%16s %s\n' "${n#log.}" "$n"; done | sort | tail -n 1) && gzip -1c "${f##* }" | head -c ` + maxLogText
-	// maxLogText limits how much of the compressed log is read. If the log is longer, the result is only a lower bound.
-	maxLogText = "16777216"
-)
-
-// lastZxid returns the zxid of the last transaction in the newest log of a directory on the host.
-func (m *machine) lastZxid(ctx context.Context, dir string) (int64, error) {
-	res, err := m.host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", newestLog, "sh", dir}, Reads: true})
-	if err != nil {
-		return 0, err
-	}
-	log, err := gzip.NewReader(bytes.NewReader(res.Stdout))
-	if err != nil {
-		return 0, err
-	}
-	return lastZxidOfLog(log), nil
-}
-
-// lastZxidOfLog returns the zxid of the last complete transaction in a log. The log has a header of 16 bytes. For each
-// transaction follow a checksum (8 bytes), a length (4), that many bytes, which start with session (8), cxid (4) and
-// zxid (8), and one more byte.
-func lastZxidOfLog(log io.Reader) int64 {
-	const before, header, maxLength = 12, 20, 1 << 30
-	if _, err := io.CopyN(io.Discard, log, 16); err != nil {
-		return 0
-	}
-	var last int64
-	head := make([]byte, before+header)
-	for {
-		if _, err := io.ReadFull(log, head); err != nil {
-			return last
-		}
-		length := int64(binary.BigEndian.Uint32(head[8:]))
-		if length < header || length > maxLength {
-			return last
-		}
-		if _, err := io.CopyN(io.Discard, log, length-header+1); err != nil {
-			return last
-		}
-		last = int64(binary.BigEndian.Uint64(head[before+12:]))
-	}
 }
 
 // earlierData reports data that a host has in other directories than the inventory names, if the host's server would

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 )
 
 // logText returns a transaction log in the format of Apache ZooKeeper, with the given zxids and preallocated space at
@@ -105,10 +107,10 @@ func TestNewestLog(t *testing.T) {
 		}
 	}
 	s := session(t, localInventory(t, dir, 1, []int{1, 2, 3}, ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
-	if got, err := s.machines[0].lastZxid(t.Context(), dir); err != nil || got != 0x10000000a {
+	if got, err := oldinstall.LastZxid(t.Context(), s.machines[0].host, dir); err != nil || got != 0x10000000a {
 		t.Errorf("got 0x%x, %v", got, err)
 	}
-	if out, err := exec.Command("/bin/sh", "-n", "-c", searchScript).CombinedOutput(); err != nil {
+	if out, err := exec.Command("/bin/sh", "-n", "-c", oldinstall.SearchScript).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -48,7 +49,7 @@ type fakeHost struct {
 	byRoot   bool            // that server runs as root, and only root can stop it
 	reread   bool            // systemd has not reloaded its units yet
 	crontab  string
-	leads    string   // output of searchScript
+	leads    string   // output of oldinstall.SearchScript
 	mode     string   // role of the server if it serves
 	knock    string   // result of a connection to a port of another host
 	logged   string   // last warning of the server
@@ -366,9 +367,9 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		}
 	case probe.Script:
 		return fmt.Sprintf("%s %s %s \n", args[0], args[1], h.knock), 0, nil
-	case searchScript:
+	case oldinstall.SearchScript:
 		return h.leads, 0, nil
-	case newestLog:
+	case oldinstall.NewestLogScript:
 		f := h.files[args[0]+"/log.100000001"]
 		if f == nil {
 			return "", 1, nil

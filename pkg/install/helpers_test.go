@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
@@ -305,7 +306,7 @@ func changesHost(argv []string) bool {
 	}
 	if len(argv) > 2 && argv[0] == "/bin/sh" {
 		switch argv[2] {
-		case driver.StateScript, accountScript, driver.LinkedScript, usersScript, listening, probe.Script, folders, searchScript, newestLog, driver.ComplaintScript, systemScript + addressScript, driver.RootScript, typeScript, driver.ProgramScript,
+		case driver.StateScript, accountScript, driver.LinkedScript, usersScript, listening, probe.Script, folders, oldinstall.SearchScript, oldinstall.NewestLogScript, driver.ComplaintScript, systemScript + addressScript, driver.RootScript, typeScript, driver.ProgramScript,
 			lock.ReadScript, lock.KeepScript, changelog.Script, storeScript, versionScript:
 			return false
 		}

@@ -133,7 +133,7 @@ func (m *machine) complete(ctx context.Context, in *gate.Installation) error {
 		}
 	}
 	for i, d := range in.DataDirs {
-		marked, err := m.anyExists(ctx, markFile(d.Path), path.Join(d.Path, "version-2"))
+		marked, err := m.anyExists(ctx, datadir.MarkFile(d.Path), path.Join(d.Path, "version-2"))
 		if err != nil {
 			return err
 		}
@@ -215,7 +215,7 @@ func (m *machine) unrecorded(ctx context.Context, v inventory.Server) ([]gate.In
 		found = append(found, in)
 	}
 	for _, dir := range datadir.Of(v) {
-		mark, err := hostfile.Read(ctx, m.host, markFile(dir))
+		mark, err := hostfile.Read(ctx, m.host, datadir.MarkFile(dir))
 		if err != nil {
 			return nil, err
 		}

@@ -52,8 +52,8 @@ func (i *inspector) dataDir(ctx context.Context, v inventory.Server, dir string)
 		i.find(v.Name, Fail, "move it away, or choose another folder under paths", "%s is a file", dir)
 		return nil
 	}
-	mark, err := hostfile.Read(ctx, i.m.host, markFile(dir))
-	if err != nil || string(mark) == string(markOf(v)) || i.m.hasFormerMark(v, mark) {
+	mark, err := hostfile.Read(ctx, i.m.host, datadir.MarkFile(dir))
+	if err != nil || string(mark) == string(datadir.Mark(v)) || i.m.hasFormerMark(v, mark) {
 		return err
 	}
 	entries, err := i.m.host.ReadDir(ctx, dir)
@@ -109,7 +109,7 @@ func shortList(names []string) string {
 // confDir checks that an existing zoo.cfg was written by zkctl.
 func (i *inspector) confDir(ctx context.Context, v inventory.Server) error {
 	text, err := hostfile.Read(ctx, i.m.host, v.ConfigFile())
-	if err != nil || text == nil || writtenByZkctl(text) {
+	if err != nil || text == nil || hostfile.WrittenByZkctl(text) {
 		return err
 	}
 	if i.s.opts.TakeOver {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -327,7 +328,7 @@ func TestPreflight(t *testing.T) {
 func TestDataOfAnotherEnsemble(t *testing.T) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "zk1", "zkdata")
-	if err := errors.Join(os.MkdirAll(data, 0o750), os.WriteFile(markFile(data), []byte("# Written by zkctl.\nensemble=other\nserver=zk9\n"), 0o600)); err != nil {
+	if err := errors.Join(os.MkdirAll(data, 0o750), os.WriteFile(datadir.MarkFile(data), []byte("# Written by zkctl.\nensemble=other\nserver=zk9\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	_, err := Open(t.Context(), Options{Inventory: localInventory(t, dir, 1, freePorts(t, 3), ""), Connect: Connector{}.Connect})

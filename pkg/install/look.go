@@ -203,7 +203,7 @@ func (m *machine) configOfService(ctx context.Context, service string) (string, 
 		if err != nil {
 			return "", err
 		}
-		if !writtenByZkctl(text) {
+		if !hostfile.WrittenByZkctl(text) {
 			continue
 		}
 		words := strings.FieldsFunc(string(text), func(c rune) bool { return strings.ContainsRune(" \t\n'\"=", c) })

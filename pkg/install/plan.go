@@ -319,17 +319,12 @@ func (p *planner) stat(ctx context.Context, path string) (*transport.FileInfo, e
 	return hostfile.Stat(ctx, p.m.host, path)
 }
 
-// writtenByZkctl reports whether a file was written from one of zkctl's templates.
-func writtenByZkctl(text []byte) bool {
-	return bytes.Contains(text[:min(len(text), 400)], []byte("Written by zkctl"))
-}
-
 // removeManaged plans the removal of a file if zkctl wrote it, and reports whether it does. It calls after when the
 // file is removed.
 func (p *planner) removeManaged(ctx context.Context, server, path string, after func(context.Context) error) (bool, error) {
 	p.out.files = append(p.out.files, path)
 	text, err := hostfile.Read(ctx, p.m.host, path)
-	if err != nil || text == nil || !writtenByZkctl(text) {
+	if err != nil || text == nil || !hostfile.WrittenByZkctl(text) {
 		return false, err
 	}
 	p.add(server, "remove "+path, func(ctx context.Context) error {

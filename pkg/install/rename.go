@@ -57,7 +57,7 @@ func (s *Session) findRenamed(ctx context.Context, all []*machine) error {
 			if m.host == nil || v.Machine() != m.servers[0].Machine() || names[i] != "" {
 				continue
 			}
-			mark, err := hostfile.Read(ctx, m.host, markFile(v.Paths.DataDir))
+			mark, err := hostfile.Read(ctx, m.host, datadir.MarkFile(v.Paths.DataDir))
 			if err != nil {
 				return err
 			}
@@ -100,7 +100,7 @@ func nameIn(mark []byte, v inventory.Server) string {
 	for line := range strings.Lines(string(mark)) {
 		name, ok := strings.CutPrefix(strings.TrimSpace(line), "server=")
 		other := v
-		if other.Name = name; ok && name != v.Name && string(markOf(other)) == string(mark) {
+		if other.Name = name; ok && name != v.Name && string(datadir.Mark(other)) == string(mark) {
 			return name
 		}
 	}
@@ -110,7 +110,7 @@ func nameIn(mark []byte, v inventory.Server) string {
 // hasFormerMark reports whether a mark is that of the server under its former name.
 func (m *machine) hasFormerMark(v inventory.Server, mark []byte) bool {
 	was, ok := m.renamed[v.Name]
-	return ok && string(markOf(was)) == string(mark)
+	return ok && string(datadir.Mark(was)) == string(mark)
 }
 
 // formerService returns the name of the service that currently runs the server. It differs from the inventory's until the
@@ -121,7 +121,7 @@ func (m *machine) formerService(ctx context.Context, v inventory.Server) (string
 		return v.Service.Name, nil
 	}
 	unit, err := hostfile.Read(ctx, m.host, driver.UnitFile(was.Service.Name+".service"))
-	if err != nil || !writtenByZkctl(unit) {
+	if err != nil || !hostfile.WrittenByZkctl(unit) {
 		return v.Service.Name, err
 	}
 	return was.Service.Name, nil

@@ -307,7 +307,7 @@ func (r recorder) addIDFile(ctx context.Context, m *machine, v inventory.Server,
 		return nil
 	}
 	file := path.Join(entry.DataDirs[0].Path, idName)
-	marked, err1 := m.anyExists(ctx, markFile(path.Dir(file)))
+	marked, err1 := m.anyExists(ctx, datadir.MarkFile(path.Dir(file)))
 	text, err2 := hostfile.Read(ctx, m.host, file)
 	if marked && strings.TrimSpace(string(text)) != r.s.gate.id {
 		user, group := m.owner(v)
@@ -346,7 +346,7 @@ func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 	}
 	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}
 	for _, d := range old.DataDirs {
-		marked, err := m.anyExists(ctx, markFile(d.Path))
+		marked, err := m.anyExists(ctx, datadir.MarkFile(d.Path))
 		if err != nil {
 			return nil, err
 		}
@@ -374,7 +374,7 @@ func (r recorder) observe(ctx context.Context, m *machine, v inventory.Server, o
 	}
 	for _, dir := range datadir.Of(v) {
 		d := hostrecord.Dir{Path: dir}
-		marked, err1 := m.anyExists(ctx, markFile(dir))
+		marked, err1 := m.anyExists(ctx, datadir.MarkFile(dir))
 		now, err2 := m.placeOf(ctx, dir)
 		if err := cmp.Or(err1, err2); err != nil {
 			return nil, err

@@ -272,7 +272,7 @@ func (s *Session) prefetch(ctx context.Context) (forget func()) {
 func filesOf(v inventory.Server) []string {
 	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), v.Paths.LogDir, datamove.NoteFile(v), profileFile, driver.InitFile(v.Service.Name)}
 	for _, dir := range datadir.Of(v) {
-		files = append(files, dir, markFile(dir), path.Join(dir, "version-2"))
+		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
 	}
 	if v.TLS.IsManaged() { // but not the key
 		files = append(files, path.Join(v.ManagedTLSDir(), authority.ServerCertFile), path.Join(v.ManagedTLSDir(), authority.CertFile))

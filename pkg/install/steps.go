@@ -232,9 +232,9 @@ func ownedBy(meta transport.FileMeta) string {
 // markData plans a file in a data directory that names its server. A later run recognizes the data by it if the
 // configuration is gone. Existing files of another owner are given to the server's account.
 func (p *planner) markData(ctx context.Context, v inventory.Server, dir string) error {
-	mark := markFile(dir)
+	mark := datadir.MarkFile(dir)
 	defer p.markLater(v, dir, len(p.out.Changes))
-	changes, err := p.file(ctx, v.Name, mark, markOf(v), transport.FileMeta{Mode: 0o644})
+	changes, err := p.file(ctx, v.Name, mark, datadir.Mark(v), transport.FileMeta{Mode: 0o644})
 	if err != nil || !changes {
 		return err
 	}
@@ -250,12 +250,6 @@ func (p *planner) markData(ctx context.Context, v inventory.Server, dir string) 
 		})
 	}
 	return nil
-}
-
-func markFile(dataDir string) string { return path.Join(dataDir, ".zkctl") }
-
-func markOf(v inventory.Server) []byte {
-	return []byte("# Written by zkctl: whose data these are.\nensemble=" + v.Ensemble + "\nserver=" + v.Name + "\n")
 }
 
 // configuration plans zoo.cfg.

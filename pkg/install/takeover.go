@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"path"
 	"slices"
 	"sync"
@@ -10,8 +11,10 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // takeOvers compares the inventory with each installation that a server would take over. reported has the data
@@ -42,8 +45,12 @@ func (s *Session) takeOver(ctx context.Context, m *machine, v inventory.Server, 
 	if takes, err := s.takesOver(ctx, m, v); err != nil || !takes {
 		return nil, err
 	}
-	host, err := s.readOld(ctx, m, v)
+	found := s.found[v.Name]
+	host, err := oldinstall.Reader{Host: m.on(), Server: v, Servers: s.servers, Config: found.conf.file, Runs: found.runs}.Read(ctx)
 	if err != nil {
+		return nil, err
+	}
+	if host.Names, host.Own, err = s.resolveOld(ctx, m, host); err != nil {
 		return nil, err
 	}
 	text, err := s.zooCfg(v)
@@ -78,7 +85,7 @@ func (s *Session) takesOver(ctx context.Context, m *machine, v inventory.Server)
 		if err != nil {
 			return false, err
 		}
-		if installed = writtenByZkctl(text); !installed {
+		if installed = hostfile.WrittenByZkctl(text); !installed {
 			return true, nil
 		}
 	}
@@ -86,7 +93,7 @@ func (s *Session) takesOver(ctx context.Context, m *machine, v inventory.Server)
 		if installed && slices.Contains(h.conf.dirs(), dir) {
 			continue
 		}
-		mark, err := hostfile.Stat(ctx, m.host, markFile(dir))
+		mark, err := hostfile.Stat(ctx, m.host, datadir.MarkFile(dir))
 		if err != nil {
 			return false, err
 		}
@@ -96,4 +103,29 @@ func (s *Session) takesOver(ctx context.Context, m *machine, v inventory.Server)
 		}
 	}
 	return s.opts.TakeOver && !installed, nil
+}
+
+// resolveOld resolves the names of the old and the new members on a machine, and returns its own addresses.
+func (s *Session) resolveOld(ctx context.Context, m *machine, h takeover.Host) (map[string][]netip.Addr, []netip.Addr, error) {
+	var members []config.Server
+	for _, v := range s.servers {
+		members = append(members, Member(v))
+	}
+	for _, c := range h.Configs {
+		members = append(members, c.Members()...)
+	}
+	for _, d := range h.Dirs {
+		members = append(members, d.Members...)
+	}
+	var names []string
+	for _, member := range members {
+		for _, a := range member.Addresses {
+			if _, err := netip.ParseAddr(a.Host); err != nil && !slices.Contains(names, a.Host) {
+				names = append(names, a.Host)
+			}
+		}
+	}
+	out, err := m.output(ctx, append([]string{"/bin/sh", "-c", addressScript, "sh"}, names...)...)
+	known := parseAddresses(out)
+	return known.names, known.own, err
 }

@@ -1,7 +1,6 @@
 package install
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -86,19 +85,6 @@ func createFiles(t *testing.T, dir string, files map[string]string) {
 		}
 		if err != nil {
 			t.Fatal(err)
-		}
-	}
-}
-
-func TestProcessConfigs(t *testing.T) {
-	const java = "java -Dlog4j.configuration=/etc/log4j.properties org.apache.zookeeper.server.quorum.QuorumPeerMain "
-	for command, want := range map[string]string{
-		java + "/etc/zk.conf ":                          "[/etc/zk.conf]",
-		java + "../conf/zoo.cfg":                        "[/opt/zk/conf/zoo.cfg]",
-		"zkctl server start-foreground --config /a.cfg": "[/a.cfg]",
-	} {
-		if got := fmt.Sprint(processConfigs(command, "/opt/zk/bin")); got != want {
-			t.Errorf("%s: %s", command, got)
 		}
 	}
 }

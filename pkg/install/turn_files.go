@@ -22,7 +22,7 @@ func (m *machine) keepFiles(ctx context.Context, v inventory.Server) (*driver.Ke
 	for _, o := range names {
 		paths = slices.Concat(paths, m.driver(o, m.systemd(o)).Files(), purgeFiles(o), []string{recordFile(o)})
 		for _, dir := range datadir.Of(o) {
-			paths = append(paths, markFile(dir))
+			paths = append(paths, datadir.MarkFile(dir))
 		}
 	}
 	for _, was := range m.inFormerConfDirs(v) {

@@ -89,11 +89,11 @@ func (p *planner) removeData(ctx context.Context, v inventory.Server) error {
 		if info == nil {
 			continue
 		}
-		mark, err := hostfile.Read(ctx, p.m.host, markFile(d))
+		mark, err := hostfile.Read(ctx, p.m.host, datadir.MarkFile(d))
 		if err != nil {
 			return err
 		}
-		if string(mark) != string(markOf(v)) && !p.m.hasFormerMark(v, mark) {
+		if string(mark) != string(datadir.Mark(v)) && !p.m.hasFormerMark(v, mark) {
 			p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: d + " is kept: it is not marked as this server's data"})
 			continue
 		}
@@ -191,10 +191,10 @@ func (p *planner) removeConfiguration(ctx context.Context, v inventory.Server) e
 	if err != nil {
 		return err
 	}
-	if !writtenByZkctl(text) && rec == nil {
+	if !hostfile.WrittenByZkctl(text) && rec == nil {
 		return nil
 	}
-	ours := writtenByZkctl(text)
+	ours := hostfile.WrittenByZkctl(text)
 	names := []string{"zkctl.json", path.Base(v.ManagedTLSDir())}
 	if ours {
 		names = append(names, "zoo.cfg")

@@ -161,3 +161,11 @@ func SnapshotSize(ctx context.Context, h transport.Host, v inventory.Server) (in
 	}
 	return snapshot + logs, nil
 }
+
+// MarkFile returns the file in a data directory that names its server.
+func MarkFile(dataDir string) string { return path.Join(dataDir, ".zkctl") }
+
+// Mark returns the content of that file for a server.
+func Mark(v inventory.Server) []byte {
+	return []byte("# Written by zkctl: whose data these are.\nensemble=" + v.Ensemble + "\nserver=" + v.Name + "\n")
+}

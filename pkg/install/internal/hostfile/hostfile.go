@@ -2,6 +2,7 @@
 package hostfile
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io/fs"
@@ -43,4 +44,9 @@ func Remove(ctx context.Context, h transport.Host, path string) error {
 // IsNotExist reports whether an error means that a path does not exist.
 func IsNotExist(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+// WrittenByZkctl reports whether a file was written from one of zkctl's templates.
+func WrittenByZkctl(text []byte) bool {
+	return bytes.Contains(text[:min(len(text), 400)], []byte("Written by zkctl"))
 }

@@ -1,11 +1,10 @@
-package install
+package oldinstall
 
 import (
 	"context"
 	"errors"
 	"io/fs"
 	"maps"
-	"net/netip"
 	"path"
 	"regexp"
 	"slices"
@@ -13,12 +12,13 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
-// nearScript continues searchScript. It prints configuration files and data near the directories in its arguments, and
+// nearScript continues SearchScript. It prints configuration files and data near the directories in its arguments, and
 // configuration files in the usual trees.
 const nearScript = `
 limit=; command -v timeout >/dev/null && limit="timeout 20"
@@ -39,34 +39,41 @@ const realScript = `for f; do [ -e "$f" ] && printf '%s\t%s\n' "$f" "$(readlink 
 // snapshotMembersScript prints the text that follows the path /zookeeper/config in snapshot $1.
 const snapshotMembersScript = `case $1 in *.gz) gzip -dc "$1" ;; *) cat "$1" ;; esac | tr -cs '[:print:]' '\n' | sed -n '/^\/zookeeper\/config$/,$p' | head -n 800 | cut -c 1-1000`
 
-// readOld reads what a machine has of the installation that a server would take over.
-func (s *Session) readOld(ctx context.Context, m *machine, v inventory.Server) (h takeover.Host, err error) {
-	out, err := m.output(ctx, append([]string{"/bin/sh", "-c", searchScript + nearScript, "sh"}, datadir.Of(v)...)...)
+// A Reader reads the installation that a server would take over.
+type Reader struct {
+	Host    driver.Host
+	Server  inventory.Server
+	Servers []inventory.Server // all of the inventory
+	Config  string             // the zoo.cfg that the server has on the host; "" for none
+	Runs    bool               // a server of zkctl runs with it
+}
+
+// Read reads what the host has of the installation. It does not resolve names.
+func (r Reader) Read(ctx context.Context) (h takeover.Host, err error) {
+	v := r.Server
+	out, err := r.Host.Output(ctx, append([]string{"/bin/sh", "-c", SearchScript + nearScript, "sh"}, datadir.Of(v)...)...)
 	if err != nil {
 		return h, err
 	}
-	leads := append(parseLeads(out), lead{conf: v.ConfigFile(), source: v.ConfigFile()})
-	if h.Configs, err = s.readOldConfigs(ctx, m, v, leads); err != nil {
+	leads := append(parseLeads(out), Lead{Conf: v.ConfigFile(), Source: v.ConfigFile()})
+	if h.Configs, err = r.readOldConfigs(ctx, v, leads); err != nil {
 		return h, err
 	}
 	dirs := datadir.Of(v)
 	for _, l := range leads {
-		dirs = append(dirs, l.data)
+		dirs = append(dirs, l.Data)
 	}
 	for _, c := range h.Configs {
 		data, logs := c.Dirs()
 		dirs = append(dirs, data, logs)
 	}
-	if h.Dirs, err = s.readOldDirs(ctx, m, v, slices.DeleteFunc(dirs, func(d string) bool { return d == "" })); err != nil {
-		return h, err
-	}
-	h.Names, h.Own, err = s.resolveOld(ctx, m, h)
+	h.Dirs, err = r.readOldDirs(ctx, v, slices.DeleteFunc(dirs, func(d string) bool { return d == "" }))
 	return h, err
 }
 
 // realPaths returns the paths that exist, each with its path without symbolic links.
-func (m *machine) realPaths(ctx context.Context, paths []string) (map[string]string, error) {
-	out, err := m.output(ctx, append([]string{"/bin/sh", "-c", realScript, "sh"}, slices.Compact(slices.Sorted(slices.Values(paths)))...)...)
+func (r Reader) realPaths(ctx context.Context, paths []string) (map[string]string, error) {
+	out, err := r.Host.Output(ctx, append([]string{"/bin/sh", "-c", realScript, "sh"}, slices.Compact(slices.Sorted(slices.Values(paths)))...)...)
 	real := make(map[string]string)
 	for line := range strings.Lines(out) {
 		if name, target, ok := strings.Cut(strings.TrimSuffix(line, "\n"), "\t"); ok {
@@ -77,42 +84,42 @@ func (m *machine) realPaths(ctx context.Context, paths []string) (map[string]str
 }
 
 // readOldConfigs reads the configuration files of the leads, each once. It leaves out the server's own file of zkctl.
-func (s *Session) readOldConfigs(ctx context.Context, m *machine, v inventory.Server, leads []lead) ([]takeover.Config, error) {
+func (r Reader) readOldConfigs(ctx context.Context, v inventory.Server, leads []Lead) ([]takeover.Config, error) {
 	var files []string
 	for _, l := range leads {
-		files = append(files, l.conf)
+		files = append(files, l.Conf)
 	}
-	real, err := m.realPaths(ctx, files)
+	real, err := r.realPaths(ctx, files)
 	if err != nil {
 		return nil, err
 	}
-	byFile := make(map[string][]lead)
+	byFile := make(map[string][]Lead)
 	for _, l := range leads {
-		if file := real[l.conf]; file != "" {
+		if file := real[l.Conf]; file != "" {
 			byFile[file] = append(byFile[file], l)
 		}
 	}
 	var all []takeover.Config
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
-		text, err := readOthers(ctx, m, file)
+		text, err := r.readOthers(ctx, file)
 		if err != nil {
 			return nil, err
 		}
-		if text == nil || writtenByZkctl(text) && file == real[s.found[v.Name].conf.file] {
+		if text == nil || hostfile.WrittenByZkctl(text) && file == real[r.Config] {
 			continue
 		}
-		c := takeover.Config{File: path.Clean(byFile[file][0].conf)}
+		c := takeover.Config{File: path.Clean(byFile[file][0].Conf)}
 		c.Properties, _ = config.ParseProperties(text) // the old server has accepted the valid lines
 		if c.Get("dataDir") == "" {
 			continue
 		}
-		if err := m.completeOld(ctx, &c, file, byFile[file]); errors.Is(err, fs.ErrNotExist) { // deleted since the search
+		if err := r.completeOld(ctx, &c, file, byFile[file]); errors.Is(err, fs.ErrNotExist) { // deleted since the search
 			continue
 		} else if err != nil {
 			return nil, err
 		}
 		// The installation restarts a server of zkctl that runs with the file that it replaces.
-		if file == real[v.ConfigFile()] && (c.Use != takeover.Running || s.found[v.Name].runs) {
+		if file == real[v.ConfigFile()] && (c.Use != takeover.Running || r.Runs) {
 			c.Use = takeover.InPlace
 		}
 		all = append(all, c)
@@ -121,8 +128,8 @@ func (s *Session) readOldConfigs(ctx context.Context, m *machine, v inventory.Se
 }
 
 // completeOld adds to a configuration how it is used, its member list and its -D options. file is its real path.
-func (m *machine) completeOld(ctx context.Context, c *takeover.Config, file string, leads []lead) error {
-	info, err := m.host.Stat(ctx, file)
+func (r Reader) completeOld(ctx context.Context, c *takeover.Config, file string, leads []Lead) error {
+	info, err := r.Host.Conn.Stat(ctx, file)
 	if err != nil {
 		return err
 	}
@@ -132,31 +139,31 @@ func (m *machine) completeOld(ctx context.Context, c *takeover.Config, file stri
 	workingDirs := []string{path.Dir(dir), dir, path.Dir(dir) + "/bin", "/"}
 	for _, l := range leads {
 		switch {
-		case l.process:
-			c.Use, c.Process, c.Flags = takeover.Running, strings.TrimPrefix(l.source, "process "), definitions(l.command)
+		case l.Process:
+			c.Use, c.Process, c.Flags = takeover.Running, strings.TrimPrefix(l.Source, "process "), definitions(l.command)
 			workingDirs = slices.Insert(workingDirs, 0, l.dir)
-		case l.source != l.conf:
+		case l.Source != l.Conf:
 			c.Use = max(c.Use, takeover.Named)
-			starters = append(starters, l.source, l.source+".d/override.conf")
+			starters = append(starters, l.Source, l.Source+".d/override.conf")
 		}
 	}
 	if c.Use == takeover.Running {
 		starters = nil
 	}
 	for _, name := range starters {
-		text, err := readOthers(ctx, m, name)
+		text, err := r.readOthers(ctx, name)
 		if err != nil {
 			return err
 		}
 		c.Flags = append(c.Flags, definitions(string(text))...)
 	}
 	for _, c.WorkingDir = range workingDirs { // only a process has a known one, so the data decides
-		if info, _ := hostfile.Stat(ctx, m.host, path.Join(c.Path("dataDir"), "version-2")); info != nil || path.IsAbs(c.Get("dataDir")) {
+		if info, _ := hostfile.Stat(ctx, r.Host.Conn, path.Join(c.Path("dataDir"), "version-2")); info != nil || path.IsAbs(c.Get("dataDir")) {
 			break
 		}
 	}
 	if name := c.Path("dynamicConfigFile"); name != "" {
-		text, err := readOthers(ctx, m, name)
+		text, err := r.readOthers(ctx, name)
 		if err != nil {
 			return err
 		}
@@ -167,8 +174,8 @@ func (m *machine) completeOld(ctx context.Context, c *takeover.Config, file stri
 }
 
 // readOthers reads a file that may belong to another user. It returns nil if the file is missing or not readable.
-func readOthers(ctx context.Context, m *machine, file string) ([]byte, error) {
-	text, err := hostfile.Read(ctx, m.host, file)
+func (r Reader) readOthers(ctx context.Context, file string) ([]byte, error) {
+	text, err := hostfile.Read(ctx, r.Host.Conn, file)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, nil
 	}
@@ -192,17 +199,17 @@ func definitions(text string) []config.Property {
 }
 
 // readOldDirs reads data directories. It skips those of other users, and others that were deleted since the search.
-func (s *Session) readOldDirs(ctx context.Context, m *machine, v inventory.Server, dirs []string) (map[string]takeover.Dir, error) {
+func (r Reader) readOldDirs(ctx context.Context, v inventory.Server, dirs []string) (map[string]takeover.Dir, error) {
 	var versions, others []string
 	for _, dir := range dirs {
 		versions = append(versions, path.Join(dir, "version-2"))
 	}
-	for _, o := range s.servers {
+	for _, o := range r.Servers {
 		if o.Name != v.Name && o.Machine() == v.Machine() {
 			others = append(others, datadir.Of(o)...)
 		}
 	}
-	real, err := m.realPaths(ctx, versions)
+	real, err := r.realPaths(ctx, versions)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +221,7 @@ func (s *Session) readOldDirs(ctx context.Context, m *machine, v inventory.Serve
 			continue
 		}
 		own := slices.Contains(datadir.Of(v), dir)
-		switch err := m.readOldDir(ctx, v, &d, own); {
+		switch err := r.readOldDir(ctx, v, &d, own); {
 		case !own && errors.Is(err, fs.ErrNotExist):
 			continue
 		case err != nil && (own || !errors.Is(err, fs.ErrPermission)):
@@ -226,12 +233,12 @@ func (s *Session) readOldDirs(ctx context.Context, m *machine, v inventory.Serve
 }
 
 // readOldDir reads one data directory, and with members also the member list in its newest snapshot.
-func (m *machine) readOldDir(ctx context.Context, v inventory.Server, d *takeover.Dir, members bool) error {
-	entries, err := m.host.ReadDir(ctx, d.Real)
+func (r Reader) readOldDir(ctx context.Context, v inventory.Server, d *takeover.Dir, members bool) error {
+	entries, err := r.Host.Conn.ReadDir(ctx, d.Real)
 	if err != nil {
 		return err
 	}
-	_, alone, err := datadir.Origin(ctx, m.host, d.Real)
+	_, alone, err := datadir.Origin(ctx, r.Host.Conn, d.Real)
 	if err != nil {
 		return err
 	}
@@ -247,19 +254,19 @@ func (m *machine) readOldDir(ctx context.Context, v inventory.Server, d *takeove
 			d.Snapshots, d.Zxid, newest = true, zxid, e.Name
 		}
 	}
-	id, err := hostfile.Read(ctx, m.host, path.Join(d.Path, "myid"))
+	id, err := hostfile.Read(ctx, r.Host.Conn, path.Join(d.Path, "myid"))
 	if err != nil {
 		return err
 	}
-	mark, err := hostfile.Read(ctx, m.host, markFile(d.Path))
+	mark, err := hostfile.Read(ctx, r.Host.Conn, datadir.MarkFile(d.Path))
 	if err != nil {
 		return err
 	}
-	d.MyID, d.Taken = strings.TrimSpace(string(id)), d.Taken || mark != nil && string(mark) != string(markOf(v))
+	d.MyID, d.Taken = strings.TrimSpace(string(id)), d.Taken || mark != nil && string(mark) != string(datadir.Mark(v))
 	if !members || newest == "" || d.Elected.IsZero() {
 		return nil
 	}
-	out, err := m.output(ctx, "/bin/sh", "-c", snapshotMembersScript, "sh", path.Join(d.Real, newest))
+	out, err := r.Host.Output(ctx, "/bin/sh", "-c", snapshotMembersScript, "sh", path.Join(d.Real, newest))
 	d.Members = snapshotMembers(out)
 	return err
 }
@@ -270,7 +277,7 @@ var memberLine = regexp.MustCompile(`^.{0,2}?((?:server|group|weight)\.\d+)=(\S+
 // snapshotMembers parses the output of snapshotMembersScript. It returns nil unless the list is complete.
 func snapshotMembers(out string) []config.Server {
 	var list takeover.Config
-	for i, line := range splitLines(out) {
+	for i, line := range strings.Split(strings.TrimSuffix(out, "\n"), "\n") {
 		switch found := memberLine.FindStringSubmatch(line); {
 		case found != nil:
 			list.Properties = append(list.Properties, config.Property{Key: found[1], Value: found[2]})
@@ -281,29 +288,4 @@ func snapshotMembers(out string) []config.Server {
 		}
 	}
 	return nil
-}
-
-// resolveOld resolves the names of the old and the new members on a machine, and returns its own addresses.
-func (s *Session) resolveOld(ctx context.Context, m *machine, h takeover.Host) (map[string][]netip.Addr, []netip.Addr, error) {
-	var members []config.Server
-	for _, v := range s.servers {
-		members = append(members, Member(v))
-	}
-	for _, c := range h.Configs {
-		members = append(members, c.Members()...)
-	}
-	for _, d := range h.Dirs {
-		members = append(members, d.Members...)
-	}
-	var names []string
-	for _, member := range members {
-		for _, a := range member.Addresses {
-			if _, err := netip.ParseAddr(a.Host); err != nil && !slices.Contains(names, a.Host) {
-				names = append(names, a.Host)
-			}
-		}
-	}
-	out, err := m.output(ctx, append([]string{"/bin/sh", "-c", addressScript, "sh"}, names...)...)
-	known := parseAddresses(out)
-	return known.names, known.own, err
 }
