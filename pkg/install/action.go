@@ -8,7 +8,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
 // An Action is an operation on installed servers.
@@ -21,17 +20,6 @@ const (
 	RestartServers               // restart those that run, one after another, and start the others
 	RestartAtOnce                // the same for a caller that stops all and then starts all
 )
-
-// PlanAction returns what the action would do on each machine. It changes nothing. It fails if a chosen server is not
-// installed.
-func (s *Session) PlanAction(ctx context.Context, a Action) (Plan, error) {
-	if a == StopServers {
-		return s.plan(ctx, job{steps: []step{{"stop", eachServer((*planner).stop)}}, asks: []safety.Kind{safety.Stop}})
-	}
-	return s.plan(ctx, job{mode: mode{mayInterrupt: a == RestartAtOnce, atOnce: a == RestartAtOnce}, steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
-		return p.startInstalled(ctx, v, a != StartServers)
-	})}}})
-}
 
 // startInstalled plans the start of a server with the files that are on its host. A running server is restarted only if
 // again is true.
@@ -72,8 +60,8 @@ func (p *planner) startWith(ctx context.Context, v inventory.Server, text []byte
 		}
 		now["unit"] = digest(unit)
 	}
-	c.rec = p.s.newRecord(v, now)
-	if found := p.s.found[v.Name]; found.usesManaged() {
+	c.rec = p.state.newRecord(v, now)
+	if found := p.state.found[v.Name]; found.usesManaged() {
 		c.rec.TLS = found.conf.tls.Level
 	}
 	c.stray = st.PID != 0 && c.systemd && !st.Managed

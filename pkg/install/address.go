@@ -88,9 +88,9 @@ func apart(a, b inventory.Server) bool {
 // listensOnAll reports whether a server must listen on every address of its host. This is so if the host resolves the
 // server's name to an address at which the other servers cannot reach it. Debian's installer gives a host's own name
 // 127.0.1.1, and in many clouds a host does not have its public address. A value in the inventory takes precedence.
-func (s *Session) listensOnAll(v inventory.Server) bool {
-	m := s.machineOf(v.Name)
-	if _, set := v.Config.Get(listenOnAllKey); set || m == nil || m.traits == nil || !s.hasRemotePeer(v) {
+func (fl *fleet) listensOnAll(v inventory.Server) bool {
+	m := fl.machineOf(v.Name)
+	if _, set := v.Config.Get(listenOnAllKey); set || m == nil || m.traits == nil || !fl.hasRemotePeer(v) {
 		return false
 	}
 	known := m.traits.addresses
@@ -106,11 +106,11 @@ func (i *inspector) address(context.Context) error {
 	}
 	known := i.m.traits.addresses
 	for _, v := range i.m.servers {
-		if i.s.hasRemotePeer(v) {
+		if i.hosts.hasRemotePeer(v) {
 			i.ownAddress(v, known)
 		}
 	}
-	for _, o := range i.s.servers {
+	for _, o := range i.hosts.servers {
 		if a, _ := known.of(o.Address); apart(i.m.servers[0], o) && a.IsLoopback() {
 			i.find(i.m.name, Fail, "fix the line of "+o.Address+" in /etc/hosts on that host",
 				"%s, the address of %s, resolves to %s here, which is this host itself", o.Address, o.Name, a)

@@ -56,52 +56,41 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 	if plan.Empty() {
 		return Result{}, nil
 	}
-	return s.carryOut(ctx, plan, func(results []HostResult) error {
+	return s.carryOut(ctx, plan, func(ex *execution, results []HostResult) error {
 		for _, c := range plan.Here {
-			if err := s.changeOne(ctx, &machine{name: "this machine"}, c); err != nil {
+			if err := ex.changeOne(ctx, &machine{name: "this machine"}, c); err != nil {
 				return err
 			}
 		}
-		s.change(ctx, plan, results)
-		s.roll(ctx, plan, results)
+		ex.change(ctx, plan, results)
+		ex.roll(ctx, plan, results)
 		err := Result{Hosts: results}.err()
 		for _, st := range plan.Then {
 			if err == nil {
-				err = s.continueWith(ctx, Plan{Hosts: st.Hosts, job: job{mode: plan.job.mode}}, results)
+				err = ex.continueWith(ctx, Plan{Hosts: st.Hosts, job: job{mode: plan.job.mode}}, results)
 			}
 		}
 		return err
 	})
 }
 
-// continueWith makes the changes of a later stage of a plan. All servers must serve first.
-func (s *Session) continueWith(ctx context.Context, stage Plan, results []HostResult) error {
-	if _, err := s.Verify(ctx); err != nil {
-		return err
-	}
-	forget := s.prefetch(ctx)
-	err := s.readHosts(ctx) // the stages before have changed them
-	forget()
-	if err != nil {
-		return err
-	}
-	s.change(ctx, stage, results)
-	s.roll(ctx, stage, results)
-	return Result{Hosts: results}.err()
+// execution returns an execution that has no history yet.
+func (s *Session) execution() *execution {
+	return &execution{opts: &s.opts, events: s.events, hosts: s.hosts, state: s.state, prober: s.prober, forming: s.forming, locks: s.locks}
 }
 
 // carryOut calls do, which makes the changes of the plan, with the hosts locked, and records the changes on the hosts.
-func (s *Session) carryOut(ctx context.Context, plan Plan, do func([]HostResult) error) (Result, error) {
-	if s.held == nil {
-		if err := s.lockAll(ctx); err != nil {
+func (s *Session) carryOut(ctx context.Context, plan Plan, do func(*execution, []HostResult) error) (Result, error) {
+	if s.locks.held == nil {
+		if err := s.locks.lockAll(ctx); err != nil {
 			return Result{}, err
 		}
-		defer s.unlockAll(ctx)
+		defer s.locks.unlockAll(ctx)
 	}
-	if err := s.admitLocked(ctx, plan.job); err != nil {
+	if err := s.gate.admitLocked(ctx, plan.job); err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(s.checkReach(len(s.serving) > 0 && plan.stops()), s.held.Check(ctx, s.machines[0].name)); err != nil {
+	if err := cmp.Or(s.locks.checkReach(len(s.state.serving) > 0 && plan.stops()), s.locks.held.Check(ctx, s.hosts.machines[0].name)); err != nil {
 		return Result{}, err
 	}
 	if s.events.now().Sub(plan.made) > freshPlan {
@@ -116,12 +105,40 @@ func (s *Session) carryOut(ctx context.Context, plan Plan, do func([]HostResult)
 			results[i].NotDone = append(results[i].NotDone, newResult(later).NotDone...)
 		}
 	}
-	of := func(m *machine) int { return slices.Index(s.machines, m) }
-	s.history = s.beginHistory(ctx, func(m *machine, v inventory.Server) bool { return plan.Hosts[of(m)].concerns(v.Name) })
-	err := s.recording(ctx, s.effectOf(plan.job), results, func() error { return do(results) })
-	s.history.end(ctx, func(m *machine) string { return results[of(m)].Error })
-	s.history = nil
+	of := func(m *machine) int { return slices.Index(s.hosts.machines, m) }
+	ex := s.execution()
+	ex.history = ex.beginHistory(ctx, func(m *machine, v inventory.Server) bool { return plan.Hosts[of(m)].concerns(v.Name) })
+	err := s.ledger.recording(ctx, s.ledger.effectOf(plan.job), results, func() error { return do(ex, results) })
+	ex.history.end(ctx, func(m *machine) string { return results[of(m)].Error })
 	return Result{Hosts: results}, err
+}
+
+// recorded makes a change that concerns the whole ensemble, and records it on every host on which a server is installed.
+func (s *Session) recorded(ctx context.Context, what string, do func(context.Context) error) error {
+	if s.locks.held == nil {
+		if err := s.locks.lockAll(ctx); err != nil {
+			return err
+		}
+		defer s.locks.unlockAll(ctx)
+	}
+	if err := cmp.Or(s.locks.held.Check(ctx, s.hosts.machines[0].name), s.gate.admitLocked(ctx, job{})); err != nil {
+		return err
+	}
+	installed := func(_ *machine, v inventory.Server) bool {
+		found, known := s.state.found[v.Name]
+		return !known || found.conf.file != ""
+	}
+	h := s.execution().beginHistory(ctx, installed)
+	err := s.ledger.recording(ctx, applies, nil, func() error { return do(ctx) })
+	for _, m := range s.hosts.machines {
+		for _, v := range m.servers {
+			if installed(m, v) {
+				h.change(ctx, m, v.Name, what, err)
+			}
+		}
+	}
+	h.end(ctx, func(*machine) string { return "" })
+	return err
 }
 
 // err joins the errors of the hosts.
@@ -177,60 +194,4 @@ func (s *Session) checkUnchanged(ctx context.Context, shown Plan) error {
 func changedMeanwhile(host, what string) error {
 	return &problem.Problem{Op: "apply", On: host, Err: fmt.Errorf("the host changed after the plan was made, and now needs %q too", what),
 		Do: "run the command again to see the new plan"}
-}
-
-// change makes the changes on all machines in parallel. On each machine it stops at the first one that fails.
-func (s *Session) change(ctx context.Context, plan Plan, results []HostResult) {
-	index := make(map[*machine]int)
-	for i, m := range s.machines {
-		index[m] = i
-	}
-	err := s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
-		i := index[m]
-		h := plan.Hosts[i]
-		if len(h.Changes) > 0 && len(h.files) > 0 && ctx.Err() == nil {
-			if err := m.sweep(ctx, h.files); err != nil {
-				results[i].fail(fmt.Errorf("remove the files of an interrupted run: %w", err))
-				return nil
-			}
-		}
-		for _, c := range h.Changes {
-			if c.late && c.prepare == nil {
-				continue
-			}
-			if c.late {
-				c.What, c.apply = "upload zkctl and check that it runs", c.prepare
-			}
-			if err := s.changeOne(ctx, m, c); err != nil {
-				results[i].fail(err)
-				return nil
-			}
-			if !c.late {
-				results[i].done(c.What)
-			}
-		}
-		return nil
-	})
-	if err != nil { // ctx ended before some machines were started
-		for i := range results {
-			if results[i].err == nil && len(results[i].NotDone) > 0 && len(results[i].Done) == 0 {
-				results[i].fail(&problem.Problem{Op: "apply", On: results[i].Host, Err: context.Cause(ctx)})
-			}
-		}
-	}
-}
-
-func (s *Session) changeOne(ctx context.Context, m *machine, c Change) error {
-	host := m.name
-	if c.Server != "" {
-		host = c.Server
-	}
-	s.events.report(Event{Phase: PhaseApply, Host: host, Kind: Begin, What: c.What})
-	if err := s.guarded(ctx, m, host, c.What, c.apply); err != nil {
-		err = fmt.Errorf("%s: %w", c.Step, err)
-		s.events.reportFailure(PhaseApply, host, c.What, err)
-		return err
-	}
-	s.events.report(Event{Phase: PhaseApply, Host: host, Kind: Done, What: c.What})
-	return nil
 }

@@ -188,11 +188,11 @@ func cutRestore(t *testing.T, inv *inventory.Inventory, b Backup, done string) {
 func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	cutRestore(t, inv, b, "restore the backup on zk1")
 	after := session(t, inv, nil)
-	if err := after.admit(t.Context(), job{}); err != nil {
+	if err := after.gate.admit(t.Context(), job{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, v := range after.Servers() {
-		if err := (controller{m: after.machineOf(v.Name), v: v}).start(t.Context()); err != nil {
+		if err := (controller{m: after.hosts.machineOf(v.Name), v: v}).start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -202,7 +202,7 @@ func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 			t.Errorf("%s serves other data than before", v.Name)
 		}
 	}
-	if st := after.status(t.Context(), after.Servers()[0]); st.Role != "" {
+	if st := after.prober.status(t.Context(), after.Servers()[0]); st.Role != "" {
 		t.Errorf("zk1, which has the backup, serves as %s beside the others", st.Role)
 	}
 }
@@ -248,10 +248,10 @@ func TestAbsentHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if got := s.chosenNames(); !slices.Equal(got, []string{"zk1", "zk3"}) {
+	if got := s.hosts.chosenNames(); !slices.Equal(got, []string{"zk1", "zk3"}) {
 		t.Errorf("works on %v", got)
 	}
-	if err := errors.Join(s.machines[0].needSpace(t.Context(), "zk1", "/", 0), s.machines[0].needSpace(t.Context(), "zk1", "/", 1<<60)); err == nil || !strings.Contains(err.Error(), "iB free, and the copy may need 1048576TiB") {
+	if err := errors.Join(s.hosts.machines[0].needSpace(t.Context(), "zk1", "/", 0), s.hosts.machines[0].needSpace(t.Context(), "zk1", "/", 1<<60)); err == nil || !strings.Contains(err.Error(), "iB free, and the copy may need 1048576TiB") {
 		t.Errorf("no error about the free space: %v", err)
 	}
 	if _, err := open(); !errors.Is(err, noRoute) {

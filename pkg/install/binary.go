@@ -120,7 +120,7 @@ func openBeside(path string, want program.Info) (found *Binary, err error) {
 
 // binaryFor returns the executable for a machine. If there is none for its architecture, it returns that of the options,
 // which may be nil.
-func (s *Session) binaryFor(m *machine) *Binary { return s.opts.Binary.forArch(m.facts.Arch) }
+func (o *Options) binaryFor(m *machine) *Binary { return o.Binary.forArch(m.facts.Arch) }
 
 // forArch returns the executable for an architecture, or b if there is none.
 func (b *Binary) forArch(arch string) *Binary {

@@ -37,17 +37,20 @@ const reloadPatience = 30 * time.Second
 // certifier checks and creates the certificates of a session's servers. Each plan has its own, because a plan may create the
 // authority.
 type certifier struct {
-	s         *Session
+	events    *eventSender
+	hosts     *fleet
+	state     *ensembleState
+	prober    *prober
 	authority *authority.Authority // for managed TLS; nil if it does not exist yet
 }
 
 // openAuthority reads the authority of managed TLS. If its directory is not on this machine, it reads the certificate on
 // a host: this is enough unless a certificate must be signed. It returns no error if there is no authority yet.
 func (cf *certifier) openAuthority(ctx context.Context) error {
-	if !cf.s.managedTLS() {
+	if !cf.hosts.managedTLS() {
 		return nil
 	}
-	dir := cf.s.servers[0].TLS.AuthorityDir()
+	dir := cf.hosts.servers[0].TLS.AuthorityDir()
 	a, err := authority.Open(dir)
 	if err == nil {
 		cf.authority = a
@@ -56,12 +59,12 @@ func (cf *certifier) openAuthority(ctx context.Context) error {
 	if _, statErr := os.Stat(dir); statErr == nil || !errors.Is(err, fs.ErrNotExist) {
 		return &problem.Problem{Op: "read the certificate authority in", On: dir, Err: err, Do: "restore the directory from a backup, or remove it if no server was ever installed with it"}
 	}
-	for _, v := range cf.s.servers {
-		h := cf.s.found[v.Name]
+	for _, v := range cf.hosts.servers {
+		h := cf.state.found[v.Name]
 		if !h.usesManaged() {
 			continue
 		}
-		text, err := hostfile.Read(ctx, cf.s.connectedTo(v).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
+		text, err := hostfile.Read(ctx, cf.hosts.connectedTo(v).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
 		if err != nil {
 			return err
 		}
@@ -79,7 +82,7 @@ func (cf *certifier) canSign() error {
 	if cf.authority == nil {
 		return nil
 	}
-	if end := cf.authority.Cert.NotAfter; cf.s.events.now().After(end) {
+	if end := cf.authority.Cert.NotAfter; cf.events.now().After(end) {
 		return &problem.Problem{Op: "sign certificates", Err: fmt.Errorf("the certificate authority in %s expired on %s", cf.authority.Dir, tlsplan.Day(end)), Do: newAuthority}
 	}
 	file := filepath.Join(cf.authority.Dir, authority.KeyFile)
@@ -90,27 +93,27 @@ func (cf *certifier) canSign() error {
 	return nil
 }
 
-// changesHere returns the changes on this machine: of the authority, and of the inventory. renewAll replaces the
-// certificate of zkctl before it is due.
-func (cf *certifier) changesHere(renewAll bool) ([]Change, error) {
+// changesHere returns the changes on this machine: of the authority, and of the inventory if edit is not nil.
+// renewAll replaces the certificate of zkctl before it is due.
+func (cf *certifier) changesHere(edit *inventory.Edit, renewAll bool) ([]Change, error) {
 	var out []Change
-	if edit := cf.s.opts.Edit; edit != nil {
+	if edit != nil {
 		diff, added, removed := unifiedDiff(edit.Path, string(edit.Before), string(edit.After))
 		out = append(out, Change{Step: "inventory", What: fmt.Sprintf("write %s (+%d -%d lines)", edit.Path, added, removed), Diff: diff,
 			apply: func(context.Context) error { return edit.Write() }})
 	}
-	if !cf.s.managedTLS() {
+	if !cf.hosts.managedTLS() {
 		return out, nil
 	}
-	dir := cf.s.servers[0].TLS.AuthorityDir()
-	if cf.authority == nil && len(cf.s.away) > 0 {
-		return out, &problem.Problem{Op: "create the certificate authority in", On: dir, Err: errors.New("hosts that cannot be reached may have certificates of another one: " + cf.s.away[0].Error),
+	dir := cf.hosts.servers[0].TLS.AuthorityDir()
+	if cf.authority == nil && len(cf.hosts.away) > 0 {
+		return out, &problem.Problem{Op: "create the certificate authority in", On: dir, Err: errors.New("hosts that cannot be reached may have certificates of another one: " + cf.hosts.away[0].Error),
 			Do: "run the command again when all hosts can be reached, or copy the directory from where TLS was switched on"}
 	}
 	if cf.authority == nil {
 		return append(out, Change{Step: certificateStep, What: "create the certificate authority in " + dir + "; keep " + authority.KeyFile + " secret, and make a backup of it",
 			apply: func(context.Context) (err error) {
-				cf.authority, err = authority.Create(dir, cf.s.servers[0].Ensemble)
+				cf.authority, err = authority.Create(dir, cf.hosts.servers[0].Ensemble)
 				return err
 			}}), nil
 	}
@@ -118,7 +121,7 @@ func (cf *certifier) changesHere(renewAll bool) ([]Change, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return out, &problem.Problem{Op: "read", On: filepath.Join(dir, authority.OperatorFile), Err: err, Do: "remove the file; the next run creates a new one"}
 	}
-	if cf.canSign() == nil && (renewAll || err != nil || authority.Due(cert, cf.s.events.now())) {
+	if cf.canSign() == nil && (renewAll || err != nil || authority.Due(cert, cf.events.now())) {
 		out = append(out, Change{Step: certificateStep, What: "create a new key and a certificate for zkctl in " + filepath.Join(dir, authority.OperatorFile),
 			apply: func(context.Context) error { return cf.authority.RenewOperator() }})
 	}
@@ -146,12 +149,12 @@ func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
 		return err
 	}
 	if err := p.certs.canSign(); err != nil && !urgent && !p.mode.rotates {
-		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "a new certificate is needed soon (" + why + "): run " + renewCommand + " where the key of the authority is"})
+		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "a new certificate is needed soon (" + why + "): run " + renewCommand + " where the key of the authority is"})
 		return nil
 	} else if err != nil {
 		return err
 	}
-	h := p.s.found[v.Name]
+	h := p.state.found[v.Name]
 	inUse := h.runs && h.usesManaged() && h.current.ManagedTLSDir() == dir
 	p.out.files = append(p.out.files, storeOf(v), path.Join(dir, authority.ServerCertFile))
 	p.out.Changes = append(p.out.Changes, Change{Server: v.Name, Step: p.step, late: inUse, alone: inUse,
@@ -200,7 +203,7 @@ func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, 
 	if err != nil {
 		return "", false, err
 	}
-	if why, urgent := tlsplan.Renewal(p.certs.authority, v, cert, public, p.s.events.now()); why != "" {
+	if why, urgent := tlsplan.Renewal(p.certs.authority, v, cert, public, p.events.now()); why != "" {
 		return why, urgent, nil
 	}
 	if p.mode.renewAll {
@@ -242,7 +245,7 @@ func (m *machine) certificate(ctx context.Context, v inventory.Server) (*x509.Ce
 
 // checkManaged refuses changes after which servers or clients would not trust each other.
 func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
-	h := p.s.found[v.Name]
+	h := p.state.found[v.Name]
 	if !h.usesManaged() {
 		if other := cmp.Or(h.conf.tls.Store, h.conf.tls.Clients); other != "" && h.runs {
 			return &problem.Problem{Op: "create the certificates of", On: v.Name, Err: fmt.Errorf("it uses TLS with your own certificates (%s), and clients or other servers trust only those", other),
@@ -271,12 +274,12 @@ func (cf *certifier) ownsEnsemble(ctx context.Context) (bool, error) {
 	if cf.authority == nil || cf.canSign() != nil {
 		return false, nil
 	}
-	for _, v := range cf.s.servers {
-		h := cf.s.found[v.Name]
+	for _, v := range cf.hosts.servers {
+		h := cf.state.found[v.Name]
 		if !h.usesManaged() {
 			continue
 		}
-		cert, err := cf.s.connectedTo(v).certificate(ctx, h.current)
+		cert, err := cf.hosts.connectedTo(v).certificate(ctx, h.current)
 		if err != nil || cert != nil && cert.CheckSignatureFrom(cf.authority.Cert) == nil {
 			return err == nil, err
 		}
@@ -291,7 +294,7 @@ func (cf *certifier) certify(ctx context.Context, m *machine, v inventory.Server
 		return err
 	}
 	var others []string
-	for _, o := range cf.s.servers {
+	for _, o := range cf.hosts.servers {
 		if o.Machine() != v.Machine() {
 			others = append(others, tlsplan.Names(o)...)
 		}
@@ -308,7 +311,7 @@ func (cf *certifier) certify(ctx context.Context, m *machine, v inventory.Server
 	} else if fault := cmp.Or(found.fault, found.Outdated(found.now)); fault != "" {
 		return &problem.Problem{Op: "create the certificate of", On: v.Name, Err: errors.New(fault), Do: "compare the clock of that host with the one here"}
 	}
-	if h := cf.s.found[v.Name]; !h.runs || !h.usesManaged() || cf.s.runningLevel(v) == tlsplan.Off || h.current.ManagedTLSDir() != v.ManagedTLSDir() {
+	if h := cf.state.found[v.Name]; !h.runs || !h.usesManaged() || cf.state.runningLevel(v) == tlsplan.Off || h.current.ManagedTLSDir() != v.ManagedTLSDir() {
 		return nil // it reads the files when it starts
 	}
 	return cf.waitCertificate(ctx, v, cert)
@@ -340,7 +343,7 @@ func (cf *certifier) waitCertificate(ctx context.Context, v inventory.Server, te
 	ctx, cancel := context.WithTimeout(ctx, reloadPatience)
 	defer cancel()
 	reached := true
-	err = cf.s.until(ctx, func() bool {
+	err = cf.prober.until(ctx, func() bool {
 		var shown *x509.Certificate
 		shown, reached = shownCertificate(ctx, v)
 		return !reached || shown != nil && shown.Equal(want)
@@ -390,8 +393,8 @@ func (p *planner) removeCertificate(ctx context.Context, v inventory.Server) err
 }
 
 func (p *planner) usesCertificate(v inventory.Server) bool {
-	h := p.s.found[v.Name]
-	return h.usesManaged() || h.runs && p.s.runningLevel(v) != tlsplan.Off
+	h := p.state.found[v.Name]
+	return h.usesManaged() || h.runs && p.state.runningLevel(v) != tlsplan.Off
 }
 
 func (p *planner) removal(v inventory.Server) Change {

@@ -39,7 +39,7 @@ func boundHost(v inventory.Server, key string) string {
 
 // recordClients plans to update the client ports in the record of a server that keeps running. Each start writes them too.
 func (p *planner) recordClients(v inventory.Server) {
-	book, has := clientBook(p.s.servers), maps.Clone(p.s.records[v.Name].Clients)
+	book, has := clientBook(p.hosts.servers), maps.Clone(p.state.records[v.Name].Clients)
 	if book != nil { // a server that has left the inventory is a member until a reconfig, and its entry does no harm later
 		maps.DeleteFunc(has, func(id int64, _ clientaddr.Listener) bool { _, listed := book[id]; return !listed })
 	}

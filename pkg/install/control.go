@@ -64,10 +64,10 @@ func readRecord(ctx context.Context, h transport.Host, v inventory.Server) (reco
 }
 
 // newRecord returns the record of a server that is started with these files.
-func (s *Session) newRecord(v inventory.Server, started map[string]string) record {
-	return record{Note: "Written by zkctl: what the server was started with.", Ensemble: v.Ensemble, Server: v.Name, Started: started, Alone: s.growsByRestart(v),
-		Former: serverid.Former(s.records[v.Name].Former, s.found[v.Name].conf.members, s.servers), Changes: HistoryFile(v), Program: v.Paths.Binary,
-		Clients: clientBook(s.servers)}
+func (es *ensembleState) newRecord(v inventory.Server, started map[string]string) record {
+	return record{Note: "Written by zkctl: what the server was started with.", Ensemble: v.Ensemble, Server: v.Name, Started: started, Alone: es.hosts.growsByRestart(v),
+		Former: serverid.Former(es.records[v.Name].Former, es.found[v.Name].conf.members, es.hosts.servers), Changes: HistoryFile(v), Program: v.Paths.Binary,
+		Clients: clientBook(es.hosts.servers)}
 }
 
 func (r record) text() []byte {
@@ -120,7 +120,7 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 	if err != nil {
 		return err
 	}
-	old, now := p.s.records[v.Name], rec.Started
+	old, now := p.state.records[v.Name], rec.Started
 	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, move: p.moves[v.Name], rename: p.pendingRename(v)}
 	c.stray = st.PID != 0 && c.systemd && !st.Managed
 	c.forceNew = p.needsForceNew(v)
@@ -155,7 +155,7 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 		} else if asRoot {
 			stale = append(stale, "it runs as root")
 		}
-		if st.Lost && p.s.found[v.Name].Data == safety.None {
+		if st.Lost && p.state.found[v.Name].Data == safety.None {
 			stale = append(stale, "its data directory was deleted")
 		}
 		if len(stale) == 0 {
@@ -185,24 +185,24 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 func (p *planner) runsOther(ctx context.Context, v inventory.Server, pid int) (bool, error) {
 	sum, err := p.m.zkctl(v).ReplacedProgram(ctx, pid)
 	if sum != "" {
-		return sum != p.s.binaryFor(p.m).SHA256, nil
+		return sum != p.opts.binaryFor(p.m).SHA256, nil
 	}
 	return slices.Contains(p.replaced, v.Paths.Binary), err
 }
 
-// recordAt returns the record of a server that is started with the planned files of a stage: see [Session.planLevels].
+// recordAt returns the record of a server that is started with the planned files of a stage: see [ensembleState.planLevels].
 func (p *planner) recordAt(v inventory.Server, stage int) (record, error) {
-	cfg, err := p.s.zooCfgAt(v, stage)
+	cfg, err := p.state.zooCfgAt(v, stage)
 	if err != nil {
 		return record{}, err
 	}
-	now := map[string]string{"zoo.cfg": digest(startedWith(v, cfg)), "zkctl": p.s.binaryFor(p.m).SHA256}
+	now := map[string]string{"zoo.cfg": digest(startedWith(v, cfg)), "zkctl": p.opts.binaryFor(p.m).SHA256}
 	if unit, ok := p.units[v.Name]; ok {
 		now["unit"] = digest([]byte(unit))
 	}
-	rec := p.s.newRecord(v, now)
-	if len(p.s.levels) > 0 {
-		rec.TLS = p.s.levels[stage][v.Name]
+	rec := p.state.newRecord(v, now)
+	if len(p.state.levels) > 0 {
+		rec.TLS = p.state.levels[stage][v.Name]
 	}
 	return rec, nil
 }
@@ -255,7 +255,7 @@ func (c controller) stop(ctx context.Context) error {
 // lastStart returns the program and the directory of the log with which a server was last started, as far as they still
 // exist. The records of earlier releases lack them. They are empty if they are unknown.
 func (p *planner) lastStart(ctx context.Context, v inventory.Server, st driver.Process) (was inventory.Paths, err error) {
-	rec := p.s.records[v.Name]
+	rec := p.state.records[v.Name]
 	programs, logDirs := []string{rec.Program}, []string{rec.logDir()}
 	if len(st.Argv) > 0 {
 		programs = append(programs, st.Argv[0])

@@ -15,7 +15,7 @@ type demotion struct {
 
 // demote returns the demotion of a server whose start is planned, or nil if it keeps its role.
 func (p *planner) demote(v inventory.Server) *demotion {
-	conf := p.s.found[v.Name].conf
+	conf := p.state.found[v.Name].conf
 	if v.Role != inventory.Observer || reconfigures(v) || len(conf.members) == 0 || p.startsEmpty(v) || !slices.Contains(conf.voters(v.ID), v.ID) {
 		return nil
 	}

@@ -1,6 +1,18 @@
 // Package install brings hosts to the state that an inventory describes. The ensemble keeps serving while it does so.
 //
-// A [Session] connects to the hosts, reads the facts, and carries out plans. The packages below internal never see it:
+// A [Session] is the facade. It opens the connections, and puts the steps of each operation in order. Its parts do the
+// work. None of them sees the session, and each knows only parts that are listed before it:
+//
+//	fleet          the servers and their machines, and which of them are chosen or away
+//	locker         the locks that the session holds
+//	admission      the identity of the hosts, and whether the inventory may be used
+//	ensembleState  what was last read on the hosts, and the zoo.cfg that follows from it
+//	prober         asks the servers for their state, and waits for them
+//	formCheck      whether the ensemble could form again after a restart
+//	ledger         the hosts' records of the ensemble and its inventory
+//
+// An inspector, a planner and an execution get the parts that they need for one preflight, plan or run. Only a [HostChange]
+// and a [Recovery] hold sessions, because they work with several inventories. The packages below internal see none of these:
 //
 //	driver      one server on one host, under systemd or not: its process, start, stop, start at boot, and log
 //	roll        starts and restarts servers. Never two servers of a quorum are down at the same time
@@ -23,6 +35,7 @@
 // in the order of a run:
 //
 //	session.go    connects to each machine once, and finds the ids of the servers
+//	fleet.go      groups the servers by machine, and works on the machines in parallel
 //	machine.go    one host, and the drivers of its servers
 //	identity.go   reads which ensembles and servers each host has
 //	gate.go       asks package gate whether the inventory may be used; until then the hosts refuse changes
@@ -33,7 +46,7 @@
 //	certificates.go  keys and certificates for managed TLS
 //	tlslevel.go   gives package tlsplan the facts; later.go plans its stages
 //	lock.go       locks the ensemble before the plan, with package lock
-//	apply.go      makes the changes
+//	apply.go      prepares a run under the locks; execution.go makes its changes
 //	history.go    records them on the hosts
 //	revision.go   keeps the hosts' records of the ensemble and its inventory; pull.go reads them
 //	forming.go    refuses restarts and elections after which the ensemble could not form again

@@ -28,15 +28,23 @@ type earlier struct {
 	zxid    int64
 }
 
+// oldData checks the data and the installations on the hosts that zkctl did not make.
+type oldData struct {
+	hosts         *fleet
+	state         *ensembleState
+	ignored       []string // see Options.IgnoreData
+	takeOverAsked bool     // see Options.TakeOver
+}
+
 // search finds earlier installations with data on a machine. It skips directories that belong to servers of the
 // inventory or to other ensembles of zkctl.
-func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
+func (od *oldData) search(ctx context.Context, m *machine) ([]*earlier, error) {
 	leads, err := oldinstall.Search(ctx, m.on())
 	if err != nil {
 		return nil, err
 	}
 	var ours []string
-	for _, v := range s.servers {
+	for _, v := range od.hosts.servers {
 		if v.Machine() == m.servers[0].Machine() {
 			ours = append(append(ours, datadir.Of(v)...), datadir.Of(m.installed(v))...)
 		}
@@ -59,7 +67,7 @@ func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
 			}
 			continue
 		}
-		e, err := s.inspectEarlier(ctx, m, conf)
+		e, err := od.inspectEarlier(ctx, m, conf)
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +81,7 @@ func (s *Session) search(ctx context.Context, m *machine) ([]*earlier, error) {
 
 // inspectEarlier reads the data directories of an installation. It returns nil if there is no data, or if it belongs to
 // another ensemble of zkctl.
-func (s *Session) inspectEarlier(ctx context.Context, m *machine, conf hostConfig) (*earlier, error) {
+func (od *oldData) inspectEarlier(ctx context.Context, m *machine, conf hostConfig) (*earlier, error) {
 	files, err := datadir.List(ctx, m.host, conf.dirs())
 	if err != nil || files.Data != safety.Held {
 		return nil, err
@@ -83,8 +91,8 @@ func (s *Session) inspectEarlier(ctx context.Context, m *machine, conf hostConfi
 		return nil, err
 	}
 	former := ""
-	if mark != nil && !slices.ContainsFunc(s.servers, func(v inventory.Server) bool { return string(datadir.Mark(v)) == string(mark) }) {
-		if former = nameIn(mark, s.servers[0]); former == "" {
+	if mark != nil && !slices.ContainsFunc(od.hosts.servers, func(v inventory.Server) bool { return string(datadir.Mark(v)) == string(mark) }) {
+		if former = nameIn(mark, od.hosts.servers[0]); former == "" {
 			return nil, nil
 		}
 	}
@@ -102,25 +110,25 @@ func (s *Session) inspectEarlier(ctx context.Context, m *machine, conf hostConfi
 // earlierData reports data that a host has in other directories than the inventory names, if the host's server would
 // start empty. The user has to decide whether to use it. Servers on this machine that are not system services are
 // ignored: they may run beside any other installation. It also returns the data directories that it reports.
-func (s *Session) earlierData(ctx context.Context) ([]Finding, map[*machine][]string, error) {
-	machines := append(slices.Clone(s.machines), s.others...)
+func (od *oldData) earlierData(ctx context.Context) ([]Finding, map[*machine][]string, error) {
+	machines := append(slices.Clone(od.hosts.machines), od.hosts.others...)
 	results, reported := make(map[*machine][]Finding), make(map[*machine][]string)
 	var mu sync.Mutex
-	err := s.each(ctx, machines, func(ctx context.Context, m *machine) error {
-		at := slices.IndexFunc(s.servers, func(v inventory.Server) bool {
-			return v.Machine() == m.servers[0].Machine() && s.found[v.Name].Data == safety.None && (!m.local || m.systemd(v))
+	err := od.hosts.each(ctx, machines, func(ctx context.Context, m *machine) error {
+		at := slices.IndexFunc(od.hosts.servers, func(v inventory.Server) bool {
+			return v.Machine() == m.servers[0].Machine() && od.state.found[v.Name].Data == safety.None && (!m.local || m.systemd(v))
 		})
 		if at < 0 {
 			return nil
 		}
-		found, err := s.search(ctx, m)
+		found, err := od.search(ctx, m)
 		if err != nil {
 			return fmt.Errorf("search for an earlier installation on %s: %w", m.name, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		for _, e := range found {
-			results[m] = append(results[m], s.earlierFinding(s.servers[at], e))
+			results[m] = append(results[m], od.earlierFinding(od.hosts.servers[at], e))
 			reported[m] = append(reported[m], e.conf.dataDir)
 		}
 		return nil
@@ -132,9 +140,9 @@ func (s *Session) earlierData(ctx context.Context) ([]Finding, map[*machine][]st
 	return out, reported, err
 }
 
-func (s *Session) earlierFinding(v inventory.Server, e *earlier) Finding {
+func (od *oldData) earlierFinding(v inventory.Server, e *earlier) Finding {
 	f := Finding{Host: v.Name, Check: "earlier data", Outcome: Fail, Detail: e.String()}
-	if slices.ContainsFunc(s.opts.IgnoreData, func(dir string) bool { return path.Clean(dir) == e.conf.dataDir }) {
+	if slices.ContainsFunc(od.ignored, func(dir string) bool { return path.Clean(dir) == e.conf.dataDir }) {
 		f.Outcome, f.Detail = Warn, "ignored as requested: "+f.Detail
 		return f
 	}

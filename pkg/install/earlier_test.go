@@ -73,10 +73,10 @@ func TestEarlierInstallation(t *testing.T) {
 			tc.prepare(f["zk1"])
 			f["zk1"].leads = tc.leads
 			s := f.session(t, f.inventory(t, 1), func(o *Options) { o.IgnoreData = []string{tc.ignore} })
-			if err := s.readHosts(t.Context()); err != nil {
+			if err := s.state.readHosts(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			findings, _, err := s.earlierData(t.Context())
+			findings, _, err := s.oldData().earlierData(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -107,7 +107,7 @@ func TestNewestLog(t *testing.T) {
 		}
 	}
 	s := session(t, localInventory(t, dir, 1, []int{1, 2, 3}, ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
-	if got, err := oldinstall.LastZxid(t.Context(), s.machines[0].host, dir); err != nil || got != 0x10000000a {
+	if got, err := oldinstall.LastZxid(t.Context(), s.hosts.machines[0].host, dir); err != nil || got != 0x10000000a {
 		t.Errorf("got 0x%x, %v", got, err)
 	}
 	if out, err := exec.Command("/bin/sh", "-n", "-c", oldinstall.SearchScript).CombinedOutput(); err != nil {

@@ -15,17 +15,17 @@ import (
 // former warns of servers that the inventory no longer has, but that still run. They are known from the member lists of
 // the others. An installation takes them out of these lists, but it cannot stop them.
 func (i *inspector) former(ctx context.Context) error {
-	if i.m != i.s.machines[0] { // it is the same for all machines
+	if i.m != i.hosts.machines[0] { // it is the same for all machines
 		return nil
 	}
 	argv := []string{"/bin/sh", "-c", probe.Script, "sh"}
 	names := make(map[string]string) // "host port" -> server
-	for _, v := range i.s.servers {
+	for _, v := range i.hosts.servers {
 		if reconfigures(v) {
 			return nil // the check of the membership warns of them
 		}
-		for _, m := range i.s.found[v.Name].conf.members {
-			if slices.ContainsFunc(i.s.servers, func(o inventory.Server) bool { return int64(o.ID) == m.ID }) || len(m.Addresses) == 0 {
+		for _, m := range i.state.found[v.Name].conf.members {
+			if slices.ContainsFunc(i.hosts.servers, func(o inventory.Server) bool { return int64(o.ID) == m.ID }) || len(m.Addresses) == 0 {
 				continue
 			}
 			a := m.Addresses[0]

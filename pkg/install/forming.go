@@ -33,17 +33,24 @@ func (p Plan) restartsAny() bool {
 	})
 }
 
+// A formCheck finds out whether the ensemble could form again.
+type formCheck struct {
+	hosts  *fleet
+	state  *ensembleState
+	prober *prober
+}
+
 // checkForming returns an error if the ensemble could not form again after a restart or an election. Running servers do
 // not read their files again, and their connections outlive their certificates, so an ensemble may serve in that state.
 //
 // It is called when a plan is made, and leaves out the servers whose files the plan repairs. It is called again, with
 // prepared set, right before the first restart. An operation that repairs nothing passes an empty plan.
-func (s *Session) checkForming(ctx context.Context, plan Plan, prepared bool) error {
-	all := s.candidates(plan, prepared)
+func (fc *formCheck) checkForming(ctx context.Context, plan Plan, prepared bool) error {
+	all := fc.candidates(plan, prepared)
 	errs := make([]error, len(all))
 	var wg sync.WaitGroup
 	for i := range all {
-		wg.Go(func() { errs[i] = s.connectedTo(all[i].v).readReadiness(ctx, &all[i]) })
+		wg.Go(func() { errs[i] = fc.hosts.connectedTo(all[i].v).readReadiness(ctx, &all[i]) })
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
@@ -51,11 +58,11 @@ func (s *Session) checkForming(ctx context.Context, plan Plan, prepared bool) er
 	}
 	var faults []error
 	for _, c := range all {
-		faults = append(faults, s.faultOf(c, all))
+		faults = append(faults, fc.faultOf(c, all))
 	}
 	err := errors.Join(faults...)
 	if err == nil && !plan.job.mayInterrupt {
-		err = s.checkLoaded(ctx, all)
+		err = fc.checkLoaded(ctx, all)
 	}
 	if err != nil {
 		return fmt.Errorf("refused, because the ensemble might not form again after a restart or an election:\n%w", err)
@@ -64,10 +71,10 @@ func (s *Session) checkForming(ctx context.Context, plan Plan, prepared bool) er
 }
 
 // candidates returns the running voters and the servers that restart, except those that cannot be checked yet.
-func (s *Session) candidates(plan Plan, prepared bool) []candidate {
+func (fc *formCheck) candidates(plan Plan, prepared bool) []candidate {
 	var out []candidate
-	for _, v := range s.servers {
-		if !s.found[v.Name].runs || s.connectedTo(v) == nil {
+	for _, v := range fc.hosts.servers {
+		if !fc.state.found[v.Name].runs || fc.hosts.connectedTo(v) == nil {
 			continue
 		}
 		c, later := candidate{v: v, program: v.Paths.Binary}, false
@@ -95,16 +102,6 @@ func (s *Session) candidates(plan Plan, prepared bool) []candidate {
 	return out
 }
 
-// connectedTo returns the machine of a server, chosen or not, or nil if there is no connection to it.
-func (s *Session) connectedTo(v inventory.Server) *machine {
-	for _, m := range slices.Concat(s.machines, s.others) {
-		if m.host != nil && m.servers[0].Machine() == v.Machine() {
-			return m
-		}
-	}
-	return nil
-}
-
 // repairs reports whether the change is made before the first restart, and gives a server something that it starts with.
 func (c Change) repairs(server string) bool {
 	return (c.Server == server || c.Server == "") && (!c.late || c.alone) &&
@@ -112,7 +109,7 @@ func (c Change) repairs(server string) bool {
 }
 
 // faultOf returns why a server would not start or would be refused by another one, or nil.
-func (s *Session) faultOf(c candidate, all []candidate) error {
+func (fc *formCheck) faultOf(c candidate, all []candidate) error {
 	fault, ofTLS := c.report.Fault, c.report.TLS
 	for _, o := range all {
 		if fault != "" || o.v.Name == c.v.Name || c.report.Servers == nil || o.report.Servers == nil || o.report.Fault != "" {
@@ -128,7 +125,7 @@ func (s *Session) faultOf(c candidate, all []candidate) error {
 	do := "zkctl install writes the server's files again; correct those that zkctl did not write on the host"
 	switch {
 	case ofTLS:
-		do = s.certificateRemedy(c)
+		do = fc.certificateRemedy(c)
 	case c.config != nil:
 		do = "correct the inventory, or the file that it names"
 	}
@@ -139,9 +136,9 @@ func (s *Session) faultOf(c candidate, all []candidate) error {
 const newAuthority = "start again with a new authority, which interrupts the service: zkctl stop, zkctl tls disable, move the directory of the authority away, zkctl tls enable"
 
 // certificateRemedy returns the advice for a server whose key or certificates cannot be used.
-func (s *Session) certificateRemedy(c candidate) string {
+func (fc *formCheck) certificateRemedy(c candidate) string {
 	switch {
-	case !s.found[c.v.Name].usesManaged():
+	case !fc.state.found[c.v.Name].usesManaged():
 		return "put valid keys and certificates on the hosts, and check their clocks"
 	case strings.HasPrefix(c.report.Fault, "the authority"):
 		return newAuthority
@@ -151,11 +148,11 @@ func (s *Session) certificateRemedy(c candidate) string {
 
 // checkLoaded returns an error if servers still use invalid certificates, although their files are valid by now. They
 // would refuse the first server that restarts. One such server is no obstacle if it restarts, because it goes first.
-func (s *Session) checkLoaded(ctx context.Context, all []candidate) error {
+func (fc *formCheck) checkLoaded(ctx context.Context, all []candidate) error {
 	var stale []string
 	restarts := false
 	for _, c := range all {
-		if s.found[c.v.Name].conf.tls.Level >= tlsplan.Preferred && len(s.servers) > 1 && tlsplan.HasInvalidCertificate(s.status(ctx, c.v)) {
+		if fc.state.found[c.v.Name].conf.tls.Level >= tlsplan.Preferred && len(fc.hosts.servers) > 1 && tlsplan.HasInvalidCertificate(fc.prober.status(ctx, c.v)) {
 			stale, restarts = append(stale, c.v.Name), c.restarts
 		}
 	}

@@ -39,36 +39,28 @@ type Undo struct {
 	Changes  []string  `json:"changes"` // what an installation would do to them
 }
 
-// admission is what the gate knows of a session.
+// An admission reads the identity of the hosts, and asks package gate whether the inventory may be used.
 type admission struct {
-	identity  gate.Identity
-	id        string               // of the ensemble; a new one if the hosts have none
-	revision  *hostrecord.Revision // the session's inventory; nil until it is needed
-	undone    []Undo
-	pass      gate.Pass
-	under     *lock.Set // with which the pass was given
-	shared    bool      // the pass is that of the session that opened this one
-	recording bool      // the records were updated for a run that has not ended
-}
+	opts   *Options
+	events *eventSender
+	hosts  *fleet
+	locks  *locker
 
-// EnsembleID returns the id of the ensemble. If the hosts have none yet, it is the one that the next installation or
-// upgrade gives them.
-func (s *Session) EnsembleID() string { return s.gate.id }
-
-// Undone returns the revisions whose changes the inventory lacks, the oldest first.
-func (s *Session) Undone() []Undo { return s.gate.undone }
-
-// reached returns the machines with a connection.
-func (s *Session) reached() []*machine {
-	return slices.DeleteFunc(s.connected(), func(m *machine) bool { return m.host == nil })
+	identity gate.Identity
+	id       string               // of the ensemble; a new one if the hosts have none
+	revision *hostrecord.Revision // the session's inventory; nil until it is needed
+	undone   []Undo
+	pass     gate.Pass
+	under    *lock.Set // with which the pass was given
+	shared   bool      // the pass is that of the session that opened this one
 }
 
 // identify finds out which ensemble the hosts belong to.
-func (s *Session) identify(ctx context.Context) error {
+func (ad *admission) identify(ctx context.Context) error {
 	found := make(map[string][]gate.Installation)
 	var mu sync.Mutex
-	err := s.each(ctx, s.reached(), func(ctx context.Context, m *machine) error {
-		here, err := s.readInstallations(ctx, m)
+	err := ad.hosts.each(ctx, ad.hosts.reached(), func(ctx context.Context, m *machine) error {
+		here, err := ad.readInstallations(ctx, m)
 		mu.Lock()
 		defer mu.Unlock()
 		found[m.servers[0].Machine()] = here
@@ -77,29 +69,29 @@ func (s *Session) identify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wanted, err := s.wanted()
+	wanted, err := ad.wanted()
 	if err != nil {
 		return err
 	}
-	if s.gate.identity, err = gate.Identify(wanted, found, s.opts.StartEmpty); err != nil {
+	if ad.identity, err = gate.Identify(wanted, found, ad.opts.StartEmpty); err != nil {
 		return err
 	}
-	for _, m := range s.reached() {
-		m.own = s.gate.identity.Own
+	for _, m := range ad.hosts.reached() {
+		m.own = ad.identity.Own
 	}
-	if id := cmp.Or(s.gate.identity.ID, s.gate.id, s.newID()); id != s.gate.id {
-		s.gate.id, s.gate.revision = id, nil
+	if id := cmp.Or(ad.identity.ID, ad.id, ad.newID()); id != ad.id {
+		ad.id, ad.revision = id, nil
 	}
 	return nil
 }
 
 // wanted returns the servers as the inventory has them.
-func (s *Session) wanted() ([]gate.Wanted, error) {
-	inv := s.opts.Inventory
+func (ad *admission) wanted() ([]gate.Wanted, error) {
+	inv := ad.opts.Inventory
 	servers, err := inv.Resolve(nil)
 	out := make([]gate.Wanted, len(servers))
 	for i, v := range servers {
-		out[i] = gate.Wanted{Server: v, Listens: portNumbers(v), FormerName: s.opts.Renamed[v.Name]}
+		out[i] = gate.Wanted{Server: v, Listens: portNumbers(v), FormerName: ad.opts.Renamed[v.Name]}
 		if inv.Service.Name == "" && inv.Hosts[i].Service.Name == "" {
 			out[i].QualifiedService = qualifiedService(v)
 		}
@@ -121,10 +113,10 @@ func qualifiedService(v inventory.Server) string {
 }
 
 // resolveServers resolves an inventory with the session's hosts, and gives them the service names that the gate chose.
-func (s *Session) resolveServers(inv *inventory.Inventory, ids map[string]int) ([]inventory.Server, error) {
+func (ad *admission) resolveServers(inv *inventory.Inventory, ids map[string]int) ([]inventory.Server, error) {
 	servers, err := inv.Resolve(ids)
 	for i, v := range servers {
-		if s.gate.identity.Qualified[s.servers[i].Name] {
+		if ad.identity.Qualified[ad.hosts.servers[i].Name] {
 			servers[i].Service.Name = qualifiedService(v)
 		}
 	}
@@ -132,8 +124,8 @@ func (s *Session) resolveServers(inv *inventory.Inventory, ids map[string]int) (
 }
 
 // hasServed reports whether a host has data from before this run.
-func (s *Session) hasServed() bool {
-	for _, own := range s.gate.identity.Own {
+func (ad *admission) hasServed() bool {
+	for _, own := range ad.identity.Own {
 		if slices.ContainsFunc(own, func(in gate.Installation) bool { return in.HasData && !in.Founding }) {
 			return true
 		}
@@ -142,9 +134,9 @@ func (s *Session) hasServed() bool {
 }
 
 // newID returns an id for an ensemble without one. It is random if the ensemble is new.
-func (s *Session) newID() string {
-	if s.hasServed() || s.opts.TakeOver {
-		return s.derivedID()
+func (ad *admission) newID() string {
+	if ad.hasServed() || ad.opts.TakeOver {
+		return ad.derivedID()
 	}
 	var id [8]byte
 	rand.Read(id[:])
@@ -153,9 +145,9 @@ func (s *Session) newID() string {
 
 // derivedID returns the id of an ensemble of an earlier release, or of Apache ZooKeeper. It follows from the members, so
 // that upgrades of single hosts, and the backups before them, agree on it.
-func (s *Session) derivedID() string {
-	members := []string{s.servers[0].Ensemble}
-	for _, v := range s.servers {
+func (ad *admission) derivedID() string {
+	members := []string{ad.hosts.servers[0].Ensemble}
+	for _, v := range ad.hosts.servers {
 		members = append(members, serverid.AddressOf(v)+" "+v.Paths.DataDir)
 	}
 	slices.Sort(members[1:])
@@ -163,30 +155,30 @@ func (s *Session) derivedID() string {
 }
 
 // revisionOf returns an inventory as a revision by this run.
-func (s *Session) revisionOf(inv *inventory.Inventory) (hostrecord.Revision, error) {
-	if inv == s.opts.Inventory && s.gate.revision != nil {
-		return *s.gate.revision, nil
+func (ad *admission) revisionOf(inv *inventory.Inventory) (hostrecord.Revision, error) {
+	if inv == ad.opts.Inventory && ad.revision != nil {
+		return *ad.revision, nil
 	}
 	servers, err := inv.Resolve(nil)
 	if err != nil {
 		return hostrecord.Revision{}, err
 	}
-	r, err := hostrecord.NewRevision(s.gate.id, inv, servers)
-	r.Author, r.Command = s.opts.Owner.User+"@"+s.opts.Owner.Host, s.opts.Command
-	if err == nil && inv == s.opts.Inventory {
-		s.gate.revision = &r
+	r, err := hostrecord.NewRevision(ad.id, inv, servers)
+	r.Author, r.Command = ad.opts.Owner.User+"@"+ad.opts.Owner.Host, ad.opts.Command
+	if err == nil && inv == ad.opts.Inventory {
+		ad.revision = &r
 	}
 	return r, err
 }
 
 // request describes the session and a job to the gate.
-func (s *Session) request(j job) (r gate.Request, err error) {
-	r = gate.Request{Chosen: s.chosenNames(), Revert: s.opts.Revert}
-	if r.Inventory, err = s.revisionOf(cmp.Or(s.opts.Unedited, s.opts.Inventory)); err != nil {
+func (ad *admission) request(j job) (r gate.Request, err error) {
+	r = gate.Request{Chosen: ad.hosts.chosenNames(), Revert: ad.opts.Revert}
+	if r.Inventory, err = ad.revisionOf(cmp.Or(ad.opts.Unedited, ad.opts.Inventory)); err != nil {
 		return r, err
 	}
-	if s.opts.Unedited != nil || s.opts.Edited != nil || j.edited != nil {
-		edited, err := s.revisionOf(cmp.Or(j.edited, s.opts.Edited, s.opts.Inventory))
+	if ad.opts.Unedited != nil || ad.opts.Edited != nil || j.edited != nil {
+		edited, err := ad.revisionOf(cmp.Or(j.edited, ad.opts.Edited, ad.opts.Inventory))
 		r.Edited = &edited
 		return r, err
 	}
@@ -194,62 +186,62 @@ func (s *Session) request(j job) (r gate.Request, err error) {
 }
 
 // compare finds the revisions that the inventory would undo.
-func (s *Session) compare(j job) error {
-	r, err := s.request(j)
+func (ad *admission) compare(j job) error {
+	r, err := ad.request(j)
 	if err != nil {
 		return err
 	}
-	undone, err := s.gate.identity.Undone(r)
-	s.gate.undone = nil
+	undone, err := ad.identity.Undone(r)
+	ad.undone = nil
 	for _, u := range undone {
-		s.gate.undone = append(s.gate.undone, Undo{u.Revision.Number, u.Revision.Author, u.Revision.Time, u.Revision.Command, u.Changes})
+		ad.undone = append(ad.undone, Undo{u.Revision.Number, u.Revision.Author, u.Revision.Time, u.Revision.Command, u.Changes})
 	}
 	return err
 }
 
 // verdict asks the gate, with the facts of the last call of identify.
-func (s *Session) verdict(j job) (gate.Pass, error) {
-	if s.gate.shared {
-		return s.gate.pass, nil
+func (ad *admission) verdict(j job) (gate.Pass, error) {
+	if ad.shared {
+		return ad.pass, nil
 	}
-	r, err := s.request(j)
+	r, err := ad.request(j)
 	if err != nil {
 		return gate.Pass{}, err
 	}
 	r.Leaves = j.leaves()
-	return s.gate.identity.Admit(r)
+	return ad.identity.Admit(r)
 }
 
 // admit reads the records of the hosts and asks the gate. The hosts refuse all changes until it has succeeded.
-func (s *Session) admit(ctx context.Context, j job) error {
-	if err := s.identify(ctx); err != nil {
-		s.open(gate.Pass{})
+func (ad *admission) admit(ctx context.Context, j job) error {
+	if err := ad.identify(ctx); err != nil {
+		ad.open(gate.Pass{})
 		return err
 	}
-	shown := s.gate.undone
-	pass, err := s.verdict(j)
-	if err == nil && !s.gate.shared {
-		err = s.compare(j)
+	shown := ad.undone
+	pass, err := ad.verdict(j)
+	if err == nil && !ad.shared {
+		err = ad.compare(j)
 	}
-	if n := len(s.gate.undone); err == nil && n > 0 && (len(shown) == 0 || shown[len(shown)-1].Revision != s.gate.undone[n-1].Revision) {
-		pass, err = gate.Pass{}, &problem.Problem{Err: fmt.Errorf("%w: %s has just changed the ensemble", ErrOutdated, s.gate.undone[n-1].Author), Do: "run the command again to see the change"}
+	if n := len(ad.undone); err == nil && n > 0 && (len(shown) == 0 || shown[len(shown)-1].Revision != ad.undone[n-1].Revision) {
+		pass, err = gate.Pass{}, &problem.Problem{Err: fmt.Errorf("%w: %s has just changed the ensemble", ErrOutdated, ad.undone[n-1].Author), Do: "run the command again to see the change"}
 	}
-	s.open(pass)
+	ad.open(pass)
 	return err
 }
 
 // admitLocked is admit for an operation that may have been planned before the locks were taken.
-func (s *Session) admitLocked(ctx context.Context, j job) error {
-	if s.gate.pass.Valid() && (s.gate.shared || s.gate.under == s.held) {
+func (ad *admission) admitLocked(ctx context.Context, j job) error {
+	if ad.pass.Valid() && (ad.shared || ad.under == ad.locks.held) {
 		return nil
 	}
-	defer s.prefetch(ctx)()
-	return s.admit(ctx, j)
+	defer ad.hosts.prefetch(ctx)()
+	return ad.admit(ctx, j)
 }
 
-func (s *Session) open(pass gate.Pass) {
-	s.gate.pass, s.gate.under = pass, s.held
-	for _, m := range s.reached() {
+func (ad *admission) open(pass gate.Pass) {
+	ad.pass, ad.under = pass, ad.locks.held
+	for _, m := range ad.hosts.reached() {
 		m.host.Open(pass)
 	}
 }
@@ -265,8 +257,8 @@ func (j job) leaves() bool {
 
 // checkMounts refuses to start a server, or to write its data, while the file system of its data is missing. The server
 // would fill the file system below, and its own data would hide what it wrote as soon as the disk is back.
-func (s *Session) checkMounts(plan Plan) error {
-	if s.opts.StartEmpty || plan.job.leaves() || plan.job.has("rescue") { // a rescue asks the running server
+func (ad *admission) checkMounts(plan Plan) error {
+	if ad.opts.StartEmpty || plan.job.leaves() || plan.job.has("rescue") { // a rescue asks the running server
 		return nil
 	}
 	var errs []error
@@ -274,7 +266,7 @@ func (s *Session) checkMounts(plan Plan) error {
 		for _, name := range h.Servers {
 			writes := slices.ContainsFunc(h.Changes, func(c Change) bool { return c.Server == name }) ||
 				slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Server == name })
-			if text := s.missingMount(name); text != "" && writes && !slices.Contains(plan.job.newDisks, name) {
+			if text := ad.missingMount(name); text != "" && writes && !slices.Contains(plan.job.newDisks, name) {
 				errs = append(errs, &problem.Problem{Op: "use the data of", On: name, Err: errors.New(text),
 					Do: "mount it again, or choose other hosts with --only. If the disk is lost, zkctl replace " + name + " copies the data from the others; if most disks are, zkctl recover; if all are, add --start-empty"})
 			}
@@ -284,8 +276,8 @@ func (s *Session) checkMounts(plan Plan) error {
 }
 
 // missingMount describes the data directory of a server whose file system is missing, or returns "".
-func (s *Session) missingMount(name string) string {
-	dirs := s.gate.identity.Unmounted(name)
+func (ad *admission) missingMount(name string) string {
+	dirs := ad.identity.Unmounted(name)
 	switch {
 	case len(dirs) == 0:
 		return ""
@@ -296,20 +288,20 @@ func (s *Session) missingMount(name string) string {
 }
 
 // neighbours returns the installed servers of other ensembles on a machine, sorted by their zoo.cfg.
-func (s *Session) neighbours(m *machine) []gate.Installation {
-	others := slices.DeleteFunc(slices.Clone(s.gate.identity.Others[m.servers[0].Machine()]), func(in gate.Installation) bool {
-		return !in.Installed || in.EnsembleID == s.gate.id
+func (ad *admission) neighbours(m *machine) []gate.Installation {
+	others := slices.DeleteFunc(slices.Clone(ad.identity.Others[m.servers[0].Machine()]), func(in gate.Installation) bool {
+		return !in.Installed || in.EnsembleID == ad.id
 	})
 	slices.SortFunc(others, func(a, b gate.Installation) int { return cmp.Compare(a.ConfDir, b.ConfDir) })
 	return others
 }
 
 // sharingNotes says which other ensembles use a program that the plan replaces.
-func (s *Session) sharingNotes(plan Plan) []string {
+func (ad *admission) sharingNotes(plan Plan) []string {
 	var notes []string
-	for i, m := range s.machines {
+	for i, m := range ad.hosts.machines {
 		replaces := slices.ContainsFunc(plan.Hosts[i].Changes, func(c Change) bool { return c.Step == "binary" || c.Step == "program" })
-		for _, in := range s.neighbours(m) {
+		for _, in := range ad.neighbours(m) {
 			note := fmt.Sprintf("ensemble %s uses %s too, and runs the new program from its next restart; set paths.binary to keep them apart", in.Ensemble, in.Binary)
 			if replaces && !slices.Contains(notes, note) && slices.ContainsFunc(m.servers, func(v inventory.Server) bool { return v.Paths.Binary == in.Binary }) {
 				notes = append(notes, note)

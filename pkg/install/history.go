@@ -2,7 +2,6 @@ package install
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -45,29 +43,30 @@ func HistoryFile(v inventory.Server) string { return changelog.File(v) }
 
 // history records the changes of a run on the hosts.
 type history struct {
-	s     *Session
-	about HistoryEntry // the fields that all entries have in common
-	pages map[*machine]*changelog.Page
+	hosts  *fleet
+	events *eventSender
+	about  HistoryEntry // the fields that all entries have in common
+	pages  map[*machine]*changelog.Page
 }
 
 // beginHistory records the start of a run for the servers that it changes.
-func (s *Session) beginHistory(ctx context.Context, changes func(*machine, inventory.Server) bool) *history {
-	o := s.opts.Owner
-	h := &history{s: s, pages: make(map[*machine]*changelog.Page), about: HistoryEntry{
-		Run: s.held.ID()[:8], Ensemble: s.servers[0].Ensemble, User: o.User, From: o.Host, Version: s.opts.Version, Command: s.opts.Command}}
+func (ex *execution) beginHistory(ctx context.Context, changes func(*machine, inventory.Server) bool) *history {
+	o := ex.opts.Owner
+	h := &history{hosts: ex.hosts, events: ex.events, pages: make(map[*machine]*changelog.Page), about: HistoryEntry{
+		Run: ex.locks.held.ID()[:8], Ensemble: ex.hosts.servers[0].Ensemble, User: o.User, From: o.Host, Version: ex.opts.Version, Command: ex.opts.Command}}
 	var changed []*machine
-	for _, m := range s.machines {
+	for _, m := range ex.hosts.machines {
 		for _, v := range m.servers {
 			if !changes(m, v) {
 				continue
 			}
 			if h.pages[m] == nil {
-				changed, h.pages[m] = append(changed, m), &changelog.Page{Host: m.on(), Now: s.events.now}
+				changed, h.pages[m] = append(changed, m), &changelog.Page{Host: m.on(), Now: ex.events.now}
 			}
 			h.add(m, v.Name, HistoryEntry{Result: HistoryBegin})
 		}
 	}
-	_ = s.each(ctx, changed, func(ctx context.Context, m *machine) error { // an error is reported at the end
+	_ = ex.hosts.each(ctx, changed, func(ctx context.Context, m *machine) error { // an error is reported at the end
 		h.pages[m].Write(ctx, false)
 		return nil
 	})
@@ -80,39 +79,11 @@ func (p HostPlan) concerns(server string) bool {
 		slices.ContainsFunc(p.Starts, func(st Start) bool { return st.Server == server })
 }
 
-// recorded makes a change that concerns the whole ensemble, and records it on every host on which a server is installed.
-func (s *Session) recorded(ctx context.Context, what string, do func(context.Context) error) error {
-	if s.held == nil {
-		if err := s.lockAll(ctx); err != nil {
-			return err
-		}
-		defer s.unlockAll(ctx)
-	}
-	if err := cmp.Or(s.held.Check(ctx, s.machines[0].name), s.admitLocked(ctx, job{})); err != nil {
-		return err
-	}
-	installed := func(_ *machine, v inventory.Server) bool {
-		found, known := s.found[v.Name]
-		return !known || found.conf.file != ""
-	}
-	h := s.beginHistory(ctx, installed)
-	err := s.recording(ctx, applies, nil, func() error { return do(ctx) })
-	for _, m := range s.machines {
-		for _, v := range m.servers {
-			if installed(m, v) {
-				h.change(ctx, m, v.Name, what, err)
-			}
-		}
-	}
-	h.end(ctx, func(*machine) string { return "" })
-	return err
-}
-
 // add adds an entry for a server, or for the machine.
 func (h *history) add(m *machine, host string, e HistoryEntry) {
 	v := m.servers[max(0, slices.IndexFunc(m.servers, func(v inventory.Server) bool { return v.Name == host }))]
 	all := h.about
-	all.Time, all.Host, all.Result, all.Change, all.Error = h.s.events.now().UTC().Truncate(time.Millisecond), host, e.Result, e.Change, e.Error
+	all.Time, all.Host, all.Result, all.Change, all.Error = h.events.now().UTC().Truncate(time.Millisecond), host, e.Result, e.Change, e.Error
 	h.pages[m].Add(v, all.line())
 }
 
@@ -137,7 +108,7 @@ func (h *history) change(ctx context.Context, m *machine, host, what string, err
 func (h *history) end(ctx context.Context, failed func(*machine) string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changelog.Grace)
 	defer cancel()
-	_ = h.s.each(ctx, h.s.machines, func(ctx context.Context, m *machine) error { // a failure only warns
+	_ = h.hosts.each(ctx, h.hosts.machines, func(ctx context.Context, m *machine) error { // a failure only warns
 		page := h.pages[m]
 		if page == nil {
 			return nil
@@ -147,25 +118,10 @@ func (h *history) end(ctx context.Context, failed func(*machine) string) {
 		}
 		page.Write(ctx, true)
 		if err := page.Err(); err != nil {
-			h.s.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: the changes could not be recorded in " + HistoryFile(m.servers[0]) + ": " + err.Error()})
+			h.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: the changes could not be recorded in " + HistoryFile(m.servers[0]) + ": " + err.Error()})
 		}
 		return nil
 	})
-}
-
-// guarded makes a change if this run was not cancelled and still has its locks. It records the result on the host.
-func (s *Session) guarded(ctx context.Context, m *machine, host, what string, do func(context.Context) error) error {
-	if err := s.held.Check(ctx, m.name); err != nil && ctx.Err() == nil {
-		return err
-	}
-	var err error
-	if ctx.Err() != nil {
-		err = &problem.Problem{Op: what + " on", On: host, Err: context.Cause(ctx)}
-	} else {
-		err = do(ctx)
-	}
-	s.history.change(ctx, m, host, what, err)
-	return err
 }
 
 // ReadHistory returns the last entries of a server's changes.log, oldest first. Lines that are not complete, as after a

@@ -85,8 +85,8 @@ func TestHistory(t *testing.T) {
 // changes.log has a limited size. It is not readable for other users, and an incomplete line does no harm.
 func TestHistoryFile(t *testing.T) {
 	s := operator(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), "alice", nil)
-	m, v := s.machines[0], s.Servers()[0]
-	if err := s.admit(t.Context(), job{}); err != nil {
+	m, v := s.hosts.machines[0], s.Servers()[0]
+	if err := s.gate.admit(t.Context(), job{}); err != nil {
 		t.Fatal(err)
 	}
 	file := HistoryFile(v)

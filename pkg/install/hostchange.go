@@ -38,7 +38,7 @@ func (c *HostChange) After() *Session { return c.after }
 func (c *HostChange) Close() error {
 	var errs []error
 	for _, s := range c.sessions {
-		s.held = nil // they belong to the session that the change was planned with
+		s.locks.held = nil // they belong to the session that the change was planned with
 		errs = append(errs, s.Close())
 	}
 	return errors.Join(errs...)
@@ -87,7 +87,7 @@ func (c *HostChange) Apply(ctx context.Context) (out Result, err error) {
 		return c.applyStages(ctx)
 	}
 	out = notDone(c.Plan)
-	err = c.after.recording(ctx, applies, nil, func() error { // the first stages already depend on the new members
+	err = c.after.ledger.recording(ctx, applies, nil, func() error { // the first stages already depend on the new members
 		out, err = c.applyStages(ctx)
 		return err
 	})
@@ -132,7 +132,7 @@ func (st stage) apply(ctx context.Context) (Result, error) {
 	}
 	res := notDone(st.plan)
 	h := st.plan.Hosts[0]
-	if err := st.s.changeOne(ctx, &machine{name: h.Host}, h.Changes[0]); err != nil {
+	if err := st.s.execution().changeOne(ctx, &machine{name: h.Host}, h.Changes[0]); err != nil {
 		res.Hosts[0].fail(err)
 		return res, err
 	}
@@ -148,7 +148,7 @@ func (c *HostChange) sibling(ctx context.Context, s *Session, inv *inventory.Inv
 
 // siblingWith is sibling with other options than those of s.
 func (c *HostChange) siblingWith(ctx context.Context, s *Session, opts Options, inv *inventory.Inventory, only []string) (*Session, error) {
-	opts.Inventory, opts.Only, opts.SkipUnreachable, opts.Reporter = inv, only, false, withoutConnect{&s.events}
+	opts.Inventory, opts.Only, opts.SkipUnreachable, opts.Reporter = inv, only, false, withoutConnect{s.events}
 	if slices.ContainsFunc(only, func(name string) bool { return c.renamed[name] != "" }) {
 		opts.Renamed = c.renamed
 	}
@@ -158,7 +158,7 @@ func (c *HostChange) siblingWith(ctx context.Context, s *Session, opts Options, 
 		return nil, err
 	}
 	c.sessions = append(c.sessions, n)
-	n.shareLocks(s)
+	n.locks.shareLocks(s.locks)
 	return n, nil
 }
 
@@ -171,28 +171,6 @@ func (w withoutConnect) Report(e Event) {
 	}
 }
 
-// reaches reports whether the session has a connection to a server's host.
-func (s *Session) reaches(v inventory.Server) bool {
-	return slices.ContainsFunc(s.machines, func(m *machine) bool { return m.servers[0].Machine() == v.Machine() })
-}
-
-// reachable returns the names of the servers of an inventory whose hosts can be reached, or nil if this is true for all.
-// Others are the names of the rest.
-func (s *Session) reachable(servers []inventory.Server) (names, others []string) {
-	for _, v := range servers {
-		known := slices.ContainsFunc(s.servers, func(o inventory.Server) bool { return o.Machine() == v.Machine() })
-		if known && !s.reaches(v) {
-			others = append(others, v.Name)
-		} else {
-			names = append(names, v.Name)
-		}
-	}
-	if len(others) == 0 {
-		names = nil
-	}
-	return names, others
-}
-
 // planOthers plans the installation of the changed inventory on the hosts that can be reached. The plan is checked again
 // when it is applied, because the stages before it change the ensemble.
 func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.Inventory, how mode) (Plan, error) {
@@ -200,7 +178,7 @@ func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.
 	if err != nil {
 		return Plan{}, err
 	}
-	names, away := s.reachable(servers)
+	names, away := s.hosts.reachable(servers)
 	for _, name := range away {
 		c.note("%s could not be reached and keeps its former files: run zkctl install when it is back", name)
 	}
@@ -211,7 +189,7 @@ func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.
 	if err = errors.Join(err, c.after.checkIDs()); err != nil {
 		return plan, err
 	}
-	if err := c.after.checkForming(ctx, Plan{job: job{mode: how}}, false); err != nil { // a server leaves before the plan repairs anything
+	if err := c.after.forming.checkForming(ctx, Plan{job: job{mode: how}}, false); err != nil { // a server leaves before the plan repairs anything
 		return plan, err
 	}
 	return plan.again(), nil

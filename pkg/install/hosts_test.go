@@ -91,10 +91,10 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 			h := newFakeHost(t, "zk1", true)
 			h.traits = tc.addresses
 			s := fakeSession(t, h, parse(t, "name: test\n"+tc.inventory), func(o *Options) { o.Only = []string{"zk1"} })
-			if err := s.readTraits(t.Context()); err != nil {
+			if err := s.hosts.readTraits(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			in := &inspector{s: s, m: s.machines[0]}
+			in := s.inspector(s.hosts.machines[0])
 			if err := in.address(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -107,7 +107,7 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 			if worst.Outcome != tc.outcome || !strings.Contains(worst.Detail, tc.says) || (worst.Remedy == "") != (worst.Outcome == Pass || worst.Outcome == "") {
 				t.Errorf("found %+v, want %s: %s", in.out, tc.outcome, tc.says)
 			}
-			text, err := s.zooCfg(s.Servers()[0])
+			text, err := s.state.zooCfg(s.Servers()[0])
 			if err != nil || strings.Contains(string(text), "\nquorumListenOnAllIPs=true\n") != tc.all {
 				t.Errorf("%v, zoo.cfg is\n%s", err, text)
 			}
@@ -118,7 +118,7 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 // This runs the script that resolves addresses on this machine.
 func TestAddressScript(t *testing.T) {
 	s := session(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
-	out, err := s.machines[0].output(t.Context(), "/bin/sh", "-c", addressScript, "sh", "localhost")
+	out, err := s.hosts.machines[0].output(t.Context(), "/bin/sh", "-c", addressScript, "sh", "localhost")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,7 +220,7 @@ func TestFilesThatTheConfigurationNames(t *testing.T) {
 
 // preflightFiles runs only the check of the files.
 func (s *Session) preflightFiles(t *testing.T) ([]Finding, error) {
-	in := &inspector{s: s, m: s.machines[0]}
+	in := s.inspector(s.hosts.machines[0])
 	err := in.files(t.Context())
 	return in.out, err
 }

@@ -40,7 +40,7 @@ func (m *machine) recordDir() string {
 }
 
 // readRecords returns the records of the machine. A damaged one counts as missing, so that the next run writes it again.
-func (s *Session) readRecords(ctx context.Context, m *machine) ([]hostrecord.Ensemble, error) {
+func (ad *admission) readRecords(ctx context.Context, m *machine) ([]hostrecord.Ensemble, error) {
 	if m.recordDir() == "" {
 		return nil, nil
 	}
@@ -51,7 +51,7 @@ func (s *Session) readRecords(ctx context.Context, m *machine) ([]hostrecord.Ens
 	for _, file := range damaged {
 		if !slices.Contains(m.damaged, file) {
 			m.damaged = append(m.damaged, file)
-			s.events.report(Event{Phase: PhaseConnect, Host: m.name, Kind: Note, What: "warning: " + file + " is damaged and is ignored"})
+			ad.events.report(Event{Phase: PhaseConnect, Host: m.name, Kind: Note, What: "warning: " + file + " is damaged and is ignored"})
 		}
 	}
 	return found, err
@@ -59,8 +59,8 @@ func (s *Session) readRecords(ctx context.Context, m *machine) ([]hostrecord.Ens
 
 // readInstallations returns the servers in the records of a machine. It adds those that have no record, if a server of
 // the inventory would use their files.
-func (s *Session) readInstallations(ctx context.Context, m *machine) ([]gate.Installation, error) {
-	records, err := s.readRecords(ctx, m)
+func (ad *admission) readInstallations(ctx context.Context, m *machine) ([]gate.Installation, error) {
+	records, err := ad.readRecords(ctx, m)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (s *Session) readInstallations(ctx context.Context, m *machine) ([]gate.Ins
 					v.LogDir = rec.logDir()
 				}
 			}
-			if v.Service == "" && !slices.ContainsFunc(s.serversOn(m), func(o inventory.Server) bool { return touches(o, v) }) {
+			if v.Service == "" && !slices.ContainsFunc(ad.hosts.serversOn(m), func(o inventory.Server) bool { return touches(o, v) }) {
 				continue // it has nothing that a server of the inventory could take
 			}
 			in := gate.Installation{Server: v, Ensemble: e.Name, EnsembleID: e.ID, Revisions: e.Revisions}
@@ -83,7 +83,7 @@ func (s *Session) readInstallations(ctx context.Context, m *machine) ([]gate.Ins
 			found = append(found, in)
 		}
 	}
-	for _, v := range s.serversOn(m) {
+	for _, v := range ad.hosts.serversOn(m) {
 		more, err := m.unrecorded(ctx, v)
 		if err != nil {
 			return nil, err

@@ -93,7 +93,7 @@ func TestIDOfReplacedServer(t *testing.T) {
 	f := newFakes(t, 4)
 	installFakes(t, f, 3)
 	s := f.session(t, fakeHosts(t, "id: 1, name: zk1", "id: 2, name: zk2", "id: 3, name: zk4"), nil)
-	in := &inspector{s: s, m: s.machines[2]}
+	in := s.inspector(s.hosts.machines[2])
 	for _, tc := range []struct {
 		answer  string
 		outcome Outcome

@@ -89,7 +89,7 @@ func (i *inspector) foreignData(ctx context.Context, v inventory.Server, dir str
 	if id != nil {
 		about = fmt.Sprintf(" of the server with id %s", strings.TrimSpace(string(id)))
 	}
-	if i.s.opts.TakeOver {
+	if i.opts.TakeOver {
 		i.find(v.Name, Warn, "", "%s holds ZooKeeper data%s (%s), which the server will use", dir, about, shortList(names))
 		return nil
 	}
@@ -112,7 +112,7 @@ func (i *inspector) confDir(ctx context.Context, v inventory.Server) error {
 	if err != nil || text == nil || hostfile.WrittenByZkctl(text) {
 		return err
 	}
-	if i.s.opts.TakeOver {
+	if i.opts.TakeOver {
 		i.find(v.Name, Warn, "", "%s, which zkctl did not write, will be replaced", v.ConfigFile())
 		return nil
 	}
@@ -323,7 +323,7 @@ func (i *inspector) bindAddress(w wantedPort) string {
 		address, _ := w.server.Config.Get("clientPortAddress")
 		return address
 	}
-	if all, _ := w.server.Config.Get(listenOnAllKey); all == "true" || i.s.listensOnAll(w.server) || w.what != "quorum" && w.what != "election" {
+	if all, _ := w.server.Config.Get(listenOnAllKey); all == "true" || i.hosts.listensOnAll(w.server) || w.what != "quorum" && w.what != "election" {
 		return ""
 	}
 	return w.server.Address
@@ -427,15 +427,15 @@ func (i *inspector) foreign(ctx context.Context) error {
 
 // oneOfOurs reports whether a command line belongs to a server of the inventory, or to this search.
 func (i *inspector) oneOfOurs(words []string) bool {
-	return words[0] == "grep" || words[0] == "/bin/sh" || slices.ContainsFunc(i.s.servers, func(v inventory.Server) bool { return driver.RunsServer(words, v.ConfigFile()) })
+	return words[0] == "grep" || words[0] == "/bin/sh" || slices.ContainsFunc(i.hosts.servers, func(v inventory.Server) bool { return driver.RunsServer(words, v.ConfigFile()) })
 }
 
 // network checks that this machine can reach the quorum and election ports of the others.
 func (i *inspector) network(ctx context.Context) error {
 	argv := []string{"/bin/sh", "-c", probe.Script, "sh"}
 	names := make(map[string]string)
-	for _, o := range i.s.servers {
-		if o.Machine() == i.m.servers[0].Machine() || i.s.isAway(o) {
+	for _, o := range i.hosts.servers {
+		if o.Machine() == i.m.servers[0].Machine() || i.hosts.isAway(o) {
 			continue
 		}
 		for _, port := range []int{o.Ports.Quorum, o.Ports.Election} {

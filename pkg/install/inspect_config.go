@@ -11,7 +11,7 @@ import (
 // configuration checks each server's zoo.cfg with the server's own parser.
 func (i *inspector) configuration(context.Context) error {
 	for _, v := range i.m.servers {
-		text, err := i.s.zooCfg(v)
+		text, err := i.state.zooCfg(v)
 		if err != nil {
 			return err
 		}

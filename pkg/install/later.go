@@ -11,15 +11,15 @@ import (
 // laterStep is the name of the step that plans the stages after the first one.
 const laterStep = "later stages"
 
-// later plans the stages in which a server switches TLS between the servers on or off: see [Session.planLevels]. Each
+// later plans the stages in which a server switches TLS between the servers on or off: see [ensembleState.planLevels]. Each
 // stage changes zoo.cfg and restarts the server.
 func (p *planner) later(ctx context.Context, v inventory.Server) error {
-	if p.s.levels == nil {
+	if p.state.levels == nil {
 		return nil
 	}
-	for stage := 1; stage < len(p.s.levels); stage++ {
-		level := p.s.levels[stage][v.Name]
-		if level == p.s.levels[stage-1][v.Name] {
+	for stage := 1; stage < len(p.state.levels); stage++ {
+		level := p.state.levels[stage][v.Name]
+		if level == p.state.levels[stage-1][v.Name] {
 			continue
 		}
 		change, text, err := p.laterConfiguration(ctx, v, stage)
@@ -32,15 +32,15 @@ func (p *planner) later(ctx context.Context, v inventory.Server) error {
 		}
 		h := p.stage(stage)
 		h.Changes = append(h.Changes, change)
-		h.Starts = append(h.Starts, Start{Server: v.Name, Restart: true, Why: tlsplan.Reason(level, p.s.managedTLS()),
+		h.Starts = append(h.Starts, Start{Server: v.Name, Restart: true, Why: tlsplan.Reason(level, p.hosts.managedTLS()),
 			do: controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, turn: &turn{changes: []Change{change}, config: text, managed: p.m.systemd(v)}}})
 	}
-	if !p.s.managedTLS() && p.s.levels.Complete(p.s.managedTLS()) && p.usesCertificate(v) {
-		h := p.stage(len(p.s.levels))
+	if !p.hosts.managedTLS() && p.state.levels.Complete(p.hosts.managedTLS()) && p.usesCertificate(v) {
+		h := p.stage(len(p.state.levels))
 		h.Changes = append(h.Changes, p.removal(v))
 	}
-	if !p.s.levels.Complete(p.s.managedTLS()) && v.Name == p.s.machines[0].servers[0].Name {
-		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "the switch of TLS between the servers needs all hosts, and continues when zkctl install reaches them"})
+	if !p.state.levels.Complete(p.hosts.managedTLS()) && v.Name == p.hosts.machines[0].servers[0].Name {
+		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "the switch of TLS between the servers needs all hosts, and continues when zkctl install reaches them"})
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (p *planner) stage(n int) *HostPlan {
 func (p *planner) laterConfiguration(ctx context.Context, v inventory.Server, stage int) (Change, []byte, error) {
 	var texts [2][]byte
 	for i := range texts {
-		text, err := p.s.zooCfgAt(v, stage-1+i)
+		text, err := p.state.zooCfgAt(v, stage-1+i)
 		if err != nil {
 			return Change{}, nil, err
 		}

@@ -25,10 +25,10 @@ type LeaderMove struct {
 // PlanLeader plans to make the server with the given name the leader, or the best follower if the name is "". It changes
 // nothing. It fails if no server leads, or if the chosen one does not follow the leader.
 func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error) {
-	if _, err := s.verdict(job{}); err != nil {
+	if _, err := s.gate.verdict(job{}); err != nil {
 		return LeaderMove{}, err
 	}
-	servers, statuses := s.statuses(ctx)
+	servers, statuses := s.prober.statuses(ctx)
 	var move LeaderMove
 	for i, v := range servers {
 		if statuses[i].State != fourletter.Serving {
@@ -60,7 +60,7 @@ func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error)
 		err = &problem.Problem{Op: "move the leader from", On: move.From, Err: errors.New("its host cannot be reached"), Do: "check the SSH connection to that host"}
 	}
 	if err == nil && move.From != move.To {
-		err = s.checkForming(ctx, Plan{}, false)
+		err = s.forming.checkForming(ctx, Plan{}, false)
 	}
 	return move, err
 }
@@ -127,8 +127,8 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	defer cancel()
 	what, leader, last := "wait until "+move.To+" leads", "", ""
 	s.events.report(Event{Phase: PhaseVerify, Kind: Begin, What: what, Deadline: deadlineOf(wait)})
-	err = s.until(wait, func() bool {
-		servers, statuses := s.statuses(wait)
+	err = s.prober.until(wait, func() bool {
+		servers, statuses := s.prober.statuses(wait)
 		leader = ""
 		var missing []string
 		for i, v := range servers {
@@ -136,7 +136,7 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 			case serves && statuses[i].Role == fourletter.ModeLeader:
 				leader = v.Name
 			case !serves && slices.Contains(move.serving, v.Name):
-				missing = append(missing, v.Name+" "+s.stateOf(v, statuses[i]))
+				missing = append(missing, v.Name+" "+s.state.stateOf(v, statuses[i]))
 			}
 		}
 		s.events.waits(PhaseVerify, "", strings.Join(missing, ", "), &last)
@@ -144,11 +144,11 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	})
 	switch {
 	case err != nil && leader == "":
-		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("no server leads: %w", err), Do: "zkctl status -i, and the servers' logs (" + s.logFiles() + ")"}
+		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("no server leads: %w", err), Do: "zkctl status -i, and the servers' logs (" + s.hosts.logFiles() + ")"}
 	case err != nil:
 		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("%s leads, but not all servers follow it yet: %w", leader, err), Do: "zkctl status -i"}
 	case leader != move.To:
-		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("the servers elected %s instead", leader), Do: "see " + s.logFiles() + ", then try again"}
+		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("the servers elected %s instead", leader), Do: "see " + s.hosts.logFiles() + ", then try again"}
 	}
 	if err != nil {
 		s.events.reportFailure(PhaseVerify, "", what, err)

@@ -111,7 +111,7 @@ func testRolling(t *testing.T, inv *inventory.Inventory) {
 			return
 		}
 		order = append(order, ev.Host)
-		_, statuses := s.statuses(t.Context())
+		_, statuses := s.prober.statuses(t.Context())
 		for i, v := range s.Servers() {
 			if v.Name != ev.Host && statuses[i].State != fourletter.Serving {
 				t.Errorf("%s restarts while %s is %s", ev.Host, v.Name, statuses[i].State)

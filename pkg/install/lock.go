@@ -20,66 +20,74 @@ var ErrLocked = lock.ErrLocked
 // ErrLockLost means that another zkctl may have taken over the lock of this run.
 var ErrLockLost = lock.ErrLost
 
+// A locker holds the locks of a session.
+type locker struct {
+	opts   *Options
+	events *eventSender
+	hosts  *fleet
+	held   *lock.Set // nil while the hosts are not locked
+}
+
 // lockForRun takes the locks if the session has to hold them from its first plan on.
-func (s *Session) lockForRun(ctx context.Context) error {
-	if !s.opts.Lock || s.held != nil {
+func (lk *locker) lockForRun(ctx context.Context) error {
+	if !lk.opts.Lock || lk.held != nil {
 		return nil
 	}
-	return s.lockAll(ctx)
+	return lk.lockAll(ctx)
 }
 
 // checkLocked fails if another run holds a lock, so that the user learns it before the checks. It changes nothing.
-func (s *Session) checkLocked(ctx context.Context) error {
-	if !s.opts.Lock || s.held != nil {
+func (lk *locker) checkLocked(ctx context.Context) error {
+	if !lk.opts.Lock || lk.held != nil {
 		return nil
 	}
-	return lock.CheckFree(ctx, s.lockRun(), s.lockHosts())
+	return lock.CheckFree(ctx, lk.lockRun(), lk.lockHosts())
 }
 
 // lockAll takes the locks of all servers on connected machines, or none, and confirms them until unlockAll is called.
-func (s *Session) lockAll(ctx context.Context) (err error) {
-	s.held, err = lock.Take(ctx, s.lockRun(), s.lockHosts(), len(s.servers))
+func (lk *locker) lockAll(ctx context.Context) (err error) {
+	lk.held, err = lock.Take(ctx, lk.lockRun(), lk.lockHosts(), len(lk.hosts.servers))
 	return err
 }
 
 // unlockAll releases the locks, even if the run was cancelled.
-func (s *Session) unlockAll(ctx context.Context) {
-	if held := s.held; held != nil {
-		s.held = nil
+func (lk *locker) unlockAll(ctx context.Context) {
+	if held := lk.held; held != nil {
+		lk.held = nil
 		held.Release(ctx)
 	}
 }
 
 // lockRun describes this run to package lock.
-func (s *Session) lockRun() lock.Run {
+func (lk *locker) lockRun() lock.Run {
 	notes := func(phase Phase) func(host, what string) {
-		return func(host, what string) { s.events.report(Event{Phase: phase, Host: host, Kind: Note, What: what}) }
+		return func(host, what string) { lk.events.report(Event{Phase: phase, Host: host, Kind: Note, What: what}) }
 	}
-	o := s.opts.Owner
-	return lock.Run{User: o.User, Host: o.Host, PID: o.PID, Command: s.opts.Command, Version: s.opts.Version, Break: s.opts.BreakLock,
-		Parallel: s.opts.Parallel, Logger: s.opts.Logger, Now: func() time.Time { return s.events.now() },
+	o := lk.opts.Owner
+	return lock.Run{User: o.User, Host: o.Host, PID: o.PID, Command: lk.opts.Command, Version: lk.opts.Version, Break: lk.opts.BreakLock,
+		Parallel: lk.opts.Parallel, Logger: lk.opts.Logger, Now: func() time.Time { return lk.events.now() },
 		Taking: notes(PhasePlan), Releasing: notes(PhaseApply)}
 }
 
 // lockHosts describes the connected machines to package lock.
-func (s *Session) lockHosts() []*lock.Host {
+func (lk *locker) lockHosts() []*lock.Host {
 	var all []*lock.Host
-	for _, m := range s.connected() {
-		all = append(all, &lock.Host{Name: m.name, Conn: m.host, UID: m.facts.UID, Servers: s.serversOn(m),
-			OnlyRead: slices.Contains(s.others, m), Dirs: m.lockDirs, RemoveEmptied: m.removeFolders})
+	for _, m := range lk.hosts.connected() {
+		all = append(all, &lock.Host{Name: m.name, Conn: m.host, UID: m.facts.UID, Servers: lk.hosts.serversOn(m),
+			OnlyRead: slices.Contains(lk.hosts.others, m), Dirs: m.lockDirs, RemoveEmptied: m.removeFolders})
 	}
 	return all
 }
 
 // checkReach refuses to stop servers of a running ensemble if fewer than half of its servers are locked. Another run
 // could stop one of the others at the same time. stops says whether the plan does so.
-func (s *Session) checkReach(stops bool) error {
-	held := s.held.Held()
-	if len(held) > len(s.servers)/2 || s.opts.BreakLock || !stops {
+func (lk *locker) checkReach(stops bool) error {
+	held := lk.held.Held()
+	if len(held) > len(lk.hosts.servers)/2 || lk.opts.BreakLock || !stops {
 		return nil
 	}
 	var away []string
-	for _, v := range s.servers {
+	for _, v := range lk.hosts.servers {
 		if !slices.Contains(held, v.Name) {
 			away = append(away, v.Name)
 		}
@@ -89,10 +97,10 @@ func (s *Session) checkReach(stops bool) error {
 }
 
 // shareLocks lets a session work under the locks of another one, which has the same machines.
-func (s *Session) shareLocks(other *Session) {
-	s.held = other.held
-	for _, m := range s.connected() {
-		for _, o := range other.connected() {
+func (lk *locker) shareLocks(other *locker) {
+	lk.held = other.held
+	for _, m := range lk.hosts.connected() {
+		for _, o := range other.hosts.connected() {
 			if o.servers[0].Machine() == m.servers[0].Machine() {
 				m.lockDirs = o.lockDirs
 			}

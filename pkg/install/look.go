@@ -11,15 +11,29 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
+
+// ensembleState is what was last read on the hosts, and what follows from it. Each plan reads it again. The changes of a
+// plan use the newest state, because the plan may have been made again under the locks.
+type ensembleState struct {
+	hosts   *fleet
+	own     map[string]int       // ids in the servers' myid files, by name
+	claims  []serverid.Claim     // ids that servers list for each other
+	records map[string]record    // by server name
+	members membership           // of servers with reconfigEnabled
+	found   map[string]hostState // by server name; without servers on hosts that are not connected
+	serving map[string]bool      // servers that served at the last check, by name
+	isNew   bool                 // the ensemble has never had data
+	levels  tlsplan.Stages       // see planLevels
+}
 
 // hostState describes a server as it is installed on its host: its data and its zoo.cfg.
 type hostState struct {
@@ -113,18 +127,18 @@ func (c hostConfig) voters(self int) []int {
 // compareRestored sets holding.restored for servers that may have been restored from the same backup. These have
 // snapshots with the same names and sizes, no log, and were never in an ensemble with these data. The snapshots of other
 // servers are not read, since they can be large.
-func (s *Session) compareRestored(ctx context.Context) error {
+func (es *ensembleState) compareRestored(ctx context.Context) error {
 	count := make(map[string]int)
-	for _, h := range s.found {
+	for _, h := range es.found {
 		if h.standaloneData && h.Snapshots != nil {
 			count[h.Sizes]++
 		}
 	}
 	var mu sync.Mutex
-	return s.each(ctx, append(slices.Clone(s.machines), s.others...), func(ctx context.Context, m *machine) error {
-		for _, v := range s.servers {
+	return es.hosts.each(ctx, append(slices.Clone(es.hosts.machines), es.hosts.others...), func(ctx context.Context, m *machine) error {
+		for _, v := range es.hosts.servers {
 			mu.Lock()
-			h := s.found[v.Name]
+			h := es.found[v.Name]
 			mu.Unlock()
 			if v.Machine() != m.servers[0].Machine() || !h.standaloneData || h.Snapshots == nil || count[h.Sizes] < 2 {
 				continue
@@ -138,7 +152,7 @@ func (s *Session) compareRestored(ctx context.Context) error {
 				h.restored += sum + "\n"
 			}
 			mu.Lock()
-			s.found[v.Name] = h
+			es.found[v.Name] = h
 			mu.Unlock()
 		}
 		return nil
@@ -220,11 +234,11 @@ func initializeFile(v inventory.Server) string { return path.Join(v.Paths.DataDi
 
 // readHosts reads the state of every server of the inventory, chosen or not. Servers on hosts without a connection are
 // left out.
-func (s *Session) readHosts(ctx context.Context) error {
+func (es *ensembleState) readHosts(ctx context.Context) error {
 	found := make(map[string]hostState)
 	var mu sync.Mutex
-	err := s.each(ctx, append(slices.Clone(s.machines), s.others...), func(ctx context.Context, m *machine) error {
-		for _, v := range s.servers {
+	err := es.hosts.each(ctx, append(slices.Clone(es.hosts.machines), es.hosts.others...), func(ctx context.Context, m *machine) error {
+		for _, v := range es.hosts.servers {
 			if v.Machine() != m.servers[0].Machine() {
 				continue
 			}
@@ -238,16 +252,16 @@ func (s *Session) readHosts(ctx context.Context) error {
 			}
 			h.standalone = rec.Alone || h.conf.file != "" && len(h.conf.members) == 0
 			mu.Lock()
-			found[v.Name], s.records[v.Name] = h, rec
+			found[v.Name], es.records[v.Name] = h, rec
 			mu.Unlock()
 		}
 		return nil
 	})
-	s.found = found
+	es.found = found
 	if err != nil {
 		return err
 	}
-	return s.compareRestored(ctx)
+	return es.compareRestored(ctx)
 }
 
 func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostState, err error) {
@@ -276,33 +290,6 @@ func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostSta
 	st, err := m.process(ctx, v)
 	h.mayFound, h.runs = info != nil, st.PID != 0
 	return h, err
-}
-
-// facts returns what package safety needs to know of each server. A server on a host without a connection is only asked
-// over the network.
-func (s *Session) facts(ctx context.Context) []safety.Server {
-	_, statuses := s.statuses(ctx)
-	out := make([]safety.Server, len(s.servers))
-	s.serving = make(map[string]bool)
-	for i, v := range s.servers {
-		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
-		if h, ok := s.found[v.Name]; ok {
-			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.mayFound, h.runs, h.Zxid
-			f.Started = (s.records[v.Name].Started != nil || s.gate.identity.Started(v.Name)) && !s.opts.StartEmpty
-			f.Members, f.Alone, f.History = h.conf.voters(v.ID), h.standaloneData || h.standalone, h.history
-			f.Restored = h.restored
-			if h.standalone {
-				f.Members = []int{v.ID}
-			}
-		}
-		if st := statuses[i]; st.State == fourletter.Serving {
-			s.serving[v.Name] = true
-			f.Serves, f.Mode, f.Zxid = true, st.Role, max(f.Zxid, int64(st.Zxid))
-		}
-		s.addInMemory(ctx, &f, v, statuses[i])
-		out[i] = f
-	}
-	return out
 }
 
 // checkStep returns an [UnsafeError] if package safety refuses a step.
@@ -343,10 +330,10 @@ func opOf(kind safety.Kind) string {
 }
 
 // newEnsemble finds out whether the ensemble is new. If so, the chosen voters without data count as founders.
-func (s *Session) newEnsemble(facts []safety.Server) {
-	s.isNew = safety.Check(facts, safety.Step{Kind: safety.Found}).Safe()
+func (es *ensembleState) newEnsemble(facts []safety.Server) {
+	es.isNew = safety.Check(facts, safety.Step{Kind: safety.Found}).Safe()
 	for i := range facts {
-		if s.isNew && facts[i].Data == safety.None && s.chosen(s.servers[i]) && facts[i].Role != inventory.Observer {
+		if es.isNew && facts[i].Data == safety.None && es.hosts.chosen(es.hosts.servers[i]) && facts[i].Role != inventory.Observer {
 			facts[i].Founding = true
 		}
 	}
@@ -354,8 +341,8 @@ func (s *Session) newEnsemble(facts []safety.Server) {
 
 // initialize plans the file initialize: it is created if the ensemble is new, and removed otherwise.
 func (p *planner) initialize(ctx context.Context, v inventory.Server) error {
-	h, file := p.s.found[v.Name], initializeFile(v)
-	wanted := p.s.mayFound(v) && v.Role != inventory.Observer
+	h, file := p.state.found[v.Name], initializeFile(v)
+	wanted := p.state.mayFound(v) && v.Role != inventory.Observer
 	switch {
 	case h.Data != safety.None || h.runs || wanted == h.mayFound: // a server that has data removes the file itself
 	case wanted:
@@ -376,17 +363,17 @@ func (p *planner) initialize(ctx context.Context, v inventory.Server) error {
 // ensemble. A server that never was in an ensemble leads without it. One that was a member before does not know whether
 // other members have newer data.
 func (p *planner) needsForceNew(v inventory.Server) bool {
-	h := p.s.found[v.Name]
-	return h.standalone && h.Data == safety.Held && !h.standaloneData && v.Role != inventory.Observer && len(p.s.servers) > 1
+	h := p.state.found[v.Name]
+	return h.standalone && h.Data == safety.Held && !h.standaloneData && v.Role != inventory.Observer && len(p.hosts.servers) > 1
 }
 
 // startsEmpty reports whether a server without data joins an ensemble that has data.
 func (p *planner) startsEmpty(v inventory.Server) bool {
-	return p.s.found[v.Name].Data == safety.None && !p.s.mayFound(v)
+	return p.state.found[v.Name].Data == safety.None && !p.state.mayFound(v)
 }
 
-// checkSafety fails if the plan could lose acknowledged data.
-func (s *Session) checkSafety(facts []safety.Server, plan Plan) error {
+// checkSafety fails if the plan could lose acknowledged data. startEmpty is [Options].StartEmpty.
+func (es *ensembleState) checkSafety(facts []safety.Server, plan Plan, startEmpty bool) error {
 	if plan.Empty() {
 		return nil
 	}
@@ -404,8 +391,8 @@ func (s *Session) checkSafety(facts []safety.Server, plan Plan) error {
 		}
 	}
 	var errs []error
-	if s.opts.StartEmpty && !s.isNew {
-		errs = append(errs, checkStep(facts, safety.Found, s.chosenNames()))
+	if startEmpty && !es.isNew {
+		errs = append(errs, checkStep(facts, safety.Found, es.hosts.chosenNames()))
 	}
 	for _, kind := range []safety.Kind{safety.Start, safety.Restart, safety.Move} {
 		if len(names[kind]) > 0 {
@@ -413,21 +400,10 @@ func (s *Session) checkSafety(facts []safety.Server, plan Plan) error {
 		}
 	}
 	for _, kind := range plan.job.asks {
-		if kind == safety.Members && slices.ContainsFunc(s.servers, reconfigures) {
+		if kind == safety.Members && slices.ContainsFunc(es.hosts.servers, reconfigures) {
 			continue // only the reconfig operation changes the member list
 		}
-		errs = append(errs, checkStep(facts, kind, s.chosenNames()))
+		errs = append(errs, checkStep(facts, kind, es.hosts.chosenNames()))
 	}
 	return errors.Join(errs...)
-}
-
-// chosenNames returns the names of the servers to work on.
-func (s *Session) chosenNames() []string {
-	var out []string
-	for _, v := range s.servers {
-		if s.chosen(v) {
-			out = append(out, v.Name)
-		}
-	}
-	return out
 }

@@ -161,12 +161,12 @@ func TestNewEnsembleWithManagedTLS(t *testing.T) {
 		t.Errorf("after 250 days: %q, %v", status.Warnings, err)
 	}
 	s.events.now = time.Now
-	before, _ := shownCertificate(t.Context(), s.servers[0])
+	before, _ := shownCertificate(t.Context(), s.hosts.servers[0])
 	if plan, err = s.PlanCertificates(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	mustApply(t, s, plan)
-	if after, _ := shownCertificate(t.Context(), s.servers[0]); before == nil || after == nil || before.PublicKey.(*ecdsa.PublicKey).Equal(after.PublicKey) {
+	if after, _ := shownCertificate(t.Context(), s.hosts.servers[0]); before == nil || after == nil || before.PublicKey.(*ecdsa.PublicKey).Equal(after.PublicKey) {
 		t.Errorf("the server has the same key as before, or shows none")
 	}
 	_ = s.Close()
@@ -227,40 +227,41 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		names := []string{"a", "b", "c", "d", "e"}[:2+r.IntN(4)]
 		running := make(map[string]tlsplan.Level)
-		s := &Session{found: make(map[string]hostState), records: make(map[string]record)}
+		hosts := &fleet{}
+		s := &Session{hosts: hosts, state: &ensembleState{hosts: hosts, found: make(map[string]hostState), records: make(map[string]record)}}
 		var trace []string
 		for run := range 8 {
 			managed := inventory.TLS{}
 			if r.IntN(3) > 0 || run == 0 {
 				managed.Managed = &on
 			}
-			s.servers, s.away, s.opts.Only = nil, nil, nil
+			s.hosts.servers, s.hosts.away, s.hosts.only = nil, nil, nil
 			for _, name := range names {
 				v := inventory.Server{Name: name, TLS: managed}
 				v.Paths.ConfDir = "/etc/zkctl"
-				s.servers = append(s.servers, v)
+				s.hosts.servers = append(s.hosts.servers, v)
 				conf := hostConfig{file: "zoo.cfg", tls: tlsplan.Found{Level: running[name]}}
 				if running[name] != tlsplan.Off {
 					conf.tls.Store = storeOf(v)
 				}
-				s.found[name] = hostState{conf: conf, runs: true, current: v}
-				s.records[name] = record{Started: map[string]string{}, TLS: running[name]}
+				s.state.found[name] = hostState{conf: conf, runs: true, current: v}
+				s.state.records[name] = record{Started: map[string]string{}, TLS: running[name]}
 			}
 			switch away := names[r.IntN(len(names))]; r.IntN(4) {
 			case 0:
-				delete(s.found, away)
-				s.away = []Unreachable{{Servers: []string{away}}}
-				s.opts.Only = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == away })
+				delete(s.state.found, away)
+				s.hosts.away = []Unreachable{{Servers: []string{away}}}
+				s.hosts.only = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == away })
 			case 1:
-				s.opts.Only = []string{away}
+				s.hosts.only = []string{away}
 			}
-			s.planLevels()
+			s.state.planLevels()
 			left := r.IntN(3 * len(names)) // restarts until the run is interrupted
-			for _, levels := range s.levels {
+			for _, levels := range s.state.levels {
 				for _, at := range r.Perm(len(names)) {
 					name := names[at]
 					level, ok := levels[name]
-					if !ok || !s.chosen(s.servers[at]) || running[name] == level {
+					if !ok || !s.hosts.chosen(s.hosts.servers[at]) || running[name] == level {
 						continue
 					}
 					if left--; left < 0 {
@@ -280,7 +281,7 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 					break
 				}
 			}
-			if left >= 0 && len(s.away) == 0 && len(s.opts.Only) == 0 && !s.levels.Complete(s.managedTLS()) {
+			if left >= 0 && len(s.hosts.away) == 0 && len(s.hosts.only) == 0 && !s.state.levels.Complete(s.hosts.managedTLS()) {
 				t.Fatalf("seed %d: an uninterrupted run ends with %v", seed, running)
 			}
 		}

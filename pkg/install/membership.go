@@ -38,11 +38,11 @@ func reconfigures(v inventory.Server) bool {
 }
 
 // readMembership reads the member lists on all connected machines.
-func (s *Session) readMembership(ctx context.Context) error {
+func (es *ensembleState) readMembership(ctx context.Context) error {
 	found := membership{files: make(map[string]dynamicFile)}
 	var mu sync.Mutex
-	err := s.each(ctx, append(slices.Clone(s.machines), s.others...), func(ctx context.Context, m *machine) error {
-		for _, v := range s.servers {
+	err := es.hosts.each(ctx, append(slices.Clone(es.hosts.machines), es.hosts.others...), func(ctx context.Context, m *machine) error {
+		for _, v := range es.hosts.servers {
 			if v.Machine() != m.servers[0].Machine() || !reconfigures(v) {
 				continue
 			}
@@ -62,7 +62,7 @@ func (s *Session) readMembership(ctx context.Context) error {
 		}
 		return nil
 	})
-	s.members = found
+	es.members = found
 	return err
 }
 
@@ -100,18 +100,18 @@ func (m *machine) membership(ctx context.Context, v inventory.Server) (file dyna
 // lists reports whether the zoo.cfg of v lists another server of the inventory. A server that is not yet in the
 // ensemble lists itself and the members, but no other new servers. New servers could otherwise elect a leader without
 // any member.
-func (s *Session) lists(v, other inventory.Server) bool {
-	if !reconfigures(v) || s.members.from == "" || other.ID == v.ID {
+func (es *ensembleState) lists(v, other inventory.Server) bool {
+	if !reconfigures(v) || es.members.from == "" || other.ID == v.ID {
 		return true
 	}
-	_, member := s.members.list.Server(int64(other.ID))
+	_, member := es.members.list.Server(int64(other.ID))
 	return member
 }
 
 // serverVersion returns zoo.cfg as the server changes it after the start, when it has a member list of its own. A
 // stopped server that was removed from its list gets the original text, like a new server.
 func (p *planner) serverVersion(ctx context.Context, v inventory.Server, text []byte) ([]byte, error) {
-	f, ok := p.s.members.files[v.Name]
+	f, ok := p.state.members.files[v.Name]
 	if !ok {
 		return text, nil
 	}
@@ -142,7 +142,7 @@ func (p *planner) startedOnHost(ctx context.Context, v inventory.Server, text []
 	if err != nil {
 		return nil, err
 	}
-	wanted, err := p.s.zooCfg(v)
+	wanted, err := p.state.zooCfg(v)
 	if err != nil {
 		return nil, err
 	}
@@ -154,11 +154,11 @@ func (p *planner) startedOnHost(ctx context.Context, v inventory.Server, text []
 
 // membership compares the ensemble's member list with the inventory.
 func (i *inspector) membership(context.Context) error {
-	live := i.s.members
-	if live.from == "" || i.m != i.s.machines[0] { // it is the same for all machines
+	live := i.state.members
+	if live.from == "" || i.m != i.hosts.machines[0] { // it is the same for all machines
 		return nil
 	}
-	differ := MembershipDiff(live.list, i.s.servers)
+	differ := MembershipDiff(live.list, i.hosts.servers)
 	if len(differ) == 0 {
 		i.pass(live.from, "the ensemble's member list (version %x) matches the inventory", live.list.Version)
 		return nil

@@ -19,7 +19,7 @@ func (i *inspector) room(ctx context.Context) error {
 		return err
 	}
 	for _, v := range i.m.servers {
-		h := i.s.found[v.Name]
+		h := i.state.found[v.Name]
 		if h.conf.dataDir == "" || h.Data == safety.None {
 			continue
 		}
@@ -51,7 +51,7 @@ func (i *inspector) room(ctx context.Context) error {
 
 // moveData plans the move of a server's data, if it needs one.
 func (p *planner) moveData(ctx context.Context, v inventory.Server) error {
-	h := p.s.found[v.Name]
+	h := p.state.found[v.Name]
 	if h.conf.dataDir == "" || h.Data == safety.None {
 		return nil
 	}
@@ -64,16 +64,17 @@ func (p *planner) moveData(ctx context.Context, v inventory.Server) error {
 
 // finishMove plans the last part of an interrupted move for a server that needs no start.
 func (p *planner) finishMove(c controller) {
-	if c.move == nil || !c.move.Copied || !p.s.serving[c.v.Name] {
+	if c.move == nil || !c.move.Copied || !p.state.serving[c.v.Name] {
 		return
 	}
-	p.add(c.v.Name, "rename the directories of the former data of "+c.v.Name, func(ctx context.Context) error { return p.s.finishMove(ctx, c) })
+	p.add(c.v.Name, "rename the directories of the former data of "+c.v.Name, func(ctx context.Context) error { return c.finishMove(ctx, p.events) })
 }
 
-func (s *Session) finishMove(ctx context.Context, c controller) error {
+// finishMove renames the directories of the former data of a server.
+func (c controller) finishMove(ctx context.Context, events *eventSender) error {
 	notes, err := c.move.Finish(ctx)
 	for _, n := range notes {
-		s.events.report(Event{Phase: PhaseVerify, Host: c.v.Name, Kind: Note, What: n})
+		events.report(Event{Phase: PhaseVerify, Host: c.v.Name, Kind: Note, What: n})
 	}
 	return err
 }
@@ -98,18 +99,18 @@ func (r *roller) relocate(ctx context.Context, st Start) error {
 // a server does not serve, its former files stay, and a later run continues. A server that was not restarted, because the
 // run stopped before, still uses them.
 func (r *roller) finishMoves(ctx context.Context, starts []Start) {
-	ctx, cancel := context.WithTimeout(ctx, r.s.opts.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, r.opts.Timeout)
 	defer cancel()
 	for _, st := range starts {
 		res := r.result(st.Server)
 		if st.do.move == nil || !st.do.move.Copied || st.do.turn.Failed { // another server of the machine may have failed
 			continue
 		}
-		if _, err := r.s.waitServing(ctx, st.do.v); err != nil {
+		if _, err := r.prober.waitServing(ctx, st.do.v); err != nil {
 			return // Verify reports it
 		}
-		finish := func(ctx context.Context) error { return r.s.finishMove(ctx, st.do) }
-		if err := r.s.guarded(ctx, r.s.machineOf(st.Server), st.Server, "rename the directories of the former data", finish); err != nil {
+		finish := func(ctx context.Context) error { return st.do.finishMove(ctx, r.events) }
+		if err := r.guarded(ctx, r.hosts.machineOf(st.Server), st.Server, "rename the directories of the former data", finish); err != nil {
 			res.fail(err)
 		}
 	}

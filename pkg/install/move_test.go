@@ -147,7 +147,7 @@ func TestDataMoveFails(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "move the data of zk1") {
 		t.Fatalf("got %v", err)
 	}
-	if _, err := s.waitServing(t.Context(), v); err != nil || !hasZnode(t, v, "/kept") {
+	if _, err := s.prober.waitServing(t.Context(), v); err != nil || !hasZnode(t, v, "/kept") {
 		t.Errorf("the server does not go on as it was: %v", err)
 	}
 }
@@ -164,7 +164,7 @@ func TestDataOfRunningServerStays(t *testing.T) {
 	if len(plan.Hosts[0].Starts) != 1 || plan.Hosts[0].Starts[0].Moves == "" {
 		t.Fatalf("no data moves: %s", lines(plan))
 	}
-	r := &roller{s: s, results: make([]HostResult, 1)}
+	r := &roller{execution: s.execution(), results: make([]HostResult, 1)}
 	r.finishMoves(t.Context(), plan.Hosts[0].Starts)
 	for _, d := range datadir.Of(v) {
 		if _, err := os.Stat(filepath.Join(d, "version-2")); err != nil {
@@ -223,7 +223,7 @@ func baseDirMoves(t *testing.T, first, second *inventory.Inventory) {
 
 // A server that fails in its turn starts again with the command line that it had, also in a second attempt.
 func putBackWithFormerPaths(t *testing.T, inv, bad *inventory.Inventory) {
-	v, m := serverOf(t, inv, "zk1"), session(t, inv, nil).machines[0]
+	v, m := serverOf(t, inv, "zk1"), session(t, inv, nil).hosts.machines[0]
 	before, err := m.process(t.Context(), v)
 	if err != nil || !slices.Contains(before.Argv, driver.LogFile(v)) {
 		t.Fatal(before, err)

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -144,7 +146,13 @@ type mode struct {
 
 // planner collects the changes of one machine.
 type planner struct {
-	s       *Session
+	opts   *Options
+	events *eventSender
+	hosts  *fleet
+	gate   *admission
+	state  *ensembleState
+	prober *prober
+
 	m       *machine
 	mode    mode
 	certs   *certifier // has read the authority if the job has the step for certificates
@@ -169,31 +177,71 @@ func (s *Session) Plan(ctx context.Context) (Plan, error) {
 	return s.plan(ctx, installation(mode{}))
 }
 
+// PlanAction returns what the action would do on each machine. It changes nothing. It fails if a chosen server is not
+// installed.
+func (s *Session) PlanAction(ctx context.Context, a Action) (Plan, error) {
+	if a == StopServers {
+		return s.plan(ctx, job{steps: []step{{"stop", eachServer((*planner).stop)}}, asks: []safety.Kind{safety.Stop}})
+	}
+	return s.plan(ctx, job{mode: mode{mayInterrupt: a == RestartAtOnce, atOnce: a == RestartAtOnce}, steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
+		return p.startInstalled(ctx, v, a != StartServers)
+	})}}})
+}
+
+// PlanUninstall returns the changes that remove an installation. With deleteData they include the data and logs of the
+// servers. Files that zkctl did not write are kept. PlanUninstall itself changes nothing.
+func (s *Session) PlanUninstall(ctx context.Context, deleteData bool) (Plan, error) {
+	kind := safety.Uninstall
+	if deleteData {
+		kind = safety.Delete
+	}
+	plan, err := s.plan(ctx, job{steps: uninstallSteps(deleteData), asks: []safety.Kind{kind}})
+	if err != nil || !deleteData {
+		return plan, err
+	}
+	return plan, s.gate.checkDeletable(plan)
+}
+
+// PlanRescue plans the rescue of the chosen servers whose files are gone. Each writes its data to disk from its memory and
+// stops. Then they start again, with other stopped servers that have data. newDisk allows another file system than the one that
+// had the data. A server that has also lost its program, its zoo.cfg or the directory of its log gets these back first.
+func (s *Session) PlanRescue(ctx context.Context, newDisk bool) (Plan, error) {
+	steps := []step{{"binary", eachInMemory((*planner).lostProgram)}, {"directories", eachInMemory((*planner).lostDirectories)}}
+	if lost, err := s.hosts.lostCertificates(ctx); err != nil {
+		return Plan{}, err
+	} else if lost { // no other rescue may depend on the authority
+		steps = append(steps, step{certificateStep, eachInMemory((*planner).lostCertificate)})
+	}
+	return s.plan(ctx, job{steps: append(steps, step{"rescue", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
+		return p.rescue(ctx, v, newDisk)
+	})})})
+}
+
 // installation returns the job of [Session.Plan].
 func installation(how mode) job {
 	return job{steps: installSteps(), asks: []safety.Kind{safety.Members}, mode: how}
 }
 
 func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
-	if err := s.lockForRun(ctx); err != nil {
+	if err := s.locks.lockForRun(ctx); err != nil {
 		return Plan{}, err
 	}
 	defer s.events.quietly(PhasePlan, "", "read the hosts and make the plan")()
-	defer s.prefetch(ctx)()
-	if err := s.admit(ctx, j); err != nil {
+	defer s.hosts.prefetch(ctx)()
+	if err := s.gate.admit(ctx, j); err != nil {
 		return Plan{}, err
 	}
-	results := make([]HostPlan, len(s.machines))
+	results := make([]HostPlan, len(s.hosts.machines))
 	index := make(map[*machine]int)
-	for i, m := range s.machines {
+	for i, m := range s.hosts.machines {
 		index[m] = i
 	}
 	if s.opts.Binary != nil { // not for a removal
-		if err := cmp.Or(s.readMembership(ctx), s.readTraits(ctx)); err != nil {
+		if err := cmp.Or(s.state.readMembership(ctx), s.hosts.readTraits(ctx)); err != nil {
 			return Plan{}, err
 		}
 	}
-	if err := s.readHosts(ctx); err != nil {
+	if err := s.state.readHosts(ctx); err != nil {
 		return Plan{}, err
 	}
 	if slices.Contains(j.asks, safety.Members) {
@@ -202,16 +250,16 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 		}
 	}
 	facts := s.facts(ctx)
-	s.newEnsemble(facts)
-	s.planLevels()
-	certs := &certifier{s: s}
+	s.state.newEnsemble(facts)
+	s.state.planLevels()
+	certs := s.certifier()
 	certifies := slices.ContainsFunc(j.steps, func(st step) bool { return st.name == certificateStep })
 	if certifies {
 		if err := certs.openAuthority(ctx); err != nil {
 			return Plan{}, err
 		}
 	}
-	err := s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
+	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
 		plan, err := s.planMachine(ctx, m, j, certs)
 		if err != nil {
 			s.events.reportFailure(PhasePlan, m.name, "plan", err)
@@ -221,24 +269,25 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	})
 	plan := Plan{Hosts: results, Then: later(results), job: j, made: s.events.now()}
 	if err == nil && certifies {
-		plan.Here, err = certs.changesHere(j.renewAll)
+		plan.Here, err = certs.changesHere(s.opts.Edit, j.renewAll)
 	}
 	if err == nil {
-		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.servers, reconfigures)), s.sharingNotes(plan)...)
+		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.hosts.servers, reconfigures)), s.gate.sharingNotes(plan)...)
 		plan.Outage = outageOf(facts, plan)
-		err = cmp.Or(s.checkMounts(plan), s.checkSafety(facts, plan), s.checkQuorum(facts, plan))
+		err = cmp.Or(s.gate.checkMounts(plan), s.state.checkSafety(facts, plan, s.opts.StartEmpty), s.state.checkQuorum(facts, plan))
 	}
 	if err == nil {
-		err = s.planRecords(ctx, &plan)
+		err = s.ledger.planRecords(ctx, &plan)
 	}
 	if err == nil && plan.restartsAny() {
-		err = s.checkForming(ctx, plan, false)
+		err = s.forming.checkForming(ctx, plan, false)
 	}
 	return plan, err
 }
 
 func (s *Session) planMachine(ctx context.Context, m *machine, j job, certs *certifier) (HostPlan, error) {
-	p := &planner{s: s, m: m, mode: j.mode, certs: certs, units: make(map[string]string), moves: make(map[string]*datamove.Move), rewritten: make(map[string]bool)}
+	p := &planner{opts: &s.opts, events: s.events, hosts: s.hosts, gate: s.gate, state: s.state, prober: s.prober,
+		m: m, mode: j.mode, certs: certs, units: make(map[string]string), moves: make(map[string]*datamove.Move), rewritten: make(map[string]bool)}
 	p.programs = make(map[string]*replacement)
 	p.out = HostPlan{Host: m.name, Changes: []Change{}}
 	for _, v := range m.servers {
@@ -344,4 +393,51 @@ func (p Plan) restarts(server string) bool {
 	return slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
 		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart && st.Server == server })
 	})
+}
+
+// look reads the state of all servers. edited is the inventory that the operation leads to, or nil.
+func (s *Session) look(ctx context.Context, edited *inventory.Inventory) ([]safety.Server, error) {
+	if err := s.locks.lockForRun(ctx); err != nil {
+		return nil, err
+	}
+	defer s.hosts.prefetch(ctx)()
+	if err := s.gate.admit(ctx, job{mode: mode{edited: edited}}); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(s.state.readMembership(ctx), s.state.readHosts(ctx)); err != nil {
+		return nil, err
+	}
+	return s.facts(ctx), nil
+}
+
+// facts returns what package safety needs to know of each server. A server on a host without a connection is only asked
+// over the network.
+func (s *Session) facts(ctx context.Context) []safety.Server {
+	_, statuses := s.prober.statuses(ctx)
+	out := make([]safety.Server, len(s.hosts.servers))
+	s.state.serving = make(map[string]bool)
+	for i, v := range s.hosts.servers {
+		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
+		if h, ok := s.state.found[v.Name]; ok {
+			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.mayFound, h.runs, h.Zxid
+			f.Started = (s.state.records[v.Name].Started != nil || s.gate.identity.Started(v.Name)) && !s.opts.StartEmpty
+			f.Members, f.Alone, f.History = h.conf.voters(v.ID), h.standaloneData || h.standalone, h.history
+			f.Restored = h.restored
+			if h.standalone {
+				f.Members = []int{v.ID}
+			}
+		}
+		if st := statuses[i]; st.State == fourletter.Serving {
+			s.state.serving[v.Name] = true
+			f.Serves, f.Mode, f.Zxid = true, st.Role, max(f.Zxid, int64(st.Zxid))
+		}
+		s.prober.addInMemory(ctx, &f, v, statuses[i])
+		out[i] = f
+	}
+	return out
+}
+
+// checkIDs fails if a chosen server has another id than the other servers list for its address.
+func (s *Session) checkIDs() error {
+	return serverid.Check(s.opts.Inventory, s.hosts.servers, s.state.claims, s.hosts.chosen)
 }

@@ -71,12 +71,24 @@ func checks() []check {
 
 // inspector collects the findings of one machine.
 type inspector struct {
-	s     *Session
+	opts  *Options
+	hosts *fleet
+	gate  *admission
+	state *ensembleState
+
 	m     *machine
 	check string
 	out   []Finding
 
 	looked map[string]folder // by path; see folders
+}
+
+func (s *Session) inspector(m *machine) *inspector {
+	return &inspector{opts: &s.opts, hosts: s.hosts, gate: s.gate, state: s.state, m: m}
+}
+
+func (s *Session) oldData() *oldData {
+	return &oldData{hosts: s.hosts, state: s.state, ignored: s.opts.IgnoreData, takeOverAsked: s.opts.TakeOver}
 }
 
 func (i *inspector) find(host string, o Outcome, remedy, format string, args ...any) {
@@ -88,24 +100,24 @@ func (i *inspector) pass(host, format string, args ...any) { i.find(host, Pass, 
 // Preflight checks every machine for problems that would prevent an installation. Findings are in inventory order. The
 // error is not nil if a machine could not be checked. To get an error for findings with [Fail], use [FailedChecks].
 func (s *Session) Preflight(ctx context.Context) ([]Finding, error) {
-	if err := s.checkLocked(ctx); err != nil {
+	if err := s.locks.checkLocked(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := s.verdict(job{}); err != nil {
+	if _, err := s.gate.verdict(job{}); err != nil {
 		return nil, err
 	}
 	defer s.events.quietly(PhasePreflight, "", "check the hosts")()
-	defer s.prefetch(ctx)()
-	results := make([][]Finding, len(s.machines))
+	defer s.hosts.prefetch(ctx)()
+	results := make([][]Finding, len(s.hosts.machines))
 	index := make(map[*machine]int)
-	for i, m := range s.machines {
+	for i, m := range s.hosts.machines {
 		index[m] = i
 	}
-	if err := cmp.Or(s.readMembership(ctx), s.readHosts(ctx), s.readTraits(ctx)); err != nil {
+	if err := cmp.Or(s.state.readMembership(ctx), s.state.readHosts(ctx), s.hosts.readTraits(ctx)); err != nil {
 		return nil, err
 	}
-	err := s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
-		in := &inspector{s: s, m: m}
+	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
+		in := s.inspector(m)
 		for _, c := range checks() {
 			in.check = c.name
 			if err := c.look(in, ctx); err != nil {
@@ -116,10 +128,11 @@ func (s *Session) Preflight(ctx context.Context) ([]Finding, error) {
 		results[index[m]] = in.out
 		return nil
 	})
-	earlier, reported, searchErr := s.earlierData(ctx)
-	compared, compareErr := s.takeOvers(ctx, reported)
+	old := s.oldData()
+	earlier, reported, searchErr := old.earlierData(ctx)
+	compared, compareErr := old.takeOvers(ctx, reported)
 	err = errors.Join(err, searchErr, compareErr)
-	findings := slices.Concat(slices.Concat(results...), earlier, compared, s.clocks())
+	findings := slices.Concat(slices.Concat(results...), earlier, compared, s.hosts.clocks())
 	for _, f := range findings {
 		if f.Outcome != Pass {
 			s.opts.Logger.Warn(f.Detail, "phase", PhasePreflight, "host", f.Host, "check", f.Check, "outcome", f.Outcome)
@@ -140,7 +153,7 @@ func FailedChecks(findings []Finding) error {
 }
 
 func (i *inspector) platform(context.Context) error {
-	f, b := i.m.facts, i.s.binaryFor(i.m)
+	f, b := i.m.facts, i.opts.binaryFor(i.m)
 	about := fmt.Sprintf("%s/%s, %s", f.OS, f.Arch, cmp.Or(f.Distribution, "Linux "+f.Kernel))
 	switch {
 	case f.OS != "linux":
@@ -244,12 +257,12 @@ func (i *inspector) openFiles(context.Context) error {
 }
 
 // clocks compares the machines' clocks with each other. The clock of this machine does not matter.
-func (s *Session) clocks() []Finding {
-	if len(s.machines) < 2 {
+func (fl *fleet) clocks() []Finding {
+	if len(fl.machines) < 2 {
 		return nil
 	}
-	first, last := s.machines[0], s.machines[0]
-	for _, m := range s.machines {
+	first, last := fl.machines[0], fl.machines[0]
+	for _, m := range fl.machines {
 		if m.facts.ClockAhead < first.facts.ClockAhead {
 			first = m
 		}

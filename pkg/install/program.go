@@ -43,20 +43,21 @@ func (m *machine) version(ctx context.Context, file string) (program.Info, error
 
 // A replacement puts a new program in the place of the one on a machine.
 type replacement struct {
-	s      *Session
+	events *eventSender
 	m      *machine
 	dst    string // path of the program
 	source string // path of the new one, beside dst
 	upload *Binary
 	sum    string // SHA-256 of the new one, in hex
 
-	installed bool         // there is a program at dst
-	has, next program.Info // zero if the version is unknown
-	format    int          // of the data of the machine's servers
-	what      string       // the text in the plan
-	placed    bool
-	late      bool // it is placed in the turn of the first server that uses it
-	users     int  // number of servers whose turn has begun since it was placed
+	mayDowngrade bool         // see Options.AllowDowngrade
+	installed    bool         // there is a program at dst
+	has, next    program.Info // zero if the version is unknown
+	format       int          // of the data of the machine's servers
+	what         string       // the text in the plan
+	placed       bool
+	late         bool // it is placed in the turn of the first server that uses it
+	users        int  // number of servers whose turn has begun since it was placed
 }
 
 // staged returns the path to which a new program is uploaded before it replaces the one at dst.
@@ -66,8 +67,8 @@ func staged(dst string) string {
 
 // uploaded returns the replacement of a program with the session's Binary.
 func (p *planner) uploaded(ctx context.Context, dst string, installed bool) (*replacement, error) {
-	b := p.s.binaryFor(p.m)
-	r := &replacement{s: p.s, m: p.m, dst: dst, source: staged(dst),
+	b := p.opts.binaryFor(p.m)
+	r := &replacement{events: p.events, mayDowngrade: p.opts.AllowDowngrade, m: p.m, dst: dst, source: staged(dst),
 		upload: b, sum: b.SHA256, installed: installed, next: b.Program}
 	if installed {
 		r.has, _ = p.m.version(ctx, dst) // a program that does not run can be replaced
@@ -100,7 +101,7 @@ func (r *replacement) check() error {
 			Err: fmt.Errorf("%s cannot read the data, which a newer zkctl wrote (format %d)", r.next, r.format),
 			Do:  "use the newer version; to go back to the older one, restore a backup with it, because every version reads snapshots (docs/recovery.md, Restore a backup)"}
 	}
-	if r.upload != nil && r.next.Older(r.has) && !r.s.opts.AllowDowngrade {
+	if r.upload != nil && r.next.Older(r.has) && !r.mayDowngrade {
 		return &problem.Problem{Op: "replace zkctl on", On: r.m.name, Err: &DowngradeError{Installed: r.has, New: r.next},
 			Do: fmt.Sprintf("use zkctl %s here, or name its file with --binary; to go back on purpose: zkctl rollback, or --allow-downgrade to install %s", r.has.Version, r.next.Version)}
 	}
@@ -143,7 +144,7 @@ func (r *replacement) bring(ctx context.Context) error {
 		return err
 	}
 	err := r.m.host.Upload(ctx, r.source, r.upload.source(), transport.FileMeta{Mode: 0o755}, func(sent int64) {
-		r.s.events.report(Event{Phase: PhaseApply, Host: r.m.name, Kind: Progress, What: "upload zkctl", Sent: sent, Size: r.upload.Size})
+		r.events.report(Event{Phase: PhaseApply, Host: r.m.name, Kind: Progress, What: "upload zkctl", Sent: sent, Size: r.upload.Size})
 	})
 	if err != nil {
 		return err

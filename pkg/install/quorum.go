@@ -11,10 +11,10 @@ import (
 
 // formerVoters returns the participants except those that are started for the first time. Restarts must leave a quorum
 // of them.
-func (s *Session) formerVoters(starts []Start) []inventory.Server {
+func (es *ensembleState) formerVoters(starts []Start) []inventory.Server {
 	var out []inventory.Server
-	for _, v := range s.servers {
-		isNew := slices.ContainsFunc(starts, func(st Start) bool { return st.Server == v.Name }) && s.records[v.Name].Started == nil
+	for _, v := range es.hosts.servers {
+		isNew := slices.ContainsFunc(starts, func(st Start) bool { return st.Server == v.Name }) && es.records[v.Name].Started == nil
 		if v.Role == inventory.Participant && !isNew {
 			out = append(out, v)
 		}
@@ -23,7 +23,7 @@ func (s *Session) formerVoters(starts []Start) []inventory.Server {
 }
 
 // checkQuorum refuses restarts that would interrupt the service: see [roll.CheckQuorum].
-func (s *Session) checkQuorum(facts []safety.Server, plan Plan) error {
+func (es *ensembleState) checkQuorum(facts []safety.Server, plan Plan) error {
 	if plan.job.mayInterrupt {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (s *Session) checkQuorum(facts []safety.Server, plan Plan) error {
 			}
 		}
 	}
-	return roll.CheckQuorum(facts, s.formerVoters(starts), started, restarted)
+	return roll.CheckQuorum(facts, es.formerVoters(starts), started, restarted)
 }
 
 // outageOf returns [Plan.Outage].

@@ -16,13 +16,13 @@ import (
 )
 
 // checkClients returns a [roll.ShutOutError] if clients cannot connect to a running server.
-func (s *Session) checkClients(ctx context.Context, v inventory.Server) error {
-	own := s.connectedTo(v)
+func (pr *prober) checkClients(ctx context.Context, v inventory.Server) error {
+	own := pr.hosts.connectedTo(v)
 	if own == nil {
 		return nil
 	}
 	var others []*probe.Host
-	for _, m := range slices.Concat(s.machines, s.others) {
+	for _, m := range slices.Concat(pr.hosts.machines, pr.hosts.others) {
 		if m != own && m.host != nil {
 			others = append(others, m.probed())
 		}
@@ -32,21 +32,21 @@ func (s *Session) checkClients(ctx context.Context, v inventory.Server) error {
 
 // forClients returns the statuses as clients see them: a server to which they cannot connect is unreachable. It also
 // returns an error for each chosen server of that kind.
-func (s *Session) forClients(ctx context.Context, statuses []fourletter.Status) ([]fourletter.Status, error) {
+func (pr *prober) forClients(ctx context.Context, statuses []fourletter.Status) ([]fourletter.Status, error) {
 	out, errs := slices.Clone(statuses), make([]error, len(statuses))
 	var wg sync.WaitGroup
-	for i, v := range s.servers {
+	for i, v := range pr.hosts.servers {
 		if out[i].State != fourletter.Serving {
 			continue
 		}
 		wg.Go(func() {
 			var shut *roll.ShutOutError
-			if !errors.As(s.checkClients(ctx, v), &shut) {
+			if !errors.As(pr.checkClients(ctx, v), &shut) {
 				return
 			}
 			out[i] = fourletter.Unasked(shut.Endpoint, shut)
 			out[i].Address = statuses[i].Address
-			if s.chosen(v) {
+			if pr.hosts.chosen(v) {
 				errs[i] = fmt.Errorf("%s: %w", v.Name, shut)
 			}
 		})
@@ -57,8 +57,8 @@ func (s *Session) forClients(ctx context.Context, statuses []fourletter.Status) 
 
 // listensElsewhere reports whether the zoo.cfg on the host of a server has other ports or addresses for clients than the
 // inventory. The server uses them until its turn.
-func (s *Session) listensElsewhere(v inventory.Server) bool {
-	h := s.found[v.Name]
+func (es *ensembleState) listensElsewhere(v inventory.Server) bool {
+	h := es.found[v.Name]
 	if !h.runs || h.conf.file == "" {
 		return false
 	}

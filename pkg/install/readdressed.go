@@ -16,14 +16,14 @@ import (
 // readdressed returns the names of the servers that got another address and that the running servers know at the former
 // one. Such a server cannot serve until the others have restarted with its new address. The running servers are asked for
 // their lists, because the files on their hosts may be newer.
-func (s *Session) readdressed(ctx context.Context) map[string]bool {
+func (pr *prober) readdressed(ctx context.Context) map[string]bool {
 	out := make(map[string]bool)
-	if slices.ContainsFunc(s.servers, reconfigures) {
+	if slices.ContainsFunc(pr.hosts.servers, reconfigures) {
 		return out // their lists change with the reconfig operation
 	}
 	var mu sync.Mutex
-	_ = s.each(ctx, append(slices.Clone(s.machines), s.others...), func(ctx context.Context, m *machine) error { // servers that do not answer know nothing
-		for _, v := range s.servers {
+	_ = pr.hosts.each(ctx, append(slices.Clone(pr.hosts.machines), pr.hosts.others...), func(ctx context.Context, m *machine) error { // servers that do not answer know nothing
+		for _, v := range pr.hosts.servers {
 			if v.Machine() != m.servers[0].Machine() {
 				continue
 			}
@@ -34,7 +34,7 @@ func (s *Session) readdressed(ctx context.Context) map[string]bool {
 				continue
 			}
 			mu.Lock()
-			for _, name := range movedSince(conf, v, s.servers) {
+			for _, name := range movedSince(conf, v, pr.hosts.servers) {
 				out[name] = true
 			}
 			mu.Unlock()

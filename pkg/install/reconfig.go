@@ -48,14 +48,14 @@ func (r Reconfig) Empty() bool { return len(r.Joining)+len(r.Leaving) == 0 }
 // PlanReconfig compares the ensemble's member list with the inventory. It changes nothing. It fails if a server that is
 // to join does not run yet.
 func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig, error) {
-	if err := s.lockForRun(ctx); err != nil {
+	if err := s.locks.lockForRun(ctx); err != nil {
 		return Reconfig{}, err
 	}
-	if err := s.admitLocked(ctx, job{}); err != nil {
+	if err := s.gate.admitLocked(ctx, job{}); err != nil {
 		return Reconfig{}, err
 	}
-	servers, statuses := s.statuses(ctx)
-	c, asked, err := s.clientOf(ctx, servers, statuses, creds)
+	servers, statuses := s.prober.statuses(ctx)
+	c, asked, err := clientOf(ctx, servers, statuses, creds)
 	if err != nil {
 		return Reconfig{}, err
 	}
@@ -144,7 +144,7 @@ func checkJoiners(list config.Membership, servers []inventory.Server, statuses [
 }
 
 // clientOf opens a session with a server that serves. It prefers the leader.
-func (s *Session) clientOf(ctx context.Context, servers []inventory.Server, statuses []fourletter.Status, creds Credentials) (c *client.Client, name string, err error) {
+func clientOf(ctx context.Context, servers []inventory.Server, statuses []fourletter.Status, creds Credentials) (c *client.Client, name string, err error) {
 	var errs []error
 	for _, leader := range []bool{true, false} {
 		for i, v := range servers {
@@ -185,7 +185,7 @@ func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentia
 		defer cancel()
 		return r.apply(ctx,
 			func() error {
-				return untilFollowed(ctx, followPatience, func() error { return s.askReconfig(ctx, r, creds) }, func() {
+				return untilFollowed(ctx, followPatience, func() error { return r.send(ctx, s.prober, creds) }, func() {
 					s.events.report(Event{Phase: PhaseApply, Kind: Note, What: "too few servers of the new list follow the leader yet; waiting for up to " + followPatience.String()})
 				})
 			},
@@ -248,9 +248,10 @@ func (r Reconfig) apply(ctx context.Context, ask func() error, look func() (Reco
 	return nil
 }
 
-func (s *Session) askReconfig(ctx context.Context, r Reconfig, creds Credentials) error {
-	servers, statuses := s.statuses(ctx)
-	c, asked, err := s.clientOf(ctx, servers, statuses, creds)
+// send requests the change once.
+func (r Reconfig) send(ctx context.Context, pr *prober, creds Credentials) error {
+	servers, statuses := pr.statuses(ctx)
+	c, asked, err := clientOf(ctx, servers, statuses, creds)
 	if err != nil {
 		return err
 	}

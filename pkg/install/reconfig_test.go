@@ -147,7 +147,7 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 		mustApply(t, s, plan)
 	}
 	s := session(t, inv, revert)
-	if _, err := s.waitServing(t.Context(), serverOf(t, inv, name)); err != nil {
+	if _, err := s.prober.waitServing(t.Context(), serverOf(t, inv, name)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -195,7 +195,7 @@ func serverOf(t *testing.T, inv *inventory.Inventory, name string) inventory.Ser
 func roleOf(t *testing.T, inv *inventory.Inventory, name string) string {
 	t.Helper()
 	s := session(t, inv, revert)
-	st, err := s.waitServing(t.Context(), serverOf(t, inv, name))
+	st, err := s.prober.waitServing(t.Context(), serverOf(t, inv, name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -219,14 +219,14 @@ func mustBeDone(t *testing.T, inv *inventory.Inventory, differ int) {
 	s := session(t, inv, revert)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	err := s.until(ctx, func() bool {
-		if plan := mustPlan(t, s); !plan.Empty() || s.members.from == "" {
+	err := s.prober.until(ctx, func() bool {
+		if plan := mustPlan(t, s); !plan.Empty() || s.state.members.from == "" {
 			return false
 		}
-		return len(MembershipDiff(s.members.list, s.servers)) == differ
+		return len(MembershipDiff(s.state.members.list, s.hosts.servers)) == differ
 	})
 	if err != nil {
-		t.Fatalf("%v: %q; the list differs in %q", err, lines(mustPlan(t, s)), MembershipDiff(s.members.list, s.servers))
+		t.Fatalf("%v: %q; the list differs in %q", err, lines(mustPlan(t, s)), MembershipDiff(s.state.members.list, s.hosts.servers))
 	}
 	findings, err := s.Preflight(t.Context())
 	if err != nil {

@@ -35,6 +35,7 @@ type Recovery struct {
 	Resumed bool             // an interrupted run has restored the service; nothing more is lost
 
 	s      *Session
+	search *survivorSearch
 	found  []recovery.Survivor
 	data   Plan // the changes before those of the HostChange's stages
 	epoch  sharedEpoch
@@ -65,17 +66,19 @@ type RecoveryServer struct {
 //
 // The returned Recovery must be closed, also if there is an error.
 func (s *Session) PlanRecover(ctx context.Context, from string, changed func(remove, promote []string) (*inventory.Inventory, error)) (*Recovery, error) {
-	r := &Recovery{HostChange: &HostChange{}, s: s, epoch: sharedEpoch{s: s}}
-	_, away := s.reachable(s.servers)
-	promoted, err := r.promoted(ctx)
+	r := &Recovery{HostChange: &HostChange{}, s: s, epoch: sharedEpoch{hosts: s.hosts}}
+	r.search = &survivorSearch{events: s.events, hosts: s.hosts, state: s.state, prober: s.prober,
+		look: func(ctx context.Context) ([]safety.Server, error) { return s.look(ctx, r.edited) }}
+	_, away := s.hosts.reachable(s.hosts.servers)
+	promoted, err := r.search.promoted(ctx)
 	if err != nil {
 		return r, err
 	}
 	// The gate lets a run repeat that was interrupted before it edited the inventory. An error shows below if it matters.
 	r.edited, _ = changed(away, promoted)
-	r.found, err = r.survivors(ctx, true)
-	if err == nil && recovery.MinorityServes(r.found) && r.stopsServing(ctx) {
-		r.found, err = r.survivors(ctx, true)
+	r.found, err = r.search.survivors(ctx, true)
+	if err == nil && recovery.MinorityServes(r.found) && r.search.stopsServing(ctx) {
+		r.found, err = r.search.survivors(ctx, true)
 	}
 	if err != nil {
 		return r, err
@@ -115,7 +118,7 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 
 // mode returns the mode for the installation of the changed inventory. Any server may start empty, because the notes name
 // those without data.
-func (r *Recovery) mode() mode { return mode{newDisks: r.after.chosenNames()} }
+func (r *Recovery) mode() mode { return mode{newDisks: r.after.hosts.chosenNames()} }
 
 // describe fills in what is shown besides the changes.
 func (r *Recovery) describe(c recovery.Choice) {
@@ -145,7 +148,7 @@ func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return plan, err
 	}
-	s.members = membership{} // the servers start with the list of the inventory
+	s.state.members = membership{} // the servers start with the list of the inventory
 	for i := range plan.Hosts {
 		h := &plan.Hosts[i]
 		h.Changes = slices.DeleteFunc(h.Changes, func(c Change) bool { return c.Step == configurationStep && r.installed(c.Server) })
@@ -159,7 +162,7 @@ func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 	return plan, errors.Join(err, s.checkIDs())
 }
 
-func (r *Recovery) installed(name string) bool { return r.s.found[name].conf.file != "" }
+func (r *Recovery) installed(name string) bool { return r.s.state.found[name].conf.file != "" }
 
 // prepare plans the check that the source's host has a program for the next steps.
 func (r *Recovery) prepare(p *planner, _ context.Context, v inventory.Server) error {
@@ -174,7 +177,7 @@ func (r *Recovery) prepare(p *planner, _ context.Context, v inventory.Server) er
 
 // unmark removes the marks of this run and of interrupted ones.
 func (r *Recovery) unmark(ctx context.Context) error {
-	return r.s.each(ctx, r.s.machines, func(ctx context.Context, m *machine) (err error) {
+	return r.s.hosts.each(ctx, r.s.hosts.machines, func(ctx context.Context, m *machine) (err error) {
 		for _, v := range m.servers {
 			err = errors.Join(err, hostfile.Remove(ctx, m.host, recovery.SourceMark(m.installed(v))))
 		}
@@ -241,14 +244,14 @@ func (r *Recovery) members(p *planner, ctx context.Context, was inventory.Server
 	if !r.installed(was.Name) {
 		return nil
 	}
-	v := r.after.servers[slices.IndexFunc(r.after.servers, func(v inventory.Server) bool { return v.Name == was.Name })]
+	v := r.after.hosts.servers[slices.IndexFunc(r.after.hosts.servers, func(v inventory.Server) bool { return v.Name == was.Name })]
 	v.Paths = p.m.installed(was).Paths // the installation moves the data if the inventory says so
-	text, err := r.after.zooCfg(v)
+	text, err := r.after.state.zooCfg(v)
 	if err != nil {
 		return err
 	}
-	rec := p.s.records[v.Name]
-	if rec.Former = serverid.Former(rec.Former, p.s.found[v.Name].conf.members, r.after.servers); rec.Former != nil {
+	rec := p.state.records[v.Name]
+	if rec.Former = serverid.Former(rec.Former, p.state.found[v.Name].conf.members, r.after.hosts.servers); rec.Former != nil {
 		p.add(v.Name, "reserve the ids of the lost servers in "+recordFile(v), func(ctx context.Context) error {
 			return p.m.host.WriteFile(ctx, recordFile(v), rec.text(), transport.FileMeta{Mode: 0o644})
 		})
@@ -262,14 +265,14 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 	if r.Resumed {
 		return r.HostChange.Apply(ctx)
 	}
-	out, err := r.s.carryOut(ctx, r.data, func(results []HostResult) error {
+	out, err := r.s.carryOut(ctx, r.data, func(ex *execution, results []HostResult) error {
 		for _, name := range []string{stepCopy, stepStop, stepNewHistory, stepSetAside, stepMembers} {
 			if name == stepStop {
 				if err := r.checkStillLost(ctx); err != nil {
 					return err
 				}
 			}
-			r.s.change(ctx, r.data.only(name), results)
+			ex.change(ctx, r.data.only(name), results)
 			if err := (Result{Hosts: results}).err(); err != nil {
 				return err
 			}
@@ -292,7 +295,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 
 // checkStillLost fails if there was a quorum after the plan was made. Its leader has begun a new epoch.
 func (r *Recovery) checkStillLost(ctx context.Context) error {
-	now, err := r.survivors(ctx, false)
+	now, err := r.search.survivors(ctx, false)
 	if err != nil {
 		return err
 	}

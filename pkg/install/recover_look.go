@@ -19,27 +19,36 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
+// A survivorSearch reads what is left of an ensemble that has lost its majority.
+type survivorSearch struct {
+	events *eventSender
+	hosts  *fleet
+	state  *ensembleState
+	prober *prober
+	look   func(context.Context) ([]safety.Server, error) // reads the state again
+}
+
 // survivors reads the state of all members for a recovery. The servers of the inventory come first, in its order. The logs
 // are read only if readLogs is true and no quorum serves.
-func (r *Recovery) survivors(ctx context.Context, readLogs bool) ([]recovery.Survivor, error) {
-	facts, err := r.s.look(ctx, r.edited)
+func (r *survivorSearch) survivors(ctx context.Context, readLogs bool) ([]recovery.Survivor, error) {
+	facts, err := r.look(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer r.s.events.quietly(PhasePlan, "", "find the newest data")()
+	defer r.events.quietly(PhasePlan, "", "find the newest data")()
 	all := make([]recovery.Survivor, len(facts))
 	for i, f := range facts {
 		all[i] = recovery.Survivor{Server: f, Recovered: f.Reached && r.gaveUpAway(f.Name)}
 		if !f.Reached {
-			all[i].Answers = r.s.status(ctx, r.s.servers[i]).State != fourletter.Unreachable
+			all[i].Answers = r.prober.status(ctx, r.hosts.servers[i]).State != fourletter.Unreachable
 		}
 	}
 	all = append(all, r.unlisted(ctx)...)
 	readLogs = readLogs && !slices.ContainsFunc(all, recovery.Survivor.InQuorum)
-	return all, r.s.each(ctx, r.s.machines, func(ctx context.Context, m *machine) error {
+	return all, r.hosts.each(ctx, r.hosts.machines, func(ctx context.Context, m *machine) error {
 		for _, v := range m.servers {
 			at := slices.IndexFunc(all, func(o recovery.Survivor) bool { return o.Name == v.Name })
-			h := r.s.found[v.Name]
+			h := r.state.found[v.Name]
 			if h.Data == safety.None || all[at].InMemory {
 				continue
 			}
@@ -56,9 +65,9 @@ func (r *Recovery) survivors(ctx context.Context, readLogs bool) ([]recovery.Sur
 }
 
 // promoted returns the observers of the inventory that are voters in their own zoo.cfg.
-func (r *Recovery) promoted(ctx context.Context) (names []string, err error) {
-	for _, v := range r.s.servers {
-		if m := r.s.machineOf(v.Name); m != nil && v.Role == inventory.Observer {
+func (r *survivorSearch) promoted(ctx context.Context) (names []string, err error) {
+	for _, v := range r.hosts.servers {
+		if m := r.hosts.machineOf(v.Name); m != nil && v.Role == inventory.Observer {
 			conf, _, err := m.installedAs(ctx, v)
 			if err != nil {
 				return nil, err
@@ -75,37 +84,37 @@ func (r *Recovery) promoted(ctx context.Context) (names []string, err error) {
 const noticeLimit = 20 * time.Second
 
 // stopsServing reports whether all servers soon stop to accept writes.
-func (r *Recovery) stopsServing(ctx context.Context) bool {
-	defer r.s.events.quietly(PhasePlan, "", "wait until the servers notice the loss")()
-	wait, cancel := context.WithTimeout(ctx, min(noticeLimit, r.s.opts.Timeout))
+func (r *survivorSearch) stopsServing(ctx context.Context) bool {
+	defer r.events.quietly(PhasePlan, "", "wait until the servers notice the loss")()
+	wait, cancel := context.WithTimeout(ctx, min(noticeLimit, r.prober.timeout))
 	defer cancel()
-	return r.s.until(wait, func() bool {
-		_, statuses := r.s.statuses(ctx)
+	return r.prober.until(wait, func() bool {
+		_, statuses := r.prober.statuses(ctx)
 		return !slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving && !st.ReadOnly })
 	}) == nil
 }
 
 // gaveUpAway reports whether hosts cannot be reached, and all their servers have left the member list of a server.
-func (r *Recovery) gaveUpAway(name string) bool {
-	for _, v := range r.s.servers {
-		member := slices.ContainsFunc(r.s.found[name].conf.members, func(m config.Server) bool { return m.ID == int64(v.ID) })
-		if r.s.isAway(v) && (member || r.s.records[name].Former[strconv.Itoa(v.ID)] == "") {
+func (r *survivorSearch) gaveUpAway(name string) bool {
+	for _, v := range r.hosts.servers {
+		member := slices.ContainsFunc(r.state.found[name].conf.members, func(m config.Server) bool { return m.ID == int64(v.ID) })
+		if r.hosts.isAway(v) && (member || r.state.records[name].Former[strconv.Itoa(v.ID)] == "") {
 			return false
 		}
 	}
-	return len(r.s.away) > 0
+	return len(r.hosts.away) > 0
 }
 
 // unlisted returns the members that the hosts list and the inventory does not, because somebody has taken the lost hosts
 // out by hand. If no client port of theirs is recorded, it is assumed to be that of the server that lists them.
-func (r *Recovery) unlisted(ctx context.Context) []recovery.Survivor {
+func (r *survivorSearch) unlisted(ctx context.Context) []recovery.Survivor {
 	var out []recovery.Survivor
 	var seen, endpoints []string
-	for _, v := range r.s.servers {
+	for _, v := range r.hosts.servers {
 		seen, endpoints = append(seen, serverid.AddressOf(v)), append(endpoints, ClientEndpoint(v))
 	}
-	for _, v := range r.s.servers {
-		for _, m := range r.s.found[v.Name].conf.members {
+	for _, v := range r.hosts.servers {
+		for _, m := range r.state.found[v.Name].conf.members {
 			if len(m.Addresses) == 0 || slices.Contains(seen, serverid.Address(m.Addresses[0].Host, m.Addresses[0].QuorumPort)) {
 				continue
 			}
@@ -116,7 +125,7 @@ func (r *Recovery) unlisted(ctx context.Context) []recovery.Survivor {
 				found.Role = inventory.Observer
 			}
 			other := v
-			recorded := r.s.records[v.Name].Clients[m.ID]
+			recorded := r.state.records[v.Name].Clients[m.ID]
 			other.Address, other.ClientAddress = at.Host, at.Host
 			other.Ports.Client, other.Ports.SecureClient = cmp.Or(m.ClientPort, recorded.Port, v.Ports.Client), cmp.Or(recorded.SecurePort, v.Ports.SecureClient)
 			if endpoint := ClientEndpoint(other); !slices.Contains(endpoints, endpoint) {

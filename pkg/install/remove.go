@@ -26,14 +26,14 @@ func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.
 	if err != nil {
 		return c, err
 	}
-	at := slices.IndexFunc(s.servers, func(v inventory.Server) bool { return v.Name == name })
+	at := slices.IndexFunc(s.hosts.servers, func(v inventory.Server) bool { return v.Name == name })
 	if at < 0 {
 		return c, &problem.Problem{Op: "remove", On: name, Err: errors.New("the inventory has no such host")}
 	}
-	if err := s.allInstalled(name); err != nil {
+	if err := s.state.allInstalled(name); err != nil {
 		return c, err
 	}
-	byReconfig := slices.ContainsFunc(s.servers, reconfigures)
+	byReconfig := slices.ContainsFunc(s.hosts.servers, reconfigures)
 	outlook, err := hostchange.Remove(facts, at, byReconfig)
 	if err != nil {
 		return c, err
@@ -76,23 +76,8 @@ func (c *HostChange) leaving(ctx context.Context, s *Session, name string, facts
 	for i := range second.Hosts { // the server is stopped then
 		second.Hosts[i].Changes = slices.DeleteFunc(second.Hosts[i].Changes, func(ch Change) bool { return ch.Step == "stop" })
 	}
-	stop = stage{s: leaving, plan: first, after: func(ctx context.Context) error { return c.after.waitLeader(ctx, facts, name) }}
+	stop = stage{s: leaving, plan: first, after: func(ctx context.Context) error { return c.after.prober.waitLeader(ctx, facts, name) }}
 	return stop, stage{s: leaving, plan: second.again()}, cmp.Or(err1, err2)
-}
-
-// look reads the state of all servers. edited is the inventory that the operation leads to, or nil.
-func (s *Session) look(ctx context.Context, edited *inventory.Inventory) ([]safety.Server, error) {
-	if err := s.lockForRun(ctx); err != nil {
-		return nil, err
-	}
-	defer s.prefetch(ctx)()
-	if err := s.admit(ctx, job{mode: mode{edited: edited}}); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(s.readMembership(ctx), s.readHosts(ctx)); err != nil {
-		return nil, err
-	}
-	return s.facts(ctx), nil
 }
 
 // again returns the plan so that it is checked again when it is applied, whatever its age. An installation is then also
@@ -106,10 +91,10 @@ func (p Plan) again() Plan {
 }
 
 // allInstalled fails if a host other than the given one is not installed yet.
-func (s *Session) allInstalled(except string) error {
+func (es *ensembleState) allInstalled(except string) error {
 	var missing []string
-	for _, v := range s.servers {
-		if h, ok := s.found[v.Name]; ok && h.conf.file == "" && v.Name != except {
+	for _, v := range es.hosts.servers {
+		if h, ok := es.found[v.Name]; ok && h.conf.file == "" && v.Name != except {
 			missing = append(missing, v.Name)
 		}
 	}
@@ -133,29 +118,29 @@ func (c *HostChange) reconfigure(ctx context.Context, creds Credentials) error {
 
 // waitLeader waits until a server other than the one that was stopped leads. It does not wait if the others are too few
 // to elect a leader before they know the new members.
-func (s *Session) waitLeader(ctx context.Context, before []safety.Server, stopped string) error {
+func (pr *prober) waitLeader(ctx context.Context, before []safety.Server, stopped string) error {
 	if !hostchange.QuorumWithout(before, stopped) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, pr.timeout)
 	defer cancel()
 	const what = "wait until another server leads"
-	s.events.report(Event{Phase: PhaseStart, Kind: Begin, What: what})
+	pr.events.report(Event{Phase: PhaseStart, Kind: Begin, What: what})
 	leader := ""
-	err := s.until(ctx, func() bool {
-		_, statuses := s.statuses(ctx)
+	err := pr.until(ctx, func() bool {
+		_, statuses := pr.statuses(ctx)
 		at := slices.IndexFunc(statuses, func(st fourletter.Status) bool {
 			return st.State == fourletter.Serving && st.Role == fourletter.ModeLeader
 		})
 		if at >= 0 {
-			leader = s.servers[at].Name
+			leader = pr.hosts.servers[at].Name
 		}
 		return at >= 0
 	})
 	if err != nil {
-		s.events.reportFailure(PhaseStart, "", what, err)
+		pr.events.reportFailure(PhaseStart, "", what, err)
 		return &problem.Problem{Op: what, Err: err, Do: "run the command again, or start " + stopped + " again: zkctl start --only " + stopped}
 	}
-	s.events.report(Event{Phase: PhaseStart, Kind: Done, What: leader + " leads"})
+	pr.events.report(Event{Phase: PhaseStart, Kind: Done, What: leader + " leads"})
 	return nil
 }

@@ -47,13 +47,13 @@ func (r *rename) apply(ctx context.Context) error {
 
 // findRenamed finds the servers that had another name when they were installed. Their former names are in the options, or
 // in the marks of their data directories.
-func (s *Session) findRenamed(ctx context.Context, all []*machine) error {
-	names := make([]string, len(s.servers)) // former names
-	for i, v := range s.servers {
-		names[i] = s.opts.Renamed[v.Name]
+func (ad *admission) findRenamed(ctx context.Context, all []*machine) error {
+	names := make([]string, len(ad.hosts.servers)) // former names
+	for i, v := range ad.hosts.servers {
+		names[i] = ad.opts.Renamed[v.Name]
 	}
-	err := s.each(ctx, all, func(ctx context.Context, m *machine) error {
-		for i, v := range s.servers {
+	err := ad.hosts.each(ctx, all, func(ctx context.Context, m *machine) error {
+		for i, v := range ad.hosts.servers {
 			if m.host == nil || v.Machine() != m.servers[0].Machine() || names[i] != "" {
 				continue
 			}
@@ -62,11 +62,11 @@ func (s *Session) findRenamed(ctx context.Context, all []*machine) error {
 				return err
 			}
 			former := nameIn(mark, v)
-			if former == "" || slices.ContainsFunc(s.servers, func(o inventory.Server) bool { return o.Name == former }) {
+			if former == "" || slices.ContainsFunc(ad.hosts.servers, func(o inventory.Server) bool { return o.Name == former }) {
 				continue
 			}
 			id, err := readID(ctx, m.host, v)
-			if err == nil && id != 0 && (s.opts.Inventory.Hosts[i].ID == 0 || s.opts.Inventory.Hosts[i].ID == id) {
+			if err == nil && id != 0 && (ad.opts.Inventory.Hosts[i].ID == 0 || ad.opts.Inventory.Hosts[i].ID == id) {
 				names[i] = former
 			}
 		}
@@ -75,18 +75,18 @@ func (s *Session) findRenamed(ctx context.Context, all []*machine) error {
 	if err != nil || !slices.ContainsFunc(names, func(n string) bool { return n != "" }) {
 		return err
 	}
-	was := *s.opts.Inventory
+	was := *ad.opts.Inventory
 	was.Hosts = slices.Clone(was.Hosts)
 	for i := range was.Hosts {
 		was.Hosts[i].Name = cmp.Or(names[i], was.Hosts[i].Name)
 	}
-	servers, err := s.resolveServers(&was, nil)
+	servers, err := ad.resolveServers(&was, nil)
 	if err != nil {
 		return err
 	}
 	for _, m := range all {
 		m.renamed = make(map[string]inventory.Server)
-		for i, v := range s.servers {
+		for i, v := range ad.hosts.servers {
 			if names[i] != "" && v.Machine() == m.servers[0].Machine() {
 				m.renamed[v.Name] = servers[i]
 			}
@@ -140,7 +140,7 @@ func (p *planner) formerName(ctx context.Context, v inventory.Server) error {
 	if was.Service.Name != v.Service.Name {
 		reload := p.reload
 		var err error
-		if p.s.records[v.Name].Server != v.Name { // it was not started under its new name yet
+		if p.state.records[v.Name].Server != v.Name { // it was not started under its new name yet
 			err = p.stop(ctx, was)
 		}
 		if err = errors.Join(err, p.removePurge(ctx, was), p.removeService(ctx, was)); err != nil {
@@ -209,13 +209,13 @@ func (p *planner) markLater(v inventory.Server, dir string, from int) {
 
 // wasNamed reports whether the changes that were recorded on the host of a server include some under a former name, or
 // its rename: with the name, the server may have got another directory for this record.
-func (s *Session) wasNamed(ctx context.Context, name, former string) bool {
-	at := slices.IndexFunc(s.servers, func(v inventory.Server) bool { return v.Name == name })
-	m := s.machineOf(name)
+func (fl *fleet) wasNamed(ctx context.Context, name, former string) bool {
+	at := slices.IndexFunc(fl.servers, func(v inventory.Server) bool { return v.Name == name })
+	m := fl.machineOf(name)
 	if at < 0 || m == nil {
 		return false
 	}
-	record, err := hostfile.Read(ctx, m.host, HistoryFile(s.servers[at]))
+	record, err := hostfile.Read(ctx, m.host, HistoryFile(fl.servers[at]))
 	if err != nil {
 		return false
 	}
@@ -238,9 +238,9 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	if err != nil {
 		return c, err
 	}
-	at := slices.IndexFunc(s.servers, func(v inventory.Server) bool { return v.Name == name })
+	at := slices.IndexFunc(s.hosts.servers, func(v inventory.Server) bool { return v.Name == name })
 	switch {
-	case at < 0 && s.wasNamed(ctx, to, name):
+	case at < 0 && s.hosts.wasNamed(ctx, to, name):
 		c.renamed = nil // it finds out itself what an interrupted run has left to do
 		c.note("the inventory has %s, and not %s: the host has its new name already", to, name)
 		return c, c.planSame(ctx, s, after, to, mode{})
@@ -248,7 +248,7 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 		return c, &problem.Problem{Op: "rename", On: name, Err: errors.New("the inventory has no such host")}
 	case !facts[at].Reached:
 		return c, &problem.Problem{Op: "rename", On: name, Err: errors.New("the host cannot be reached"), Do: "run the command again when it is back"}
-	case s.found[name].conf.file == "":
+	case s.state.found[name].conf.file == "":
 		return c, &problem.Problem{Op: "rename", On: name, Err: errors.New("it is not installed"), Do: "change its name in the inventory"}
 	}
 	if c.after, err = c.sibling(ctx, s, after, []string{to}); err != nil {
@@ -264,8 +264,8 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 		return c, err
 	}
 	c.add(stage{s: c.after, plan: plan})
-	was := s.servers[at]
-	if i := slices.IndexFunc(c.after.servers, func(v inventory.Server) bool { return v.Name == to }); c.after.servers[i].Paths.ConfDir == was.Paths.ConfDir {
+	was := s.hosts.servers[at]
+	if i := slices.IndexFunc(c.after.hosts.servers, func(v inventory.Server) bool { return v.Name == to }); c.after.hosts.servers[i].Paths.ConfDir == was.Paths.ConfDir {
 		return c, nil
 	}
 	old, err := c.sibling(ctx, s, s.opts.Inventory, []string{name})

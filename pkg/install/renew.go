@@ -22,7 +22,7 @@ func (r *roller) renewInTurn(ctx context.Context, plan Plan) {
 			if !c.alone || r.results[i].err != nil {
 				continue
 			}
-			if err := r.s.changeOne(ctx, r.s.machines[i], c); err != nil {
+			if err := r.changeOne(ctx, r.hosts.machines[i], c); err != nil {
 				r.results[i].fail(err)
 				return
 			}
@@ -32,9 +32,9 @@ func (r *roller) renewInTurn(ctx context.Context, plan Plan) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, reloadPatience)
 	defer cancel()
-	for _, v := range r.s.servers {
+	for _, v := range r.hosts.servers {
 		if slices.Contains(renewed, v.Name) { // if it keeps reporting an invalid one, the next check says so
-			_ = r.s.until(ctx, func() bool { return !tlsplan.HasInvalidCertificate(r.s.status(ctx, v)) })
+			_ = r.prober.until(ctx, func() bool { return !tlsplan.HasInvalidCertificate(r.prober.status(ctx, v)) })
 		}
 	}
 }

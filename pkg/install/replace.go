@@ -26,20 +26,20 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 	if err != nil {
 		return c, err
 	}
-	at := slices.IndexFunc(s.servers, func(v inventory.Server) bool { return v.Name == name })
+	at := slices.IndexFunc(s.hosts.servers, func(v inventory.Server) bool { return v.Name == name })
 	if at < 0 {
 		return c, &problem.Problem{Op: "replace", On: name, Err: errors.New("the inventory has no such host")}
 	}
-	if err := s.allInstalled(name); err != nil {
+	if err := s.state.allInstalled(name); err != nil {
 		return c, err
 	}
 	servers, err := after.Resolve(nil)
 	if err != nil {
 		return c, err
 	}
-	was, is := s.servers[at], servers[at]
+	was, is := s.hosts.servers[at], servers[at]
 	moves := serverid.AddressOf(was) != serverid.AddressOf(is)
-	done, err := hostchange.CheckReplace(facts, at, moves, s.found[name].current.Paths.DataDir, was.Address)
+	done, err := hostchange.CheckReplace(facts, at, moves, s.state.found[name].current.Paths.DataDir, was.Address)
 	if err != nil {
 		return c, err
 	}
@@ -48,15 +48,15 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 		return c, c.planSame(ctx, s, after, name, mode{})
 	}
 	if !moves {
-		if text := s.missingMount(name); text != "" {
+		if text := s.gate.missingMount(name); text != "" {
 			c.note("%s: %s; the server starts empty on the file system that is there", name, text)
 		}
 		return c, c.planSame(ctx, s, after, name, mode{newDisks: []string{name}})
 	}
-	byReconfig := slices.ContainsFunc(s.servers, reconfigures)
+	byReconfig := slices.ContainsFunc(s.hosts.servers, reconfigures)
 	outlook := hostchange.Replace(facts, at, byReconfig)
 	c.Notes = outlook.Notes
-	others, err := c.planOthers(ctx, s, withID(after, at, serverid.AtNewAddress(s.claims, was, is)), mode{mayInterrupt: outlook.NoSpare})
+	others, err := c.planOthers(ctx, s, withID(after, at, serverid.AtNewAddress(s.state.claims, was, is)), mode{mayInterrupt: outlook.NoSpare})
 	if err == nil {
 		err = c.checkHost(ctx, s, is.Name)
 	}
@@ -102,7 +102,7 @@ func (c *HostChange) checkHost(ctx context.Context, s *Session, name string) err
 	if err != nil {
 		return err
 	}
-	_, away := s.reachable(c.after.servers)
+	_, away := s.hosts.reachable(c.after.hosts.servers)
 	concerns := func(f Finding) bool {
 		mentions := func(host string) bool { return strings.Contains(f.Detail, " ("+host+") ") }
 		switch f.Check {

@@ -122,7 +122,7 @@ func TestFormerServerStillRuns(t *testing.T) {
 		if _, err := s.look(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
-		in := &inspector{s: s, m: s.machines[0]}
+		in := s.inspector(s.hosts.machines[0])
 		if err := in.former(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -32,15 +32,15 @@ var zxidInMemory = regexp.MustCompile(`up to 0x([0-9a-f]+) in memory`)
 
 // inMemoryOf returns the state of a server whose files are gone, or nil for any other server. If the server does not tell
 // its conditions over the network, it is asked on its host.
-func (s *Session) inMemoryOf(ctx context.Context, v inventory.Server, st fourletter.Status) *inMemory {
+func (pr *prober) inMemoryOf(ctx context.Context, v inventory.Server, st fourletter.Status) *inMemory {
 	said := ""
 	if i := slices.IndexFunc(st.Conditions, func(c condition.Condition) bool { return c.Code == condition.FilesGone }); i >= 0 {
 		_, said = st.Conditions[i].Pair()
 	}
-	mute := st.State == fourletter.Unreachable && s.found[v.Name].runs || st.State != fourletter.Serving && st.EnviErr != nil
-	if m := s.machineOf(v.Name); mute && m != nil && m.host != nil {
+	mute := st.State == fourletter.Unreachable && pr.state.found[v.Name].runs || st.State != fourletter.Serving && st.EnviErr != nil
+	if m := pr.hosts.machineOf(v.Name); mute && m != nil && m.host != nil {
 		var res transport.Result
-		if cmd, err := s.commandFor(ctx, m, m.installed(v), "server", "status", "--wait", "1s", "--config"); err == nil {
+		if cmd, err := pr.state.commandFor(ctx, m, m.installed(v), "server", "status", "--wait", "1s", "--config"); err == nil {
 			cmd.Reads = true
 			res, _ = m.host.Run(ctx, cmd) // without an answer, nothing is known
 		}
@@ -57,29 +57,14 @@ func (s *Session) inMemoryOf(ctx context.Context, v inventory.Server, st fourlet
 }
 
 // addInMemory adds to the facts about a server whether it has its data only in memory.
-func (s *Session) addInMemory(ctx context.Context, f *safety.Server, v inventory.Server, st fourletter.Status) {
-	if m := s.inMemoryOf(ctx, v, st); m != nil {
+func (pr *prober) addInMemory(ctx context.Context, f *safety.Server, v inventory.Server, st fourletter.Status) {
+	if m := pr.inMemoryOf(ctx, v, st); m != nil {
 		f.InMemory, f.Zxid = true, m.zxid
 	}
 }
 
-// PlanRescue plans the rescue of the chosen servers whose files are gone. Each writes its data to disk from its memory and
-// stops. Then they start again, with other stopped servers that have data. newDisk allows another file system than the one that
-// had the data. A server that has also lost its program, its zoo.cfg or the directory of its log gets these back first.
-func (s *Session) PlanRescue(ctx context.Context, newDisk bool) (Plan, error) {
-	steps := []step{{"binary", eachInMemory((*planner).lostProgram)}, {"directories", eachInMemory((*planner).lostDirectories)}}
-	if lost, err := s.lostCertificates(ctx); err != nil {
-		return Plan{}, err
-	} else if lost { // no other rescue may depend on the authority
-		steps = append(steps, step{certificateStep, eachInMemory((*planner).lostCertificate)})
-	}
-	return s.plan(ctx, job{steps: append(steps, step{"rescue", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
-		return p.rescue(ctx, v, newDisk)
-	})})})
-}
-
 func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) error {
-	state, found := p.inMemory(ctx, v), p.s.found[v.Name]
+	state, found := p.inMemory(ctx, v), p.state.found[v.Name]
 	switch {
 	case state == nil && found.Data == safety.Held && found.conf.file != "": // an interrupted rescue may have stopped it
 		return p.startInstalled(ctx, v, false)
@@ -108,8 +93,8 @@ func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) 
 	}
 	start := &p.out.Starts[len(p.out.Starts)-1]
 	start.Restart, start.Why, start.Empty, start.do.stray = false, "", false, false
-	if found.conf.file == "" && len(p.s.levels) > 0 { // as in the zoo.cfg that is written
-		start.do.rec.TLS = p.s.levels[0][v.Name]
+	if found.conf.file == "" && len(p.state.levels) > 0 { // as in the zoo.cfg that is written
+		start.do.rec.TLS = p.state.levels[0][v.Name]
 	}
 	started := start.do.rec.Started
 	c := controller{m: p.m, v: was, systemd: p.m.systemd(v)}
@@ -133,13 +118,13 @@ func (b snapshotter) snapshotFromMemory(ctx context.Context) (snap Snapshot, fou
 	var best inventory.Server
 	var highest int64
 	var silent []string
-	servers, statuses := b.s.statuses(ctx)
+	servers, statuses := b.prober.statuses(ctx)
 	for i, v := range servers {
-		if statuses[i].State == fourletter.Serving && !statuses[i].ReadOnly && b.s.chosen(v) {
+		if statuses[i].State == fourletter.Serving && !statuses[i].ReadOnly && b.hosts.chosen(v) {
 			return snap, false, nil // it has newer data
 		}
-		state := b.s.inMemoryOf(ctx, v, statuses[i])
-		if m := b.s.machineOf(v.Name); state == nil || !b.s.chosen(v) || m == nil || m.host == nil {
+		state := b.prober.inMemoryOf(ctx, v, statuses[i])
+		if m := b.hosts.machineOf(v.Name); state == nil || !b.hosts.chosen(v) || m == nil || m.host == nil {
 			silent = append(silent, v.Name)
 		} else if !found || state.zxid > highest {
 			best, highest, found = v, state.zxid, true
@@ -152,13 +137,14 @@ func (b snapshotter) snapshotFromMemory(ctx context.Context) (snap Snapshot, fou
 	if len(silent) > 0 {
 		note += "; later writes may be on " + strings.Join(silent, ", ")
 	}
-	b.s.events.report(Event{Phase: PhaseCopy, Host: best.Name, Kind: Note, What: note})
-	snap, err = b.copyMemory(ctx, b.s.machineOf(best.Name), best)
+	b.events.report(Event{Phase: PhaseCopy, Host: best.Name, Kind: Note, What: note})
+	snap, err = b.copyMemory(ctx, b.hosts.machineOf(best.Name), best)
 	return snap, true, err
 }
 
 func (b snapshotter) copyMemory(ctx context.Context, m *machine, v inventory.Server) (snap Snapshot, err error) {
-	src := source{s: b.s, m: m, work: path.Join("/var/tmp", workPrefix+rand.Text())} // the data directory may be gone, or unmounted
+	src := b.sourceOn(m)
+	src.work = path.Join("/var/tmp", workPrefix+rand.Text()) // the data directory may be gone, or unmounted
 	if _, src.v, err = m.installedAs(ctx, v); err != nil {
 		return snap, err
 	}
@@ -170,8 +156,8 @@ func (b snapshotter) copyMemory(ctx context.Context, m *machine, v inventory.Ser
 		defer cancel()
 		err = errors.Join(err, m.host.RemoveAll(ctx, src.work))
 	}()
-	snap = Snapshot{Server: v.Name, Time: b.s.events.now().UTC()}
-	cmd, err := b.s.commandFor(ctx, m, src.v, "snapshot", "create", "--to", src.work, "--output", "json", "--from-memory")
+	snap = Snapshot{Server: v.Name, Time: b.events.now().UTC()}
+	cmd, err := b.state.commandFor(ctx, m, src.v, "snapshot", "create", "--to", src.work, "--output", "json", "--from-memory")
 	if err != nil {
 		return snap, err
 	}

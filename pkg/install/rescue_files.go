@@ -18,13 +18,13 @@ import (
 // This file is for servers that have lost more than their data, as when baseDir is deleted. The data directories are
 // left to the rescue itself, which checks their file systems first.
 
-// inMemory is [Session.inMemoryOf] with the same answer for all steps of a plan.
+// inMemory is [prober.inMemoryOf] with the same answer for all steps of a plan.
 func (p *planner) inMemory(ctx context.Context, v inventory.Server) *inMemory {
 	if p.memories == nil {
 		p.memories = make(map[string]*inMemory)
 	}
 	if _, asked := p.memories[v.Name]; !asked {
-		p.memories[v.Name] = p.s.inMemoryOf(ctx, v, p.s.status(ctx, v))
+		p.memories[v.Name] = p.prober.inMemoryOf(ctx, v, p.prober.status(ctx, v))
 	}
 	return p.memories[v.Name]
 }
@@ -51,7 +51,7 @@ func (m *machine) runningProgram(ctx context.Context, v inventory.Server) (strin
 
 // commandFor returns a zkctl command for a running server, with its zoo.cfg as the last argument. The command needs
 // neither that file nor the program on the disk.
-func (s *Session) commandFor(ctx context.Context, m *machine, v inventory.Server, args ...string) (cmd transport.Command, err error) {
+func (es *ensembleState) commandFor(ctx context.Context, m *machine, v inventory.Server, args ...string) (cmd transport.Command, err error) {
 	cmd = transport.Command{Argv: slices.Concat([]string{v.Paths.Binary}, args, []string{v.ConfigFile()}), Dir: "/"}
 	exists, err := m.anyExists(ctx, v.Paths.Binary)
 	if err == nil && !exists {
@@ -63,7 +63,7 @@ func (s *Session) commandFor(ctx context.Context, m *machine, v inventory.Server
 	if exists, err = m.anyExists(ctx, v.ConfigFile()); err != nil || exists {
 		return cmd, err
 	}
-	text, err := s.zooCfg(v)
+	text, err := es.zooCfg(v)
 	cmd.Argv[len(cmd.Argv)-1], cmd.Stdin = "/dev/stdin", bytes.NewReader(text)
 	return cmd, err
 }
@@ -103,7 +103,7 @@ func (p *planner) lostProgram(ctx context.Context, v inventory.Server) error {
 
 // lostDirectories plans the directories for zoo.cfg and the log, if they are missing.
 func (p *planner) lostDirectories(ctx context.Context, v inventory.Server) error {
-	if p.s.found[v.Name].conf.file == "" {
+	if p.state.found[v.Name].conf.file == "" {
 		if err := p.directory(ctx, v, v.Paths.ConfDir, p.confMeta(v)); err != nil {
 			return err
 		}
@@ -116,11 +116,11 @@ func (p *planner) lostDirectories(ctx context.Context, v inventory.Server) error
 }
 
 // lostCertificates reports whether a chosen server with managed TLS has no zoo.cfg, beside which its key was.
-func (s *Session) lostCertificates(ctx context.Context) (bool, error) {
-	if !s.managedTLS() {
+func (fl *fleet) lostCertificates(ctx context.Context) (bool, error) {
+	if !fl.managedTLS() {
 		return false, nil
 	}
-	for _, m := range s.machines {
+	for _, m := range fl.machines {
 		for _, v := range m.servers {
 			if exists, err := m.anyExists(ctx, v.ConfigFile()); err != nil || !exists {
 				return err == nil, err
@@ -131,7 +131,7 @@ func (s *Session) lostCertificates(ctx context.Context) (bool, error) {
 }
 
 func (p *planner) lostCertificate(ctx context.Context, v inventory.Server) error {
-	if p.s.found[v.Name].conf.file != "" {
+	if p.state.found[v.Name].conf.file != "" {
 		return nil
 	}
 	return p.certificate(ctx, v)
@@ -139,7 +139,7 @@ func (p *planner) lostCertificate(ctx context.Context, v inventory.Server) error
 
 // configForRescue returns the zoo.cfg of a server, and plans to write it if the host has none.
 func (p *planner) configForRescue(ctx context.Context, v inventory.Server) ([]byte, error) {
-	if file := p.s.found[v.Name].conf.file; file == v.ConfigFile() {
+	if file := p.state.found[v.Name].conf.file; file == v.ConfigFile() {
 		return p.m.host.ReadFile(ctx, file)
 	} else if file != "" {
 		return nil, p.needsApplied(v, "its zoo.cfg is "+file+", and not "+v.ConfigFile())
@@ -149,7 +149,7 @@ func (p *planner) configForRescue(ctx context.Context, v inventory.Server) ([]by
 	} else if !applied { // other members or directories need the checks of an installation
 		return nil, p.needsApplied(v, v.ConfigFile()+" must be written again, but the inventory has changes that were not applied")
 	}
-	text, err := p.s.zooCfg(v)
+	text, err := p.state.zooCfg(v)
 	if err == nil {
 		_, err = p.file(ctx, v.Name, v.ConfigFile(), text, p.configMeta(v))
 	}
@@ -158,17 +158,17 @@ func (p *planner) configForRescue(ctx context.Context, v inventory.Server) ([]by
 
 func (p *planner) needsApplied(v inventory.Server, why string) error {
 	return &problem.Problem{Op: "rescue", On: v.Name, Err: errors.New(why),
-		Do: "run the command with the inventory that zkctl inventory pull " + p.s.gate.identity.Source() + " prints"}
+		Do: "run the command with the inventory that zkctl inventory pull " + p.gate.identity.Source() + " prints"}
 }
 
 // inventoryIsApplied reports whether the inventory is that of the last complete revision, or of a later one. It is if the
 // hosts have none.
 func (p *planner) inventoryIsApplied() (bool, error) {
-	own, err := p.s.revisionOf(p.s.opts.Inventory)
+	own, err := p.gate.revisionOf(p.opts.Inventory)
 	if err != nil {
 		return false, err
 	}
-	for _, r := range slices.Backward(p.s.gate.identity.Revisions) {
+	for _, r := range slices.Backward(p.gate.identity.Revisions) {
 		if same, err := hostrecord.Same(r, own); err != nil || same || r.Done {
 			return same, err
 		}

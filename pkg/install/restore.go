@@ -46,7 +46,7 @@ type restoring struct {
 // do not follow each other, so after an interruption, or if a host was not reached, the former and the restored data are
 // never mixed. All sessions expire, and zxids continue above all earlier ones.
 func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
-	r := restoring{Backup: b, history: rand.Uint64()>>1 + 1, epoch: &sharedEpoch{s: s, known: b.Epoch}}
+	r := restoring{Backup: b, history: rand.Uint64()>>1 + 1, epoch: &sharedEpoch{hosts: s.hosts, known: b.Epoch}}
 	return s.plan(ctx, job{steps: []step{
 		{stepCopy, eachServer(r.copy)},
 		{stepStop, eachServer((*planner).stop)},
@@ -74,7 +74,7 @@ func (r restoring) copy(p *planner, ctx context.Context, v inventory.Server) err
 	t := p.restoreTarget(v)
 	p.out.files = append(p.out.files, t.BackupFile())
 	step := t.Copy(restore.Backup{File: r.File, Size: info.Size(), SHA256: r.SHA256}, func(sent int64) {
-		p.s.events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy the backup", Sent: sent, Size: info.Size()})
+		p.events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy the backup", Sent: sent, Size: info.Size()})
 	})
 	p.add(v.Name, step.What, step.Apply)
 	return nil
@@ -84,10 +84,10 @@ func (r restoring) copy(p *planner, ctx context.Context, v inventory.Server) err
 func (p *planner) restoreTarget(v inventory.Server) restore.Target {
 	return restore.Target{Zkctl: p.m.zkctl(v), Bring: func(ctx context.Context, dir string) (string, error) {
 		program := path.Join(dir, "zkctl")
-		if sum, err := p.m.host.SHA256(ctx, program); err == nil && sum == p.s.binaryFor(p.m).SHA256 {
+		if sum, err := p.m.host.SHA256(ctx, program); err == nil && sum == p.opts.binaryFor(p.m).SHA256 {
 			return program, nil
 		}
-		return p.s.programOn(ctx, p.m, v, dir)
+		return p.m.bringProgram(ctx, p.opts.binaryFor(p.m), p.events, v, dir)
 	}}
 }
 
@@ -117,10 +117,10 @@ func (p Plan) only(name string) Plan {
 // then replaces their data, and then starts them. If a step fails on a host, the next one does not begin. After an error
 // or an interruption, a new plan does everything again.
 func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
-	return s.carryOut(ctx, plan, func(results []HostResult) error {
+	return s.carryOut(ctx, plan, func(ex *execution, results []HostResult) error {
 		out := Result{Hosts: results}
 		for _, name := range []string{stepCopy, stepStop, stepRestore} {
-			s.change(ctx, plan.only(name), results)
+			ex.change(ctx, plan.only(name), results)
 			err := out.err()
 			if err != nil && name == stepCopy {
 				err = fmt.Errorf("the servers still run with their data: %w", err)
@@ -129,7 +129,7 @@ func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
 				return err
 			}
 		}
-		return s.startRestored(ctx, out)
+		return s.startRestored(ctx, ex, out)
 	})
 }
 
@@ -146,11 +146,11 @@ const newNodes = 5
 // Held returns what is known of the ensemble's data after a plan was made.
 func (s *Session) Held(ctx context.Context) Held {
 	h := Held{New: true}
-	for _, f := range s.found {
+	for _, f := range s.state.found {
 		h.Zxid = max(h.Zxid, uint64(f.Zxid))
 		h.New = h.New && f.Data != safety.Held
 	}
-	_, statuses := s.statuses(ctx)
+	_, statuses := s.prober.statuses(ctx)
 	for _, st := range statuses {
 		if st.State == fourletter.Serving {
 			h.Zxid, h.Znodes = max(h.Zxid, uint64(st.Zxid)), max(h.Znodes, st.NodeCount-1)
@@ -161,12 +161,12 @@ func (s *Session) Held(ctx context.Context) Held {
 }
 
 // startRestored starts the servers. Package safety checks the data that they have now.
-func (s *Session) startRestored(ctx context.Context, out Result) error {
+func (s *Session) startRestored(ctx context.Context, ex *execution, out Result) error {
 	plan, err := s.PlanAction(ctx, StartServers)
 	if err != nil {
 		return err
 	}
-	s.change(ctx, plan, out.Hosts)
-	s.roll(ctx, plan, out.Hosts)
+	ex.change(ctx, plan, out.Hosts)
+	ex.roll(ctx, plan, out.Hosts)
 	return out.err()
 }

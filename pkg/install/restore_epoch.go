@@ -11,7 +11,7 @@ import (
 
 // sharedEpoch is the epoch that all servers of one run get. It is chosen when the first of them needs it.
 type sharedEpoch struct {
-	s     *Session
+	hosts *fleet
 	known int64
 
 	once sync.Once
@@ -26,8 +26,8 @@ func (e *sharedEpoch) get(ctx context.Context) (int64, error) {
 
 // nextEpoch returns an epoch above known and above those on all connected hosts. Call it when the servers are stopped.
 func (e *sharedEpoch) nextEpoch(ctx context.Context, known int64) (int64, error) {
-	for _, v := range e.s.servers {
-		m := e.s.machineOf(v.Name)
+	for _, v := range e.hosts.servers {
+		m := e.hosts.machineOf(v.Name)
 		if m == nil {
 			continue
 		}

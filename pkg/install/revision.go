@@ -46,11 +46,22 @@ const (
 	finished
 )
 
-func (s *Session) effectOf(j job) effect {
+// A ledger updates the hosts' records for the operations of a session.
+type ledger struct {
+	opts   *Options
+	events *eventSender
+	hosts  *fleet
+	gate   *admission
+	state  *ensembleState
+	locks  *locker
+	begun  bool // the records were updated for a run that has not ended
+}
+
+func (ld *ledger) effectOf(j job) effect {
 	switch {
 	case j.has(configurationStep) && j.has("start"):
 		return applies
-	case j.has("program") && s.opts.Binary != nil:
+	case j.has("program") && ld.opts.Binary != nil:
 		return adopts
 	case j.leaves() && j.asks[0] != safety.Stop:
 		return removes
@@ -60,14 +71,14 @@ func (s *Session) effectOf(j job) effect {
 
 // recording calls do between the two updates of the records. results are those of the machines, which do fills in; nil if
 // it does not.
-func (s *Session) recording(ctx context.Context, e effect, results []HostResult, do func() error) error {
-	if e == keeps || s.gate.recording { // a stage of a HostChange is only a part of its revision
+func (ld *ledger) recording(ctx context.Context, e effect, results []HostResult, do func() error) error {
+	if e == keeps || ld.begun { // a stage of a HostChange is only a part of its revision
 		return do()
 	}
-	s.gate.recording = true
-	defer func() { s.gate.recording = false }()
+	ld.begun = true
+	defer func() { ld.begun = false }()
 	if e != removes {
-		if written, err := (recorder{s, e, beginning}).writeRecords(ctx, results); err != nil && written == 0 {
+		if written, err := (recorder{ld, e, beginning}).writeRecords(ctx, results); err != nil && written == 0 {
 			return err
 		}
 	}
@@ -77,11 +88,11 @@ func (s *Session) recording(ctx context.Context, e effect, results []HostResult,
 			at = withdrawn
 		}
 		if ctx.Err() == nil {
-			_, _ = (recorder{s, e, at}).writeRecords(ctx, nil) // the next run writes them if this fails too
+			_, _ = (recorder{ld, e, at}).writeRecords(ctx, nil) // the next run writes them if this fails too
 		}
 		return err
 	}
-	_, err := (recorder{s, e, finished}).writeRecords(ctx, results)
+	_, err := (recorder{ld, e, finished}).writeRecords(ctx, results)
 	return err
 }
 
@@ -92,7 +103,7 @@ func (r HostResult) leftChanges() bool {
 
 // recorder updates the records for one phase of an operation.
 type recorder struct {
-	s      *Session
+	*ledger
 	effect effect
 	at     phase
 }
@@ -110,19 +121,19 @@ func (u recordUpdate) empty() bool { return len(u.records)+len(u.idFiles) == 0 }
 func (r recorder) writeRecords(ctx context.Context, results []HostResult) (written int, err error) {
 	updates, _, err := r.recordUpdates(ctx)
 	var mu sync.Mutex
-	err = errors.Join(err, r.s.each(ctx, r.s.reached(), func(ctx context.Context, m *machine) error {
+	err = errors.Join(err, r.hosts.each(ctx, r.hosts.reached(), func(ctx context.Context, m *machine) error {
 		if updates[m].empty() {
 			return nil
 		}
-		err := cmp.Or(r.s.held.Check(ctx, m.name), r.writeRecord(ctx, m, updates[m]))
-		if err != nil && !slices.Contains(r.s.machines, m) {
-			r.s.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: " + err.Error()})
+		err := cmp.Or(r.locks.held.Check(ctx, m.name), r.writeRecord(ctx, m, updates[m]))
+		if err != nil && !slices.Contains(r.hosts.machines, m) {
+			r.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: " + err.Error()})
 			return nil
 		}
 		mu.Lock()
 		defer mu.Unlock()
 		if written += b2i(err == nil); err != nil && results != nil {
-			results[slices.Index(r.s.machines, m)].fail(err)
+			results[slices.Index(r.hosts.machines, m)].fail(err)
 		}
 		return err
 	}))
@@ -130,7 +141,7 @@ func (r recorder) writeRecords(ctx context.Context, results []HostResult) (writt
 }
 
 func (r recorder) writeRecord(ctx context.Context, m *machine, u recordUpdate) error {
-	if err := m.sweep(ctx, append(slices.Collect(maps.Keys(u.idFiles)), hostrecord.File(m.recordDir(), r.s.gate.id))); err != nil {
+	if err := m.sweep(ctx, append(slices.Collect(maps.Keys(u.idFiles)), hostrecord.File(m.recordDir(), r.gate.id))); err != nil {
 		return err
 	}
 	for _, e := range u.records {
@@ -139,7 +150,7 @@ func (r recorder) writeRecord(ctx context.Context, m *machine, u recordUpdate) e
 		}
 	}
 	for file, meta := range u.idFiles {
-		if err := m.host.WriteFile(ctx, file, []byte(r.s.gate.id+"\n"), meta); err != nil {
+		if err := m.host.WriteFile(ctx, file, []byte(r.gate.id+"\n"), meta); err != nil {
 			return err
 		}
 	}
@@ -149,13 +160,13 @@ func (r recorder) writeRecord(ctx context.Context, m *machine, u recordUpdate) e
 // recordUpdates compares the records of the connected machines with what they should be. It also returns the revisions.
 // Machines that cannot be read are left out.
 func (r recorder) recordUpdates(ctx context.Context) (map[*machine]recordUpdate, []hostrecord.Revision, error) {
-	defer r.s.prefetch(ctx)()
+	defer r.hosts.prefetch(ctx)()
 	have, updates := make(map[*machine][]hostrecord.Ensemble), make(map[*machine]recordUpdate)
 	var revisions []hostrecord.Revision
 	var read []*machine
 	var mu sync.Mutex
-	readErr := r.s.each(ctx, r.s.reached(), func(ctx context.Context, m *machine) error {
-		records, err := r.s.readRecords(ctx, m)
+	readErr := r.hosts.each(ctx, r.hosts.reached(), func(ctx context.Context, m *machine) error {
+		records, err := r.gate.readRecords(ctx, m)
 		if err != nil {
 			return r.unlessOnlyRead(m, err)
 		}
@@ -168,7 +179,7 @@ func (r recorder) recordUpdates(ctx context.Context) (map[*machine]recordUpdate,
 	if err != nil {
 		return nil, nil, err
 	}
-	err = r.s.each(ctx, read, func(ctx context.Context, m *machine) error {
+	err = r.hosts.each(ctx, read, func(ctx context.Context, m *machine) error {
 		u, err := r.recordUpdate(ctx, m, have[m], revisions)
 		if err != nil {
 			return r.unlessOnlyRead(m, err)
@@ -183,7 +194,7 @@ func (r recorder) recordUpdates(ctx context.Context) (map[*machine]recordUpdate,
 
 // unlessOnlyRead returns err if the run changes the machine, and nil otherwise.
 func (r recorder) unlessOnlyRead(m *machine, err error) error {
-	if !slices.Contains(r.s.machines, m) {
+	if !slices.Contains(r.hosts.machines, m) {
 		return nil
 	}
 	return err
@@ -191,38 +202,38 @@ func (r recorder) unlessOnlyRead(m *machine, err error) error {
 
 // ownRecord returns the record of the session's ensemble, or an empty one.
 func (r recorder) ownRecord(records []hostrecord.Ensemble) hostrecord.Ensemble {
-	if at := slices.IndexFunc(records, func(e hostrecord.Ensemble) bool { return e.ID == r.s.gate.id }); at >= 0 {
+	if at := slices.IndexFunc(records, func(e hostrecord.Ensemble) bool { return e.ID == r.gate.id }); at >= 0 {
 		return records[at]
 	}
-	return hostrecord.Ensemble{ID: r.s.gate.id, Name: r.s.servers[0].Ensemble}
+	return hostrecord.Ensemble{ID: r.gate.id, Name: r.hosts.servers[0].Ensemble}
 }
 
 // nextRevisions returns the revisions with the session's inventory, if the operation records it.
 func (r recorder) nextRevisions(revisions []hostrecord.Revision) ([]hostrecord.Revision, error) {
-	if r.effect != applies && (r.effect != adopts || len(revisions) > 0 || !r.s.describesHosts()) {
+	if r.effect != applies && (r.effect != adopts || len(revisions) > 0 || !r.state.describesHosts()) {
 		return revisions, nil
 	}
-	if before := r.s.gate.identity.Revisions; r.at == withdrawn && len(before) > 0 {
+	if before := r.gate.identity.Revisions; r.at == withdrawn && len(before) > 0 {
 		return before, nil
 	}
-	next, err := r.s.revisionOf(r.s.opts.Inventory)
+	next, err := r.gate.revisionOf(r.opts.Inventory)
 	if err != nil {
 		return nil, err
 	}
-	next.Time, next.Done = r.s.events.now().UTC().Truncate(time.Second), r.at == finished || r.effect == adopts
-	next.EarlierUnknown = len(revisions) == 0 && r.s.hasServed()
+	next.Time, next.Done = r.events.now().UTC().Truncate(time.Second), r.at == finished || r.effect == adopts
+	next.EarlierUnknown = len(revisions) == 0 && r.gate.hasServed()
 	return hostrecord.Add(revisions, next)
 }
 
 // describesHosts reports whether the hosts have the members of the inventory, and its choice of managed TLS. An upgrade
 // does not record another inventory, because it does not apply it.
-func (s *Session) describesHosts() bool {
-	for _, h := range s.found {
-		if h.conf.file == "" || h.usesManaged() != s.servers[0].TLS.IsManaged() || max(len(h.conf.members), 1) != len(s.servers) {
+func (es *ensembleState) describesHosts() bool {
+	for _, h := range es.found {
+		if h.conf.file == "" || h.usesManaged() != es.hosts.servers[0].TLS.IsManaged() || max(len(h.conf.members), 1) != len(es.hosts.servers) {
 			return false
 		}
 		for _, c := range serverid.Claims("", h.conf.file, h.conf.members, nil) {
-			if !slices.ContainsFunc(s.servers, func(v inventory.Server) bool { return serverid.AddressOf(v) == c.Address }) {
+			if !slices.ContainsFunc(es.hosts.servers, func(v inventory.Server) bool { return serverid.AddressOf(v) == c.Address }) {
 				return false
 			}
 		}
@@ -236,7 +247,7 @@ func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 	before := r.ownRecord(have)
 	after := before
 	after.Servers, after.Revisions = slices.Clone(before.Servers), revisions
-	for _, v := range r.s.serversOn(m) {
+	for _, v := range r.hosts.serversOn(m) {
 		var old *hostrecord.Server
 		if i := slices.IndexFunc(after.Servers, func(o hostrecord.Server) bool {
 			return o.Name == v.Name || usesFilesOf(v, o) || o.Name == m.renamed[v.Name].Name
@@ -275,11 +286,11 @@ func (r recorder) displaced(m *machine, have []hostrecord.Ensemble) (changed []h
 		n := len(other.Servers)
 		other.Servers = slices.DeleteFunc(slices.Clone(other.Servers), func(o hostrecord.Server) bool {
 			return slices.ContainsFunc(m.servers, func(v inventory.Server) bool {
-				anew := r.s.opts.StartEmpty && other.Name == v.Ensemble && o.Name == v.Name && usesPortOf(v, o) && !r.isNeighbour(m, o)
-				return r.s.chosen(v) && (usesFilesOf(v, o) || anew)
+				anew := r.opts.StartEmpty && other.Name == v.Ensemble && o.Name == v.Name && usesPortOf(v, o) && !r.isNeighbour(m, o)
+				return r.hosts.chosen(v) && (usesFilesOf(v, o) || anew)
 			})
 		})
-		if other.ID != r.s.gate.id && len(other.Servers) < n {
+		if other.ID != r.gate.id && len(other.Servers) < n {
 			changed = append(changed, other)
 		}
 	}
@@ -288,7 +299,7 @@ func (r recorder) displaced(m *machine, have []hostrecord.Ensemble) (changed []h
 
 // isNeighbour reports whether a recorded server is installed, and belongs to another ensemble.
 func (r recorder) isNeighbour(m *machine, o hostrecord.Server) bool {
-	for _, in := range r.s.neighbours(m) {
+	for _, in := range r.gate.neighbours(m) {
 		if in.ConfDir == o.ConfDir {
 			return true
 		}
@@ -309,7 +320,7 @@ func (r recorder) addIDFile(ctx context.Context, m *machine, v inventory.Server,
 	file := path.Join(entry.DataDirs[0].Path, idName)
 	marked, err1 := m.anyExists(ctx, datadir.MarkFile(path.Dir(file)))
 	text, err2 := hostfile.Read(ctx, m.host, file)
-	if marked && strings.TrimSpace(string(text)) != r.s.gate.id {
+	if marked && strings.TrimSpace(string(text)) != r.gate.id {
 		user, group := m.owner(v)
 		files[file] = transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
 	}
@@ -319,7 +330,7 @@ func (r recorder) addIDFile(ctx context.Context, m *machine, v inventory.Server,
 // entryOf returns what the record should say about a server, or nil. old is what it says now. Only an uninstall removes
 // a server from the record: missing files may be on a disk that is not mounted.
 func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
-	if old != nil && (!r.s.chosen(v) || (r.at == beginning || r.at == withdrawn) && old.Installed) {
+	if old != nil && (!r.hosts.chosen(v) || (r.at == beginning || r.at == withdrawn) && old.Installed) {
 		return old, nil
 	}
 	conf, current, err := m.installedAs(ctx, v)
@@ -339,7 +350,7 @@ func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 			current.Paths.Binary, current.Paths.LogDir = cmp.Or(rec.Program, current.Paths.Binary), cmp.Or(rec.logDir(), current.Paths.LogDir)
 		}
 		return r.observe(ctx, m, current, old)
-	case r.effect == applies && r.at == beginning && r.s.chosen(v):
+	case r.effect == applies && r.at == beginning && r.hosts.chosen(v):
 		return r.observe(ctx, m, v, old)
 	case r.effect != removes || old == nil:
 		return old, nil
@@ -350,7 +361,7 @@ func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 		if err != nil {
 			return nil, err
 		}
-		if marked || slices.Contains(r.s.gate.identity.Unmounted(v.Name), d) {
+		if marked || slices.Contains(r.gate.identity.Unmounted(v.Name), d) {
 			left.DataDirs = append(left.DataDirs, d)
 		}
 	}
@@ -363,7 +374,7 @@ func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 // observe returns the entry of an installed server.
 func (r recorder) observe(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
 	entry := &hostrecord.Server{Name: v.Name, ID: v.ID, Installed: true, Address: v.Address, Ports: portNumbers(v), ConfDir: v.Paths.ConfDir,
-		Binary: v.Paths.Binary, LogDir: v.Paths.LogDir, Profile: *v.Service.Profile, Qualified: r.s.gate.identity.Qualified[v.Name]}
+		Binary: v.Paths.Binary, LogDir: v.Paths.LogDir, Profile: *v.Service.Profile, Qualified: r.gate.identity.Qualified[v.Name]}
 	rec, err1 := readRecord(ctx, m.host, v)
 	service, err2 := m.configOfService(ctx, v.Service.Name)
 	if err := cmp.Or(err1, err2); err != nil {
@@ -393,17 +404,17 @@ func (r recorder) observe(ctx context.Context, m *machine, v inventory.Server, o
 
 // planRecords adds a change for each machine whose record is behind, to a plan that has no other. Any other plan updates
 // the records as a part of its run.
-func (s *Session) planRecords(ctx context.Context, plan *Plan) error {
-	e := s.effectOf(plan.job)
+func (ld *ledger) planRecords(ctx context.Context, plan *Plan) error {
+	e := ld.effectOf(plan.job)
 	if e == keeps || !plan.Empty() {
 		return nil
 	}
-	if e == applies && (len(s.opts.Only) > 0 || !s.describesHosts()) { // the rest is for other servers, or for reconfig
+	if e == applies && (len(ld.hosts.only) > 0 || !ld.state.describesHosts()) { // the rest is for other servers, or for reconfig
 		e = adopts
 	}
-	r := recorder{s, e, finished}
+	r := recorder{ld, e, finished}
 	updates, revisions, err := r.recordUpdates(ctx)
-	for i, m := range s.machines {
+	for i, m := range ld.hosts.machines {
 		if updates[m].empty() {
 			continue
 		}

@@ -8,13 +8,12 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 )
 
 // roller makes the starts of a plan into the steps of a roll, and records their results.
 type roller struct {
-	s       *Session
+	*execution
 	results []HostResult
 
 	files sync.Mutex // lets one turn at a time write, because servers may share a program and a crontab
@@ -22,8 +21,8 @@ type roller struct {
 }
 
 // roll starts all servers that are down, and then restarts those that run with older files: see [roll.Roll.Restart].
-func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
-	r := &roller{s: s, results: results}
+func (ex *execution) roll(ctx context.Context, plan Plan, results []HostResult) {
+	r := &roller{execution: ex, results: results}
 	defer r.discardPrograms(ctx, plan)
 	if plan.programs {
 		r.rollPrograms(ctx, plan)
@@ -44,9 +43,9 @@ func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
 	}
 	run := r.newRoll(plan)
 	if len(restarts) > 0 {
-		run.Readdressed = s.readdressed(ctx)
+		run.Readdressed = ex.prober.readdressed(ctx)
 	}
-	run.Base = slices.DeleteFunc(s.formerVoters(starts), func(v inventory.Server) bool { return run.Readdressed[v.Name] })
+	run.Base = slices.DeleteFunc(ex.state.formerVoters(starts), func(v inventory.Server) bool { return run.Readdressed[v.Name] })
 	starts, restarts = r.startDemoted(ctx, starts, restarts)
 	first, then := r.steps(plan, starts), r.steps(plan, restarts)
 	run.Start(ctx, first, then)
@@ -55,7 +54,7 @@ func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
 		return
 	}
 	if slices.ContainsFunc(results, func(r HostResult) bool { return r.err != nil }) {
-		s.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no server was restarted because another host failed; fix that host and run the command again"})
+		ex.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no server was restarted because another host failed; fix that host and run the command again"})
 		return
 	}
 	run.Join(ctx, first, then)
@@ -63,15 +62,14 @@ func (s *Session) roll(ctx context.Context, plan Plan, results []HostResult) {
 }
 
 func (r *roller) newRoll(plan Plan) *roll.Roll {
-	s := r.s
-	return &roll.Roll{Ensemble: rolled{s}, Servers: s.servers, MayInterrupt: plan.job.mayInterrupt, Parallel: s.opts.Parallel, Timeout: s.opts.Timeout}
+	return &roll.Roll{Ensemble: rolled{r.execution}, Servers: r.hosts.servers, MayInterrupt: plan.job.mayInterrupt, Parallel: r.opts.Parallel, Timeout: r.opts.Timeout}
 }
 
 // steps returns the steps of a roll for starts of a plan.
 func (r *roller) steps(plan Plan, starts []Start) []*roll.Step {
 	var steps []*roll.Step
 	for _, st := range starts {
-		c, found := st.do, r.s.found[st.Server]
+		c, found := st.do, r.state.found[st.Server]
 		step := &roll.Step{
 			Server: c.v, What: st.What(), Restart: st.Restart, Empty: st.Empty,
 			From: beforeTurn{c.m.driver(c.m.installed(c.v), c.turn.managed), c}, To: afterTurn{c.starter(), c},
@@ -90,7 +88,7 @@ func (r *roller) steps(plan Plan, starts []Start) []*roll.Step {
 // restartAll checks that the ensemble can form again, and then restarts the servers.
 func (r *roller) restartAll(ctx context.Context, plan Plan, run *roll.Roll, restarts []*roll.Step) {
 	if plan.restartsAny() {
-		if err := r.s.checkForming(ctx, plan, true); err != nil {
+		if err := r.forming.checkForming(ctx, plan, true); err != nil {
 			restarts[0].Done(err)
 			return
 		}
@@ -98,34 +96,34 @@ func (r *roller) restartAll(ctx context.Context, plan Plan, run *roll.Roll, rest
 	run.Restart(ctx, restarts)
 }
 
-// rolled is the ensemble of a session. It implements [roll.Ensemble].
-type rolled struct{ s *Session }
+// rolled is the ensemble of an execution. It implements [roll.Ensemble].
+type rolled struct{ *execution }
 
 func (e rolled) Statuses(ctx context.Context) []fourletter.Status {
-	_, statuses := e.s.statuses(ctx)
+	_, statuses := e.prober.statuses(ctx)
 	return statuses
 }
 
 func (e rolled) Status(ctx context.Context, v inventory.Server) fourletter.Status {
-	return e.s.status(ctx, v)
+	return e.prober.status(ctx, v)
 }
 
 func (e rolled) CheckClients(ctx context.Context, v inventory.Server) error {
-	return e.s.checkClients(ctx, v)
+	return e.prober.checkClients(ctx, v)
 }
 
 func (e rolled) WaitServing(ctx context.Context, v inventory.Server) error {
-	_, err := e.s.waitServing(ctx, v)
+	_, err := e.prober.waitServing(ctx, v)
 	return err
 }
 
 func (e rolled) Wait(ctx context.Context, server, what string, is func() (string, bool)) error {
-	e.s.events.report(Event{Phase: PhaseStart, Host: server, Kind: Begin, What: what, Deadline: deadlineOf(ctx)})
-	defer e.s.events.report(Event{Phase: PhaseStart, Host: server, Kind: Done})
+	e.events.report(Event{Phase: PhaseStart, Host: server, Kind: Begin, What: what, Deadline: deadlineOf(ctx)})
+	defer e.events.report(Event{Phase: PhaseStart, Host: server, Kind: Done})
 	last := ""
-	return e.s.until(ctx, func() bool {
+	return e.prober.until(ctx, func() bool {
 		state, ok := is()
-		e.s.events.waits(PhaseStart, server, state, &last)
+		e.events.waits(PhaseStart, server, state, &last)
 		return ok
 	})
 }
@@ -133,20 +131,20 @@ func (e rolled) Wait(ctx context.Context, server, what string, is func() (string
 func (e rolled) Do(ctx context.Context, server, what string, limit time.Duration, do func(context.Context) error) error {
 	deadline := deadlineOf(ctx)
 	if limit > 0 {
-		deadline = e.s.events.now().Add(limit)
+		deadline = e.events.now().Add(limit)
 	}
-	e.s.events.report(Event{Phase: PhaseStart, Host: server, Kind: Begin, What: what, Deadline: deadline})
-	if err := e.s.guarded(ctx, e.s.machineOf(server), server, what, do); err != nil {
-		e.s.events.reportFailure(PhaseStart, server, what, err)
+	e.events.report(Event{Phase: PhaseStart, Host: server, Kind: Begin, What: what, Deadline: deadline})
+	if err := e.guarded(ctx, e.hosts.machineOf(server), server, what, do); err != nil {
+		e.events.reportFailure(PhaseStart, server, what, err)
 		return err
 	}
-	e.s.events.report(Event{Phase: PhaseStart, Host: server, Kind: Done, What: what})
+	e.events.report(Event{Phase: PhaseStart, Host: server, Kind: Done, What: what})
 	return nil
 }
 
 // controlled runs one action on a server and reports its events.
 func (r *roller) controlled(ctx context.Context, server, what string, do func(context.Context) error) error {
-	return rolled{r.s}.Do(ctx, server, what, 0, do)
+	return rolled{r.execution}.Do(ctx, server, what, 0, do)
 }
 
 // discardPrograms removes the uploads that a roll did not use.
@@ -157,14 +155,14 @@ func (r *roller) discardPrograms(ctx context.Context, plan Plan) {
 				continue
 			}
 			if err := st.do.program.discard(ctx); err != nil {
-				r.s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "the next run removes the upload: " + err.Error()})
+				r.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "the next run removes the upload: " + err.Error()})
 			}
 		}
 	}
 }
 
 func (r *roller) result(server string) *HostResult {
-	for i, m := range r.s.machines {
+	for i, m := range r.hosts.machines {
 		if slices.ContainsFunc(m.servers, func(v inventory.Server) bool { return v.Name == server }) {
 			return &r.results[i]
 		}
@@ -191,9 +189,4 @@ func (r *roller) ended(st Start, err error) {
 			res.done(c.What)
 		}
 	})
-}
-
-// until polls until is returns true or ctx ends.
-func (s *Session) until(ctx context.Context, is func() bool) error {
-	return probe.Until(ctx, s.poll, is)
 }

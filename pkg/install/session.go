@@ -4,25 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"path"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/authority"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
-	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
-	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -76,25 +65,18 @@ type Owner struct {
 
 // A Session is one run on the machines of an inventory. It must not be used concurrently.
 type Session struct {
-	opts     Options
-	events   eventSender
-	servers  []inventory.Server   // all of the inventory
-	machines []*machine           // machines with chosen servers, in inventory order
-	others   []*machine           // other machines, which are only read
-	records  map[string]record    // by server name
-	members  membership           // of servers with reconfigEnabled
-	own      map[string]int       // ids in the servers' myid files, by name
-	claims   []serverid.Claim     // ids that servers list for each other
-	found    map[string]hostState // by server name; without servers on hosts that are not connected
-	levels   tlsplan.Stages       // see planLevels
-	serving  map[string]bool      // servers that served at the last check, by name
-	away     []Unreachable        // hosts without a connection
-	isNew    bool                 // the ensemble has never had data
-	poll     time.Duration        // interval in which servers are asked while waiting
-	held     *lock.Set            // nil while the hosts are not locked
-	history  *history             // nil except during Apply
-	gate     admission
-	parent   *Session // whose connections this session uses; nil for none
+	opts   Options
+	events *eventSender
+	parent *Session // whose connections this session uses; nil for none
+
+	// The parts: see the comment of the package.
+	hosts   *fleet
+	locks   *locker
+	gate    *admission
+	state   *ensembleState
+	prober  *prober
+	forming *formCheck
+	ledger  *ledger
 }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory
@@ -108,11 +90,11 @@ func open(ctx context.Context, opts Options, parent *Session) (*Session, error) 
 		return nil, err
 	}
 	if s.parent = parent; parent != nil {
-		s.gate = admission{id: parent.gate.id, pass: parent.gate.pass, shared: true}
+		s.gate.id, s.gate.pass, s.gate.shared = parent.gate.id, parent.gate.pass, true
 	}
-	all := s.group()
+	all := s.hosts.group()
 	if err = s.connectAll(ctx, all); err == nil {
-		err = s.withoutUnreachable(all)
+		err = s.hosts.withoutUnreachable(all, s.opts.SkipUnreachable)
 	}
 	if err == nil {
 		err = s.resolve(ctx, all)
@@ -121,7 +103,7 @@ func open(ctx context.Context, opts Options, parent *Session) (*Session, error) 
 		s.Close()
 		return nil, err
 	}
-	s.open(s.gate.pass)
+	s.gate.open(s.gate.pass)
 	return s, nil
 }
 
@@ -136,19 +118,25 @@ func newSession(opts Options) (*Session, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Session{opts: opts, events: eventSender{to: opts.Reporter, now: time.Now}, poll: 100 * time.Millisecond}
+	events, hosts := &eventSender{to: opts.Reporter, now: time.Now}, &fleet{only: opts.Only, parallel: opts.Parallel}
+	s := &Session{opts: opts, events: events, hosts: hosts, state: &ensembleState{hosts: hosts}}
+	s.locks = &locker{opts: &s.opts, events: events, hosts: hosts}
+	s.gate = &admission{opts: &s.opts, events: events, hosts: hosts, locks: s.locks}
+	s.prober = &prober{events: events, hosts: hosts, state: s.state, timeout: opts.Timeout, poll: 100 * time.Millisecond}
+	s.forming = &formCheck{hosts: hosts, state: s.state, prober: s.prober}
+	s.ledger = &ledger{opts: &s.opts, events: events, hosts: hosts, gate: s.gate, state: s.state, locks: s.locks}
 	var err error
-	if s.servers, err = opts.Inventory.Resolve(nil); err != nil {
+	if s.hosts.servers, err = opts.Inventory.Resolve(nil); err != nil {
 		return nil, err
 	}
-	return s, s.checkOnly()
+	return s, s.hosts.checkOnly()
 }
 
 // Close releases the locks and closes the connections.
 func (s *Session) Close() error {
-	s.unlockAll(context.Background())
+	s.locks.unlockAll(context.Background())
 	var errs []error
-	for _, m := range append(slices.Clone(s.machines), s.others...) {
+	for _, m := range append(slices.Clone(s.hosts.machines), s.hosts.others...) {
 		if m.host != nil {
 			errs = append(errs, m.host.Close())
 		}
@@ -157,58 +145,11 @@ func (s *Session) Close() error {
 }
 
 // Servers returns all servers of the inventory, with the ids that they have or will get.
-func (s *Session) Servers() []inventory.Server { return s.servers }
-
-func (s *Session) checkOnly() error {
-	for _, name := range s.opts.Only {
-		if !slices.ContainsFunc(s.servers, func(v inventory.Server) bool { return v.Name == name }) {
-			var names []string
-			for _, v := range s.servers {
-				names = append(names, v.Name)
-			}
-			return &problem.Problem{Op: "choose hosts", Err: fmt.Errorf("the inventory has no host %q", name),
-				Do: "name one of " + strings.Join(names, ", ")}
-		}
-	}
-	return nil
-}
-
-func (s *Session) chosen(v inventory.Server) bool {
-	return len(s.opts.Only) == 0 || slices.Contains(s.opts.Only, v.Name)
-}
-
-// group groups the servers by machine. Machines with a chosen server go to s.machines, the rest to s.others.
-func (s *Session) group() []*machine {
-	var all []*machine
-	index := make(map[string]*machine)
-	for _, v := range s.servers {
-		m := index[v.Machine()]
-		if m == nil {
-			m = &machine{local: v.Connection == inventory.ConnectLocal, current: make(map[string]inventory.Server), lockDirs: make(lock.Dirs)}
-			index[v.Machine()] = m
-			all = append(all, m)
-		}
-		m.servers = append(m.servers, v)
-	}
-	for _, m := range all {
-		m.name = m.servers[0].Name
-		if m.local && len(m.servers) > 1 {
-			m.name = "this machine"
-		} else if len(m.servers) > 1 {
-			m.name = m.servers[0].SSH.Address
-		}
-		if slices.ContainsFunc(m.servers, s.chosen) {
-			s.machines = append(s.machines, m)
-		} else {
-			s.others = append(s.others, m)
-		}
-	}
-	return all
-}
+func (s *Session) Servers() []inventory.Server { return s.hosts.servers }
 
 // connectAll connects to all machines. Some may be unreachable: see withoutUnreachable.
 func (s *Session) connectAll(ctx context.Context, all []*machine) error {
-	return s.each(ctx, all, func(ctx context.Context, m *machine) error {
+	return s.hosts.each(ctx, all, func(ctx context.Context, m *machine) error {
 		s.events.report(Event{Phase: PhaseConnect, Host: m.name, Kind: Begin, What: "connect"})
 		if m.connectErr = s.connectOne(ctx, m); m.connectErr != nil {
 			s.events.reportFailure(PhaseConnect, m.name, "connect", m.connectErr)
@@ -223,8 +164,8 @@ func (s *Session) connectAll(ctx context.Context, all []*machine) error {
 }
 
 func (s *Session) connectOne(ctx context.Context, m *machine) error {
-	if p := s.parent; p != nil && slices.ContainsFunc(p.servers, func(o inventory.Server) bool { return o.Machine() == m.servers[0].Machine() }) {
-		for _, o := range p.machines {
+	if p := s.parent; p != nil && slices.ContainsFunc(p.hosts.servers, func(o inventory.Server) bool { return o.Machine() == m.servers[0].Machine() }) {
+		for _, o := range p.hosts.machines {
 			if o.servers[0].Machine() == m.servers[0].Machine() {
 				m.host, m.facts = o.host.Share(), o.facts
 				return nil
@@ -244,100 +185,58 @@ func (s *Session) connectOne(ctx context.Context, m *machine) error {
 	return nil
 }
 
-// prefetch reads the files of each machine's servers with one command, so that the following steps are fast. They use
-// the result until forget is called.
-func (s *Session) prefetch(ctx context.Context) (forget func()) {
-	machines := slices.DeleteFunc(append(slices.Clone(s.machines), s.others...), func(m *machine) bool { return m.host == nil })
-	_ = s.each(ctx, machines, func(ctx context.Context, m *machine) error { // files that could not be read are read later, one by one
-		var files []string
-		for _, v := range s.servers {
-			if v.Machine() == m.servers[0].Machine() {
-				files = append(files, filesOf(v)...)
-			}
-		}
-		if dir := m.recordDir(); dir != "" {
-			files = append(files, dir)
-		}
-		m.host.Refresh(ctx, files...)
-		return nil
-	})
-	return func() {
-		for _, m := range machines {
-			m.host.Forget()
-		}
-	}
-}
-
-// filesOf returns the files and directories that a plan reads for a server.
-func filesOf(v inventory.Server) []string {
-	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), v.Paths.LogDir, datamove.NoteFile(v), profileFile, driver.InitFile(v.Service.Name)}
-	for _, dir := range datadir.Of(v) {
-		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
-	}
-	if v.TLS.IsManaged() { // but not the key
-		files = append(files, path.Join(v.ManagedTLSDir(), authority.ServerCertFile), path.Join(v.ManagedTLSDir(), authority.CertFile))
-	}
-	for _, name := range []string{"myid", idName, "initialize", "version-2/zkctl.origin", "version-2/currentEpoch"} {
-		files = append(files, path.Join(v.Paths.DataDir, name))
-	}
-	for _, name := range []string{v.Service.Name, purgeName(v)} {
-		files = append(files, driver.UnitFile(name+".service"), driver.UnitFile(name+".timer"), driver.CronFile(name))
-	}
-	return files
-}
-
 // hasKnownIDs reports whether the ids of all servers of m are known from the inventory or from other hosts.
-func (s *Session) hasKnownIDs(m *machine, installed map[string]int) bool {
+func (m *machine) hasKnownIDs(installed map[string]int) bool {
 	return !slices.ContainsFunc(m.servers, func(v inventory.Server) bool { return v.ID == 0 && installed[v.Name] == 0 })
 }
 
 // resolve sets the ids of all servers, and then removes the servers that were not chosen from each machine.
 func (s *Session) resolve(ctx context.Context, all []*machine) error {
 	defer s.events.quietly(PhaseConnect, "", "read the ids of the servers")()
-	defer s.prefetch(ctx)()
-	s.records = make(map[string]record)
-	err := s.identify(ctx)
+	defer s.hosts.prefetch(ctx)()
+	s.state.records = make(map[string]record)
+	err := s.gate.identify(ctx)
 	if err == nil && s.parent == nil {
-		err = s.compare(job{})
+		err = s.gate.compare(job{})
 	}
 	if err != nil {
 		return err
 	}
-	if s.servers, err = s.resolveServers(s.opts.Inventory, nil); err != nil {
+	if s.hosts.servers, err = s.gate.resolveServers(s.opts.Inventory, nil); err != nil {
 		return err
 	}
 	for _, m := range all {
-		m.servers = s.serversOn(m)
+		m.servers = s.hosts.serversOn(m)
 	}
-	if err := s.findRenamed(ctx, all); err != nil {
+	if err := s.gate.findRenamed(ctx, all); err != nil {
 		return err
 	}
-	if s.own, s.claims, err = s.readIDs(ctx, all); err != nil {
+	if s.state.own, s.state.claims, err = s.state.readIDs(ctx, all); err != nil {
 		return err
 	}
-	installed, err := serverid.Installed(s.opts.Inventory, s.servers, s.own, s.claims)
+	installed, err := serverid.Installed(s.opts.Inventory, s.hosts.servers, s.state.own, s.state.claims)
 	if err != nil {
 		return err
 	}
 	for _, m := range all { // a host may be unreachable if the ids of its servers are known
-		if m.connectErr != nil && !s.hasKnownIDs(m, installed) {
+		if m.connectErr != nil && !m.hasKnownIDs(installed) {
 			err = errors.Join(err, m.connectErr)
 		}
 	}
 	if err == nil {
 		var servers []inventory.Server
-		if servers, err = s.resolveServers(s.opts.Inventory, installed); err == nil {
-			s.servers = servers
+		if servers, err = s.gate.resolveServers(s.opts.Inventory, installed); err == nil {
+			s.hosts.servers = servers
 		}
 	}
 	if err != nil {
-		_, refusal := s.verdict(job{}) // an outdated inventory is the likely cause
+		_, refusal := s.gate.verdict(job{}) // an outdated inventory is the likely cause
 		return cmp.Or(refusal, err)
 	}
-	for _, m := range s.machines {
+	for _, m := range s.hosts.machines {
 		var mine []inventory.Server
-		for _, v := range s.servers {
-			if s.chosen(v) && slices.ContainsFunc(m.servers, func(o inventory.Server) bool { return o.Name == v.Name }) {
+		for _, v := range s.hosts.servers {
+			if s.hosts.chosen(v) && slices.ContainsFunc(m.servers, func(o inventory.Server) bool { return o.Name == v.Name }) {
 				mine = append(mine, v)
 			}
 		}
@@ -346,51 +245,42 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 	return nil
 }
 
-// readID reads a server's id from its myid file. It returns 0 if there is none.
-func readID(ctx context.Context, h transport.Host, v inventory.Server) (int, error) {
-	file := path.Join(v.Paths.DataDir, "myid")
-	text, err := h.ReadFile(ctx, file)
-	switch {
-	case hostfile.IsNotExist(err):
-		return 0, nil
-	case err != nil:
-		return 0, err
+// EnsembleID returns the id of the ensemble. If the hosts have none yet, it is the one that the next installation or
+// upgrade gives them.
+func (s *Session) EnsembleID() string { return s.gate.id }
+
+// Undone returns the revisions whose changes the inventory lacks, the oldest first.
+func (s *Session) Undone() []Undo { return s.gate.undone }
+
+// Unreachable returns the hosts that this session works without, in inventory order.
+func (s *Session) Unreachable() []Unreachable { return s.hosts.away }
+
+// CanServe reports whether enough voters for a quorum run, after the servers of the last plan were started.
+func (s *Session) CanServe() bool {
+	n := 0
+	for _, v := range s.hosts.servers {
+		n += b2i(v.Role == inventory.Participant && (s.hosts.chosen(v) || s.state.found[v.Name].runs || s.state.serving[v.Name]))
 	}
-	id, err := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err != nil || id < 1 || id > 255 {
-		return 0, &problem.Problem{Op: "read " + file + " on", On: v.Name,
-			Err: fmt.Errorf("it contains %.20q, which is not an id from 1 to 255", text),
-			Do:  "write the server's id into it, or remove it with the data directory if the data are not needed"}
-	}
-	return id, nil
+	return n > s.hosts.voters()/2
 }
 
-// each runs do for every machine, at most Parallel at the same time, and joins the errors in the order of the machines.
-func (s *Session) each(ctx context.Context, machines []*machine, do func(context.Context, *machine) error) error {
-	return parallel.Each(ctx, s.opts.Parallel, machines, func(m *machine) string { return m.name }, do)
+// Status returns the current status of every server of the inventory.
+func (s *Session) Status(ctx context.Context) fourletter.Ensemble {
+	defer s.events.quietly(PhasePlan, "", "ask the servers for their state")()
+	_, statuses := s.prober.statuses(ctx)
+	statuses, _ = s.prober.forClients(ctx, statuses) // the statuses have the errors
+	return fourletter.Evaluate(statuses, s.hosts.voters())
 }
 
-// connected returns all machines with a connection, in an order that is the same for every run. Of two runs that start
-// at the same time, one therefore gets all locks.
-func (s *Session) connected() []*machine {
-	all := append(slices.Clone(s.machines), s.others...)
-	slices.SortStableFunc(all, func(a, b *machine) int { return cmp.Compare(a.servers[0].Machine(), b.servers[0].Machine()) })
-	return all
+// Verify waits until there is a leader and every server of the inventory serves. The leader may be a server that was taken
+// out of the inventory and is still a member. Verify gives up after the session's timeout. It returns the last status of
+// the ensemble, also with an error.
+func (s *Session) Verify(ctx context.Context) (fourletter.Ensemble, error) {
+	return s.prober.verify(ctx)
 }
 
-// serversOn returns the servers of the inventory on a machine, chosen or not.
-func (s *Session) serversOn(m *machine) []inventory.Server {
-	return slices.DeleteFunc(slices.Clone(s.servers), func(v inventory.Server) bool { return v.Machine() != m.servers[0].Machine() })
-}
-
-// machineOf returns the machine of a server, or nil if there is no connection to it.
-func (s *Session) machineOf(name string) *machine {
-	for _, m := range append(slices.Clone(s.machines), s.others...) {
-		for _, v := range m.servers {
-			if v.Name == name {
-				return m
-			}
-		}
-	}
-	return nil
+// Complaints returns the last warning or error in the log of each server that does not serve. Logs that cannot be read
+// are skipped.
+func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []string {
+	return s.prober.complaints(ctx, e)
 }

@@ -14,6 +14,6 @@ func neverStandalone(v inventory.Server) bool {
 }
 
 // growsByRestart reports whether a server is the only one, and needs a restart to get other members.
-func (s *Session) growsByRestart(v inventory.Server) bool {
-	return len(s.servers) == 1 && !(neverStandalone(v) && reconfigures(v))
+func (fl *fleet) growsByRestart(v inventory.Server) bool {
+	return len(fl.servers) == 1 && !(neverStandalone(v) && reconfigures(v))
 }

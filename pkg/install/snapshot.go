@@ -47,13 +47,13 @@ type Snapshot struct {
 // If no server serves, the snapshot comes from the memory of one whose files are gone. It then also has the transactions
 // that this server had logged, whether they were committed or not.
 func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
-	if err := s.admitLocked(ctx, job{}); err != nil {
+	if err := s.gate.admitLocked(ctx, job{}); err != nil {
 		return Snapshot{}, err
 	}
 	if s.gate.identity.ID == "" { // it is not new, although zkctl may not have installed it
-		s.gate.id, s.gate.revision = s.derivedID(), nil
+		s.gate.id, s.gate.revision = s.gate.derivedID(), nil
 	}
-	b := snapshotter{s: s, dir: dir}
+	b := snapshotter{events: s.events, hosts: s.hosts, state: s.state, prober: s.prober, binary: s.opts.Binary, dir: dir}
 	servers, err := b.sources(ctx)
 	if err != nil {
 		if snap, found, err := b.snapshotFromMemory(ctx); found {
@@ -63,7 +63,7 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	}
 	var errs []error
 	for _, v := range servers {
-		m := s.machineOf(v.Name)
+		m := s.hosts.machineOf(v.Name)
 		snap, err := b.snapshotFrom(ctx, m, v)
 		if err == nil {
 			return snap, nil
@@ -82,8 +82,12 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 
 // snapshotter makes one snapshot of a session's ensemble.
 type snapshotter struct {
-	s   *Session
-	dir string // on this machine
+	events *eventSender
+	hosts  *fleet
+	state  *ensembleState
+	prober *prober
+	binary *Binary
+	dir    string // on this machine
 }
 
 // sources returns the chosen servers that can provide a snapshot, the best one first.
@@ -91,15 +95,15 @@ func (b snapshotter) sources(ctx context.Context) ([]inventory.Server, error) {
 	order := []string{fourletter.ModeFollower, fourletter.ModeObserver, fourletter.ModeLeader, fourletter.ModeStandalone}
 	rank := make(map[string]int)
 	var out []inventory.Server
-	servers, statuses := b.s.statuses(ctx)
+	servers, statuses := b.prober.statuses(ctx)
 	for i, v := range servers {
 		at := slices.Index(order, statuses[i].Role)
-		if m := b.s.machineOf(v.Name); b.s.chosen(v) && m != nil && m.host != nil && at >= 0 {
+		if m := b.hosts.machineOf(v.Name); b.hosts.chosen(v) && m != nil && m.host != nil && at >= 0 {
 			out, rank[v.Name] = append(out, v), at
 		}
 	}
 	if len(out) == 0 {
-		e := fourletter.Evaluate(statuses, b.s.voters())
+		e := fourletter.Evaluate(statuses, b.hosts.voters())
 		return nil, &problem.Problem{Op: "make a snapshot", Err: fmt.Errorf("no server with a reachable host serves: %s", strings.Join(e.Reasons, "; ")),
 			Do: "start the servers, or create a snapshot from the files of a stopped one with zkctl snapshot create on its host"}
 	}
@@ -111,7 +115,7 @@ func (b snapshotter) sources(ctx context.Context) ([]inventory.Server, error) {
 // its client, so this includes all that were acknowledged. The leader must be among them: it may answer its clients before
 // the others apply the transaction.
 func (b snapshotter) committed(ctx context.Context) (zxid uint64, err error) {
-	_, statuses := b.s.statuses(ctx)
+	_, statuses := b.prober.statuses(ctx)
 	led := false
 	for _, st := range statuses {
 		if st.State == fourletter.Serving && !st.ReadOnly {
@@ -134,15 +138,21 @@ const sweepWork = `find "$1" -maxdepth 1 -name '` + workPrefix + `*' -mtime +0 -
 
 // source is a server whose files are read.
 type source struct {
-	s       *Session
+	events  *eventSender
+	prober  *prober
+	binary  *Binary // for the machine
 	m       *machine
 	v       inventory.Server // with the directories that it uses, and the account that owns them
 	work    string           // a temporary directory on the host
 	program string           // zkctl on the host
 }
 
+func (b snapshotter) sourceOn(m *machine) source {
+	return source{events: b.events, prober: b.prober, binary: b.binary.forArch(m.facts.Arch), m: m}
+}
+
 func (b snapshotter) snapshotFrom(ctx context.Context, m *machine, v inventory.Server) (snap Snapshot, err error) {
-	src := source{s: b.s, m: m}
+	src := b.sourceOn(m)
 	if _, src.v, err = m.installedAs(ctx, v); err != nil {
 		return snap, err
 	}
@@ -157,7 +167,7 @@ func (b snapshotter) snapshotFrom(ctx context.Context, m *machine, v inventory.S
 	if err := src.begin(ctx); err != nil {
 		return snap, err
 	}
-	snap = Snapshot{Server: v.Name, Time: b.s.events.now().UTC()}
+	snap = Snapshot{Server: v.Name, Time: b.events.now().UTC()}
 	zxid, err := b.committed(ctx)
 	if err != nil {
 		return snap, err
@@ -231,14 +241,13 @@ func (src *source) begin(ctx context.Context) error {
 		return err
 	}
 	var err error
-	src.program, err = src.s.programOn(ctx, src.m, src.v, src.work)
+	src.program, err = src.m.bringProgram(ctx, src.binary, src.events, src.v, src.work)
 	return err
 }
 
-// programOn returns the path of this version of zkctl on a host. If it is not installed there, it is copied to a
+// bringProgram returns the path of the program b on the host. If it is not installed there, it is copied to a
 // directory.
-func (s *Session) programOn(ctx context.Context, m *machine, v inventory.Server, dir string) (string, error) {
-	b := s.binaryFor(m)
+func (m *machine) bringProgram(ctx context.Context, b *Binary, events *eventSender, v inventory.Server, dir string) (string, error) {
 	installed, err := m.host.SHA256(ctx, v.Paths.Binary)
 	if err != nil && !hostfile.IsNotExist(err) {
 		return "", err
@@ -255,7 +264,7 @@ func (s *Session) programOn(ctx context.Context, m *machine, v inventory.Server,
 	}
 	to := path.Join(dir, "zkctl")
 	return to, m.host.Upload(ctx, to, b.source(), transport.FileMeta{Mode: 0o755}, func(sent int64) {
-		s.events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy zkctl to the host", Sent: sent, Size: b.Size})
+		events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy zkctl to the host", Sent: sent, Size: b.Size})
 	})
 }
 
@@ -273,7 +282,7 @@ const createAttempts = 5
 // create creates the snapshot on the host.
 func (src *source) create(ctx context.Context, zxid uint64) (out created, err error) {
 	what := fmt.Sprintf("make a snapshot of 0x%x", zxid)
-	src.s.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Begin, What: what})
+	src.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Begin, What: what})
 	argv := append([]string{"nice", src.program, "snapshot", "create", "--zxid", fmt.Sprintf("0x%x", zxid), "--to", src.work,
 		"--before", path.Join(src.work, "begun"), "--output", "json"}, datadir.Of(src.v)...)
 	for attempt := range createAttempts {
@@ -303,20 +312,20 @@ func (src *source) create(ctx context.Context, zxid uint64) (out created, err er
 		return out, src.m.zkctl(src.v).Failed("make a snapshot on", err)
 	}
 	if out.Mismatches > 0 {
-		src.s.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Note,
+		src.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Note,
 			What: fmt.Sprintf("after %d transactions the digest of the data differed from the one in the log; zkctl txnlog verify on that host shows more", out.Mismatches)})
 	}
-	src.s.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Done, What: what})
+	src.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Done, What: what})
 	return out, nil
 }
 
 // caughtUp waits until the server has applied a transaction.
 func (src *source) caughtUp(ctx context.Context, zxid uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, src.s.opts.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, src.prober.timeout)
 	defer cancel()
 	var st fourletter.Status
-	err := src.s.until(ctx, func() bool {
-		st = src.s.status(ctx, src.v)
+	err := src.prober.until(ctx, func() bool {
+		st = src.prober.status(ctx, src.v)
 		return st.State == fourletter.Serving && uint64(st.Zxid) >= zxid
 	})
 	if err != nil {
@@ -354,7 +363,7 @@ func (src *source) fetch(ctx context.Context, made created, to string) (err erro
 	defer func() { err = errors.Join(err, f.Close()) }()
 	sum := sha256.New()
 	out := io.MultiWriter(f, sum)
-	src.s.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Begin, What: what})
+	src.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Begin, What: what})
 	for got := int64(0); got < made.Bytes; {
 		res, err := src.m.host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", readPart, "sh", made.File, strconv.FormatInt(got>>20, 10), strconv.Itoa(partSize)}, Reads: true})
 		if err == nil && len(res.Stdout) == 0 {
@@ -367,11 +376,11 @@ func (src *source) fetch(ctx context.Context, made created, to string) (err erro
 			return err
 		}
 		got += int64(len(res.Stdout))
-		src.s.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Progress, What: what, Sent: got, Size: made.Bytes})
+		src.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Progress, What: what, Sent: got, Size: made.Bytes})
 	}
 	if hex.EncodeToString(sum.Sum(nil)) != want {
 		return &problem.Problem{Op: what, On: src.v.Name, Err: transport.ErrChecksum, Do: "run the command again"}
 	}
-	src.s.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Done, What: what})
+	src.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Done, What: what})
 	return nil
 }

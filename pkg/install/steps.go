@@ -88,7 +88,7 @@ func (p *planner) oneBinary(ctx context.Context, dst string) error {
 		if err != nil {
 			return err
 		}
-		if sum == p.s.binaryFor(p.m).SHA256 {
+		if sum == p.opts.binaryFor(p.m).SHA256 {
 			p.meta("", dst, *info, transport.FileMeta{Mode: 0o755})
 			return nil
 		}
@@ -254,7 +254,7 @@ func (p *planner) markData(ctx context.Context, v inventory.Server, dir string) 
 
 // configuration plans zoo.cfg.
 func (p *planner) configuration(ctx context.Context, v inventory.Server) error {
-	text, err := p.s.zooCfg(v)
+	text, err := p.state.zooCfg(v)
 	if err != nil {
 		return err
 	}
@@ -282,10 +282,10 @@ func (p *planner) configMeta(v inventory.Server) transport.FileMeta {
 }
 
 // zooCfg returns the zoo.cfg of a server before the server changes it.
-func (s *Session) zooCfg(v inventory.Server) ([]byte, error) { return s.zooCfgAt(v, 0) }
+func (es *ensembleState) zooCfg(v inventory.Server) ([]byte, error) { return es.zooCfgAt(v, 0) }
 
-// zooCfgAt is zooCfg for a stage of the plan: see [Session.planLevels].
-func (s *Session) zooCfgAt(v inventory.Server, stage int) ([]byte, error) {
+// zooCfgAt is zooCfg for a stage of the plan: see [ensembleState.planLevels].
+func (es *ensembleState) zooCfgAt(v inventory.Server, stage int) ([]byte, error) {
 	cfg := templates.ZooCfg{
 		Ensemble: v.Ensemble, Name: v.Name, DataDir: v.Paths.DataDir, ClientPort: plainPort(v),
 		Observer: v.Role == inventory.Observer,
@@ -293,15 +293,15 @@ func (s *Session) zooCfgAt(v inventory.Server, stage int) ([]byte, error) {
 	if v.Paths.DataLogDir != v.Paths.DataDir {
 		cfg.DataLogDir = v.Paths.DataLogDir
 	}
-	for _, c := range s.configAt(v, stage) {
+	for _, c := range es.configAt(v, stage) {
 		cfg.Config = append(cfg.Config, templates.Setting(c))
 	}
-	if s.listensOnAll(v) {
+	if es.hosts.listensOnAll(v) {
 		cfg.Config = append(cfg.Config, templates.Setting{Key: listenOnAllKey, Value: "true"})
 	}
-	if len(s.servers) > 1 || neverStandalone(v) {
-		for _, o := range s.servers {
-			if !s.lists(v, o) {
+	if len(es.hosts.servers) > 1 || neverStandalone(v) {
+		for _, o := range es.hosts.servers {
+			if !es.lists(v, o) {
 				continue
 			}
 			cfg.Members = append(cfg.Members, templates.Member{ID: o.ID, Host: o.Address,
@@ -337,7 +337,7 @@ func (p *planner) profile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, in := range p.s.neighbours(p.m) {
+	for _, in := range p.gate.neighbours(p.m) {
 		if strings.Contains(string(text), in.ConfDir+"/zoo.cfg") {
 			return nil
 		}

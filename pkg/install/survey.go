@@ -18,7 +18,7 @@ func openAll(ctx context.Context, opts Options) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.connectAll(ctx, s.group()); err != nil {
+	if err := s.connectAll(ctx, s.hosts.group()); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -33,19 +33,19 @@ func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, 
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	forget := s.prefetch(ctx)
-	if err = s.identify(ctx); err == nil {
-		if err = s.compare(job{}); err == nil {
-			err = s.admit(ctx, job{})
+	forget := s.hosts.prefetch(ctx)
+	if err = s.gate.identify(ctx); err == nil {
+		if err = s.gate.compare(job{}); err == nil {
+			err = s.gate.admit(ctx, job{})
 		}
 	}
 	if forget(); err != nil {
 		return err
 	}
-	return s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
+	return s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
 		for _, v := range m.servers {
 			switch {
-			case !s.chosen(v):
+			case !s.hosts.chosen(v):
 			case m.host == nil:
 				do(ctx, v, nil, m.connectErr)
 			default:
@@ -75,10 +75,10 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 		return v, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	defer s.prefetch(ctx)()
-	if err = s.identify(ctx); err == nil {
-		if err = s.compare(job{}); err == nil {
-			_, err = s.verdict(job{})
+	defer s.hosts.prefetch(ctx)()
+	if err = s.gate.identify(ctx); err == nil {
+		if err = s.gate.compare(job{}); err == nil {
+			_, err = s.gate.verdict(job{})
 		}
 	}
 	if errors.Is(err, ErrMismatch) || errors.Is(err, ErrOutdated) {
@@ -88,7 +88,7 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 		return v, err
 	}
 	if v.Undone, v.Source = s.gate.undone, s.gate.identity.Source(); v.Refusal == nil {
-		if v.Missing, err = s.missingData(ctx); err == nil {
+		if v.Missing, err = s.gate.missingData(ctx); err == nil {
 			v.OtherHistory, err = s.otherHistories(ctx)
 		}
 	}
@@ -98,15 +98,15 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 // otherHistories describes the stopped servers that package safety would not start with their data. It asks the servers only
 // if the hosts have several histories.
 func (s *Session) otherHistories(ctx context.Context) (map[string]string, error) {
-	s.found = make(map[string]hostState)
+	s.state.found = make(map[string]hostState)
 	histories := make(map[uint64]bool)
-	for _, m := range s.reached() {
+	for _, m := range s.hosts.reached() {
 		for _, v := range m.servers {
 			h, err := m.readServer(ctx, v)
 			if err != nil {
 				return nil, err
 			}
-			if s.found[v.Name] = h; h.history != 0 {
+			if s.state.found[v.Name] = h; h.history != 0 {
 				histories[h.history] = true
 			}
 		}
@@ -114,7 +114,7 @@ func (s *Session) otherHistories(ctx context.Context) (map[string]string, error)
 	if len(histories) < 2 {
 		return nil, nil
 	}
-	if err := s.compareRestored(ctx); err != nil {
+	if err := s.state.compareRestored(ctx); err != nil {
 		return nil, err
 	}
 	facts, refused := s.facts(ctx), make(map[string]string)
@@ -127,10 +127,10 @@ func (s *Session) otherHistories(ctx context.Context) (map[string]string, error)
 }
 
 // missingData describes the servers whose file system is missing. If no server has data, it describes all that had some.
-func (s *Session) missingData(ctx context.Context) (map[string]string, error) {
+func (ad *admission) missingData(ctx context.Context) (map[string]string, error) {
 	missing, emptied := make(map[string]string), make(map[string]string)
-	held := len(s.reached()) < len(s.connected()) // the data may be on the others
-	for _, m := range s.reached() {
+	held := len(ad.hosts.reached()) < len(ad.hosts.connected()) // the data may be on the others
+	for _, m := range ad.hosts.reached() {
 		for _, v := range m.servers {
 			_, current, err := m.installedAs(ctx, v)
 			if err != nil {
@@ -147,9 +147,9 @@ func (s *Session) missingData(ctx context.Context) (map[string]string, error) {
 			if held = held || files.Data != safety.None || process.PID != 0; process.PID != 0 {
 				continue // it has the data in memory, and reports that itself
 			}
-			if text := s.missingMount(v.Name); text != "" {
+			if text := ad.missingMount(v.Name); text != "" {
 				missing[v.Name], emptied[v.Name] = text, text
-			} else if s.gate.identity.Started(v.Name) {
+			} else if ad.identity.Started(v.Name) {
 				emptied[v.Name] = "the server has run before, but " + current.Paths.DataDir + " has no data now"
 			}
 		}

@@ -19,12 +19,12 @@ import (
 
 // takeOvers compares the inventory with each installation that a server would take over. reported has the data
 // directories, by machine, that the user already has to decide on.
-func (s *Session) takeOvers(ctx context.Context, reported map[*machine][]string) ([]Finding, error) {
+func (od *oldData) takeOvers(ctx context.Context, reported map[*machine][]string) ([]Finding, error) {
 	results := make(map[*machine][]Finding)
 	var mu sync.Mutex
-	err := s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
+	err := od.hosts.each(ctx, od.hosts.machines, func(ctx context.Context, m *machine) error {
 		for _, v := range m.servers {
-			found, err := s.takeOver(ctx, m, v, reported[m])
+			found, err := od.takeOver(ctx, m, v, reported[m])
 			if err != nil {
 				return fmt.Errorf("read the old installation on %s: %w", v.Name, err)
 			}
@@ -35,31 +35,31 @@ func (s *Session) takeOvers(ctx context.Context, reported map[*machine][]string)
 		return nil
 	})
 	var out []Finding
-	for _, m := range s.machines {
+	for _, m := range od.hosts.machines {
 		out = append(out, results[m]...)
 	}
 	return out, err
 }
 
-func (s *Session) takeOver(ctx context.Context, m *machine, v inventory.Server, reported []string) ([]Finding, error) {
-	if takes, err := s.takesOver(ctx, m, v); err != nil || !takes {
+func (od *oldData) takeOver(ctx context.Context, m *machine, v inventory.Server, reported []string) ([]Finding, error) {
+	if takes, err := od.takesOver(ctx, m, v); err != nil || !takes {
 		return nil, err
 	}
-	found := s.found[v.Name]
-	host, err := oldinstall.Reader{Host: m.on(), Server: v, Servers: s.servers, Config: found.conf.file, Runs: found.runs}.Read(ctx)
+	found := od.state.found[v.Name]
+	host, err := oldinstall.Reader{Host: m.on(), Server: v, Servers: od.hosts.servers, Config: found.conf.file, Runs: found.runs}.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if host.Names, host.Own, err = s.resolveOld(ctx, m, host); err != nil {
+	if host.Names, host.Own, err = od.resolveOld(ctx, m, host); err != nil {
 		return nil, err
 	}
-	text, err := s.zooCfg(v)
+	text, err := od.state.zooCfg(v)
 	if err != nil {
 		return nil, err
 	}
-	wanted := takeover.Wanted{Server: v, Servers: s.servers, ZooCfg: text, Ignored: slices.Concat(s.opts.IgnoreData, reported)}
-	wanted.OthersEmpty = !slices.ContainsFunc(s.servers, func(o inventory.Server) bool {
-		return o.Name != v.Name && s.found[o.Name].Data != safety.None
+	wanted := takeover.Wanted{Server: v, Servers: od.hosts.servers, ZooCfg: text, Ignored: slices.Concat(od.ignored, reported)}
+	wanted.OthersEmpty = !slices.ContainsFunc(od.hosts.servers, func(o inventory.Server) bool {
+		return o.Name != v.Name && od.state.found[o.Name].Data != safety.None
 	})
 	var out []Finding
 	for _, d := range takeover.Compare(host, wanted) {
@@ -77,8 +77,8 @@ func (s *Session) takeOver(ctx context.Context, m *machine, v inventory.Server, 
 
 // takesOver reports whether a server would start in the place of one that zkctl did not install. This does not depend
 // on Options.TakeOver alone, so that a plan without it shows all that is wrong at once.
-func (s *Session) takesOver(ctx context.Context, m *machine, v inventory.Server) (bool, error) {
-	h := s.found[v.Name]
+func (od *oldData) takesOver(ctx context.Context, m *machine, v inventory.Server) (bool, error) {
+	h := od.state.found[v.Name]
 	installed := false
 	if h.conf.file != "" {
 		text, err := hostfile.Read(ctx, m.host, h.conf.file)
@@ -102,13 +102,13 @@ func (s *Session) takesOver(ctx context.Context, m *machine, v inventory.Server)
 			return err == nil, err
 		}
 	}
-	return s.opts.TakeOver && !installed, nil
+	return od.takeOverAsked && !installed, nil
 }
 
 // resolveOld resolves the names of the old and the new members on a machine, and returns its own addresses.
-func (s *Session) resolveOld(ctx context.Context, m *machine, h takeover.Host) (map[string][]netip.Addr, []netip.Addr, error) {
+func (od *oldData) resolveOld(ctx context.Context, m *machine, h takeover.Host) (map[string][]netip.Addr, []netip.Addr, error) {
 	var members []config.Server
-	for _, v := range s.servers {
+	for _, v := range od.hosts.servers {
 		members = append(members, Member(v))
 	}
 	for _, c := range h.Configs {

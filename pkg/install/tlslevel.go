@@ -30,40 +30,40 @@ func (h hostState) usesManaged() bool {
 }
 
 // managedTLS reports whether the inventory says that zkctl creates the certificates.
-func (s *Session) managedTLS() bool { return s.servers[0].TLS.IsManaged() }
+func (fl *fleet) managedTLS() bool { return fl.servers[0].TLS.IsManaged() }
 
 // runningLevel returns the level with which a server runs, or with which it would start.
-func (s *Session) runningLevel(v inventory.Server) tlsplan.Level {
-	h := s.found[v.Name]
-	if h.runs && s.records[v.Name].Started != nil {
-		return s.records[v.Name].TLS
+func (es *ensembleState) runningLevel(v inventory.Server) tlsplan.Level {
+	h := es.found[v.Name]
+	if h.runs && es.records[v.Name].Started != nil {
+		return es.records[v.Name].TLS
 	}
 	return h.conf.tls.Level
 }
 
 // planLevels sets the levels of the servers after this plan, and after each stage that follows it. If there is nothing to
-// change, the current levels are the only ones. s.levels is nil if zkctl does not manage TLS.
-func (s *Session) planLevels() {
-	s.levels = nil
-	managed := s.managedTLS()
-	used := slices.ContainsFunc(s.servers, func(v inventory.Server) bool {
-		return s.found[v.Name].usesManaged() || s.runningLevel(v) != tlsplan.Off && s.records[v.Name].TLS != tlsplan.Off
+// change, the current levels are the only ones. The levels are nil if zkctl does not manage TLS.
+func (es *ensembleState) planLevels() {
+	es.levels = nil
+	managed := es.hosts.managedTLS()
+	used := slices.ContainsFunc(es.hosts.servers, func(v inventory.Server) bool {
+		return es.found[v.Name].usesManaged() || es.runningLevel(v) != tlsplan.Off && es.records[v.Name].TLS != tlsplan.Off
 	})
 	if !managed && !used {
 		return
 	}
 	var servers []tlsplan.Server
-	for _, v := range s.servers {
-		h := s.found[v.Name]
-		servers = append(servers, tlsplan.Server{Name: v.Name, Chosen: s.chosen(v), Installed: h.conf.file != "", Runs: h.runs, Level: s.runningLevel(v)})
+	for _, v := range es.hosts.servers {
+		h := es.found[v.Name]
+		servers = append(servers, tlsplan.Server{Name: v.Name, Chosen: es.hosts.chosen(v), Installed: h.conf.file != "", Runs: h.runs, Level: es.runningLevel(v)})
 	}
-	s.levels = tlsplan.Plan(servers, managed, len(s.away) > 0)
+	es.levels = tlsplan.Plan(servers, managed, len(es.hosts.away) > 0)
 }
 
 // configAt returns the settings of a server for a stage of the plan.
-func (s *Session) configAt(v inventory.Server, stage int) inventory.Config {
-	if len(s.levels) == 0 {
+func (es *ensembleState) configAt(v inventory.Server, stage int) inventory.Config {
+	if len(es.levels) == 0 {
 		return v.Config
 	}
-	return tlsplan.Config(v.Config, s.found[v.Name].conf.tls, s.levels[stage][v.Name], s.managedTLS())
+	return tlsplan.Config(v.Config, es.found[v.Name].conf.tls, es.levels[stage][v.Name], es.hosts.managedTLS())
 }

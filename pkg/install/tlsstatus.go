@@ -42,26 +42,31 @@ type ServerTLS struct {
 // renewCommand is the advice for certificates that expire.
 const renewCommand = "zkctl tls rotate --due"
 
+// certifier returns a certifier that has not read the authority yet.
+func (s *Session) certifier() *certifier {
+	return &certifier{events: s.events, hosts: s.hosts, state: s.state, prober: s.prober}
+}
+
 // TLS reads the TLS settings and the certificates of the servers.
 func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 	defer s.events.quietly(PhasePlan, "", "read the certificates")()
-	defer s.prefetch(ctx)()
-	out := TLSStatus{Managed: s.managedTLS(), Servers: []ServerTLS{}, Warnings: []string{}}
-	certs := &certifier{s: s}
-	if err := cmp.Or(s.readHosts(ctx), certs.openAuthority(ctx)); err != nil {
+	defer s.hosts.prefetch(ctx)()
+	out := TLSStatus{Managed: s.hosts.managedTLS(), Servers: []ServerTLS{}, Warnings: []string{}}
+	certs := s.certifier()
+	if err := cmp.Or(s.state.readHosts(ctx), certs.openAuthority(ctx)); err != nil {
 		return out, err
 	}
 	if a := certs.authority; a != nil {
 		out.Authority, out.Expires = a.Dir, &a.Cert.NotAfter
 		certs.checkAuthority(&out)
 	}
-	for _, v := range s.servers {
-		if _, ok := s.found[v.Name]; !ok {
+	for _, v := range s.hosts.servers {
+		if _, ok := s.state.found[v.Name]; !ok {
 			out.warn("%s cannot be reached", v.Name)
 			continue
 		}
-		row := s.tlsOf(v)
-		if !out.Managed && s.found[v.Name].usesManaged() || out.Managed && row.Between != "TLS" && len(s.servers) > 1 {
+		row := s.state.tlsOf(v)
+		if !out.Managed && s.state.found[v.Name].usesManaged() || out.Managed && row.Between != "TLS" && len(s.hosts.servers) > 1 {
 			out.warn("%s is not as the inventory says: zkctl install", v.Name)
 		}
 		check := certs.checkOwnFiles
@@ -72,7 +77,7 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 		if err := check(ctx, &out, &row, v); err != nil {
 			return out, err
 		}
-		if len(out.Warnings) == warnings && row.Expires != nil && tlsplan.HasInvalidCertificate(s.status(ctx, v)) {
+		if len(out.Warnings) == warnings && row.Expires != nil && tlsplan.HasInvalidCertificate(s.prober.status(ctx, v)) {
 			out.warn("%s still uses a certificate that is not valid: zkctl status says which", v.Name)
 		}
 		out.Servers = append(out.Servers, row)
@@ -86,7 +91,7 @@ func (t *TLSStatus) warn(format string, args ...any) {
 
 // checkAuthority warns about the files of the authority.
 func (cf *certifier) checkAuthority(out *TLSStatus) {
-	a, now := cf.authority, cf.s.events.now()
+	a, now := cf.authority, cf.events.now()
 	if authority.Due(a.Cert, now) {
 		out.warn("the certificate authority expires on %s, and all certificates with it", tlsplan.Day(a.Cert.NotAfter))
 	}
@@ -100,11 +105,11 @@ func (cf *certifier) checkAuthority(out *TLSStatus) {
 }
 
 // tlsOf describes how a server runs.
-func (s *Session) tlsOf(v inventory.Server) ServerTLS {
-	h := s.found[v.Name]
+func (es *ensembleState) tlsOf(v inventory.Server) ServerTLS {
+	h := es.found[v.Name]
 	level := h.conf.tls.Level
 	if h.usesManaged() {
-		level = s.runningLevel(v)
+		level = es.runningLevel(v)
 	}
 	row := ServerTLS{Server: v.Name, Between: "both"}
 	switch level {
@@ -120,9 +125,9 @@ func (s *Session) tlsOf(v inventory.Server) ServerTLS {
 
 // checkManagedFiles checks the files of managed TLS on the host of a server.
 func (cf *certifier) checkManagedFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
-	m := cf.s.machineOf(v.Name)
+	m := cf.hosts.machineOf(v.Name)
 	if store, err := hostfile.Stat(ctx, m.host, storeOf(v)); err != nil || store == nil {
-		if cf.s.found[v.Name].usesManaged() {
+		if cf.state.found[v.Name].usesManaged() {
 			row.Fault = storeOf(v) + " is missing"
 		}
 		out.warn("%s has no certificate: zkctl install", v.Name)
@@ -141,12 +146,12 @@ func (cf *certifier) checkManagedFiles(ctx context.Context, out *TLSStatus, row 
 		fault = file + " is not the certificate of the authority in " + cf.authority.Dir
 	case fault == "" && !cf.authority.ValidFor(cert, tlsplan.Names(v)):
 		fault = "it is not valid for " + strings.Join(tlsplan.Names(v), " and ")
-	case fault == "" && cf.s.found[v.Name].usesManaged(): // the server's account must be able to read them
+	case fault == "" && cf.state.found[v.Name].usesManaged(): // the server's account must be able to read them
 		c := candidate{v: v, program: v.Paths.Binary}
 		if err := m.readReadiness(ctx, &c); err != nil {
 			return err
 		}
-		if c.report.TLS && cf.s.events.now().Before(cert.NotAfter) {
+		if c.report.TLS && cf.events.now().Before(cert.NotAfter) {
 			fault = c.report.Fault
 		}
 	}
@@ -160,11 +165,11 @@ func (cf *certifier) checkManagedFiles(ctx context.Context, out *TLSStatus, row 
 
 // checkOwnFiles checks the keys and certificates of a server that zkctl did not create.
 func (cf *certifier) checkOwnFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
-	if found := cf.s.found[v.Name].conf.tls; found.Store == "" && found.Clients == "" {
+	if found := cf.state.found[v.Name].conf.tls; found.Store == "" && found.Clients == "" {
 		return nil
 	}
 	c := candidate{v: v, program: v.Paths.Binary}
-	if err := cf.s.machineOf(v.Name).readReadiness(ctx, &c); err != nil {
+	if err := cf.hosts.machineOf(v.Name).readReadiness(ctx, &c); err != nil {
 		return err
 	}
 	if c.report.TLS {
@@ -189,10 +194,10 @@ func (cf *certifier) checkOwnFiles(ctx context.Context, out *TLSStatus, row *Ser
 // checkExpiry adds the expiry date of a server's certificate, and warns if it must be renewed.
 func (cf *certifier) checkExpiry(out *TLSStatus, row *ServerTLS, cert *x509.Certificate) {
 	row.Expires = &cert.NotAfter
-	switch left := cert.NotAfter.Sub(cf.s.events.now()); {
+	switch left := cert.NotAfter.Sub(cf.events.now()); {
 	case left <= 0:
 		out.warn("the certificate of %s expired on %s: %s", row.Server, tlsplan.Day(cert.NotAfter), renewCommand)
-	case authority.Due(cert, cf.s.events.now()):
+	case authority.Due(cert, cf.events.now()):
 		out.warn("the certificate of %s expires in %s: %s", row.Server, humanize.Count(int(left.Hours()/24), "day"), renewCommand)
 	}
 }
@@ -200,7 +205,7 @@ func (cf *certifier) checkExpiry(out *TLSStatus, row *ServerTLS, cert *x509.Cert
 // PlanCertificates plans new keys and certificates for all servers, or only for those with less than a third of their
 // life left. The servers use them without a restart.
 func (s *Session) PlanCertificates(ctx context.Context, onlyDue bool) (Plan, error) {
-	if !s.managedTLS() {
+	if !s.hosts.managedTLS() {
 		return Plan{}, &problem.Problem{Op: "renew the certificates", Err: errors.New("zkctl does not manage them: the inventory does not set tls.managed"), Do: "zkctl tls enable"}
 	}
 	return s.plan(ctx, job{steps: []step{{certificateStep, eachServer((*planner).certificate)}}, mode: mode{rotates: true, renewAll: !onlyDue}})

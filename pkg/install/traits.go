@@ -39,14 +39,14 @@ func parseTraits(out string) *traits {
 
 // readTraits reads the traits of the machines once per session. It skips machines without systemd whose servers have no
 // peers on other machines, because nothing depends on their traits.
-func (s *Session) readTraits(ctx context.Context) error {
-	return s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
-		remote := slices.ContainsFunc(m.servers, s.hasRemotePeer)
+func (fl *fleet) readTraits(ctx context.Context) error {
+	return fl.each(ctx, fl.machines, func(ctx context.Context, m *machine) error {
+		remote := slices.ContainsFunc(m.servers, fl.hasRemotePeer)
 		if m.traits != nil || !remote && !m.facts.Systemd {
 			return nil
 		}
 		argv := []string{"/bin/sh", "-c", systemScript + addressScript, "sh"}
-		for _, o := range s.servers {
+		for _, o := range fl.servers {
 			if _, err := netip.ParseAddr(o.Address); err != nil && remote && !slices.Contains(argv, o.Address) {
 				argv = append(argv, o.Address)
 			}
@@ -60,6 +60,6 @@ func (s *Session) readTraits(ctx context.Context) error {
 }
 
 // hasRemotePeer reports whether a server on another machine connects to this one.
-func (s *Session) hasRemotePeer(v inventory.Server) bool {
-	return slices.ContainsFunc(s.servers, func(o inventory.Server) bool { return apart(v, o) })
+func (fl *fleet) hasRemotePeer(v inventory.Server) bool {
+	return slices.ContainsFunc(fl.servers, func(o inventory.Server) bool { return apart(v, o) })
 }

@@ -38,7 +38,7 @@ type turn struct {
 // postpone makes late changes of those that a server would read at its next start, and returns them as its turn.
 func (p *planner) postpone(ctx context.Context, v inventory.Server, st driver.Process) (*turn, error) {
 	t := &turn{managed: st.Managed || st.PID == 0 && p.m.systemd(v)}
-	if p.s.found[v.Name].conf.file == "" && st.PID == 0 { // it is new, and has nothing to go back to
+	if p.state.found[v.Name].conf.file == "" && st.PID == 0 { // it is new, and has nothing to go back to
 		return t, nil
 	}
 	before, err := p.lastStart(ctx, v, st)
@@ -58,7 +58,7 @@ func (p *planner) postpone(ctx context.Context, v inventory.Server, st driver.Pr
 	if !p.rewritten[v.Name] {
 		return t, nil
 	}
-	text, err := p.s.zooCfg(v)
+	text, err := p.state.zooCfg(v)
 	if err == nil {
 		t.config, err = p.serverVersion(ctx, v, text)
 	}
@@ -73,7 +73,7 @@ func (c Change) givesMeta() bool { return strings.HasPrefix(c.What, "give /") }
 func (p *planner) postponeProgram(v inventory.Server) *replacement {
 	r := p.programs[v.Paths.Binary]
 	inUse := slices.ContainsFunc(p.m.servers, func(o inventory.Server) bool {
-		return o.Paths.Binary == v.Paths.Binary && p.s.found[o.Name].conf.file != ""
+		return o.Paths.Binary == v.Paths.Binary && p.state.found[o.Name].conf.file != ""
 	})
 	if r == nil || !r.installed || !inUse {
 		return nil
@@ -115,7 +115,7 @@ func (ch turnChange) Switch(ctx context.Context) error {
 func (ch turnChange) Undo(ctx context.Context) error {
 	r, st := ch.r, ch.st
 	c, t := st.do, st.do.turn
-	if t.Started && len(r.s.servers) > 1 && r.s.found[st.Server].standalone {
+	if t.Started && len(r.hosts.servers) > 1 && r.state.found[st.Server].standalone {
 		if err := r.checkStillAlone(ctx, c); err != nil {
 			return errors.Join(err, c.start(ctx))
 		}
@@ -128,7 +128,7 @@ func (ch turnChange) Undo(ctx context.Context) error {
 		err = restore()
 	}
 	for _, dir := range left {
-		r.s.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "its data moved back; delete the copy when you no longer need it: rm -r " + quote.Path(dir)})
+		r.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "its data moved back; delete the copy when you no longer need it: rm -r " + quote.Path(dir)})
 	}
 	return err
 }
@@ -200,7 +200,7 @@ func (r *roller) write(ctx context.Context, st Start) error {
 	c := st.do
 	return c.m.keepMemberFile(ctx, c.v, func() error {
 		for _, change := range c.turn.changes {
-			if err := r.s.changeOne(ctx, c.m, change); err != nil {
+			if err := r.changeOne(ctx, c.m, change); err != nil {
 				return err
 			}
 			r.record(st, func(res *HostResult) { res.done(change.What) })
@@ -239,8 +239,8 @@ func (r *roller) restoreFiles(ctx context.Context, st Start) error {
 // checkStillAlone returns an error if another server has copied the data of one that was standalone. The others could then
 // elect a leader, so it must not serve alone again.
 func (r *roller) checkStillAlone(ctx context.Context, c controller) error {
-	for _, o := range r.s.servers {
-		m := r.s.connectedTo(o)
+	for _, o := range r.hosts.servers {
+		m := r.hosts.connectedTo(o)
 		if o.Name == c.v.Name || m == nil {
 			continue
 		}

@@ -15,33 +15,18 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
 )
 
-// PlanUninstall returns the changes that remove an installation. With deleteData they include the data and logs of the
-// servers. Files that zkctl did not write are kept. PlanUninstall itself changes nothing.
-func (s *Session) PlanUninstall(ctx context.Context, deleteData bool) (Plan, error) {
-	kind := safety.Uninstall
-	if deleteData {
-		kind = safety.Delete
-	}
-	plan, err := s.plan(ctx, job{steps: uninstallSteps(deleteData), asks: []safety.Kind{kind}})
-	if err != nil || !deleteData {
-		return plan, err
-	}
-	return plan, s.checkDeletable(plan)
-}
-
 // checkDeletable refuses to delete data on a file system that is missing. They would remain, and return with the next mount.
-func (s *Session) checkDeletable(plan Plan) error {
+func (ad *admission) checkDeletable(plan Plan) error {
 	var errs []error
 	for _, h := range plan.Hosts {
 		for _, name := range h.Servers {
-			if text := s.missingMount(name); text != "" {
+			if text := ad.missingMount(name); text != "" {
 				errs = append(errs, &problem.Problem{Op: "delete the data of", On: name, Err: errors.New(text),
 					Do: "mount it again. If the disk is lost, uninstall this server without --delete-data"})
 			}
@@ -94,15 +79,15 @@ func (p *planner) removeData(ctx context.Context, v inventory.Server) error {
 			return err
 		}
 		if string(mark) != string(datadir.Mark(v)) && !p.m.hasFormerMark(v, mark) {
-			p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: d + " is kept: it is not marked as this server's data"})
+			p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: d + " is kept: it is not marked as this server's data"})
 			continue
 		}
 		p.add(v.Name, "delete the data in "+d, func(ctx context.Context) error {
 			return p.m.clear(ctx, v, d, isData)
 		})
 	}
-	if in, used := p.s.gate.identity.LogUser(v); used {
-		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: v.Paths.LogDir + " is kept: ensemble " + in.Ensemble + " has logs there too"})
+	if in, used := p.gate.identity.LogUser(v); used {
+		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: v.Paths.LogDir + " is kept: ensemble " + in.Ensemble + " has logs there too"})
 		return nil
 	}
 	info, err := p.stat(ctx, v.Paths.LogDir)
@@ -199,7 +184,7 @@ func (p *planner) removeConfiguration(ctx context.Context, v inventory.Server) e
 	if ours {
 		names = append(names, "zoo.cfg")
 	} else {
-		p.s.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: v.ConfigFile() + " is kept: zkctl did not write it"})
+		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: v.ConfigFile() + " is kept: zkctl did not write it"})
 	}
 	p.add(v.Name, fmt.Sprintf("remove the configuration in %s", v.Paths.ConfDir), func(ctx context.Context) error {
 		p.m.lockDirs.Add(v, "")
@@ -219,7 +204,7 @@ func (p *planner) removeProfile(ctx context.Context) error {
 		if err != nil || !strings.Contains(string(text), v.Paths.ConfDir+"/zoo.cfg") {
 			return err // it belongs to another ensemble
 		}
-		for _, in := range p.s.neighbours(p.m) {
+		for _, in := range p.gate.neighbours(p.m) {
 			if in.Profile {
 				return p.writeProfile(ctx, []inventory.Paths{{Binary: in.Binary, ConfDir: in.ConfDir}})
 			}
@@ -232,8 +217,8 @@ func (p *planner) removeProfile(ctx context.Context) error {
 
 // sharesMachine reports whether a server that is not removed runs on the same machine.
 func (p *planner) sharesMachine(v inventory.Server) bool {
-	return slices.ContainsFunc(p.s.servers, func(o inventory.Server) bool {
-		return o.Machine() == v.Machine() && !p.s.chosen(o)
+	return slices.ContainsFunc(p.hosts.servers, func(o inventory.Server) bool {
+		return o.Machine() == v.Machine() && !p.hosts.chosen(o)
 	})
 }
 
@@ -263,7 +248,7 @@ func (p *planner) removeBinary(ctx context.Context) error {
 			return err
 		}
 		if user != "" {
-			p.s.events.report(Event{Phase: PhasePlan, Host: p.m.name, Kind: Note, What: dst + " is kept: " + user + " uses it"})
+			p.events.report(Event{Phase: PhasePlan, Host: p.m.name, Kind: Note, What: dst + " is kept: " + user + " uses it"})
 			continue
 		}
 		p.out.files = append(p.out.files, dst, staged(dst))
@@ -298,13 +283,13 @@ func (p *planner) binaryUser(ctx context.Context, binary string) (string, error)
 			return line, nil
 		}
 	}
-	for _, in := range p.s.neighbours(p.m) {
+	for _, in := range p.gate.neighbours(p.m) {
 		if in.Binary == binary {
 			return "ensemble " + in.Ensemble, nil
 		}
 	}
-	for _, o := range p.s.servers {
-		if o.Paths.Binary == binary && p.sharesMachine(o) && !p.s.chosen(o) && o.Machine() == p.m.servers[0].Machine() {
+	for _, o := range p.hosts.servers {
+		if o.Paths.Binary == binary && p.sharesMachine(o) && !p.hosts.chosen(o) && o.Machine() == p.m.servers[0].Machine() {
 			return o.Name, nil
 		}
 	}

@@ -27,11 +27,11 @@ type HostProgram struct {
 
 // Programs returns the zkctl programs of the chosen machines, in inventory order.
 func (s *Session) Programs(ctx context.Context) ([]HostProgram, error) {
-	if _, err := s.verdict(job{}); err != nil { // else a former host would only be reported as not installed
+	if _, err := s.gate.verdict(job{}); err != nil { // else a former host would only be reported as not installed
 		return nil, err
 	}
-	found := make([][]HostProgram, len(s.machines))
-	err := s.each(ctx, s.machines, func(ctx context.Context, m *machine) error {
+	found := make([][]HostProgram, len(s.hosts.machines))
+	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
 		var here []HostProgram
 		for _, v := range m.servers {
 			if slices.ContainsFunc(here, func(h HostProgram) bool { return h.Path == v.Paths.Binary }) {
@@ -43,7 +43,7 @@ func (s *Session) Programs(ctx context.Context) ([]HostProgram, error) {
 			}
 			here = append(here, h)
 		}
-		found[slices.Index(s.machines, m)] = here
+		found[slices.Index(s.hosts.machines, m)] = here
 		return nil
 	})
 	return slices.Concat(found...), err
@@ -84,7 +84,7 @@ func (m *machine) programSum(ctx context.Context, dst string) (string, error) {
 func (s *Session) PlanUpgrade(ctx context.Context) (Plan, error) {
 	return s.planPrograms(ctx, func(ctx context.Context, p *planner, dst string) (*replacement, error) {
 		sum, err := p.m.programSum(ctx, dst)
-		if err != nil || sum == p.s.binaryFor(p.m).SHA256 {
+		if err != nil || sum == p.opts.binaryFor(p.m).SHA256 {
 			return &replacement{sum: sum, placed: true}, err
 		}
 		return p.uploaded(ctx, dst, true)
@@ -102,7 +102,7 @@ func (s *Session) PlanRollback(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	if err := s.readTraits(ctx); err != nil {
+	if err := s.hosts.readTraits(ctx); err != nil {
 		return Plan{}, err
 	}
 	return s.planPrograms(ctx, func(ctx context.Context, p *planner, dst string) (*replacement, error) {
@@ -121,7 +121,7 @@ func (s *Session) PlanRollback(ctx context.Context) (Plan, error) {
 		case h.previous != target:
 			return nil, changedMeanwhile(p.m.name, "another version of zkctl")
 		}
-		r := &replacement{s: p.s, m: p.m, dst: dst, source: previous(dst), sum: target, installed: true, has: h.Installed, next: *h.Previous}
+		r := &replacement{events: p.events, m: p.m, dst: dst, source: previous(dst), sum: target, installed: true, has: h.Installed, next: *h.Previous}
 		r.what = fmt.Sprintf("replace %s %s with the previous %s", dst, r.has, r.next)
 		return r, p.checkVersions(ctx, r)
 	})
@@ -198,7 +198,7 @@ func (p *planner) replace(ctx context.Context, r *replacement, users []inventory
 			return err
 		}
 		// A server whose program is replaced restarts: somebody may have put another program there and restarted it.
-		if st.PID == 0 || !r.placed || p.s.records[v.Name].Started["zkctl"] != r.sum {
+		if st.PID == 0 || !r.placed || p.state.records[v.Name].Started["zkctl"] != r.sum {
 			stale = append(stale, v)
 		}
 	}
@@ -228,17 +228,17 @@ func (p *planner) replace(ctx context.Context, r *replacement, users []inventory
 // and followers, and the leader last. It stops at the first server that does not serve again, which gets its former program
 // back, or if a machine could not be prepared. The programs of the remaining servers are not replaced.
 func (r *roller) rollPrograms(ctx context.Context, plan Plan) {
-	s, run := r.s, r.newRoll(plan)
+	run := r.newRoll(plan)
 	var starts []Start
 	for _, h := range plan.Hosts {
 		starts = append(starts, h.Starts...)
 	}
 	if slices.ContainsFunc(r.results, func(r HostResult) bool { return r.err != nil }) {
-		s.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no program was replaced and no server was restarted, because a host could not be prepared"})
+		r.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no program was replaced and no server was restarted, because a host could not be prepared"})
 		return
 	}
-	for _, v := range s.servers {
-		if v.Role == inventory.Participant && s.found[v.Name].conf.file != "" {
+	for _, v := range r.hosts.servers {
+		if v.Role == inventory.Participant && r.state.found[v.Name].conf.file != "" {
 			run.Base = append(run.Base, v)
 		}
 	}

@@ -210,7 +210,7 @@ func (u *upgrades) Report(ev Event) {
 		return
 	}
 	u.restarted = append(u.restarted, ev.Host)
-	_, statuses := u.s.statuses(u.t.Context())
+	_, statuses := u.s.prober.statuses(u.t.Context())
 	for i, v := range u.s.Servers() {
 		if v.Name != ev.Host && statuses[i].State != fourletter.Serving {
 			u.t.Errorf("%s restarts while %s is %s", ev.Host, v.Name, statuses[i].State)
@@ -240,7 +240,7 @@ func (u *upgrades) run(b *Binary, planOf planFunc) (plan Plan, leader string, er
 // have returns the names of the servers whose program is b.
 func (u *upgrades) have(b *Binary) (out []string) {
 	for _, v := range u.s.Servers() {
-		sum, err := u.s.machines[0].host.SHA256(u.t.Context(), v.Paths.Binary)
+		sum, err := u.s.hosts.machines[0].host.SHA256(u.t.Context(), v.Paths.Binary)
 		if err != nil {
 			u.t.Fatal(err)
 		}
@@ -301,7 +301,7 @@ func TestBinaryVersion(t *testing.T) {
 		t.Skip("another build may not have its version in the file")
 	}
 	s := session(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), nil)
-	says, err := s.machines[0].version(context.Background(), b.Path)
+	says, err := s.hosts.machines[0].version(context.Background(), b.Path)
 	says.Compatible = ""
 	if err != nil || b.Program != says || says.Version == "" || says.DataFormat == 0 {
 		t.Errorf("the file has %+v, and the program prints %+v (%v)", b.Program, says, err)

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -20,42 +20,49 @@ func ClientEndpoint(v inventory.Server) string {
 	return address
 }
 
-// Verify waits until there is a leader and every server of the inventory serves. The leader may be a server that was taken
-// out of the inventory and is still a member. Verify gives up after the session's timeout. It returns the last status of
-// the ensemble, also with an error.
-func (s *Session) Verify(ctx context.Context) (fourletter.Ensemble, error) {
+// A prober asks the servers of a session for their state, and waits for them.
+type prober struct {
+	events  *eventSender
+	hosts   *fleet
+	state   *ensembleState
+	timeout time.Duration // see Options.Timeout
+	poll    time.Duration // interval in which servers are asked while waiting
+}
+
+// verify waits until there is a leader and the servers serve: see [Session.Verify].
+func (pr *prober) verify(ctx context.Context) (fourletter.Ensemble, error) {
 	var ensemble fourletter.Ensemble
-	wait, cancel := context.WithTimeout(ctx, s.opts.Timeout)
+	wait, cancel := context.WithTimeout(ctx, pr.timeout)
 	defer cancel()
 	whole := "every server serves"
-	if len(s.opts.Only) > 0 {
+	if len(pr.hosts.only) > 0 {
 		whole = "the chosen servers serve"
 	}
-	s.events.report(Event{Phase: PhaseVerify, Kind: Begin, What: "wait until " + whole, Deadline: deadlineOf(wait)})
+	pr.events.report(Event{Phase: PhaseVerify, Kind: Begin, What: "wait until " + whole, Deadline: deadlineOf(wait)})
 	last := ""
-	err := s.until(wait, func() bool {
-		_, statuses := s.statuses(wait)
+	err := pr.until(wait, func() bool {
+		_, statuses := pr.statuses(wait)
 		if wait.Err() != nil && ensemble.Members != nil {
 			return false // keep the last complete status
 		}
-		ensemble = fourletter.Evaluate(statuses, s.voters())
-		s.events.waits(PhaseVerify, "", s.waitsFor(ensemble), &last)
-		return ensemble.Verdict == fourletter.Healthy || leaderOutside(ensemble) || len(s.opts.Only) > 0 && s.chosenServersServe(ensemble)
+		ensemble = fourletter.Evaluate(statuses, pr.hosts.voters())
+		pr.events.waits(PhaseVerify, "", pr.state.waitsFor(ensemble), &last)
+		return ensemble.Verdict == fourletter.Healthy || leaderOutside(ensemble) || len(pr.hosts.only) > 0 && pr.chosenServersServe(ensemble)
 	})
-	seen, shut := s.forClients(ctx, ensemble.Statuses())
-	ensemble = fourletter.Evaluate(seen, s.voters())
+	seen, shut := pr.forClients(ctx, ensemble.Statuses())
+	ensemble = fourletter.Evaluate(seen, pr.hosts.voters())
 	if err == nil && shut != nil {
-		s.events.reportFailure(PhaseVerify, "", "wait until "+whole, shut)
+		pr.events.reportFailure(PhaseVerify, "", "wait until "+whole, shut)
 		return ensemble, &problem.Problem{Op: "verify the ensemble", Err: shut}
 	}
 	if err != nil {
-		why := append(slices.Clone(ensemble.Reasons), s.Complaints(ctx, ensemble)...)
+		why := append(slices.Clone(ensemble.Reasons), pr.complaints(ctx, ensemble)...)
 		err = &problem.Problem{Op: "verify the ensemble", Err: fmt.Errorf("%w: %s", err, strings.Join(why, "; ")),
-			Do: "see the servers' logs (" + s.logFiles() + ")"}
-		s.events.reportFailure(PhaseVerify, "", "wait until "+whole, err)
+			Do: "see the servers' logs (" + pr.hosts.logFiles() + ")"}
+		pr.events.reportFailure(PhaseVerify, "", "wait until "+whole, err)
 		return ensemble, err
 	}
-	s.events.report(Event{Phase: PhaseVerify, Kind: Done, What: whole})
+	pr.events.report(Event{Phase: PhaseVerify, Kind: Done, What: whole})
 	return ensemble, nil
 }
 
@@ -66,21 +73,12 @@ func leaderOutside(e fourletter.Ensemble) bool {
 	})
 }
 
-// Status returns the current status of every server of the inventory.
-func (s *Session) Status(ctx context.Context) fourletter.Ensemble {
-	defer s.events.quietly(PhasePlan, "", "ask the servers for their state")()
-	_, statuses := s.statuses(ctx)
-	statuses, _ = s.forClients(ctx, statuses) // the statuses have the errors
-	return fourletter.Evaluate(statuses, s.voters())
-}
-
-// Complaints returns the last warning or error in the log of each server that does not serve. Logs that cannot be read
-// are skipped.
-func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []string {
-	said := make([]string, len(s.servers))
+// complaints implements [Session.Complaints].
+func (pr *prober) complaints(ctx context.Context, e fourletter.Ensemble) []string {
+	said := make([]string, len(pr.hosts.servers))
 	var wg sync.WaitGroup
-	for i, v := range s.servers {
-		m := s.machineOf(v.Name)
+	for i, v := range pr.hosts.servers {
+		m := pr.hosts.machineOf(v.Name)
 		if m == nil || i >= len(e.Members) || e.Members[i].State == fourletter.Serving {
 			continue
 		}
@@ -94,55 +92,40 @@ func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []strin
 	return slices.DeleteFunc(said, func(line string) bool { return line == "" })
 }
 
-func (s *Session) voters() int {
-	n := 0
-	for _, v := range s.servers {
-		n += b2i(v.Role == inventory.Participant)
-	}
-	return n
-}
-
 // chosenServersServe reports whether there is a leader and the chosen servers serve.
-func (s *Session) chosenServersServe(e fourletter.Ensemble) bool {
-	for i, v := range s.servers {
-		if s.chosen(v) && e.Members[i].State != fourletter.Serving {
+func (pr *prober) chosenServersServe(e fourletter.Ensemble) bool {
+	for i, v := range pr.hosts.servers {
+		if pr.hosts.chosen(v) && e.Members[i].State != fourletter.Serving {
 			return false
 		}
 	}
 	return e.Verdict != fourletter.Down
 }
 
-func (s *Session) logFiles() string {
-	var files []string
-	for _, m := range s.machines {
-		for _, v := range m.servers {
-			if f := driver.LogFile(v); !slices.Contains(files, f) {
-				files = append(files, f)
-			}
-		}
-	}
-	return strings.Join(files, ", ")
+// until polls until is returns true or ctx ends.
+func (pr *prober) until(ctx context.Context, is func() bool) error {
+	return probe.Until(ctx, pr.poll, is)
 }
 
 // statuses asks all servers of the inventory in parallel.
-func (s *Session) statuses(ctx context.Context) ([]inventory.Server, []fourletter.Status) {
-	out := make([]fourletter.Status, len(s.servers))
+func (pr *prober) statuses(ctx context.Context) ([]inventory.Server, []fourletter.Status) {
+	out := make([]fourletter.Status, len(pr.hosts.servers))
 	var wg sync.WaitGroup
-	for i, v := range s.servers {
+	for i, v := range pr.hosts.servers {
 		wg.Go(func() {
-			out[i] = s.status(ctx, v)
+			out[i] = pr.status(ctx, v)
 			out[i].Address = fmt.Sprintf("%s (%s)", v.Name, out[i].Address) // for messages
 		})
 	}
 	wg.Wait()
-	return s.servers, out
+	return pr.hosts.servers, out
 }
 
-// status returns the state of a server in the ensemble. Clients may be unable to connect to it: see [Session.checkClients].
-func (s *Session) status(ctx context.Context, v inventory.Server) fourletter.Status {
-	status := probe.Status(ctx, s.machineOf(v.Name).probed(), v)
-	m := s.connectedTo(v)
-	if status.State != fourletter.Unreachable || m == nil || !s.listensElsewhere(v) {
+// status returns the state of a server in the ensemble. Clients may be unable to connect to it: see [prober.checkClients].
+func (pr *prober) status(ctx context.Context, v inventory.Server) fourletter.Status {
+	status := probe.Status(ctx, pr.hosts.machineOf(v.Name).probed(), v)
+	m := pr.hosts.connectedTo(v)
+	if status.State != fourletter.Unreachable || m == nil || !pr.state.listensElsewhere(v) {
 		return status
 	}
 	former := m.probed().StatusByConfig(ctx, v.Paths.Binary, m.installed(v).ConfigFile(), status.Address)
@@ -153,22 +136,22 @@ func (s *Session) status(ctx context.Context, v inventory.Server) fourletter.Sta
 }
 
 // waitServing waits until a server serves clients.
-func (s *Session) waitServing(ctx context.Context, v inventory.Server) (fourletter.Status, error) {
+func (pr *prober) waitServing(ctx context.Context, v inventory.Server) (fourletter.Status, error) {
 	var status fourletter.Status
 	what, last := "wait until "+v.Name+" serves", ""
-	s.events.report(Event{Phase: PhaseStart, Host: v.Name, Kind: Begin, What: what, Deadline: deadlineOf(ctx)})
-	err := s.until(ctx, func() bool {
-		if now := s.status(ctx, v); ctx.Err() == nil { // keep the last complete status
+	pr.events.report(Event{Phase: PhaseStart, Host: v.Name, Kind: Begin, What: what, Deadline: deadlineOf(ctx)})
+	err := pr.until(ctx, func() bool {
+		if now := pr.status(ctx, v); ctx.Err() == nil { // keep the last complete status
 			status = now
 		}
-		s.events.waits(PhaseStart, v.Name, s.stateOf(v, status), &last)
+		pr.events.waits(PhaseStart, v.Name, pr.state.stateOf(v, status), &last)
 		return status.State == fourletter.Serving
 	})
 	if err != nil {
 		err = fmt.Errorf("it does not serve (%s): %w", status.State, err)
-		s.events.reportFailure(PhaseStart, v.Name, what, err)
+		pr.events.reportFailure(PhaseStart, v.Name, what, err)
 		return status, err
 	}
-	s.events.report(Event{Phase: PhaseStart, Host: v.Name, Kind: Done, What: "serves as " + status.Role})
+	pr.events.report(Event{Phase: PhaseStart, Host: v.Name, Kind: Done, What: "serves as " + status.Role})
 	return status, nil
 }

@@ -9,23 +9,23 @@ import (
 )
 
 // waitsFor describes which of the chosen servers do not serve yet, and their state. It returns "" if all serve.
-func (s *Session) waitsFor(e fourletter.Ensemble) string {
+func (es *ensembleState) waitsFor(e fourletter.Ensemble) string {
 	var out []string
-	for i, v := range s.servers {
-		if s.chosen(v) && e.Members[i].State != fourletter.Serving {
-			out = append(out, v.Name+" "+s.stateOf(v, e.Members[i].Status))
+	for i, v := range es.hosts.servers {
+		if es.hosts.chosen(v) && e.Members[i].State != fourletter.Serving {
+			out = append(out, v.Name+" "+es.stateOf(v, e.Members[i].Status))
 		}
 	}
 	return strings.Join(out, ", ")
 }
 
 // stateOf describes the state of a server for which a step waits.
-func (s *Session) stateOf(v inventory.Server, status fourletter.Status) string {
-	h, ok := s.found[v.Name]
+func (es *ensembleState) stateOf(v inventory.Server, status fourletter.Status) string {
+	h, ok := es.found[v.Name]
 	switch {
 	case status.State == fourletter.Serving:
 		return "serves"
-	case status.State == fourletter.NotServing && ok && h.Data == safety.None && !s.mayFound(v):
+	case status.State == fourletter.NotServing && ok && h.Data == safety.None && !es.mayFound(v):
 		return "copies the data from the leader"
 	case status.State == fourletter.NotServing:
 		return "has no leader yet"
