@@ -98,7 +98,7 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "purge", Category: cmdutil.GroupOnCall, Usage: "delete old snapshots and transaction logs",
 		Description: "With --config it purges on this host, as the scheduled purge does; with -i on " +
-			"every host of the inventory.\n\n" +
+			"every host of the inventory. Without either flag, it prefers $ZOOCFG to $ZKCTL_INVENTORY.\n\n" +
 			"It keeps the newest N valid snapshots and all logs since the oldest of them. N is " +
 			"autopurge.snapRetainCount of zoo.cfg, or keep of the inventory, unless --keep is " +
 			"given. It never deletes open files, or files that no server wrote.\n\n" +
@@ -130,7 +130,7 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 				return cmdutil.Usagef("purge takes no arguments; name the zoo.cfg with --config %s", quote.Word(c.Args().First()))
 			case hosts && c.IsSet("config"):
 				return cmdutil.Usagef("--config and -i exclude each other")
-			case hosts:
+			case hosts, o.config == "" && len(cmdutil.InventoryPaths(o.env, nil)) > 0:
 				return o.onHosts(c.Context)
 			case o.config == "":
 				return cmdutil.Usagef("which servers? name the zoo.cfg of one on this host with --config, or all hosts with -i hosts.yaml")
