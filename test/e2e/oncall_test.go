@@ -122,7 +122,7 @@ func purgeAndSchedule(t *testing.T, w *world) {
 func (w *world) purgeWhileDiskFills(t *testing.T, h *testbed.Host) {
 	t.Helper()
 	const versions, filler = "/var/lib/zkctl/zkdata/version-2", "/var/lib/filler"
-	before := strings.Fields(execIn(t, h, "ls "+versions+"/snapshot.*"))
+	before := strings.Fields(execIn(t, h, "echo "+versions+"/snapshot.*"))
 	execIn(t, h, `set -- $(df -B1 --output=used,avail /var/lib | tail -n 1); fallocate -l $(($2 - ($1 + $2) / 10)) `+filler)
 	defer execIn(t, h, "rm "+filler)
 	conn, _ := w.connect(t, w.hosts())
@@ -132,7 +132,7 @@ func (w *world) purgeWhileDiskFills(t *testing.T, h *testbed.Host) {
 			_, err := conn.Set("/p000000", nil, -1)
 			must(t, err)
 		}
-		now := strings.Fields(execIn(t, h, "ls "+versions+"/snapshot.*"))
+		now := strings.Fields(execIn(t, h, "echo "+versions+"/snapshot.*"))
 		if len(now) < 3 {
 			t.Fatalf("only %v are left", now)
 		}
