@@ -12,6 +12,8 @@
 //	keys.go      the known zoo.cfg keys and the types of their values
 //	resolve.go   applies defaults, overrides and ids; finds conflicts between servers
 //	managed.go   the zoo.cfg settings and the files of tls.managed
+//	auth.go      the section auth: its defaults and paths
+//	secret.go    references to passwords, and how they are read
 //	problem.go   the format of errors and warnings
 //
 // All faults are reported at once, each with its position:
@@ -20,7 +22,7 @@
 //	   12 |     dataLogdir: /srv/zkdatalog
 //	      |     ^ did you mean dataLogDir?
 //
-// Only [Load] reads files, and only those that it is given. The package does not read the
-// environment: [Options] provides variables and the home directory. Several goroutines may
-// read an [Inventory] at the same time. The package starts no goroutines.
+// [Load] reads only the files that it is given, and not the environment: [Options] provides
+// variables and the home directory. Passwords are read later, by [Secret.Read]. Several
+// goroutines may read an [Inventory] at the same time.
 package inventory

@@ -30,7 +30,7 @@ func (e *expander) tree(n *node) {
 	for _, item := range n.items {
 		e.tree(item)
 	}
-	if n.kind == scalar && strings.Contains(n.text, "${") {
+	if n.kind == scalar && !n.raw && strings.Contains(n.text, "${") {
 		n.text = e.text(n)
 	}
 }

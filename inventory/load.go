@@ -98,6 +98,7 @@ func Parse(opts Options, sources ...Source) (*Inventory, error) {
 			order[s.Name] = i
 		}
 		tree := parseTree(doc, r)
+		markSecrets(tree)
 		env.tree(tree)
 		root = mergeTrees(root, tree)
 	}

@@ -10,7 +10,7 @@ func mergeTrees(base, over *node) *node {
 		return over
 	case over == nil || over.kind == null:
 		return base
-	case base.kind != mapping || over.kind != mapping:
+	case base.kind != mapping || over.kind != mapping || over.whole:
 		return over
 	}
 	for _, p := range over.pairs {

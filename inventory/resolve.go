@@ -22,6 +22,7 @@ type Server struct {
 	Paths         Paths   // absolute; BaseDir is empty if it was not set
 	Ports         Ports   // SecureClient is also set if the port comes from Config
 	TLS           TLS     // how to connect to the server; paths are absolute
+	Auth          Auth    // placeholders are replaced and paths are absolute
 	Service       Service // AtBoot and Profile are not nil
 	Config        Config  // zoo.cfg settings that no other field contains
 	Purge         Purge   // Enabled is not nil
@@ -126,6 +127,7 @@ func (s *resolver) server(i int) Server {
 	}
 	s.autopurge(i, out)
 	s.secure(i, &out, set.TLS)
+	out.Auth = s.auth(out)
 	return out
 }
 
@@ -273,15 +275,16 @@ func isSystemDir(p string) bool {
 	return false
 }
 
-// placeholders replaces {name} and {ensemble}.
-func (s *resolver) placeholders(at *node, text string, server Server) string {
+// placeholders replaces {name} and {ensemble}. others are the placeholders that the caller has replaced.
+func (s *resolver) placeholders(at *node, text string, server Server, others ...string) string {
 	out := strings.NewReplacer("{name}", server.Name, "{ensemble}", server.Ensemble).Replace(text)
 	if open := strings.IndexByte(out, '{'); open >= 0 {
 		word, _, closed := strings.Cut(out[open:], "}")
 		if closed {
 			word += "}"
 		}
-		s.r.fault(at, didYouMean(strings.Trim(word, "{}"), []string{"{name}", "{ensemble}"}), "%s is not a placeholder; use {name} or {ensemble}", word)
+		known := append([]string{"{name}", "{ensemble}"}, others...)
+		s.r.fault(at, didYouMean(strings.Trim(word, "{}"), known), "%s is not a placeholder; use %s", word, strings.Join(known, " or "))
 	}
 	return out
 }

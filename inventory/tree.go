@@ -34,6 +34,8 @@ const (
 type node struct {
 	kind  kind
 	bad   bool   // a fault was already reported for it
+	whole bool   // a later file replaces it, and is not merged with it
+	raw   bool   // variables in text are not expanded
 	text  string // value of a scalar after unquoting and expanding variables
 	pairs []pair // entries of a mapping, in order
 	items []*node

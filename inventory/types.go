@@ -14,6 +14,10 @@ type Inventory struct {
 
 	Settings `yaml:",inline"`
 
+	// Auth describes who may log in, and how the servers recognize each other. Default: everyone may connect and
+	// change all znodes that have no ACL.
+	Auth Auth `yaml:"auth,omitempty"`
+
 	// Hosts lists the servers of the ensemble. Servers without an id get one in this order. Several entries may
 	// have the same address if their ports and directories differ.
 	Hosts []Host `yaml:"hosts,omitempty" jsonschema:"minItems=1"`
@@ -203,6 +207,108 @@ type TLS struct {
 
 	// InsecureSkipVerify is true to accept any certificate of a server. Default: false.
 	InsecureSkipVerify *bool `yaml:"insecureSkipVerify,omitempty"`
+}
+
+// Auth describes who may log in, and how the servers recognize each other. It applies to the whole ensemble.
+type Auth struct {
+	// SuperUser is the user to whom no ACL applies: a name from users, or with Kerberos the id of a principal.
+	// zkctl's own commands log in as this user, unless login names another one.
+	SuperUser string `yaml:"superUser,omitempty"`
+
+	// Required is true to refuse clients that do not log in. Default: false.
+	Required *bool `yaml:"required,omitempty"`
+
+	// Users log in with a name and a password (SASL DIGEST-MD5). Their id in ACLs is sasl:NAME.
+	Users []User `yaml:"users,omitempty"`
+
+	// Servers describes how the servers authenticate to each other. Default: they do not.
+	Servers ServerAuth `yaml:"servers,omitempty"`
+
+	// ACLs are the permissions for subtrees. zkctl install sets them.
+	ACLs []SubtreeACL `yaml:"acls,omitempty"`
+
+	// Kerberos lets clients log in with Kerberos (SASL GSSAPI).
+	Kerberos Kerberos `yaml:"kerberos,omitempty"`
+
+	// Login describes how zkctl's own commands log in. Default: as superUser if that is in users, or else with the
+	// tickets of kinit if kerberos is set.
+	Login AuthLogin `yaml:"login,omitempty"`
+}
+
+// User logs in with a name and a password.
+type User struct {
+	// Name is the name of the user. It may contain letters, digits, '_', '-' and '.'.
+	Name string `yaml:"name"`
+
+	// Password tells where the password is.
+	Password Secret `yaml:"password"`
+
+	// PreviousPassword tells where a second password is. The servers accept it too, while the clients change theirs.
+	PreviousPassword Secret `yaml:"previousPassword,omitempty"`
+}
+
+// Secret tells where a password is on the machine that runs zkctl. Exactly one of its keys is set. ${NAME} is short for
+// {env: NAME}. zkctl reads a password only when a command needs it.
+type Secret struct {
+	// File is a file with the password in its only line. The path may start with ~ or be relative to the inventory's
+	// directory.
+	File string `yaml:"file,omitempty"`
+
+	// Env is the name of an environment variable with the password.
+	Env string `yaml:"env,omitempty"`
+
+	// Command is a shell command that prints the password, such as "pass show zk/admin". It runs in the inventory's
+	// directory. The shell replaces the variables in it.
+	Command string `yaml:"command,omitempty"`
+
+	// Dir is the directory in which Command runs. It is set in [Server.Auth].
+	Dir string `yaml:"-" json:"-"`
+}
+
+// ServerAuth describes how the servers authenticate to each other. Only one of its keys can be set.
+type ServerAuth struct {
+	// Password tells where the password is that all servers share.
+	Password Secret `yaml:"password,omitempty"`
+
+	// Kerberos is true to use the principals and keytabs of auth.kerberos. Default: false.
+	Kerberos *bool `yaml:"kerberos,omitempty"`
+}
+
+// SubtreeACL is the ACL of a znode and of all znodes below it.
+type SubtreeACL struct {
+	// Path is the top znode. It is created if it does not exist.
+	Path string `yaml:"path"`
+
+	// ACL has entries of the form SCHEME:ID:PERMISSIONS, such as sasl:kafka:cdrwa or world:anyone:r. The permissions
+	// are c (create children), d (delete children), r (read), w (write) and a (set the ACL).
+	ACL Strings `yaml:"acl"`
+}
+
+// Kerberos describes the principals of the servers. Its files are on the machine that runs zkctl, and zkctl install
+// copies them to the hosts. A path may start with ~ or be relative to the inventory's directory. {name}, {address} and
+// {ensemble} are replaced for each server.
+type Kerberos struct {
+	// Principal is the principal of a server, such as zookeeper/{address}@EXAMPLE.COM.
+	Principal string `yaml:"principal,omitempty"`
+
+	// Keytab is the file with the keys of that principal, such as keytabs/{name}.keytab.
+	Keytab string `yaml:"keytab,omitempty"`
+
+	// Config is the krb5.conf for the servers and for zkctl's own commands. Default: /etc/krb5.conf of each machine.
+	Config string `yaml:"config,omitempty"`
+}
+
+// AuthLogin describes how zkctl's own commands log in: as a user, or as a Kerberos principal.
+type AuthLogin struct {
+	// User is a name from auth.users.
+	User string `yaml:"user,omitempty"`
+
+	// Principal is a Kerberos principal. Without keytab, its ticket must be in the cache of kinit.
+	Principal string `yaml:"principal,omitempty"`
+
+	// Keytab is the file with the keys of that principal. The path may start with ~ or be relative to the inventory's
+	// directory.
+	Keytab string `yaml:"keytab,omitempty"`
 }
 
 // Service describes the user and the service manager that run a server.

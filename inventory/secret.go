@@ -1,0 +1,174 @@
+package inventory
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"reflect"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/pkg/textfile"
+)
+
+// maxSecret is the maximum size of a password in bytes, before it is decoded.
+const maxSecret = 4096
+
+const secretForms = "write {file: PATH}, {env: NAME} or {command: COMMAND}"
+
+var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+
+// readOnce has the passwords from commands and pipes. A command may ask for a passphrase, and a pipe can be read only once.
+var readOnce = struct {
+	sync.Mutex
+	values map[Secret]string
+}{values: make(map[Secret]string)}
+
+// IsSet reports whether s refers to a password.
+func (s Secret) IsSet() bool { return s.File != "" || s.Env != "" || s.Command != "" }
+
+// String tells where the password is, for messages.
+func (s Secret) String() string {
+	switch {
+	case s.File != "":
+		return "the file " + s.File
+	case s.Env != "":
+		return "the environment variable " + s.Env
+	case s.Command != "":
+		return fmt.Sprintf("the command %q", secret.Text(secret.Settings, s.Command))
+	}
+	return "no password"
+}
+
+// Read returns the password, without a line break at its end. A command runs once in a process, unless it fails. Errors
+// never contain the password, or anything that a command has printed to its standard output.
+func (s Secret) Read(ctx context.Context) (string, error) {
+	readOnce.Lock()
+	defer readOnce.Unlock()
+	if value, ok := readOnce.values[s]; ok {
+		return value, nil
+	}
+	raw, keep, err := s.fetch(ctx)
+	if err != nil {
+		return "", err
+	}
+	value := strings.TrimRight(string(textfile.Decode(raw)), "\r\n")
+	switch {
+	case len(raw) > maxSecret:
+		return "", fmt.Errorf("%s has more than %d bytes, which is too much for a password", s, maxSecret)
+	case strings.TrimSpace(value) == "":
+		return "", fmt.Errorf("the password from %s is empty", s)
+	case strings.ContainsAny(value, "\r\n"):
+		return "", fmt.Errorf("the password from %s has several lines; keep only the line with the password", s)
+	case !utf8.ValidString(value) || strings.ContainsFunc(value, unicode.IsControl):
+		return "", fmt.Errorf("the password from %s has a control character or is not text in UTF-8", s)
+	}
+	if keep {
+		readOnce.values[s] = value
+	}
+	return value, nil
+}
+
+// fetch returns the bytes of the password. keep is true if they cannot simply be read again.
+func (s Secret) fetch(ctx context.Context) (raw []byte, keep bool, err error) {
+	switch {
+	case s.File != "":
+		f, err := os.Open(s.File)
+		if err != nil {
+			return nil, false, fmt.Errorf("read a password: %w", err)
+		}
+		defer f.Close()
+		if raw, err = io.ReadAll(io.LimitReader(f, maxSecret+1)); err != nil {
+			return nil, false, fmt.Errorf("read a password: %w", err)
+		}
+		info, err := f.Stat()
+		return raw, err != nil || !info.Mode().IsRegular(), nil
+	case s.Env != "":
+		value, set := os.LookupEnv(s.Env)
+		if !set {
+			return nil, false, fmt.Errorf("environment variable %s is not set; set it to the password", s.Env)
+		}
+		return []byte(value), false, nil
+	case s.Command != "":
+		raw, err = s.run(ctx)
+		return raw, true, err
+	}
+	return nil, false, errors.New("no password is named; " + secretForms)
+}
+
+// run returns the output of the command. The command gets no standard input, which may be data for zkctl. It can still
+// ask for a passphrase on the terminal.
+func (s Secret) run(ctx context.Context) ([]byte, error) {
+	var out, complaint bytes.Buffer
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", s.Command)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Dir, &out, &complaint
+	cmd.WaitDelay = time.Second // it may start an agent that keeps its output open
+	err := cmd.Run()
+	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+		return out.Bytes(), nil
+	}
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	said := strings.TrimSpace(complaint.String())
+	if said = said[strings.LastIndexByte(said, '\n')+1:]; said == "" {
+		return nil, fmt.Errorf("read a password: %s failed: %w", s, err)
+	}
+	for line := range strings.Lines(out.String()) {
+		if line = strings.TrimSpace(line); line != "" {
+			said = strings.ReplaceAll(said, line, secret.Masked)
+		}
+	}
+	return nil, fmt.Errorf("read a password: %s failed: %w: %.300s", s, err, said)
+}
+
+// markSecrets marks the references to passwords in the tree of one file. Variables in them must not be expanded, because
+// the inventory would then contain the password.
+func markSecrets(root *node) {
+	auth := root.get("auth")
+	refs := []*node{auth.get("servers").get("password")}
+	if users := auth.get("users"); users != nil {
+		for _, u := range users.items {
+			refs = append(refs, u.get("password"), u.get("previousPassword"))
+		}
+	}
+	for _, ref := range refs {
+		for _, n := range []*node{ref, ref.get("command"), ref.get("env")} {
+			if n != nil {
+				n.whole, n.raw = true, true
+			}
+		}
+	}
+}
+
+func (s *Secret) decodeTree(d *decoder, n *node, path string) {
+	switch n.kind {
+	case mapping:
+		before := len(d.r.faults)
+		d.mapping(n, path, reflect.ValueOf(s).Elem())
+		switch {
+		case len(d.r.faults) > before:
+		case len(n.pairs) != 1:
+			d.r.fault(n, secretForms, "%s must have exactly one of file, env and command", displayPath(path))
+		case s.Env != "" && !variableName.MatchString(s.Env):
+			d.r.fault(n.get("env"), "write only the name, without $", "env must be the name of an environment variable")
+		}
+	case scalar:
+		if name := strings.TrimSuffix(strings.TrimPrefix(n.text, "${"), "}"); n.text == "${"+name+"}" && variableName.MatchString(name) {
+			s.Env = name
+			return
+		}
+		d.r.fault(n.src.at(n.line, n.col), secretForms, "%s must tell where the password is; the inventory cannot contain it", displayPath(path))
+	default:
+		d.r.fault(n, secretForms, "%s must tell where the password is", displayPath(path))
+	}
+}
