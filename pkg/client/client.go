@@ -61,6 +61,10 @@ type SASL struct {
 	User, Password string
 	// Service and Host are the names that the server uses for itself; the defaults are "zookeeper" and "zk-sasl-md5".
 	Service, Host string
+	// PreviousPassword is tried on a second connection if a server refuses Password. It may be empty.
+	PreviousPassword string
+	// Optional goes on without a login if a server does not offer SASL. A refused login is still an error.
+	Optional bool
 }
 
 // State describes the connection of a client.

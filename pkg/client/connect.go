@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -14,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zkctl/zkctl/pkg/server/auth/digestmd5"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -173,7 +171,10 @@ func (c *Client) connect(h *hosts) (*conn, error) {
 		}
 		h.current = h.list[h.next%len(h.list)]
 		h.next++
-		k, err := c.attempt(h.current)
+		k, err := c.attempt(h.current, c.cfg.SASL)
+		if previous := c.cfg.SASL.Previous(); previous != nil && errors.Is(err, ErrAuthFailed) {
+			k, err = c.attempt(h.current, previous)
+		}
 		var ends *sessionError
 		switch {
 		case err == nil:
@@ -193,9 +194,10 @@ func (c *Client) connect(h *hosts) (*conn, error) {
 type sessionError struct{ err error }
 
 func (e *sessionError) Error() string { return e.err.Error() }
+func (e *sessionError) Unwrap() error { return e.err }
 
 // attempt connects to a server and opens or continues the session.
-func (c *Client) attempt(server string) (k *conn, err error) {
+func (c *Client) attempt(server string, sasl *SASL) (k *conn, err error) {
 	limit := max(c.timeout/time.Duration(len(c.cfg.Servers)), minDial)
 	ctx, cancel := context.WithTimeout(c.ctx, limit)
 	defer cancel()
@@ -205,7 +207,8 @@ func (c *Client) attempt(server string) (k *conn, err error) {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
 	k = newConn(c, nc)
-	for _, step := range []func() error{k.openSession, k.login, k.authenticate, k.setWatches} {
+	login := func() error { return k.login(ctx, server, sasl) }
+	for _, step := range []func() error{k.openSession, login, k.authenticate, k.setWatches} {
 		if err == nil {
 			err = step()
 		}
@@ -309,30 +312,6 @@ func (k *conn) ask(xid int32, op proto.Op, body []byte) ([]byte, error) {
 		return nil, d.Err()
 	}
 	return d.Rest(), h.Err.Err()
-}
-
-// login authenticates with SASL.
-func (k *conn) login() error {
-	s := k.c.cfg.SASL
-	if s == nil {
-		return nil
-	}
-	conversation := digestmd5.NewClient(cmp.Or(s.Service, "zookeeper"), cmp.Or(s.Host, "zk-sasl-md5"), s.User, s.Password)
-	answer := []byte{}
-	for !conversation.Done() {
-		k.xid++
-		reply, err := k.ask(k.xid, proto.OpSasl, jute.AppendBuffer(nil, answer))
-		if errors.Is(err, ErrAuthFailed) {
-			return &sessionError{fmt.Errorf("%w: the server refused the SASL user %q", ErrAuthFailed, s.User)}
-		}
-		if err != nil {
-			return fmt.Errorf("SASL: %w", err)
-		}
-		if answer, err = conversation.Step(jute.NewDecoder(reply).Buffer()); err != nil {
-			return &sessionError{fmt.Errorf("%w: %w", ErrAuthFailed, err)}
-		}
-	}
-	return nil
 }
 
 // authenticate repeats the credentials of the session, which belong to a connection.

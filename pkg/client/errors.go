@@ -24,6 +24,7 @@ const (
 	ErrUnimplemented       = proto.ErrUnimplemented       // the server does not know the operation, or does not allow it
 	ErrNoWatcher           = proto.ErrNoWatcher           // there is no such watch
 	ErrAuthFailed          = proto.ErrAuthFailed          // the server refused the credentials
+	ErrLoginRequired       = proto.ErrRequireSASL         // the server serves only clients that have logged in
 	ErrSessionExpired      = proto.ErrSessionExpired      // the session has ended, with its ephemerals and watches
 	ErrReconfigDisabled    = proto.ErrReconfigDisabled    // the servers have reconfigEnabled=false
 	ErrReconfigInProgress  = proto.ErrReconfigInProgress  // another change of the members is under way
