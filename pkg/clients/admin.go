@@ -27,7 +27,8 @@ type adminAnswer struct {
 	Owners  map[string][]string `json:"session_id_to_ephemeral_paths"`
 	Watched map[string][]string `json:"session_id_to_watched_paths"`
 
-	watchquery.Result // of a query for watches
+	watchquery.Result     // of a query for watches
+	fourletter.LognAnswer // of logn
 
 	// Of busy, which only zkctl's servers have.
 	CountedMS    int64         `json:"counted_ms"`

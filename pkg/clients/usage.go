@@ -14,6 +14,8 @@ import (
 type Client struct {
 	Server string // its name
 	fourletter.Connection
+	// Login is nil if it is not known. Only [ClientsWithLogins] sets it.
+	Login *fourletter.Login
 }
 
 // A Missing answer is one that a server did not give.
@@ -27,7 +29,7 @@ func Clients(ctx context.Context, servers []Server) (out []Client, missing []Mis
 	lists, missing := each(servers, func(s Server) ([]fourletter.Connection, error) { return s.Connections(ctx) })
 	for i, list := range lists {
 		for _, c := range list {
-			out = append(out, Client{servers[i].Name, c})
+			out = append(out, Client{Server: servers[i].Name, Connection: c})
 		}
 	}
 	slices.SortFunc(out, func(a, b Client) int {

@@ -44,6 +44,7 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "is_read_only", Aliases: []string{"isro"}, NeedsServer: true, Run: data(func() admin.Object { return admin.Object{{Name: "read_only", Value: a.w.readOnly()}} })},
 		{Name: "last_snapshot", Aliases: []string{"lsnp"}, NeedsServer: true, Run: data(a.lastSnapshot)},
 		{Name: "leader", Aliases: []string{"lead"}, NeedsServer: true, Run: data(a.leader)},
+		{Name: "logins", Aliases: []string{fourletter.Logn}, NeedsServer: true, Run: data(a.logins)},
 		{Name: "monitor", Aliases: []string{"mntr"}, Run: data(a.monitor)},
 		{Name: "observer_connection_stat_reset", Aliases: []string{"orst"}, NeedsServer: true, Run: data(a.resetObservers)},
 		{Name: "observers", Aliases: []string{"obsr"}, NeedsServer: true, Run: func(r admin.Request) admin.Response { return admin.Response{Data: a.observers(r.Context)} }},

@@ -12,7 +12,7 @@ import (
 // newPolicy returns the policy for the configuration, and warns about settings that
 // probably do not have the intended effect.
 func (s *Server) newPolicy() (*auth.Policy, error) {
-	users, err := s.saslUsers()
+	users, previous, err := s.saslUsers()
 	if err != nil {
 		return nil, err
 	}
@@ -20,6 +20,7 @@ func (s *Server) newPolicy() (*auth.Policy, error) {
 	cfg := auth.Config{
 		SkipACL: c.SkipACL, SuperDigest: c.SuperDigest, DigestAlg: c.DigestAlg, NoDigest: !c.DigestAuthEnabled,
 		TLS: c.TLS.Enabled, TLSProvider: c.TLS.AuthProvider, X509SuperUser: c.X509SuperUser,
+		Previous: previous, AcceptDigestLogin: c.SASL.AcceptDigestLogin,
 		Users: users, SuperPassword: c.SASL.SuperPassword, SASLSuperUsers: c.SuperUsers, AnySASLUser: c.SASL.AnyUser,
 		RemoveHost: c.SASL.RemoveHost, RemoveRealm: c.SASL.RemoveRealm, AllowFailedSASL: c.SASL.AllowFailedClients,
 		Enforced: c.EnforceAuthEnabled, EnforcedSchemes: c.EnforceAuthSchemes, RequireSASL: c.SASL.RequireClientAuth,
@@ -65,26 +66,26 @@ func (s *Server) warnAboutModules(section jaas.Section) {
 // saslUsers reads the users and passwords of the server's login context. It returns nil if
 // there is none: like Apache, the server then runs without SASL (ServerCnxnFactory.java,
 // configureSaslLogin).
-func (s *Server) saslUsers() (map[string]string, error) {
+func (s *Server) saslUsers() (users, previous map[string]string, err error) {
 	location, context := s.cfg.SASL.JAASFile, s.cfg.SASL.ServerContext
 	if location == "" {
-		return nil, nil
+		return nil, nil, nil
 	}
 	file, err := jaas.Load(location)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	section, ok := file.Section(context)
 	if !ok && s.cfg.QuorumAuth.EnableSasl {
-		return nil, nil // the file is for servers
+		return nil, nil, nil // the file is for servers
 	}
 	if !ok {
 		s.log.Warn("the login configuration has no section for clients of this server, so SASL is not offered (sasl.serverconfig)",
 			"file", file.Name, "wanted", context, "sections", file.Names())
-		return nil, nil
+		return nil, nil, nil
 	}
 	if section.Kerberos() {
-		return nil, fmt.Errorf("%s: section %s logs in with Kerberos, which is not offered here: list users with org.apache.zookeeper.server.auth.DigestLoginModule, or let sasl.serverconfig name another section",
+		return nil, nil, fmt.Errorf("%s: section %s logs in with Kerberos, which is not offered here: list users with org.apache.zookeeper.server.auth.DigestLoginModule, or let sasl.serverconfig name another section",
 			file.Name, context)
 	}
 	if info, err := os.Stat(file.Name); err == nil && info.Mode().Perm()&0o004 != 0 {
@@ -94,5 +95,9 @@ func (s *Server) saslUsers() (map[string]string, error) {
 	for _, w := range file.Warnings() {
 		s.log.Warn("a user may be unable to log in", "reason", w)
 	}
-	return section.Users()
+	if users, err = section.Users(); err != nil {
+		return nil, nil, err
+	}
+	previous, err = section.Previous()
+	return users, previous, err
 }

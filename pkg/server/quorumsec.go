@@ -70,6 +70,9 @@ func (s *Server) newQuorumSASL() (*quorum.SASL, error) {
 	if out.Users, err = server.Users(); err != nil {
 		return nil, err
 	}
+	if out.Previous, err = server.Previous(); err != nil {
+		return nil, err
+	}
 	if out.Login {
 		if out.User, out.Password, err = learner.Login(); err != nil {
 			return nil, err
@@ -104,7 +107,8 @@ func (s *Server) warnAboutQuorumSASL(file string, q *quorum.SASL) {
 	if len(q.Users) == 0 {
 		s.log.Warn("no server can authenticate: the section lists no user_NAME=password", "file", file, "section", s.cfg.QuorumAuth.ServerContext)
 	}
-	if password, ok := q.Users[q.User]; q.Login && (!ok || password != q.Password) {
+	previous, hasPrevious := q.Previous[q.User]
+	if password, ok := q.Users[q.User]; q.Login && (!ok || password != q.Password && (!hasPrevious || previous != q.Password)) {
 		s.log.Warn("this server would refuse itself: its own user and password are not among those that it accepts",
 			"file", file, "user", q.User, "sections", []string{s.cfg.QuorumAuth.LearnerContext, s.cfg.QuorumAuth.ServerContext})
 	}

@@ -35,12 +35,15 @@ const defaultTraceMask = 0o462
 
 // known implements front.Config.IsWord.
 func (w *words) known(word string) bool {
-	return word == fourletter.Busy || word == watchquery.Word || slices.Contains(fourletter.Words(), word)
+	return word == fourletter.Busy || word == fourletter.Logn || word == watchquery.Word || slices.Contains(fourletter.Words(), word)
 }
 
 // allows reports whether the whitelist has a word. A server that tells the ephemerals of each session may also tell its
 // writes, and one that lists its watches may also count them.
 func (w *words) allows(word string) bool {
+	if word == fourletter.Logn {
+		return w.allows(fourletter.Cons)
+	}
 	if word == watchquery.Word {
 		return w.allows(fourletter.Wchc) || w.allows(fourletter.Wchp)
 	}
@@ -138,6 +141,8 @@ func (w *words) print(word string, out io.Writer) error {
 		return fourletter.WchsAnswer{Connections: int64(c.Watchers), Paths: int64(c.Paths), Total: int64(c.Watches)}.Write(out)
 	case fourletter.Hash:
 		return w.hash().Write(out)
+	case fourletter.Logn:
+		return w.logins().Write(out)
 	case fourletter.Busy:
 		return w.busy().Write(out)
 	}

@@ -37,6 +37,10 @@ type Config struct {
 
 	// Users are the users and passwords for SASL; nil disables SASL.
 	Users map[string]string
+	// Previous are passwords that some of the Users may use too (previous_NAME).
+	Previous map[string]string
+	// AcceptDigestLogin lets Users log in with the scheme digest (sasl.acceptDigestLogin); see [Policy.Login].
+	AcceptDigestLogin bool
 	// SuperPassword replaces the password of the SASL user super, if Users has one
 	// (SASLAuthenticationProvider.superPassword); "" keeps it.
 	SuperPassword string

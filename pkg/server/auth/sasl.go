@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/pkg/server/auth/digestmd5"
@@ -26,7 +25,7 @@ func (p *Policy) SASL() *Exchange {
 	if p.cfg.Users == nil {
 		return nil
 	}
-	return &Exchange{p: p, server: digestmd5.NewServer(saslService, saslHost, p.password)}
+	return &Exchange{p: p, server: digestmd5.NewServer(saslService, saslHost, p.password).WithPrevious(p.previousPassword)}
 }
 
 // password returns the password of a user (SaslServerCallbackHandler.java).
@@ -45,12 +44,7 @@ func (e *Exchange) Step(token []byte) (answer []byte, ids []proto.ID, err error)
 	if err != nil || !e.server.Done() {
 		return answer, nil, err
 	}
-	name := e.p.principal(e.server.Username())
-	ids = []proto.ID{{Scheme: "sasl", ID: name}}
-	if name != "" && slices.Contains(e.p.cfg.SASLSuperUsers, name) {
-		ids = append(ids, proto.ID{Scheme: "super"})
-	}
-	return answer, ids, nil
+	return answer, e.p.saslIDs(e.server.Username()), nil
 }
 
 // KeepsFailedSASL reports whether a client stays connected after its SASL authentication

@@ -80,6 +80,9 @@ type SASL struct {
 	// AllowFailedClients lets a client continue after a failed SASL authentication. Key
 	// allowSaslFailedClients. Default false.
 	AllowFailedClients bool
+	// AcceptDigestLogin lets the users in JAASFile log in with the scheme digest, too. Key
+	// sasl.acceptDigestLogin, which Apache does not have. Default false.
+	AcceptDigestLogin bool
 	// AnyUser is the id of ACLs of scheme sasl that every SASL user matches; "":
 	// none. Key letAnySaslUserDoX.
 	AnyUser string

@@ -64,6 +64,7 @@ func saslSettings() []setting {
 		text("java.security.auth.login.config", func(c *Config) *string { return &c.SASL.JAASFile }),
 		text("sasl.serverconfig", func(c *Config) *string { return &c.SASL.ServerContext }),
 		javaBool("allowSaslFailedClients", func(c *Config) *bool { return &c.SASL.AllowFailedClients }),
+		javaBool("sasl.acceptDigestLogin", func(c *Config) *bool { return &c.SASL.AcceptDigestLogin }),
 		text("letAnySaslUserDoX", func(c *Config) *string { return &c.SASL.AnyUser }),
 		text("SASLAuthenticationProvider.superPassword", func(c *Config) *string { return &c.SASL.SuperPassword }),
 		javaBool("sessionRequireClientSASLAuth", func(c *Config) *bool { return &c.SASL.RequireClientAuth }),

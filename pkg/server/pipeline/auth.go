@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -54,6 +55,40 @@ func (c *Conn) addIDs(ids []proto.ID) error {
 	return nil
 }
 
+// LoginFacts say how a client has logged in.
+type LoginFacts struct {
+	TriedSASL bool // it began a SASL login, and the server does not offer SASL
+	Previous  bool // it used the previous password of its user
+	Unnamed   bool // it sent a login of the scheme digest without a colon, so the name in that id may be a password
+}
+
+// note changes the facts about the logins of the connection.
+func (c *Conn) note(change func(*LoginFacts)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change(&c.how)
+}
+
+// LoginInfo describes the logins of a connection.
+type LoginInfo struct {
+	Remote  string // "ip:port"
+	Session int64
+	IDs     []proto.ID
+	LoginFacts
+}
+
+// Logins returns the logins of all connections that have a session, in no particular order.
+func (p *Pipeline) Logins() (out []LoginInfo) {
+	for _, c := range p.conns.list() {
+		if session := c.session.Load(); session != 0 {
+			c.mu.Lock()
+			out = append(out, LoginInfo{c.remote, session, c.auth, c.how})
+			c.mu.Unlock()
+		}
+	}
+	return out
+}
+
 // mayRequest reports whether the client is sufficiently authenticated to send requests.
 func (c *Conn) mayRequest() bool {
 	if !c.authenticated {
@@ -78,7 +113,11 @@ func (c *Conn) authenticate(req *request) error {
 	if d.Err() != nil {
 		return fmt.Errorf("auth packet: %w", d.Err())
 	}
-	ids, err := c.p.cfg.Auth.Authenticate(a.Scheme, a.Auth, c.peer)
+	ids, previous, err := c.p.cfg.Auth.Login(a.Scheme, a.Auth, c.peer)
+	c.note(func(how *LoginFacts) {
+		how.Previous = how.Previous || previous
+		how.Unnamed = how.Unnamed || a.Scheme == "digest" && !bytes.Contains(a.Auth, []byte(":"))
+	})
 	if a.Scheme == auth.SchemeEnsemble {
 		c.p.countEnsemble(a.Auth, err)
 	}
@@ -108,11 +147,13 @@ func (c *Conn) saslStep(req *request) error {
 	case token == nil:
 		return fmt.Errorf("SASL request: %w: no token", jute.ErrMalformed)
 	case c.sasl == nil:
+		c.note(func(how *LoginFacts) { how.TriedSASL = true })
 		c.replySASL(req, proto.OK, nil)
 		return nil
 	}
 	answer, ids, err := c.sasl.Step(token)
 	if err == nil {
+		c.note(func(how *LoginFacts) { how.Previous = how.Previous || c.sasl.UsedPrevious() })
 		err = c.addIDs(ids)
 	}
 	policy := c.p.cfg.Auth

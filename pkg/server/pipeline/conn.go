@@ -41,6 +41,7 @@ type Conn struct {
 
 	mu         sync.Mutex
 	auth       []proto.ID  // replaced, never changed in place
+	how        LoginFacts  // of the logins that gave auth
 	queue      []request   // requests without an answer; the first one waits for its outcome
 	spareQueue []request   // an empty slice that is used again for queue
 	stalled    bool        // the queue waits for the output, and does not count as outstanding

@@ -24,6 +24,8 @@ type SASL struct {
 	// to, is accepted (quorum.auth.serverRequireSasl).
 	Users   map[string]string
 	Require bool
+	// Previous are passwords that some of the Users may use too.
+	Previous map[string]string
 }
 
 // Values of the protocol (QuorumAuth.java).
@@ -128,6 +130,9 @@ func (s *SASL) authenticate(out io.Writer, in *bufio.Reader) (user string, err e
 	}
 	server := digestmd5.NewServer(saslService, saslHost, func(user string) (string, bool) {
 		password, ok := s.Users[user]
+		return password, ok
+	}).WithPrevious(func(user string) (string, bool) {
+		password, ok := s.Previous[user]
 		return password, ok
 	})
 	if err := converse(server, out, in); err != nil {

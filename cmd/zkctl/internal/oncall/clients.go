@@ -40,6 +40,8 @@ type clientReport struct {
 	LatencyMax  int64     `json:"latency_max_ms"`
 	LastOp      string    `json:"last_operation"` // as the server calls it: PING, GETD, ...
 
+	Login *fourletter.Login `json:"login"` // null if the server does not tell it; empty if the client has not logged in
+
 	WritesPerSecond  *float64 `json:"writes_per_second"` // over the last minutes; null if not known, as the next one
 	WrittenPerSecond *float64 `json:"written_bytes_per_second"`
 }
@@ -108,7 +110,7 @@ func (o *clientsOptions) run(ctx context.Context) error {
 			busy = newBusyClients(a, o.sort == "bytes")
 		}
 	})
-	all, missing := clients.Clients(ctx, servers)
+	all, missing := clients.ClientsWithLogins(ctx, servers)
 	wg.Wait()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -169,7 +171,7 @@ func reportClient(c clients.Client, busy *busyClients) clientReport {
 	r := clientReport{
 		Address: c.Address, Server: c.Server, Session: s.ID.String(), Since: s.Established.UTC(), TimeoutMS: s.Timeout.Milliseconds(),
 		Requests: c.Received, Answers: c.Sent, Outstanding: c.Queued,
-		LatencyMin: s.MinLatency, LatencyAvg: s.AvgLatency, LatencyMax: s.MaxLatency, LastOp: s.LastOp,
+		LatencyMin: s.MinLatency, LatencyAvg: s.AvgLatency, LatencyMax: s.MaxLatency, LastOp: s.LastOp, Login: c.Login,
 	}
 	if busy.knows(s.ID) {
 		n := busy.of(s.ID)
@@ -184,14 +186,25 @@ func clientTable(list []clients.Client, busy *busyClients) *cmdutil.Table {
 		{Title: "WRITES/S", Right: true},
 		{Title: "OUTST", Right: true, Drop: 1}, {Title: "LATENCY", Right: true, Drop: 3}, {Title: "TIMEOUT", Right: true, Drop: 4}, {Title: "LAST", Drop: 5},
 	}}
+	// The column is left out where it would only say "none", or only "unknown".
+	logins := slices.ContainsFunc(list, func(c clients.Client) bool { return c.Login != nil && *c.Login != fourletter.Login{} })
+	if logins {
+		t.Columns = append(t.Columns, cmdutil.Column{Title: "LOGIN"})
+	}
 	for _, c := range list {
 		s := c.Session
 		writes := ""
 		if busy.knows(s.ID) {
 			writes = decimal(busy.rate(busy.of(s.ID).Count))
 		}
-		t.Add(cmdutil.ToneNone, cmdutil.PlainText(c.Address), s.ID.String(), c.Server, cmdutil.Age(s.Established), strconv.FormatInt(c.Received, 10), writes, strconv.FormatInt(c.Queued, 10),
-			fmt.Sprintf("%d/%d/%dms", s.MinLatency, s.AvgLatency, s.MaxLatency), humanize.Age(s.Timeout), cmdutil.PlainText(s.LastOp))
+		cells := []string{
+			cmdutil.PlainText(c.Address), s.ID.String(), c.Server, cmdutil.Age(s.Established), strconv.FormatInt(c.Received, 10), writes, strconv.FormatInt(c.Queued, 10),
+			fmt.Sprintf("%d/%d/%dms", s.MinLatency, s.AvgLatency, s.MaxLatency), humanize.Age(s.Timeout), cmdutil.PlainText(s.LastOp),
+		}
+		if logins {
+			cells = append(cells, cmdutil.PlainText(c.LoginText()))
+		}
+		t.Add(cmdutil.ToneNone, cells...)
 	}
 	return t
 }

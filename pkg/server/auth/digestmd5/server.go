@@ -14,6 +14,8 @@ import (
 type Server struct {
 	realm, uri string
 	password   func(user string) (string, bool)
+	previous   func(user string) (string, bool) // may be nil
+	usedOld    bool
 	nonce      string
 	state      state
 	user       string
@@ -33,6 +35,15 @@ const (
 func NewServer(service, host string, password func(user string) (string, bool)) *Server {
 	return &Server{realm: host, uri: service + "/" + host, password: password}
 }
+
+// WithPrevious makes the server also accept the passwords that previous looks up. It returns s.
+func (s *Server) WithPrevious(previous func(user string) (string, bool)) *Server {
+	s.previous = previous
+	return s
+}
+
+// UsedPrevious reports whether the client has proved the previous password of its user, and not the current one.
+func (s *Server) UsedPrevious() bool { return s.usedOld }
 
 // Step handles the client's message, of which the first one is ignored, and returns the
 // answer. The conversation ends with an error, which wraps [ErrFailed], or when Done
@@ -80,11 +91,19 @@ func (s *Server) verify(msg []byte) ([]byte, error) {
 		username: user, realm: s.realm, password: password, nonce: s.nonce,
 		cnonce: string(d["cnonce"]), uri: string(d["digest-uri"]), authzid: d["authzid"],
 	}
-	// Compute the response for unknown users, too, so that the time does not reveal them.
-	if subtle.ConstantTimeCompare(p.response("AUTHENTICATE"), d["response"]) != 1 || !known {
+	old, hasOld := p, false
+	if s.previous != nil {
+		old.password, hasOld = s.previous(user)
+	}
+	// Compute both responses for unknown users, too, so that the time does not reveal them.
+	proves := func(p proof) bool { return subtle.ConstantTimeCompare(p.response("AUTHENTICATE"), d["response"]) == 1 }
+	isCurrent, isOld := proves(p), proves(old) && hasOld
+	if !known || !isCurrent && !isOld {
 		return nil, fmt.Errorf("%w: unknown user %q or wrong password", ErrFailed, user)
 	}
-	s.user = user
+	if s.user, s.usedOld = user, !isCurrent; s.usedOld {
+		p = old
+	}
 	return append([]byte("rspauth="), p.response("")...), nil
 }
 

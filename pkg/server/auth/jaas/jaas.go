@@ -129,11 +129,17 @@ func (o Option) odd() string {
 const userPrefix = "user_"
 
 // Users returns the users and passwords in a server's section.
-func (s Section) Users() (map[string]string, error) {
+func (s Section) Users() (map[string]string, error) { return s.passwords(userPrefix) }
+
+// Previous returns the passwords in the options previous_NAME, which the user NAME may use too. Apache ignores these options.
+func (s Section) Previous() (map[string]string, error) { return s.passwords("previous_") }
+
+// passwords returns the options that begin with prefix, by the rest of their keys.
+func (s Section) passwords(prefix string) (map[string]string, error) {
 	users := make(map[string]string)
 	for _, m := range s.Modules {
 		for _, o := range m.Options {
-			user, ok := strings.CutPrefix(o.Key, userPrefix)
+			user, ok := strings.CutPrefix(o.Key, prefix)
 			if !ok {
 				continue
 			}

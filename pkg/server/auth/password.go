@@ -1,0 +1,66 @@
+package auth
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/pkg/server/proto"
+)
+
+// previousPassword returns the password that a user may still use, if it has one.
+func (p *Policy) previousPassword(user string) (string, bool) {
+	password, ok := p.cfg.Previous[user]
+	return password, ok
+}
+
+// UsedPrevious reports whether the client has logged in with its previous password.
+func (e *Exchange) UsedPrevious() bool { return e.server.UsedPrevious() }
+
+// saslIDs returns the identities of a SASL user who has logged in.
+func (p *Policy) saslIDs(user string) []proto.ID {
+	name := p.principal(user)
+	ids := []proto.ID{{Scheme: "sasl", ID: name}}
+	if name != "" && slices.Contains(p.cfg.SASLSuperUsers, name) {
+		ids = append(ids, proto.ID{Scheme: "super"})
+	}
+	return ids
+}
+
+// checkPassword returns the identities of a SASL user for "user:password", or nil if there is no such user with this
+// password. The time that it takes reveals neither the passwords nor the users.
+func (p *Policy) checkPassword(data []byte) (ids []proto.ID, previous bool) {
+	user, sent, hasPassword := strings.Cut(string(data), ":")
+	password, known := p.password(user)
+	old, hasOld := p.previousPassword(user)
+	isCurrent, isOld := samePassword(sent, password), samePassword(sent, old)
+	if !hasPassword || !known || !isCurrent && (!isOld || !hasOld) {
+		return nil, false
+	}
+	return p.saslIDs(user), !isCurrent
+}
+
+func samePassword(a, b string) bool {
+	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b)) // so that the lengths are equal
+	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
+}
+
+// Login is [Policy.Authenticate] for a client. With [Config.AcceptDigestLogin], the name and password of a SASL user in the
+// scheme digest also give that user's identities. previous reports whether the password was the previous one.
+func (p *Policy) Login(scheme string, data []byte, peer Peer) (ids []proto.ID, previous bool, err error) {
+	return p.login(scheme, data, peer, p.cfg.AcceptDigestLogin)
+}
+
+// login is Login, and asUser replaces Config.AcceptDigestLogin.
+func (p *Policy) login(scheme string, data []byte, peer Peer, asUser bool) (ids []proto.ID, previous bool, err error) {
+	ids, err = p.Authenticate(scheme, data, peer)
+	if !asUser || scheme != "digest" {
+		return ids, false, err
+	}
+	user, previous := p.checkPassword(data)
+	if user == nil {
+		return ids, false, err
+	}
+	return Add(ids, user...), previous, nil // also if the scheme digest is disabled
+}
