@@ -32,7 +32,6 @@ func TestOutputsMaskTheSameKeys(t *testing.T) {
 		{"plugin.passphrase", "hush4", true},
 		{"plugin.apiKey", "hush5", true},
 		{"plugin.pwd", "hush6", true},
-		{"plugin.color", "shown1", false},
 		{"ssl.trustStore.passwordPath", passwordFile, false},
 		{"connection_throttle_tokens", "987654321", false},
 	}
@@ -52,7 +51,7 @@ config:
 	for _, s := range settings {
 		text += fmt.Sprintf("  %s: %q\n", s.key, s.value)
 	}
-	text += "  plugin.url: https://bob:hush7@127.0.0.1:1/x\n"
+	text += "  plugin.color: shown1\n  plugin.url: https://bob:hush7@127.0.0.1:1/x\n"
 	exe, inv, bundle := realZkctl(t), filepath.Join(r.home, "hosts.yaml"), filepath.Join(r.home, "bundle.tar.gz")
 	if err := errors.Join(os.WriteFile(inv, []byte(text), 0o600), os.WriteFile(passwordFile, []byte("x"), 0o600)); err != nil {
 		t.Fatal(err)
@@ -73,9 +72,13 @@ config:
 	outputs["support-bundle"] = unpacked(t, bundle)
 
 	for name, output := range outputs {
-		// The inventory on the hosts keeps the login: see docs/security.md.
-		if name != "inventory pull" && (strings.Contains(output, "hush7") || !strings.Contains(output, "********@127.0.0.1:1")) {
+		if strings.Contains(output, "hush7") || !strings.Contains(output, "plugin.url") {
 			t.Errorf("%s: the login in a URL is not masked", name)
+		}
+		// Only those who can read the files see the value of a key that ZooKeeper does not have.
+		own := strings.HasPrefix(name, "server config") || name == "inventory pull"
+		if !strings.Contains(output, "plugin.color") || name != "plan --diff" && strings.Contains(output, "shown1") != own {
+			t.Errorf("%s: want the unknown key, with its value: %t", name, own)
 		}
 		for _, s := range settings {
 			if !strings.Contains(output, s.key) || strings.Contains(output, s.value) == s.secret {

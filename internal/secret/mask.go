@@ -86,6 +86,8 @@ var (
 	keyEnd  = regexp.MustCompile(`-----END [A-Z ]*PRIVATE KEY-----`)
 	// Credentials in a header, and in a command of zkCli.
 	login = regexp.MustCompile(`(?i)(authorization:?\s*\S+\s+|addauth\s+\S+\s+)(\S+)`)
+	// digest:user:password, also as a mistake in an ACL.
+	digestLogin = regexp.MustCompile(`(\bdigest:[^\s:]+:)([^\s:,"'*][^\s:,"']*)`)
 )
 
 // maxLine limits the length of a line. The rest of a longer one is left out.
@@ -202,7 +204,7 @@ func (m *Masker) outside(line string) string {
 	}
 	// A regular expression is slow, and most lines of a log have no secret.
 	lower := strings.ToLower(line)
-	if slices.ContainsFunc(beginnings, func(word string) bool { return strings.Contains(lower, word) }) {
+	if slices.ContainsFunc(hints, func(word string) bool { return strings.Contains(lower, word) }) {
 		if m.form == Prose {
 			line = m.replace(inProse, line)
 		}
@@ -216,7 +218,7 @@ func (m *Masker) outside(line string) string {
 		may     bool
 	}{
 		{digest, hasDigest(line)}, {inURL, strings.Contains(line, "://") && strings.Contains(line, "@")},
-		{login, strings.Contains(lower, "authorization") || strings.Contains(lower, "addauth")},
+		{digestLogin, strings.Contains(line, "digest:")}, {login, strings.Contains(lower, "authorization") || strings.Contains(lower, "addauth")},
 	} {
 		if !c.may {
 			continue

@@ -45,6 +45,7 @@ func TestMask(t *testing.T) {
 		{"log", Prose, `level=INFO msg="a" password=abc x=1 token="a b" y=2`, `level=INFO msg="a" password=` + x + ` x=1 token=` + x + ` y=2`},
 		{"JSON", Prose, `{"ssl.keyStore.password": "a, b", "x": 1, "t": "{\"secret\":\"q r\",\"x\":1}"}`, `{"ssl.keyStore.password": ` + x + `, "x": 1, "t": "{\"secret\":` + x + `,\"x\":1}"}`},
 		{"ACL", Prose, `acl=digest,'kafka:D/InIHSb7yEEbrWz8b9l71RjZJU=:cdrwa`, `acl=digest,'kafka:` + x + `:cdrwa`},
+		{"login", Prose, `with digest:super:hush and`, `with digest:super:` + x + ` and`},
 		{"JAAS", Prose, `org.apache.zookeeper.server.auth.DigestLoginModule required user_super="adm in" user_bob="b";`, `org.apache.zookeeper.server.auth.DigestLoginModule required user_super=` + x + ` user_bob=` + x + `;`},
 		{"a JAAS user with the name of a file", Prose, `user_profile="b";`, `user_profile=` + x + `;`},
 		{"the file with a password", YAML, "'ssl.keyStore.passwordPath': /p\n{keyPasswordFile: p}\n", "'ssl.keyStore.passwordPath': /p\n{keyPasswordFile: p}\n"},

@@ -14,11 +14,11 @@ import (
 const Masked = "********"
 
 // words matches the part of a name that makes it the name of a secret.
-const words = `(?:passw|passphrase|pwd|secret|superdigest|token|credential|api[_\-.]?key|private[_\-.]?key)`
+const words = `(?:passw|passphrase|[_.]pass\b|storepass|keypass|pwd|secret|superdigest|token|credential|api[_\-.]?key|private[_\-.]?key)`
 
 var (
-	// beginnings has the beginning of each of words, for a quick test of a line.
-	beginnings = []string{"passw", "passphrase", "pwd", "secret", "superdigest", "token", "credential", "api", "private"}
+	// hints has a part of each of words, for a quick test of a line.
+	hints = []string{"pass", "pwd", "secret", "superdigest", "token", "credential", "api", "private"}
 
 	hasWord = regexp.MustCompile(`(?i)` + words)
 	// harmless matches the names of zkctl and ZooKeeper that have one of the words, but no secret: files with a password,

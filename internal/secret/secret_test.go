@@ -9,6 +9,7 @@ func TestKeys(t *testing.T) {
 	for key, want := range map[string]bool{
 		"ssl.keyStore.password": true, "DigestAuthenticationProvider.superDigest": true, "PASSWD": true, "db_pwd": true, "key.passphrase": true,
 		"vault.secret": true, "vault.secretFile": true, "AUTH_TOKEN": true, "aws.credentials": true, "api-key": true, "privateKey": true, "passwords[0]": true,
+		"KEYSTORE_PASS": true, "storepass": true, "bypass": false,
 
 		"dataDir": false, "digest.enabled": false, "ssl.keyStore.location": false, "ssl.keyStore.passwordPath": false, "keyPasswordFile": false,
 		"ZKCTL_TLS_KEY_PASSWORD_FILE": false, "connection_throttle_tokens": false, "zookeeper.connectionMaxTokens": false,

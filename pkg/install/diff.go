@@ -2,9 +2,12 @@ package install
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/harmless"
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // diffContext is the number of unchanged lines around a change in a diff.
@@ -41,15 +44,15 @@ func unifiedDiff(path, before, after string) (text string, added, removed int) {
 		updated = "/dev/null"
 	}
 	fmt.Fprintf(&b, "--- %s\n+++ %s\n", old, updated)
-	mask(edits, before, after)
+	mask(edits, path, before, after)
 	writeHunks(&b, edits)
 	return b.String(), added, removed
 }
 
 // mask replaces the secrets in the edits from before to after. It masks the whole texts, because a secret may have several
-// lines. They are settings, or an inventory.
-func mask(edits []edit, before, after string) {
-	was, is := splitLines(secret.Text(secret.YAML, before)), splitLines(secret.Text(secret.YAML, after))
+// lines.
+func mask(edits []edit, path, before, after string) {
+	was, is := shownLines(path, before, after), shownLines(path, after, after)
 	for i, e := range edits {
 		if e.op != '+' {
 			edits[i].text, was = was[0], was[1:]
@@ -60,7 +63,39 @@ func mask(edits []edit, before, after string) {
 			}
 			is = is[1:]
 		}
+		// Lines that others may have written.
+		switch {
+		case e.op == '-' && strings.HasSuffix(path, ".service"):
+			edits[i].text = strings.TrimSpace(new(harmless.Filter).Unit(e.text))
+		case e.op == ' ' && strings.HasPrefix(path, crontabOf):
+			edits[i].text = strings.TrimSpace(new(harmless.Filter).Shell(e.text))
+		}
 	}
+}
+
+// crontabOf and the name of a user are the path of a crontab in a diff.
+const crontabOf = "crontab of "
+
+// shownLines returns the lines of a file without secrets. Of the comments in a zoo.cfg, only those in own are left, which is
+// the text that zkctl writes.
+func shownLines(path, text, own string) []string {
+	if !strings.HasSuffix(path, ".cfg") && !strings.Contains(path, ".cfg.dynamic") {
+		return splitLines(secret.Text(secret.YAML, text))
+	}
+	masked, _ := config.ShownText(text)
+	lines, shown := splitLines(text), strings.Split(masked, "\n")
+	for i, line := range lines {
+		switch {
+		case strings.HasPrefix(line, "#") && slices.Contains(splitLines(own), line):
+		case i >= len(shown): // in UTF-16, other characters contain the byte of a line feed
+			lines[i] = ""
+		case shown[i] == "" && strings.HasPrefix(line, "#"):
+			lines[i] = "# " + secret.Masked
+		default:
+			lines[i] = shown[i]
+		}
+	}
+	return lines
 }
 
 func splitLines(s string) []string {

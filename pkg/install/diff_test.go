@@ -141,3 +141,16 @@ func TestPlanAsJSON(t *testing.T) {
 		t.Errorf("%s %v\nwant %s", text, err, want)
 	}
 }
+
+// Others may have written the file that a plan replaces.
+func TestDiffOfForeignFiles(t *testing.T) {
+	for _, c := range []struct{ path, before, after, keeps string }{
+		{"/etc/zoo.cfg", "# digest super:hush\nssl.keyStore.pass\\\n word hush\nmy.login: hush\ntickTime 1", "# Ours\nmy.login=hush2\n", "-my.login: ********\n-tickTime 1\n+# Ours\n+my.login=********\n"},
+		{"/etc/zk.service", "Environment=LOGIN=hush\nUser=a\n", "User=b\n", "-Environment=LOGIN=********\n-User=a\n+User=b\n"},
+		{crontabOf + "a", "0 3 * * * /bin/dump -phush\n", "0 3 * * * /bin/dump -phush\n@reboot ours\n", " 0 3 * * * /bin/dump ********\n+@reboot ours\n"},
+	} {
+		if got, _, _ := unifiedDiff(c.path, c.before, c.after); strings.Contains(got, "hush") || !strings.HasSuffix(got, c.keeps) {
+			t.Error(got)
+		}
+	}
+}

@@ -164,7 +164,7 @@ func (p *planner) crontab(ctx context.Context, v inventory.Server, words []strin
 	if after := driver.WithLine(before, words, line); after == before {
 		return nil
 	}
-	diff, added, removed := unifiedDiff("crontab of "+p.m.facts.User, before, driver.WithLine(before, words, line))
+	diff, added, removed := unifiedDiff(crontabOf+p.m.facts.User, before, driver.WithLine(before, words, line))
 	p.add(v.Name, "change the crontab of "+fmt.Sprintf("%s (+%d -%d lines)", p.m.facts.User, added, removed), func(ctx context.Context) error {
 		now, err := p.m.output(ctx, "crontab", "-l") // it may have changed since for another server on the host
 		if err != nil {

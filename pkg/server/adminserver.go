@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -113,7 +112,8 @@ func initialConfiguration(c *config.Config) any {
 	if err != nil {
 		return nil
 	}
-	return secret.Text(secret.Settings, string(text))
+	shown, _ := config.ShownText(string(text))
+	return shown
 }
 
 // authorize implements admin.Config.Authorize (Commands.java, AuthRequest).

@@ -299,7 +299,7 @@ func (a *adminServer) setTraceMask(r admin.Request) admin.Response {
 func (a *adminServer) properties() (out admin.Object) {
 	for _, e := range a.w.s.cfg.Explain() {
 		if _, given := a.w.s.cfg.Raw[e.Key]; given {
-			out.Add("zookeeper."+e.Key, e.Value)
+			out.Add("zookeeper."+e.Key, config.Shown(e.Key, e.Value))
 		}
 	}
 	slices.SortFunc(out, func(a, b admin.Member) int { return cmp.Compare(a.Name, b.Name) })

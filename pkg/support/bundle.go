@@ -14,6 +14,9 @@ import (
 	"sync"
 	"time"
 	"unicode"
+
+	"github.com/zkctl/zkctl/internal/harmless"
+	"github.com/zkctl/zkctl/internal/secret"
 )
 
 // A Bundle collects files, in a directory beside the archive, until it writes them. It is safe for concurrent use.
@@ -81,6 +84,38 @@ func (b *Bundle) Text(name, about string, form Form, text string) error {
 	})
 }
 
+// Inventory adds an inventory without its comments, and with only those values of config that are known to be harmless.
+func (b *Bundle) Inventory(name, text string) error {
+	var filter harmless.Filter
+	text, err := filter.Inventory(text)
+	if err != nil {
+		b.Lacks("", name, err)
+		return nil
+	}
+	b.learn(filter)
+	return b.filtered(name, "inventory", Prose, text, filter)
+}
+
+// learn adds the secrets that a filter has found.
+func (b *Bundle) learn(filter harmless.Filter) {
+	for _, value := range filter.Secrets {
+		b.Secrets.Learn(value)
+	}
+}
+
+// filtered adds a text that has passed a filter, and counts what the filter has masked.
+func (b *Bundle) filtered(name, about string, form Form, text string, filter harmless.Filter) error {
+	err := b.Text(name, about, form, text)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if i := slices.IndexFunc(b.Files, func(f File) bool { return f.Name == name }); i >= 0 {
+		f := &b.Files[i]
+		f.Masked += len(filter.Names)
+		f.Names = slices.Compact(slices.Sorted(slices.Values(append(f.Names, filter.Names...))))
+	}
+	return err
+}
+
 // Lacks records what is not in the bundle, and why. host may be "".
 func (b *Bundle) Lacks(host, what string, err error) {
 	b.mu.Lock()
@@ -90,7 +125,7 @@ func (b *Bundle) Lacks(host, what string, err error) {
 			return ' '
 		}
 		return r
-	}, err.Error())
+	}, secret.Text(secret.Prose, err.Error()))
 	b.Missing = append(b.Missing, Missing{host, what, strings.Join(strings.Fields(why), " ")})
 }
 

@@ -100,7 +100,8 @@ func (c Contents) grouped() []File {
 }
 
 func (c Contents) writeMasked(b *strings.Builder) {
-	fmt.Fprintf(b, "\nMasked secrets\n\nPasswords, keys, tokens and digests are replaced by %s. Files with keys, passwords and JAAS logins are not included.\n\n", Masked)
+	fmt.Fprintf(b, "\nMasked secrets\n\nPasswords, keys, tokens and digests are replaced by %s. Files with keys, passwords and JAAS logins are not included.\n"+
+		"Configuration, units, variables and command lines have no comments, and only the values that zkctl knows to be harmless.\n\n", Masked)
 	none := true
 	for _, f := range c.Files {
 		if f.Masked == 0 {

@@ -1,6 +1,7 @@
 package support
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // the scripts
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/harmless"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -47,6 +49,8 @@ func parts() map[string]File {
 		"dynamic":     {Name: "zoo.cfg.dynamic", About: "members, of a server with reconfigEnabled"},
 		"myid":        {Name: "myid.txt", About: "number of the server"},
 		"service":     {Name: "service.txt", About: "unit and timer, and their state"},
+		"scripts":     {Name: "service.txt", About: "init scripts and cron jobs"},
+		"command":     {Name: "process.txt", About: "command line, and memory of the process"},
 		"environment": {Name: "environment.txt", About: "files with environment variables"},
 		"process":     {Name: "process.txt", About: "command line, and memory of the process"},
 		"limits":      {Name: "limits.txt", About: "limits of the process"},
@@ -72,25 +76,65 @@ func (b *Bundle) Host(ctx context.Context, h transport.Host, p Place) error {
 	if err != nil && !errors.As(err, &exit) {
 		return err
 	}
+	return b.addParts(p.Folder, string(res.Stdout))
+}
+
+// A hostFile is a file of the bundle while its parts are collected.
+type hostFile struct {
+	File
+	form   Form
+	text   string
+	filter harmless.Filter
+}
+
+// addParts adds the output of host.sh.
+func (b *Bundle) addParts(folder, output string) error {
 	known := parts()
-	for _, part := range strings.Split("\n"+string(res.Stdout), "\n@@ ")[1:] {
-		name, text, _ := strings.Cut(part, "\n")
-		f, ok := known[name]
-		if text = strings.Trim(text, "\n"); !ok || text == "" {
+	files := make(map[string]*hostFile)
+	for _, part := range strings.Split("\n"+output, "\n@@ ")[1:] {
+		first, text, _ := strings.Cut(part, "\n")
+		name, heading, _ := strings.Cut(first, " ")
+		about, ok := known[name]
+		if text = strings.Trim(text, "\n"); !ok || text+heading == "" {
 			continue
 		}
+		f := cmp.Or(files[about.Name], &hostFile{File: about})
+		files[about.Name] = f
 		if name == "zoo.cfg" {
 			b.Secrets.LearnConfig([]byte(text))
 		}
-		form := Settings
-		if name == "changes" {
-			form = Prose
+		if heading != "" {
+			f.text += "# " + heading + "\n"
 		}
-		if err := b.Text(p.Folder+"/"+f.Name, f.About, form, text+"\n"); err != nil {
+		f.add(name, text)
+	}
+	for _, f := range files {
+		b.learn(f.filter)
+	}
+	for _, f := range files {
+		if err := b.filtered(folder+"/"+f.Name, f.About, f.form, f.text, f.filter); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// add appends a part. Of those that people have written, it keeps only what is known to be harmless.
+func (f *hostFile) add(part, text string) {
+	switch part {
+	case "zoo.cfg", "dynamic":
+		f.text += f.filter.ZooCfg(text)
+	case "service":
+		f.text += f.filter.Unit(text)
+	case "scripts", "environment":
+		f.text += f.filter.Shell(text)
+	case "command":
+		f.text += strings.Join(f.filter.Command(strings.Split(text, "\n")), "\n") + "\n"
+	case "changes":
+		f.text, f.form = text+"\n", Prose
+	default:
+		f.text += text + "\n"
+	}
 }
 
 // Logs adds what a server logged since a time of the host's clock, at most so many bytes, and the same of its journal.

@@ -4,34 +4,37 @@ cfg=$1 unit=$2 zkctl=$3 pid=$4 logs=$5; shift 5
 conf=$(dirname "$cfg")
 part() { printf '\n@@ %s\n' "$1"; }
 has() { command -v "$1" >/dev/null 2>&1; }
-# Prints a text file with its name, or why it cannot be read.
-show() { for f; do [ ! -e "$f" ] || { echo "# $f"; head -c 1000000 "$f" 2>&1; echo; }; done; }
+# Prints text files that belong to the part $1. Each is parsed on its own, so it gets a line "@@ name path".
+show() {
+  name=$1; shift
+  for f; do
+    if [ -r "$f" ]; then part "$name $f"; head -c 1000000 "$f"; elif [ -e "$f" ]; then part "$name $f: permission denied"; fi
+  done
+}
 
-part zoo.cfg; [ ! -e "$cfg" ] || cat "$cfg" 2>&1
-part dynamic; show $(sed -n 's/^[[:space:]]*dynamicConfigFile[[:space:]]*[=:][[:space:]]*//p' "$cfg" 2>/dev/null | tr -d '\r')
-part myid; show "$1/myid"
+if [ -r "$cfg" ]; then part zoo.cfg; cat "$cfg"; else show zoo.cfg "$cfg"; fi
+show dynamic $(sed -n 's/^[[:space:]]*dynamicConfigFile[[:space:]]*[=:][[:space:]]*//p' "$cfg" 2>/dev/null | tr -d '\r')
+show myid "$1/myid"
 
-part service
 if [ -d /run/systemd/system ] && [ -n "$unit" ]; then
+  part service
   systemctl cat --no-pager "$unit.service" "$unit-purge.service" "$unit-purge.timer" 2>/dev/null
   for u in "$unit.service" "$unit-purge.service" "$unit-purge.timer"; do
     echo; echo "# state of $u"
     systemctl show -p ActiveState,SubState,Result,ExecMainStatus,ExecMainCode,NRestarts,ActiveEnterTimestamp,ActiveExitTimestamp,LastTriggerUSec,NextElapseUSecRealtime "$u" 2>/dev/null
   done
 else
-  show /etc/init.d/zkctl* /etc/init.d/zookeeper /etc/cron.d/zkctl* /etc/cron.d/zookeeper*
+  show scripts /etc/init.d/zkctl* /etc/init.d/zookeeper /etc/cron.d/zkctl* /etc/cron.d/zookeeper*
 fi
 
-part environment
-show "$conf/java.env" "$conf/zookeeper-env.sh" "$conf/environment" /etc/default/zookeeper /etc/default/zkctl /etc/sysconfig/zookeeper
+show environment "$conf/java.env" "$conf/zookeeper-env.sh" "$conf/environment" /etc/default/zookeeper /etc/default/zkctl /etc/sysconfig/zookeeper
 if has systemctl && [ -n "$unit" ]; then
-  systemctl show -p EnvironmentFiles "$unit.service" 2>/dev/null | sed -n 's/^EnvironmentFiles=\(.*\) (.*/\1/p' | while read -r f; do show "$f"; done
+  systemctl show -p EnvironmentFiles "$unit.service" 2>/dev/null | sed -n 's/^EnvironmentFiles=\(.*\) (.*/\1/p' | while read -r f; do show environment "$f"; done
 fi
 
-part process
 if [ "$pid" != 0 ] && [ -d "/proc/$pid" ]; then
-  echo "# command line, one argument per line"; tr '\0' '\n' <"/proc/$pid/cmdline"
-  echo; echo "# /proc/$pid/status"; cat "/proc/$pid/status"
+  part "command command line, one argument per line"; tr '\n\0' ' \n' <"/proc/$pid/cmdline"
+  part "process /proc/$pid/status"; cat "/proc/$pid/status"
   echo; echo "# open files: $(ls "/proc/$pid/fd" | wc -l)"
 fi 2>&1
 part limits; [ "$pid" = 0 ] || cat "/proc/$pid/limits" 2>/dev/null

@@ -5,7 +5,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -18,8 +17,8 @@ func differs(cfg *config.Config, v inventory.Server, all []inventory.Server) []s
 		switch {
 		case has == want:
 		case has == "":
-			out = append(out, fmt.Sprintf("zoo.cfg of %s does not set %s=%s", v.Name, key, secret.Value(key, want)))
-		case secret.In(key, has), secret.In(key, want):
+			out = append(out, fmt.Sprintf("zoo.cfg of %s does not set %s=%s", v.Name, key, config.Shown(key, want)))
+		case config.Shown(key, has) != has, config.Shown(key, want) != want:
 			out = append(out, fmt.Sprintf("zoo.cfg of %s has another %s than the inventory", v.Name, key))
 		default:
 			out = append(out, fmt.Sprintf("zoo.cfg of %s has %s=%s, and the inventory %s", v.Name, key, has, want))

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -226,7 +227,7 @@ func (r *reading) bindsTo(what string, l install.Listener) bool {
 
 func shorten(command string) string {
 	const most = 60
-	command = strings.Join(strings.Fields(command), " ")
+	command = strings.Join(secret.Args(strings.Fields(command)), " ")
 	if len(command) > most {
 		return command[:most] + "..."
 	}

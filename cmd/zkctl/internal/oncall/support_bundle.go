@@ -295,7 +295,7 @@ func (o *supportOptions) inventory() error {
 			o.bundle.Lacks("", "the inventory "+paths[i], err)
 			continue
 		}
-		if err := o.bundle.Text("inventory/"+name, "inventory", support.YAML, string(text)); err != nil {
+		if err := o.bundle.Inventory("inventory/"+name, string(text)); err != nil {
 			return err
 		}
 	}

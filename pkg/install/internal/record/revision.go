@@ -109,7 +109,7 @@ func (r *Revision) hideSecrets(mapping *yaml.Node, suffix, ensembleID string) er
 	settings := value(mapping, "config").Content
 	for i := 0; i+1 < len(settings); i += 2 {
 		key, node := settings[i].Value, settings[i+1]
-		if !secret.Key(key) {
+		if !secret.In(key, node.Value) {
 			continue
 		}
 		sum, err := pbkdf2.Key(sha256.New, node.Value, []byte(ensembleID+key), hashRounds, 16)

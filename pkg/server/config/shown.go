@@ -1,0 +1,68 @@
+package config
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/pkg/textfile"
+)
+
+var (
+	memberKey = regexp.MustCompile(`^(?:(?:server|group|weight)\.\d+|version)$`)
+	// Java takes a comment after a value for a part of it.
+	lateComment = regexp.MustCompile(`(\s[#!]).+`)
+)
+
+// Shown returns the value of a key as anybody may see it: [Masked], unless ZooKeeper has the key and it is no secret.
+func Shown(key, value string) string { return newCatalogue().shown(key, value) }
+
+func (c *catalogue) shown(key, value string) string {
+	name := strings.TrimPrefix(key, "zookeeper.")
+	if value != "" && (secret.Key(key) || !c.known(name) && !memberKey.MatchString(name)) {
+		return Masked
+	}
+	// After a stray backslash, the value contains the next setting.
+	return secret.Text(secret.Settings, lateComment.ReplaceAllString(value, "${1} "+Masked))
+}
+
+// ShownText returns the text of a zoo.cfg as anybody may see it, and the keys whose values it has masked. The values are
+// those of [Shown]. Comments become empty lines. The result has as many line feeds as the text.
+func ShownText(text string) (shown string, masked []string) {
+	var out strings.Builder
+	keys := newCatalogue()
+	s := scanner{text: textfile.Decode([]byte(text)), line: 1}
+	skip := func(part []byte) { out.WriteString(strings.Repeat("\n", strings.Count(string(part), "\n"))) }
+	for {
+		end := s.pos
+		logical, _, ok := s.next()
+		if !ok {
+			skip(s.text[end:])
+			return out.String(), masked
+		}
+		skip(s.text[end:s.start])
+		line, key := keys.shownLine(logical)
+		if key != "" {
+			masked = append(masked, key)
+		}
+		out.WriteString(line)
+		if skip(s.text[s.start:s.pos]); s.text[s.pos-1] == '\r' {
+			out.WriteByte('\r')
+		}
+	}
+}
+
+// shownLine returns a logical line without secrets, and its key if it has masked the value.
+func (c *catalogue) shownLine(logical []byte) (line, masked string) {
+	rawKey, rawValue := splitProperty(logical)
+	key, err := unescape(rawKey)
+	value := string(rawValue)
+	if err != nil || strings.Trim(value, "= \t") == "" && c.shown(key, "x") == Masked && !secret.Key(key) {
+		return Masked, "" // a word without a value may be a password in the wrong line
+	}
+	shown := c.shown(key, value)
+	if shown == value {
+		return string(logical), ""
+	}
+	return string(logical[:len(logical)-len(rawValue)]) + shown, key
+}
