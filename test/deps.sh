@@ -15,6 +15,8 @@ packages=(
   # real clients and Apache ZooKeeper beside ours
   javac:default-jdk-headless zookeeper libzookeeper-java python3-kazoo python3-pure-sasl libzookeeper-mt-dev gcc:gcc libc6-dev
   libcurator-recipes-java libcurator-discovery-java
+  # Kerberos; the tests start a KDC of their own
+  krb5-kdc krb5-admin-server krb5-user python3-kerberos
   # logins with other shells, and with one-time codes for sudo
   csh tcsh libpam-google-authenticator
   # encrypted keys

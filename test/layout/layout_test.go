@@ -31,6 +31,7 @@ func may() map[string][]string {
 		"internal/login":        {"inventory", "pkg/client", "pkg/server/auth/jaas", "pkg/server/config", "pkg/textfile"},
 		"internal/harmless":     {"pkg/server/config", "pkg/textfile"},
 		"internal/humanize":     {},
+		"internal/kerberos":     {"pkg/textfile"},
 		"internal/limit":        {},
 		"internal/quote":        {},
 		"internal/secret":       {},
@@ -38,7 +39,7 @@ func may() map[string][]string {
 		"internal/watchquery":   {},
 		"templates":             {},
 		"pkg/four-letter":       {"pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
-		"pkg/client":            {"pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
+		"pkg/client":            {"internal/kerberos", "pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
 		"pkg/clients":           {"internal/watchquery", "pkg/four-letter"},
 		"pkg/shell/command":     {"pkg/client"},
 		"pkg/shell/trees":       {"pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/textfile"},
@@ -238,6 +239,8 @@ func TestImports(t *testing.T) {
 		for _, imp := range p.Imports {
 			below, ours := strings.CutPrefix(imp, module)
 			switch {
+			case strings.HasPrefix(imp, "github.com/jcmturner/") && name != "internal/kerberos":
+				t.Errorf("%s imports %s: only internal/kerberos may, which contains its panics and its errors", name, imp)
 			case !ours:
 			case strings.HasPrefix(below, commands):
 				if level(name) <= level(below) {
