@@ -36,7 +36,7 @@ type Config struct {
 	TLS *tls.Config
 	// Auth are credentials for the session. [Client.AddAuth] adds more.
 	Auth []Auth
-	// SASL authenticates each connection with DIGEST-MD5.
+	// SASL authenticates each connection with DIGEST-MD5 or Kerberos.
 	SASL *SASL
 	// ReadOnly accepts a server without a quorum, which serves only reads, while there is no other one. A session that began
 	// there is replaced by another one, with the same watches, as soon as a server has a quorum.
@@ -56,7 +56,7 @@ type Auth struct {
 	Data   []byte // such as "user:password"
 }
 
-// SASL is the login of a client with the mechanism DIGEST-MD5.
+// SASL is the login of a client with the mechanism DIGEST-MD5, or with Kerberos.
 type SASL struct {
 	User, Password string
 	// Service and Host are the names that the server uses for itself; the defaults are "zookeeper" and "zk-sasl-md5".
@@ -65,6 +65,8 @@ type SASL struct {
 	PreviousPassword string
 	// Optional goes on without a login if a server does not offer SASL. A refused login is still an error.
 	Optional bool
+	// Kerberos logs in with the mechanism GSSAPI. Of the other fields, only Optional applies then.
+	Kerberos *Kerberos
 }
 
 // State describes the connection of a client.

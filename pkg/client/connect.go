@@ -36,13 +36,18 @@ func (c *Client) run() {
 	h := &hosts{list: slices.Clone(c.cfg.Servers)}
 	rand.Shuffle(len(h.list), func(i, j int) { h.list[i], h.list[j] = h.list[j], h.list[i] })
 	var err error
-	for err == nil {
+	stopRenewing := func() {}
+	for first := true; err == nil; first = false {
 		var k *conn
 		if k, err = c.connect(h); err == nil {
+			if first {
+				stopRenewing = c.renewTickets()
+			}
 			c.serve(k, h)
 			err = context.Cause(c.ctx)
 		}
 	}
+	stopRenewing()
 	c.end(err)
 }
 
@@ -174,6 +179,8 @@ func (c *Client) connect(h *hosts) (*conn, error) {
 		k, err := c.attempt(h.current, c.cfg.SASL)
 		if previous := c.cfg.SASL.Previous(); previous != nil && errors.Is(err, ErrAuthFailed) {
 			k, err = c.attempt(h.current, previous)
+		} else if errors.Is(err, errOldTicket) {
+			k, err = c.attempt(h.current, c.cfg.SASL)
 		}
 		var ends *sessionError
 		switch {

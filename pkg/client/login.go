@@ -24,9 +24,12 @@ func (s *SASL) Previous() *SASL {
 // Login logs in on one connection to a server. It is for programs that speak the protocol themselves; a [Client] calls it
 // for each connection. exchange sends a token in a SASL request, and returns the token or the error in the answer. If the
 // login is refused, the error wraps [ErrAuthFailed], and the server closes the connection. A nil s does nothing.
-func (s *SASL) Login(_ context.Context, server string, exchange func(token []byte) ([]byte, error)) error {
+func (s *SASL) Login(ctx context.Context, server string, exchange func(token []byte) ([]byte, error)) error {
 	if s == nil {
 		return nil
+	}
+	if s.Kerberos != nil {
+		return s.Kerberos.login(ctx, server, s.Optional, exchange)
 	}
 	conversation := digestmd5.NewClient(cmp.Or(s.Service, "zookeeper"), cmp.Or(s.Host, "zk-sasl-md5"), s.User, s.Password)
 	token := []byte{}
