@@ -45,6 +45,7 @@ const maxDials = 100
 // A Bench is a set of connections to an ensemble, with the znodes for its loads.
 type Bench struct {
 	cfg     Config
+	acl     []client.ACL // of the znodes that the loads create
 	epoch   time.Time
 	control *client.Client
 	created []string // the path of the run, and parents that did not exist, the first created first
@@ -88,6 +89,14 @@ func Open(ctx context.Context, cfg Config) (*Bench, error) {
 	if err := b.createRoot(limited); err != nil {
 		return nil, errors.Join(err, b.Close(ctx))
 	}
+	// The connections of the loads do not use the client, so its policy is asked once for all their znodes.
+	first := []client.NewZnode{{Path: b.Root() + "/k", ACL: client.WorldACL()}}
+	if policy := cfg.Client.ACLs; policy != nil {
+		if err := policy.Choose(limited, control, first); err != nil {
+			return nil, errors.Join(err, b.Close(ctx))
+		}
+	}
+	b.acl = first[0].ACL
 	b.root = strings.TrimRight(cfg.Client.Chroot, "/") + b.Root()
 	return b, nil
 }

@@ -232,7 +232,7 @@ func sendCreate(c *conn, at int64) bool {
 	if c.made == dirSize || c.dir == 0 {
 		c.dir, c.made = c.dir+1, 0
 		start := c.begin(proto.OpCreate)
-		c.out = proto.CreateRequest{Path: c.b.createDir(c.id, c.dir), ACL: everybody}.Append(c.out, proto.OpCreate)
+		c.out = proto.CreateRequest{Path: c.b.createDir(c.id, c.dir), ACL: c.b.acl}.Append(c.out, proto.OpCreate)
 		c.end(start, request{at: at, kind: service})
 		return true
 	}
@@ -256,7 +256,7 @@ func (c *conn) createNode(n int) {
 
 // endCreate appends what follows the path.
 func (c *conn) endCreate() {
-	c.out = jute.AppendInt(proto.AppendACLs(c.value(c.out), everybody), proto.ModePersistent)
+	c.out = jute.AppendInt(proto.AppendACLs(c.value(c.out), c.b.acl), proto.ModePersistent)
 }
 
 // sendMix reads a znode with a probability of reads percent, or writes one.
@@ -292,6 +292,3 @@ func sendMulti(ops int, create bool) func(*conn, int64) bool {
 		return true
 	}
 }
-
-// everybody is the ACL of all znodes.
-var everybody = proto.WorldAnyone()

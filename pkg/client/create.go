@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -25,6 +26,8 @@ type newNode struct {
 	mode Mode
 	ttl  time.Duration
 	acl  []ACL
+
+	hasACL bool // acl is that of WithACL
 }
 
 func (m Mode) apply(n *newNode) { n.mode |= m }
@@ -37,8 +40,58 @@ func (o option) apply(n *newNode) { o(n) }
 // zookeeper.extendedTypesEnabled.
 func TTL(d time.Duration) CreateOption { return option(func(n *newNode) { n.ttl = d }) }
 
-// WithACL sets the ACL of the znode, instead of [WorldACL].
-func WithACL(acl ...ACL) CreateOption { return option(func(n *newNode) { n.acl = acl }) }
+// WithACL sets the ACL of the znode, instead of [WorldACL] or that of [Config.ACLs].
+func WithACL(acl ...ACL) CreateOption {
+	return option(func(n *newNode) { n.acl, n.hasACL = acl, true })
+}
+
+// A NewZnode is a znode that a request creates.
+type NewZnode struct {
+	Path   string // without the number of a sequential znode
+	ACL    []ACL
+	HasACL bool // the ACL is that of [WithACL]
+}
+
+// An ACLPolicy chooses the ACLs of new znodes. Its methods get the znodes of one request in their order, and may use the client.
+type ACLPolicy interface {
+	// Choose is called before the request, and may replace the ACLs. After an error, the request is not sent.
+	Choose(ctx context.Context, c *Client, znodes []NewZnode) error
+	// Created is called after the request has succeeded.
+	Created(ctx context.Context, c *Client, znodes []NewZnode)
+}
+
+// chooseACLs applies the policy to the operations that create znodes. It returns the operations to send, and a function to
+// call after their success.
+func (c *Client) chooseACLs(ctx context.Context, ops []Op) ([]Op, func(), error) {
+	var znodes []NewZnode
+	var at []int
+	for i, o := range ops {
+		if req, ok := o.body.(*proto.CreateRequest); ok && o.err == nil && c.cfg.ACLs != nil {
+			znodes, at = append(znodes, NewZnode{o.path, req.ACL, o.hasACL}), append(at, i)
+		}
+	}
+	if len(znodes) == 0 {
+		return ops, func() {}, nil
+	}
+	if err := c.cfg.ACLs.Choose(ctx, c, znodes); err != nil {
+		return nil, nil, err
+	}
+	ops = slices.Clone(ops)
+	for n, i := range at {
+		req := *ops[i].body.(*proto.CreateRequest)
+		req.ACL, ops[i].body = znodes[n].ACL, &req
+	}
+	return ops, func() { c.cfg.ACLs.Created(ctx, c, znodes) }, nil
+}
+
+// hasACL reports whether one of the options is [WithACL].
+func hasACL(options []CreateOption) bool {
+	var n newNode
+	for _, o := range options {
+		o.apply(&n)
+	}
+	return n.hasACL
+}
 
 // createRequest returns the operation and the body, except for the path.
 func createRequest(data []byte, options []CreateOption) (proto.Op, *proto.CreateRequest, error) {
@@ -82,6 +135,11 @@ func (c *Client) Create(ctx context.Context, path string, data []byte, options .
 	if err != nil {
 		return "", wrap("create", path, err)
 	}
+	ops, done, err := c.chooseACLs(ctx, []Op{{path: path, body: req, hasACL: hasACL(options)}})
+	if err != nil {
+		return "", wrap("create", path, err)
+	}
+	req = ops[0].body.(*proto.CreateRequest)
 	req.Path = c.full(path)
 	r := newCall(op, 64+len(req.Path)+len(data))
 	r.write = true
@@ -91,5 +149,6 @@ func (c *Client) Create(ctx context.Context, path string, data []byte, options .
 		return "", wrap("create", path, err)
 	}
 	created := c.own(d.String())
+	done()
 	return created, wrap("create", path, d.Err())
 }

@@ -14,13 +14,14 @@ type Op struct {
 	op         proto.Op
 	body       any
 	read       bool
+	hasACL     bool // see NewZnode
 	err        error
 }
 
 // CreateOp creates a znode, as [Client.Create].
 func CreateOp(path string, data []byte, options ...CreateOption) Op {
 	op, req, err := createRequest(data, options)
-	return Op{name: "create", path: path, op: op, body: req, err: err}
+	return Op{name: "create", path: path, op: op, body: req, hasACL: hasACL(options), err: err}
 }
 
 // SetOp replaces the data of a znode, as [Client.Set].
@@ -59,6 +60,10 @@ type Result struct {
 
 // Multi makes all changes in one transaction, or none. If one operation fails, the error says which.
 func (c *Client) Multi(ctx context.Context, ops ...Op) ([]Result, error) {
+	ops, done, err := c.chooseACLs(ctx, ops)
+	if err != nil {
+		return nil, wrap("multi", "", err)
+	}
 	results, err := c.multi(ctx, proto.OpMulti, "multi", ops)
 	if err != nil {
 		return nil, err
@@ -69,6 +74,7 @@ func (c *Client) Multi(ctx context.Context, ops ...Op) ([]Result, error) {
 			return results, wrap(fmt.Sprintf("multi, operation %d of %d", i+1, len(ops)), "", wrap(ops[i].name, ops[i].path, r.Err))
 		}
 	}
+	done()
 	return results, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	acls "github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -39,54 +40,13 @@ func aclCommands() []command.Command {
 	}
 }
 
-// permissions are the letters of an ACL, in the order in which zkCli.sh prints them.
-var permissions = []struct {
-	letter byte
-	bit    int32
-}{{'c', client.PermCreate}, {'d', client.PermDelete}, {'r', client.PermRead}, {'w', client.PermWrite}, {'a', client.PermAdmin}}
-
-func letters(perms int32) string {
-	var b strings.Builder
-	for _, p := range permissions {
-		if perms&p.bit != 0 {
-			b.WriteByte(p.letter)
-		}
-	}
-	return b.String()
-}
-
-// parseACL reads scheme:id:permissions,... An id can have colons, and also commas, as in certificates' names.
+// parseACL reads the ACL of a command line.
 func parseACL(text string) ([]client.ACL, error) {
-	var acl []client.ACL
-	entry := ""
-	for piece := range strings.SplitSeq(text, ",") {
-		if entry != "" {
-			entry += ","
-		}
-		if entry += piece; strings.Count(entry, ":") < 2 {
-			continue // the id goes on after the comma
-		}
-		scheme, rest, _ := strings.Cut(entry, ":")
-		colon := strings.LastIndexByte(rest, ':')
-		a := client.ACL{ID: client.ID{Scheme: scheme, ID: rest[:colon]}}
-		for _, letter := range []byte(rest[colon+1:]) {
-			bit := int32(0)
-			for _, p := range permissions {
-				if p.letter == letter {
-					bit = p.bit
-				}
-			}
-			if bit == 0 {
-				return nil, command.Usagef("ACL %s: the permissions are letters of cdrwa, not %q", entry, rest[colon+1:])
-			}
-			a.Perms |= bit
-		}
-		acl, entry = append(acl, a), ""
+	list, err := acls.Parse(text)
+	if err != nil {
+		return nil, command.Usagef("%w", err)
 	}
-	if entry != "" || len(acl) == 0 || strings.HasSuffix(text, ",") {
-		return nil, command.Usagef("ACL %q: write SCHEME:ID:PERMISSIONS, such as world:anyone:r", text)
-	}
-	return acl, nil
+	return list, nil
 }
 
 func getACL(ctx context.Context, s *command.Session, a command.Args) error {
@@ -101,13 +61,13 @@ func getACL(ctx context.Context, s *command.Session, a command.Args) error {
 	if s.JSON {
 		out := ACL{Path: path, ACL: []string{}, Stat: newStat(stat)}
 		for _, e := range acl {
-			out.ACL = append(out.ACL, e.ID.Scheme+":"+e.ID.ID+":"+letters(e.Perms))
+			out.ACL = append(out.ACL, e.ID.Scheme+":"+e.ID.ID+":"+acls.Letters(e.Perms))
 		}
 		return printJSON(s.Out, out)
 	}
 	var b strings.Builder
 	for _, e := range acl {
-		fmt.Fprintf(&b, "'%s,'%s\n: %s\n", shown(s, e.ID.Scheme), shown(s, e.ID.ID), letters(e.Perms))
+		fmt.Fprintf(&b, "'%s,'%s\n: %s\n", shown(s, e.ID.Scheme), shown(s, e.ID.ID), acls.Letters(e.Perms))
 	}
 	if _, err := io.WriteString(s.Out, b.String()); err != nil || !a.Has("s") {
 		return err

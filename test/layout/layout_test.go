@@ -25,6 +25,7 @@ func common() []string {
 func may() map[string][]string {
 	return map[string][]string{
 		"inventory":             {"pkg/authority", "pkg/spelling", "pkg/textfile"},
+		"internal/acl":          {"pkg/client"},
 		"internal/clientaddr":   {"pkg/server/config"},
 		"internal/epoch":        {},
 		"internal/guard":        {"pkg/recipes/process"},
@@ -42,8 +43,8 @@ func may() map[string][]string {
 		"pkg/client":            {"internal/kerberos", "pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
 		"pkg/clients":           {"internal/watchquery", "pkg/four-letter"},
 		"pkg/shell/command":     {"pkg/client"},
-		"pkg/shell/trees":       {"pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/textfile"},
-		"pkg/shell":             {"pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling", "pkg/textfile"},
+		"pkg/shell/trees":       {"internal/acl", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/textfile"},
+		"pkg/shell":             {"internal/acl", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling", "pkg/textfile"},
 		"pkg/recipes":           {"pkg/client"},
 		"pkg/bench":             {"pkg/client", "pkg/server/jute", "pkg/server/proto"},
 		"pkg/configfile":        {"pkg/client"},

@@ -177,8 +177,10 @@ func stepSize(node string) int { return 2*len(node) + 128 }
 
 func stepOps(ops []client.Op, node string, steps int64) []client.Op {
 	child := childPath(node, stepName)
+	// The child never exists outside of its transaction, so the client's policy has nothing to choose or to warn of.
+	readOnly := client.WithACL(client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
 	for range steps {
-		ops = append(ops, client.CreateOp(child, nil), client.DeleteOp(child, client.AnyVersion))
+		ops = append(ops, client.CreateOp(child, nil, readOnly), client.DeleteOp(child, client.AnyVersion))
 	}
 	return ops
 }

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 )
@@ -71,7 +72,7 @@ func (l *loader) flush(ctx context.Context) error {
 		case i%2 == 0 && l.data:
 			e.data, e.stat, errs[i] = l.c.Get(group, e.path)
 		case i%2 == 1 && l.acl:
-			e.acl, errs[i] = readACL(group, l.c, e.path)
+			e.acl, errs[i] = acl.Read(group, l.c, e.path)
 		}
 		return nil
 	})
@@ -94,17 +95,6 @@ func (l *loader) flush(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// readACL returns an ACL that can be given to another znode.
-func readACL(ctx context.Context, c *client.Client, path string) ([]client.ACL, error) {
-	acl, _, err := c.ACL(ctx, path)
-	for _, a := range acl {
-		if a.ID.Scheme == "digest" && strings.HasSuffix(a.ID.ID, ":x") {
-			return nil, fmt.Errorf("get the ACL of %s: %w: servers hide the digests from clients that may not change the ACL", path, client.ErrNoAuth)
-		}
-	}
-	return acl, err
 }
 
 // A source is a tree with its contents, in the order of [compare].

@@ -116,6 +116,8 @@ func (w *writer) ops(batch []change) []client.Op {
 			ops = stepOps(ops, c.path, c.steps)
 		case c.to == nil:
 			ops = append(ops, client.DeleteOp(c.path, c.from.stat.Version))
+		case c.from == nil && c.to.acl == nil:
+			ops = append(ops, client.CreateOp(c.path, c.to.data))
 		case c.from == nil:
 			ops = append(ops, client.CreateOp(c.path, c.to.data, client.WithACL(w.firstACL(c)...)))
 		case c.data:
@@ -127,9 +129,6 @@ func (w *writer) ops(batch []change) []client.Op {
 
 // firstACL is the ACL with which a znode is created.
 func (w *writer) firstACL(c change) []client.ACL {
-	if c.to.acl == nil {
-		return client.WorldACL()
-	}
 	if !c.restricted() {
 		return c.to.acl
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"math"
 	"net"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -25,11 +27,25 @@ type ClientFlags struct {
 	Targets TargetFlags
 	auth    AuthFlags
 	chroot  string
+	acls    client.ACLPolicy // nil without --acl
 }
 
 func (f *ClientFlags) Flags() []cli.Flag {
 	return append(f.Targets.Flags(), f.auth.AuthFlag(),
 		&cli.StringFlag{Name: "chroot", Usage: "`ZNODE` that is / for this command", Destination: &f.chroot})
+}
+
+// CreatorFlags returns the flags of a command that creates znodes.
+func (f *ClientFlags) CreatorFlags() []cli.Flag {
+	return append(f.Flags(), &cli.StringFlag{
+		Name: "acl", Usage: "`ACL` of new znodes, such as sasl:app:cdrwa, or inherit",
+		Action: func(_ *cli.Context, text string) (err error) {
+			if f.acls, err = acl.NewPolicy(text); err != nil {
+				return Usagef("--acl: %w", err)
+			}
+			return nil
+		},
+	})
 }
 
 // Open starts a session with the selected servers. They are those of hosts.yaml or of this host's zoo.cfg if no flag names
@@ -63,6 +79,9 @@ func (f *ClientFlags) Config(env Environment) (client.Config, error) {
 		return client.Config{}, err
 	}
 	cfg := client.Config{Chroot: cmp.Or(f.chroot, f.Targets.chroot()), MaxReply: maxReply}
+	if cfg.ACLs = f.acls; f.acls == nil {
+		cfg.ACLs = &acl.Warner{Warn: func(text string) { fmt.Fprintln(env.Stderr, "zkctl: warning: "+PlainText(text)) }}
+	}
 	if own := f.Targets.chroot(); own != "" && own != cfg.Chroot {
 		return client.Config{}, Usagef("--servers ends with %s, but --chroot is %s; give only one", own, f.chroot)
 	}
@@ -137,7 +156,7 @@ func (f *ClientFlags) Another(ctx context.Context, env Environment, servers stri
 
 // Elsewhere returns the flags for another ensemble: an inventory file, or a connect string such as zk1:2181,zk2:2181/chroot.
 func (f *ClientFlags) Elsewhere(servers string) (*ClientFlags, error) {
-	other := &ClientFlags{auth: f.auth}
+	other := &ClientFlags{acls: f.acls, auth: f.auth}
 	other.Targets.Timeout, other.Targets.TLS = f.Targets.Timeout, f.Targets.TLS
 	if strings.HasSuffix(servers, ".yaml") || strings.HasSuffix(servers, ".yml") {
 		return other, other.Targets.Inventories.Set(servers)

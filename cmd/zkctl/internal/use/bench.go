@@ -55,7 +55,7 @@ func BenchCommand(env cmdutil.Environment) *cli.Command {
 			"With --compare, each load alternates between two ensembles, so that other work on the machine slows down both.\n\n" +
 			"Exits 3 when requests failed, and 1 when none was answered.",
 		BashComplete: cmdutil.CompleteWords(benchKinds()),
-		Flags: append(o.clients.Flags(), o.output.Flag(),
+		Flags: append(o.clients.CreatorFlags(), o.output.Flag(),
 			&cli.IntFlag{Name: "connections", Usage: "`N` clients, spread over the servers", Value: 64, Destination: &o.connections, Action: cmdutil.InRange("connections", 1, 100000)},
 			&cli.IntFlag{Name: "window", Usage: "`N` requests a client has under way", Value: 1, Destination: &o.window, Action: cmdutil.InRange("window", 1, 100000)},
 			&cli.StringFlag{Name: "size", Usage: "`SIZE` of a value; also a range: 10-1000", Value: "100", Destination: &o.size},

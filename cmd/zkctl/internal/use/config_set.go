@@ -33,7 +33,7 @@ func configSetCommand(env cmdutil.Environment) *cli.Command {
 			&cli.BoolFlag{Name: "prune", Usage: "delete znodes below PATH that have no file", Destination: &o.prune},
 			cmdutil.YesFlag("do not ask before znodes are deleted", &o.yes),
 			&cli.BoolFlag{Name: "dry-run", Usage: "only show the changes", Destination: &o.dryRun},
-		}, o.client.Flags()...),
+		}, o.client.CreatorFlags()...),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 2 {
 				return cmdutil.Usagef("config set takes a path and a file: zkctl config set /app/config app.yaml")

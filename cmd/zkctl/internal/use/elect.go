@@ -37,7 +37,7 @@ func ElectCommand(env cmdutil.Environment) *cli.Command {
 			&cli.BoolFlag{Name: "again", Usage: "go on after the command has ended", Destination: &o.again},
 			sessionFlag(&o.timeout),
 			o.output.Flag(),
-		}, o.client.Flags()...),
+		}, o.client.CreatorFlags()...),
 		BashComplete: cmdutil.CompleteWords([]string{"who\tshow the leader, and who would follow"}),
 		Action: func(c *cli.Context) error {
 			if word := c.Args().First(); word == "who" || cmdutil.IsList(word) {

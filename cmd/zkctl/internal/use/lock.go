@@ -101,7 +101,7 @@ func LockCommand(env cmdutil.Environment) *cli.Command {
 			&cli.DurationFlag{Name: "at-least", Usage: "`TIME` keep the lock for at least this time", Destination: &o.atLeast, Action: cmdutil.Positive("at-least")},
 			sessionFlag(&o.timeout),
 			o.output.Flag(),
-		}, o.client.Flags()...),
+		}, o.client.CreatorFlags()...),
 		BashComplete: cmdutil.CompleteWords([]string{"ls\tshow who holds a lock, and who waits for it"}),
 		Action: func(c *cli.Context) error {
 			if cmdutil.IsList(c.Args().First()) {

@@ -46,7 +46,7 @@ func RegisterCommand(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "check", Usage: "`COMMAND` for sh that exits 0 if the service is healthy", Destination: &o.check},
 			&cli.DurationFlag{Name: "every", Usage: "`TIME` between checks, and limit for one", Value: 5 * time.Second, Destination: &o.every, Action: cmdutil.Positive("every")},
 			sessionFlag(&o.timeout),
-		}, o.client.Flags()...),
+		}, o.client.CreatorFlags()...),
 		Action: func(c *cli.Context) error {
 			path, argv := c.Args().First(), cmdutil.CommandOf(c.Context)
 			switch {

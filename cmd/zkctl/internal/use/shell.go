@@ -27,7 +27,7 @@ func ShellCommand(env cmdutil.Environment) *cli.Command {
 			"Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "keep-going", Aliases: []string{"k"}, Usage: "in a file: report failures and go on", Destination: &keepGoing},
-		}, f.Flags()...),
+		}, f.CreatorFlags()...),
 		Action: func(c *cli.Context) error {
 			words := c.Args().Slice()
 			if len(words) > 0 && f.Targets.Servers.Value() == nil && f.Targets.Inventories.Value() == nil && namesServers(words[0]) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -72,7 +73,11 @@ func (o *znodeOptions) cli() *cli.Command {
 	if c.JSON != nil {
 		out.Flags = append(out.Flags, o.output.Flag())
 	}
-	out.Flags = append(out.Flags, o.clients.Flags()...)
+	flags := o.clients.Flags
+	if slices.Contains([]string{"create", "cp", "mv", "import"}, c.Name) {
+		flags = o.clients.CreatorFlags
+	}
+	out.Flags = append(out.Flags, flags()...)
 	return out
 }
 

@@ -1,0 +1,131 @@
+package acl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/client"
+)
+
+// NewPolicy returns the policy for a value of --acl: an ACL, or "inherit".
+func NewPolicy(text string) (client.ACLPolicy, error) {
+	if text == "inherit" {
+		return policy(nil), nil
+	}
+	list, err := Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w; inherit takes the ACL of the parent", err)
+	}
+	return policy(list), nil
+}
+
+// policy is the ACL for new znodes, or nil for that of their parents.
+type policy []client.ACL
+
+func (p policy) Choose(ctx context.Context, c *client.Client, znodes []client.NewZnode) error {
+	known := make(map[string][]client.ACL) // a request may create a parent and its children
+	for i := range znodes {
+		z, parent := &znodes[i], path.Dir(znodes[i].Path)
+		switch {
+		case z.HasACL:
+		case p != nil:
+			z.ACL = p
+		case known[parent] != nil:
+			z.ACL = known[parent]
+		default:
+			list, err := Read(ctx, c, parent)
+			// Callers create the parents of a path without asking whether they exist.
+			if errors.Is(err, client.ErrNoAuth) {
+				if _, there := c.Stat(ctx, z.Path); there == nil && len(znodes) == 1 {
+					return client.ErrNodeExists
+				}
+			}
+			if err != nil {
+				return fmt.Errorf("inherit an ACL: %w", err)
+			}
+			z.ACL, known[parent] = list, list
+		}
+		known[z.Path] = z.ACL
+	}
+	return nil
+}
+
+func (policy) Created(context.Context, *client.Client, []client.NewZnode) {}
+
+// Read returns the ACL of a znode so that it can be given to another one.
+func Read(ctx context.Context, c *client.Client, path string) ([]client.ACL, error) {
+	list, _, err := c.ACL(ctx, path)
+	for _, a := range list {
+		if a.ID.Scheme == "digest" && strings.HasSuffix(a.ID.ID, ":x") {
+			return nil, fmt.Errorf("get the ACL of %s: %w: servers hide the digests from clients that may not change the ACL", path, client.ErrNoAuth)
+		}
+	}
+	return list, err
+}
+
+// Everybody reports whether an ACL gives everybody one of the permissions.
+func Everybody(list []client.ACL, perms int32) bool {
+	return slices.ContainsFunc(list, func(a client.ACL) bool { return a.ID.Scheme == "world" && a.Perms&perms != 0 })
+}
+
+const (
+	// maxKnown limits the paths that a Warner remembers.
+	maxKnown = 10_000
+	// patience is how long a command waits for the ACL of a parent, which only a warning needs.
+	patience = time.Second
+)
+
+// A Warner is the policy without --acl. It changes no ACL. It warns once, of the first new znode that everybody may change
+// although its parent is protected.
+type Warner struct {
+	Warn func(text string)
+
+	mu       sync.Mutex
+	warned   bool
+	writable map[string]bool // by everybody
+}
+
+// Choose keeps the ACLs.
+func (*Warner) Choose(context.Context, *client.Client, []client.NewZnode) error { return nil }
+
+// Created compares the znodes with their parents.
+func (w *Warner) Created(ctx context.Context, c *client.Client, znodes []client.NewZnode) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	if w.writable == nil || len(w.writable) > maxKnown {
+		w.writable = make(map[string]bool)
+	}
+	for _, z := range znodes {
+		w.writable[z.Path] = Everybody(z.ACL, client.PermWrite)
+		parent := path.Dir(z.Path)
+		if w.warned || !w.writable[z.Path] || !w.protected(ctx, c, parent) {
+			continue
+		}
+		do := "--acl inherit gives new znodes the ACL of their parent"
+		if z.HasACL {
+			do = "zkctl znode setAcl changes its ACL"
+		}
+		w.warned = true
+		w.Warn(fmt.Sprintf("everybody may change the new znode %s, although %s is protected; %s", z.Path, parent, do))
+	}
+}
+
+// protected reports whether a znode is known not to be writable by everybody.
+func (w *Warner) protected(ctx context.Context, c *client.Client, path string) bool {
+	if _, known := w.writable[path]; !known {
+		list, _, err := c.ACL(ctx, path)
+		if err != nil && !errors.Is(err, client.ErrNoAuth) {
+			return false
+		}
+		w.writable[path] = Everybody(list, client.PermWrite)
+	}
+	return !w.writable[path]
+}

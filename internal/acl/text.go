@@ -1,0 +1,60 @@
+// Package acl reads ACLs as users type them, and chooses the ACLs of the znodes that commands create.
+package acl
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/zkctl/zkctl/pkg/client"
+)
+
+// permissions are the letters of an ACL, in the order in which zkCli.sh prints them.
+var permissions = []struct {
+	letter byte
+	bit    int32
+}{{'c', client.PermCreate}, {'d', client.PermDelete}, {'r', client.PermRead}, {'w', client.PermWrite}, {'a', client.PermAdmin}}
+
+// Letters returns permissions as they are typed.
+func Letters(perms int32) string {
+	var b strings.Builder
+	for _, p := range permissions {
+		if perms&p.bit != 0 {
+			b.WriteByte(p.letter)
+		}
+	}
+	return b.String()
+}
+
+// Parse reads scheme:id:permissions,... An id can have colons, and also commas, as in certificates' names.
+func Parse(text string) ([]client.ACL, error) {
+	var acl []client.ACL
+	entry := ""
+	for piece := range strings.SplitSeq(text, ",") {
+		if entry != "" {
+			entry += ","
+		}
+		if entry += piece; strings.Count(entry, ":") < 2 {
+			continue // the id goes on after the comma
+		}
+		scheme, rest, _ := strings.Cut(entry, ":")
+		colon := strings.LastIndexByte(rest, ':')
+		a := client.ACL{ID: client.ID{Scheme: scheme, ID: rest[:colon]}}
+		for _, letter := range []byte(rest[colon+1:]) {
+			bit := int32(0)
+			for _, p := range permissions {
+				if p.letter == letter {
+					bit = p.bit
+				}
+			}
+			if bit == 0 {
+				return nil, fmt.Errorf("ACL %s: the permissions are letters of cdrwa, not %q", entry, rest[colon+1:])
+			}
+			a.Perms |= bit
+		}
+		acl, entry = append(acl, a), ""
+	}
+	if entry != "" || len(acl) == 0 || strings.HasSuffix(text, ",") {
+		return nil, fmt.Errorf("ACL %q: write SCHEME:ID:PERMISSIONS, such as world:anyone:r", text)
+	}
+	return acl, nil
+}
