@@ -35,6 +35,11 @@ func (f *ClientFlags) Flags() []cli.Flag {
 		&cli.StringFlag{Name: "chroot", Usage: "`ZNODE` that is / for this command", Destination: &f.chroot})
 }
 
+// Client returns the flags of a client with these credentials.
+func (o *AuthFlags) Client(targets TargetFlags) *ClientFlags {
+	return &ClientFlags{Targets: targets, auth: *o}
+}
+
 // CreatorFlags returns the flags of a command that creates znodes.
 func (f *ClientFlags) CreatorFlags() []cli.Flag {
 	return append(f.Flags(), &cli.StringFlag{

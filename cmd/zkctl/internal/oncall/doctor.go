@@ -33,12 +33,17 @@ type DoctorReport struct {
 	Time     time.Time              `json:"time"`     // when the servers were asked
 	Findings []health.FindingReport `json:"findings"` // the most serious first
 	Notes    []string               `json:"notes"`    // what could not be checked
+	// Inventory has the lines that close the findings of --security, as YAML.
+	Inventory string `json:"inventory,omitempty"`
 }
 
 type doctorOptions struct {
 	hostrun.Options
 	targets   cmdutil.TargetFlags
 	connected *hostConnections // support-bundle: connections to the hosts; else nil
+	security  bool
+	auth      cmdutil.AuthFlags
+	examine   func(i int, host transport.Host, found *doctor.Host) // reads more of each host; may be nil
 }
 
 // DoctorCommand returns zkctl doctor.
@@ -50,13 +55,19 @@ func DoctorCommand(env cmdutil.Environment) *cli.Command {
 			"clocks and certificates. It changes nothing. The hosts need no zkctl, so it also " +
 			"examines Apache ZooKeeper. With --servers it only asks the servers. Without flags it uses " +
 			"hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
+			"--security lists what is open instead, and the lines of the inventory that close it. It also exits 3 if it could not examine a server.\n\n" +
 			"Exits 0 without findings, 3 with some, and 4 when the ensemble does not serve.",
 		Flags: append(o.targets.Flags(), o.Output.Flag(),
+			&cli.BoolFlag{Name: "security", Usage: "list what is open, and how to close it", Destination: &o.security},
+			o.auth.AuthFlag(),
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdutil.Usagef("doctor takes no arguments; name the inventory with -i, or servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
+			}
+			if o.auth.AuthFile != env.Getenv("ZKCTL_AUTH_FILE") && !o.security {
+				return cmdutil.Usagef("--auth-file is for --security; without it, doctor does not log in")
 			}
 			return o.run(c.Context)
 		},
@@ -68,13 +79,22 @@ func (o *doctorOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if o.security {
+		return o.runSecurity(ctx, chosen)
+	}
 	facts := o.gather(ctx, chosen)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	findings := doctor.Diagnose(facts)
 	report := reportDoctor(chosen, facts, findings)
-	if err := o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error { return writeDiagnosis(w, o.Env.Screen(), report, len(facts.Servers)) }); err != nil {
+	err = o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error {
+		if v := chosen.Targets[0].Server; len(findings) == 0 && v != nil && !v.Auth.IsSet() {
+			WriteParagraph(w, "note: ", "the inventory has no logins; zkctl doctor --security lists what is open")
+		}
+		return writeDiagnosis(w, o.Env.Screen(), report, len(facts.Servers))
+	})
+	if err != nil {
 		return err
 	}
 	switch {
@@ -114,6 +134,9 @@ func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) do
 		facts.Inventory = chosen.Flag
 		wg.Go(func() {
 			gate = o.readHosts(ctx, chosen.Targets, hosts, func(i int, host transport.Host) {
+				if o.examine != nil {
+					o.examine(i, host, hosts[i])
+				}
 				<-asked
 				if s := &facts.Servers[i]; s.Status.State == fourletter.Unreachable {
 					if inside, ok := gather.Inside(ctx, host, s.Name, hosts[i]); ok {
@@ -170,7 +193,12 @@ func (o *doctorOptions) readHere(ctx context.Context, chosen cmdutil.Selection) 
 	if err := cmp.Or(err1, err2); err != nil {
 		return gather.Unread(err)
 	}
-	return gather.Host(ctx, transport.Local(chosen.Targets[chosen.Own].Name, nil), gather.Place{Config: file, Binary: binary, ID: int(chosen.Here.MyID)})
+	host := transport.Local(chosen.Targets[chosen.Own].Name, nil)
+	found := gather.Host(ctx, host, gather.Place{Config: file, Binary: binary, ID: int(chosen.Here.MyID)})
+	if o.examine != nil && found.Err == nil {
+		o.examine(chosen.Own, host, found)
+	}
+	return found
 }
 
 // readHosts reads the hosts of an inventory, each over one connection. It calls then for each server whose host was read.

@@ -1,0 +1,68 @@
+package oncall
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/internal/exposure"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/doctor"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// runSecurity lists what is open.
+func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selection) error {
+	cfg, err := o.auth.Client(o.targets).Config(o.Env)
+	if err != nil {
+		return err
+	}
+	facts := exposure.Facts{Servers: make([]exposure.Server, len(chosen.Targets))}
+	o.examine = func(i int, host transport.Host, found *doctor.Host) {
+		facts.Servers[i].Host = exposure.ReadHost(ctx, host, found)
+	}
+	plain := o.gather(ctx, chosen)
+	var entries []inventory.Server
+	for i, s := range plain.Servers {
+		f := &facts.Servers[i]
+		if f.Name, f.There, f.Entry = s.Name, s.There, chosen.Targets[i].Server; f.Entry != nil {
+			entries = append(entries, *f.Entry)
+		}
+		if s.Host != nil && s.Host.Err != nil {
+			f.Host.Err = s.Host.Err
+		}
+	}
+	cmdutil.Each(chosen.Targets, func(i int, t cmdutil.Target) {
+		facts.Servers[i].Door = exposure.Knock(ctx, t.Client(o.targets.Timeout), t.Address, cfg)
+	})
+	facts.Tree, facts.Local = exposure.Walk(ctx, cfg, o.targets.Timeout), exposure.ReadLocal(entries)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	open := exposure.Judge(facts)
+	report := DoctorReport{Ensemble: chosen.Ensemble, Time: time.Now().UTC(), Findings: []health.FindingReport{}, Notes: open.Notes, Inventory: open.Lines}
+	for _, f := range open.Findings {
+		f.What = cmdutil.PlainText(f.What) // it has paths of znodes
+		report.Findings = append(report.Findings, health.ReportFinding(f))
+	}
+	examined := 0
+	for _, s := range facts.Servers {
+		if s.Door.Err == nil || s.Host.Config != nil {
+			examined++
+		}
+	}
+	err = o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error {
+		err := writeDiagnosis(w, o.Env.Screen(), report, examined)
+		if report.Inventory != "" && err == nil {
+			_, err = fmt.Fprintf(w, "\nAdd these lines to the inventory, and see with zkctl plan what they change:\n\n%s", report.Inventory)
+		}
+		return err
+	})
+	if err == nil && (len(report.Findings) > 0 || !facts.Complete()) {
+		return cmdutil.ExitError(cmdutil.ExitDegraded)
+	}
+	return err
+}
