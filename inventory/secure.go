@@ -14,7 +14,7 @@ func (p Ports) OnlySecure() bool { return p.SecureOnly != nil && *p.SecureOnly }
 
 // Given reports whether any setting for the connection of zkctl is set.
 func (t TLS) Given() bool {
-	t.Managed = nil
+	t.Managed, t.Servers = nil, ServerCertificates{}
 	return t != TLS{}
 }
 
@@ -22,10 +22,10 @@ func (t TLS) Given() bool {
 func (t TLS) Insecure() bool { return t.InsecureSkipVerify != nil && *t.InsecureSkipVerify }
 
 // ClientPort returns the port for connections to the server, and whether it uses TLS. It returns the secure port if
-// there is no other port or if the inventory has TLS settings. With managed TLS it returns the plain port as long as
-// there is one, because that also works while the servers are switched.
+// there is no other port or if the inventory has TLS settings. If zkctl installs the certificates, it returns the plain port as
+// long as there is one, because that also works while the servers are switched.
 func (s Server) ClientPort() (port int, secure bool) {
-	given := s.TLS.Given() && !s.TLS.IsManaged()
+	given := s.TLS.Given() && !s.TLS.ByZkctl()
 	if s.Ports.SecureClient != 0 && (s.Ports.OnlySecure() || given) {
 		return s.Ports.SecureClient, true
 	}
@@ -49,6 +49,10 @@ func (s Server) unified() bool {
 func (s *resolver) secure(i int, out *Server, tls TLS) {
 	if tls.IsManaged() {
 		s.managed(i, out, tls)
+		return
+	}
+	if tls.IsOwn() {
+		s.own(i, out, tls)
 		return
 	}
 	s.securePort(i, out)

@@ -207,6 +207,28 @@ type TLS struct {
 
 	// InsecureSkipVerify is true to accept any certificate of a server. Default: false.
 	InsecureSkipVerify *bool `yaml:"insecureSkipVerify,omitempty"`
+
+	// Servers names your own certificates for the servers. zkctl install checks them, copies them to the hosts, and
+	// switches TLS on as it does for managed.
+	Servers ServerCertificates `yaml:"servers,omitempty"`
+}
+
+// ServerCertificates are PEM files on the machine that runs zkctl. A path may start with ~ or be relative to the
+// inventory's directory. {name} is replaced with the name of the host, {address} with its address and {ensemble} with
+// the name of the ensemble.
+type ServerCertificates struct {
+	// Cert is the file with the server's certificate and its intermediate certificates. It may also contain the key.
+	Cert string `yaml:"cert,omitempty"`
+
+	// Key is the file with the private key of the certificate.
+	Key string `yaml:"key,omitempty"`
+
+	// KeyPasswordFile is the file with the password of the key, if it has one. The host gets the key without a password.
+	KeyPasswordFile string `yaml:"keyPasswordFile,omitempty"`
+
+	// Authorities is the file with the certificate authorities that the servers trust, for each other and for clients.
+	// It is the default of tls.ca, and must be the same for all hosts.
+	Authorities string `yaml:"authorities,omitempty"`
 }
 
 // Auth describes who may log in, and how the servers recognize each other. It applies to the whole ensemble.

@@ -23,7 +23,7 @@ import (
 
 // Files in the directory of an authority. The directory of a server on its host has a CertFile too.
 const (
-	CertFile     = "ca.pem"       // the certificate of the authority; not secret
+	CertFile     = "ca.pem"       // the certificate of the authority, and then those of Authority.Others; not secret
 	KeyFile      = "ca.key"       // its private key
 	OperatorFile = "operator.pem" // key and certificate with which zkctl connects to the servers
 )
@@ -37,7 +37,13 @@ const (
 // Authority signs certificates. Its methods can be used from several goroutines.
 type Authority struct {
 	Dir  string
-	Cert *x509.Certificate
+	Cert *x509.Certificate // the one that signs
+
+	// Others are trusted too while the authority is replaced: see [Step]. Next is the one among them that will sign, or nil.
+	Others []*x509.Certificate
+	Next   *x509.Certificate
+
+	known []*x509.Certificate // see knownFile
 }
 
 // Open reads the certificate of the authority in a directory. The error is [fs.ErrNotExist] if there is none. The key is
@@ -51,7 +57,11 @@ func Open(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, CertFile), err)
 	}
-	return &Authority{dir, cert}, nil
+	a := &Authority{Dir: dir, Cert: cert}
+	if err := a.readOthers(ParseCerts(text)); err != nil {
+		return nil, err
+	}
+	return a, nil
 }
 
 // Create creates an authority in a directory that does not exist yet, with a certificate for the operator. The directory
@@ -87,7 +97,7 @@ func fill(dir, ensemble string) error {
 	if err != nil {
 		return err
 	}
-	template, err := newTemplate("zkctl authority of "+ensemble, authorityLife)
+	template, err := newTemplate(namePrefix+ensemble, authorityLife)
 	if err != nil {
 		return err
 	}
@@ -122,7 +132,7 @@ func newTemplate(name string, life time.Duration) (*x509.Certificate, error) {
 
 // issue signs a certificate. It cannot be valid for longer than that of the authority.
 func (a *Authority) issue(template *x509.Certificate, public any) ([]byte, error) {
-	file := filepath.Join(a.Dir, KeyFile)
+	file := a.KeyPath()
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -176,8 +186,33 @@ func (a *Authority) Operator() (*x509.Certificate, error) {
 	return ParseCert(text)
 }
 
-// CertPEM returns the certificate of the authority.
-func (a *Authority) CertPEM() []byte { return certPEM(a.Cert.Raw) }
+// CertPEM returns the certificate of the authority, and those of the others that are trusted while it is replaced.
+func (a *Authority) CertPEM() []byte { return EncodeCerts(a.Trusted()) }
+
+// Trusted returns the certificate of the authority, and then the others.
+func (a *Authority) Trusted() []*x509.Certificate {
+	return append([]*x509.Certificate{a.Cert}, a.Others...)
+}
+
+// EncodeCerts returns certificates in PEM.
+func EncodeCerts(certs []*x509.Certificate) []byte {
+	var out []byte
+	for _, cert := range certs {
+		out = append(out, certPEM(cert.Raw)...)
+	}
+	return out
+}
+
+// ParseCerts returns the certificates of a PEM file. It leaves out what is damaged.
+func ParseCerts(text []byte) []*x509.Certificate {
+	var out []*x509.Certificate
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
+			out = append(out, cert)
+		}
+	}
+	return out
+}
 
 func certPEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -42,12 +43,24 @@ type certifier struct {
 	state     *ensembleState
 	prober    *prober
 	authority *authority.Authority // for managed TLS; nil if it does not exist yet
+	fromHost  bool                 // its directory is not on this machine
+	step      *Change              // of its replacement, on this machine; may be nil
+	adds      bool                 // that step creates an authority
+
+	ownAuthorities []*x509.Certificate // for the operator's own certificates
+	own            map[string]ownStore // of the chosen servers
+
+	notes []string // for the plan
 }
+
+// copyAuthority is the advice if this machine lacks the authority that the servers trust.
+const copyAuthority = "copy the current directory of the authority to this machine; it was created beside the inventory with which TLS was switched on. " +
+	"If it is lost, or if the servers have certificates of tls.servers, zkctl tls rotate --authority creates a new one; first move a directory of another authority away"
 
 // openAuthority reads the authority of managed TLS. If its directory is not on this machine, it reads the certificate on
 // a host: this is enough unless a certificate must be signed. It returns no error if there is no authority yet.
 func (cf *certifier) openAuthority(ctx context.Context) error {
-	if !cf.hosts.managedTLS() {
+	if !cf.hosts.servers[0].TLS.IsManaged() {
 		return nil
 	}
 	dir := cf.hosts.servers[0].TLS.AuthorityDir()
@@ -57,19 +70,19 @@ func (cf *certifier) openAuthority(ctx context.Context) error {
 		return nil
 	}
 	if _, statErr := os.Stat(dir); statErr == nil || !errors.Is(err, fs.ErrNotExist) {
-		return &problem.Problem{Op: "read the certificate authority in", On: dir, Err: err, Do: "restore the directory from a backup, or remove it if no server was ever installed with it"}
+		return &problem.Problem{Op: "read the certificate authority in", On: dir, Err: err, Do: "restore the directory from a backup. Without one, move it away; then zkctl tls rotate --authority gives installed servers a new authority"}
 	}
 	for _, v := range cf.hosts.servers {
 		h := cf.state.found[v.Name]
 		if !h.usesManaged() {
 			continue
 		}
-		text, err := hostfile.Read(ctx, cf.hosts.connectedTo(v).host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
+		trusted, err := cf.trustedBy(ctx, v)
 		if err != nil {
 			return err
 		}
-		if cert, err := authority.ParseCert(text); err == nil {
-			cf.authority = &authority.Authority{Dir: dir, Cert: cert}
+		if len(trusted) > 0 {
+			cf.authority, cf.fromHost = &authority.Authority{Dir: dir, Cert: trusted[0], Others: trusted[1:]}, true
 			return nil
 		}
 	}
@@ -82,13 +95,18 @@ func (cf *certifier) canSign() error {
 	if cf.authority == nil {
 		return nil
 	}
-	if end := cf.authority.Cert.NotAfter; cf.events.now().After(end) {
-		return &problem.Problem{Op: "sign certificates", Err: fmt.Errorf("the certificate authority in %s expired on %s", cf.authority.Dir, tlsplan.Day(end)), Do: newAuthority}
+	do := copyAuthority
+	if cf.authority.Stage() == authority.Add {
+		do = "go on with the new authority: " + tlsplan.StepCommand(authority.Switch)
 	}
-	file := filepath.Join(cf.authority.Dir, authority.KeyFile)
-	if _, err := os.Stat(file); err != nil {
-		return &problem.Problem{Op: "sign certificates", Err: err,
-			Do: "copy the directory of the authority to " + cf.authority.Dir + "; it was created beside the inventory with which TLS was switched on. If it is lost, run zkctl tls disable, and then zkctl tls enable"}
+	if end := cf.authority.Cert.NotAfter; cf.events.now().After(end) {
+		if do == copyAuthority {
+			do = newAuthority
+		}
+		return &problem.Problem{Op: "sign certificates", Err: fmt.Errorf("the certificate authority in %s expired on %s", cf.authority.Dir, tlsplan.Day(end)), Do: do}
+	}
+	if _, err := os.Stat(cf.authority.KeyPath()); err != nil {
+		return &problem.Problem{Op: "sign certificates", Err: err, Do: do}
 	}
 	return nil
 }
@@ -102,8 +120,11 @@ func (cf *certifier) changesHere(edit *inventory.Edit, renewAll bool) ([]Change,
 		out = append(out, Change{Step: "inventory", What: fmt.Sprintf("write %s (+%d -%d lines)", edit.Path, added, removed), Diff: diff,
 			apply: func(context.Context) error { return edit.Write() }})
 	}
-	if !cf.hosts.managedTLS() {
+	if !cf.hosts.servers[0].TLS.IsManaged() {
 		return out, nil
+	}
+	if cf.step != nil {
+		return append(out, *cf.step), nil
 	}
 	dir := cf.hosts.servers[0].TLS.AuthorityDir()
 	if cf.authority == nil && len(cf.hosts.away) > 0 {
@@ -128,9 +149,9 @@ func (cf *certifier) changesHere(edit *inventory.Edit, renewAll bool) ([]Change,
 	return out, nil
 }
 
-// certificate plans the key and the certificates of a server with managed TLS.
+// certificate plans the key and the certificates of a server, whether zkctl creates them or copies the operator's.
 func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
-	if !v.TLS.IsManaged() {
+	if !v.TLS.ByZkctl() {
 		return p.removeCertificate(ctx, v)
 	}
 	if err := p.checkManaged(ctx, v); err != nil {
@@ -141,8 +162,11 @@ func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
 	if err := p.directory(ctx, v, dir, transport.FileMeta{Mode: 0o700, Owner: user, Group: group}); err != nil {
 		return err
 	}
-	if err := p.trust(ctx, v); err != nil {
+	if err := p.trust(ctx, v); err != nil || p.mode.authority == authority.Add {
 		return err
+	}
+	if v.TLS.IsOwn() {
+		return p.ownCertificate(ctx, v)
 	}
 	why, urgent, err := p.renewal(ctx, v)
 	if err != nil || why == "" {
@@ -154,36 +178,59 @@ func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
 	} else if err != nil {
 		return err
 	}
-	h := p.state.found[v.Name]
-	inUse := h.runs && h.usesManaged() && h.current.ManagedTLSDir() == dir
-	p.out.files = append(p.out.files, storeOf(v), path.Join(dir, authority.ServerCertFile))
-	p.out.Changes = append(p.out.Changes, Change{Server: v.Name, Step: p.step, late: inUse, alone: inUse,
-		What: fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why),
+	p.newCertificate(v, fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why), func(ctx context.Context, v inventory.Server) ([]byte, error) {
+		return p.certs.create(ctx, p.m, v)
+	})
+	return nil
+}
+
+// A certificateSource puts a new key and certificate on the host of a server, and returns the certificate in PEM.
+type certificateSource func(context.Context, inventory.Server) ([]byte, error)
+
+// reloads reports whether a server runs with the files that zkctl installs for v.
+func (h hostState) reloads(v inventory.Server) bool {
+	return h.runs && h.usesManaged() && h.current.ManagedTLSDir() == v.ManagedTLSDir()
+}
+
+// newCertificate plans that a server gets a new key and certificate. Running servers get theirs one after another.
+func (p *planner) newCertificate(v inventory.Server, what string, put certificateSource) {
+	inUse := p.state.found[v.Name].reloads(v)
+	p.out.files = append(p.out.files, storeOf(v), path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
+	p.out.Changes = append(p.out.Changes, Change{Server: v.Name, Step: p.step, late: inUse, alone: inUse, What: what,
 		apply: func(ctx context.Context) error {
 			v := v
 			v.Paths.Binary = p.programs[v.Paths.Binary].newest(v.Paths.Binary) // the installed one may be too old for managed TLS
 			if inUse {
-				return p.certs.recertify(ctx, p.m, v)
+				return p.certs.recertify(ctx, p.m, v, put)
 			}
-			return p.certs.certify(ctx, p.m, v)
+			return p.certs.certify(ctx, p.m, v, put)
 		}})
-	return nil
 }
 
-// trust plans the certificate of the authority on the host.
+// trust plans the certificates of the authorities on the host.
 func (p *planner) trust(ctx context.Context, v inventory.Server) error {
 	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
 	user, group := p.m.owner(v)
 	meta := transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
-	if p.certs.authority != nil {
-		_, err := p.file(ctx, v.Name, file, p.certs.authority.CertPEM(), meta)
-		return err
+	trusted := p.certs.trusted()
+	if trusted == nil || p.certs.adds {
+		p.out.files = append(p.out.files, file)
+		p.add(v.Name, "write "+file+map[bool]string{false: ", the certificate of the authority", true: " with the new authority too"}[p.certs.adds], func(ctx context.Context) error {
+			return p.m.host.WriteFile(ctx, file, p.certs.authority.CertPEM(), meta)
+		})
+		return nil
 	}
-	p.out.files = append(p.out.files, file)
-	p.add(v.Name, "write "+file+", the certificate of the authority", func(ctx context.Context) error {
-		return p.m.host.WriteFile(ctx, file, p.certs.authority.CertPEM(), meta)
-	})
-	return nil
+	if p.certs.fromHost { // only the directory tells which host is ahead in a replacement
+		has, err := p.certs.trustedBy(ctx, v)
+		if err != nil {
+			return err
+		}
+		if tlsplan.Has(has, trusted[0]) {
+			trusted = has
+		}
+	}
+	_, err := p.file(ctx, v.Name, file, authority.EncodeCerts(trusted), meta)
+	return err
 }
 
 // renewal returns why a server needs a new certificate, or "", and whether it cannot work without.
@@ -222,7 +269,7 @@ func (cf *certifier) storedCertificate(ctx context.Context, m *machine, v invent
 	switch {
 	case err != nil || found.fault != "":
 		return nil, found.fault, err
-	case cf.authority == nil || cert.CheckSignatureFrom(cf.authority.Cert) != nil:
+	case !tlsplan.SignedBy(found.certificates(), cf.trusted()):
 		return nil, "another authority has signed its certificate", nil
 	case found.now.Before(cert.NotBefore):
 		return nil, found.Outdated(found.now), nil
@@ -249,7 +296,7 @@ func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
 	if !h.usesManaged() {
 		if other := cmp.Or(h.conf.tls.Store, h.conf.tls.Clients); other != "" && h.runs {
 			return &problem.Problem{Op: "create the certificates of", On: v.Name, Err: fmt.Errorf("it uses TLS with your own certificates (%s), and clients or other servers trust only those", other),
-				Do: "first switch TLS off with your own settings (docs/security.md, TLS between the servers with your own authority), then set tls.managed"}
+				Do: "first switch TLS off with your own settings (docs/security.md, TLS between the servers with your own authority), then set tls.managed or tls.servers"}
 		}
 		if h.runs && v.Ports.OnlySecure() {
 			return &problem.Problem{Op: "close the port without TLS of", On: v.Name, Err: errors.New("it has no port with TLS yet, so its clients could not move"),
@@ -257,16 +304,36 @@ func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
 		}
 		return nil
 	}
-	trusted, err := hostfile.Read(ctx, p.m.host, path.Join(h.current.ManagedTLSDir(), authority.CertFile))
-	if err != nil || trusted == nil || p.certs.authority != nil && bytes.Equal(trusted, p.certs.authority.CertPEM()) {
+	if v.TLS.IsOwn() {
+		return nil
+	}
+	return p.certs.checkSameAuthority(ctx, v)
+}
+
+// checkSameAuthority returns an error if the directory on this machine is not that of the authority which a server trusts.
+func (cf *certifier) checkSameAuthority(ctx context.Context, v inventory.Server) error {
+	text, err := hostfile.Read(ctx, cf.hosts.connectedTo(v).host, path.Join(cf.state.found[v.Name].current.ManagedTLSDir(), authority.CertFile))
+	if err != nil || text == nil {
 		return err
 	}
-	if ours, err := p.certs.ownsEnsemble(ctx); ours || err != nil { // the file is damaged, and is written again
+	has := authority.ParseCerts(text)
+	if cf.authority != nil && !cf.fromHost && cf.authority.Missed(has) {
+		return &problem.Problem{Op: "check the certificates of", On: v.Name, Err: fmt.Errorf("its authority was replaced with another copy of %s", cf.authority.Dir),
+			Do: "copy that directory to this machine. If it is lost, move this one away, and run " + tlsplan.StepCommand(authority.Add)}
+	}
+	if cf.shares(has) {
+		return nil
+	}
+	if ours, err := cf.ownsEnsemble(ctx); ours || err != nil { // the file is damaged, and is written again
 		return err
 	}
-	return &problem.Problem{Op: "check the certificates of", On: v.Name,
-		Err: fmt.Errorf("it trusts another certificate authority than the one in %s", v.TLS.AuthorityDir()),
-		Do:  "copy the right directory to that path; it was created beside the inventory with which TLS was switched on. If it is lost, run zkctl tls disable, and then zkctl tls enable"}
+	return &problem.Problem{Op: "check the certificates of", On: v.Name, Do: copyAuthority,
+		Err: fmt.Errorf("it trusts another certificate authority than the one in %s", v.TLS.AuthorityDir())}
+}
+
+// shares reports whether a host trusts one of the authorities that it must trust.
+func (cf *certifier) shares(has []*x509.Certificate) bool {
+	return slices.ContainsFunc(has, func(c *x509.Certificate) bool { return tlsplan.Has(cf.trusted(), c) })
 }
 
 // ownsEnsemble reports whether the authority on this machine has signed the certificate of a server.
@@ -287,11 +354,11 @@ func (cf *certifier) ownsEnsemble(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// certify lets a host create a key, signs a certificate for it and puts both into use. The key does not leave the host.
-func (cf *certifier) certify(ctx context.Context, m *machine, v inventory.Server) error {
+// create lets a host create a key, and signs a certificate for it. The key does not leave the host.
+func (cf *certifier) create(ctx context.Context, m *machine, v inventory.Server) ([]byte, error) {
 	request, err := m.serverFiles(ctx, v, "new-key", nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var others []string
 	for _, o := range cf.hosts.servers {
@@ -301,9 +368,16 @@ func (cf *certifier) certify(ctx context.Context, m *machine, v inventory.Server
 	}
 	cert, err := cf.authority.Sign(request, v.Name, tlsplan.Names(v), others)
 	if err != nil {
-		return &problem.Problem{Op: "sign the certificate of", On: v.Name, Err: err}
+		return nil, &problem.Problem{Op: "sign the certificate of", On: v.Name, Err: err}
 	}
-	if _, err := m.serverFiles(ctx, v, "new-certificate", cert); err != nil {
+	_, err = m.serverFiles(ctx, v, "new-certificate", cert)
+	return cert, err
+}
+
+// certify gives a server a new key and certificate, checks them on its host, and waits until it uses them.
+func (cf *certifier) certify(ctx context.Context, m *machine, v inventory.Server, put certificateSource) error {
+	cert, err := put(ctx, v)
+	if err != nil {
 		return err
 	}
 	if found, err := m.readStore(ctx, v, storeOf(v), ""); err != nil {
@@ -311,7 +385,7 @@ func (cf *certifier) certify(ctx context.Context, m *machine, v inventory.Server
 	} else if fault := cmp.Or(found.fault, found.Outdated(found.now)); fault != "" {
 		return &problem.Problem{Op: "create the certificate of", On: v.Name, Err: errors.New(fault), Do: "compare the clock of that host with the one here"}
 	}
-	if h := cf.state.found[v.Name]; !h.runs || !h.usesManaged() || cf.state.runningLevel(v) == tlsplan.Off || h.current.ManagedTLSDir() != v.ManagedTLSDir() {
+	if !cf.state.found[v.Name].reloads(v) || cf.state.runningLevel(v) == tlsplan.Off {
 		return nil // it reads the files when it starts
 	}
 	return cf.waitCertificate(ctx, v, cert)
@@ -357,13 +431,21 @@ func (cf *certifier) waitCertificate(ctx context.Context, v inventory.Server, te
 
 // shownCertificate returns the certificate that a server shows to clients, and whether its port can be reached.
 func shownCertificate(ctx context.Context, v inventory.Server) (cert *x509.Certificate, reached bool) {
+	if chain := shownChain(ctx, v); len(chain) > 0 {
+		return chain[0], true
+	}
+	return nil, false
+}
+
+// shownChain returns the certificates that a server shows to clients, or nil if its port cannot be reached.
+func shownChain(ctx context.Context, v inventory.Server) (chain []*x509.Certificate) {
 	conf, err := TLSFiles(v).Config()
 	if err != nil {
-		return nil, false
+		return nil
 	}
 	conf.InsecureSkipVerify = true // the caller compares the certificate
 	conf.VerifyConnection = func(state tls.ConnectionState) error {
-		cert = state.PeerCertificates[0]
+		chain = state.PeerCertificates
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
@@ -372,7 +454,7 @@ func shownCertificate(ctx context.Context, v inventory.Server) (cert *x509.Certi
 	if err == nil {
 		_ = conn.Close()
 	}
-	return cert, cert != nil
+	return chain
 }
 
 // removeCertificate plans the removal of the files of managed TLS if the server does not use them.
@@ -380,7 +462,7 @@ func (p *planner) removeCertificate(ctx context.Context, v inventory.Server) err
 	if p.usesCertificate(v) {
 		if quorum, _ := v.Config.Get("sslQuorum"); strings.EqualFold(quorum, "true") {
 			return &problem.Problem{Op: "change the certificates of", On: v.Name, Err: errors.New("the servers would refuse each other while some have certificates of zkctl and others have yours"),
-				Do: "first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers with your own authority)"}
+				Do: "name your certificates with tls.servers instead. Or first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers with your own authority)"}
 		}
 		return nil // the last stage of the plan does it
 	}

@@ -22,7 +22,7 @@
 //	probe       asks servers for their state, and checks that clients can connect
 //	serverid    the ids of the servers
 //	hostchange  refusals and risks of remove, replace and rename
-//	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates
+//	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates; trust
 //	restore     the steps of a restore on one server
 //	recovery    the data to continue with after the loss of a majority
 //	oldinstall  finds and reads installations that zkctl did not make
@@ -43,7 +43,8 @@
 //	preflight.go  checks that find problems before anything is changed
 //	plan.go       compares the hosts with the inventory, and plans the changes; only reads
 //	steps.go      the steps of an installation and of a removal
-//	certificates.go  keys and certificates for managed TLS
+//	certificates.go  keys and certificates for managed TLS; owncerts.go copies the operator's own
+//	trust.go      changes of the certificate authority
 //	tlslevel.go   gives package tlsplan the facts; later.go plans its stages
 //	lock.go       locks the ensemble before the plan, with package lock
 //	apply.go      prepares a run under the locks; execution.go makes its changes

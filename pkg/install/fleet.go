@@ -203,7 +203,7 @@ func filesOf(v inventory.Server) []string {
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
 	}
-	if v.TLS.IsManaged() { // but not the key
+	if v.TLS.ByZkctl() { // but not the key
 		files = append(files, path.Join(v.ManagedTLSDir(), authority.ServerCertFile), path.Join(v.ManagedTLSDir(), authority.CertFile))
 	}
 	for _, name := range []string{"myid", idName, "initialize", "version-2/zkctl.origin", "version-2/currentEpoch"} {

@@ -133,13 +133,15 @@ func (fc *formCheck) faultOf(c candidate, all []candidate) error {
 }
 
 // newAuthority is the advice if the authority of managed TLS cannot be used any more.
-const newAuthority = "start again with a new authority, which interrupts the service: zkctl stop, zkctl tls disable, move the directory of the authority away, zkctl tls enable"
+const newAuthority = "replace the authority; no server restarts: zkctl tls rotate --authority"
 
 // certificateRemedy returns the advice for a server whose key or certificates cannot be used.
 func (fc *formCheck) certificateRemedy(c candidate) string {
 	switch {
 	case !fc.state.found[c.v.Name].usesManaged():
 		return "put valid keys and certificates on the hosts, and check their clocks"
+	case c.v.TLS.IsOwn():
+		return "put valid certificates into the files of tls.servers, and run zkctl tls rotate; if they are new, check the clocks of the hosts"
 	case strings.HasPrefix(c.report.Fault, "the authority"):
 		return newAuthority
 	}

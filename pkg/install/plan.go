@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/authority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
@@ -141,6 +142,7 @@ type mode struct {
 	newDisks     []string             // servers that are to start empty, wherever their data was
 	rotates      bool                 // the operation is a renewal of certificates
 	renewAll     bool                 // create new certificates for all servers
+	authority    authority.Step       // the step of the replacement of the certificate authority, or 0
 	edited       *inventory.Inventory // replaces Options.Edited; may be nil
 }
 
@@ -255,7 +257,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	certs := s.certifier()
 	certifies := slices.ContainsFunc(j.steps, func(st step) bool { return st.name == certificateStep })
 	if certifies {
-		if err := certs.openAuthority(ctx); err != nil {
+		if err := certs.prepare(ctx, j.mode); err != nil {
 			return Plan{}, err
 		}
 	}
@@ -273,6 +275,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	if err == nil {
 		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.hosts.servers, reconfigures)), s.gate.sharingNotes(plan)...)
+		plan.Notes = append(plan.Notes, certs.notes...)
 		plan.Outage = outageOf(facts, plan)
 		err = cmp.Or(s.gate.checkMounts(plan), s.state.checkSafety(facts, plan, s.opts.StartEmpty), s.state.checkQuorum(facts, plan))
 	}

@@ -156,7 +156,7 @@ func clientOf(ctx context.Context, servers []inventory.Server, statuses []fourle
 				address = probe.LocalEndpoint(v)
 			}
 			conf, err := probe.ClientTLS(v)
-			if err == nil && conf == nil && v.TLS.IsManaged() && creds.Scheme != "" { // do not send the password without TLS
+			if err == nil && conf == nil && v.TLS.ByZkctl() && creds.Scheme != "" { // do not send the password without TLS
 				address = secureEndpoint(v)
 				conf, err = TLSFiles(v).Config()
 			}

@@ -52,14 +52,14 @@ for f; do
 done`
 
 // recertify gives a running server a new key and certificate. If it cannot use them, it gets the former ones back.
-func (cf *certifier) recertify(ctx context.Context, m *machine, v inventory.Server) error {
+func (cf *certifier) recertify(ctx context.Context, m *machine, v inventory.Server, put certificateSource) error {
 	former := func(ctx context.Context, do string) error {
 		return m.run(ctx, "/bin/sh", "-c", formerStoreScript, "sh", do, transport.TemporaryTag+"former", storeOf(v), path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
 	}
 	if err := former(ctx, "keep"); err != nil {
 		return err
 	}
-	err := cf.certify(ctx, m, v)
+	err := cf.certify(ctx, m, v, put)
 	cancelled := ctx.Err() != nil
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockGrace)
 	defer cancel()

@@ -229,7 +229,7 @@ func (r recorder) nextRevisions(revisions []hostrecord.Revision) ([]hostrecord.R
 // does not record another inventory, because it does not apply it.
 func (es *ensembleState) describesHosts() bool {
 	for _, h := range es.found {
-		if h.conf.file == "" || h.usesManaged() != es.hosts.servers[0].TLS.IsManaged() || max(len(h.conf.members), 1) != len(es.hosts.servers) {
+		if h.conf.file == "" || h.usesManaged() != es.hosts.servers[0].TLS.ByZkctl() || max(len(h.conf.members), 1) != len(es.hosts.servers) {
 			return false
 		}
 		for _, c := range serverid.Claims("", h.conf.file, h.conf.members, nil) {

@@ -49,7 +49,7 @@ func (i *inspector) certificates(ctx context.Context) error {
 
 // isManagedFile reports whether zkctl creates a file that zoo.cfg names.
 func isManagedFile(v inventory.Server, file string) bool {
-	return v.TLS.IsManaged() && path.Dir(file) == v.ManagedTLSDir()
+	return v.TLS.ByZkctl() && path.Dir(file) == v.ManagedTLSDir()
 }
 
 // orLogin returns user for messages, or a description if the server runs as the login user.

@@ -29,8 +29,8 @@ func (h hostState) usesManaged() bool {
 	return h.conf.tls.Store != "" && h.conf.tls.Store == storeOf(h.current)
 }
 
-// managedTLS reports whether the inventory says that zkctl creates the certificates.
-func (fl *fleet) managedTLS() bool { return fl.servers[0].TLS.IsManaged() }
+// managedTLS reports whether the inventory says that zkctl installs the certificates: its own or the operator's.
+func (fl *fleet) managedTLS() bool { return fl.servers[0].TLS.ByZkctl() }
 
 // runningLevel returns the level with which a server runs, or with which it would start.
 func (es *ensembleState) runningLevel(v inventory.Server) tlsplan.Level {

@@ -1,13 +1,12 @@
 package install
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,7 +17,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // A TLSStatus describes the TLS settings and the certificates of an ensemble.
@@ -28,6 +26,13 @@ type TLSStatus struct {
 	Expires   *time.Time  `json:"expires,omitempty"`   // of the authority
 	Servers   []ServerTLS `json:"servers"`             // in inventory order; without those on hosts that cannot be reached
 	Warnings  []string    `json:"warnings"`            // what needs attention, and the command for it
+
+	// Authorities is the file of tls.servers.authorities, if zkctl copies the operator's own certificates.
+	Authorities string `json:"authorities,omitempty"`
+
+	// Replacement is the stage of an unfinished replacement of the authority: "added" while the new one is trusted too, and
+	// "switched" when it signs.
+	Replacement string `json:"replacement,omitempty"`
 }
 
 // A ServerTLS is the part of a server in a [TLSStatus].
@@ -51,7 +56,7 @@ func (s *Session) certifier() *certifier {
 func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 	defer s.events.quietly(PhasePlan, "", "read the certificates")()
 	defer s.hosts.prefetch(ctx)()
-	out := TLSStatus{Managed: s.hosts.managedTLS(), Servers: []ServerTLS{}, Warnings: []string{}}
+	out := TLSStatus{Managed: s.hosts.servers[0].TLS.IsManaged(), Authorities: s.hosts.servers[0].TLS.Servers.Authorities, Servers: []ServerTLS{}, Warnings: []string{}}
 	certs := s.certifier()
 	if err := cmp.Or(s.state.readHosts(ctx), certs.openAuthority(ctx)); err != nil {
 		return out, err
@@ -60,18 +65,26 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 		out.Authority, out.Expires = a.Dir, &a.Cert.NotAfter
 		certs.checkAuthority(&out)
 	}
+	if out.Authorities != "" {
+		if err := certs.readOwnAuthorities(); err != nil {
+			out.warn("%s", firstLineOf(err))
+		}
+	}
+	installs := s.hosts.managedTLS()
 	for _, v := range s.hosts.servers {
 		if _, ok := s.state.found[v.Name]; !ok {
 			out.warn("%s cannot be reached", v.Name)
 			continue
 		}
 		row := s.state.tlsOf(v)
-		if !out.Managed && s.state.found[v.Name].usesManaged() || out.Managed && row.Between != "TLS" && len(s.hosts.servers) > 1 {
+		if !installs && s.state.found[v.Name].usesManaged() || installs && row.Between != "TLS" && len(s.hosts.servers) > 1 {
 			out.warn("%s is not as the inventory says: zkctl install", v.Name)
 		}
 		check := certs.checkOwnFiles
 		if out.Managed {
 			check = certs.checkManagedFiles
+		} else if installs {
+			check = certs.checkCopiedFiles
 		}
 		warnings := len(out.Warnings)
 		if err := check(ctx, &out, &row, v); err != nil {
@@ -82,7 +95,71 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 		}
 		out.Servers = append(out.Servers, row)
 	}
-	return out, nil
+	return out, certs.checkReplacement(ctx, &out)
+}
+
+// firstLineOf returns an error without its advice.
+func firstLineOf(err error) string {
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
+}
+
+// checkReplacement adds the stage of a replacement of the authority, and what to do next.
+func (cf *certifier) checkReplacement(ctx context.Context, out *TLSStatus) error {
+	a := cf.authority
+	if a == nil || a.Stage() == 0 {
+		return nil
+	}
+	if cf.fromHost {
+		out.warn("the servers trust %d authorities; if a replacement has begun, finish it where %s is", len(a.Trusted()), a.Dir)
+		return nil
+	}
+	out.Replacement = map[authority.Step]string{authority.Add: "added", authority.Switch: "switched"}[a.Stage()]
+	servers, err := cf.holders(ctx, true)
+	if err != nil {
+		return err
+	}
+	state, next := "is done", afterStep(a.Stage(), a.Dir)
+	for _, s := range servers {
+		if why := tlsplan.Behind(a, s); why != "" {
+			out.warn("%s", why)
+			state, next = "is not finished", tlsplan.StepCommand(a.Stage())
+		}
+	}
+	out.warn("the authority is being replaced, and step %d of 3 %s: %s", a.Stage(), state, next)
+	return nil
+}
+
+// checkCopiedFiles checks the operator's own certificate on the host of a server, and compares it with the files here.
+func (cf *certifier) checkCopiedFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
+	if !cf.state.found[v.Name].usesManaged() {
+		out.warn("%s has no certificate: zkctl install", v.Name)
+		return nil
+	}
+	if err := cf.checkOwnFiles(ctx, out, row, v); err != nil || cf.ownAuthorities == nil {
+		return err
+	}
+	own, err := cf.readOwn(v)
+	if err != nil {
+		out.warn("%s", firstLineOf(err))
+		return nil
+	}
+	there, err := own.isOn(ctx, cf.hosts.machineOf(v.Name), v)
+	if err != nil {
+		return err
+	}
+	trusted, err := cf.trustedBy(ctx, v)
+	switch cert := own.chain[0]; {
+	case err != nil:
+		return err
+	case !there:
+		out.warn("%s does not have the certificate in %s: zkctl tls rotate", v.Name, v.TLS.Servers.Cert)
+	case !slices.EqualFunc(trusted, cf.ownAuthorities, (*x509.Certificate).Equal):
+		out.warn("%s does not have the authorities in %s: zkctl tls rotate", v.Name, out.Authorities)
+	case authority.Due(cert, cf.events.now()):
+		out.warn("the certificate of %s expires on %s: put a new one into %s, and run zkctl tls rotate", v.Name, tlsplan.Day(cert.NotAfter), v.TLS.Servers.Cert)
+	}
+	return nil
 }
 
 func (t *TLSStatus) warn(format string, args ...any) {
@@ -92,13 +169,16 @@ func (t *TLSStatus) warn(format string, args ...any) {
 // checkAuthority warns about the files of the authority.
 func (cf *certifier) checkAuthority(out *TLSStatus) {
 	a, now := cf.authority, cf.events.now()
+	if a.Stage() == authority.Add { // the former authority is not needed any more
+		return
+	}
 	if authority.Due(a.Cert, now) {
-		out.warn("the certificate authority expires on %s, and all certificates with it", tlsplan.Day(a.Cert.NotAfter))
+		out.warn("the certificate authority expires on %s, and all certificates with it: %s", tlsplan.Day(a.Cert.NotAfter), tlsplan.StepCommand(authority.Add))
 	}
 	if now.After(a.Cert.NotAfter) {
 		out.warn("%s", newAuthority)
 	} else if cf.canSign() != nil {
-		out.warn("%s is not in %s, so certificates cannot be renewed from here", authority.KeyFile, a.Dir)
+		out.warn("%s is not in %s, so certificates cannot be renewed from here; if it is lost: %s", authority.KeyFile, a.Dir, tlsplan.StepCommand(authority.Add))
 	} else if cert, err := a.Operator(); err != nil || authority.Due(cert, now) {
 		out.warn("the certificate of zkctl itself must be renewed: %s", renewCommand)
 	}
@@ -139,12 +219,20 @@ func (cf *certifier) checkManagedFiles(ctx context.Context, out *TLSStatus, row 
 	}
 	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
 	trusted, err := hostfile.Read(ctx, m.host, file)
+	has := authority.ParseCerts(trusted)
+	if cf.shares(has) && !cf.fromHost {
+		if cf.authority.Missed(has) {
+			out.warn("the authority of %s was replaced with another copy of %s: copy that directory here", v.Name, cf.authority.Dir)
+		} else if cf.authority.Stage() == 0 && cf.drops(has) {
+			out.warn("%s still trusts another authority: %s", v.Name, renewCommand)
+		}
+	}
 	switch {
 	case err != nil:
 		return err
-	case cf.authority != nil && !bytes.Equal(trusted, cf.authority.CertPEM()):
+	case cf.authority != nil && !cf.shares(has):
 		fault = file + " is not the certificate of the authority in " + cf.authority.Dir
-	case fault == "" && !cf.authority.ValidFor(cert, tlsplan.Names(v)):
+	case fault == "" && tlsplan.Uncovered(v, cert):
 		fault = "it is not valid for " + strings.Join(tlsplan.Names(v), " and ")
 	case fault == "" && cf.state.found[v.Name].usesManaged(): // the server's account must be able to read them
 		c := candidate{v: v, program: v.Paths.Binary}
@@ -186,7 +274,11 @@ func (cf *certifier) checkOwnFiles(ctx context.Context, out *TLSStatus, row *Ser
 	}
 	if row.Fault != "" {
 		row.Expires = nil
-		out.warn("the certificate of %s cannot be used (%s): replace the file on that host", v.Name, row.Fault)
+		do := "replace the file on that host"
+		if v.TLS.IsOwn() {
+			do = "check the files of tls.servers, and run zkctl tls rotate"
+		}
+		out.warn("the certificate of %s cannot be used (%s): %s", v.Name, row.Fault, do)
 	}
 	return nil
 }
@@ -203,10 +295,10 @@ func (cf *certifier) checkExpiry(out *TLSStatus, row *ServerTLS, cert *x509.Cert
 }
 
 // PlanCertificates plans new keys and certificates for all servers, or only for those with less than a third of their
-// life left. The servers use them without a restart.
+// life left. The servers use them without a restart. Of the operator's own certificates, it plans those that have changed.
 func (s *Session) PlanCertificates(ctx context.Context, onlyDue bool) (Plan, error) {
 	if !s.hosts.managedTLS() {
-		return Plan{}, &problem.Problem{Op: "renew the certificates", Err: errors.New("zkctl does not manage them: the inventory does not set tls.managed"), Do: "zkctl tls enable"}
+		return Plan{}, errNotManaged("renew the certificates")
 	}
 	return s.plan(ctx, job{steps: []step{{certificateStep, eachServer((*planner).certificate)}}, mode: mode{rotates: true, renewAll: !onlyDue}})
 }

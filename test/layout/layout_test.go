@@ -74,7 +74,7 @@ func may() map[string][]string {
 			"inventory", "templates", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/daemon",
 		},
 		"pkg/install/internal/tlsplan": {
-			"inventory", "pkg/authority", "pkg/four-letter", "pkg/server/condition",
+			"inventory", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/server/certname", "pkg/server/condition",
 		},
 		"pkg/install/internal/roll": {
 			"inventory", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/tlsplan", "pkg/install/problem", "pkg/install/safety",
@@ -131,7 +131,7 @@ func may() map[string][]string {
 		"pkg/textfile":                        {},
 		"pkg/server/config":                   {"pkg/server/storage/disk", "pkg/server/zab", "pkg/spelling", "pkg/textfile"},
 		"pkg/server/certname":                 {},
-		"pkg/server/tlsconf":                  {"pkg/server/certname", "pkg/server/config", "pkg/server/periodic"},
+		"pkg/server/tlsconf":                  {"pkg/server/certname", "pkg/server/config", "pkg/server/periodic", "pkg/textfile"},
 		"pkg/server/daemon":                   {},
 		"pkg/server/portuse":                  {},
 		"pkg/server/condition":                {},

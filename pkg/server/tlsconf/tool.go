@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 // Files are the TLS files of a command. The zero Files trusts the system's authorities and has no
@@ -36,7 +37,7 @@ func (f Files) Config() (*tls.Config, error) {
 	}
 	switch {
 	case f.Cert != "":
-		cert, err := f.certificate()
+		cert, err := f.Certificate()
 		if err != nil {
 			return nil, err
 		}
@@ -50,7 +51,20 @@ func (f Files) Config() (*tls.Config, error) {
 }
 
 func (f Files) authorities() (*x509.CertPool, error) {
-	text, err := os.ReadFile(f.CA)
+	certs, err := f.Authorities()
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	for _, cert := range certs {
+		pool.AddCert(cert)
+	}
+	return pool, nil
+}
+
+// Authorities reads the file CA.
+func (f Files) Authorities() ([]*x509.Certificate, error) {
+	text, err := readText(f.CA)
 	if err != nil {
 		return nil, fmt.Errorf("TLS authorities: %w", err)
 	}
@@ -61,20 +75,23 @@ func (f Files) authorities() (*x509.CertPool, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLS authorities: %s: %w", f.CA, err)
 	}
-	pool := x509.NewCertPool()
-	for _, cert := range c.trust {
-		pool.AddCert(cert)
-	}
-	return pool, nil
+	return c.trust, nil
 }
 
-func (f Files) certificate() (tls.Certificate, error) {
-	text, err := os.ReadFile(f.Cert)
+// readText reads a file that any editor may have written.
+func readText(file string) ([]byte, error) {
+	text, err := os.ReadFile(file)
+	return textfile.Decode(text), err
+}
+
+// Certificate reads the certificate with its chain, and the key that belongs to it.
+func (f Files) Certificate() (tls.Certificate, error) {
+	text, err := readText(f.Cert)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("TLS certificate: %w", err)
 	}
 	if f.Key != "" && f.Key != f.Cert {
-		key, err := os.ReadFile(f.Key)
+		key, err := readText(f.Key)
 		if err != nil {
 			return tls.Certificate{}, fmt.Errorf("TLS key: %w", err)
 		}
@@ -82,7 +99,7 @@ func (f Files) certificate() (tls.Certificate, error) {
 	}
 	password := ""
 	if f.KeyPasswordFile != "" {
-		secret, err := os.ReadFile(f.KeyPasswordFile)
+		secret, err := readText(f.KeyPasswordFile)
 		if err != nil {
 			return tls.Certificate{}, fmt.Errorf("password of the TLS key: %w", err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -61,8 +62,12 @@ func tlsSwitch(env cmdutil.Environment, on bool) *cli.Command {
 func (o *installOptions) switchTLS(on bool) error {
 	paths := cmdutil.InventoryPaths(o.Env, o.Inventories.Value())
 	_, servers, err := cmdutil.LoadServers(o.Env, paths)
-	if err != nil || servers[0].TLS.IsManaged() == on {
+	if err != nil || servers[0].TLS.ByZkctl() == on {
 		return err
+	}
+	if servers[0].TLS.IsOwn() {
+		return &problem.Problem{Op: "switch TLS off", Err: errors.New("the inventory names your own certificates"),
+			Do: "move the clients to the port without TLS, remove tls.servers, ports.secureClient and ports.secureOnly, and run zkctl install"}
 	}
 	if at := slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Ports.OnlySecure() }); at >= 0 && !on {
 		return &problem.Problem{Op: "switch TLS off for", On: servers[at].Name, Err: errors.New("its clients can only use TLS"),
@@ -95,7 +100,7 @@ func tlsNotes(servers []inventory.Server, plan install.Plan) []string {
 	switch {
 	case len(plan.Then) == 0 && len(plan.Here) == 0:
 		return nil
-	case !v.TLS.IsManaged():
+	case !v.TLS.ByZkctl():
 		return []string{"the port for clients with TLS closes: move them to the port without TLS first"}
 	case v.Ports.OnlySecure():
 		return []string{fmt.Sprintf("clients need TLS, port %d and the file %s", v.Ports.SecureClient, v.TLS.CA)}
@@ -110,31 +115,77 @@ type RotateReport struct {
 	Plan    install.Plan    `json:"plan"`
 	Changed bool            `json:"changed"`
 	Result  *install.Result `json:"result,omitempty"` // absent if the plan was not carried out
+	Next    string          `json:"next,omitempty"`   // with --authority: what to do after this step
+}
+
+// rotateOptions are the flags of tls rotate.
+type rotateOptions struct {
+	due, authority, switches, finishes bool
+}
+
+// step returns the step of the replacement of the authority, or 0.
+func (r rotateOptions) step() (authority.Step, error) {
+	switch {
+	case r.switches && r.finishes:
+		return 0, cmdutil.Usagef("--switch and --finish are two steps; run them one after another")
+	case !r.authority && (r.switches || r.finishes):
+		return 0, cmdutil.Usagef("--switch and --finish need --authority")
+	case !r.authority:
+		return 0, nil
+	case r.due:
+		return 0, cmdutil.Usagef("--due cannot be used with --authority")
+	case r.switches:
+		return authority.Switch, nil
+	case r.finishes:
+		return authority.Finish, nil
+	}
+	return authority.Add, nil
 }
 
 func tlsRotate(env cmdutil.Environment) *cli.Command {
 	o := &hostrun.Options{Env: env, Command: "tls-rotate"}
-	due := false
+	var r rotateOptions
 	return &cli.Command{
 		Name: "rotate", Usage: "create new keys and certificates; no server restarts",
 		Description: "Each host creates a new key, and the server uses it within seconds. With --due, only certificates with less " +
-			"than a third of their life left are renewed, so that the command can run every week from cron. zkctl install renews them too.",
+			"than a third of their life left are renewed, so that the command can run every week from cron. zkctl install renews them too. " +
+			"With tls.servers, the command copies those of your own certificates that have changed.\n\n" +
+			"The certificate authority is replaced in three steps: --authority, --authority --switch, and --authority --finish. " +
+			"Each says what the clients need before the next one, and can be repeated. The former key is not needed.",
 		Flags: append(o.Flags(), o.YesFlag(), o.DryRunFlag(),
-			&cli.BoolFlag{Name: "due", Usage: "renew only certificates that expire soon", Destination: &due}),
+			&cli.BoolFlag{Name: "due", Usage: "renew only certificates that expire soon", Destination: &r.due},
+			&cli.BoolFlag{Name: "authority", Usage: "create a new certificate authority, which the servers trust too", Destination: &r.authority},
+			&cli.BoolFlag{Name: "switch", Usage: "with --authority: give the servers certificates of the new one", Destination: &r.switches},
+			&cli.BoolFlag{Name: "finish", Usage: "with --authority: stop trusting the former one", Destination: &r.finishes}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdutil.Usagef("tls rotate takes no argument; name the inventory with -i")
 			}
+			step, err := r.step()
+			if err != nil {
+				return err
+			}
 			report := &RotateReport{}
-			return o.Run(c.Context, report, func(s *hostrun.Session) error { return rotate(c.Context, o, s, report, due) })
+			return o.Run(c.Context, report, func(s *hostrun.Session) (err error) {
+				if step == 0 {
+					report.Plan, err = s.PlanCertificates(c.Context, r.due)
+				} else {
+					report.Plan, report.Next, err = s.PlanAuthority(c.Context, step)
+				}
+				if err != nil {
+					return fmt.Errorf("nothing was changed:\n%w", err)
+				}
+				if err = rotate(c.Context, o, s, report); err == nil && report.Next != "" && !o.DryRun && o.Output == cmdutil.OutputTable {
+					_, err = fmt.Fprintln(env.Stdout, "next: "+report.Next)
+				}
+				return err
+			})
 		},
 	}
 }
 
-func rotate(ctx context.Context, o *hostrun.Options, s *hostrun.Session, report *RotateReport, due bool) (err error) {
-	if report.Plan, err = s.PlanCertificates(ctx, due); err != nil {
-		return fmt.Errorf("nothing was changed:\n%w", err)
-	}
+// rotate shows the plan of the report, and carries it out.
+func rotate(ctx context.Context, o *hostrun.Options, s *hostrun.Session, report *RotateReport) error {
 	if o.Output == cmdutil.OutputTable {
 		if err := o.ShowPlan(report.Plan); err != nil {
 			return err
@@ -169,7 +220,7 @@ func tlsStatus(env cmdutil.Environment) *cli.Command {
 	})
 	return &cli.Command{
 		Name: "status", Usage: "show which connections use TLS, and when certificates expire",
-		Description: "Exits 3 if a certificate must be renewed or cannot be used, or if the servers are not as the inventory says.",
+		Description: "Exits 3 if a certificate must be renewed or cannot be used, if the servers are not as the inventory says, or while the authority is being replaced.",
 		Flags:       flags,
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -219,6 +270,8 @@ func writeTLS(w io.Writer, s cmdutil.Screen, status install.TLSStatus) error {
 	}
 	if status.Authority != "" {
 		fmt.Fprintf(w, "\ncertificate authority: %s, expires %s\n", status.Authority, date(status.Expires))
+	} else if status.Authorities != "" {
+		fmt.Fprintf(w, "\nyour own certificates, with the authorities in %s\n", status.Authorities)
 	} else if !status.Managed {
 		fmt.Fprintln(w, "\nzkctl does not manage the certificates; zkctl tls enable switches that on")
 	}

@@ -63,7 +63,7 @@ func valuesOf(v inventory.Server) map[string]string {
 	values := map[string]string{
 		memberKey: "true", addressKey: strings.ToLower(v.Address), "clientAddress": v.ClientAddress, "role": string(v.Role),
 		"ports.client": strconv.Itoa(v.Ports.Client), "ports.quorum": strconv.Itoa(v.Ports.Quorum),
-		"ports.election": strconv.Itoa(v.Ports.Election), "ports.secureOnly": ifSet(v.Ports.OnlySecure()), managedKey: ifSet(v.TLS.IsManaged()),
+		"ports.election": strconv.Itoa(v.Ports.Election), "ports.secureOnly": ifSet(v.Ports.OnlySecure()), managedKey: ifSet(v.TLS.ByZkctl()),
 		"paths.binary": v.Paths.Binary, "paths.confDir": v.Paths.ConfDir, "paths.dataDir": v.Paths.DataDir,
 		"paths.dataLogDir": v.Paths.DataLogDir, "paths.logDir": v.Paths.LogDir,
 		"service.user": v.Service.User, "service.group": v.Service.Group, "service.name": v.Service.Name,

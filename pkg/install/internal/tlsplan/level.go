@@ -1,5 +1,5 @@
-// Package tlsplan decides, without I/O, in which stages TLS between the servers is switched on and off, and when a server
-// needs a new certificate.
+// Package tlsplan decides, without I/O, in which stages TLS between the servers is switched on and off, when a server
+// needs a new certificate, and whether the servers trust each other while their authority changes.
 package tlsplan
 
 import (

@@ -1,0 +1,229 @@
+package install
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/certname"
+)
+
+// PlanAuthority plans a step of the replacement of the certificate authority of managed TLS. No server restarts. It fails
+// unless all hosts have completed the step before. next says what the operator must do afterwards.
+func (s *Session) PlanAuthority(ctx context.Context, which authority.Step) (plan Plan, next string, err error) {
+	tls := s.hosts.servers[0].TLS
+	switch {
+	case tls.IsOwn():
+		return Plan{}, "", &problem.Problem{Op: "replace the certificate authority", Err: errors.New("the servers have your own certificates (tls.servers)"), Do: ownSteps(tls)}
+	case !tls.IsManaged():
+		return Plan{}, "", errNotManaged("replace the authority of the certificates")
+	}
+	plan, err = s.plan(ctx, job{steps: []step{{certificateStep, eachServer((*planner).certificate)}}, mode: mode{rotates: true, authority: which}})
+	if err != nil {
+		return plan, "", err
+	}
+	if a, openErr := authority.Open(tls.AuthorityDir()); openErr == nil && which == authority.Add && a.Stage() == authority.Switch {
+		which = authority.Switch
+	}
+	return plan, afterStep(which, tls.AuthorityDir()), nil
+}
+
+func errNotManaged(op string) error {
+	return &problem.Problem{Op: op, Err: errors.New("zkctl does not manage them: the inventory does not set tls.managed"), Do: "zkctl tls enable"}
+}
+
+// afterStep returns what the operator must do after a step.
+func afterStep(step authority.Step, dir string) string {
+	file := filepath.Join(dir, authority.CertFile)
+	switch step {
+	case authority.Add:
+		return fmt.Sprintf("give all clients %s, which has both authorities. Sign new certificates for those that have one with the authority in %s. Then run %s",
+			file, filepath.Join(dir, authority.NextDir), tlsplan.StepCommand(authority.Switch))
+	case authority.Switch:
+		return fmt.Sprintf("make a backup of %s. When no client has a certificate of the former authority any more, run %s", dir, tlsplan.StepCommand(authority.Finish))
+	}
+	return fmt.Sprintf("give all clients %s, which has only the new authority. Open connections stay until zkctl restart", file)
+}
+
+// ownSteps returns the advice for a change of the operator's own authority.
+func ownSteps(tls inventory.TLS) string {
+	return "put the former authority and the new one into " + tls.Servers.Authorities + ", and give that file to the clients; " +
+		"run zkctl install with the new certificates; then remove the former authority from the file, and run zkctl install again"
+}
+
+// prepare reads the source of the certificates, and refuses a plan after which servers would not trust each other.
+func (cf *certifier) prepare(ctx context.Context, how mode) error {
+	if !cf.hosts.managedTLS() {
+		return nil
+	}
+	if cf.hosts.servers[0].TLS.IsOwn() {
+		return cf.prepareOwn(ctx)
+	}
+	if err := cf.openAuthority(ctx); err != nil {
+		return err
+	}
+	a := cf.authority
+	switch {
+	case a == nil && how.authority != 0:
+		return &problem.Problem{Op: "replace the certificate authority", Err: errors.New("there is none yet"), Do: "zkctl install"}
+	case a == nil:
+		return nil
+	case cf.fromHost && how.authority > authority.Add:
+		return &problem.Problem{Op: "replace the certificate authority", Err: fmt.Errorf("%s does not exist", a.Dir), Do: copyAuthority}
+	}
+	servers, err := cf.holders(ctx, how.authority != 0)
+	if err != nil {
+		return err
+	}
+	if how.authority != 0 {
+		if err := tlsplan.CheckStep(how.authority, a, servers, cf.awayServers()); err != nil {
+			return err
+		}
+		cf.planStep(how.authority)
+	}
+	if cf.fromHost || !slices.ContainsFunc(servers, func(s tlsplan.Holder) bool { return cf.drops(s.Trusted) }) {
+		return nil
+	}
+	if servers, err = cf.holders(ctx, true); err != nil {
+		return err
+	}
+	return tlsplan.CheckTrust(servers, cf.trusted(), copyAuthority, cf.events.now())
+}
+
+// trusted returns the authorities that the servers must trust, or nil if they do not exist yet.
+func (cf *certifier) trusted() []*x509.Certificate {
+	if cf.authority != nil {
+		return cf.authority.Trusted()
+	}
+	return cf.ownAuthorities
+}
+
+// drops reports whether a host has an authority that it must not trust.
+func (cf *certifier) drops(has []*x509.Certificate) bool {
+	return slices.ContainsFunc(has, func(c *x509.Certificate) bool { return !tlsplan.Has(cf.trusted(), c) })
+}
+
+// planStep plans a step in the directory of the authority, unless it was made. The rest of the plan sees its result.
+func (cf *certifier) planStep(step authority.Step) {
+	a, what := cf.authority, ""
+	switch stage := a.Stage(); {
+	case step == authority.Add && (stage == 0 || cf.fromHost):
+		what, cf.adds = "create a new certificate authority in "+filepath.Join(a.Dir, authority.NextDir)+", and add it to "+filepath.Join(a.Dir, authority.CertFile), true
+	case step == authority.Switch && (stage == authority.Add || a.Switching()):
+		what = "sign with the new authority from now on; its key replaces " + filepath.Join(a.Dir, authority.KeyFile)
+		cf.notes = append(cf.notes, "clients that do not trust the new authority in "+filepath.Join(a.Dir, authority.CertFile)+" cannot connect with TLS afterwards")
+	case step == authority.Finish && stage == authority.Switch:
+		what = "remove the former authority from " + filepath.Join(a.Dir, authority.CertFile)
+		cf.notes = append(cf.notes, "clients with a certificate of the former authority cannot connect afterwards")
+	default:
+		return
+	}
+	cf.authority = a.After(step)
+	cf.step = &Change{Step: certificateStep, What: what, apply: func(context.Context) error {
+		after, err := a.Make(step, cf.hosts.servers[0].Ensemble)
+		if err == nil {
+			cf.authority = after
+		}
+		return err
+	}}
+}
+
+func (cf *certifier) awayServers() []string {
+	var out []string
+	for _, u := range cf.hosts.away {
+		out = append(out, u.Servers...)
+	}
+	return out
+}
+
+// trustedBy returns the authorities that zkctl has installed for a server.
+func (cf *certifier) trustedBy(ctx context.Context, v inventory.Server) ([]*x509.Certificate, error) {
+	if h := cf.state.found[v.Name]; h.usesManaged() {
+		v = h.current
+	}
+	text, err := hostfile.Read(ctx, cf.hosts.connectedTo(v).host, path.Join(v.ManagedTLSDir(), authority.CertFile))
+	return authority.ParseCerts(text), err
+}
+
+// holders reads the authorities of the servers that use the files of zkctl, and with chains also their certificates.
+func (cf *certifier) holders(ctx context.Context, chains bool) ([]tlsplan.Holder, error) {
+	var out []tlsplan.Holder
+	for _, v := range cf.hosts.servers {
+		h, reached := cf.state.found[v.Name]
+		if !reached {
+			continue
+		}
+		s := tlsplan.Holder{Name: v.Name, Chosen: cf.hosts.chosen(v), Runs: h.runs, Next: cf.own[v.Name].chain}
+		if !h.usesManaged() {
+			if s.Next != nil {
+				out = append(out, s)
+			}
+			continue
+		}
+		var err error
+		if s.Trusted, err = cf.trustedBy(ctx, v); err == nil && chains {
+			s.Chain, err = cf.chainInUse(ctx, v)
+		}
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, s)
+	}
+	return out, nil
+}
+
+// chainInUse returns the certificates that a server shows, or else those in its key store.
+func (cf *certifier) chainInUse(ctx context.Context, v inventory.Server) ([]*x509.Certificate, error) {
+	h := cf.state.found[v.Name]
+	if h.runs && cf.state.serving[v.Name] {
+		if chain := shownChain(ctx, v); chain != nil {
+			return chain, nil
+		}
+	}
+	found, err := cf.hosts.connectedTo(v).readStore(ctx, h.current, storeOf(h.current), "")
+	return found.certificates(), err
+}
+
+// certificates returns the chain of the store.
+func (f foundStore) certificates() []*x509.Certificate {
+	var out []*x509.Certificate
+	for _, der := range f.Chain {
+		if cert, err := x509.ParseCertificate(der); err == nil {
+			out = append(out, cert)
+		}
+	}
+	return out
+}
+
+// noteClients adds what a change of the operator's own authorities means for clients.
+func (cf *certifier) noteClients(servers []tlsplan.Holder) {
+	now := cf.events.now()
+	note := func(format string, cert *x509.Certificate) {
+		if text := fmt.Sprintf(format, certname.Subject(cert)); !slices.Contains(cf.notes, text) {
+			cf.notes = append(cf.notes, text)
+		}
+	}
+	for _, s := range servers {
+		if !s.Chosen {
+			continue
+		}
+		was, next := tlsplan.Root(s.Chain, s.Trusted, now), tlsplan.Root(s.Next, cf.ownAuthorities, now)
+		if was != nil && next != nil && !tlsplan.Has([]*x509.Certificate{was}, next) {
+			note("clients that do not trust the authority %q cannot connect with TLS afterwards", next)
+		}
+		for _, cert := range s.Trusted {
+			if !tlsplan.Has(cf.ownAuthorities, cert) {
+				note("clients with a certificate of the authority %q cannot connect afterwards", cert)
+			}
+		}
+	}
+}
