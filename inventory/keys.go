@@ -85,7 +85,7 @@ text ssl.quorum.keyStore.type ssl.quorum.trustStore.location ssl.quorum.trustSto
 text ssl.quorum.trustStore.passwordPath ssl.quorum.trustStore.type ssl.quorum.clientAuth ssl.quorum.protocol
 text ssl.quorum.enabledProtocols ssl.quorum.ciphersuites ssl.quorum.context.supplier.class
 bool ssl.hostnameVerification ssl.clientHostnameVerification ssl.crl ssl.ocsp ssl.quorum.hostnameVerification
-bool ssl.quorum.clientHostnameVerification ssl.quorum.crl ssl.quorum.ocsp
+bool ssl.quorum.clientHostnameVerification ssl.quorum.crl ssl.quorum.ocsp ssl.allowReverseDnsLookup ssl.quorum.allowReverseDnsLookup
 `
 
 // keySet holds the known keys of zoo.cfg.

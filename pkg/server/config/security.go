@@ -34,6 +34,10 @@ type TLS struct {
 	// connection, but only with HostnameVerification. Key ssl.clientHostnameVerification. Default
 	// false for clients, true between servers.
 	ClientHostnameVerification bool
+	// AllowReverseDNSLookup lets these checks accept the names that the DNS has for the address of a
+	// connection. Key ssl.allowReverseDnsLookup. Default true between servers. For clients it is
+	// false, except with ClientHostnameVerification, where earlier releases always asked the DNS.
+	AllowReverseDNSLookup bool
 	// CRL and OCSP check whether certificates were revoked. Keys ssl.crl and ssl.ocsp. Default
 	// false.
 	CRL, OCSP bool

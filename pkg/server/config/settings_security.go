@@ -20,6 +20,7 @@ func tlsSettings(prefix string, at func(*Config) *TLS) []setting {
 			text(prefix+"context.supplier.class", func(c *Config) *string { return &at(c).ContextSupplierClass }),
 			javaBool(prefix+"hostnameVerification", func(c *Config) *bool { return &at(c).HostnameVerification }),
 			javaBool(prefix+"clientHostnameVerification", func(c *Config) *bool { return &at(c).ClientHostnameVerification }),
+			javaBool(prefix+"allowReverseDnsLookup", func(c *Config) *bool { return &at(c).AllowReverseDNSLookup }),
 			javaBool(prefix+"crl", func(c *Config) *bool { return &at(c).CRL }),
 			javaBool(prefix+"ocsp", func(c *Config) *bool { return &at(c).OCSP }),
 			choice(prefix+"clientAuth", []string{"none", "want", "need"}, func(c *Config) *string { return &at(c).ClientAuth }),

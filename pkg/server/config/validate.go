@@ -39,7 +39,22 @@ func (r *reader) complete() {
 		c.Whitelist = append(c.Whitelist, "isro")
 	}
 	c.TLS.Enabled = c.SecureClientPort != 0 || c.TLS.PortUnification
+	r.keepReverseLookup()
 	c.collect()
+}
+
+// keepReverseLookup keeps clients working whose certificates have only the name of their host. Apache ZooKeeper refuses them
+// by default since 3.9.5.
+func (r *reader) keepReverseLookup() {
+	const key, by = "ssl.allowReverseDnsLookup", "ssl.clientHostnameVerification"
+	c := r.cfg
+	if _, written := c.Raw[key]; written || !c.TLS.HostnameVerification || !c.TLS.ClientHostnameVerification {
+		return
+	}
+	c.TLS.AllowReverseDNSLookup = true
+	if c.TLS.Enabled {
+		r.warn(c.lines[by], by, "also accepts the names that the DNS has for a client's address, which Apache ZooKeeper 3.9.5 does not", "set "+key+" to true or false")
+	}
 }
 
 // emptyAddresses replaces an empty address by the loopback address, like Java

@@ -203,7 +203,7 @@ func (k *Keys) Accept(ctx context.Context, raw net.Conn) (*tls.Conn, error) {
 }
 
 // checkAddress returns an error unless the certificate is valid for the address, or for one of its
-// names in the DNS (ZKTrustManager.performHostVerification).
+// names in the DNS if these may be looked up (ZKTrustManager.performHostVerification).
 func (k *Keys) checkAddress(ctx context.Context, cert *x509.Certificate, remote net.Addr, key string) error {
 	host, _, err := net.SplitHostPort(remote.String())
 	if err != nil {
@@ -212,6 +212,9 @@ func (k *Keys) checkAddress(ctx context.Context, cert *x509.Certificate, remote 
 	wrong := certname.Check(cert, host)
 	if wrong == nil {
 		return nil
+	}
+	if !k.opts.TLS.AllowReverseDNSLookup {
+		return fmt.Errorf("certificate of %q is not of %s (%s%s); add that address to it, or set %[3]sallowReverseDnsLookup=true: %[5]w", describe(cert), host, k.opts.Prefix, key, wrong)
 	}
 	names, err := k.opts.LookupAddr(ctx, host)
 	for _, name := range names {

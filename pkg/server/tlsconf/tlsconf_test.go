@@ -185,13 +185,24 @@ func TestHandshakeEndsWithItsContext(t *testing.T) {
 
 func TestClientHostname(t *testing.T) {
 	f := newFixture(t)
-	f.opts.TLS.ClientHostnameVerification = true
+	f.opts.TLS.ClientHostnameVerification, f.opts.TLS.AllowReverseDNSLookup = true, true
 	f.opts.LookupAddr = func(context.Context, string) ([]string, error) { return []string{"app.example."}, nil }
 	for name, ok := range map[string]bool{"127.0.0.1": true, "app.example": true, "other.example": false} {
 		_, _, err := handshake(t, f.keys(), f.client(name))
 		if (err == nil) != ok {
 			t.Errorf("a certificate of %s: %v", name, err)
 		}
+	}
+	f.opts.TLS.AllowReverseDNSLookup = false
+	f.opts.LookupAddr = func(context.Context, string) ([]string, error) {
+		t.Error("the DNS was asked")
+		return nil, nil
+	}
+	if _, _, err := handshake(t, f.keys(), f.client("127.0.0.1")); err != nil {
+		t.Error(err)
+	}
+	if _, _, err := handshake(t, f.keys(), f.client("app.example")); err == nil || !strings.Contains(err.Error(), "set ssl.allowReverseDnsLookup=true") {
+		t.Errorf("a name, without reverse lookups: %v", err)
 	}
 	f.opts.TLS.HostnameVerification = false // then Apache checks no names at all
 	if _, _, err := handshake(t, f.keys(), f.client("other.example")); err != nil {

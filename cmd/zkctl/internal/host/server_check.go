@@ -77,7 +77,7 @@ func checkFiles(ctx context.Context, cfg *config.Config, report *readiness.Repor
 		return errors.New(text)
 	}
 	for _, a := range cfg.Self().Addresses {
-		if cfg.QuorumTLS.HostnameVerification && !namesHost(ctx, report.Servers.Leaf(), a.Host) {
+		if cfg.QuorumTLS.HostnameVerification && !namesHost(ctx, report.Servers.Leaf(), a.Host, cfg.QuorumTLS.AllowReverseDNSLookup) {
 			report.TLS = true
 			return fmt.Errorf("the certificate in %s is not valid for %s", report.Servers.File, a.Host)
 		}
@@ -93,9 +93,9 @@ func readStore(prefix string, c config.TLS) (*readiness.Store, error) {
 	return &readiness.Store{File: c.KeyStore.Location, Chain: chain, Trusted: trusted}, nil
 }
 
-// namesHost reports whether other servers may accept a certificate for a host. They accept its name, its address, and the
-// names of that address. This host may resolve names differently, so the result is true in case of doubt.
-func namesHost(ctx context.Context, cert *x509.Certificate, host string) bool {
+// namesHost reports whether other servers may accept a certificate for a host. They accept its name, its address, and with
+// reverse the names of that address. This host may resolve names differently, so the result is true in case of doubt.
+func namesHost(ctx context.Context, cert *x509.Certificate, host string, reverse bool) bool {
 	valid := func(name string) bool { return certname.Check(cert, strings.TrimSuffix(name, ".")) == nil }
 	if valid(host) {
 		return true
@@ -106,6 +106,9 @@ func namesHost(ctx context.Context, cert *x509.Certificate, host string) bool {
 	return err != nil || slices.ContainsFunc(addresses, func(a string) bool {
 		if ip := net.ParseIP(a); valid(a) || ip.IsUnspecified() || ip.IsLoopback() && a != host {
 			return true
+		}
+		if !reverse {
+			return false
 		}
 		names, _ := net.DefaultResolver.LookupAddr(ctx, a) // an address need not have a name
 		return slices.ContainsFunc(names, valid)
