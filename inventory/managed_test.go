@@ -110,3 +110,35 @@ func TestManagedTLSRefuses(t *testing.T) {
 		t.Errorf("standard input: %v", err)
 	}
 }
+
+func TestOwnCertificates(t *testing.T) {
+	const own = "tls: {servers: {cert: 'pki/{name}.crt', key: '/keys/{address}.key', authorities: pki/ca.pem}}\n"
+	servers, err := resolveManaged(t, own+"hosts: [{name: a, address: 10.0.0.1}, {address: b, tls: {servers: {cert: other.pem}}}, {address: c}]")
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := servers[0]
+	want := inventory.ServerCertificates{Cert: "/home/ann/sub/pki/a.crt", Key: "/keys/10.0.0.1.key", Authorities: "/home/ann/sub/pki/ca.pem"}
+	if a.TLS.Servers != want || a.TLS.CA != want.Authorities || a.TLS.IsManaged() || servers[1].TLS.Servers.Cert != "/home/ann/sub/other.pem" {
+		t.Errorf("%+v and %+v", a.TLS, servers[1].TLS)
+	}
+	store, _ := a.Config.Get("ssl.quorum.keyStore.location")
+	if port, secure := a.ClientPort(); port != 2181 || secure || a.Ports.SecureClient != 2281 || store != "/etc/zkctl/managed-tls/server.pem" {
+		t.Errorf("port %d, %+v, store %s", port, a.Ports, store)
+	}
+	const hosts = "hosts: [{address: a}]"
+	for text, want := range map[string]string{
+		"tls: {servers: {cert: c}}\n" + hosts:                                             "no certificate authority to trust",
+		"tls: {servers: {authorities: ca}}\n" + hosts:                                     "a has no certificate",
+		"tls: {servers: {cert: '{host}', authorities: ca}}\n" + hosts:                     "unknown placeholder",
+		"tls: {servers: {cert: c, authorities: '{name}'}}\n" + hosts:                      "the same for all hosts",
+		"tls: {managed: true, servers: {cert: c, authorities: ca}}\n" + hosts:             "remove it, or tls.managed",
+		own + "config: {sslQuorum: true}\n" + hosts:                                       "sslQuorum contradicts tls.servers",
+		own + "hosts: [{address: a, tls: {servers: {authorities: x}}}]":                   "the same for all hosts",
+		"hosts: [{address: a, tls: {servers: {cert: c, authorities: ca}}}, {address: b}]": "at the top level",
+	} {
+		if _, err := resolveManaged(t, text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

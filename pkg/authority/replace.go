@@ -152,11 +152,7 @@ func (a *Authority) add(ensemble string) error {
 		return err
 	}
 	dir := filepath.Join(a.Dir, NextDir)
-	if err := os.Remove(dir); err != nil && !errors.Is(err, fs.ErrNotExist) { // an interrupted switch may have left it empty
-		if cert, _ := a.nextCert(); cert == nil {
-			return fmt.Errorf("move the files in %s away: %w", dir, err)
-		}
-	}
+	_ = os.Remove(dir) // an interrupted switch may have left it empty
 	// Some clients look for an authority by its name alone, so the names must differ.
 	next, err := Create(dir, ensemble+" "+time.Now().UTC().Format(time.DateTime))
 	if err != nil {
@@ -178,23 +174,27 @@ func (a *Authority) add(ensemble string) error {
 	return a.write(CertFile, trusted)
 }
 
-// moveNext replaces the keys of the former authority by those in NextDir.
+// moveNext moves the files in NextDir up, where they replace those of the former authority. The operator may have put others
+// there too.
 func (a *Authority) moveNext() error {
 	if !a.Switching() {
 		return nil
 	}
 	dir := filepath.Join(a.Dir, NextDir)
-	for _, name := range []string{KeyFile, OperatorFile} {
-		if err := os.Rename(filepath.Join(dir, name), filepath.Join(a.Dir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if f.Name() == CertFile {
+			continue
+		}
+		if err := os.Rename(filepath.Join(dir, f.Name()), filepath.Join(a.Dir, f.Name())); err != nil {
 			return err
 		}
 	}
 	if err := (disk.OS{}).SyncDir(a.Dir); err != nil {
 		return err
 	}
-	// The operator may have put certificates of clients there, so the directory only goes if it is empty.
-	err := os.Remove(filepath.Join(dir, CertFile))
-	_ = os.Remove(filepath.Join(dir, "ca.srl")) // of openssl x509 -CAcreateserial
-	_ = os.Remove(dir)
-	return err
+	return os.RemoveAll(dir)
 }

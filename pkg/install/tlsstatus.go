@@ -67,7 +67,7 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 	}
 	if out.Authorities != "" {
 		if err := certs.readOwnAuthorities(); err != nil {
-			out.warn("%s", firstLineOf(err))
+			out.warn("%v", err)
 		}
 	}
 	installs := s.hosts.managedTLS()
@@ -96,12 +96,6 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 		out.Servers = append(out.Servers, row)
 	}
 	return out, certs.checkReplacement(ctx, &out)
-}
-
-// firstLineOf returns an error without its advice.
-func firstLineOf(err error) string {
-	line, _, _ := strings.Cut(err.Error(), "\n")
-	return line
 }
 
 // checkReplacement adds the stage of a replacement of the authority, and what to do next.
@@ -141,7 +135,7 @@ func (cf *certifier) checkCopiedFiles(ctx context.Context, out *TLSStatus, row *
 	}
 	own, err := cf.readOwn(v)
 	if err != nil {
-		out.warn("%s", firstLineOf(err))
+		out.warn("%v", err)
 		return nil
 	}
 	there, err := own.isOn(ctx, cf.hosts.machineOf(v.Name), v)

@@ -11,7 +11,7 @@ import (
 )
 
 // TestManagedTLS switches TLS on while a client writes, with an interruption
-// halfway. Then it renews the certificates, and goes back.
+// halfway. Then it renews the certificates and their authority, and goes back.
 func TestManagedTLS(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long scene")
@@ -54,6 +54,10 @@ func TestManagedTLS(t *testing.T) {
 	if now := w.pids(t); now != before {
 		t.Errorf("tls rotate restarted servers: processes %s, and before %s", now, before)
 	}
+	for _, step := range [][]string{nil, {"--switch"}, {"--finish"}} {
+		says(t, w.ok(t, append([]string{"tls", "rotate", "--authority", "-i", inv, "--yes"}, step...)...).stdout, "next: ")
+	}
+	w.ok(t, "tls", "status", "-i", inv)
 	w.ok(t, "restart", "-i", inv, "--yes", "--only", w.others(w.leader(t, inv))[0].Name) // it connects with its new certificate
 	w.healthy(t, inv)
 

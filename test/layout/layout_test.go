@@ -112,7 +112,7 @@ func may() map[string][]string {
 		"pkg/install": {
 			"pkg/install/internal/oldinstall", "pkg/install/internal/probe", "pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
-			"pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",
+			"pkg/server/certname", "pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program", "pkg/server/condition",
 			"pkg/install/internal/takeover", "pkg/install/internal/restore", "pkg/install/internal/recovery", "pkg/install/internal/hostchange", "pkg/install/internal/serverid", "pkg/install/internal/datamove", "pkg/install/internal/roll", "pkg/install/internal/tlsplan", "pkg/install/internal/driver", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "internal/epoch",
 			"pkg/server/condition", "internal/readiness", "internal/clientaddr", "internal/login", "internal/harmless",

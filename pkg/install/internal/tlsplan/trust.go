@@ -90,6 +90,9 @@ func CheckOwn(v inventory.Server, chain, trusted []*x509.Certificate, now time.T
 	var names []string
 	if value, _ := v.Config.Get("ssl.quorum.hostnameVerification"); !strings.EqualFold(value, "false") {
 		names = append(names, v.Address)
+		if value, _ := v.Config.Get("ssl.quorum.allowReverseDnsLookup"); strings.EqualFold(value, "false") && len(cert.IPAddresses) == 0 && checksPeers(v) {
+			return fail("issue it with the host's IP address in subjectAltName", "has no IP address, which the other servers need with ssl.quorum.allowReverseDnsLookup=false")
+		}
 	}
 	if !v.TLS.Insecure() {
 		names = append(names, cmp.Or(v.TLS.ServerName, v.ClientAddress))
@@ -100,6 +103,12 @@ func CheckOwn(v inventory.Server, chain, trusted []*x509.Certificate, now time.T
 		}
 	}
 	return nil
+}
+
+// checksPeers reports whether a server compares the certificates of those that connect with their addresses.
+func checksPeers(v inventory.Server) bool {
+	value, _ := v.Config.Get("ssl.quorum.clientHostnameVerification")
+	return !strings.EqualFold(value, "false")
 }
 
 // CheckTrust returns an error if two servers would refuse each other during a run or after it. The run first lets the chosen
