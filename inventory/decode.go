@@ -194,6 +194,8 @@ func synonym(word string) string {
 		return "bastions"
 	case "keypath", "keyfile", "privatekey", "identityfile":
 		return "identityFiles"
+	case "cafile", "cacert":
+		return "ca"
 	case "type", "peertype":
 		return "role"
 	case "snapretaincount", "retain":

@@ -154,8 +154,8 @@ func tlsRotate(env cmdutil.Environment) *cli.Command {
 			"Each says what the clients need before the next one, and can be repeated. The former key is not needed.",
 		Flags: append(o.Flags(), o.YesFlag(), o.DryRunFlag(),
 			&cli.BoolFlag{Name: "due", Usage: "renew only certificates that expire soon", Destination: &r.due},
-			&cli.BoolFlag{Name: "authority", Usage: "create a new certificate authority, which the servers trust too", Destination: &r.authority},
-			&cli.BoolFlag{Name: "switch", Usage: "with --authority: give the servers certificates of the new one", Destination: &r.switches},
+			&cli.BoolFlag{Name: "authority", Usage: "create a new authority, and trust both", Destination: &r.authority},
+			&cli.BoolFlag{Name: "switch", Usage: "with --authority: use the new one", Destination: &r.switches},
 			&cli.BoolFlag{Name: "finish", Usage: "with --authority: stop trusting the former one", Destination: &r.finishes}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
