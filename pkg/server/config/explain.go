@@ -64,7 +64,7 @@ func (c *Config) Explain() []Effective {
 }
 
 func (c *Config) effective(key, value string) Effective {
-	e := Effective{Key: key, Value: secret.Value(key, value)}
+	e := Effective{Key: key, Value: secret.Text(secret.Settings, secret.Value(key, value))}
 	if from, ok := c.derived[key]; ok {
 		e.Origin = from
 		return e

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/spelling"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
@@ -72,12 +73,20 @@ func newReader(name string) *reader {
 
 func (r *reader) fault(line int, key, problem, do string) {
 	file, line := r.findPosition(line, key)
-	r.faults = append(r.faults, Fault{file, line, key, problem, do})
+	r.faults = append(r.faults, Fault{file, line, key, r.masked(key, problem), r.masked(key, do)})
 }
 
 func (r *reader) warn(line int, key, problem, do string) {
 	file, line := r.findPosition(line, key)
-	r.warnings = append(r.warnings, Warning{file, line, key, problem, do})
+	r.warnings = append(r.warnings, Warning{file, line, key, r.masked(key, problem), r.masked(key, do)})
+}
+
+// masked masks a message about a key whose value contains a secret setting, as it does after a missing line break.
+func (r *reader) masked(key, message string) string {
+	if value := r.cfg.Raw[key]; secret.Text(secret.Settings, value) != value {
+		return secret.Text(secret.Prose, message)
+	}
+	return message
 }
 
 // properties returns the properties of a file with trimmed keys, after a conversion by named. Of a

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -76,7 +77,11 @@ func (o *serverOptions) shellFileWarnings() []config.Warning {
 func (o *serverOptions) environmentWords() string {
 	var b strings.Builder
 	for _, name := range append([]string{autocreateOff}, flagVariables()...) {
-		if value := o.env.Getenv(name); value != "" {
+		switch value := o.env.Getenv(name); {
+		case secret.Text(secret.Settings, value) != value:
+			fmt.Fprintf(o.env.Stderr, "zkctl: %s contains a secret, so the command takes it from its environment\n", name)
+			fmt.Fprintf(&b, `%s="${%[1]s:?}" `, name)
+		case value != "":
 			b.WriteString(name + "=" + quote.Script(value) + " ")
 		}
 	}

@@ -3,6 +3,7 @@ package jaas
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -96,7 +97,7 @@ func (p *parser) module() (Module, error) {
 	}
 	m := Module{Class: class.text, Flag: strings.ToLower(flag.text), Line: class.line, Column: class.column}
 	if !slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, m.Flag) {
-		return m, p.fault(flag, fmt.Sprintf("required, requisite, sufficient or optional expected, found %q", flag.text))
+		return m, p.fault(flag, fmt.Sprintf("required, requisite, sufficient or optional expected, found %s", flag))
 	}
 	for p.tok.kind != ';' {
 		o, err := p.option()
@@ -113,10 +114,10 @@ func (p *parser) option() (Option, error) {
 	if err != nil {
 		return Option{}, err
 	}
-	if err := p.symbol('=', "the option "+key.text); err != nil {
+	if err := p.symbol('=', key.option()); err != nil {
 		return Option{}, err
 	}
-	value, err := p.word("the value of " + key.text)
+	value, err := p.word("a value after " + key.option())
 	return Option{Key: key.text, Value: value.text, Line: key.line, Column: key.column}, err
 }
 
@@ -139,9 +140,24 @@ func (t token) String() string {
 	case end:
 		return "the end of the file"
 	case word:
-		return fmt.Sprintf("%q", t.text)
+		if keyword.MatchString(t.text) {
+			return fmt.Sprintf("%q", t.text)
+		}
+		return "a word"
 	}
 	return fmt.Sprintf("'%c'", rune(t.kind))
+}
+
+// keyword matches the words that messages may repeat. After a mistake, any other word may be a part of a password.
+var keyword = regexp.MustCompile(`(?i)^(?:(?:requi|suffi|optio)\pL*(?:\p{Zs}\pL*)?|(?:user_|previous_|org\.apache\.|com\.sun\.)[\w.-]*|` +
+	`username|password|principal|keyTab|useKeyTab|storeKey|useTicketCache|debug|Server|Client|Quorum(?:Server|Learner))$`)
+
+// option names the option with this key in a message.
+func (t token) option() string {
+	if keyword.MatchString(t.text) {
+		return "the option " + t.text
+	}
+	return "the name of an option"
 }
 
 // A scanner splits the text into tokens.
