@@ -261,7 +261,7 @@ func (c *conn) readLarge(r *bufio.Reader, n int) ([]byte, error) {
 	if _, err := r.Peek(min(n, readBuffer)); err != nil {
 		return nil, err
 	}
-	frame := make([]byte, min(n, largeBuffer))
+	frame := c.s.p.FrameBuffer(min(n, largeBuffer))
 	for have := 0; ; {
 		if _, err := io.ReadFull(r, frame[have:]); err != nil {
 			return nil, err

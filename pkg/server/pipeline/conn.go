@@ -186,6 +186,9 @@ func (c *Conn) Request(frame []byte) error {
 	req := request{received: c.p.clock(), memory: c.arrived()}
 	req.Decode(d)
 	req.body = d.Rest()
+	if req.memory != nil {
+		req.memory.frame = c.p.reuse(frame)
+	}
 	err := d.Err()
 	if err == nil {
 		err = c.countLarge(&req)
@@ -306,6 +309,10 @@ func (c *Conn) write(req *request) error {
 		c.mu.Unlock()
 		return errStopped
 	}
+	var frame *reusedFrame
+	if req.memory != nil {
+		frame = req.memory.frame
+	}
 	c.push(req)
 	ids := c.auth
 	c.mu.Unlock()
@@ -314,7 +321,7 @@ func (c *Conn) write(req *request) error {
 		c.p.helpers.Enter(c.patient)
 	}
 	r := quorum.Request{Session: c.session.Load(), Cxid: req.Xid, Op: req.Op, Body: req.body, Auth: ids}
-	return c.submit(write{Request: r, noEphemerals: req.noEphemerals, ownClient: true})
+	return c.submit(write{Request: r, noEphemerals: req.noEphemerals, ownClient: true, frame: frame})
 }
 
 // submit sends a write or a sync to the leader of the term in which the client connected,

@@ -27,6 +27,7 @@ type reservation struct {
 	m     *memory
 	n     int64
 	large int64 // how much of it counts for maxLarge
+	frame *reusedFrame
 }
 
 // release releases the memory; r may be nil.
@@ -34,6 +35,7 @@ func (r *reservation) release() {
 	if r != nil {
 		r.m.release(r.n)
 		r.m.largeUsed.Add(-r.large)
+		r.frame.done()
 	}
 }
 

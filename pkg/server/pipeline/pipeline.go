@@ -77,6 +77,7 @@ type Pipeline struct {
 
 	watches    *watch.Manager[*Conn]
 	memory     memory
+	frames     sync.Pool     // of *reusedFrame
 	multiReads chan struct{} // a semaphore: limits the multiReads that run at the same time
 	bucket     *bucket       // nil without a ConnThrottle
 	throttle   *throttle     // nil without a RequestThrottle

@@ -20,6 +20,7 @@ type write struct {
 	ownClient    bool          // it is this server, so the client can be answered without a transaction
 	noEphemerals bool          // the write must not create ephemeral znodes
 	plan         *reconfigPlan // of a reconfig, else nil
+	frame        *reusedFrame  // holds Body, if it is large; may be nil
 
 	// The decoded body of the writes that change znodes by path; see decode.
 	ops     []proto.MultiOp

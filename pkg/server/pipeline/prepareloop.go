@@ -115,6 +115,7 @@ func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int
 			break
 		}
 		data := cur.prep.encode(t, &items[n].write)
+		cur.prep.releaseFrame(&items[n].write, t, data)
 		out, bytes = append(out, zab.Proposal{Zxid: zab.Zxid(t.Zxid), Data: data}), bytes+len(data)
 		n++
 	}
