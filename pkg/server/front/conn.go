@@ -389,6 +389,11 @@ func (c *conn) write() (more bool) {
 	if len(c.sending.parts) > 0 {
 		pieces := c.sending.pieces()
 		c.mu.Unlock()
+		if c.direct != nil {
+			if pieces = c.direct.WritePieces(pieces); len(pieces) == 0 {
+				return c.written(nil)
+			}
+		}
 		return c.written(c.send(pieces...))
 	}
 	c.mu.Unlock()

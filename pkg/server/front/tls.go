@@ -11,6 +11,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/zkctl/zkctl/pkg/server/nonblock"
 )
 
 // TLS configures TLS on a client port.
@@ -41,7 +43,7 @@ func (s *Server) Handshakes() int64 { return s.handshakes.Load() }
 // in the connection's own goroutine, so that a slow handshake does not delay other clients.
 func (c *conn) open(ctx context.Context) (*bufio.Reader, error) {
 	t := c.s.cfg.TLS
-	r := bufio.NewReaderSize(c.raw, readBuffer)
+	r := bufio.NewReaderSize(nonblock.NewReader(c.raw), readBuffer)
 	if t == nil {
 		return r, nil
 	}

@@ -1,5 +1,6 @@
 // Package nonblock writes to network connections without waiting for room in the socket's
-// buffer, so that a goroutine with other work can write, too.
+// buffer, so that a goroutine with other work can write, too. It also reads with less
+// work for the Go scheduler.
 package nonblock
 
 import (
@@ -42,4 +43,21 @@ func (w *Writer) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	return w.n, w.err
+}
+
+// maxPieces is the most pieces that WritePieces writes.
+const maxPieces = 16
+
+// WritePieces writes as much as there is room for, and returns the rest. It changes pieces, but not
+// their bytes. After an error it returns all of them, so that the caller's next write reports it.
+func (w *Writer) WritePieces(pieces net.Buffers) net.Buffers {
+	n := 0
+	_ = w.raw.Control(func(fd uintptr) { n, _ = writev(fd, pieces[:min(len(pieces), maxPieces)]) })
+	for len(pieces) > 0 && n >= len(pieces[0]) {
+		n, pieces = n-len(pieces[0]), pieces[1:]
+	}
+	if len(pieces) > 0 {
+		pieces[0] = pieces[0][n:]
+	}
+	return pieces
 }

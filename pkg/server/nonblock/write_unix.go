@@ -10,7 +10,7 @@ import (
 // writeFD writes to a socket that does not block. It returns 0 if there is no room.
 func writeFD(fd uintptr, b []byte) (int, error) {
 	for {
-		n, err := syscall.Write(int(fd), b)
+		n, err := write(fd, b)
 		switch {
 		case errors.Is(err, syscall.EINTR):
 			continue
