@@ -30,12 +30,17 @@ type Row struct {
 	Address string `json:"address"`    // ip:port of the client, if known
 	Kind    string `json:"kind"`       // of a single watch, if known: data, children, persistent or recursive
 	Server  string `json:"-"`
+	// Hidden marks a watch on a znode that the caller may not read. It has no path, and is only counted in Totals.Hidden.
+	Hidden bool `json:"-"`
 }
 
 // Totals describe all rows of a query, also those beyond Top.
 type Totals struct {
 	Rows    int `json:"rows"`
 	Watches int `json:"watches"`
+	// Hidden are the watches of the selected clients on znodes that the caller may not read. Query.Path does not select
+	// among them, or the number would tell whether a path is watched.
+	Hidden int `json:"hidden"`
 }
 
 // A Result is the answer to a query.
@@ -50,7 +55,7 @@ func (q Query) ShowsPaths() bool { return !q.Count || !q.BySession || q.Path != 
 // Run calls emit for each row, until that returns false. watches yields single watches; with Top, those of a path must be
 // adjacent. Its memory grows only with Top and the number of sessions.
 func (q Query) Run(watches iter.Seq[Row], emit func(Row) bool) (t Totals) {
-	rows := q.selected(watches)
+	rows := q.selected(watches, &t.Hidden)
 	switch {
 	case q.Count && q.BySession:
 		rows = countSessions(rows)
@@ -85,13 +90,13 @@ func (q Query) Run(watches iter.Seq[Row], emit func(Row) bool) (t Totals) {
 	return t
 }
 
-func (q Query) selected(watches iter.Seq[Row]) iter.Seq[Row] {
+func (q Query) selected(watches iter.Seq[Row], hidden *int) iter.Seq[Row] {
 	return func(yield func(Row) bool) {
 		from, _ := From(q.From)
 		matches := make(map[string]bool) // by address
 		prefix := strings.TrimSuffix(q.Path, "/") + "/"
 		for r := range watches {
-			if q.Session != 0 && uint64(r.Session) != q.Session || q.Path != "" && r.Path != q.Path && !strings.HasPrefix(r.Path, prefix) {
+			if q.Session != 0 && uint64(r.Session) != q.Session || !r.Hidden && q.Path != "" && r.Path != q.Path && !strings.HasPrefix(r.Path, prefix) {
 				continue
 			}
 			if q.From != "" {
@@ -103,6 +108,10 @@ func (q Query) selected(watches iter.Seq[Row]) iter.Seq[Row] {
 				if !match {
 					continue
 				}
+			}
+			if r.Hidden {
+				*hidden++
+				continue
 			}
 			if r.Count = 1; !yield(r) {
 				return
@@ -175,6 +184,7 @@ func (q Query) Merge(results []Result) (all Result) {
 	for _, r := range results {
 		all.Totals.Rows += r.Totals.Rows
 		all.Totals.Watches += r.Totals.Watches
+		all.Totals.Hidden += r.Totals.Hidden
 		if len(all.Rows) == 0 {
 			all.Rows = r.Rows
 		} else {

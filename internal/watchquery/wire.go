@@ -1,6 +1,7 @@
 package watchquery
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -72,9 +73,10 @@ func Decode(text string) (q Query, err error) {
 }
 
 // The answer to the word has a line for each row: count, session, address, kind and path, separated by tabs. The last line
-// has the totals, or an error.
+// has the totals, or an error. If watches are hidden, the line before it says so.
 const (
 	totalsLine  = "total: %d rows, %d watches\n"
+	hiddenLine  = "hidden: %d watches on znodes that the caller may not read\n"
 	errorPrefix = "error: "
 )
 
@@ -91,6 +93,9 @@ func (q Query) Write(w io.Writer, watches iter.Seq[Row]) (err error) {
 		_, err = w.Write(b)
 		return err == nil
 	})
+	if err == nil && t.Hidden > 0 {
+		_, err = fmt.Fprintf(w, hiddenLine, t.Hidden)
+	}
 	if err == nil {
 		_, err = fmt.Fprintf(w, totalsLine, t.Rows, t.Watches)
 	}
@@ -106,6 +111,12 @@ func WriteError(w io.Writer, err error) error {
 	return err
 }
 
+// Hides reports whether an answer to the word says that watches are hidden.
+func Hides(answer []byte) bool {
+	start, _, _ := strings.Cut(hiddenLine, "%")
+	return bytes.HasPrefix(answer, []byte(start)) || bytes.Contains(answer, []byte("\n"+start))
+}
+
 // Parse reads the answer to the word.
 func Parse(answer string) (r Result, err error) {
 	if reason, ok := strings.CutPrefix(answer, errorPrefix); ok {
@@ -114,6 +125,10 @@ func Parse(answer string) (r Result, err error) {
 	end := strings.LastIndexByte(strings.TrimSuffix(answer, "\n"), '\n') + 1
 	if _, err := fmt.Sscanf(answer[end:], totalsLine, &r.Totals.Rows, &r.Totals.Watches); err != nil {
 		return Result{}, fmt.Errorf("the answer was cut after %d bytes", len(answer))
+	}
+	before := strings.LastIndexByte(answer[:max(end-1, 0)], '\n') + 1
+	if _, err := fmt.Sscanf(answer[before:end], hiddenLine, &r.Totals.Hidden); err == nil {
+		end = before
 	}
 	r.Rows = make([]Row, 0, strings.Count(answer, "\n"))
 	for line := range strings.Lines(answer[:end]) {

@@ -21,6 +21,7 @@ import (
 // (Commands.java). Sessions are signed decimal numbers.
 type adminAnswer struct {
 	Error   *string             `json:"error"`
+	Do      string              `json:"do"`
 	Plain   []adminConnection   `json:"connections"`
 	Secure  []adminConnection   `json:"secure_connections"`
 	Expiry  map[string][]int64  `json:"expiry_time_to_session_ids"`
@@ -29,6 +30,8 @@ type adminAnswer struct {
 
 	watchquery.Result     // of a query for watches
 	fourletter.LognAnswer // of logn
+
+	Hidden int64 `json:"hidden"` // entries that the caller may not read
 
 	// Of busy, which only zkctl's servers have.
 	CountedMS    int64         `json:"counted_ms"`
@@ -61,6 +64,11 @@ type adminWrites struct {
 	Bytes   int64  `json:"bytes"`
 }
 
+// unauthorized is the error of an AdminServer that needs a login.
+type unauthorized string
+
+func (e unauthorized) Error() string { return string(e) }
+
 // An AdminError is the error of an AdminServer, with a remedy.
 type AdminError struct {
 	URL string
@@ -83,7 +91,7 @@ func (e *AdminError) Remedy() string {
 }
 
 // CloseSession ends a session, which deletes its ephemerals and locks. The server must lead the ensemble, and the
-// authorization (a scheme, a space and its data) must have all permissions on the root znode. Only zkctl's servers can do
+// authorization (a scheme, a space and its data) must have all permissions on all znodes. Only zkctl's servers can do
 // this.
 func (s Server) CloseSession(ctx context.Context, id fourletter.SessionID, authorization string) error {
 	_, err := s.askAdmin(ctx, http.MethodPost, s.Admin+"/close_session?session="+id.String(), authorization)
@@ -141,7 +149,12 @@ func (s Server) sendAdmin(ctx context.Context, method, url, authorization string
 		}
 		return nil, fmt.Errorf("the answer is not that of an AdminServer: %w", err)
 	}
-	if a.Error != nil {
+	switch {
+	case a.Error != nil && resp.StatusCode == http.StatusUnauthorized:
+		return nil, unauthorized(*a.Error)
+	case a.Error != nil && a.Do != "":
+		return nil, fmt.Errorf("%s: %s", *a.Error, a.Do)
+	case a.Error != nil:
 		return nil, errors.New(*a.Error)
 	}
 	if resp.StatusCode != http.StatusOK {
@@ -171,7 +184,7 @@ func (a *adminAnswer) dump() (out fourletter.DumpAnswer) {
 		}
 		out.Sets = append(out.Sets, set)
 	}
-	out.Ephemerals = sessionPaths(a.Owners)
+	out.Ephemerals, out.Hidden = sessionPaths(a.Owners), a.Hidden
 	return out
 }
 
@@ -180,7 +193,7 @@ func (a *adminAnswer) watches() fourletter.WchcAnswer {
 }
 
 func (a *adminAnswer) busy() fourletter.BusyAnswer {
-	out := fourletter.BusyAnswer{Over: time.Duration(a.CountedMS) * time.Millisecond, Total: fourletter.Writes{Count: a.Writes, Bytes: a.Bytes}}
+	out := fourletter.BusyAnswer{Over: time.Duration(a.CountedMS) * time.Millisecond, Total: fourletter.Writes{Count: a.Writes, Bytes: a.Bytes}, Hidden: a.Hidden}
 	for _, s := range a.BusySessions {
 		out.Sessions = append(out.Sessions, fourletter.SessionWrites{ID: fourletter.SessionID(s.Session), Writes: fourletter.Writes{Count: s.Writes, Bytes: s.Bytes}})
 	}

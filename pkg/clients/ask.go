@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
 	"strings"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -20,6 +19,8 @@ type Server struct {
 	Admin string
 	// Via connects to the AdminServer from its own host. If it is nil, the connection is direct.
 	Via Dialer
+	// Credentials are used if the server hides paths; nil for none.
+	Credentials *Credentials
 }
 
 // A Dialer connects to an address with TCP.
@@ -42,7 +43,11 @@ func (s Server) Connections(ctx context.Context) ([]fourletter.Connection, error
 // Dump returns the sessions and the owners of ephemerals. Every server knows them for the whole
 // ensemble.
 func (s Server) Dump(ctx context.Context) (fourletter.DumpAnswer, error) {
-	return ask(ctx, s, fourletter.Dump, fourletter.ParseDump, (*adminAnswer).dump)
+	a, err := ask(ctx, s, fourletter.Dump, fourletter.ParseDump, (*adminAnswer).dump)
+	if a.Hidden > 0 {
+		a = askAgain(ctx, s, fourletter.Dump, fourletter.ParseDump, a)
+	}
+	return a, err
 }
 
 // Watches returns the watched paths of each session of this server. Child watches and persistent
@@ -78,6 +83,9 @@ func (s Server) Busy(ctx context.Context) (fourletter.BusyAnswer, error) {
 	if errors.Is(err, fourletter.ErrEmpty) { // an earlier version
 		err = notCounted
 	}
+	if a.Hidden > 0 {
+		a = askAgain(ctx, s, fourletter.Busy, fourletter.ParseBusy, a)
+	}
 	return a, err
 }
 
@@ -103,7 +111,7 @@ func ask[A any](ctx context.Context, s Server, word string, parse func([]byte) (
 	var none A
 	text, err := s.Client.Ask(ctx, s.Address, word)
 	if errors.Is(err, fourletter.ErrNotWhitelisted) && s.Admin != "" && convert != nil {
-		answer, err := s.askAdmin(ctx, http.MethodGet, s.Admin+"/"+word, "")
+		answer, err := s.askAdminAs(ctx, s.Admin+"/"+word)
 		if err != nil {
 			return none, err
 		}
@@ -117,4 +125,14 @@ func ask[A any](ctx context.Context, s Server, word string, parse func([]byte) (
 		return none, &fourletter.AskError{Word: word, Address: s.Address, Err: err, Try: "check that a ZooKeeper server listens there"}
 	}
 	return a, nil
+}
+
+// askAgain sends a word after a login. If that fails, it returns the first answer.
+func askAgain[A any](ctx context.Context, s Server, word string, parse func([]byte) (A, error), first A) A {
+	if text, err := s.askAs(ctx, word, ""); err == nil {
+		if a, err := parse(text); err == nil {
+			return a
+		}
+	}
+	return first
 }

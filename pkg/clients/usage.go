@@ -61,6 +61,12 @@ func (s Session) Held() (n int) {
 // Sessions returns the sessions of the ensemble, by id, and the servers that did not tell their
 // clients. If no server told the owners of ephemerals, dumpErrs has a reason for each.
 func Sessions(ctx context.Context, servers []Server) (out []Session, missing, dumpErrs []Missing) {
+	out, _, missing, dumpErrs = SessionsAndHidden(ctx, servers)
+	return out, missing, dumpErrs
+}
+
+// SessionsAndHidden is [Sessions], and also counts the ephemerals that are left out because the caller may not read them.
+func SessionsAndHidden(ctx context.Context, servers []Server) (out []Session, hidden int64, missing, dumpErrs []Missing) {
 	var found []Client
 	var wg sync.WaitGroup
 	wg.Go(func() { found, missing = Clients(ctx, servers) })
@@ -74,9 +80,9 @@ func Sessions(ctx context.Context, servers []Server) (out []Session, missing, du
 	wg.Wait()
 	dumps = slices.DeleteFunc(dumps, func(d *fourletter.DumpAnswer) bool { return d == nil })
 	if len(dumps) > 0 {
-		dumpErrs = nil // one of them is enough
+		hidden, dumpErrs = best(dumps).Hidden, nil // one of them is enough
 	}
-	return merge(found, dumps), missing, dumpErrs
+	return merge(found, dumps), hidden, missing, dumpErrs
 }
 
 func merge(found []Client, dumps []*fourletter.DumpAnswer) []Session {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -56,9 +55,14 @@ var errNoQuery = errors.New("the server does not run queries")
 // askQuery lets the server filter and count.
 func (s Server) askQuery(ctx context.Context, q watchquery.Query) (r WatchResult, err error) {
 	text, err := s.Client.AskWith(ctx, s.Address, watchquery.Word, q.Encode())
+	if errors.Is(err, fourletter.ErrNotWhitelisted) || err == nil && watchquery.Hides(text) {
+		if again, err2 := s.askAs(ctx, watchquery.Word, q.Encode()); err2 == nil {
+			text, err = again, nil
+		}
+	}
 	switch {
 	case errors.Is(err, fourletter.ErrNotWhitelisted) && s.Admin != "":
-		answer, err := s.askAdmin(ctx, http.MethodGet, s.Admin+"/"+watchquery.Command+"?"+q.Encode(), "")
+		answer, err := s.askAdminAs(ctx, s.Admin+"/"+watchquery.Command+"?"+q.Encode())
 		if err != nil {
 			return r, err
 		}

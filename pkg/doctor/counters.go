@@ -38,7 +38,9 @@ func counters(f Facts) []Finding {
 		return cmp.Or(cmp.Compare(uint32(b.Next), uint32(a.Next)), cmp.Compare(a.Path, b.Path))
 	}) {
 		if x, ok := counterFinding(c.Counter, f.At); ok {
-			x.Commands = []string{"zkctl znode stat " + f.ask(c.on) + " " + quote.Word(c.Path)}
+			if c.Path != "" {
+				x.Commands = []string{"zkctl znode stat " + f.ask(c.on) + " " + quote.Word(c.Path)}
+			}
 			out = append(out, x)
 		}
 	}
@@ -49,6 +51,9 @@ func counterFinding(c fourletter.Counter, now time.Time) (x Finding, ok bool) {
 	x = Finding{
 		Code:   SequenceLimit,
 		Advice: "let the clients use a new parent. Or stop them, and delete the znode and create it again, which starts its numbers at 0",
+	}
+	if c.Path == "" {
+		c.Path, x.Advice = "a znode that not everybody may read", "ask the AdminServer for /commands/environment as the super user to get its path. Then "+x.Advice
 	}
 	if c.Path == "/" {
 		x.Advice = "let the clients create their sequential znodes below another parent"

@@ -36,7 +36,11 @@ type BusyAnswer struct {
 	Total    Writes
 	Sessions []SessionWrites
 	Paths    []PathWrites
+	Hidden   int64 // changes of znodes that the caller may not read; they are not in Paths
 }
+
+// hiddenWrites ends the answer to busy if writes are hidden.
+const hiddenWrites = "Hidden: %d writes to znodes that the caller may not read"
 
 // Write prints the answer to busy.
 func (a BusyAnswer) Write(w io.Writer) error {
@@ -49,6 +53,9 @@ func (a BusyAnswer) Write(w io.Writer) error {
 	fmt.Fprintf(&b, "Paths (%d):\n", len(a.Paths))
 	for _, p := range a.Paths {
 		fmt.Fprintf(&b, "\t%d\t%d\t%d below %s\n", p.Count, p.Bytes, p.Below, p.Path)
+	}
+	if a.Hidden > 0 {
+		fmt.Fprintf(&b, hiddenWrites+"\n", a.Hidden)
 	}
 	return flush(w, &b)
 }
@@ -74,6 +81,9 @@ func ParseBusy(answer []byte) (BusyAnswer, error) {
 			s.fail(line)
 		}
 		a.Paths = append(a.Paths, p)
+	}
+	if strings.HasPrefix(s.peek(), "Hidden: ") {
+		s.want(hiddenWrites, &a.Hidden)
 	}
 	return a, s.err
 }

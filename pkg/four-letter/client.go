@@ -61,20 +61,20 @@ func Ask(ctx context.Context, address, word string) ([]byte, error) {
 // the default port is 2181. An error is an [AskError]. It wraps [ErrBadWord], [ErrNotWhitelisted],
 // [ErrNotServing], [ErrEmpty] or an error of the network.
 func (c Client) Ask(ctx context.Context, address, word string) ([]byte, error) {
-	return c.ask(ctx, address, word, word)
+	return c.ask(ctx, address, word, word, nil)
 }
 
 // AskWith is Ask for a word that a line with its argument follows.
 func (c Client) AskWith(ctx context.Context, address, word, argument string) ([]byte, error) {
-	return c.ask(ctx, address, word, word+" "+argument+"\n")
+	return c.ask(ctx, address, word, word+" "+argument+"\n", nil)
 }
 
-func (c Client) ask(ctx context.Context, address, word, request string) ([]byte, error) {
+func (c Client) ask(ctx context.Context, address, word, request string, login func(Step) error) ([]byte, error) {
 	if !isWord(word) {
 		return nil, &AskError{word, address, ErrBadWord, "write one of " + strings.Join(Words(), ", ")}
 	}
 	address = WithPort(address)
-	answer, err := c.exchange(ctx, address, word, request)
+	answer, err := c.exchange(ctx, address, word, request, login)
 	if err == nil && len(answer) < 2*len(NotServingAnswer) {
 		err = refusal(string(answer))
 	}
@@ -100,7 +100,7 @@ func WithPort(address string) string {
 	return net.JoinHostPort(strings.Trim(address, "[]"), defaultPort)
 }
 
-func (c Client) exchange(ctx context.Context, address, word, request string) ([]byte, error) {
+func (c Client) exchange(ctx context.Context, address, word, request string, login func(Step) error) ([]byte, error) {
 	dialing, watch := ctx, func(r io.Reader) io.Reader { return r }
 	if _, ok := ctx.Deadline(); !ok {
 		timeout := cmp.Or(c.Timeout, defaultTimeout)
@@ -121,7 +121,13 @@ func (c Client) exchange(ctx context.Context, address, word, request string) ([]
 	// If ctx is cancelled, closing the connection ends a read.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	answer, err := converse(conn, watch(conn), word, request)
+	var answer []byte
+	if login != nil {
+		err = logIn(conn, login)
+	}
+	if err == nil {
+		answer, err = converse(conn, watch(conn), word, request)
+	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -178,6 +184,8 @@ func (c Client) advice(word, address string, err error) string {
 	switch {
 	case errors.Is(err, ErrNotWhitelisted):
 		return fmt.Sprintf("add 4lw.commands.whitelist=srvr,%s (or *) to zoo.cfg on %s and restart the server there", word, host)
+	case errors.Is(err, ErrLoginRefused):
+		return "check the user and the password"
 	case errors.Is(err, errCut):
 		return fmt.Sprintf("ask again; if the answer is cut again, look at the log of the server on %s", host)
 	case errors.Is(err, context.DeadlineExceeded) && isList(word) && !errors.As(err, new(*net.OpError)):

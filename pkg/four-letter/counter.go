@@ -9,7 +9,7 @@ import (
 // A Counter is a znode that has used at least half of the numbers for its sequential children. The servers of zkctl name
 // the highest ones in envi.
 type Counter struct {
-	Path    string `json:"path"`
+	Path    string `json:"path"`    // "" if the caller may not read the znode
 	Next    int32  `json:"next"`    // the number of the next child; negative after an overflow
 	Created int64  `json:"created"` // when the znode was created, in ms since the Unix epoch
 }

@@ -52,7 +52,12 @@ type DumpAnswer struct {
 	// HasConnections is false in 3.4, which has no such part.
 	HasConnections bool
 	Connections    []ConnectionSet
+	// Hidden counts the ephemerals that the caller may not read. Only zkctl's servers hide any, with 4lw.checkACL.
+	Hidden int64
 }
+
+// hiddenEphemerals follows the ephemerals if some are hidden.
+const hiddenEphemerals = "Hidden: %d ephemerals that the caller may not read"
 
 // Write prints the answer to dump in the form of 3.5 and later.
 func (a DumpAnswer) Write(w io.Writer) error {
@@ -92,6 +97,9 @@ func (a DumpAnswer) WriteWith(w io.Writer, owners []int64, paths func(owner int6
 				return err
 			}
 		}
+	}
+	if a.Hidden > 0 {
+		fmt.Fprintf(b, hiddenEphemerals+"\n", a.Hidden)
 	}
 	a.writeConnections(b)
 	return b.Flush()
@@ -147,6 +155,9 @@ func ParseDump(answer []byte) (DumpAnswer, error) {
 	for s.more() && strings.HasPrefix(s.peek(), "0x") {
 		id, _ := strings.CutSuffix(s.take(), ":")
 		a.Ephemerals = append(a.Ephemerals, SessionPaths{ID: s.session(id), Paths: s.indented()})
+	}
+	if strings.HasPrefix(s.peek(), "Hidden: ") {
+		s.want(hiddenEphemerals, &a.Hidden)
 	}
 	if s.accept("Connections dump:") {
 		a.HasConnections = true

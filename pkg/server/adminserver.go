@@ -14,7 +14,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/config"
-	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
 
@@ -32,7 +31,7 @@ func (s *Server) openHTTP(ctx context.Context) ([]*admin.Server, error) {
 	var ports []*admin.Server
 	if m := s.cfg.Metrics; m.Prometheus() && m.Port > 0 {
 		mux := http.NewServeMux()
-		mux.Handle("/metrics", admin.MetricsHandler(s.metrics, m.ExportRuntime, s.log))
+		mux.Handle("/metrics", s.metricsHandler())
 		p, err := admin.Listen(ctx, admin.Options{Address: hostPort(m.Host, m.Port), Handler: mux, Logger: s.log})
 		if err != nil {
 			return nil, fmt.Errorf("metricsProvider.httpPort: %w", err)
@@ -101,8 +100,8 @@ func (s *Server) adminHandler() http.Handler {
 	a := &adminServer{w: &s.words, initial: initialConfiguration(s.cfg)}
 	a.snapshots.Every, a.restores.Every = s.cfg.Admin.RateLimiterInterval, s.cfg.Admin.RateLimiterInterval
 	return admin.Handler(admin.Config{
-		URL: s.cfg.Admin.CommandURL, Commands: a.commands(), Serving: s.pipeline.Serving, Authorize: a.authorize,
-		Metrics: admin.MetricsHandler(s.metrics, s.cfg.Metrics.ExportRuntime, s.log), Page: s.page(a), Logger: s.log,
+		URL: s.cfg.Admin.CommandURL, Commands: a.commands(), Serving: s.pipeline.Serving, Admit: a.admit, Authorize: a.authorize,
+		Metrics: s.metricsHandler(), Page: s.page(a), Logger: s.log,
 	})
 }
 
@@ -114,18 +113,6 @@ func initialConfiguration(c *config.Config) any {
 	}
 	shown, _ := config.ShownText(string(text))
 	return shown
-}
-
-// authorize implements admin.Config.Authorize (Commands.java, AuthRequest).
-func (a *adminServer) authorize(r *http.Request, c admin.Credentials) error {
-	err := a.w.s.pipeline.CheckRootAccess(c.Scheme, []byte(c.Data), a.peer(r))
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, proto.ErrNoAuth):
-		return fmt.Errorf("%w: scheme %s gives no right to all of /", admin.ErrNotAuthorized, c.Scheme)
-	}
-	return fmt.Errorf("%w with scheme %s: %w", admin.ErrNotAuthenticated, c.Scheme, err)
 }
 
 // peer returns the sender of a request as ACLs identify it.

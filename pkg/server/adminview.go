@@ -25,6 +25,9 @@ func (a *adminServer) commands() []admin.Command {
 	data := func(f func() admin.Object) func(admin.Request) admin.Response {
 		return func(admin.Request) admin.Response { return admin.Response{Data: f()} }
 	}
+	viewed := func(f func(*viewer) admin.Object) func(admin.Request) admin.Response {
+		return func(r admin.Request) admin.Response { return admin.Response{Data: f(a.viewer(r.HTTP))} }
+	}
 	word := func(name string) func(admin.Request) admin.Response {
 		return func(admin.Request) admin.Response { a.w.fixed(name); return admin.Response{} }
 	}
@@ -35,8 +38,8 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "connection_stat_reset", Aliases: []string{"crst"}, NeedsServer: true, Run: word(fourletter.Crst)},
 		{Name: "connections", Aliases: []string{"cons"}, NeedsServer: true, Run: data(func() admin.Object { return a.connections(true) })},
 		{Name: "dirs", NeedsServer: true, Run: a.dirs},
-		{Name: "dump", NeedsServer: true, Run: data(a.dump)},
-		{Name: "environment", Aliases: []string{"env", "envi"}, Run: data(a.environment)},
+		{Name: "dump", NeedsServer: true, Run: viewed(a.dump)},
+		{Name: "environment", Aliases: []string{"env", "envi"}, Run: viewed(a.environment)},
 		{Name: "events", Run: a.events},
 		{Name: "get_trace_mask", Aliases: []string{"gtmk"}, Run: data(func() admin.Object { return admin.Object{{Name: "tracemask", Value: a.w.traceMask.Load()}} })},
 		{Name: "hash", NeedsServer: true, Run: data(a.hash)},
@@ -45,7 +48,7 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "last_snapshot", Aliases: []string{"lsnp"}, NeedsServer: true, Run: data(a.lastSnapshot)},
 		{Name: "leader", Aliases: []string{"lead"}, NeedsServer: true, Run: data(a.leader)},
 		{Name: "logins", Aliases: []string{fourletter.Logn}, NeedsServer: true, Run: data(a.logins)},
-		{Name: "monitor", Aliases: []string{"mntr"}, Run: data(a.monitor)},
+		{Name: "monitor", Aliases: []string{"mntr"}, Run: viewed(a.monitor)},
 		{Name: "observer_connection_stat_reset", Aliases: []string{"orst"}, NeedsServer: true, Run: data(a.resetObservers)},
 		{Name: "observers", Aliases: []string{"obsr"}, NeedsServer: true, Run: func(r admin.Request) admin.Response { return admin.Response{Data: a.observers(r.Context)} }},
 		{Name: "restore", Aliases: []string{"rest"}, NeedsServer: true, Post: true, Restricted: true, Run: a.restore},
@@ -56,12 +59,12 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "stat_reset", Aliases: []string{"srst"}, NeedsServer: true, Run: word(fourletter.Srst)},
 		{Name: "stats", Aliases: []string{"stat"}, NeedsServer: true, Run: data(func() admin.Object { return append(a.serverStats(), a.connections(false)...) })},
 		{Name: "system_properties", Aliases: []string{"sysp"}, Run: data(a.properties)},
-		{Name: "top_writers", Aliases: []string{"busy"}, NeedsServer: true, Run: data(a.topWriters)},
+		{Name: "top_writers", Aliases: []string{"busy"}, NeedsServer: true, Run: viewed(a.topWriters)},
 		{Name: "voting_view", NeedsServer: true, Run: data(a.votingView)},
 		{Name: watchquery.Command, Aliases: []string{watchquery.Word}, NeedsServer: true, Run: a.watchQuery},
 		{Name: "watch_summary", Aliases: []string{"wchs"}, NeedsServer: true, Run: data(a.watchSummary)},
-		{Name: "watches", Aliases: []string{"wchc"}, NeedsServer: true, Run: data(a.watches)},
-		{Name: "watches_by_path", Aliases: []string{"wchp"}, NeedsServer: true, Run: data(a.watchesByPath)},
+		{Name: "watches", Aliases: []string{"wchc"}, NeedsServer: true, Run: viewed(a.watches)},
+		{Name: "watches_by_path", Aliases: []string{"wchp"}, NeedsServer: true, Run: viewed(a.watchesByPath)},
 		{Name: "zabstate", Run: data(a.zabState)},
 	}
 }
@@ -78,8 +81,8 @@ func (a *adminServer) conditions() admin.Object {
 }
 
 // topWriters lists the sessions and paths with most writes over the last minutes. Apache has no such command.
-func (a *adminServer) topWriters() admin.Object {
-	busy := a.w.busy()
+func (a *adminServer) topWriters(v *viewer) admin.Object {
+	busy := a.w.busy(v)
 	sessions, paths := []admin.Object{}, []admin.Object{}
 	for _, s := range busy.Sessions {
 		sessions = append(sessions, admin.Object{{Name: "session_id", Value: int64(s.ID)}, {Name: "writes", Value: s.Count}, {Name: "bytes", Value: s.Bytes}})
@@ -89,7 +92,7 @@ func (a *adminServer) topWriters() admin.Object {
 	}
 	return admin.Object{
 		{Name: "counted_ms", Value: busy.Over.Milliseconds()}, {Name: "writes", Value: busy.Total.Count}, {Name: "bytes", Value: busy.Total.Bytes},
-		{Name: "sessions", Value: sessions}, {Name: "paths", Value: paths},
+		{Name: "sessions", Value: sessions}, {Name: "paths", Value: paths}, {Name: "hidden", Value: busy.Hidden},
 	}
 }
 
@@ -156,8 +159,8 @@ func (a *adminServer) dirs(admin.Request) admin.Response {
 	return admin.Response{Data: admin.Object{{Name: "datadir_size", Value: data}, {Name: "logdir_size", Value: logs}}}
 }
 
-func (a *adminServer) environment() (out admin.Object) {
-	for _, p := range a.w.envi().Pairs {
+func (a *adminServer) environment(v *viewer) (out admin.Object) {
+	for _, p := range a.w.envi(v).Pairs {
 		out.Add(p.Key, p.Value)
 	}
 	return out
@@ -198,7 +201,7 @@ func (a *adminServer) leader() admin.Object {
 }
 
 // monitor is mntr with JSON numbers.
-func (a *adminServer) monitor() admin.Object {
+func (a *adminServer) monitor(to *viewer) admin.Object {
 	out := admin.Object{{Name: "version", Value: a.w.s.opts.Version}, {Name: "server_state", Value: a.w.mode()}}
 	if p := a.w.s.peer; p != nil {
 		st := p.Status()
@@ -207,7 +210,7 @@ func (a *adminServer) monitor() admin.Object {
 			out.Add("observer_master_id", int64(st.Leader))
 		}
 	}
-	a.w.s.metrics.Each(metrics.FlatVisitor(func(name string, v float64, whole bool) {
+	to.eachMetric(metrics.FlatVisitor(func(name string, v float64, whole bool) {
 		if whole {
 			out.Add(name, int64(v))
 		} else {

@@ -46,7 +46,7 @@ func TestBusy(t *testing.T) {
 	if len(a.Paths) != 2 || a.Paths[0].Path != "/config" || a.Paths[0].Count != 9 || a.Paths[0].Below != 2 || a.Paths[1].Path != "/" || a.Paths[1].Below != 1 {
 		t.Errorf("paths: %+v", a.Paths)
 	}
-	admin := (&adminServer{w: &r.words}).topWriters().String()
+	admin := (&adminServer{w: &r.words}).topWriters(r.viewer(nil)).String()
 	for _, want := range []string{`"writes" : 10`, `"session_id" : ` + fmt.Sprint(c.SessionID()), `"path" : "/config"`, `"below" : 2`} {
 		if !strings.Contains(admin, want) {
 			t.Errorf("top_writers has no %s:\n%s", want, admin)

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/session"
 	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/pkg/server/writers"
 )
 
 // lastOp returns the name of an operation in the word cons (Request.op2String,
@@ -149,14 +150,42 @@ func (w *words) connectionSets() []fourletter.ConnectionSet {
 const longestList = 50
 
 // busy lists those that wrote most over the last minutes.
-func (w *words) busy() fourletter.BusyAnswer {
+func (w *words) busy(v *viewer) fourletter.BusyAnswer {
 	r := w.s.pipeline.Writers()
 	a := fourletter.BusyAnswer{Over: r.Over, Total: fourletter.Writes{Count: r.Total.Writes, Bytes: r.Total.Bytes}}
 	for _, s := range r.Sessions[:min(len(r.Sessions), longestList)] {
 		a.Sessions = append(a.Sessions, fourletter.SessionWrites{ID: fourletter.SessionID(s.ID), Writes: fourletter.Writes{Count: s.Writes, Bytes: s.Bytes}})
 	}
-	for _, p := range r.Paths[:min(len(r.Paths), longestList)] {
-		a.Paths = append(a.Paths, fourletter.PathWrites{Path: p.Path, Writes: fourletter.Writes{Count: p.Writes, Bytes: p.Bytes}, Below: p.Below})
-	}
+	a.Paths, a.Hidden = v.writtenPaths(r.Paths)
+	a.Paths = a.Paths[:min(len(a.Paths), longestList)]
 	return a
+}
+
+// writtenPaths returns the paths that the viewer may see, and the number of writes to the others. The ACL of a deleted znode
+// is unknown, so its writes count as those below the znode above it, unless the viewer may read everything.
+func (v *viewer) writtenPaths(all []writers.Path) (list []fourletter.PathWrites, hidden int64) {
+	at := make(map[string]int)
+	for _, p := range all {
+		path, may := p.Path, true
+		if !v.seesAll() {
+			path, may = v.look(p.Path)
+		}
+		if !may {
+			hidden += p.Writes
+			continue
+		}
+		if path != p.Path {
+			p.Below = p.Writes
+		}
+		i, listed := at[path]
+		if !listed {
+			i, at[path] = len(list), len(list)
+			list = append(list, fourletter.PathWrites{Path: path})
+		}
+		list[i].Count += p.Writes
+		list[i].Bytes += p.Bytes
+		list[i].Below += p.Below
+	}
+	slices.SortStableFunc(list, func(a, b fourletter.PathWrites) int { return cmp.Compare(b.Count, a.Count) })
+	return list, hidden
 }

@@ -11,8 +11,9 @@ import (
 // maxCounters limits the sequence counters in envi.
 const maxCounters = 20
 
-// highCounters returns the sequence counters that are closest to their end, the highest first.
-func (w *words) highCounters() (list []fourletter.Counter) {
+// highCounters returns the sequence counters that are closest to their end, the highest first. Those that are
+// hidden from the viewer have no path.
+func (w *words) highCounters(v *viewer) (list []fourletter.Counter) {
 	if !w.s.pipeline.Serving() {
 		return nil
 	}
@@ -24,5 +25,11 @@ func (w *words) highCounters() (list []fourletter.Counter) {
 	slices.SortFunc(list, func(a, b fourletter.Counter) int {
 		return cmp.Or(cmp.Compare(uint32(b.Next), uint32(a.Next)), cmp.Compare(a.Path, b.Path))
 	})
-	return list[:min(len(list), maxCounters)]
+	list = list[:min(len(list), maxCounters)]
+	for i, c := range list {
+		if v.hide(c.Path) {
+			list[i].Path = ""
+		}
+	}
+	return list
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,28 +22,37 @@ import (
 
 // longAnswer implements front.Config.LongWord.
 func (w *words) longAnswer(word string, more io.Reader) func(io.Writer) error {
+	if word == fourletter.Auth {
+		return func(out io.Writer) error { return w.answerAfterLogin(out, more) }
+	}
+	return w.longAnswerTo(w.s.viewer(nil), word, more)
+}
+
+// longAnswerTo returns the function that writes the answer to a long word, or nil for other words.
+func (w *words) longAnswerTo(v *viewer, word string, more io.Reader) func(io.Writer) error {
 	var write func(io.Writer) error
 	allowed := w.allows(word)
 	switch word {
 	case fourletter.Wchc:
-		write = w.writeWchc
+		write = v.forApache().writeWchc
 	case fourletter.Wchp:
-		write = w.writeWchp
+		write = v.forApache().writeWchp
 	case fourletter.Dump:
 		write = func(out io.Writer) error {
-			a := w.dump()
-			sessions, paths := w.owners()
+			a, to := w.dump(), v.forApache()
+			a.Hidden = to.hiddenEphemerals()
+			sessions, paths := to.owners()
 			return a.WriteWith(out, sessions, paths)
 		}
 	case watchquery.Word:
 		q, err := readQuery(more)
-		// Counts by session only combine what cons and wchs tell.
-		allowed = allowed || err == nil && !q.ShowsPaths() && w.allows(fourletter.Cons) && w.allows(fourletter.Wchs)
+		// Counts by session only combine what cons and wchs tell. A user who has logged in also gets its paths.
+		allowed = allowed || (err == nil && !q.ShowsPaths() || isConfigured(v.ids)) && w.allows(fourletter.Cons) && w.allows(fourletter.Wchs)
 		write = func(out io.Writer) error {
 			if err != nil {
 				return watchquery.WriteError(out, err)
 			}
-			return q.Write(out, w.watchRows)
+			return q.Write(out, v.watchRows(q))
 		}
 	}
 	refuse := func(text string) func(io.Writer) error {
@@ -71,19 +81,56 @@ func readQuery(more io.Reader) (watchquery.Query, error) {
 	return watchquery.Decode(strings.TrimSpace(line))
 }
 
-// watchRows yields all watches of this server.
-func (w *words) watchRows(yield func(watchquery.Row) bool) {
+// watchRows returns all watches of this server, for a query.
+func (v *viewer) watchRows(q watchquery.Query) iter.Seq[watchquery.Row] {
 	kinds := [...]string{watch.KindData: "data", watch.KindChildren: "children", watch.KindPersistent: "persistent", watch.KindPersistentRecursive: "recursive"}
-	for x := range w.s.pipeline.Watches() {
-		if !yield(watchquery.Row{Session: x.Session, Address: x.Remote, Path: x.Path, Kind: kinds[x.Kind]}) {
+	return func(yield func(watchquery.Row) bool) {
+		for x := range v.s.pipeline.Watches() {
+			row := watchquery.Row{Session: x.Session, Address: x.Remote, Path: x.Path, Kind: kinds[x.Kind]}
+			if q.ShowsPaths() && v.hide(x.Path) {
+				row.Path, row.Hidden = "", true
+			}
+			if !yield(row) {
+				return
+			}
+		}
+	}
+}
+
+// watchesBySession is pipeline.Pipeline.WatchesBySession without the hidden paths.
+func (v *viewer) watchesBySession(yield func(int64, []string) bool) {
+	for id, paths := range v.s.pipeline.WatchesBySession() {
+		if paths = slices.DeleteFunc(paths, v.hide); len(paths) > 0 && !yield(id, paths) {
 			return
 		}
 	}
 }
 
-func (w *words) writeWchc(out io.Writer) error {
+// watchesByPath is pipeline.Pipeline.WatchesByPath without the hidden paths.
+func (v *viewer) watchesByPath(yield func(string, []int64) bool) {
+	for path, ids := range v.s.pipeline.WatchesByPath() {
+		if !v.hide(path) && !yield(path, ids) {
+			return
+		}
+	}
+}
+
+// hiddenWatches counts the watches that watchesBySession and watchesByPath leave out.
+func (v *viewer) hiddenWatches() (n int64) {
+	if v.seesAll() {
+		return 0
+	}
+	for path, ids := range v.s.pipeline.WatchesByPath() {
+		if v.hide(path) {
+			n += int64(len(ids))
+		}
+	}
+	return n
+}
+
+func (v *viewer) writeWchc(out io.Writer) error {
 	b := bufio.NewWriter(out)
-	for id, paths := range w.s.pipeline.WatchesBySession() {
+	for id, paths := range v.watchesBySession {
 		if err := writeLine(b, "", fourletter.SessionID(id).String()); err != nil {
 			return err
 		}
@@ -94,10 +141,10 @@ func (w *words) writeWchc(out io.Writer) error {
 	return errors.Join(writeLine(b, "", ""), b.Flush())
 }
 
-func (w *words) writeWchp(out io.Writer) error {
+func (v *viewer) writeWchp(out io.Writer) error {
 	b := bufio.NewWriter(out)
 	var number []byte
-	for path, ids := range w.s.pipeline.WatchesByPath() {
+	for path, ids := range v.watchesByPath {
 		if err := writeLine(b, "", path); err != nil {
 			return err
 		}
@@ -115,13 +162,40 @@ func writeLine(b *bufio.Writer, indent, text string) error {
 	return b.WriteByte('\n')
 }
 
-// owners returns the sessions with ephemerals, and a function for the paths of each.
-func (w *words) owners() (sessions []int64, paths func(int64) iter.Seq[string]) {
-	w.s.pipeline.View(func(t *tree.Tree) { sessions, paths = t.Owners() })
-	return sessions, paths
+// owners returns the sessions with ephemerals, and a function for those paths of each that are not hidden.
+func (v *viewer) owners() (sessions []int64, paths func(int64) iter.Seq[string]) {
+	var all func(int64) iter.Seq[string]
+	v.s.pipeline.View(func(t *tree.Tree) { sessions, all = t.Owners() })
+	return sessions, func(id int64) iter.Seq[string] { return v.visible(all(id)) }
 }
 
-func (a *adminServer) dump() admin.Object {
+// hiddenEphemerals counts the paths that owners leaves out.
+func (v *viewer) hiddenEphemerals() (n int64) {
+	if v.seesAll() {
+		return 0
+	}
+	var sessions []int64
+	var paths func(int64) iter.Seq[string]
+	v.s.pipeline.View(func(t *tree.Tree) { sessions, paths = t.Owners() })
+	for _, id := range sessions {
+		for path := range paths(id) {
+			if v.hide(path) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// withHidden adds the number of hidden entries to one of Apache's answers, if there are any.
+func withHidden(o admin.Object, n int64) admin.Object {
+	if n > 0 {
+		o.Add("hidden", n)
+	}
+	return o
+}
+
+func (a *adminServer) dump(v *viewer) admin.Object {
 	expiry := admin.Object{}
 	buckets, _ := a.w.s.pipeline.ExpiryBuckets()
 	local, _ := a.w.s.pipeline.LocalExpiryBuckets()
@@ -129,38 +203,38 @@ func (a *adminServer) dump() admin.Object {
 		expiry.Add(strconv.FormatInt(b.At, 10), b.IDs)
 	}
 	var owners iter.Seq[admin.Member] = func(yield func(admin.Member) bool) {
-		sessions, paths := a.w.owners()
+		sessions, paths := v.owners()
 		for _, id := range sessions {
 			if !yield(admin.Member{Name: strconv.FormatInt(id, 10), Value: paths(id)}) {
 				return
 			}
 		}
 	}
-	return admin.Object{{Name: "expiry_time_to_session_ids", Value: expiry}, {Name: "session_id_to_ephemeral_paths", Value: owners}}
+	return withHidden(admin.Object{{Name: "expiry_time_to_session_ids", Value: expiry}, {Name: "session_id_to_ephemeral_paths", Value: owners}}, v.hiddenEphemerals())
 }
 
-func (a *adminServer) watches() admin.Object {
+func (a *adminServer) watches(v *viewer) admin.Object {
 	var sessions iter.Seq[admin.Member] = func(yield func(admin.Member) bool) {
-		for id, paths := range a.w.s.pipeline.WatchesBySession() {
+		for id, paths := range v.watchesBySession {
 			if !yield(admin.Member{Name: strconv.FormatInt(id, 10), Value: paths}) {
 				return
 			}
 		}
 	}
-	return admin.Object{{Name: "session_id_to_watched_paths", Value: sessions}}
+	return withHidden(admin.Object{{Name: "session_id_to_watched_paths", Value: sessions}}, v.hiddenWatches())
 }
 
-func (a *adminServer) watchesByPath() admin.Object {
+func (a *adminServer) watchesByPath(v *viewer) admin.Object {
 	var paths iter.Seq[admin.Member] = func(yield func(admin.Member) bool) {
 		var path string
 		var ids []int64
-		for path, ids = range a.w.s.pipeline.WatchesByPath() {
+		for path, ids = range v.watchesByPath {
 			if !yield(admin.Member{Name: path, Value: &ids}) {
 				return
 			}
 		}
 	}
-	return admin.Object{{Name: "path_to_session_ids", Value: paths}}
+	return withHidden(admin.Object{{Name: "path_to_session_ids", Value: paths}}, v.hiddenWatches())
 }
 
 // watchQuery filters and counts the watches. Apache has no such command.
@@ -177,13 +251,14 @@ func (a *adminServer) watchQuery(r admin.Request) admin.Response {
 			{Name: "count", Value: &count}, {Name: "path", Value: &x.Path}, {Name: "session_id", Value: &x.Session},
 			{Name: "address", Value: &x.Address}, {Name: "kind", Value: &x.Kind},
 		}
-		t = q.Run(a.w.watchRows, func(next watchquery.Row) bool {
+		t = q.Run(a.viewer(r.HTTP).watchRows(q), func(next watchquery.Row) bool {
 			x, count = next, int64(next.Count)
 			return yield(row)
 		})
 	}
 	var totals iter.Seq[admin.Member] = func(yield func(admin.Member) bool) { // runs after rows
-		_ = yield(admin.Member{Name: "rows", Value: t.Rows}) && yield(admin.Member{Name: "watches", Value: t.Watches})
+		_ = yield(admin.Member{Name: "rows", Value: t.Rows}) && yield(admin.Member{Name: "watches", Value: t.Watches}) &&
+			yield(admin.Member{Name: "hidden", Value: t.Hidden})
 	}
 	return admin.Response{Data: admin.Object{{Name: "rows", Value: rows}, {Name: "totals", Value: totals}}}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
-	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
@@ -35,7 +34,7 @@ func (s *Server) page(a *adminServer) http.Handler {
 		return nil
 	}
 	p := &pageSource{s: s, admin: a, survey: newSurvey(s), searches: make(chan struct{}, pageSearches), writes: make(chan struct{}, pageWrites)}
-	return page.Handler(page.Config{Source: p, MaxData: s.cfg.JuteMaxBuffer})
+	return page.Handler(page.Config{Source: p, Gate: p, MaxData: s.cfg.JuteMaxBuffer})
 }
 
 // Ensemble implements [page.Source].
@@ -56,43 +55,44 @@ func (p *pageSource) Events(ctx context.Context) ([]page.Event, error) {
 type pageUser struct {
 	*pageSource
 	request *http.Request
-	signed  bool              // it has signed in
-	sent    admin.Credentials // valid if signed
-	ids     []proto.ID        // that its requests have; nil for anybody
+	signed  bool       // it has signed in
+	ids     []proto.ID // that its requests have; nil for anybody
 }
 
-// User implements [page.Source]. Like the restricted commands of the AdminServer, it accepts only users with all
-// permissions on the root znode: a wrong password of the scheme digest is otherwise not noticed, as it only makes a
-// different user.
+// Admit implements [page.Gate].
+func (p *pageSource) Admit(r *http.Request) error {
+	if p.s.auth.Suffices(p.admin.viewer(r).ids) {
+		return nil
+	}
+	e := &page.Error{Status: http.StatusUnauthorized, Text: p.s.loginRequired(), Do: "sign in"}
+	if _, sent := admin.CredentialsOf(r); sent {
+		p.s.log.Warn("sign-in to the page refused", "from", r.RemoteAddr, "err", e.Text)
+		e.Do = "check the name and the password"
+	}
+	return e
+}
+
+// User implements [page.Source]. It accepts the users of the JAAS file. Others need all permissions on the root znode: a
+// wrong password of the scheme digest is otherwise not noticed, as it only makes a different user.
 func (p *pageSource) User(r *http.Request) (page.User, error) {
 	u := &pageUser{pageSource: p, request: r}
-	if u.sent, u.signed = admin.CredentialsOf(r); !u.signed {
+	sent, signed := admin.CredentialsOf(r)
+	if u.signed = signed; !signed {
 		return u, nil
 	}
-	err := p.admin.authorize(r, u.sent)
-	if err == nil {
-		u.ids, err = p.identities(r, u.sent)
+	var err error
+	if u.ids, err = p.admin.identities(r); err == nil && !isConfigured(u.ids) {
+		err = p.s.pipeline.CheckRootAccess(sent.Scheme, []byte(sent.Data), p.admin.peer(r))
 	}
 	if err == nil {
 		return u, nil
 	}
 	p.s.log.Warn("sign-in to the page refused", "from", r.RemoteAddr, "err", err)
-	if errors.Is(err, admin.ErrNotAuthorized) {
+	if errors.Is(err, proto.ErrNoAuth) {
 		return nil, &page.Error{Status: http.StatusForbidden, Text: "this user and password do not have all permissions on /",
 			Do: "check the password, or use the super user; others can use a ZooKeeper client"}
 	}
 	return nil, &page.Error{Status: http.StatusUnauthorized, Text: "not signed in: " + err.Error()}
-}
-
-// identities returns the identities of a client that connects from where the request came, and then authenticates.
-func (p *pageSource) identities(r *http.Request, c admin.Credentials) ([]proto.ID, error) {
-	peer := p.admin.peer(r)
-	first, err := p.s.auth.Identify(peer)
-	if err != nil {
-		return nil, err
-	}
-	more, err := p.s.auth.Authenticate(c.Scheme, []byte(c.Data), peer)
-	return auth.Add(first, more...), err
 }
 
 // CloseSession implements [page.User].
@@ -100,6 +100,9 @@ func (u *pageUser) CloseSession(session string) error {
 	id, err := parseSession(session)
 	if err != nil {
 		return &page.Error{Status: http.StatusBadRequest, Text: fmt.Sprintf("%q is not a session, such as 0x100000fe64a0001", session)}
+	}
+	if err := u.s.viewer(u.ids).mayEverything(); err != nil {
+		return &page.Error{Status: http.StatusForbidden, Text: err.Error(), Do: notEverything{}.Remedy()}
 	}
 	if err = u.s.pipeline.CloseSession(id); err == nil {
 		u.s.log.Warn("session closed on the page", "session", session, "by", u.request.RemoteAddr)

@@ -133,7 +133,7 @@ func (w *words) own(word string) ([]byte, error) {
 		return nil, fourletter.ErrNotServing
 	}
 	var b bytes.Buffer
-	err := w.print(word, &b)
+	err := w.print(w.s.viewer(nil), word, &b)
 	return b.Bytes(), err
 }
 

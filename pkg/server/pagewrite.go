@@ -140,12 +140,12 @@ var (
 	errClosedHere = errors.New("the server closed the connection")
 )
 
-// exchange opens a session, authenticates, sends the request, and closes the session. An error other than errUnanswered
+// exchange opens a session with the user's identities, sends the request, and closes the session. An error other than errUnanswered
 // means that the request was not sent.
 func (u *pageUser) exchange(ctx context.Context, request []byte) (proto.Code, error) {
 	peer := u.admin.peer(u.request)
 	out := &pageClient{replies: make(chan []byte, 8), closed: make(chan struct{})}
-	conn := u.s.pipeline.NewConn(out, pipeline.Client{Remote: u.request.RemoteAddr, IP: peer.IP, Certificates: peer.Certificates, Secure: u.request.TLS != nil})
+	conn := u.s.pipeline.NewConn(out, pipeline.Client{Remote: u.request.RemoteAddr, IP: peer.IP, Certificates: peer.Certificates, Secure: u.request.TLS != nil, IDs: u.ids})
 	defer conn.Close()
 	hello := proto.ConnectRequest{Timeout: int32(writeTimeout.Milliseconds()), Password: make([]byte, proto.PasswordSize)}
 	if err := conn.Connect(ctx, hello.Append(nil)); err != nil {
@@ -159,13 +159,6 @@ func (u *pageUser) exchange(ctx context.Context, request []byte) (proto.Code, er
 			_, _ = out.reply(ctx)
 		}
 	}()
-	login := proto.AuthPacket{Scheme: u.sent.Scheme, Auth: []byte(u.sent.Data)}
-	if err := conn.Request(login.Append(proto.RequestHeader{Xid: proto.XidAuth, Op: proto.OpAuth}.Append(nil))); err != nil {
-		return 0, err
-	}
-	if code, err := out.reply(ctx); err != nil || code != proto.OK {
-		return code, err
-	}
 	if err := conn.Request(request); err != nil {
 		return 0, fmt.Errorf("%w: %w", errUnanswered, err)
 	}

@@ -41,13 +41,10 @@ func rights(has func(perm int32) bool) string {
 
 func (u *pageUser) may(n *tree.Node, perm int32) bool { return u.s.auth.Allowed(n.ACL(), perm, u.ids) }
 
-// served returns an error if this server would not serve a client with the user's identities now.
+// served returns an error if this server would not serve a client now.
 func (u *pageUser) served() error {
 	if !u.s.pipeline.Serving() {
 		return &page.Error{Status: http.StatusServiceUnavailable, Text: "this server does not serve clients now, and its znodes may be outdated", Do: "open the page of a server that serves"}
-	}
-	if !u.s.auth.Suffices(u.ids) {
-		return &page.Error{Status: http.StatusUnauthorized, Text: fmt.Sprintf("this server serves only users of the scheme %s", strings.Join(u.s.auth.Required(), " or ")), Do: u.signIn()}
 	}
 	return nil
 }

@@ -35,7 +35,12 @@ const defaultTraceMask = 0o462
 
 // known implements front.Config.IsWord.
 func (w *words) known(word string) bool {
-	return word == fourletter.Busy || word == fourletter.Logn || word == watchquery.Word || slices.Contains(fourletter.Words(), word)
+	return slices.Contains(Words(), word)
+}
+
+// Words returns the four-letter words that a server knows: Apache's, and those that only this server has.
+func Words() []string {
+	return append(fourletter.Words(), fourletter.Auth, fourletter.Busy, fourletter.Logn, watchquery.Word)
 }
 
 // allows reports whether the whitelist has a word. A server that tells the ephemerals of each session may also tell its
@@ -52,6 +57,11 @@ func (w *words) allows(word string) bool {
 
 // answer implements front.Config.Word.
 func (w *words) answer(word string, more io.Reader) []byte {
+	return w.answerTo(w.s.viewer(nil), word, more)
+}
+
+// answerTo returns the answer to a word that is not long.
+func (w *words) answerTo(v *viewer, word string, more io.Reader) []byte {
 	stats := w.s.pipeline.Stats()
 	stats.Received.Add(1)
 	defer stats.Sent.Add(1)
@@ -68,7 +78,7 @@ func (w *words) answer(word string, more io.Reader) []byte {
 		return []byte(text)
 	}
 	var b bytes.Buffer
-	if err := w.print(word, &b); err != nil {
+	if err := w.print(v, word, &b); err != nil {
 		w.s.log.Warn("four-letter word not answered", "word", word, "err", err)
 	}
 	return b.Bytes()
@@ -116,7 +126,7 @@ func (w *words) fixed(word string) (string, bool) {
 	return "", false
 }
 
-func (w *words) print(word string, out io.Writer) error {
+func (w *words) print(v *viewer, word string, out io.Writer) error {
 	switch word {
 	case fourletter.Srvr:
 		return w.srvr().Write(out)
@@ -125,11 +135,11 @@ func (w *words) print(word string, out io.Writer) error {
 	case fourletter.Cons:
 		return fourletter.ConsAnswer{Connections: w.connections(true)}.Write(out)
 	case fourletter.Mntr:
-		return w.mntr().Write(out)
+		return w.mntr(v.forApache()).Write(out)
 	case fourletter.Conf:
 		return w.conf().Write(out)
 	case fourletter.Envi:
-		return w.envi().Write(out)
+		return w.envi(v).Write(out)
 	case fourletter.Dirs:
 		data, log, err := w.s.store.DirSizes()
 		if err != nil {
@@ -144,7 +154,7 @@ func (w *words) print(word string, out io.Writer) error {
 	case fourletter.Logn:
 		return w.logins().Write(out)
 	case fourletter.Busy:
-		return w.busy().Write(out)
+		return w.busy(v).Write(out)
 	}
 	return nil
 }
@@ -182,7 +192,7 @@ func (w *words) srvr() fourletter.SrvrAnswer {
 }
 
 // mntr lists the version and the role of the server, followed by all metrics.
-func (w *words) mntr() fourletter.MntrAnswer {
+func (w *words) mntr(to *viewer) fourletter.MntrAnswer {
 	var a fourletter.MntrAnswer
 	a.AddText("version", w.s.opts.Version)
 	a.AddText("server_state", w.mode())
@@ -193,7 +203,7 @@ func (w *words) mntr() fourletter.MntrAnswer {
 			a.AddInt("observer_master_id", int64(st.Leader))
 		}
 	}
-	w.s.metrics.Each(metrics.FlatVisitor(func(name string, v float64, whole bool) {
+	to.eachMetric(metrics.FlatVisitor(func(name string, v float64, whole bool) {
 		if whole {
 			a.AddInt(name, int64(v))
 		} else {
@@ -270,7 +280,7 @@ const absent = "<NA>"
 // envi has Java's keys in Java's order, since scripts look for them (Environment.java).
 // Keys without a meaning here have the value [absent]. Go's version, the conditions,
 // the last events, sessions that hold extraordinarily much and high sequence counters follow.
-func (w *words) envi() fourletter.EnviAnswer {
+func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	var a fourletter.EnviAnswer
 	add := func(key, value string) { a.Pairs = append(a.Pairs, fourletter.Pair{Key: key, Value: value}) }
 	add("zookeeper.version", w.s.opts.Version)
@@ -304,7 +314,7 @@ func (w *words) envi() fourletter.EnviAnswer {
 	for _, h := range w.heavySessions() {
 		add(h.Pair())
 	}
-	for i, c := range w.highCounters() {
+	for i, c := range w.highCounters(v) {
 		add(c.Pair(i))
 	}
 	return a

@@ -209,14 +209,15 @@ func (m *model) pathText(p fourletter.PathWrites) string {
 
 // sessionAnswer is what the servers tell about one session.
 type sessionAnswer struct {
-	id       fourletter.SessionID
-	at       time.Time
-	nodes    []string          // its ephemerals
-	locks    []clients.Request // held and waited for
-	err      error             // why the two are not known
-	watched  []string          // the first paths of its watches
-	watches  int
-	watchErr error
+	id        fourletter.SessionID
+	at        time.Time
+	nodes     []string          // its ephemerals
+	locks     []clients.Request // held and waited for
+	err       error             // why the two are not known
+	watched   []string          // the first paths of its watches
+	watches   int
+	watchErr  error
+	whyHidden string // "" if the lists are complete
 }
 
 // hidden reports whether a word is not in the whitelist of a server.

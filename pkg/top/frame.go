@@ -269,10 +269,13 @@ func (m *model) notes(t *table) []string {
 			}
 		case m.busy == nil:
 			out = append(out, m.asking())
-		case rows == 0 && len(m.busy.Paths) == 0:
+		case rows == 0 && len(m.busy.Paths) == 0 && m.busy.Hidden == 0:
 			out = append(out, "no writes in the last "+humanize.Age(m.busy.Over))
 		default:
 			out = append(out, "over the last "+humanize.Age(m.busy.Over)+"; /* means znodes below the path")
+		}
+		if m.busy != nil && m.busy.Hidden > 0 {
+			out = append(out, "hidden: "+humanize.Count(m.busy.Hidden, "write")+"; "+m.text(m.servers[0].Credentials.WhyHidden()))
 		}
 	}
 	return out

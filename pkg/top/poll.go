@@ -271,6 +271,9 @@ func sessionOf(ctx context.Context, id fourletter.SessionID, knows, home clients
 	if len(missing) > 0 {
 		a.watchErr = missing[0].Err
 	}
+	if dump.Hidden > 0 || results[0].Totals.Hidden > 0 {
+		a.whyHidden = home.Credentials.WhyHidden()
+	}
 	a.watches = results[0].Totals.Watches
 	for _, r := range results[0].Rows {
 		a.watched = append(a.watched, r.Path)

@@ -42,7 +42,7 @@ func may() map[string][]string {
 		"templates":             {},
 		"pkg/four-letter":       {"pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
 		"pkg/client":            {"internal/kerberos", "pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
-		"pkg/clients":           {"internal/watchquery", "pkg/four-letter"},
+		"pkg/clients":           {"internal/watchquery", "pkg/client", "pkg/four-letter"},
 		"pkg/shell/command":     {"pkg/client"},
 		"pkg/shell/trees":       {"internal/acl", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/textfile"},
 		"pkg/shell":             {"internal/acl", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling", "pkg/textfile"},

@@ -21,7 +21,7 @@ type Command struct {
 	Despite func() bool
 	// Post means that the command changes data and takes a body: it needs the method POST.
 	Post bool
-	// Restricted commands need all permissions on the root znode.
+	// Restricted commands need the consent of [Config.Authorize].
 	Restricted bool
 	// Run executes the command. It may be called concurrently.
 	Run func(Request) Response
@@ -32,6 +32,8 @@ type Request struct {
 	Context context.Context
 	Query   url.Values
 	Body    io.Reader // of a POST
+	// HTTP is the whole request, for its sender.
+	HTTP *http.Request
 	// OwnTime disables the timeouts for the body and the answer, for commands with much
 	// data.
 	OwnTime func()

@@ -22,8 +22,11 @@ type Config struct {
 	Commands []Command
 	// Serving reports whether clients are served.
 	Serving func() bool
-	// Authorize checks that the sender of a request has all permissions on the root znode.
-	// Its errors wrap [ErrNotAuthenticated] or [ErrNotAuthorized].
+	// Admit returns the answer to a request that may not use a command, or nil. It is asked before every command, and may
+	// be nil.
+	Admit func(*http.Request, *Command) *Response
+	// Authorize checks that the sender of a request may use the restricted commands. Its errors wrap [ErrNotAuthenticated]
+	// or [ErrNotAuthorized]. If one has a method Remedy, the answer has its text in the field do.
 	Authorize func(*http.Request, Credentials) error
 	// Metrics handles /metrics; nil disables it.
 	Metrics http.Handler
@@ -102,7 +105,7 @@ func (h *handler) command(w http.ResponseWriter, r *http.Request, name string) {
 	response := h.refuse(c, r)
 	if response == nil {
 		control := http.NewResponseController(w)
-		answer := c.Run(Request{Context: r.Context(), Query: r.URL.Query(), Body: r.Body, OwnTime: func() {
+		answer := c.Run(Request{Context: r.Context(), Query: r.URL.Query(), Body: r.Body, HTTP: r, OwnTime: func() {
 			_ = control.SetReadDeadline(time.Time{}) // without support for deadlines, the timeouts remain
 			_ = control.SetWriteDeadline(time.Time{})
 		}})
@@ -113,6 +116,11 @@ func (h *handler) command(w http.ResponseWriter, r *http.Request, name string) {
 
 // refuse returns the answer to a command that must not be run, or nil.
 func (h *handler) refuse(c *Command, r *http.Request) *Response {
+	if h.cfg.Admit != nil {
+		if refused := h.cfg.Admit(r, c); refused != nil {
+			return refused
+		}
+	}
 	if c.Restricted {
 		if refused := h.authorize(r); refused != nil {
 			return refused
@@ -140,7 +148,12 @@ func (h *handler) authorize(r *http.Request) *Response {
 		return nil
 	case errors.Is(err, ErrNotAuthorized):
 		h.cfg.Logger.Warn("admin command refused", "from", r.RemoteAddr, "command", r.URL.Path, "err", err)
-		return &Response{Status: http.StatusForbidden, Error: ErrNotAuthorized.Error()}
+		refused := &Response{Status: http.StatusForbidden, Error: ErrNotAuthorized.Error()}
+		var advice interface{ Remedy() string }
+		if errors.As(err, &advice) {
+			refused.Data.Add("do", advice.Remedy())
+		}
+		return refused
 	}
 	h.cfg.Logger.Warn("admin command refused", "from", r.RemoteAddr, "command", r.URL.Path, "err", err)
 	return &Response{Status: http.StatusUnauthorized, Error: ErrNotAuthenticated.Error()}

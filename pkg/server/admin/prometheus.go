@@ -16,8 +16,19 @@ import (
 // PrometheusMetricsProvider. With runtime, it adds the metrics of the Go runtime (go_*) and
 // of the process (process_*).
 func MetricsHandler(m *metrics.Metrics, runtime bool, logger *slog.Logger) http.Handler {
+	return collector{m, true}.handler(runtime, logger)
+}
+
+// MetricsHandlerFor is [MetricsHandler], but leaves out the metrics that name znodes unless namespaces returns true for
+// the request.
+func MetricsHandlerFor(m *metrics.Metrics, runtime bool, logger *slog.Logger, namespaces func(*http.Request) bool) http.Handler {
+	handlers := map[bool]http.Handler{true: MetricsHandler(m, runtime, logger), false: collector{m, false}.handler(runtime, logger)}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handlers[namespaces(r)].ServeHTTP(w, r) })
+}
+
+func (c collector) handler(runtime bool, logger *slog.Logger) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collector{m}) // cannot fail: the registry is empty
+	r.MustRegister(c) // cannot fail: the registry is empty
 	if runtime {
 		r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	}
@@ -33,14 +44,23 @@ type promLog struct{ log *slog.Logger }
 func (l promLog) Println(v ...any) { l.log.Warn("metrics", "err", v) }
 
 // collector exports [metrics.Metrics].
-type collector struct{ m *metrics.Metrics }
+type collector struct {
+	m          *metrics.Metrics
+	namespaces bool // also those that name znodes
+}
 
 // Describe implements [prometheus.Collector]. It describes nothing, as the keys of sets are
 // not known in advance.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements [prometheus.Collector].
-func (c collector) Collect(out chan<- prometheus.Metric) { c.m.Each(visitor(out)) }
+func (c collector) Collect(out chan<- prometheus.Metric) {
+	if c.namespaces {
+		c.m.Each(visitor(out))
+	} else {
+		c.m.Each(metrics.WithoutNamespaces(visitor(out)))
+	}
+}
 
 // A visitor sends metrics to Prometheus.
 type visitor chan<- prometheus.Metric

@@ -30,6 +30,11 @@ func (p *Policy) Check(acl []proto.ACL, perm int32, ids []proto.ID) error {
 	return proto.ErrNoAuth
 }
 
+// Unlimited reports whether a client with these identities is served, and no ACL applies to it.
+func (p *Policy) Unlimited(ids []proto.ID) bool {
+	return (p.cfg.SkipACL || isSuper(ids)) && p.Suffices(ids)
+}
+
 func isSuper(ids []proto.ID) bool {
 	for i := range ids {
 		if ids[i].Scheme == "super" {

@@ -64,3 +64,17 @@ func (p *Policy) login(scheme string, data []byte, peer Peer, asUser bool) (ids 
 	}
 	return Add(ids, user...), previous, nil // also if the scheme digest is disabled
 }
+
+// SignIn returns all identities of the sender of a request over HTTP, which has no SASL. So the name and password of a SASL
+// user in the scheme digest always give that user's identities.
+func (p *Policy) SignIn(scheme string, data []byte, peer Peer) ([]proto.ID, error) {
+	first, err := p.Identify(peer)
+	if err != nil {
+		return nil, err
+	}
+	more, _, err := p.login(scheme, data, peer, true)
+	if err != nil {
+		return nil, err
+	}
+	return Add(first, more...), nil
+}

@@ -269,6 +269,9 @@ type Config struct {
 	// 4lw.commands.whitelist. Default srvr; srvr, and isro with
 	// ReadOnlyModeEnabled, are always in it. Source: FourLetterCommands.java.
 	Whitelist []string
+	// WordsCheckACL makes Apache's words leave out the paths that the caller may not read. Key
+	// 4lw.checkACL, which Apache does not have. Default false.
+	WordsCheckACL bool
 	// Admin is the AdminServer, Metrics what is served to Prometheus.
 	Admin   Admin
 	Metrics Metrics

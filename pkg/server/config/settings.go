@@ -132,6 +132,7 @@ func digestAlgs() []string {
 func monitoringSettings() []setting {
 	return []setting{
 		{name: "4lw.commands.whitelist", set: setWhitelist, orDefault: true, get: func(c *Config) string { return strings.Join(c.Whitelist, ", ") }},
+		strictBool("4lw.checkACL", func(c *Config) *bool { return &c.WordsCheckACL }),
 		// Earlier versions ignored these keys, so an invalid value does not prevent the start.
 		orDefault(strictBool("jvm.pause.monitor", func(c *Config) *bool { return &c.PauseMonitor })),
 		orDefault(millis("jvm.pause.info-threshold.ms", math.MinInt32, func(c *Config) *time.Duration { return &c.PauseInfo })),

@@ -16,8 +16,11 @@ var errUnauthenticated = errors.New("the client has not authenticated, which thi
 
 // identify sets the first identities of the connection. If that fails, Connect refuses the
 // client.
-func (c *Conn) identify() {
+func (c *Conn) identify(verified []proto.ID) {
 	c.auth, c.identityErr = c.p.cfg.Auth.Identify(c.peer)
+	if verified != nil {
+		c.auth = auth.Add(c.auth, verified...)
+	}
 	c.sasl = c.p.cfg.Auth.SASL()
 }
 
@@ -137,7 +140,7 @@ func (c *Conn) authenticate(req *request) error {
 }
 
 // saslStep handles the client's next token (ZooKeeperServer.java, processSasl). Without
-// SASL on this server, the answer is empty, which every client accepts.
+// SASL on this server, the answer is empty; Java's client and kazoo then give up.
 func (c *Conn) saslStep(req *request) error {
 	d := jute.NewDecoder(req.body)
 	token := d.Buffer()

@@ -1,6 +1,10 @@
 package pipeline
 
-import "crypto/x509"
+import (
+	"crypto/x509"
+
+	"github.com/zkctl/zkctl/pkg/server/proto"
+)
 
 // A Client describes the peer of a connection.
 type Client struct {
@@ -13,4 +17,6 @@ type Client struct {
 	Certificates []*x509.Certificate
 	// Secure means that the client uses TLS.
 	Secure bool
+	// IDs are identities that the caller has verified, in addition to those of the address and the certificate.
+	IDs []proto.ID
 }

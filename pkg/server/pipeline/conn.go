@@ -86,7 +86,7 @@ func (p *Pipeline) NewConn(out Output, client Client) *Conn {
 	c.delayer, _ = out.(Delayer)
 	c.sharer, _ = out.(Sharer)
 	c.progress.L = &c.mu
-	c.identify()
+	c.identify(client.IDs)
 	c.stat.latency.reset()
 	c.stat.lastXid.Store(-1)
 	p.conns.add(c)

@@ -1,6 +1,8 @@
 package tree
 
 import (
+	"iter"
+
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -149,4 +151,11 @@ func aclBytes(list []proto.ACL) int64 {
 func isOpen(list []proto.ACL) bool {
 	return list == nil || len(list) == 1 &&
 		list[0] == proto.ACL{Perms: proto.PermAll, ID: proto.ID{Scheme: "world", ID: "anyone"}}
+}
+
+// ACLs yields each distinct ACL with the number of znodes that have it, except the one that gives all permissions to anyone.
+func (t *Tree) ACLs() iter.Seq2[[]proto.ACL, int] {
+	return func(yield func([]proto.ACL, int) bool) {
+		t.acls.byID.each(func(e *aclEntry) bool { return e.refs == 0 || yield(e.list, e.refs) })
+	}
 }

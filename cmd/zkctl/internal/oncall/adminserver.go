@@ -113,7 +113,7 @@ func (o *usageOptions) askOnHosts(ctx context.Context, word string, missing []cl
 		}
 		found[i] = byName[v.Name].Asked(o.targets.Timeout, 0)
 		found[i].Admin = scheme + net.JoinHostPort(a.Address, strconv.Itoa(a.Port)) + a.CommandURL
-		found[i].Via = hostDialer{host}
+		found[i].Via, found[i].Credentials = hostDialer{host}, o.credentials
 		return nil
 	})
 	var reached []clients.Server

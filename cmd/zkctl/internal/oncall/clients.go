@@ -138,6 +138,7 @@ func (o *clientsOptions) run(ctx context.Context) error {
 	}
 	if o.paths {
 		missing = nil // one server is enough
+		defer o.noteHidden(busy.Hidden, "write", "writes")
 	}
 	return o.finish(missing, func(to cmdutil.Screen) error {
 		return o.output.Print(o.env.Stdout, report, func(w io.Writer) error { return show(w, to) })

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -20,18 +19,16 @@ import (
 type killOptions struct {
 	whom string // a session or an address
 	yes  bool
-	auth cmdutil.AuthFlags
 }
 
 const killDescription = "--kill closes a session, or all of a client address, which deletes their ephemerals and locks. " +
 	"It asks the AdminServer of the leader, which must be a zkctl server and answer here, so it needs --admin-port. It does not use hosts.yaml without -i. " +
-	"The credentials in --auth-file need all permissions on /.\n\n"
+	"The login must be that of a super user, or have all permissions on all znodes.\n\n"
 
 func (k *killOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "kill", Usage: "`SESSION|ADDRESS` close these sessions", Destination: &k.whom},
 		cmdutil.YesFlag("with --kill, do not ask for confirmation", &k.yes),
-		k.auth.AuthFlag(),
 	}
 }
 
@@ -40,18 +37,26 @@ func (o *sessionsOptions) checkKill() error {
 	switch {
 	case o.kill.whom == "":
 		return nil
-	case o.admin == 0 || o.kill.auth.AuthFile == "":
-		return cmdutil.Usagef("--kill needs --admin-port and --auth-file; run it on the host of the leader if its AdminServer answers only there")
+	case o.admin == 0:
+		return errKillFlags()
 	case o.from != "" || o.id != "" || o.path != "" || o.top != 0:
 		return cmdutil.Usagef("--kill names the sessions: leave out --from, --session, --path and --top")
 	case o.output != cmdutil.OutputTable:
 		return cmdutil.Usagef("--kill has no -o %s", o.output)
 	}
-	if _, _, err := o.targets.Targets(o.env); err != nil { // --kill has no default servers
+	_, targets, err := o.targets.Targets(o.env) // --kill has no default servers
+	if err != nil {
 		return err
 	}
-	_, err := o.kill.match()
+	if credentialsFor(o.env, &o.auth, o.targets, targets) == nil {
+		return errKillFlags()
+	}
+	_, err = o.kill.match()
 	return err
+}
+
+func errKillFlags() error {
+	return cmdutil.Usagef("--kill needs --admin-port and --auth-file, or an inventory with a login; run it on the host of the leader if its AdminServer answers only there")
 }
 
 // match returns the function that tests sessions for --kill.
@@ -85,11 +90,11 @@ func (o *sessionsOptions) close(ctx context.Context, servers []clients.Server, l
 	if err != nil {
 		return err
 	}
-	credentials, err := o.kill.auth.Credentials()
+	leader, err := findLeader(ctx, servers)
 	if err != nil {
 		return err
 	}
-	leader, err := findLeader(ctx, servers)
+	authorization, err := leader.Authorization()
 	if err != nil {
 		return err
 	}
@@ -104,7 +109,7 @@ func (o *sessionsOptions) close(ctx context.Context, servers []clients.Server, l
 	}
 	var errs []error
 	for _, s := range list {
-		if err := leader.CloseSession(ctx, s.ID, strings.TrimSpace(credentials.Scheme+" "+string(credentials.Secret))); err != nil {
+		if err := leader.CloseSession(ctx, s.ID, authorization); err != nil {
 			errs = append(errs, &problem.Problem{Op: "close session " + s.ID.String(), Err: err})
 			continue
 		}

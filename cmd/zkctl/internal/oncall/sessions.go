@@ -26,6 +26,7 @@ type SessionsReport struct {
 	// Missing are the servers that did not tell their clients. A session without an address may be
 	// connected to one of them.
 	Missing []missingReport `json:"missing"`
+	Hidden  int64           `json:"hidden"` // ephemerals that the login may not read; they are in no session
 }
 
 // sessionReport is one session.
@@ -94,13 +95,14 @@ func (o *sessionsOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	list, missing, dumps := clients.Sessions(ctx, servers)
+	list, hidden, missing, dumps := clients.SessionsAndHidden(ctx, servers)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	if len(dumps) > 0 { // no server told the ephemerals
 		return o.explain(append(missing, dumps...))
 	}
+	defer o.noteHidden(hidden, "ephemeral", "ephemerals")
 	list = slices.DeleteFunc(list, func(s clients.Session) bool {
 		return o.id != "" && s.ID != id || o.from != "" && (s.Client == nil || !match(s.Client.Address)) || o.path != "" && !owns(s, o.path)
 	})
@@ -113,7 +115,7 @@ func (o *sessionsOptions) run(ctx context.Context) error {
 	slices.SortStableFunc(list, sessionOrder(o.sort))
 	rows := shown(&o.usageOptions, list)
 	complete := len(missing) == 0
-	report := SessionsReport{Sessions: []sessionReport{}, Missing: missingReports(missing)}
+	report := SessionsReport{Sessions: []sessionReport{}, Missing: missingReports(missing), Hidden: hidden}
 	for _, s := range rows {
 		report.Sessions = append(report.Sessions, reportSession(s, complete))
 	}
@@ -122,6 +124,9 @@ func (o *sessionsOptions) run(ctx context.Context) error {
 			switch {
 			case len(list) == 0 && !complete && (o.path == "" || o.from != ""): // every server knows all ephemerals
 				return none(w, "sessions", missing)
+			case len(list) == 0 && o.path != "" && hidden > 0:
+				_, err := fmt.Fprintf(w, "unknown: no visible ephemeral znode or lock is at %s\n", cmdutil.PlainText(o.path))
+				return err
 			case len(list) == 0 && o.path != "":
 				_, err := fmt.Fprintf(w, "nobody has an ephemeral znode or a lock at %s\n", cmdutil.PlainText(o.path))
 				return err

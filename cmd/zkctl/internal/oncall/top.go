@@ -22,6 +22,7 @@ import (
 type topOptions struct {
 	env      cmdutil.Environment
 	targets  cmdutil.TargetFlags
+	auth     cmdutil.AuthFlags
 	admin    int
 	interval time.Duration
 	view     string
@@ -43,8 +44,9 @@ func TopCommand(env cmdutil.Environment) *cli.Command {
 		Name: "top", Category: cmdutil.GroupOnCall, Usage: "watch servers, clients and paths live",
 		Description: "Shows rates, latency and lag of each server, who sends most requests, and where most writes go. " +
 			"The key ? explains the keys and the columns. Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
+			hiddenDescription + "\n\n" +
 			"--sort takes, by view:\n" + strings.Join(sorts, "\n"),
-		Flags: append(o.targets.Flags(),
+		Flags: append(o.targets.Flags(), o.auth.AuthFlag(),
 			&cli.IntFlag{Name: "admin-port", Usage: "`PORT` ask the AdminServer there for hidden words", Destination: &o.admin, Action: cmdutil.InRange("admin-port", 1, 65535)},
 			&cli.DurationFlag{Name: "interval", Usage: "`TIME` between two questions, at least 1s", Value: 2 * time.Second, Destination: &o.interval},
 			&cli.StringFlag{Name: "view", Usage: "`VIEW` to begin with: " + strings.Join(top.Views(), ", "), Destination: &o.view},
@@ -87,8 +89,13 @@ func (o *topOptions) run(ctx context.Context) error {
 		return err
 	}
 	servers := make([]clients.Server, len(o.chosen.Targets))
+	credentials := credentialsFor(o.env, &o.auth, o.targets, o.chosen.Targets)
+	if credentials != nil && !o.batch {
+		_, _ = credentials.Load() // now, while a command for the secret can use the terminal; the view shows an error
+	}
 	for i, t := range o.chosen.Targets {
 		servers[i] = t.Asked(o.targets.Timeout, o.admin)
+		servers[i].Credentials = credentials
 	}
 	to := o.env.Screen()
 	options := top.Options{

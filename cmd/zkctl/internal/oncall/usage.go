@@ -31,13 +31,16 @@ type usageOptions struct {
 	acceptNew   bool // these are for logins to the hosts
 	onePassword bool
 
-	asked []cmdutil.Target
+	auth cmdutil.AuthFlags
+
+	asked       []cmdutil.Target
+	credentials *clients.Credentials // nil for none
 }
 
 // usageDescription is the end of the description of these commands.
 func usageDescription(sorts []string) string {
 	return "--sort takes " + strings.Join(sorts, ", ") + ".\n\n" +
-		"Servers answer only the words in their 4lw.commands.whitelist. --admin-port asks the AdminServers for the others.\n\n" +
+		"Servers answer only the words in their 4lw.commands.whitelist. --admin-port asks the AdminServers for the others. " + hiddenDescription + "\n\n" +
 		"Exits 3 when some servers did not tell what was asked, and 1 when none did."
 }
 
@@ -51,7 +54,7 @@ type missingReport struct {
 // flags returns the flags; sorts are the values of --sort, and the first is the default.
 func (o *usageOptions) flags(sorts []string) []cli.Flag {
 	list := strings.Join(sorts, ", ")
-	return append(o.targets.Flags(), o.output.Flag(),
+	return append(o.targets.Flags(), o.output.Flag(), o.auth.AuthFlag(),
 		&cli.BoolFlag{Name: "wide", Usage: "show all columns, on a narrow terminal too", Destination: &o.wide},
 		&cli.IntFlag{Name: "admin-port", Usage: "`PORT` ask the AdminServer there for hidden words", Destination: &o.admin, Action: cmdutil.InRange("admin-port", 1, 65535)},
 		&cli.StringFlag{Name: "from", Usage: "`ADDRESS` only clients from this IP, IP:PORT or IP/MASK", Destination: &o.from},
@@ -71,9 +74,11 @@ func (o *usageOptions) servers() ([]clients.Server, error) {
 		return nil, err
 	}
 	o.asked = chosen.Targets
+	o.credentials = credentialsFor(o.env, &o.auth, o.targets, o.asked)
 	out := make([]clients.Server, len(o.asked))
 	for i, t := range o.asked {
 		out[i] = t.Asked(o.targets.Timeout, o.admin)
+		out[i].Credentials = o.credentials
 	}
 	return out, nil
 }

@@ -22,6 +22,7 @@ type WatchesReport struct {
 	Missing []missingReport `json:"missing"` // servers that did not tell their watches
 	Partial []string        `json:"partial"` // servers that do not tell the watches of getChildren
 	Total   int             `json:"total"`   // the selected watches, also those beyond --top
+	Hidden  int             `json:"hidden"`  // watches on znodes that the login may not read, at any path
 }
 
 // watchReport is one watch.
@@ -100,7 +101,8 @@ func (o *watchesOptions) run(ctx context.Context, znode string) error {
 		}
 	}
 	all := q.Merge(results)
-	report.Total = all.Totals.Watches
+	report.Total, report.Hidden = all.Totals.Watches, all.Totals.Hidden
+	defer o.noteHidden(int64(report.Hidden), "watch", "watches")
 	if o.output.Structured() {
 		for _, x := range all.Rows {
 			report.Watches = append(report.Watches, watchReport{Path: x.Path, Session: sessionOf(x), Server: x.Server, Address: x.Address, Kind: x.Kind})
@@ -109,6 +111,8 @@ func (o *watchesOptions) run(ctx context.Context, znode string) error {
 	return o.finish(missing, func(to cmdutil.Screen) error {
 		err := o.output.Print(o.env.Stdout, report, func(w io.Writer) error {
 			switch {
+			case len(all.Rows) == 0 && report.Hidden > 0:
+				return none(w, "visible watches", missing)
 			case len(all.Rows) == 0 && untold > 0:
 				return none(w, "watches of exists and getData", missing)
 			case len(all.Rows) == 0:

@@ -19,6 +19,7 @@ type writesReport struct {
 	Bytes    int64                `json:"bytes"`    // in paths and data
 	Sessions []sessionWriteReport `json:"sessions"` // those that wrote most
 	Paths    []pathWriteReport    `json:"paths"`
+	Hidden   int64                `json:"hidden"` // writes to znodes that the login may not read; they are not in paths
 }
 
 type sessionWriteReport struct {
@@ -75,7 +76,7 @@ func (b *busyClients) report() *writesReport {
 	if b == nil {
 		return nil
 	}
-	r := &writesReport{Seconds: b.Over.Seconds(), Writes: b.Total.Count, Bytes: b.Total.Bytes, Sessions: []sessionWriteReport{}, Paths: []pathWriteReport{}}
+	r := &writesReport{Seconds: b.Over.Seconds(), Writes: b.Total.Count, Bytes: b.Total.Bytes, Hidden: b.Hidden, Sessions: []sessionWriteReport{}, Paths: []pathWriteReport{}}
 	for _, s := range b.Sessions {
 		r.Sessions = append(r.Sessions, sessionWriteReport{s.ID.String(), s.Count, s.Writes.Bytes})
 	}

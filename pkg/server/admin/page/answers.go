@@ -13,14 +13,16 @@ type route struct {
 	// changes means that it changes something, and needs the method POST and the header Authorization. Another site cannot
 	// send that header, and the browser does not add it by itself.
 	changes bool
-	run     func(r *http.Request) (any, error)
+	// health means that it tells nothing of znodes or clients, so the gate is not asked.
+	health bool
+	run    func(r *http.Request) (any, error)
 }
 
 // answers returns all routes.
 func (h *handler) answers() map[string]route {
 	return map[string]route{
-		"/page/ensemble": {run: func(r *http.Request) (any, error) { return h.Source.Ensemble(r.Context()), nil }},
-		"/page/samples":  {run: h.samples},
+		"/page/ensemble": {health: true, run: func(r *http.Request) (any, error) { return h.Source.Ensemble(r.Context()), nil }},
+		"/page/samples":  {health: true, run: h.samples},
 		"/page/clients":  {run: h.clients},
 		"/page/events":   {run: func(r *http.Request) (any, error) { return h.Source.Events(r.Context()) }},
 		"/page/znode":    {run: h.znode},
@@ -59,7 +61,10 @@ func (h *handler) answer(w http.ResponseWriter, r *http.Request, to route) {
 		err = &Error{Status: http.StatusMethodNotAllowed, Text: "this address accepts only GET"}
 	case to.changes && r.Header.Get("Authorization") == "":
 		err = &Error{Status: http.StatusUnauthorized, Text: "changes need a user", Do: "sign in"}
-	default:
+	case !to.health && h.Gate != nil:
+		err = h.Gate.Admit(r)
+	}
+	if err == nil {
 		result, err = to.run(r)
 	}
 	var text []byte

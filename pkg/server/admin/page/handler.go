@@ -21,6 +21,14 @@ type Config struct {
 	Source Source
 	// MaxData is the size of the largest znode, in bytes.
 	MaxData int
+	// Gate is asked before every answer but those about the health of the ensemble. nil admits everybody.
+	Gate Gate
+}
+
+// A Gate decides who may see more than the health of the ensemble.
+type Gate interface {
+	// Admit returns nil, or an [*Error] for the sender of the request.
+	Admit(r *http.Request) error
 }
 
 type handler struct {
@@ -79,7 +87,7 @@ func protect(h http.Header) {
 // ServeHTTP implements [http.Handler].
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	protect(w.Header())
-	if instead, wrong := misdirected(r); wrong {
+	if instead, wrong := Misdirected(r); wrong {
 		http.Error(w, "This page is only for the machine on which it was opened. Open "+instead+" instead.", http.StatusMisdirectedRequest)
 		return
 	}

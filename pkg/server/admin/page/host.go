@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// misdirected returns what to open instead if a request names a host that should not lead here. A website can let its own
+// Misdirected returns what to open instead if a request names a host that should not lead here. A website can let its own
 // name point to 127.0.0.1, and its scripts may then read what this server answers to that name. So a request to a
 // loopback address must use a name that always means this machine.
-func misdirected(r *http.Request) (instead string, wrong bool) {
-	if at, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && !loopback(hostOf(at.String())) {
+func Misdirected(r *http.Request) (instead string, wrong bool) {
+	if at, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && !Loopback(hostOf(at.String())) {
 		return "", false
 	}
-	if loopback(hostOf(r.Host)) {
+	if Loopback(hostOf(r.Host)) {
 		return "", false
 	}
 	scheme, address := "http", "127.0.0.1"
@@ -36,8 +36,8 @@ func hostOf(address string) string {
 	return host
 }
 
-// loopback reports whether a host is this machine wherever it is used. Browsers do not look up names below localhost.
-func loopback(host string) bool {
+// Loopback reports whether a host is this machine wherever it is used. Browsers do not look up names below localhost.
+func Loopback(host string) bool {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return ip.Unmap().IsLoopback()
 	}

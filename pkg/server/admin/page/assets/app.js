@@ -112,7 +112,7 @@ async function toggleUser() {
       content: [
         el('label', {}, 'User', el('input', { name: 'user', autocomplete: 'username', required: true })),
         el('label', {}, 'Password', el('input', { name: 'password', type: 'password', autocomplete: 'current-password' })),
-        el('p', { class: 'muted' }, 'A user of the scheme digest with all permissions on /, such as the super user. The page forgets the password when it is closed.'),
+        el('p', { class: 'muted' }, 'A user of the JAAS file, or one of the scheme digest with all permissions on /. The page forgets the password when it is closed.'),
       ],
       button: 'Sign in',
       action: (form) => signIn(form.elements.user.value, form.elements.password.value),

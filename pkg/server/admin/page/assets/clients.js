@@ -1,6 +1,6 @@
 // The connections of this server.
 import { el, show, user, scroller } from './dom.js';
-import { get, post, signedIn } from './api.js';
+import { get, post, signedIn, Failure } from './api.js';
 import { count, age } from './format.js';
 import { ask } from './dialog.js';
 
@@ -67,7 +67,15 @@ export function clients(main, rest, refresh) {
   return {
     async refresh() {
       const asked = JSON.stringify(query);
-      const answer = await get('clients', query);
+      let answer;
+      try {
+        answer = await get('clients', query);
+      } catch (e) {
+        if (!(e instanceof Failure)) throw e;
+        summary.textContent = e.remedy ? `${e.message}: ${e.remedy}` : e.message;
+        show(list, el('div', {}));
+        return;
+      }
       if (asked !== JSON.stringify(query)) return; // the next answer is on its way
       summary.textContent = answer.list.length < answer.matched ? `the first ${count(answer.list.length)} of ${count(answer.matched)}` : `${count(answer.matched)} of ${count(answer.total)}`;
       show(list, scroller('Clients', el('table', {},

@@ -29,7 +29,7 @@ export function events(main) {
         all = await get('events');
       } catch (e) {
         if (!(e instanceof Failure)) throw e;
-        note.textContent = e.message;
+        note.textContent = e.remedy ? `${e.message}: ${e.remedy}` : e.message;
         return;
       }
       draw();

@@ -1,0 +1,109 @@
+package server
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/pkg/server/admin"
+	"github.com/zkctl/zkctl/pkg/server/admin/page"
+	"github.com/zkctl/zkctl/pkg/server/proto"
+)
+
+// This file decides who may use which command of the AdminServer. viewer.go decides which paths the answers name.
+
+// forHealthChecks reports whether a command stays open when clients must log in. None of them changes anything, or tells
+// of znodes or clients.
+func forHealthChecks(command string) bool {
+	return slices.Contains([]string{"conditions", "is_read_only", "leader", "monitor", "ruok", "server_stats", "zabstate"}, command)
+}
+
+// identities returns the identities of a client that connects from where the request came, and then logs in with the header
+// Authorization. Without that header, the sender is anybody, and has none.
+func (a *adminServer) identities(r *http.Request) ([]proto.ID, error) {
+	c, sent := admin.CredentialsOf(r)
+	if !sent {
+		return nil, nil
+	}
+	ids, err := a.w.s.auth.SignIn(c.Scheme, []byte(c.Data), a.peer(r))
+	if err != nil {
+		return nil, fmt.Errorf("%w with scheme %s: %w", admin.ErrNotAuthenticated, c.Scheme, err)
+	}
+	return ids, nil
+}
+
+// viewer returns the sender of a request. With a header that is not for this server, such as that of a proxy, it is anybody.
+func (a *adminServer) viewer(r *http.Request) *viewer {
+	ids, _ := a.identities(r)
+	return a.w.s.viewer(ids)
+}
+
+// loginRequired says whom a server serves that enforces schemes.
+func (s *Server) loginRequired() string {
+	return "this server serves only users of the scheme " + strings.Join(s.auth.Required(), " or ")
+}
+
+// admit implements admin.Config.Admit.
+func (a *adminServer) admit(r *http.Request, c *admin.Command) *admin.Response {
+	s := a.w.s
+	if forHealthChecks(c.Name) {
+		return nil
+	}
+	// A server that listens on all addresses may be asked by the name of its host, which can stand for a loopback address.
+	if instead, wrong := page.Misdirected(r); wrong && (c.Restricted || page.Loopback(s.cfg.Admin.Address)) {
+		return &admin.Response{Status: http.StatusMisdirectedRequest, Error: "on a loopback address, this command needs a name that means this machine: use " + instead}
+	}
+	if s.auth.Suffices(a.viewer(r).ids) {
+		return nil
+	}
+	if _, sent := admin.CredentialsOf(r); sent {
+		s.log.Warn("admin command refused", "from", r.RemoteAddr, "command", r.URL.Path, "err", s.loginRequired())
+	}
+	return &admin.Response{
+		Status: http.StatusUnauthorized,
+		Error:  fmt.Sprintf("%v: %s; send the header Authorization: digest USER:PASSWORD", admin.ErrNotAuthenticated, s.loginRequired()),
+	}
+}
+
+// authorize implements admin.Config.Authorize. Apache asks only for all permissions on the root znode (Commands.java,
+// AuthRequest), which everybody has by default.
+func (a *adminServer) authorize(r *http.Request, _ admin.Credentials) error {
+	ids, err := a.identities(r)
+	if err != nil {
+		return err
+	}
+	return a.w.s.viewer(ids).mayEverything()
+}
+
+// mayEverything returns nil if the viewer has all permissions on all znodes. Its error wraps admin.ErrNotAuthorized.
+func (v *viewer) mayEverything() error {
+	for _, r := range rightLetters {
+		if !v.mayAll(r.perm) {
+			return notEverything{}
+		}
+	}
+	return nil
+}
+
+// notEverything is the error for a user whom some ACL restricts.
+type notEverything struct{}
+
+func (notEverything) Error() string { return "this user does not have all permissions on all znodes" }
+func (notEverything) Unwrap() error { return admin.ErrNotAuthorized }
+
+// Remedy returns an instruction, without a full stop.
+func (notEverything) Remedy() string {
+	return "check the password, or use a super user (superUser or DigestAuthenticationProvider.superDigest in zoo.cfg): others need all permissions on all znodes"
+}
+
+// metricsHandler returns the handler of /metrics.
+func (s *Server) metricsHandler() http.Handler {
+	a := &adminServer{w: &s.words}
+	return admin.MetricsHandlerFor(s.metrics, s.cfg.Metrics.ExportRuntime, s.log, func(r *http.Request) bool { return a.viewer(r).seesNamespaces() })
+}
+
+// isConfigured reports whether the server has checked the password or the ticket of a user with these identities.
+func isConfigured(ids []proto.ID) bool {
+	return slices.ContainsFunc(ids, func(id proto.ID) bool { return id.Scheme == "sasl" || id.Scheme == "super" })
+}
