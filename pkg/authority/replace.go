@@ -96,10 +96,15 @@ func (a *Authority) KeyPath() string {
 	return filepath.Join(a.Dir, KeyFile)
 }
 
+// Created reports whether zkctl has created an authority, by its name.
+func Created(cert *x509.Certificate) bool {
+	return strings.HasPrefix(cert.Subject.CommonName, namePrefix)
+}
+
 // Missed reports whether a host that trusts these authorities has seen a step that was made with another copy of the directory.
 func (a *Authority) Missed(trusted []*x509.Certificate) bool {
 	unknown := func(cert *x509.Certificate) bool {
-		return strings.HasPrefix(cert.Subject.CommonName, namePrefix) && !cert.Equal(a.Cert) && !slices.ContainsFunc(a.known, cert.Equal)
+		return Created(cert) && !cert.Equal(a.Cert) && !slices.ContainsFunc(a.known, cert.Equal)
 	}
 	switch {
 	case len(trusted) == 0:

@@ -54,8 +54,8 @@ type certifier struct {
 }
 
 // copyAuthority is the advice if this machine lacks the authority that the servers trust.
-const copyAuthority = "copy the current directory of the authority to this machine; it was created beside the inventory with which TLS was switched on. " +
-	"If it is lost, or if the servers have certificates of tls.servers, zkctl tls rotate --authority creates a new one; first move a directory of another authority away"
+const copyAuthority = "copy the directory of the servers' authority to this machine; it was created beside the inventory with which TLS was switched on. " +
+	"If there is none, move any other away, and run zkctl tls rotate --authority"
 
 // openAuthority reads the authority of managed TLS. If its directory is not on this machine, it reads the certificate on
 // a host: this is enough unless a certificate must be signed. It returns no error if there is no authority yet.
@@ -205,32 +205,6 @@ func (p *planner) newCertificate(v inventory.Server, what string, put certificat
 			}
 			return p.certs.certify(ctx, p.m, v, put)
 		}})
-}
-
-// trust plans the certificates of the authorities on the host.
-func (p *planner) trust(ctx context.Context, v inventory.Server) error {
-	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
-	user, group := p.m.owner(v)
-	meta := transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
-	trusted := p.certs.trusted()
-	if trusted == nil || p.certs.adds {
-		p.out.files = append(p.out.files, file)
-		p.add(v.Name, "write "+file+map[bool]string{false: ", the certificate of the authority", true: " with the new authority too"}[p.certs.adds], func(ctx context.Context) error {
-			return p.m.host.WriteFile(ctx, file, p.certs.authority.CertPEM(), meta)
-		})
-		return nil
-	}
-	if p.certs.fromHost { // only the directory tells which host is ahead in a replacement
-		has, err := p.certs.trustedBy(ctx, v)
-		if err != nil {
-			return err
-		}
-		if tlsplan.Has(has, trusted[0]) {
-			trusted = has
-		}
-	}
-	_, err := p.file(ctx, v.Name, file, authority.EncodeCerts(trusted), meta)
-	return err
 }
 
 // renewal returns why a server needs a new certificate, or "", and whether it cannot work without.
@@ -438,15 +412,29 @@ func shownCertificate(ctx context.Context, v inventory.Server) (cert *x509.Certi
 }
 
 // shownChain returns the certificates that a server shows to clients, or nil if its port cannot be reached.
-func shownChain(ctx context.Context, v inventory.Server) (chain []*x509.Certificate) {
+func shownChain(ctx context.Context, v inventory.Server) []*x509.Certificate {
+	chain, _ := handshake(ctx, v)
+	return chain
+}
+
+// handshake connects to a server as a client. It returns the server's certificates, and the names of the authorities that it
+// accepts if it asks for a certificate.
+func handshake(ctx context.Context, v inventory.Server) (chain []*x509.Certificate, accepted [][]byte) {
 	conf, err := TLSFiles(v).Config()
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	conf.InsecureSkipVerify = true // the caller compares the certificate
 	conf.VerifyConnection = func(state tls.ConnectionState) error {
 		chain = state.PeerCertificates
 		return nil
+	}
+	own := conf.GetClientCertificate
+	conf.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		if accepted = request.AcceptableCAs; own == nil {
+			return &tls.Certificate{}, nil
+		}
+		return own(request)
 	}
 	ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
 	defer cancel()
@@ -454,7 +442,7 @@ func shownChain(ctx context.Context, v inventory.Server) (chain []*x509.Certific
 	if err == nil {
 		_ = conn.Close()
 	}
-	return chain
+	return chain, accepted
 }
 
 // removeCertificate plans the removal of the files of managed TLS if the server does not use them.

@@ -274,7 +274,9 @@ func (p *planner) confMeta(v inventory.Server) transport.FileMeta {
 // configMeta returns mode and owner of zoo.cfg. Other users cannot read it if it contains a secret, or says where one is.
 func (p *planner) configMeta(v inventory.Server) transport.FileMeta {
 	user, group := p.m.confOwner(v)
-	if slices.ContainsFunc(v.Config, func(c inventory.Setting) bool { return secret.In(c.Key, c.Value) || strings.HasSuffix(c.Key, ".passwordPath") }) {
+	if slices.ContainsFunc(v.Config, func(c inventory.Setting) bool {
+		return secret.In(c.Key, c.Value) || strings.HasSuffix(c.Key, ".passwordPath")
+	}) {
 		_, group = p.m.owner(v)
 		return transport.FileMeta{Mode: 0o640, Owner: user, Group: group}
 	}

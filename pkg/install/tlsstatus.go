@@ -166,11 +166,11 @@ func (cf *certifier) checkAuthority(out *TLSStatus) {
 	if a.Stage() == authority.Add { // the former authority is not needed any more
 		return
 	}
-	if authority.Due(a.Cert, now) {
+	if authority.Due(a.Cert, now) && now.Before(a.Cert.NotAfter) {
 		out.warn("the certificate authority expires on %s, and all certificates with it: %s", tlsplan.Day(a.Cert.NotAfter), tlsplan.StepCommand(authority.Add))
 	}
 	if now.After(a.Cert.NotAfter) {
-		out.warn("%s", newAuthority)
+		out.warn("the certificate authority expired on %s: %s", tlsplan.Day(a.Cert.NotAfter), tlsplan.StepCommand(authority.Add))
 	} else if cf.canSign() != nil {
 		out.warn("%s is not in %s, so certificates cannot be renewed from here; if it is lost: %s", authority.KeyFile, a.Dir, tlsplan.StepCommand(authority.Add))
 	} else if cert, err := a.Operator(); err != nil || authority.Due(cert, now) {

@@ -2,18 +2,24 @@ package install
 
 import (
 	"context"
+	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 )
 
@@ -77,6 +83,8 @@ func (cf *certifier) prepare(ctx context.Context, how mode) error {
 		return &problem.Problem{Op: "replace the certificate authority", Err: errors.New("there is none yet"), Do: "zkctl install"}
 	case a == nil:
 		return nil
+	case cf.fromHost && how.authority == 0 && !slices.ContainsFunc(a.Trusted(), authority.Created):
+		return &problem.Problem{Op: "use tls.managed", Err: errors.New("the servers trust only your own authority"), Do: "begin its replacement with " + tlsplan.StepCommand(authority.Add)}
 	case cf.fromHost && how.authority > authority.Add:
 		return &problem.Problem{Op: "replace the certificate authority", Err: fmt.Errorf("%s does not exist", a.Dir), Do: copyAuthority}
 	}
@@ -97,6 +105,74 @@ func (cf *certifier) prepare(ctx context.Context, how mode) error {
 		return err
 	}
 	return tlsplan.CheckTrust(servers, cf.trusted(), copyAuthority, cf.events.now())
+}
+
+// trust plans the certificates of the authorities on the host.
+func (p *planner) trust(ctx context.Context, v inventory.Server) error {
+	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
+	user, group := p.m.owner(v)
+	meta := transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
+	has, err := p.certs.trustedBy(ctx, v)
+	if err != nil {
+		return err
+	}
+	trusted := p.certs.trusted()
+	if trusted == nil || p.certs.adds {
+		p.out.files = append(p.out.files, file)
+		p.add(v.Name, "write "+file+map[bool]string{false: ", the certificate of the authority", true: " with the new authority too"}[p.certs.adds], func(ctx context.Context) error {
+			return p.certs.writeTrust(ctx, p.m, v, p.certs.trusted(), meta)
+		})
+		return nil
+	}
+	if p.certs.fromHost && tlsplan.Has(has, trusted[0]) { // only the directory tells which host is ahead in a replacement
+		trusted = has
+	}
+	if changes, err := p.file(ctx, v.Name, file, authority.EncodeCerts(trusted), meta); err != nil || !changes {
+		return err
+	}
+	c := &p.out.Changes[len(p.out.Changes)-1]
+	c.What = "write " + file + " with " + humanize.Count(len(trusted), "certificate")
+	c.Diff, _, _ = unifiedDiff(file, describeAuthorities(has), describeAuthorities(trusted))
+	c.apply = func(ctx context.Context) error { return p.certs.writeTrust(ctx, p.m, v, trusted, meta) }
+	return nil
+}
+
+// describeAuthorities returns a line for each certificate, which a plan shows instead of its PEM.
+func describeAuthorities(certs []*x509.Certificate) string {
+	var b strings.Builder
+	for _, cert := range certs {
+		sum := sha256.Sum256(cert.Raw)
+		fmt.Fprintf(&b, "%q, expires %s, SHA-256 %X...\n", certname.Subject(cert), tlsplan.Day(cert.NotAfter), sum[:8])
+	}
+	return b.String()
+}
+
+// writeTrust writes the authorities of a server, and waits until it uses them. It does not wait if the port cannot be reached
+// from here, or if the server asks clients for no certificate.
+func (cf *certifier) writeTrust(ctx context.Context, m *machine, v inventory.Server, trusted []*x509.Certificate, meta transport.FileMeta) error {
+	err := m.host.WriteFile(ctx, path.Join(v.ManagedTLSDir(), authority.CertFile), authority.EncodeCerts(trusted), meta)
+	if err != nil || !cf.state.found[v.Name].reloads(v) {
+		return err
+	}
+	want := make(map[string]bool)
+	for _, cert := range trusted {
+		want[string(cert.RawSubject)] = true
+	}
+	ctx, cancel := context.WithTimeout(ctx, reloadPatience)
+	defer cancel()
+	err = cf.prober.until(ctx, func() bool {
+		_, accepted := handshake(ctx, v)
+		got := make(map[string]bool)
+		for _, name := range accepted {
+			got[string(name)] = true
+		}
+		return ctx.Err() == nil && (len(got) == 0 || maps.Equal(got, want))
+	})
+	if err != nil {
+		return &problem.Problem{Op: "change the authorities of", On: v.Name, Err: fmt.Errorf("the server still uses the former ones: %w", err),
+			Do: "see " + driver.LogFile(v) + " on that host; zkctl tls rotate --due repairs its key and certificate"}
+	}
+	return nil
 }
 
 // trusted returns the authorities that the servers must trust, or nil if they do not exist yet.

@@ -50,7 +50,7 @@ func (e *localEnsemble) startTLSWriter(t *testing.T, conf *tls.Config) *tlsWrite
 	var ended sync.WaitGroup
 	t.Cleanup(ended.Wait)
 	ended.Go(func() {
-		pace := time.NewTicker(50 * time.Millisecond)
+		pace := time.NewTicker(200 * time.Millisecond)
 		defer pace.Stop()
 		for n := 0; t.Context().Err() == nil; n++ {
 			<-pace.C
@@ -167,8 +167,9 @@ func TestAuthoritiesUnderWriter(t *testing.T) {
 	says(t, e.exits(t, 1, "tls", "disable", "--yes").stderr, "remove tls.servers")
 
 	e.edit(t, "# TLS\n", "tls: {managed: true}\n")
+	says(t, e.exits(t, 1, "install", "--yes").stderr, "only your own authority", "zkctl tls rotate --authority")
 	says(t, e.exits(t, 0, "tls", "rotate", "--authority", "--yes").stdout, "next: give all clients")
-	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "client.pem"))
+	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/next/operator.pem"))
 	e.exits(t, 0, "tls", "rotate", "--authority", "--switch", "--yes")
 	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/operator.pem"))
 	e.exits(t, 0, "tls", "rotate", "--authority", "--finish", "--yes")
@@ -181,7 +182,7 @@ func TestAuthoritiesUnderWriter(t *testing.T) {
 	says(t, e.exits(t, 3, "tls", "status").stdout, "zk1 does not have the certificate in")
 	w.use(t, e.clientTLS(t, "ca.pem", "hosts-tls/operator.pem"))
 	r := e.exits(t, 0, "install", "--yes")
-	says(t, r.stdout, "clients that do not trust the authority")
+	says(t, r.stdout, "clients that do not trust the authority", `+"CN=the operator's`)
 	saysNot(t, r.all(), "restart server")
 	w.use(t, e.clientTLS(t, "ca.pem", "client.pem"))
 	pki.Write(t, e.dir, "ca.pem", ca.CertPEM())
@@ -232,11 +233,8 @@ func (e *localEnsemble) replaceLostAuthority(t *testing.T, w *tlsWriter) {
 	}
 	former := e.clientTLS(t, "hosts-tls/ca.pem", "old/operator.pem")
 	for _, server := range w.servers {
-		eventually(t, "the end of the former authority", func() error {
-			if handshake(t.Context(), server, former) == nil {
-				return errors.New(server + " accepts its certificate")
-			}
-			return nil
-		})
+		if handshake(t.Context(), server, former) == nil {
+			t.Errorf("%s accepts a certificate of the former authority", server)
+		}
 	}
 }
