@@ -7,12 +7,13 @@
 //	tree.go      parses YAML into a tree whose nodes know their file, line and column
 //	syntax.go    errors for text that is not valid YAML, with hints
 //	env.go       ${NAME} and ${NAME:-default} in values
+//	unset.go     values whose variables are not set, for commands that do not need them
 //	merge.go     merges the trees of several files
 //	decode.go    converts the tree to an [Inventory]; finds unknown keys, wrong types and values out of range
 //	keys.go      the known zoo.cfg keys and the types of their values
 //	resolve.go   applies defaults, overrides and ids; finds conflicts between servers
 //	managed.go   the zoo.cfg settings and the files of tls.managed
-//	auth.go      the section auth: its defaults and paths
+//	auth.go      the section auth: its placeholders and paths; auth_check.go finds its faults
 //	secret.go    references to passwords, and how they are read
 //	problem.go   the format of errors and warnings
 //

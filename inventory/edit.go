@@ -92,9 +92,9 @@ func newEditor(src Source, name string) (*editor, error) {
 	if hosts == nil || hosts.kind != sequence {
 		return nil, ErrNoHost
 	}
-	e.at = slices.IndexFunc(hosts.items, func(h *node) bool { return hostName(h) == name })
+	e.at = slices.IndexFunc(hosts.items, func(h *node) bool { return entryName(h) == name })
 	if e.at < 0 {
-		if at := slices.IndexFunc(hosts.items, func(h *node) bool { return strings.Contains(hostName(h), "${") }); at >= 0 {
+		if at := slices.IndexFunc(hosts.items, func(h *node) bool { return strings.Contains(entryName(h), "${") }); at >= 0 {
 			return nil, editError(hosts.items[at].problem("edit this host by hand, and run zkctl install", "the name of a host comes from an environment variable"))
 		}
 		return nil, ErrNoHost

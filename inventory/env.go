@@ -1,41 +1,40 @@
 package inventory
 
-import (
-	"regexp"
-	"strings"
-)
+import "strings"
 
 // expander replaces ${NAME} and ${NAME:-default} in values. $${ is a literal ${.
 type expander struct {
 	lookup func(string) (string, bool)
-	name   *regexp.Regexp
 	r      *report
+
+	allowUnset bool
+	unset      unsetValues // not yet reported to r
 }
 
 func newExpander(lookup func(string) (string, bool), r *report) *expander {
 	if lookup == nil {
 		lookup = func(string) (string, bool) { return "", false }
 	}
-	return &expander{lookup: lookup, name: regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`), r: r}
+	return &expander{lookup: lookup, r: r}
 }
 
-// tree expands every value below n. Keys stay as they are.
-func (e *expander) tree(n *node) {
+// tree expands every value below n, which is the value of key. Keys stay as they are.
+func (e *expander) tree(n *node, key string) {
 	if n == nil {
 		return
 	}
 	for _, p := range n.pairs {
-		e.tree(p.value)
+		e.tree(p.value, strings.TrimPrefix(join(key, p.key.text), "hosts."))
 	}
 	for _, item := range n.items {
-		e.tree(item)
+		e.tree(item, key)
 	}
 	if n.kind == scalar && !n.raw && strings.Contains(n.text, "${") {
-		n.text = e.text(n)
+		n.text = e.text(n, key)
 	}
 }
 
-func (e *expander) text(n *node) string {
+func (e *expander) text(n *node, key string) string {
 	var out strings.Builder
 	rest := n.text
 	for {
@@ -58,15 +57,15 @@ func (e *expander) text(n *node) string {
 			out.WriteString(rest)
 			return out.String()
 		}
-		out.WriteString(e.variable(n, rest[:end+1]))
+		out.WriteString(e.variable(n, key, rest[:end+1]))
 		rest = rest[end+1:]
 	}
 }
 
 // variable returns the value of ref, which has the form "${...}".
-func (e *expander) variable(n *node, ref string) string {
+func (e *expander) variable(n *node, key, ref string) string {
 	name, fallback, hasFallback := strings.Cut(ref[2:len(ref)-1], ":-")
-	if !e.name.MatchString(name) {
+	if !variableName.MatchString(name) {
 		n.bad = true
 		e.r.fault(n.find(ref), "write $${ for a literal ${", "%q is not the name of an environment variable", name)
 		return ref
@@ -78,8 +77,16 @@ func (e *expander) variable(n *node, ref string) string {
 	case hasFallback:
 		return fallback
 	}
+	problem := n.find(ref).problem("set it, or give a default: ${"+name+":-value}", "environment variable "+name+" is not set")
+	if e.allowUnset && mayBeUnset(key) {
+		e.unset = append(e.unset, unsetValue{key, problem})
+		if isAuthFile(key) {
+			return "$" + name // the section auth would not be valid without the file
+		}
+	} else {
+		e.r.add(&e.r.faults, problem)
+	}
 	n.bad = true
-	e.r.fault(n.find(ref), "set it, or give a default: ${"+name+":-value}", "environment variable %s is not set", name)
 	return ref
 }
 

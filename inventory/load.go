@@ -19,6 +19,10 @@ type Options struct {
 	Stdin     io.Reader                   // read for the path "-"; if nil, "-" is an error
 	LookupEnv func(string) (string, bool) // looks up ${NAME}, for example os.LookupEnv; if nil, no variable is set
 	Home      string                      // home directory that replaces ~ on this machine; if empty, ~ is an error
+
+	// AllowUnset leaves out values that refer to a variable that is not set, unless they tell which servers there are and
+	// how clients reach them. The caller must check those that it uses with [Inventory.Need].
+	AllowUnset bool
 }
 
 // Source is the text of one inventory file.
@@ -74,15 +78,16 @@ func readAll(s Source, r io.Reader) (Source, error) {
 	return s, nil
 }
 
-// Parse merges the sources into one inventory. If several sources set the same key, the last one wins. Hosts with the
-// same name are merged, and lists are replaced. It returns all faults at once as an [*Error]. Warnings are in
-// Inventory.Warnings.
+// Parse merges the sources into one inventory. If several sources set the same key, the last one wins. Hosts and users
+// with the same name are merged, as are ACLs for the same path. Other lists are replaced. It returns all faults at once
+// as an [*Error]. Warnings are in Inventory.Warnings.
 func Parse(opts Options, sources ...Source) (*Inventory, error) {
 	if len(sources) == 0 {
 		return nil, fmt.Errorf("inventory: no file given")
 	}
 	r := &report{}
 	env := newExpander(opts.LookupEnv, r)
+	env.allowUnset = opts.AllowUnset
 	order := make(map[string]int)
 	var root *node
 	var first *document
@@ -99,7 +104,7 @@ func Parse(opts Options, sources ...Source) (*Inventory, error) {
 		}
 		tree := parseTree(doc, r)
 		markSecrets(tree)
-		env.tree(tree)
+		env.tree(tree, "")
 		root = mergeTrees(root, tree)
 	}
 	if root == nil {
@@ -110,7 +115,12 @@ func Parse(opts Options, sources ...Source) (*Inventory, error) {
 	}
 	inv := decode(root, opts, r)
 	sortProblems(r.warnings, order)
-	inv.Warnings = r.warnings
+	inv.Warnings, inv.unset = r.warnings, env.unset
+	if len(r.faults) > 0 { // a missing value may be their cause
+		for _, v := range env.unset {
+			r.add(&r.faults, v.problem)
+		}
+	}
 	if err := r.err(order); err != nil {
 		return nil, err
 	}
@@ -139,6 +149,7 @@ func decode(root *node, opts Options, r *report) *Inventory {
 		}
 		servers := inv.resolve(nil, r)
 		c.ensemble(servers)
+		c.auth(servers)
 	}
 	return inv
 }

@@ -2,8 +2,8 @@ package inventory
 
 import "slices"
 
-// mergeTrees merges over into base and returns the result. Mappings are merged by key and hosts by name. All other
-// values are replaced. Either argument may be nil. base is modified.
+// mergeTrees merges over into base and returns the result. Mappings are merged by key, hosts and users by name, and ACLs
+// by path. All other values are replaced. Either argument may be nil. base is modified.
 func mergeTrees(base, over *node) *node {
 	switch {
 	case base == nil || base.kind == null:
@@ -18,8 +18,8 @@ func mergeTrees(base, over *node) *node {
 		switch {
 		case at < 0:
 			base.pairs = append(base.pairs, p)
-		case p.key.text == "hosts":
-			base.pairs[at].value = mergeHosts(base.pairs[at].value, p.value)
+		case slices.Contains([]string{"hosts", "users", "acls"}, p.key.text):
+			base.pairs[at].value = mergeEntries(base.pairs[at].value, p.value)
 		default:
 			base.pairs[at] = pair{p.key, mergeTrees(base.pairs[at].value, p.value)}
 		}
@@ -27,15 +27,15 @@ func mergeTrees(base, over *node) *node {
 	return base
 }
 
-// mergeHosts merges the hosts of over into those of base. Hosts with a new name are appended.
-func mergeHosts(base, over *node) *node {
+// mergeEntries merges the entries of the list over into those of base. Entries with a new name are appended.
+func mergeEntries(base, over *node) *node {
 	if base.kind != sequence || over.kind != sequence {
 		return mergeTrees(base, over)
 	}
 	known := len(base.items)
 	for _, h := range over.items {
-		name := hostName(h)
-		at := slices.IndexFunc(base.items[:known], func(b *node) bool { return name != "" && hostName(b) == name })
+		name := entryName(h)
+		at := slices.IndexFunc(base.items[:known], func(b *node) bool { return name != "" && entryName(b) == name })
 		if at < 0 {
 			base.items = append(base.items, h)
 		} else {
@@ -45,9 +45,9 @@ func mergeHosts(base, over *node) *node {
 	return base
 }
 
-// hostName returns the name of a host entry, or else its address, or else "".
-func hostName(h *node) string {
-	for _, key := range []string{"name", "address"} {
+// entryName returns the name of an entry, or else its address or its path, or else "".
+func entryName(h *node) string {
+	for _, key := range []string{"name", "address", "path"} {
 		if n := h.get(key); n != nil && n.kind == scalar {
 			return n.text
 		}

@@ -26,6 +26,8 @@ type Server struct {
 	Service       Service // AtBoot and Profile are not nil
 	Config        Config  // zoo.cfg settings that no other field contains
 	Purge         Purge   // Enabled is not nil
+
+	unset unsetValues
 }
 
 // Login describes how to log in to a server's host. If User, Port or IdentityFiles is zero, ~/.ssh/config and the
@@ -118,6 +120,7 @@ func (s *resolver) server(i int) Server {
 		Service:       set.Service,
 		Config:        set.Config,
 		Purge:         set.Purge,
+		unset:         s.inv.unset,
 	}
 	out.SSH = s.login(i, h, set.SSH)
 	out.Paths = s.paths(i, set.Paths, out)

@@ -109,6 +109,14 @@ func oneOrMany(item *jsonschema.Schema) *jsonschema.Schema {
 	return &jsonschema.Schema{AnyOf: []*jsonschema.Schema{item, {Type: "array", Items: item}}}
 }
 
+// JSONSchemaExtend allows only one key, or else ${NAME}.
+func (Secret) JSONSchemaExtend(s *jsonschema.Schema) {
+	one := uint64(1)
+	keys := *s
+	keys.MinProperties, keys.MaxProperties = &one, &one
+	*s = jsonschema.Schema{AnyOf: []*jsonschema.Schema{&keys, {Type: "string", Pattern: `^\$\{[A-Za-z_][A-Za-z0-9_]*\}$`}}}
+}
+
 // JSONSchema describes a duration in Go's format.
 func (Duration) JSONSchema() *jsonschema.Schema {
 	return &jsonschema.Schema{Type: "string", Pattern: `^([0-9.]+(d|h|m|s|ms))+$`, Examples: []any{"10s", "1m30s"}}

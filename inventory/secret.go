@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,10 +29,25 @@ const secretForms = "write {file: PATH}, {env: NAME} or {command: COMMAND}"
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // readOnce has the passwords from commands and pipes. A command may ask for a passphrase, and a pipe can be read only once.
+// It also has the variables that [Auth.Withhold] has removed.
 var readOnce = struct {
 	sync.Mutex
-	values map[Secret]string
-}{values: make(map[Secret]string)}
+	values   map[Secret]string
+	withheld map[string]string
+}{values: make(map[Secret]string), withheld: make(map[string]string)}
+
+// Withhold removes the variables with passwords from the environment of this process, so that the programs that it starts do not
+// get them. [Secret.Read] still finds them.
+func (a Auth) Withhold() {
+	readOnce.Lock()
+	defer readOnce.Unlock()
+	for _, s := range a.Secrets() {
+		if value, set := os.LookupEnv(s.Env); set {
+			readOnce.withheld[s.Env] = value
+			_ = os.Unsetenv(s.Env) // it does not fail on Unix
+		}
+	}
+}
 
 // IsSet reports whether s refers to a password.
 func (s Secret) IsSet() bool { return s.File != "" || s.Env != "" || s.Command != "" }
@@ -78,7 +94,8 @@ func (s Secret) Read(ctx context.Context) (string, error) {
 	return value, nil
 }
 
-// fetch returns the bytes of the password. keep is true if they cannot simply be read again.
+// fetch returns the bytes of the password. keep is true if they cannot simply be read again. The caller holds
+// the lock of readOnce.
 func (s Secret) fetch(ctx context.Context) (raw []byte, keep bool, err error) {
 	switch {
 	case s.File != "":
@@ -94,6 +111,9 @@ func (s Secret) fetch(ctx context.Context) (raw []byte, keep bool, err error) {
 		return raw, err != nil || !info.Mode().IsRegular(), nil
 	case s.Env != "":
 		value, set := os.LookupEnv(s.Env)
+		if !set {
+			value, set = readOnce.withheld[s.Env]
+		}
 		if !set {
 			return nil, false, fmt.Errorf("environment variable %s is not set; set it to the password", s.Env)
 		}
@@ -137,8 +157,17 @@ func markSecrets(root *node) {
 	auth := root.get("auth")
 	refs := []*node{auth.get("servers").get("password")}
 	if users := auth.get("users"); users != nil {
+		hideUnknown(users)
 		for _, u := range users.items {
+			hideUnknown(u, "name", "password", "previousPassword")
 			refs = append(refs, u.get("password"), u.get("previousPassword"))
+		}
+	}
+	hideUnknown(auth.get("servers"), "password", "kerberos")
+	hideUnknown(auth.get("login"), "user", "principal", "keytab")
+	for _, choice := range []*node{auth.get("servers"), auth.get("login")} { // their keys exclude each other
+		if choice != nil {
+			choice.whole = true
 		}
 	}
 	for _, ref := range refs {
@@ -146,6 +175,22 @@ func markSecrets(root *node) {
 			if n != nil {
 				n.whole, n.raw = true, true
 			}
+		}
+	}
+}
+
+// hideUnknown keeps messages from showing text that may be a password in the wrong place: n itself if it is a string, and the
+// strings under keys that are not known.
+func hideUnknown(n *node, known ...string) {
+	if n == nil {
+		return
+	}
+	if n.kind == scalar {
+		n.src.hidden = append(n.src.hidden, n.line)
+	}
+	for _, p := range n.pairs {
+		if !slices.Contains(known, p.key.text) && p.value.kind == scalar {
+			n.src.hidden = append(n.src.hidden, p.value.line)
 		}
 	}
 }

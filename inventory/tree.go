@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -49,11 +50,12 @@ type pair struct{ key, value *node }
 
 // document is the text of one file.
 type document struct {
-	name  string
-	dir   string // directory for relative paths
-	lines []string
-	shown []string // the lines without secrets; see masked
-	text  []byte   // in UTF-8
+	name   string
+	dir    string // directory for relative paths
+	lines  []string
+	shown  []string // the lines without secrets; see masked
+	hidden []int    // the numbers of lines that may have a secret without its key
+	text   []byte   // in UTF-8
 	// invalidUTF8 reports whether the text has bytes that are not valid UTF-8. They were replaced with U+FFFD.
 	invalidUTF8 bool
 }
@@ -98,6 +100,9 @@ func (n *node) masked() string {
 
 // masked returns a line without secrets. The key of a secret may be in an earlier line.
 func (d *document) masked(line int) string {
+	if slices.Contains(d.hidden, line) {
+		return secret.Masked
+	}
 	if d.shown == nil {
 		var text strings.Builder
 		for _, l := range d.lines {

@@ -27,6 +27,7 @@ type Inventory struct {
 
 	places *places
 	home   string
+	unset  unsetValues
 }
 
 // Host is one server of the ensemble.

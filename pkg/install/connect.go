@@ -16,6 +16,9 @@ type Connector struct {
 
 // Connect implements [Connect].
 func (c Connector) Connect(ctx context.Context, s inventory.Server, name string) (transport.Host, error) {
+	if err := s.Need("ssh", "paths", "service"); err != nil {
+		return nil, err
+	}
 	if s.Connection == inventory.ConnectLocal {
 		host := transport.Local(name, c.Prompter)
 		if s.SSH.Sudo != nil && *s.SSH.Sudo {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -105,5 +106,30 @@ func appliedOf(e hostrecord.Ensemble, number int) (Applied, error) {
 	if err == nil && servers[0].TLS.IsManaged() {
 		a.Warnings = append(a.Warnings, "the hosts do not have the key of the certificate authority: put its directory beside the file, hosts-tls for hosts.yaml (docs/security.md)")
 	}
+	if inv, err := r.Parse(); err == nil {
+		a.Warnings = append(a.Warnings, authWarnings(inv.Auth)...)
+	}
 	return a, nil
+}
+
+// authWarnings tell what an inventory needs and does on the machine of the operator who gets it.
+func authWarnings(a inventory.Auth) []string {
+	var warnings, files, variables []string
+	for _, s := range a.Secrets() {
+		files, variables = append(files, s.File), append(variables, s.Env)
+		if s.Command != "" {
+			warnings = append(warnings, fmt.Sprintf("with this inventory, zkctl runs a command on your machine to get a password; read it first: %q", s.Command))
+		}
+	}
+	list := func(names ...string) string {
+		slices.Sort(names)
+		return strings.Join(slices.DeleteFunc(slices.Compact(names), func(s string) bool { return s == "" }), ", ")
+	}
+	if text := list(append(files, a.Kerberos.Keytab, a.Kerberos.Config, a.Login.Keytab)...); text != "" {
+		warnings = append(warnings, "get these files from a colleague; a relative path starts in the directory of the inventory: "+text)
+	}
+	if text := list(variables...); text != "" {
+		warnings = append(warnings, "set these variables to the passwords: "+text)
+	}
+	return slices.Compact(warnings)
 }

@@ -217,7 +217,7 @@ func (r recorder) nextRevisions(revisions []hostrecord.Revision) ([]hostrecord.R
 		return before, nil
 	}
 	next, err := r.gate.revisionOf(r.opts.Inventory)
-	if err != nil {
+	if err = cmp.Or(r.opts.Inventory.Need(), err); err != nil {
 		return nil, err
 	}
 	next.Time, next.Done = r.events.now().UTC().Truncate(time.Second), r.at == finished || r.effect == adopts

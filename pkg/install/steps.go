@@ -288,6 +288,9 @@ func (es *ensembleState) zooCfg(v inventory.Server) ([]byte, error) { return es.
 
 // zooCfgAt is zooCfg for a stage of the plan: see [ensembleState.planLevels].
 func (es *ensembleState) zooCfgAt(v inventory.Server, stage int) ([]byte, error) {
+	if err := v.Need(); err != nil {
+		return nil, err
+	}
 	cfg := templates.ZooCfg{
 		Ensemble: v.Ensemble, Name: v.Name, DataDir: v.Paths.DataDir, ClientPort: plainPort(v),
 		Observer: v.Role == inventory.Observer,

@@ -24,8 +24,8 @@ func common() []string {
 // package that is not listed may import anything below cmd.
 func may() map[string][]string {
 	return map[string][]string{
-		"inventory":             {"pkg/authority", "pkg/spelling", "pkg/textfile"},
 		"internal/acl":          {"pkg/client"},
+		"inventory":             {"internal/acl", "pkg/client", "pkg/authority", "pkg/spelling", "pkg/textfile"},
 		"internal/clientaddr":   {"pkg/server/config"},
 		"internal/epoch":        {},
 		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/four-letter", "pkg/install/transport", "pkg/server/auth/jaas", "pkg/server/config"},

@@ -28,6 +28,9 @@ const (
 	memberKey  = "member" // set for each host of the inventory
 	addressKey = "address"
 	managedKey = "tls.managed"
+	// sourcesKey tells where the passwords and keytabs are. A change is a new revision, so that zkctl inventory pull has it. It
+	// undoes nothing: the places differ between operators, and a previous password is meant to go again.
+	sourcesKey = "auth.sources"
 )
 
 // setting names one value of one host.
@@ -43,14 +46,14 @@ func settingsOf(r, next Revision) (settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := make(settings)
+	out, unknown := make(settings), slices.Concat(r.unknown, next.unknown)
 	for _, v := range servers {
 		v.Config = slices.Clone(v.Config)
 		for i, c := range v.Config {
 			v.Config[i].Value = cmp.Or(next.hashes[c], c.Value)
 		}
 		for key, value := range valuesOf(v) {
-			if value != "" {
+			if value != "" && !slices.Contains(unknown, key) {
 				out[setting{v.Name, key}] = value
 			}
 		}
@@ -77,8 +80,38 @@ func valuesOf(v inventory.Server) map[string]string {
 			values["config."+strings.TrimPrefix(c.Key, "zookeeper.")] = c.Value
 		}
 	}
+	maps.Copy(values, authValues(v.Auth))
 	return values
 }
+
+// authValues returns the settings of the section auth. The passwords are not known here.
+func authValues(a inventory.Auth) map[string]string {
+	values := map[string]string{"auth.superUser": a.SuperUser, "auth.kerberos.principal": a.Kerberos.Principal}
+	if a.IsRequired() {
+		values["auth.required"] = "true"
+	}
+	if a.Servers.UsesKerberos() {
+		values["auth.servers"] = "kerberos"
+	} else if a.Servers.IsSet() {
+		values["auth.servers"] = "password"
+	}
+	for _, u := range a.Users {
+		values["auth.users["+u.Name+"]"] = "a user"
+	}
+	for _, subtree := range a.ACLs {
+		values["auth.acls["+subtree.Path+"]"] = strings.Join(slices.Sorted(slices.Values(subtree.ACL)), ",")
+	}
+	sources := []string{a.Kerberos.Keytab, a.Kerberos.Config, source(a.Servers.Password)}
+	for _, u := range a.Users {
+		sources = append(sources, u.Name+" "+source(u.Password)+" "+source(u.PreviousPassword))
+	}
+	if slices.Sort(sources[3:]); a.IsSet() {
+		values[sourcesKey] = strings.Join(sources, "\n")
+	}
+	return values
+}
+
+func source(s inventory.Secret) string { return fmt.Sprintf("%q", []string{s.File, s.Env, s.Command}) }
 
 func (s settings) has(host string) bool { return s[setting{host, memberKey}] != "" }
 
@@ -88,6 +121,8 @@ func topicOf(key string) Topic {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(strings.ToLower(key), w) })
 	}
 	switch {
+	case strings.HasPrefix(key, "auth."):
+		return Authentication
 	case slices.Contains([]string{memberKey, addressKey, "role", "ports.quorum", "ports.election", "config.reconfigEnabled"}, key),
 		contains("config.group.", "config.weight."):
 		return Members
@@ -154,7 +189,7 @@ func (c comparison) undone() []Undo {
 	maps.Copy(all, c.next)
 	lost := make([][]setting, len(c.list))
 	for s := range all {
-		if now[s] == c.next[s] || s.key != memberKey && !(now.has(s.host) && c.next.has(s.host)) {
+		if now[s] == c.next[s] || s.key == sourcesKey || s.key != memberKey && !(now.has(s.host) && c.next.has(s.host)) {
 			continue
 		}
 		always := s.key == addressKey || s.key == managedKey || s.key == memberKey && c.next.has(s.host)
@@ -176,7 +211,7 @@ func (c comparison) base() int {
 	base := -1
 	for s, value := range c.next {
 		first := slices.IndexFunc(c.past, func(p settings) bool { return p[s] == value })
-		if first > 0 && (s.key == memberKey || c.past[first-1].has(s.host)) {
+		if first > 0 && s.key != sourcesKey && (s.key == memberKey || c.past[first-1].has(s.host)) {
 			base = max(base, first)
 		}
 	}
@@ -237,7 +272,7 @@ func change(key, now, next string) string {
 		return "TLS would be switched on again"
 	case next == "":
 		return key + " would be removed"
-	case secret.In(key, now), secret.In(key, next):
+	case secret.In(key, now), secret.In(key, next), strings.Contains(now+next, "digest:"):
 		return key + " would have its former value again"
 	case now == "":
 		return fmt.Sprintf("%s would be %s again", key, next)

@@ -33,6 +33,8 @@ type Revision struct {
 	// hashes has the hashes of the secrets of a new revision. It is not stored. Earlier releases took fewer keys for
 	// secrets, so their revisions may have a value where this one has its hash.
 	hashes map[inventory.Setting]string
+	// unknown has the keys whose values a new revision lacks, because their variables are not set. Comparisons leave them out.
+	unknown []string
 }
 
 // keep is the number of revisions that a host keeps.
@@ -48,6 +50,12 @@ func NewRevision(ensembleID string, inv *inventory.Inventory, servers []inventor
 		return Revision{}, err
 	}
 	r := Revision{Secrets: make(map[string]string), hashes: make(map[inventory.Setting]string)}
+	for _, key := range inv.UnsetKeys() {
+		r.unknown = append(r.unknown, strings.Replace(key, "config.zookeeper.", "config.", 1))
+		if strings.HasPrefix(key, "auth.") {
+			r.unknown = append(r.unknown, sourcesKey)
+		}
+	}
 	escapeVariables(&root)
 	if err := r.hideSecrets(&root, "", ensembleID); err != nil {
 		return Revision{}, err
@@ -96,11 +104,17 @@ func value(mapping *yaml.Node, key string) *yaml.Node {
 	return &yaml.Node{}
 }
 
-// escapeVariables keeps values from being expanded a second time.
+// escapeVariables keeps values from being expanded a second time. The command for a password is never expanded.
 func escapeVariables(n *yaml.Node) {
 	n.Value = strings.ReplaceAll(n.Value, "${", "$${")
-	for _, child := range n.Content {
-		escapeVariables(child)
+	for i, child := range n.Content {
+		key := ""
+		if n.Kind == yaml.MappingNode && i%2 == 1 {
+			key = n.Content[i-1].Value
+		}
+		if key != "password" && key != "previousPassword" || value(child, "command").Value == "" {
+			escapeVariables(child)
+		}
 	}
 }
 
@@ -136,16 +150,21 @@ func variable(key string) string {
 
 // Servers returns the servers of the revision. The value of each secret is its hash.
 func (r Revision) Servers() ([]inventory.Server, error) {
-	lookup := func(name string) (string, bool) {
-		hash, ok := r.Secrets[name]
-		return hash, ok
-	}
-	inv, err := inventory.Parse(inventory.Options{LookupEnv: lookup, Home: "/~"},
-		inventory.Source{Name: fmt.Sprintf("revision %d", r.Number), Dir: "/", Text: []byte(r.Inventory)})
+	inv, err := r.Parse()
 	if err != nil {
 		return nil, err
 	}
 	return inv.Resolve(nil)
+}
+
+// Parse returns the inventory of the revision. The value of each secret under config is its hash.
+func (r Revision) Parse() (*inventory.Inventory, error) {
+	lookup := func(name string) (string, bool) {
+		hash, ok := r.Secrets[name]
+		return hash, ok
+	}
+	return inventory.Parse(inventory.Options{LookupEnv: lookup, Home: "/~"},
+		inventory.Source{Name: fmt.Sprintf("revision %d", r.Number), Dir: "/", Text: []byte(r.Inventory)})
 }
 
 // Newest returns the most recent of the lists that several hosts have. A host that was away has an older one.

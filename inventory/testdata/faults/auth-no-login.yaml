@@ -1,0 +1,4 @@
+auth:
+  required: true
+  users: [{name: app, password: {env: APP}}]
+hosts: [{address: a}]

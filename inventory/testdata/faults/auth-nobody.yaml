@@ -1,0 +1,3 @@
+auth:
+  required: true
+hosts: [{address: a}]
