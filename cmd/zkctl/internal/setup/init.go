@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -19,14 +20,32 @@ import (
 // InitCommand returns zkctl init.
 func InitCommand(env cmdutil.Environment) *cli.Command {
 	var file string
+	var secure bool
 	return &cli.Command{
 		Name: "init", Category: cmdutil.GroupSetup, Usage: "write a commented example inventory", ArgsUsage: "[ADDRESS ...]",
-		Flags: []cli.Flag{&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "`FILE` write to this new file (default standard output)", Destination: &file, TakesFile: true}},
+		Description: "With --secure, the ensemble has TLS, clients must log in, and the servers authenticate to each other. " +
+			"The passwords are created in a directory beside the inventory: hosts-secrets for hosts.yaml, and for standard output. " +
+			"Passwords that are there already are kept.",
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "`FILE` write to this new file (default standard output)", Destination: &file, TakesFile: true},
+			&cli.BoolFlag{Name: "secure", Usage: "with TLS and logins; create the passwords", Destination: &secure},
+		},
 		Action: func(c *cli.Context) error {
 			var text bytes.Buffer
 			addresses := strings.FieldsFunc(strings.Join(c.Args().Slice(), ","), func(r rune) bool { return r == ',' })
-			if err := inventory.Example(&text, addresses...); err != nil {
+			var err error
+			if secure {
+				err = inventory.SecureExample(&text, filepath.Base(secretsDir(file)), addresses...)
+			} else {
+				err = inventory.Example(&text, addresses...)
+			}
+			if err != nil {
 				return cmdutil.UsageError{Err: err}
+			}
+			if _, err := os.Lstat(file); secure && err != nil { // otherwise writeNew refuses the file
+				if err := createPasswords(env, secretsDir(file), text.Bytes()); err != nil {
+					return err
+				}
 			}
 			if file == "" {
 				_, err := env.Stdout.Write(text.Bytes())
