@@ -1,4 +1,5 @@
-// Package login decides how zkctl's own commands log in to an ensemble.
+// Package login decides how zkctl's own commands log in to an ensemble: as an inventory says, as a file with credentials says,
+// or as the super user of a server on this host.
 package login
 
 import (
@@ -11,13 +12,36 @@ import (
 )
 
 // FromInventory returns the login that the inventory has for zkctl's commands, or nil if it has none. The login is optional,
-// because the inventory may not be installed yet.
-func FromInventory(ctx context.Context, server inventory.Server) (*client.SASL, error) {
-	a := server.Auth
-	if user, ok := a.User(cmp.Or(a.Login.User, a.SuperUser)); ok && a.Login.Principal == "" {
-		return AsUser(ctx, user)
+// because the inventory may not be installed yet. With Kerberos it is for this server, and for the others that are given.
+func FromInventory(ctx context.Context, server inventory.Server, others ...inventory.Server) (*client.SASL, error) {
+	if err := server.Need("auth.superUser", "auth.login", "auth.users.name", "secrets.auth.login"); err != nil {
+		return nil, err
 	}
-	return nil, nil
+	a := server.Auth
+	if user, ok := User(a); ok {
+		s, err := AsUser(ctx, user)
+		if err != nil {
+			return nil, cmp.Or(server.Need("secrets.auth.users.password"), err)
+		}
+		return s, nil
+	}
+	if err := server.Need("auth.kerberos", "secrets.auth.kerberos.config"); err != nil || !a.Kerberos.IsSet() {
+		return nil, err
+	}
+	k := &client.Kerberos{
+		Principal: a.Login.Principal, Keytab: a.Login.Keytab, Config: a.Kerberos.Config,
+		Service: a.Kerberos.Principal, Services: make(map[string]string),
+	}
+	for _, o := range others {
+		k.Services[o.ClientAddress] = o.Auth.Kerberos.Principal
+	}
+	return &client.SASL{Kerberos: k, Optional: true}, nil
+}
+
+// User returns the user with a password as which zkctl's commands log in, and whether there is one.
+func User(a inventory.Auth) (inventory.User, bool) {
+	user, ok := a.User(cmp.Or(a.Login.User, a.SuperUser))
+	return user, ok && a.Login.Principal == ""
 }
 
 // AsUser returns the optional login of a user of an inventory.

@@ -22,7 +22,7 @@ type Sizes struct{ Min, Max int }
 
 // Config describes the ensemble, and how it is used.
 type Config struct {
-	// Client has the servers, the chroot and the credentials. Its Dial must be set, and adds TLS. SASL is not supported.
+	// Client has the servers, the chroot and the credentials. Its Dial must be set, and adds TLS.
 	Client client.Config
 	// Path is the znode below which the run creates its own. It is created if it does not exist.
 	Path        string
@@ -48,10 +48,12 @@ type Bench struct {
 	acl     []client.ACL // of the znodes that the loads create
 	epoch   time.Time
 	control *client.Client
-	created []string // the path of the run, and parents that did not exist, the first created first
-	root    string   // the path of the run as the servers know it
-	noise   []byte   // values are parts of it
-	dials   chan struct{}
+	// previous has the servers that have refused the password, and get the previous one.
+	previous sync.Map
+	created  []string // the path of the run, and parents that did not exist, the first created first
+	root     string   // the path of the run as the servers know it
+	noise    []byte   // values are parts of it
+	dials    chan struct{}
 
 	conns     []*conn
 	connected atomic.Int64
@@ -67,8 +69,8 @@ type Bench struct {
 
 // Open connects to an ensemble and creates the znode of the run. Close the Bench in any case to delete it.
 func Open(ctx context.Context, cfg Config) (*Bench, error) {
-	if cfg.Client.Dial == nil || cfg.Client.TLS != nil || cfg.Client.SASL != nil {
-		return nil, errors.New("bench: Config.Client needs Dial, and cannot have TLS or SASL")
+	if cfg.Client.Dial == nil || cfg.Client.TLS != nil {
+		return nil, errors.New("bench: Config.Client needs Dial, and cannot have TLS")
 	}
 	for _, p := range cfg.Processes {
 		if _, err := p.CPU(); err != nil {

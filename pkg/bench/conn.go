@@ -148,7 +148,7 @@ func (c *conn) connect(ctx context.Context, server string) error {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
-	err = c.greet(nc)
+	err = c.greet(ctx, nc, server)
 	if !stop() {
 		err = context.Cause(ctx)
 	}
@@ -173,7 +173,7 @@ func (c *conn) connect(ctx context.Context, server string) error {
 }
 
 // greet opens or continues the session, and authenticates.
-func (c *conn) greet(nc net.Conn) error {
+func (c *conn) greet(ctx context.Context, nc net.Conn, server string) error {
 	session, err := hello(nc, proto.ConnectRequest{
 		LastZxidSeen: c.zxid, Timeout: int32(sessionTimeout.Milliseconds()), SessionID: c.session, Password: c.password, HasReadOnly: true,
 	})
@@ -187,7 +187,7 @@ func (c *conn) greet(nc net.Conn) error {
 	c.mu.Lock()
 	c.timeout = time.Duration(session.Timeout) * time.Millisecond
 	c.mu.Unlock()
-	return authenticate(nc, c.b.cfg.Client.Auth)
+	return c.b.authenticate(ctx, nc, server)
 }
 
 // errNoSession is the answer of a server that does not know the session any more.

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -77,7 +78,7 @@ func (b *Bench) session(ctx context.Context, server string, done func()) error {
 	if _, err := hello(nc, proto.ConnectRequest{Timeout: int32(sessionTimeout.Milliseconds()), Password: make([]byte, proto.PasswordSize), HasReadOnly: true}); err != nil {
 		return err
 	}
-	if err := authenticate(nc, b.cfg.Client.Auth); err != nil {
+	if err := b.authenticate(ctx, nc, server); err != nil {
 		return err
 	}
 	if _, err := exchange(nc, proto.RequestHeader{Xid: 1, Op: proto.OpCloseSession}.Append(nil)); err != nil {
@@ -89,9 +90,38 @@ func (b *Bench) session(ctx context.Context, server string, done func()) error {
 	return nil
 }
 
-// authenticate sends credentials.
-func authenticate(nc net.Conn, list []client.Auth) error {
-	for _, a := range list {
+// login authenticates with SASL. If a server refuses the password, the next connection tries the other one.
+func (b *Bench) login(ctx context.Context, nc net.Conn, server string) error {
+	s := b.cfg.Client.SASL
+	_, second := b.previous.Load(server)
+	if second {
+		s = s.Previous()
+	}
+	err := s.Login(ctx, server, func(token []byte) ([]byte, error) {
+		answer, err := exchange(nc, jute.AppendBuffer(proto.RequestHeader{Xid: 1, Op: proto.OpSasl}.Append(nil), token))
+		if err != nil {
+			return nil, err
+		}
+		var h proto.ReplyHeader
+		d := jute.NewDecoder(answer)
+		h.Decode(d)
+		return d.Buffer(), h.Err.Err()
+	})
+	switch refused := errors.Is(err, client.ErrAuthFailed); {
+	case refused && second:
+		b.previous.Delete(server)
+	case refused && s.Previous() != nil:
+		b.previous.Store(server, true)
+	}
+	return err
+}
+
+// authenticate logs in and sends credentials.
+func (b *Bench) authenticate(ctx context.Context, nc net.Conn, server string) error {
+	if err := b.login(ctx, nc, server); err != nil {
+		return err
+	}
+	for _, a := range b.cfg.Client.Auth {
 		header := proto.RequestHeader{Xid: proto.XidAuth, Op: proto.OpAuth}.Append(nil)
 		answer, err := exchange(nc, proto.AuthPacket{Scheme: a.Scheme, Auth: a.Data}.Append(header))
 		if err != nil {

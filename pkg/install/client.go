@@ -25,6 +25,8 @@ const (
 type Credentials struct {
 	Scheme string
 	Secret []byte
+	// SASL is a login that replaces the one of the inventory.
+	SASL *client.SASL
 }
 
 // openClient connects to a server and opens a session: see openSession.

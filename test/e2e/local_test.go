@@ -19,7 +19,8 @@ import (
 // localUser is a user on this machine without root and SSH.
 type localUser struct {
 	bin, home string
-	dir       string // working directory of the commands
+	dir       string   // working directory of the commands
+	env       []string // more variables for them
 }
 
 func newLocalUser(t *testing.T) *localUser {
@@ -45,7 +46,7 @@ func (d *localUser) input(t *testing.T, code int, text string, args ...string) r
 func (d *localUser) run(ctx context.Context, t *testing.T, code int, text string, args ...string) result {
 	t.Helper()
 	cmd := exec.CommandContext(ctx, d.bin, args...)
-	cmd.Env = []string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH"), "SHELL=/bin/sh"}
+	cmd.Env = append([]string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH"), "SHELL=/bin/sh"}, d.env...)
 	cmd.Dir = d.dir
 	cmd.Stdin = strings.NewReader(text)
 	var stdout, stderr bytes.Buffer

@@ -22,6 +22,7 @@ func variables() []variableGroup {
 	return []variableGroup{
 		{"Find and reach the servers", "A flag overrides its variable.", [][2]string{
 			{"ZKCTL_INVENTORY", "the inventory, instead of `-i`. Separate several files with colons"},
+			{"ZKCTL_AUTH", "what the file of `--auth-file` would have, such as `sasl:ann:secret` or `kerberos`; the commands that zkctl runs do not get it"},
 			{"ZKCTL_AUTH_FILE", "`--auth-file`: a file with credentials, such as `digest:ann:secret`"},
 			{"ZKCTL_TLS", "`--tls`: use TLS. The other settings for TLS imply it, and `false` turns it off"},
 			{"ZKCTL_TLS_CA", "`--tls-ca`: a PEM file with the authorities to trust. Default: those of the system"},
@@ -70,7 +71,7 @@ func variables() []variableGroup {
 }
 
 // chosenByUser returns the packages that may read a variable whose name the source does not have. The page explains each.
-func chosenByUser() []string { return []string{"transport"} }
+func chosenByUser() []string { return []string{"inventory", "transport"} }
 
 const chosenByUserText = "- `${NAME}` and `${NAME:-default}` in an [inventory](inventory.md). `zkctl inventory pull` prints such variables in place\n" +
 	"  of [secrets](../identity.md#get-the-inventory-back).\n" +

@@ -27,6 +27,7 @@ type ClientFlags struct {
 	Targets TargetFlags
 	auth    AuthFlags
 	chroot  string
+	origin  *ClientFlags     // the flags of the first ensemble, if these are for another one
 	acls    client.ACLPolicy // nil without --acl
 }
 
@@ -37,7 +38,7 @@ func (f *ClientFlags) Flags() []cli.Flag {
 
 // Client returns the flags of a client with these credentials.
 func (o *AuthFlags) Client(targets TargetFlags) *ClientFlags {
-	return &ClientFlags{Targets: targets, auth: *o}
+	return &ClientFlags{Targets: targets, auth: AuthFlags{AuthFile: o.AuthFile}}
 }
 
 // CreatorFlags returns the flags of a command that creates znodes.
@@ -56,7 +57,7 @@ func (f *ClientFlags) CreatorFlags() []cli.Flag {
 // Open starts a session with the selected servers. They are those of hosts.yaml or of this host's zoo.cfg if no flag names
 // others. timeout is the session timeout to ask for, or 0.
 func (f *ClientFlags) Open(ctx context.Context, env Environment, timeout time.Duration, onState func(client.State)) (*client.Client, error) {
-	cfg, err := f.Config(env)
+	cfg, who, err := f.config(ctx, env)
 	if err != nil {
 		return nil, err
 	}
@@ -68,30 +69,32 @@ func (f *ClientFlags) Open(ctx context.Context, env Environment, timeout time.Du
 	case errors.Is(err, client.ErrNotConnected):
 		err = &problem.Problem{Err: err, Do: "zkctl doctor examines the servers"}
 	case errors.Is(err, client.ErrAuthFailed):
-		err = &problem.Problem{Err: err, Do: "check the file of --auth-file"}
+		err = &problem.Problem{Err: err, Do: who.Remedy}
 	}
 	return c, err
 }
 
 // Config returns the configuration for the selected servers.
-func (f *ClientFlags) Config(env Environment) (client.Config, error) {
+func (f *ClientFlags) Config(ctx context.Context, env Environment) (client.Config, error) {
+	cfg, _, err := f.config(ctx, env)
+	return cfg, err
+}
+
+func (f *ClientFlags) config(ctx context.Context, env Environment) (client.Config, Login, error) {
 	selected, err := f.Targets.Selected(env)
 	if err != nil {
-		return client.Config{}, err
+		return client.Config{}, Login{}, err
 	}
-	creds, err := f.auth.Credentials()
+	who, err := f.login(ctx, env, selected)
 	if err != nil {
-		return client.Config{}, err
+		return client.Config{}, Login{}, err
 	}
 	cfg := client.Config{Chroot: cmp.Or(f.chroot, f.Targets.chroot()), MaxReply: maxReply}
 	if cfg.ACLs = f.acls; f.acls == nil {
 		cfg.ACLs = &acl.Warner{Warn: func(text string) { fmt.Fprintln(env.Stderr, "zkctl: warning: "+PlainText(text)) }}
 	}
 	if own := f.Targets.chroot(); own != "" && own != cfg.Chroot {
-		return client.Config{}, Usagef("--servers ends with %s, but --chroot is %s; give only one", own, f.chroot)
-	}
-	if creds.Scheme != "" {
-		cfg.Auth = []client.Auth{{Scheme: creds.Scheme, Data: creds.Secret}}
+		return client.Config{}, Login{}, Usagef("--servers ends with %s, but --chroot is %s; give only one", own, f.chroot)
 	}
 	settings := make(map[string]*tls.Config) // they differ in the name that is expected in the certificate
 	for _, t := range selected.Targets {
@@ -102,9 +105,9 @@ func (f *ClientFlags) Config(env Environment) (client.Config, error) {
 		return fourletter.Client{TLS: settings[address]}.Dial(ctx, address)
 	}
 	if err := client.CheckPath(f.chroot); f.chroot != "" && err != nil {
-		return client.Config{}, Usagef("--chroot: %w", err)
+		return client.Config{}, Login{}, Usagef("--chroot: %w", err)
 	}
-	return cfg, nil
+	return who.AddTo(cfg), who, nil
 }
 
 // Exit statuses of commands that use an ensemble as clients, in addition to the common ones.
@@ -128,6 +131,9 @@ func ClientStatus(err error) error {
 	if errors.Is(err, client.ErrReplyTooLarge) {
 		const do = "run the command on a host of the ensemble. zkctl snapshot dump lists znodes from the files there, without a request"
 		return StatusError{&problem.Problem{Err: err, Do: do}, ExitFailed}
+	}
+	if errors.Is(err, client.ErrLoginRequired) {
+		return StatusError{&problem.Problem{Err: err, Do: LoginRemedy}, exitNoPermission}
 	}
 	for _, s := range []struct {
 		err    error
@@ -161,7 +167,7 @@ func (f *ClientFlags) Another(ctx context.Context, env Environment, servers stri
 
 // Elsewhere returns the flags for another ensemble: an inventory file, or a connect string such as zk1:2181,zk2:2181/chroot.
 func (f *ClientFlags) Elsewhere(servers string) (*ClientFlags, error) {
-	other := &ClientFlags{acls: f.acls, auth: f.auth}
+	other := &ClientFlags{acls: f.acls, origin: f}
 	other.Targets.Timeout, other.Targets.TLS = f.Targets.Timeout, f.Targets.TLS
 	if strings.HasSuffix(servers, ".yaml") || strings.HasSuffix(servers, ".yml") {
 		return other, other.Targets.Inventories.Set(servers)

@@ -30,6 +30,8 @@ type Selection struct {
 	Flag     string         // the flag that selects the same servers, such as "-i hosts.yaml"
 	Here     *config.Config // the zoo.cfg of a server on this host, if it selected the servers
 	Own      int            // the index of that server
+
+	noCommands error // see TargetFlags
 }
 
 // Selected returns the servers to ask. Without flags these are those of hosts.yaml in the current directory, or else
@@ -41,7 +43,7 @@ func (f *TargetFlags) Selected(env Environment) (Selection, error) {
 		case err != nil:
 			return Selection{}, err
 		case file == defaultInventory:
-			paths = []string{file}
+			paths, f.noCommands = []string{file}, cmp.Or(f.noCommands, distrust(file))
 			if err := f.Inventories.Set(file); err != nil {
 				return Selection{}, err
 			}
@@ -50,7 +52,7 @@ func (f *TargetFlags) Selected(env Environment) (Selection, error) {
 		}
 	}
 	name, targets, err := f.Targets(env)
-	s := Selection{Ensemble: name, Targets: targets, Own: -1}
+	s := Selection{Ensemble: name, Targets: targets, Own: -1, noCommands: f.noCommands}
 	if f.Servers.Value() != nil {
 		var addresses []string
 		for _, t := range targets {

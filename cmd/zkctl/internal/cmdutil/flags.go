@@ -1,41 +1,6 @@
 package cmdutil
 
-import (
-	"fmt"
-	"strings"
-
-	"github.com/urfave/cli/v2"
-
-	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/pkg/install"
-	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/textfile"
-)
-
-// AuthFlags holds the flag --auth-file.
-type AuthFlags struct{ AuthFile string }
-
-// AuthFlag returns --auth-file.
-func (o *AuthFlags) AuthFlag() cli.Flag {
-	return &cli.StringFlag{Name: "auth-file", Usage: "`FILE` credentials (default $ZKCTL_AUTH_FILE)", EnvVars: []string{"ZKCTL_AUTH_FILE"}, TakesFile: true, Destination: &o.AuthFile}
-}
-
-// Credentials reads the file of --auth-file.
-func (o *AuthFlags) Credentials() (install.Credentials, error) {
-	if o.AuthFile == "" {
-		return install.Credentials{}, nil
-	}
-	text, err := limit.ReadFile(o.AuthFile, limit.Data)
-	if err != nil {
-		return install.Credentials{}, &problem.Problem{Op: "read credentials", Err: err}
-	}
-	scheme, secret, ok := strings.Cut(strings.TrimRight(string(textfile.Decode(text)), "\r\n"), ":")
-	if !ok || scheme == "" || strings.ContainsAny(scheme, " \n\t") {
-		return install.Credentials{}, &problem.Problem{Op: "read credentials", Err: fmt.Errorf("%s has no scheme and credentials", o.AuthFile),
-			Do: "write one line such as digest:super:PASSWORD"}
-	}
-	return install.Credentials{Scheme: scheme, Secret: []byte(secret)}, nil
-}
+import "github.com/urfave/cli/v2"
 
 // RescueOptions are the flags of the commands that stop a server whose files are gone.
 type RescueOptions struct {

@@ -70,6 +70,8 @@ type TargetFlags struct {
 	Servers     cli.StringSlice
 	Timeout     time.Duration
 	TLS         TLSFlags
+
+	noCommands error // why the commands for passwords in the inventory must not run; nil if they may
 }
 
 func (f *TargetFlags) Flags() []cli.Flag {
@@ -179,7 +181,7 @@ func ParseServers(lists []string) ([]Target, error) {
 }
 
 func (f *TargetFlags) inventoryTargets(env Environment) (string, []Target, error) {
-	inv, servers, err := LoadServers(env, f.Inventories.Value())
+	inv, servers, err := LoadServersFor(env, f.Inventories.Value())
 	if err != nil {
 		return "", nil, err
 	}
@@ -198,11 +200,32 @@ func (f *TargetFlags) inventoryTargets(env Environment) (string, []Target, error
 // LoadServers reads the inventory files, or those of the environment when there
 // are none.
 func LoadServers(env Environment, paths []string) (*inventory.Inventory, []inventory.Server, error) {
+	return load(env, InventoryOptions(env), paths)
+}
+
+// LoadServersFor is LoadServers for a command that needs only the addresses of the servers, and the given sections of
+// [inventory.Inventory.Need]. Other values may refer to variables that are not set.
+func LoadServersFor(env Environment, paths []string, sections ...string) (*inventory.Inventory, []inventory.Server, error) {
+	opts := InventoryOptions(env)
+	opts.AllowUnset = true
+	inv, servers, err := load(env, opts, paths)
+	if err == nil && len(sections) > 0 {
+		err = inv.Need(sections...)
+	}
+	return inv, servers, err
+}
+
+// HostSections returns the sections of an inventory that a command needs to find a server's files on its host, and more.
+func HostSections(more ...string) []string {
+	return append([]string{"ssh", "paths", "service"}, more...)
+}
+
+func load(env Environment, opts inventory.Options, paths []string) (*inventory.Inventory, []inventory.Server, error) {
 	paths = InventoryPaths(env, paths)
 	if len(paths) == 0 {
 		return nil, nil, Usagef("which hosts? name an inventory with -i hosts.yaml or $%s", InventoryEnv)
 	}
-	inv, err := inventory.Load(InventoryOptions(env), paths...)
+	inv, err := inventory.Load(opts, paths...)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, &problem.Problem{Err: err, Do: "correct the path, or write a new inventory with zkctl init > hosts.yaml"}
 	}

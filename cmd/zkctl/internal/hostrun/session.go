@@ -101,9 +101,17 @@ func (s *Session) Close() error {
 	return errors.Join(errs...)
 }
 
+// load reads the inventory. Commands that do not write the configuration of a server do not need its secrets.
+func (o *Options) load() (*inventory.Inventory, []inventory.Server, error) {
+	if slices.Contains([]string{"start", "stop", "restart", "leader", "backup", "tls-status", "uninstall"}, o.Command) {
+		return cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections("purge", "config", "auth")...)
+	}
+	return cmdutil.LoadServers(o.Env, o.Inventories.Value())
+}
+
 // open loads the inventory, opens the log and connects to the hosts.
 func (o *Options) open(ctx context.Context) (_ *Session, err error) {
-	inv, _, err := cmdutil.LoadServers(o.Env, o.Inventories.Value())
+	inv, _, err := o.load()
 	var unedited *inventory.Inventory
 	if err == nil && o.Edit != nil {
 		unedited = inv

@@ -97,7 +97,7 @@ func (o *clientsOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	servers, err := o.servers()
+	servers, err := o.servers(ctx)
 	if err != nil {
 		return err
 	}

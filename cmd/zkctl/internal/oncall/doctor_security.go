@@ -16,7 +16,7 @@ import (
 
 // runSecurity lists what is open.
 func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selection) error {
-	cfg, err := o.auth.Client(o.targets).Config(o.Env)
+	cfg, err := o.auth.Client(o.targets).Config(ctx, o.Env)
 	if err != nil {
 		return err
 	}

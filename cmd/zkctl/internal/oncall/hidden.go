@@ -1,6 +1,7 @@
 package oncall
 
 import (
+	"context"
 	"fmt"
 	"sync"
 
@@ -15,11 +16,14 @@ const hiddenDescription = "The servers of zkctl name only the znodes that the lo
 
 // credentialsFor returns the login for servers that hide paths, or nil if there is none. Its secret is read only when a
 // server has hidden something.
-func credentialsFor(env cmdutil.Environment, auth *cmdutil.AuthFlags, flags cmdutil.TargetFlags, targets []cmdutil.Target) *clients.Credentials {
-	if v := targets[0].Server; auth.AuthFile == "" && (v == nil || !v.Auth.IsSet()) {
+func credentialsFor(ctx context.Context, env cmdutil.Environment, auth *cmdutil.AuthFlags, chosen cmdutil.Selection) *clients.Credentials {
+	if !auth.MayLogIn(env, chosen) {
 		return nil
 	}
-	return &clients.Credentials{Load: sync.OnceValues(func() (client.Config, error) { return auth.Client(flags).Config(env) })}
+	return &clients.Credentials{Load: sync.OnceValues(func() (client.Config, error) {
+		who, err := auth.Login(ctx, env, chosen)
+		return who.AddTo(client.Config{}), err
+	})}
 }
 
 // noteHidden says that n entries are not shown, and why.

@@ -57,7 +57,7 @@ func (o *historyOptions) run(ctx context.Context) error {
 	if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
 		return err
 	}
-	_, servers, err := cmdutil.LoadServers(o.Env, o.Inventories.Value())
+	_, servers, err := cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections()...)
 	if err != nil {
 		return err
 	}

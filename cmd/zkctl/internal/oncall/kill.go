@@ -48,7 +48,7 @@ func (o *sessionsOptions) checkKill() error {
 	if err != nil {
 		return err
 	}
-	if credentialsFor(o.env, &o.auth, o.targets, targets) == nil {
+	if !o.auth.MayLogIn(o.env, cmdutil.Selection{Targets: targets}) {
 		return errKillFlags()
 	}
 	_, err = o.kill.match()

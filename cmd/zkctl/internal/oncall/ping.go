@@ -51,7 +51,7 @@ func PingCommand(env cmdutil.Environment) *cli.Command {
 			"NETWORK is the time of an empty request. A write takes longer than a read by the time of the leader, the quorum and their disks. " +
 			"FSYNC is each server's own average for its disk.\n\n" +
 			"The znode is created below --path, where the client needs the permission to create.\n\n" +
-			"Exits 3 when a server failed, and 1 when all did.",
+			"Exits 3 when a server failed, 1 when all did, and 6 when all refused the login.",
 		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.IntFlag{Name: "count", Usage: "`N` requests of each kind", Value: 50, Destination: &o.count, Action: cmdutil.InRange("count", 1, 100000)},
 			&cli.StringFlag{Name: "path", Usage: "`ZNODE` create the znode below this one", Value: "/", Destination: &o.path},
@@ -72,22 +72,22 @@ func PingCommand(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *pingOptions) run(ctx context.Context) error {
-	credentials, err := o.auth.Credentials()
+	chosen, err := o.targets.Selected(o.env)
 	if err != nil {
 		return err
 	}
-	chosen, err := o.targets.Selected(o.env)
+	who, err := o.auth.Login(ctx, o.env, chosen)
 	if err != nil {
 		return err
 	}
 	targets := chosen.Targets
 	reports, errs := make([]PingReport, len(targets)), make([]error, len(targets))
 	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
-		p := install.Ping{TLS: t.TLS, Credentials: credentials, Parent: o.targets.Whole(o.path), Count: o.count, Timeout: o.targets.Timeout}
+		p := install.Ping{TLS: t.TLS, Credentials: cmdutil.ForInstall(who.Credentials), Parent: o.targets.Whole(o.path), Count: o.count, Timeout: o.targets.Timeout}
 		times, err := p.Run(ctx, t.Address)
 		reports[i] = PingReport{Server: t.Name, Address: t.Address}
 		if err != nil {
-			errs[i] = o.explainPing(ctx, t, err)
+			errs[i] = o.explainPing(ctx, t, who, err)
 			reports[i].Error = new(errs[i].Error())
 			return
 		}
@@ -99,6 +99,9 @@ func (o *pingOptions) run(ctx context.Context) error {
 	}
 	failed := errors.Join(errs...)
 	if !slices.Contains(errs, nil) {
+		if !slices.ContainsFunc(errs, func(err error) bool { return !cmdutil.Refused(err) }) {
+			return cmdutil.ClientStatus(failed)
+		}
 		return failed
 	}
 	if err := o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writePings(w, o.env.Screen(), reports) }); err != nil {
@@ -112,14 +115,16 @@ func (o *pingOptions) run(ctx context.Context) error {
 }
 
 // explainPing adds what to do. If the server does not serve, its answer to srvr says why.
-func (o *pingOptions) explainPing(ctx context.Context, t cmdutil.Target, err error) error {
+func (o *pingOptions) explainPing(ctx context.Context, t cmdutil.Target, who cmdutil.Login, err error) error {
 	do := "look at the log of the server"
 	var code proto.Code
 	switch {
 	case errors.Is(err, proto.ErrNoAuth), errors.Is(err, proto.ErrNoNode):
 		do = "name a znode below which the client may create others with --path, or credentials with --auth-file"
 	case errors.Is(err, proto.ErrAuthFailed):
-		do = "check the credentials in the file given with --auth-file"
+		do = who.Remedy
+	case errors.Is(err, proto.ErrRequireSASL):
+		do = cmdutil.LoginRemedy
 	case !errors.As(err, &code):
 		if _, reason := t.Client(o.targets.Timeout).Ask(ctx, t.Address, fourletter.Srvr); reason != nil && !errors.Is(reason, fourletter.ErrNotWhitelisted) {
 			return reason

@@ -34,7 +34,7 @@ type HostPurge struct {
 
 // onHosts runs zkctl purge on each host of the inventory. It continues when a host fails.
 func (o *purgeOptions) onHosts(ctx context.Context) error {
-	inv, servers, err := cmdutil.LoadServers(o.env, o.inventories.Value())
+	inv, servers, err := cmdutil.LoadServersFor(o.env, o.inventories.Value(), cmdutil.HostSections("purge")...)
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (o *readerOptions) servers(c *cli.Context) (servers []inventory.Server, own
 		}
 	}
 	if !c.IsSet("config") && len(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())) > 0 {
-		_, servers, err := cmdutil.LoadServers(o.Env, o.Inventories.Value())
+		_, servers, err := cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections()...)
 		if err == nil {
 			servers, err = chosenServers(servers, o.OnlyHosts())
 		}

@@ -91,7 +91,7 @@ func (o *sessionsOptions) run(ctx context.Context) error {
 		return err
 	}
 	o.path = o.targets.Whole(o.path)
-	servers, err := o.servers()
+	servers, err := o.servers(ctx)
 	if err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func (o *topOptions) run(ctx context.Context) error {
 		return err
 	}
 	servers := make([]clients.Server, len(o.chosen.Targets))
-	credentials := credentialsFor(o.env, &o.auth, o.targets, o.chosen.Targets)
+	credentials := credentialsFor(ctx, o.env, &o.auth, o.chosen)
 	if credentials != nil && !o.batch {
 		_, _ = credentials.Load() // now, while a command for the secret can use the terminal; the view shows an error
 	}

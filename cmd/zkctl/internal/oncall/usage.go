@@ -2,6 +2,7 @@ package oncall
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -68,13 +69,13 @@ func (o *usageOptions) flags(sorts []string) []cli.Flag {
 }
 
 // servers returns the servers to ask.
-func (o *usageOptions) servers() ([]clients.Server, error) {
+func (o *usageOptions) servers(ctx context.Context) ([]clients.Server, error) {
 	chosen, err := o.targets.Selected(o.env)
 	if err != nil {
 		return nil, err
 	}
 	o.asked = chosen.Targets
-	o.credentials = credentialsFor(o.env, &o.auth, o.targets, o.asked)
+	o.credentials = credentialsFor(ctx, o.env, &o.auth, chosen)
 	out := make([]clients.Server, len(o.asked))
 	for i, t := range o.asked {
 		out[i] = t.Asked(o.targets.Timeout, o.admin)

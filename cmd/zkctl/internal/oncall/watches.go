@@ -74,7 +74,7 @@ func (o *watchesOptions) run(ctx context.Context, znode string) error {
 	if _, err := o.fromFilter(); err != nil {
 		return err
 	}
-	servers, err := o.servers()
+	servers, err := o.servers(ctx)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func ReconfigCommand(env cmdutil.Environment) *cli.Command {
 			if c.Args().Present() {
 				return cmdutil.Usagef("reconfig takes no argument; name the inventory with -i")
 			}
-			credentials, err := o.Credentials()
+			credentials, err := o.Credentials(o.Env)
 			if err != nil {
 				return err
 			}

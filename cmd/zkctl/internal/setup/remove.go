@@ -28,7 +28,7 @@ func RemoveCommand(env cmdutil.Environment) *cli.Command {
 			if c.Args().Len() != 1 {
 				return cmdutil.Usagef("remove takes one host: zkctl remove HOST -i hosts.yaml")
 			}
-			creds, err := o.Credentials()
+			creds, err := o.Credentials(o.Env)
 			if err != nil {
 				return err
 			}

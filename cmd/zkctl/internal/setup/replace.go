@@ -32,7 +32,7 @@ func ReplaceCommand(env cmdutil.Environment) *cli.Command {
 			if c.Args().Len() != 1 {
 				return cmdutil.Usagef("replace takes one host: zkctl replace HOST --address NEW -i hosts.yaml")
 			}
-			if o.SuperUser, err = o.Credentials(); err != nil {
+			if o.SuperUser, err = o.Credentials(o.Env); err != nil {
 				return err
 			}
 			if c.IsSet("address") {

@@ -196,7 +196,7 @@ func parsePids(flag string, list []string) ([]bench.Process, error) {
 }
 
 // configs describes the ensembles of the flags.
-func (o *benchOptions) configs() ([]bench.Config, error) {
+func (o *benchOptions) configs(ctx context.Context) ([]bench.Config, error) {
 	size, err := parseSizes(o.size)
 	if err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (o *benchOptions) configs() ([]bench.Config, error) {
 	}
 	var out []bench.Config
 	for i, e := range ensembles {
-		cfg, err := e.Config(o.env)
+		cfg, err := e.Config(ctx, o.env)
 		if err != nil {
 			return nil, err
 		}
@@ -243,7 +243,7 @@ func checkOpenFiles(connections int) error {
 }
 
 func (o *benchOptions) run(ctx context.Context, loads []bench.Load) (err error) {
-	configs, err := o.configs()
+	configs, err := o.configs(ctx)
 	if err != nil {
 		return err
 	}

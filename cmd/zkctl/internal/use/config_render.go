@@ -118,7 +118,7 @@ func (o *configRenderOptions) run(ctx context.Context) error {
 			err = o.follow(ctx, c, source)
 		}
 		_ = c.Close() // nobody waits for its end
-		if o.once || ctx.Err() != nil {
+		if o.once || ctx.Err() != nil || err != nil {
 			return err
 		}
 	}
@@ -134,6 +134,9 @@ func (o *configRenderOptions) follow(ctx context.Context, c *client.Client, sour
 		err := o.round(ctx, c, source)
 		if ctx.Err() != nil {
 			return nil // it was asked to end
+		}
+		if !ready && cmdutil.Refused(err) {
+			return err // waiting does not help
 		}
 		var again <-chan time.Time
 		if err == nil {

@@ -83,7 +83,7 @@ func (o *registerOptions) runCommand(ctx context.Context, path string, argv []st
 		return err
 	}
 	defer s.close()
-	if _, err := o.client.Config(o.env); err != nil { // a mistake that waiting does not repair
+	if err := o.checkClient(ctx); err != nil {
 		return err
 	}
 	state := &registrationState{env: o.env, node: path + "/" + o.name}
@@ -113,6 +113,27 @@ func (o *registerOptions) runCommand(ctx context.Context, path string, argv []st
 		fmt.Fprintf(o.env.Stderr, "zkctl: %v; %s is there until the session timeout is over\n", left, state.node)
 	}
 	return err
+}
+
+// loginPatience is how long the command waits for a server to accept the login. It starts also while none answers.
+const loginPatience = time.Second
+
+// checkClient finds the mistakes that waiting does not repair.
+func (o *registerOptions) checkClient(ctx context.Context) error {
+	if _, err := o.client.Config(ctx, o.env); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, loginPatience)
+	defer cancel()
+	c, err := o.client.Open(ctx, o.env, o.timeout, nil)
+	if err == nil {
+		_, err = c.Stat(ctx, "/")
+		_ = c.Close() // it has nothing
+	}
+	if cmdutil.Refused(err) {
+		return cmdutil.ClientStatus(err)
+	}
+	return nil
 }
 
 // keep keeps the entry until ctx ends, but only while the check succeeds.

@@ -50,7 +50,7 @@ func namesServers(arg string) bool {
 
 func runShell(ctx context.Context, env cmdutil.Environment, f *cmdutil.ClientFlags, keepGoing bool, words []string) error {
 	// Mistakes in the flags are reported at once, although the session opens in the background.
-	own, err := f.Config(env)
+	own, err := f.Config(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func runShell(ctx context.Context, env cmdutil.Environment, f *cmdutil.ClientFla
 		Timeout: f.Targets.Timeout, Servers: strings.Join(own.Servers, ","), Commands: shell.Commands(), Version: env.Build.Version,
 		In: env.Stdin, Out: env.Stdout, Err: env.Stderr, Terminal: isTerminal(env.Stdout), History: shellHistory(env), KeepGoing: keepGoing,
 		Report: func(err error) {
-			cmdutil.PrintError(env.Stderr, withRemedy(err, "addauth SCHEME CREDENTIALS adds an identity; getAcl PATH shows who may do what"))
+			cmdutil.PrintError(env.Stderr, cmdutil.ClientStatus(withRemedy(err, "addauth SCHEME CREDENTIALS adds an identity; getAcl PATH shows who may do what")))
 		},
 		Open: func(ctx context.Context, servers string, onState func(client.State)) (*client.Client, error) {
 			return f.Another(ctx, env, servers, onState)

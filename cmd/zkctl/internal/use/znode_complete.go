@@ -28,6 +28,7 @@ func (o *znodeOptions) complete(ctx *cli.Context) {
 	}
 	limited, cancel := context.WithTimeout(ctx.Context, completionPatience)
 	defer cancel()
+	o.clients.Targets.WithoutCommands()
 	c, err := o.clients.Open(limited, o.env, 0, nil)
 	if err != nil {
 		return
