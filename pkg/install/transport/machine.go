@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -138,13 +139,17 @@ func (m *machine) Upload(ctx context.Context, p string, src Source, meta FileMet
 	if err := m.check("write", &p); err != nil {
 		return err
 	}
-	sum, err := digest(&ctxReader{ctx: ctx, r: src.open()})
+	salt := ""
+	if _, script := m.store.(*shellStore); script && meta.Mode&0o004 == 0 { // users who may not read the file see the arguments
+		salt = rand.Text()
+	}
+	sum, err := digest(io.MultiReader(strings.NewReader(salt), &ctxReader{ctx: ctx, r: src.open()}))
 	if err != nil {
 		return &problem.Problem{Op: "write " + p + " on", On: m.name, Err: fmt.Errorf("read the content: %w", err)}
 	}
 	tell := forward(progress)
 	open := func() io.Reader { return &ctxReader{ctx: ctx, r: src.open(), tell: tell} }
-	return m.on("write", p, m.store.put(ctx, newFile{path: p, temp: tempFor(p), open: open, sha256: sum, size: src.Size, meta: meta}))
+	return m.on("write", p, m.store.put(ctx, newFile{path: p, temp: tempFor(p), open: open, sha256: sum, salt: salt, size: src.Size, meta: meta}))
 }
 
 // forward returns a function that calls progress only with growing numbers, even if the transfer is restarted.

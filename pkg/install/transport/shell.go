@@ -35,7 +35,8 @@ type newFile struct {
 	path   string
 	temp   string           // temporary file in the same directory
 	open   func() io.Reader // returns its content from the start
-	sha256 string           // expected SHA-256 in hex
+	sha256 string           // expected SHA-256 of salt and content, in hex
+	salt   string           // only for a shellStore; may be empty
 	size   int64
 	meta   FileMeta
 }
@@ -221,14 +222,14 @@ func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
 	return strings.TrimPrefix(digest, `\`), nil // the backslash means that the name after it is escaped
 }
 
-// putScript takes path, temp, sha256, mode and ownership. If its last argument is "stdin", it first writes its standard
-// input to temp.
+// putScript takes path, temp, sha256, mode and ownership. If $6 is "stdin", it first writes its standard input to temp. $7 is
+// the salt.
 const putScript = `t=$2; trap 'rm -f -- "$t"' EXIT; trap 'exit 1' HUP INT TERM
 if [ -d "$1" ] && ! [ -L "$1" ]; then echo "Is a directory" >&2; exit 1; fi
 d=${1%/*}
 if [ "$6" = stdin ]; then stat -- "${d:-/}/." >/dev/null || exit; rm -f -- "$t"; (umask 077; set -C; exec cat >"$t") || exit; fi
 sync "$t" 2>/dev/null || sync
-s=$(sha256sum <"$t") || exit
+if [ -n "$7" ]; then s=$({ printf %s "$7"; cat -- "$t"; } | sha256sum); else s=$(sha256sum <"$t"); fi || exit
 if [ "${s%% *}" != "$3" ]; then exit 46; fi
 if [ -n "$5" ]; then chown -- "$5" "$t" || exit; fi
 chmod -- "$4" "$t" && mv -f -T -- "$t" "$1" || exit
@@ -247,7 +248,7 @@ func (s *shellStore) put(ctx context.Context, f newFile) error {
 	if how == "stdin" {
 		stdin = f.open()
 	}
-	_, err := s.do(ctx, "write", f.path, putScript, stdin, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how)
+	_, err := s.do(ctx, "write", f.path, putScript, stdin, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how, f.salt)
 	return err
 }
 
