@@ -61,6 +61,7 @@ func (p *planner) startWith(ctx context.Context, v inventory.Server, text []byte
 		now["unit"] = digest(unit)
 	}
 	c.rec = p.state.newRecord(v, now)
+	c.rec.Auth = authMarkOf(text)
 	if found := p.state.found[v.Name]; found.usesManaged() {
 		c.rec.TLS = found.conf.tls.Level
 	}

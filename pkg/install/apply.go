@@ -56,6 +56,11 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 	if plan.Empty() {
 		return Result{}, nil
 	}
+	if plan.guard != nil {
+		if err := plan.guard(ctx); err != nil {
+			return Result{}, err
+		}
+	}
 	return s.carryOut(ctx, plan, func(ex *execution, results []HostResult) error {
 		for _, c := range plan.Here {
 			if err := ex.changeOne(ctx, &machine{name: "this machine"}, c); err != nil {
@@ -67,7 +72,7 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 		err := Result{Hosts: results}.err()
 		for _, st := range plan.Then {
 			if err == nil {
-				err = ex.continueWith(ctx, Plan{Hosts: st.Hosts, job: job{mode: plan.job.mode}}, results)
+				err = ex.continueWith(ctx, Plan{Hosts: st.Hosts, guard: st.guard, job: job{mode: plan.job.mode}}, results)
 			}
 		}
 		return err

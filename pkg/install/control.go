@@ -33,6 +33,7 @@ type record struct {
 	Alone    bool              `json:"alone,omitempty"`  // it was standalone then, so no other server has its data
 	Former   map[string]string `json:"former,omitempty"` // id -> address of servers that left the ensemble, and may still run
 	TLS      tlsplan.Level     `json:"tls,omitempty"`    // of connections between the servers, if zkctl manages that
+	Auth     string            `json:"auth,omitempty"`   // see authMark
 
 	Changes string `json:"changes,omitempty"` // path of the server's changes.log
 	Program string `json:"program,omitempty"` // path of the program
@@ -190,7 +191,7 @@ func (p *planner) runsOther(ctx context.Context, v inventory.Server, pid int) (b
 	return slices.Contains(p.replaced, v.Paths.Binary), err
 }
 
-// recordAt returns the record of a server that is started with the planned files of a stage: see [ensembleState.planLevels].
+// recordAt returns the record of a server that is started with the planned files of a stage: see [planner.later].
 func (p *planner) recordAt(v inventory.Server, stage int) (record, error) {
 	cfg, err := p.state.zooCfgAt(v, stage)
 	if err != nil {
@@ -201,9 +202,7 @@ func (p *planner) recordAt(v inventory.Server, stage int) (record, error) {
 		now["unit"] = digest([]byte(unit))
 	}
 	rec := p.state.newRecord(v, now)
-	if len(p.state.levels) > 0 {
-		rec.TLS = p.state.levels[stage][v.Name]
-	}
+	rec.TLS, rec.Auth = p.state.levelAt(v, stage), authMarkOf(cfg)
 	return rec, nil
 }
 

@@ -23,6 +23,8 @@
 //	serverid    the ids of the servers
 //	hostchange  refusals and risks of remove, replace and rename
 //	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates; trust
+//	authplan    the stages in which logins are switched on, changed and switched off; their files; who is locked out
+//	acltree     sets the ACLs of subtrees
 //	restore     the steps of a restore on one server
 //	recovery    the data to continue with after the loss of a majority
 //	oldinstall  finds and reads installations that zkctl did not make
@@ -45,7 +47,11 @@
 //	steps.go      the steps of an installation and of a removal
 //	certificates.go  keys and certificates for managed TLS; owncerts.go copies the operator's own
 //	trust.go      changes of the certificate authority
-//	tlslevel.go   gives package tlsplan the facts; later.go plans its stages
+//	tlslevel.go   gives package tlsplan the facts
+//	auth.go       reads the secrets, and gives package authplan the facts; auth_files.go plans the files for logins
+//	later.go      plans the stages of TLS and logins
+//	lockout.go    finds the clients that a stage would lock out
+//	acls.go       plans the ACLs of subtrees; login.go opens the sessions for them and for the member list
 //	lock.go       locks the ensemble before the plan, with package lock
 //	apply.go      prepares a run under the locks; execution.go makes its changes
 //	history.go    records them on the hosts

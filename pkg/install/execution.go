@@ -96,6 +96,11 @@ func (ex *execution) continueWith(ctx context.Context, stage Plan, results []Hos
 	if _, err := ex.prober.verify(ctx); err != nil {
 		return err
 	}
+	if stage.guard != nil {
+		if err := stage.guard(ctx); err != nil {
+			return err
+		}
+	}
 	forget := ex.hosts.prefetch(ctx)
 	err := ex.state.readHosts(ctx) // the stages before have changed them
 	forget()

@@ -105,7 +105,7 @@ func (fc *formCheck) candidates(plan Plan, prepared bool) []candidate {
 // repairs reports whether the change is made before the first restart, and gives a server something that it starts with.
 func (c Change) repairs(server string) bool {
 	return (c.Server == server || c.Server == "") && (!c.late || c.alone) &&
-		slices.Contains([]string{"binary", "account", "directories", certificateStep, configurationStep, "id", "service"}, c.Step)
+		slices.Contains([]string{"binary", "account", "directories", certificateStep, authStep, configurationStep, "id", "service"}, c.Step)
 }
 
 // faultOf returns why a server would not start or would be refused by another one, or nil.

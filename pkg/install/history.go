@@ -76,7 +76,8 @@ func (ex *execution) beginHistory(ctx context.Context, changes func(*machine, in
 // concerns reports whether the plan changes a server or the whole machine.
 func (p HostPlan) concerns(server string) bool {
 	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Server == server || c.Server == "" }) ||
-		slices.ContainsFunc(p.Starts, func(st Start) bool { return st.Server == server })
+		slices.ContainsFunc(p.Starts, func(st Start) bool { return st.Server == server }) ||
+		slices.ContainsFunc(p.then, func(later HostPlan) bool { return later.concerns(server) })
 }
 
 // add adds an entry for a server, or for the machine.

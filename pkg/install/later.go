@@ -3,23 +3,60 @@ package install
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 )
 
 // laterStep is the name of the step that plans the stages after the first one.
 const laterStep = "later stages"
 
-// later plans the stages in which a server switches TLS between the servers on or off: see [ensembleState.planLevels]. Each
-// stage changes zoo.cfg and restarts the server.
-func (p *planner) later(ctx context.Context, v inventory.Server) error {
-	if p.state.levels == nil {
-		return nil
+// planStages decides on the stages of a job.
+func (es *ensembleState) planStages(ctx context.Context, j job) (err error) {
+	es.planLevels()
+	if es.auth = nil; slices.ContainsFunc(j.steps, func(st step) bool { return st.name == authStep }) {
+		es.auth, err = es.planAuth(ctx)
 	}
-	for stage := 1; stage < len(p.state.levels); stage++ {
-		level := p.state.levels[stage][v.Name]
-		if level == p.state.levels[stage-1][v.Name] {
+	return err
+}
+
+// stages returns the number of stages in which servers restart. TLS and logins are switched in the same stages.
+func (es *ensembleState) stages() int {
+	if es.auth == nil {
+		return max(1, len(es.levels))
+	}
+	return max(len(es.levels), len(es.auth.stages))
+}
+
+// configAt returns the settings of a server for a stage of the plan.
+func (es *ensembleState) configAt(v inventory.Server, stage int) inventory.Config {
+	settings := v.Config
+	if len(es.levels) > 0 {
+		settings = tlsplan.Config(settings, es.found[v.Name].conf.tls, es.levelAt(v, stage), es.hosts.managedTLS())
+	}
+	return settings.With(es.authSettings(v, stage))
+}
+
+// reasonsAt returns why a server restarts in a stage after the first one. It returns none if the server is left alone.
+func (es *ensembleState) reasonsAt(v inventory.Server, stage int) (why []string) {
+	if level := es.levelAt(v, stage); level != es.levelAt(v, stage-1) {
+		why = append(why, tlsplan.Reason(level, es.hosts.managedTLS()))
+	}
+	if es.auth != nil {
+		why = append(why, authplan.Reasons(es.auth.stages.At(stage-1, v.Name), es.auth.stages.At(stage, v.Name))...)
+	}
+	return why
+}
+
+// later plans the stages in which a server switches TLS and logins: see [ensembleState.planLevels] and
+// [ensembleState.planAuth]. Each stage changes zoo.cfg and restarts the server. A last one removes the files that it no longer uses.
+func (p *planner) later(ctx context.Context, v inventory.Server) error {
+	for stage := 1; stage < p.state.stages(); stage++ {
+		why := p.state.reasonsAt(v, stage)
+		if len(why) == 0 {
 			continue
 		}
 		change, text, err := p.laterConfiguration(ctx, v, stage)
@@ -30,19 +67,25 @@ func (p *planner) later(ctx context.Context, v inventory.Server) error {
 		if err != nil {
 			return err
 		}
+		logins, _ := p.state.auth.version(v, stage)
 		h := p.stage(stage)
-		h.Changes = append(h.Changes, change)
-		h.Starts = append(h.Starts, Start{Server: v.Name, Restart: true, Why: tlsplan.Reason(level, p.hosts.managedTLS()),
+		h.Changes = slices.Concat(h.Changes, p.loginChanges(v, logins), []Change{change})
+		h.Starts = append(h.Starts, Start{Server: v.Name, Restart: true, Why: strings.Join(why, "; "),
 			do: controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, turn: &turn{changes: []Change{change}, config: text, managed: p.m.systemd(v)}}})
 	}
-	if !p.hosts.managedTLS() && p.state.levels.Complete(p.hosts.managedTLS()) && p.usesCertificate(v) {
-		h := p.stage(len(p.state.levels))
-		h.Changes = append(h.Changes, p.removal(v))
+	removals, err := p.formerLogins(ctx, v)
+	complete := p.state.levels.Complete(p.hosts.managedTLS())
+	if p.state.levels != nil && !p.hosts.managedTLS() && complete && p.usesCertificate(v) {
+		removals = append(removals, p.removal(v))
 	}
-	if !p.state.levels.Complete(p.hosts.managedTLS()) && v.Name == p.hosts.machines[0].servers[0].Name {
+	if len(removals) > 0 {
+		h := p.stage(p.state.stages())
+		h.Changes = append(h.Changes, removals...)
+	}
+	if !complete && v.Name == p.hosts.machines[0].servers[0].Name {
 		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "the switch of TLS between the servers needs all hosts, and continues when zkctl install reaches them"})
 	}
-	return nil
+	return err
 }
 
 // stage returns the part of this machine in a later stage.

@@ -33,6 +33,7 @@ type ensembleState struct {
 	serving map[string]bool      // servers that served at the last check, by name
 	isNew   bool                 // the ensemble has never had data
 	levels  tlsplan.Stages       // see planLevels
+	auth    *authPlan            // nil if the plan changes no logins: see planAuth
 }
 
 // hostState describes a server as it is installed on its host: its data and its zoo.cfg.

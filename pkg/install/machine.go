@@ -52,6 +52,9 @@ func (m *machine) probed() *probe.Host {
 		return nil
 	}
 	h := &probe.Host{Host: m.on(), Local: m.local}
+	if m.host != nil {
+		h.Connect = m.host.Connect
+	}
 	if t := m.traits; t != nil {
 		h.Resolve = func(name string) netip.Addr {
 			a, _ := t.addresses.of(name)

@@ -57,7 +57,7 @@ func (p Ping) Run(ctx context.Context, address string) (t PingTimes, err error) 
 		}
 	}()
 	start = time.Now()
-	c, err := openSession(ctx, conn, p.Timeout)
+	c, err := openSession(ctx, conn, p.Timeout, nil)
 	if t.Session = time.Since(start); err != nil {
 		return t, err
 	}

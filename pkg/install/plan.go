@@ -31,6 +31,12 @@ type Plan struct {
 	// Outage says that the plan stops so many servers that the ensemble does not serve. It is empty otherwise.
 	Outage string `json:"outage,omitempty"`
 
+	// LockedOut lists the connected clients that could not log in after the plan. Unless [Options].AllowLockout is set,
+	// [Session.Apply] stops before the stage that would lock out a client.
+	LockedOut []LockedOut `json:"lockedOut,omitempty"`
+
+	guard func(context.Context) error // may refuse the first stage right before it begins; nil for none
+
 	job  job // the operation that the plan is for
 	made time.Time
 
@@ -40,6 +46,8 @@ type Plan struct {
 // A PlanStage has changes that are only safe after those before them are in force on all machines.
 type PlanStage struct {
 	Hosts []HostPlan `json:"hosts"` // as in [Plan]
+
+	guard func(context.Context) error // as in [Plan]
 }
 
 // A HostPlan lists the changes on one machine, in their order, and the servers to start after them.
@@ -209,10 +217,15 @@ func (s *Session) PlanUninstall(ctx context.Context, deleteData bool) (Plan, err
 // had the data. A server that has also lost its program, its zoo.cfg or the directory of its log gets these back first.
 func (s *Session) PlanRescue(ctx context.Context, newDisk bool) (Plan, error) {
 	steps := []step{{"binary", eachInMemory((*planner).lostProgram)}, {"directories", eachInMemory((*planner).lostDirectories)}}
-	if lost, err := s.hosts.lostCertificates(ctx); err != nil {
+	lost, err := s.hosts.lostConfig(ctx)
+	if err != nil {
 		return Plan{}, err
-	} else if lost { // no other rescue may depend on the authority
+	}
+	if lost && s.hosts.managedTLS() { // no other rescue may depend on the authority
 		steps = append(steps, step{certificateStep, eachInMemory((*planner).lostCertificate)})
+	}
+	if lost && s.hosts.servers[0].Auth.IsSet() { // nor on the secrets
+		steps = append(steps, step{authStep, eachInMemory((*planner).lostLogins)})
 	}
 	return s.plan(ctx, job{steps: append(steps, step{"rescue", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
 		return p.rescue(ctx, v, newDisk)
@@ -253,7 +266,9 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	facts := s.facts(ctx)
 	s.state.newEnsemble(facts)
-	s.state.planLevels()
+	if err := s.state.planStages(ctx, j); err != nil {
+		return Plan{}, err
+	}
 	certs := s.certifier()
 	certifies := slices.ContainsFunc(j.steps, func(st step) bool { return st.name == certificateStep })
 	if certifies {
@@ -275,7 +290,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	if err == nil {
 		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.hosts.servers, reconfigures)), s.gate.sharingNotes(plan)...)
-		plan.Notes = append(plan.Notes, certs.notes...)
+		plan.Notes = slices.Concat(plan.Notes, certs.notes, s.state.auth.notes())
 		plan.Outage = outageOf(facts, plan)
 		err = cmp.Or(s.gate.checkMounts(plan), s.state.checkSafety(facts, plan, s.opts.StartEmpty), s.state.checkQuorum(facts, plan))
 	}
@@ -284,6 +299,9 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	if err == nil && plan.restartsAny() {
 		err = s.forming.checkForming(ctx, plan, false)
+	}
+	if err == nil {
+		s.guardClients(ctx, &plan)
 	}
 	return plan, err
 }

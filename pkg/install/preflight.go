@@ -57,6 +57,7 @@ func checks() []check {
 		{"ids", (*inspector).ids},
 		{"directories", (*inspector).directories},
 		{"certificates", (*inspector).certificates},
+		{authStep, (*inspector).logins},
 		{"files", (*inspector).files},
 		{"disk", (*inspector).disk},
 		{"room to move", (*inspector).room},

@@ -13,7 +13,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -55,7 +54,7 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 		return Reconfig{}, err
 	}
 	servers, statuses := s.prober.statuses(ctx)
-	c, asked, err := clientOf(ctx, servers, statuses, creds)
+	c, asked, err := s.prober.client(ctx, creds)
 	if err != nil {
 		return Reconfig{}, err
 	}
@@ -143,41 +142,6 @@ func checkJoiners(list config.Membership, servers []inventory.Server, statuses [
 	return errors.Join(errs...)
 }
 
-// clientOf opens a session with a server that serves. It prefers the leader.
-func clientOf(ctx context.Context, servers []inventory.Server, statuses []fourletter.Status, creds Credentials) (c *client.Client, name string, err error) {
-	var errs []error
-	for _, leader := range []bool{true, false} {
-		for i, v := range servers {
-			if statuses[i].State != fourletter.Serving || (statuses[i].Role == fourletter.ModeLeader) != leader {
-				continue
-			}
-			address := ClientEndpoint(v)
-			if v.Connection == inventory.ConnectLocal {
-				address = probe.LocalEndpoint(v)
-			}
-			conf, err := probe.ClientTLS(v)
-			if err == nil && conf == nil && v.TLS.ByZkctl() && creds.Scheme != "" { // do not send the password without TLS
-				address = secureEndpoint(v)
-				conf, err = TLSFiles(v).Config()
-			}
-			if err == nil {
-				c, err = openClient(ctx, address, conf, creds)
-			}
-			if errors.Is(err, proto.ErrAuthFailed) {
-				return nil, v.Name, &problem.Problem{Op: "authenticate to", On: v.Name, Err: err, Do: "check the credentials in the file given with --auth-file"}
-			}
-			if err == nil {
-				return c, v.Name, nil
-			}
-			errs = append(errs, fmt.Errorf("%s: %w", v.Name, err))
-		}
-	}
-	if len(errs) == 0 {
-		errs = append(errs, errors.New("no server serves"))
-	}
-	return nil, "", &problem.Problem{Op: "connect to the ensemble as a client", Err: errors.Join(errs...), Do: "zkctl status -i shows which servers serve; their client ports must be reachable from here"}
-}
-
 // ApplyReconfig changes the member list and returns when the change is in force.
 func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentials) error {
 	return s.recorded(ctx, r.what(), func(ctx context.Context) error {
@@ -250,8 +214,7 @@ func (r Reconfig) apply(ctx context.Context, ask func() error, look func() (Reco
 
 // send requests the change once.
 func (r Reconfig) send(ctx context.Context, pr *prober, creds Credentials) error {
-	servers, statuses := pr.statuses(ctx)
-	c, asked, err := clientOf(ctx, servers, statuses, creds)
+	c, asked, err := pr.client(ctx, creds)
 	if err != nil {
 		return err
 	}

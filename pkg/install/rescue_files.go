@@ -115,9 +115,9 @@ func (p *planner) lostDirectories(ctx context.Context, v inventory.Server) error
 	return p.directory(ctx, v, v.Paths.LogDir, transport.FileMeta{Mode: 0o750, Owner: user, Group: group})
 }
 
-// lostCertificates reports whether a chosen server with managed TLS has no zoo.cfg, beside which its key was.
-func (fl *fleet) lostCertificates(ctx context.Context) (bool, error) {
-	if !fl.managedTLS() {
+// lostConfig reports whether a chosen server with managed TLS or logins has no zoo.cfg, beside which their files were.
+func (fl *fleet) lostConfig(ctx context.Context) (bool, error) {
+	if !fl.managedTLS() && !fl.servers[0].Auth.IsSet() {
 		return false, nil
 	}
 	for _, m := range fl.machines {

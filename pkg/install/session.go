@@ -50,6 +50,8 @@ type Options struct {
 	Edit *inventory.Edit
 	// AllowDowngrade installs Binary even if it is older than the program on a host.
 	AllowDowngrade bool
+	// AllowLockout changes the logins even if connected clients cannot log in afterwards: see [Plan].LockedOut.
+	AllowLockout bool
 	// Revert goes on although the inventory is outdated: see [ErrOutdated].
 	Revert bool
 	// Unedited is the inventory as the user's files have it, if Inventory includes Edit. Edited is the inventory that a

@@ -29,6 +29,7 @@ func installSteps() []step {
 		{"directories", eachServer((*planner).directories)},
 		{"data", eachServer((*planner).moveData)},
 		{certificateStep, eachServer((*planner).certificate)},
+		{authStep, eachServer((*planner).logins)},
 		{configurationStep, eachServer((*planner).configuration)},
 		{"id", eachServer((*planner).id)},
 		{"new ensemble", eachServer((*planner).initialize)},
@@ -40,6 +41,7 @@ func installSteps() []step {
 		{"former name", eachServer((*planner).formerName)},
 		{"start", eachServer((*planner).start)},
 		{laterStep, eachServer((*planner).later)},
+		{"ACLs", (*planner).acls},
 	}
 }
 
@@ -286,7 +288,7 @@ func (p *planner) configMeta(v inventory.Server) transport.FileMeta {
 // zooCfg returns the zoo.cfg of a server before the server changes it.
 func (es *ensembleState) zooCfg(v inventory.Server) ([]byte, error) { return es.zooCfgAt(v, 0) }
 
-// zooCfgAt is zooCfg for a stage of the plan: see [ensembleState.planLevels].
+// zooCfgAt is zooCfg for a stage of the plan: see [planner.later].
 func (es *ensembleState) zooCfgAt(v inventory.Server, stage int) ([]byte, error) {
 	if err := v.Need(); err != nil {
 		return nil, err

@@ -60,10 +60,10 @@ func (es *ensembleState) planLevels() {
 	es.levels = tlsplan.Plan(servers, managed, len(es.hosts.away) > 0)
 }
 
-// configAt returns the settings of a server for a stage of the plan.
-func (es *ensembleState) configAt(v inventory.Server, stage int) inventory.Config {
+// levelAt returns the level of a server in a stage of the plan. After the last stage for TLS it stays the same.
+func (es *ensembleState) levelAt(v inventory.Server, stage int) tlsplan.Level {
 	if len(es.levels) == 0 {
-		return v.Config
+		return tlsplan.Off
 	}
-	return tlsplan.Config(v.Config, es.found[v.Name].conf.tls, es.levels[stage][v.Name], es.hosts.managedTLS())
+	return es.levels[min(stage, len(es.levels)-1)][v.Name]
 }

@@ -30,9 +30,16 @@ func (m *machine) keepFiles(ctx context.Context, v inventory.Server) (*driver.Ke
 	}
 	slices.Sort(paths)
 	paths = slices.Compact(paths)
-	m.host.Refresh(ctx, paths...)
+	m.host.Refresh(ctx, append(slices.Clone(paths), authDir(v))...)
 	defer m.host.Forget()
 	metas := append(datadir.Of(v), v.Paths.ConfDir, v.Paths.LogDir, path.Join(v.Paths.DataDir, "myid"), v.ManagedTLSDir(), storeOf(v))
+	logins, err := m.authFiles(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	if len(logins) > 0 { // their content never changes
+		metas = append(append(metas, authDir(v)), logins...)
+	}
 	var jobs [][]string
 	for _, o := range append(names, m.installed(v)) {
 		jobs = append(jobs, driver.BootWords(o), purgeWords(o))

@@ -180,7 +180,7 @@ func (p *planner) removeConfiguration(ctx context.Context, v inventory.Server) e
 		return nil
 	}
 	ours := hostfile.WrittenByZkctl(text)
-	names := []string{"zkctl.json", path.Base(v.ManagedTLSDir())}
+	names := []string{"zkctl.json", path.Base(v.ManagedTLSDir()), path.Base(authDir(v))}
 	if ours {
 		names = append(names, "zoo.cfg")
 	} else {

@@ -118,6 +118,9 @@ func (w *world) connect(t *testing.T, hosts []*testbed.Host) (*zk.Conn, <-chan z
 		}))
 	must(t, err)
 	t.Cleanup(conn.Close)
+	if w.login != "" {
+		eventually(t, "the login of a client", func() error { return conn.AddAuth("digest", []byte(w.login)) })
+	}
 	return conn, events
 }
 

@@ -41,6 +41,7 @@ type world struct {
 	bin     string // zkctl on the controller
 	home    string // home directory of the user who runs it
 	dir     string // for inventories
+	login   string // USER:PASSWORD of the clients; "" for none
 	log     *harness.Transcript
 }
 

@@ -73,6 +73,8 @@ func may() map[string][]string {
 		"pkg/install/internal/driver": {
 			"inventory", "templates", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/daemon",
 		},
+		"pkg/install/internal/authplan": {"inventory", "pkg/four-letter", "pkg/server/auth/jaas"},
+		"pkg/install/internal/acltree":  {"pkg/client"},
 		"pkg/install/internal/tlsplan": {
 			"inventory", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/server/certname", "pkg/server/condition",
 		},
@@ -104,12 +106,13 @@ func may() map[string][]string {
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/lock", "pkg/install/problem", "pkg/install/transport",
 		},
 		"pkg/install/internal/probe": {
-			"inventory", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/roll", "pkg/install/transport", "pkg/server/tlsconf",
+			"internal/limit", "inventory", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/roll", "pkg/install/transport", "pkg/server/tlsconf",
 		},
 		"pkg/install/internal/oldinstall": {
 			"inventory", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/takeover", "pkg/install/transport", "pkg/server/config",
 		},
 		"pkg/install": {
+			"pkg/install/internal/authplan", "pkg/install/internal/acltree", "internal/acl", "internal/kerberos", "pkg/clients",
 			"pkg/install/internal/oldinstall", "pkg/install/internal/probe", "pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 			"pkg/server/certname", "pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",

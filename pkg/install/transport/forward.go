@@ -15,13 +15,17 @@ import (
 var ErrForwarding = errors.New("sshd on the host does not forward connections")
 
 // Connect opens a TCP connection from a host to addr, which may be a port that only the host itself can reach. The host
-// must come from [Local] or [Dialer.Dial], or from their method Root.
+// must come from [Local] or [Dialer.Dial], or from their method Root. It may be wrapped by [NewRecall] and [Shared].
 func Connect(ctx context.Context, h Host, addr string) (net.Conn, error) {
-	m, ok := h.(*machine)
-	if !ok {
-		return nil, fmt.Errorf("%s cannot connect to %s: %w", h.Name(), addr, errors.ErrUnsupported)
+	switch h := h.(type) {
+	case *machine:
+		return h.dial(ctx, addr)
+	case *Recall:
+		return Connect(ctx, h.Host, addr)
+	case shared:
+		return Connect(ctx, h.Host, addr)
 	}
-	return m.dial(ctx, addr)
+	return nil, fmt.Errorf("%s cannot connect to %s: %w", h.Name(), addr, errors.ErrUnsupported)
 }
 
 // forward opens a TCP connection from the host to addr.

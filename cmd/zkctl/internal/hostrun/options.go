@@ -37,6 +37,7 @@ type Options struct {
 	TakeOver    bool            // install and plan
 	IgnoreData  cli.StringSlice // install and plan
 	Downgrade   bool            // install, plan and upgrade
+	Lockout     bool            // install and plan
 	Yes         bool
 	DryRun      bool
 	diff        bool                // install, plan and uninstall

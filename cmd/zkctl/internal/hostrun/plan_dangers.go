@@ -16,11 +16,12 @@ type danger struct {
 	begins []string // how the steps of this kind begin
 }
 
-// dangers returns the kinds, the worst first: steps that give up data or a newer program, and those that stop a server.
+// dangers returns the kinds, the worst first: steps that give up data or a newer program, and those that stop a server
+// or take rights from clients.
 func dangers() []danger {
 	return []danger{
 		{cmdutil.ToneBad, []string{"delete the ", "set the data of ", "restore the backup ", "start a new history ", "downgrade "}},
-		{cmdutil.ToneWarn, []string{"stop server ", "restart server ", "write the data up to "}},
+		{cmdutil.ToneWarn, []string{"stop server ", "restart server ", "write the data up to ", "set the ACL of "}},
 	}
 }
 

@@ -3,6 +3,7 @@ package gate
 import (
 	"context"
 	"errors"
+	"net"
 	"sync/atomic"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -43,6 +44,11 @@ func (h *Host) Open(p Pass) { h.open.Store(p.valid) }
 
 // Share returns a Host on the same connection that is not open. Closing it does nothing.
 func (h *Host) Share() *Host { return Guard(transport.Shared(h.conn)) }
+
+// Connect opens a TCP connection from the host.
+func (h *Host) Connect(ctx context.Context, address string) (net.Conn, error) {
+	return transport.Connect(ctx, h.conn, address)
+}
 
 // RunLock runs a command on the ensemble's lock files. A run takes them before it is admitted, so that the records cannot
 // change after the gate has read them.

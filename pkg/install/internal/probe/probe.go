@@ -23,6 +23,8 @@ type Host struct {
 	Local bool // it is this machine
 	// Resolve returns the address that a server on the machine uses for a name. It is nil if that is unknown.
 	Resolve func(name string) netip.Addr
+	// Connect opens a connection from the machine. It may be nil.
+	Connect func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // Status asks one server over the network, at the port in the inventory. If that fails, it asks on the server's

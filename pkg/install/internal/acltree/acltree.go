@@ -1,0 +1,156 @@
+// Package acltree gives the znodes of subtrees their ACLs, while clients create and delete znodes.
+package acltree
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/zkctl/zkctl/pkg/client"
+)
+
+// inFlight is the number of requests that are sent without waiting for an answer.
+const inFlight = 64
+
+// system is the subtree of the servers themselves. It keeps its ACLs.
+const system = "/zookeeper"
+
+// A Rule is the ACL of a znode and of the znodes below it, except those of a rule with a longer path.
+type Rule struct {
+	Path string
+	ACL  []client.ACL
+}
+
+// A Count is the result of a comparison.
+type Count struct {
+	Missing bool  // the znode of the rule does not exist
+	Differ  int64 // znodes with another ACL
+	Partial bool  // the client may not read all znodes; these count as different
+}
+
+// Compare counts the znodes of a rule that have another ACL. all are the rules of the ensemble.
+func Compare(ctx context.Context, c *client.Client, rule Rule, all []Rule) (Count, error) {
+	if err := c.Sync(ctx, "/"); err != nil {
+		return Count{}, err
+	}
+	if _, err := c.Stat(ctx, rule.Path); errors.Is(err, client.ErrNoNode) {
+		return Count{Missing: true}, nil
+	}
+	w := &walk{c: c, rule: rule, all: all}
+	err := w.run(ctx)
+	return Count{Differ: w.differ.Load(), Partial: w.partial.Load()}, err
+}
+
+// Apply creates the znode of a rule if it is missing, and sets the ACLs that differ. It can be repeated after an error.
+func Apply(ctx context.Context, c *client.Client, rule Rule, all []Rule) error {
+	if err := c.Sync(ctx, "/"); err != nil {
+		return err
+	}
+	if err := create(ctx, c, rule.Path, rule.ACL); err != nil {
+		return fmt.Errorf("create %s: %w", rule.Path, err)
+	}
+	return (&walk{c: c, rule: rule, all: all, sets: true}).run(ctx)
+}
+
+// create creates a znode. Missing parents get the ACL of the znode above them, and so does the znode if acl is nil.
+func create(ctx context.Context, c *client.Client, znode string, acl []client.ACL) error {
+	_, err := c.Stat(ctx, znode)
+	if !errors.Is(err, client.ErrNoNode) {
+		return err
+	}
+	if err = create(ctx, c, path.Dir(znode), nil); err == nil && acl == nil {
+		acl, _, err = c.ACL(ctx, path.Dir(znode))
+	}
+	if err != nil {
+		return err
+	}
+	if _, err = c.Create(ctx, znode, nil, client.WithACL(acl...)); errors.Is(err, client.ErrNodeExists) {
+		return nil
+	}
+	return err
+}
+
+// A walk visits the znodes of one rule.
+type walk struct {
+	c    *client.Client
+	rule Rule
+	all  []Rule
+	sets bool
+
+	differ  atomic.Int64
+	partial atomic.Bool
+}
+
+// run visits the znodes in batches, depth first, so that few paths wait in memory.
+func (w *walk) run(ctx context.Context) error {
+	const batch = 16 * inFlight
+	for waiting := []string{w.rule.Path}; len(waiting) > 0; {
+		rest := max(0, len(waiting)-batch)
+		children, err := w.visitAll(ctx, waiting[rest:])
+		if err != nil {
+			return err
+		}
+		waiting = append(waiting[:rest], children...)
+	}
+	return nil
+}
+
+func (w *walk) visitAll(ctx context.Context, znodes []string) ([]string, error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	children := make([][]string, len(znodes))
+	var next atomic.Int64
+	var wg sync.WaitGroup
+	for range min(inFlight, len(znodes)) {
+		wg.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(znodes)) && ctx.Err() == nil; i = next.Add(1) - 1 {
+				var err error
+				switch children[i], err = w.visit(ctx, znodes[i]); {
+				case err == nil, errors.Is(err, client.ErrNoNode): // a client has deleted it
+				case errors.Is(err, client.ErrNoAuth) && !w.sets:
+					w.partial.Store(true)
+				default:
+					fail(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return slices.Concat(children...), context.Cause(ctx)
+}
+
+// visit compares or sets the ACL of a znode, and returns its children that belong to the rule.
+func (w *walk) visit(ctx context.Context, znode string) (children []string, err error) {
+	if strings.HasPrefix(znode+"/", system+"/") {
+		return nil, nil
+	}
+	has, stat, err := w.c.ACL(ctx, znode)
+	if errors.Is(err, client.ErrNoAuth) || err == nil && !same(has, w.rule.ACL) {
+		if w.differ.Add(1); w.sets {
+			stat, err = w.c.SetACL(ctx, znode, w.rule.ACL, -1)
+		}
+	}
+	if err != nil || stat.NumChildren == 0 {
+		return nil, err
+	}
+	names, _, err := w.c.Children(ctx, znode)
+	for _, name := range names {
+		if child := path.Join(znode, name); !slices.ContainsFunc(w.all, func(r Rule) bool { return r.Path == child }) {
+			children = append(children, child)
+		}
+	}
+	return children, err
+}
+
+// same reports whether two ACLs have the same entries, in any order.
+func same(a, b []client.ACL) bool {
+	within := func(some, all []client.ACL) bool {
+		return !slices.ContainsFunc(some, func(entry client.ACL) bool { return !slices.Contains(all, entry) })
+	}
+	return within(a, b) && within(b, a)
+}

@@ -1,0 +1,89 @@
+package probe
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+
+	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+)
+
+// Dial connects to the client port of a server. If that fails, it connects from the server's machine m, which may be nil.
+func Dial(ctx context.Context, m *Host, v inventory.Server) (net.Conn, error) {
+	conf, err := ClientTLS(v)
+	if err != nil {
+		return nil, err
+	}
+	address := clientEndpoint(v)
+	if v.Connection == inventory.ConnectLocal {
+		address = LocalEndpoint(v)
+	}
+	direct, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	conn, err := fourletter.Client{TLS: conf}.Dial(direct, address)
+	if err == nil || m == nil || m.Local || m.Connect == nil {
+		return conn, err
+	}
+	conn, forwardErr := m.Connect(ctx, LocalEndpoint(v))
+	switch {
+	case forwardErr != nil:
+		return nil, err
+	case conf != nil:
+		return tls.Client(conn, conf), nil
+	}
+	return conn, nil
+}
+
+// ask sends a word by way of [Dial], and parses the answer.
+func ask[A any](ctx context.Context, m *Host, v inventory.Server, word string, parse func([]byte) (A, error)) (none A, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*Timeout)
+	defer cancel()
+	conn, err := Dial(ctx, m, v)
+	if err != nil {
+		return none, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if _, err := io.WriteString(conn, word); err != nil {
+		return none, err
+	}
+	text, err := io.ReadAll(io.LimitReader(conn, limit.Answer))
+	if err != nil && len(text) > 0 || ctx.Err() != nil { // a server that does not know the word may reset the connection
+		return none, errors.Join(context.Cause(ctx), err)
+	}
+	return parse(text)
+}
+
+// Logins returns the clients of a server. If it runs a release that does not tell their logins, they have none.
+func Logins(ctx context.Context, m *Host, v inventory.Server) ([]fourletter.ConnectionLogin, error) {
+	a, err := ask(ctx, m, v, fourletter.Logn, fourletter.ParseLogn)
+	if !errors.Is(err, fourletter.ErrEmpty) {
+		return a.Logins, err
+	}
+	cons, err := ask(ctx, m, v, fourletter.Cons, fourletter.ParseCons)
+	for _, c := range cons.Connections {
+		if c.Session != nil && c.Session.ID != 0 {
+			a.Logins = append(a.Logins, fourletter.ConnectionLogin{Address: c.Address, Session: int64(c.Session.ID)})
+		}
+	}
+	return a.Logins, err
+}
+
+// Sessions returns the sessions of the whole ensemble, with or without a connection.
+func Sessions(ctx context.Context, m *Host, v inventory.Server) (map[fourletter.SessionID]bool, error) {
+	dump, err := ask(ctx, m, v, fourletter.Dump, fourletter.ParseDump)
+	all := make(map[fourletter.SessionID]bool)
+	for _, set := range dump.Sets {
+		for _, id := range set.Sessions {
+			all[id] = true
+		}
+	}
+	for _, s := range dump.Global {
+		all[s.ID] = true
+	}
+	return all, err
+}

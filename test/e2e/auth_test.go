@@ -1,0 +1,233 @@
+package e2e
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/test/kdc"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// hush is in every password of these tests, and must be in no output.
+const hush = "hush-hush"
+
+// authSection has a placeholder for more keys of the user kafka.
+const authSection = `tls: {managed: true}
+auth:
+  superUser: admin
+  required: true
+  users:
+    - {name: admin, password: {file: admin}}
+    - {name: kafka, password: {command: cat kafka}%s}
+  servers: {password: {file: servers}}
+  acls:
+    - {path: /app, acl: [sasl:kafka:cdrwa]}
+    - {path: /app/public, acl: [sasl:kafka:cdrwa, world:anyone:r]}`
+
+// writePasswords writes a file for each name beside an inventory.
+func writePasswords(t *testing.T, inv, version string, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		must(t, os.WriteFile(filepath.Join(filepath.Dir(inv), name), []byte(passwordOf(name, version)+"\n"), 0o600))
+	}
+}
+
+func passwordOf(name, version string) string { return name + `"\; ä:` + hush + version }
+
+// TestSecureRunningEnsemble switches logins and TLS on while a client with credentials writes. Then it replaces all passwords.
+func TestSecureRunningEnsemble(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long scene")
+	}
+	t.Parallel()
+	w := boot(t, testbed.Plain).scene(t)
+	inv := w.installed(t)
+	stranger, _ := w.connect(t, w.hosts())
+	for _, znode := range []string{"/app", "/app/a", "/app/a/b", "/app/public", "/app/public/c"} {
+		_, err := stranger.Create(znode, nil, 0, zk.WorldACL(zk.PermAll))
+		must(t, err)
+	}
+	w.login = "kafka:" + passwordOf("kafka", "1")
+	wr := w.startWriter(t)
+	rewrite := func(kafka string) {
+		must(t, os.WriteFile(inv, []byte(inventorySpec{extra: fmt.Sprintf(authSection, kafka)}.text(w.hosts())), 0o600))
+	}
+	run := func(code int, args ...string) string {
+		t.Helper()
+		r := w.exits(t, code, append(args, "-i", inv)...)
+		saysNot(t, r.all(), hush)
+		return r.all()
+	}
+	processes := w.watchProcesses(t)
+
+	rewrite("")
+	writePasswords(t, inv, "1", "admin", "kafka")
+	says(t, run(1, "install", "--yes"), "nothing was changed", "password of the servers")
+	writePasswords(t, inv, "1", "servers")
+	var report struct {
+		Plan struct {
+			LockedOut []struct{ Session, Login string }
+		}
+	}
+	must(t, json.Unmarshal([]byte(w.ok(t, "plan", "-i", inv, "-o", "json").stdout), &report))
+	session := fmt.Sprintf("%#x", uint64(stranger.SessionID()))
+	if got := fmt.Sprint(report.Plan.LockedOut); got != "[{"+session+" none}]" {
+		t.Errorf("locked out: %s, want only %s", got, session)
+	}
+	says(t, run(0, "plan", "--diff"), session, "znodes that change: 3", "znodes that change: 2", "accept nothing else; logins between the servers, step 3 of 3")
+	says(t, run(1, "install", "--yes"), "stopped, because these clients would be locked out", session, "--allow-lockout")
+	eventually(t, "a read without a login", func() error { _, _, err := stranger.Get("/app/a"); return err })
+	stranger.Close()
+	run(0, "install", "--yes")
+	says(t, run(0, "install"), "nothing to do")
+	wr.progress(t)
+	w.checkClosed(t)
+
+	writePasswords(t, inv, "2", "admin", "kafka", "servers")
+	before := w.pids(t)
+	says(t, run(1, "install", "--yes"), "its password is dropped", "sasl:kafka")
+	if now := w.pids(t); now != before {
+		t.Errorf("a refused run restarted servers: processes %s, and before %s", now, before)
+	}
+	must(t, os.WriteFile(filepath.Join(filepath.Dir(inv), "former"), []byte(passwordOf("kafka", "1")), 0o600))
+	rewrite(", previousPassword: {file: former}")
+	says(t, run(0, "install", "--yes"), "step 3 of 3: drop the former one")
+	says(t, run(0, "install"), "nothing to do")
+	wr.progress(t)
+
+	w.login = "kafka:" + passwordOf("kafka", "2")
+	wr.check(t, inv)
+	w.checkSecrets(t, processes())
+	for _, name := range []string{"kafka", "servers"} {
+		must(t, os.Remove(filepath.Join(filepath.Dir(inv), name)))
+	}
+	run(0, "restart", "--yes", "--only", w.others(w.leader(t, inv))[0].Name)
+	run(0, "uninstall", "--yes")
+	for _, h := range w.hosts() {
+		execIn(t, h, "test ! -e /etc/zkctl/managed-auth")
+	}
+}
+
+// checkClosed checks the ACLs, and that each server refuses a client without a login.
+func (w *world) checkClosed(t *testing.T) {
+	t.Helper()
+	kafka, _ := w.connect(t, w.hosts())
+	defer kafka.Close()
+	for znode, want := range map[string]string{"/app/a/b": "[{31 sasl kafka}]", "/app/public/c": "[{31 sasl kafka} {1 world anyone}]", "/": "[{31 world anyone}]"} {
+		if list, _, err := kafka.GetACL(znode); err != nil || fmt.Sprint(list) != want {
+			t.Errorf("ACL of %s: %v, %v; want %s", znode, list, err, want)
+		}
+	}
+	for _, h := range w.hosts() {
+		if r := w.zkctl(t, "znode", "get", "--servers", h.Addr.String(), "/app/public/c"); r.code == 0 {
+			t.Errorf("%s serves a client without a login", h.Name)
+		}
+	}
+}
+
+// watchProcesses collects the command lines on the first host until the returned function is called.
+func (w *world) watchProcesses(t *testing.T) func() string {
+	t.Helper()
+	h := w.hosts()[0]
+	execIn(t, h, `touch /run/watch; (while [ -e /run/watch ]; do ps -eww -o args; sleep 0.2; done) >/run/seen 2>&1 </dev/null &`)
+	return func() string { return execIn(t, h, "rm /run/watch; sort -u /run/seen") }
+}
+
+// checkSecrets checks that each host has the passwords in one file of the server's account, and nowhere else.
+func (w *world) checkSecrets(t *testing.T, processes string) {
+	t.Helper()
+	says(t, processes, "zoo.cfg")
+	saysNot(t, processes, hush)
+	for _, h := range w.hosts() {
+		if modes := execIn(t, h, "cd /etc/zkctl/managed-auth && stat -c '%a %U' . *"); modes != "700 zookeeper\n600 zookeeper" {
+			t.Errorf("%s: modes and owners: %s", h.Name, modes)
+		}
+		sum := execIn(t, h, "cat /etc/zkctl/managed-auth/* | sha256sum | cut -c1-64")
+		saysNot(t, processes, sum)
+		files := execIn(t, h, `grep -rlF -e "$1" -e "$2" -e "$3" /etc/zkctl /var/lib/zkctl* /var/log/zkctl`, hush, sum, fmt.Sprintf("%x", sha256.Sum256([]byte(passwordOf("servers", "2")))))
+		if !strings.HasPrefix(files, "/etc/zkctl/managed-auth/jaas-") || strings.Contains(files, "\n") {
+			t.Errorf("%s has secrets in:\n%s", h.Name, files)
+		}
+		if execIn(t, h, `grep -cF "$1" /etc/zkctl/managed-auth/*`, hush+"1") != "1" {
+			t.Errorf("%s has other former passwords than that of kafka", h.Name)
+		}
+	}
+	must(t, filepath.WalkDir(w.home, func(file string, e os.DirEntry, err error) error { // the logs of the runs
+		if err == nil && e.Type().IsRegular() {
+			text, readErr := os.ReadFile(file)
+			saysNot(t, string(text), hush)
+			return readErr
+		}
+		return err
+	}))
+}
+
+// TestKerberosFromInventory installs a new ensemble with Kerberos, changes it to passwords, and opens it.
+func TestKerberosFromInventory(t *testing.T) {
+	k := kdc.Start(t, kdc.Options{})
+	keytab, operator := k.Keytab("zookeeper/127.0.0.1"), k.Keytab("ops")
+	d, inv := newLocalUser(t), demoInventory(t)
+	open, err := os.ReadFile(inv)
+	must(t, err)
+	rewrite := func(format string, args ...string) {
+		text := strings.NewReplacer(args...).Replace(format)
+		must(t, os.WriteFile(inv, append(open[:len(open):len(open)], text...), 0o600))
+	}
+	t.Cleanup(func() { // leave no process running, even if the test fails
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes", "--revert")
+	})
+	const withKerberos = `auth:
+  superUser: ops@ZK.TEST
+  required: true
+  servers: {kerberos: true}
+  kerberos: {principal: "zookeeper/{address}@ZK.TEST", keytab: KEYTAB, config: CONFIG}
+  login: {principal: ops@ZK.TEST, keytab: OPERATOR}
+  acls: [{path: /apps/hbase, acl: ["sasl:hbase@ZK.TEST:cdrwa"]}]
+`
+	rewrite(withKerberos, "KEYTAB", operator, "CONFIG", k.Config, "OPERATOR", operator)
+	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").all(), "nothing was changed", "zookeeper/127.0.0.1@ZK.TEST")
+	rewrite(withKerberos, "KEYTAB", keytab, "CONFIG", k.Config, "OPERATOR", operator)
+	saysNot(t, d.exits(t, 0, "install", "-i", inv, "--yes").all(), "restart server", "TLS")
+	says(t, d.exits(t, 0, "install", "-i", inv).stdout, "nothing to do")
+	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/apps/hbase").stdout, "hbase@ZK.TEST")
+	files := func() string {
+		paths, err := filepath.Glob(filepath.Join(d.home, ".zkctl/local/zk1/conf/managed-auth/*"))
+		must(t, err)
+		var out []string
+		for _, path := range paths {
+			info, err := os.Stat(path)
+			must(t, err)
+			out = append(out, fmt.Sprintf("%s %o", info.Name(), info.Mode()))
+		}
+		return strings.Join(out, ", ")
+	}
+	if got := files(); got != "jaas-1.conf 600, krb5-1.conf 600, server-1.keytab 600" {
+		t.Errorf("files with Kerberos: %s", got)
+	}
+
+	writePasswords(t, inv, "1", "servers")
+	rewrite("auth: {servers: {password: {file: servers}}}\n")
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").stdout, "clients can no longer log in", "step 2 of 3: use it")
+	if got := files(); got != "jaas-4.conf 600" {
+		t.Errorf("files with a password: %s", got)
+	}
+	k.Stop()
+	rewrite("")
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--revert").stdout, "step 3 of 3: remove them")
+	if _, err := os.Stat(filepath.Join(d.home, ".zkctl/local/zk1/conf/managed-auth")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("without auth, the directory is left: %v", err)
+	}
+	says(t, d.exits(t, 0, "install", "-i", inv).stdout, "nothing to do")
+}
