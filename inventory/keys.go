@@ -51,7 +51,7 @@ int znode.container.maxNeverUsedIntervalMs connectionMaxTokens connectionTokenFi
 int connectionFreezeTime memoryLimitInMb
 float connectionDropIncrease connectionDropDecrease connectionDecreaseRatio
 bool readonlymode.enabled follower.nodelay leader.nodelay forward_learner_requests_to_commit_processor_disabled
-text java.security.auth.login.config letAnySaslUserDoX
+text java.security.auth.login.config java.security.krb5.conf letAnySaslUserDoX
 float snapshotSizeFactor connection_throttle_drop_increase connection_throttle_drop_decrease
 float connection_throttle_decrease_ratio
 bool client.portUnification clientTcpKeepAlive netty.advancedFlowControl.enabled

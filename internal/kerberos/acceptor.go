@@ -122,7 +122,8 @@ type Conversation struct {
 	key      types.EncryptionKey
 	sequence uint32
 
-	client, actsAs string
+	client string
+	actsAs string // the name that the client has asked for (authzid); nothing vouches for it
 }
 
 // Begin starts a conversation.
@@ -138,9 +139,6 @@ func (c *Conversation) Username() string {
 	}
 	return c.client
 }
-
-// ActsAs returns the name that the client has asked for (authzid), or "". Nothing vouches for it.
-func (c *Conversation) ActsAs() string { return c.actsAs }
 
 // Step handles a token of the client. The answer to the last one is nil. After an error, all steps fail.
 func (c *Conversation) Step(token []byte) (answer []byte, err error) {

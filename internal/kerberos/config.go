@@ -140,7 +140,7 @@ func (r *configReader) parse(name string, data []byte) error {
 		case line == "" || line[0] == '#' || line[0] == ';':
 		case len(words) > 1 && words[1][0] != '=' && (words[0] == "include" || words[0] == "includedir"):
 			if err := r.include(words[0], strings.TrimSpace(line[len(words[0]):])); err != nil {
-				return fmt.Errorf("%s:%d: %w", name, i+1, err)
+				return err
 			}
 		case line[0] == '[' && strings.Contains(line, "]"):
 			path = []string{strings.ToLower(strings.TrimSpace(line[1:strings.IndexByte(line, ']')]))}

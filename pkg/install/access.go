@@ -20,7 +20,7 @@ func filesRead(v inventory.Server) []inventory.Setting {
 	var files []inventory.Setting
 	for _, c := range v.Config {
 		ofTLS := strings.HasPrefix(c.Key, "ssl.") && (strings.HasSuffix(c.Key, "Store.location") || strings.HasSuffix(c.Key, ".passwordPath"))
-		if (ofTLS || c.Key == "java.security.auth.login.config") && c.Value != "" && !isManagedFile(v, c.Value) {
+		if (ofTLS || c.Key == "java.security.auth.login.config" || c.Key == "java.security.krb5.conf") && c.Value != "" && !isManagedFile(v, c.Value) {
 			files = append(files, inventory.Setting{Key: c.Key, Value: path.Join("/", c.Value)}) // services start in /
 		}
 	}

@@ -97,8 +97,8 @@ func TestPolicyMissingClass(t *testing.T) {
 
 func TestPolicyRefused(t *testing.T) {
 	for want, x := range map[string]struct{ lines, jaas string }{
-		"jaas.conf: section Server logs in with Kerberos": {"", "Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true; };"},
-		"jaas.conf:1:10: the class of a login module":     {"", "Server { ; };"},
+		"jaas.conf:1:10: section Server logs in with Kerberos": {"", "Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true; };"},
+		"jaas.conf:1:10: the class of a login module":          {"", "Server { ; };"},
 		"no such file":                       {"java.security.auth.login.config=/does/not/exist", ""},
 		"sessionRequireClientSASLAuth needs": {"sessionRequireClientSASLAuth=true", ""},
 		"enforce.auth.schemes needs":         {"enforce.auth.enabled=true\nenforce.auth.schemes=digest,x509", ""},

@@ -73,7 +73,10 @@ func (s *Server) newQuorumSASL() (*quorum.SASL, error) {
 	if out.Previous, err = server.Previous(); err != nil {
 		return nil, err
 	}
-	if out.Login {
+	if out.Kerberos, err = s.quorumKerberos(learner, server); err != nil {
+		return nil, err
+	}
+	if out.Login && !learner.Kerberos() {
 		if out.User, out.Password, err = learner.Login(); err != nil {
 			return nil, err
 		}
@@ -91,11 +94,8 @@ func (s *Server) newQuorumSASL() (*quorum.SASL, error) {
 // quorumSection returns the login context that key configures.
 func quorumSection(file *jaas.File, name, key string) (jaas.Section, error) {
 	section, ok := file.Section(name)
-	switch {
-	case !ok:
+	if !ok {
 		return section, fmt.Errorf("%s has no section %s, only %q: add it, or name another with %s", file.Name, name, file.Names(), key)
-	case section.Kerberos():
-		return section, fmt.Errorf("%s: section %s logs in with Kerberos, which is not offered here: use org.apache.zookeeper.server.auth.DigestLoginModule, or name another section with %s", file.Name, name, key)
 	}
 	return section, nil
 }
@@ -104,15 +104,18 @@ func (s *Server) warnAboutQuorumSASL(file string, q *quorum.SASL) {
 	if !q.Require {
 		s.log.Warn("servers are accepted without authentication: set quorum.auth.serverRequireSasl=true once all of them authenticate")
 	}
-	if len(q.Users) == 0 {
+	if q.Kerberos.Initiator != nil && q.Kerberos.Acceptor == nil {
+		s.log.Warn("this server would refuse itself: it logs in with Kerberos, but does not accept it", "file", file, "section", s.cfg.QuorumAuth.ServerContext)
+	}
+	if len(q.Users) == 0 && q.Kerberos.Acceptor == nil {
 		s.log.Warn("no server can authenticate: the section lists no user_NAME=password", "file", file, "section", s.cfg.QuorumAuth.ServerContext)
 	}
 	previous, hasPrevious := q.Previous[q.User]
-	if password, ok := q.Users[q.User]; q.Login && (!ok || password != q.Password && (!hasPrevious || previous != q.Password)) {
+	if password, ok := q.Users[q.User]; q.Login && q.Kerberos.Initiator == nil && (!ok || password != q.Password && (!hasPrevious || previous != q.Password)) {
 		s.log.Warn("this server would refuse itself: its own user and password are not among those that it accepts",
 			"file", file, "user", q.User, "sections", []string{s.cfg.QuorumAuth.LearnerContext, s.cfg.QuorumAuth.ServerContext})
 	}
-	if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o004 != 0 {
+	if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o004 != 0 && (len(q.Users) > 0 || q.Password != "") {
 		s.log.Warn("every account on this host can read the passwords of servers: chmod o-r", "file", file)
 	}
 }

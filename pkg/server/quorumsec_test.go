@@ -19,7 +19,7 @@ func TestQuorumSASLConfig(t *testing.T) {
 		"no login": {strings.ReplaceAll(good, `username="peer"`, ""), "no username"},
 		"no own":   {strings.ReplaceAll(good, "QuorumLearner", "Learner"), "quorum.auth.learner.saslLoginContext"},
 		"no users": {strings.ReplaceAll(good, "QuorumServer", "Server"), "quorum.auth.server.saslLoginContext"},
-		"kerberos": {strings.ReplaceAll(good, "org.apache.zookeeper.server.auth.DigestLoginModule", "com.sun.security.auth.module.Krb5LoginModule"), "Kerberos"},
+		"kerberos": {strings.ReplaceAll(good, "org.apache.zookeeper.server.auth.DigestLoginModule", "com.sun.security.auth.module.Krb5LoginModule"), "logs in with Kerberos, and needs useKeyTab=true"},
 	} {
 		c := &config.Config{QuorumAuth: config.QuorumAuth{
 			EnableSasl: true, LearnerRequireSasl: true, ServerRequireSasl: true, LearnerContext: "QuorumLearner", ServerContext: "QuorumServer",

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/audit"
 	"github.com/zkctl/zkctl/pkg/server/auth"
@@ -89,8 +90,9 @@ type Server struct {
 	space      []*diskSpace
 	memory     *memoryWatch
 
-	quorumSASL *quorum.SASL  // nil without SASL between servers
-	quorumKeys *tlsconf.Keys // of the ports between servers; nil without TLS
+	replays    kerberos.Replays // of all ports
+	quorumSASL *quorum.SASL     // nil without SASL between servers
+	quorumKeys *tlsconf.Keys    // of the ports between servers; nil without TLS
 
 	audit     *audit.Log // nil without audit.enable
 	auditUser string

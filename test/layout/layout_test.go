@@ -164,13 +164,13 @@ func may() map[string][]string {
 			"pkg/server/storage/replaced", "internal/epoch",
 		},
 		"pkg/server/audit":          {},
-		"pkg/server/auth":           {"pkg/server/proto", "pkg/server/auth/digestmd5"},
+		"pkg/server/auth":           {"internal/kerberos", "pkg/server/proto", "pkg/server/auth/digestmd5"},
 		"pkg/server/auth/digestmd5": {},
 		"pkg/server/auth/jaas":      {"pkg/spelling", "pkg/textfile"},
 		"pkg/server/quorum": {
 			"pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/zab", "pkg/server/portuse",
 			"pkg/server/metrics", "pkg/server/condition", "pkg/server/auth/digestmd5", "pkg/server/config",
-			"pkg/server/workqueue", "pkg/server/nonblock", "pkg/server/periodic", "pkg/server/internal/oldmembers",
+			"pkg/server/workqueue", "pkg/server/nonblock", "pkg/server/periodic", "pkg/server/internal/oldmembers", "internal/kerberos",
 		},
 		"pkg/server/membership": {
 			"pkg/server/config", "pkg/server/proto", "pkg/server/storage", "pkg/server/tree", "pkg/server/internal/oldmembers",

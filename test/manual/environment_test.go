@@ -31,6 +31,8 @@ func variables() []variableGroup {
 			{"ZKCTL_TLS_KEY_PASSWORD_FILE", "`--tls-key-password-file`: a file with the password of an encrypted key"},
 			{"ZKCTL_TLS_SERVER_NAME", "`--tls-server-name`: the name to expect in the server's certificate. Default: its host"},
 			{"ZKCTL_TLS_INSECURE_SKIP_VERIFY", "`--tls-insecure-skip-verify`: accept any certificate of a server"},
+			{"KRB5_CONFIG", "the `krb5.conf` for [Kerberos](../kerberos.md), also of a server, unless another one is named. Default: `/etc/krb5.conf`"},
+			{"KRB5CCNAME", "the file with the tickets of `kinit`"},
 			{"SSH_AUTH_SOCK", "the socket of ssh-agent"},
 			{"SHELL", "runs `ProxyCommand` and `Match exec` of the SSH configuration"},
 		}},

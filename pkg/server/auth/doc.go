@@ -5,7 +5,7 @@
 //	policy.go    the schemes, and their properties
 //	acl.go       what an ACL permits, and which ACLs are valid
 //	identity.go  the identities of a connection, and their order
-//	sasl.go      SASL, whose mechanism is in digestmd5
+//	sasl.go      SASL, whose mechanisms are in digestmd5 and internal/kerberos
 //	password.go  the passwords of SASL users in other places than SASL
 //	enforce.go   clients that must authenticate before they send requests
 //	dn.go        X.500 names as Java prints and parses them

@@ -19,8 +19,10 @@ func (p *Policy) previousPassword(user string) (string, bool) {
 func (e *Exchange) UsedPrevious() bool { return e.server.UsedPrevious() }
 
 // saslIDs returns the identities of a SASL user who has logged in.
-func (p *Policy) saslIDs(user string) []proto.ID {
-	name := p.principal(user)
+func (p *Policy) saslIDs(user string) []proto.ID { return p.idsOf(p.principal(user)) }
+
+// idsOf returns the identities of a client whose id in the scheme sasl is name.
+func (p *Policy) idsOf(name string) []proto.ID {
 	ids := []proto.ID{{Scheme: "sasl", ID: name}}
 	if name != "" && slices.Contains(p.cfg.SASLSuperUsers, name) {
 		ids = append(ids, proto.ID{Scheme: "super"})

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/kerberos"
 )
 
 // Config configures authentication. The zero value is Apache's default: the schemes world,
@@ -41,6 +43,9 @@ type Config struct {
 	Previous map[string]string
 	// AcceptDigestLogin lets Users log in with the scheme digest (sasl.acceptDigestLogin); see [Policy.Login].
 	AcceptDigestLogin bool
+	// Kerberos accepts logins besides those of Users, and KerberosRules give them their ids. Both are nil without Kerberos.
+	Kerberos      *kerberos.Acceptor
+	KerberosRules *kerberos.Rules
 	// SuperPassword replaces the password of the SASL user super, if Users has one
 	// (SASLAuthenticationProvider.superPassword); "" keeps it.
 	SuperPassword string

@@ -1,8 +1,11 @@
 package auth
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/pkg/server/auth/digestmd5"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -18,11 +21,13 @@ const (
 type Exchange struct {
 	p      *Policy
 	server *digestmd5.Server
+	begun  bool
+	gssapi *kerberos.Conversation // replaces server if the first token is one of Kerberos
 }
 
 // SASL begins a conversation. It returns nil if SASL is disabled.
 func (p *Policy) SASL() *Exchange {
-	if p.cfg.Users == nil {
+	if p.cfg.Users == nil && p.cfg.Kerberos == nil {
 		return nil
 	}
 	return &Exchange{p: p, server: digestmd5.NewServer(saslService, saslHost, p.password).WithPrevious(p.previousPassword)}
@@ -38,13 +43,38 @@ func (p *Policy) password(user string) (string, bool) {
 }
 
 // Step handles the client's token and returns the answer. After the last token it also
-// returns the identities of the client. Its errors wrap [digestmd5.ErrFailed].
+// returns the identities of the client. The errors of a login with a password wrap [digestmd5.ErrFailed].
 func (e *Exchange) Step(token []byte) (answer []byte, ids []proto.ID, err error) {
+	if !e.begun {
+		e.begun = true
+		switch acceptor, gssapi := e.p.cfg.Kerberos, kerberos.IsToken(token); {
+		case gssapi && acceptor != nil:
+			e.gssapi = acceptor.Begin()
+		case gssapi:
+			return nil, nil, errors.New("the client logs in with Kerberos, but the section for clients has no Krb5LoginModule")
+		case acceptor != nil && len(e.p.cfg.Users) == 0:
+			return nil, nil, fmt.Errorf("%w: the client logs in with a password, but this server accepts only Kerberos", digestmd5.ErrFailed)
+		}
+	}
+	if e.gssapi != nil {
+		return e.stepKerberos(token)
+	}
 	answer, err = e.server.Step(token)
 	if err != nil || !e.server.Done() {
 		return answer, nil, err
 	}
 	return answer, e.p.saslIDs(e.server.Username()), nil
+}
+
+func (e *Exchange) stepKerberos(token []byte) (answer []byte, ids []proto.ID, err error) {
+	if answer, err = e.gssapi.Step(token); err != nil || !e.gssapi.Done() {
+		return answer, nil, err
+	}
+	id, err := e.p.cfg.KerberosRules.ID(e.gssapi.Username())
+	if err != nil {
+		return nil, nil, err
+	}
+	return answer, e.p.idsOf(id), nil
 }
 
 // KeepsFailedSASL reports whether a client stays connected after its SASL authentication

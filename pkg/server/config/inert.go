@@ -44,7 +44,6 @@ func notApplicable() []ineffective {
 			"log.dir", "log.file", "log.threshold", "log.maxfilesize", "log.maxbackupindex", "root.logger", "console.threshold",
 			"tracelog.dir", "tracelog.file", "jmx.log4j.disable", "auditlog.threshold",
 		}},
-		{"Kerberos is not offered", []string{"quorum.auth.kerberos.servicePrincipal", "kerberos.canonicalizeHostNames", "requireKerberosConfig", "security.auth_to_local"}},
 		{"only clients read it", []string{
 			"client.secure", "clientCnxnSocket", "sasl.client", "sasl.clientconfig", "sasl.client.username", "sasl.client.canonicalize.hostname",
 			"server.principal", "server.realm", "disableAutoWatchReset", "request.timeout",

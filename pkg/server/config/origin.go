@@ -54,7 +54,7 @@ const javaPrefix = "zookeeper."
 // without the prefix.
 func commandLineOnly() []string {
 	return []string{
-		"jute.maxbuffer", "readonlymode.enabled", "java.security.auth.login.config", "follower.nodelay", "leader.nodelay",
+		"jute.maxbuffer", "readonlymode.enabled", "java.security.auth.login.config", "java.security.krb5.conf", "follower.nodelay", "leader.nodelay",
 		"znode.container.checkIntervalMs", "znode.container.maxPerMinute", "znode.container.maxNeverUsedIntervalMs",
 	}
 }

@@ -102,6 +102,12 @@ type SASL struct {
 	// kerberos.removeHostFromPrincipal, kerberos.removeRealmFromPrincipal and
 	// kerberos.canonicalizeHostNames. Default false.
 	RemoveHost, RemoveRealm, CanonicalizeHostNames bool
+	// AuthToLocal are the rules that shorten a Kerberos principal. Key security.auth_to_local. "": DEFAULT.
+	AuthToLocal string
+	// KerberosFile is krb5.conf. Key java.security.krb5.conf, without zookeeper. before it. "": $KRB5_CONFIG or /etc/krb5.conf.
+	KerberosFile string
+	// RequireKerberosConfig refuses to use Kerberos without a default realm. Key requireKerberosConfig. Default false.
+	RequireKerberosConfig bool
 }
 
 // QuorumAuth is authentication between servers by SASL. Keys quorum.auth.*.

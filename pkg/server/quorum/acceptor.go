@@ -112,7 +112,7 @@ func (p *Peer) secured(a *acceptor, raw net.Conn) (*timedConn, *bufio.Reader, er
 	if p.cfg.SASL == nil {
 		return conn, in, nil
 	}
-	user, err := p.cfg.SASL.authenticate(conn, in)
+	user, err := p.cfg.SASL.authenticate(a.ctx, conn, in, p.directory)
 	return conn, in, p.judge(raw.RemoteAddr(), user, err)
 }
 

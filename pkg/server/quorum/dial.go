@@ -155,20 +155,24 @@ func (p *Peer) dialLeader(sid zab.Sid) {
 		release := func() {}
 		if err == nil {
 			release = closeWith(p.ctx, conn)
-			err = p.logIn(ctx, conn)
+			err = p.logIn(ctx, conn, addresses)
 		}
 		p.inbox.put(func() { p.dialled(attempt, conn, release, err) })
 	})
 }
 
 // logIn authenticates this server to the leader, unless the attempt is canceled.
-func (p *Peer) logIn(ctx context.Context, conn net.Conn) error {
+func (p *Peer) logIn(ctx context.Context, conn net.Conn, addresses []string) error {
 	if p.cfg.SASL == nil {
 		return nil
 	}
 	defer closeWith(ctx, conn)()
+	login, err := p.cfg.SASL.prepare(ctx, addresses)
+	if err != nil {
+		return err
+	}
 	_ = conn.SetDeadline(time.Now().Add(min(p.cfg.CnxTimeout, p.cfg.initTimeout())))
-	err := p.cfg.SASL.login(conn)
+	err = login(conn)
 	_ = conn.SetDeadline(time.Time{})
 	return err
 }

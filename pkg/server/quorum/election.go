@@ -163,7 +163,7 @@ func (e *election) dial(c *correspondent) {
 func (e *election) connect(c *correspondent, addresses []string) {
 	conn, err := dialAny(e.ctx, e.cfg.CnxTimeout, addresses, e.cfg.TLS)
 	if err == nil {
-		if err = e.introduce(conn); err != nil {
+		if err = e.introduce(conn, addresses); err != nil {
 			_ = conn.Close()
 		}
 	}
@@ -190,13 +190,17 @@ func (e *election) connect(c *correspondent, addresses []string) {
 }
 
 // introduce sends our greeting, and authenticates if that is enabled.
-func (e *election) introduce(conn net.Conn) error {
+func (e *election) introduce(conn net.Conn, addresses []string) error {
 	defer closeWith(e.ctx, conn)()
+	login, err := e.cfg.SASL.prepare(e.ctx, addresses)
+	if err != nil {
+		return err
+	}
 	_ = conn.SetDeadline(time.Now().Add(e.cfg.CnxTimeout))
 	if _, err := conn.Write(e.greeting().append(nil)); err != nil {
 		return err
 	}
-	return e.cfg.SASL.login(conn)
+	return login(conn)
 }
 
 // greeting returns our greeting. It leaves out wildcard addresses, since they cannot be
@@ -269,7 +273,7 @@ func (e *election) meet(raw net.Conn) (net.Conn, greeting, error) {
 			return &peeked{conn, in}, g, e.judge(raw.RemoteAddr(), g.sid, "", errNoAuth)
 		}
 	}
-	user, err := e.cfg.SASL.authenticate(conn, in)
+	user, err := e.cfg.SASL.authenticate(e.ctx, conn, in, e.directory)
 	return &peeked{conn, in}, g, e.judge(raw.RemoteAddr(), g.sid, user, err)
 }
 

@@ -119,6 +119,9 @@ func (p *Peer) Run(ctx context.Context) error {
 		return fmt.Errorf("quorum: server %d: %w", p.cfg.Self, err)
 	}
 	p.running.Go(p.disk.run)
+	if p.cfg.SASL.logsInWithKerberos() {
+		p.running.Go(p.keepTickets)
+	}
 	p.counts.lookingSince = time.Now()
 	p.counts.idleSince = p.counts.lookingSince
 	p.loop()

@@ -2,16 +2,18 @@ package quorum
 
 import (
 	"bufio"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 
+	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/pkg/server/auth/digestmd5"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 )
 
-// SASL is how servers authenticate to each other with a password, by DIGEST-MD5
+// SASL is how servers authenticate to each other with a password, by DIGEST-MD5, or with Kerberos
 // (QuorumAuth.java and related classes). It protects only the start of a connection.
 type SASL struct {
 	// Login makes this server authenticate, as User with Password, on every connection that
@@ -26,6 +28,9 @@ type SASL struct {
 	Require bool
 	// Previous are passwords that some of the Users may use too.
 	Previous map[string]string
+
+	// Kerberos may be nil. Its initiator replaces User and Password, and its acceptor accepts servers besides Users.
+	Kerberos *kerberos.Peers
 }
 
 // Values of the protocol (QuorumAuth.java).
@@ -35,7 +40,7 @@ const (
 
 	authMagic     = 0x5f2435013501edcc // no greeting and no packet begins with it
 	authHead      = 16                 // size of a QuorumAuthPacket without its token
-	maxAuthToken  = 16 << 10           // much more than any message of DIGEST-MD5
+	maxAuthToken  = 64 << 10           // the largest tickets of Active Directory
 	maxAuthRounds = 5
 )
 
@@ -51,6 +56,21 @@ var errAuth = errors.New("SASL authentication failed")
 
 // errNoAuth means that the connecting server does not try to authenticate.
 var errNoAuth = fmt.Errorf("%w: it does not authenticate (does it have quorum.auth.learnerRequireSasl=true?)", errAuth)
+
+// errLoginRefused means that the other server has refused the login of this one.
+var errLoginRefused = fmt.Errorf("%w: refused", errAuth)
+
+// A mechanism is one side of a SASL conversation.
+type mechanism interface {
+	Step(token []byte) ([]byte, error)
+	Done() bool
+}
+
+// A verifier is the side of the server.
+type verifier interface {
+	mechanism
+	Username() string
+}
 
 // authPacket is QuorumAuthPacket: long magic | int status | buffer token.
 type authPacket struct {
@@ -88,8 +108,11 @@ func (s *SASL) login(conn io.ReadWriter) error {
 	if s == nil || !s.Login {
 		return nil
 	}
-	client := digestmd5.NewClient(saslService, saslHost, s.User, s.Password)
-	answer := []byte{}
+	return prove(conn, digestmd5.NewClient(saslService, saslHost, s.User, s.Password), []byte{}, s.User)
+}
+
+// prove performs the client's side of the authentication, beginning with the token answer.
+func prove(conn io.ReadWriter, client mechanism, answer []byte, user string) error {
 	for range maxAuthRounds {
 		if _, err := conn.Write(authPacket{authInProgress, answer}.append(nil)); err != nil {
 			return fmt.Errorf("%w: %w", errAuth, err)
@@ -99,7 +122,10 @@ func (s *SASL) login(conn io.ReadWriter) error {
 			return fmt.Errorf("%w: no answer that makes sense (is quorum.auth.enableSasl=true there?): %w", errAuth, err)
 		}
 		if in.status != authInProgress && in.status != authSuccess {
-			return fmt.Errorf("%w: refused as user %q; the server's own log says why", errAuth, s.User)
+			return fmt.Errorf("%w as user %q; the server's own log says why", errLoginRefused, user)
+		}
+		if in.status == authSuccess && client.Done() { // with Kerberos, the client has the last word
+			return nil
 		}
 		if answer, err = client.Step(in.token); err != nil {
 			return fmt.Errorf("%w: %w", errAuth, err)
@@ -107,7 +133,7 @@ func (s *SASL) login(conn io.ReadWriter) error {
 		switch {
 		case in.status == authSuccess && client.Done():
 			return nil
-		case in.status == authSuccess || client.Done():
+		case in.status == authSuccess || client.Done() && len(answer) == 0:
 			return fmt.Errorf("%w: the server ends the conversation too early or too late", errAuth)
 		}
 	}
@@ -118,7 +144,7 @@ func (s *SASL) login(conn io.ReadWriter) error {
 // data is read from in. If SASL is off, the user is "" and the error is nil. The caller
 // limits the time, and Require determines whether it accepts a server despite an error
 // (SaslQuorumAuthServer.java).
-func (s *SASL) authenticate(out io.Writer, in *bufio.Reader) (user string, err error) {
+func (s *SASL) authenticate(ctx context.Context, out io.Writer, in *bufio.Reader, members *directory) (user string, err error) {
 	if s == nil {
 		return "", nil
 	}
@@ -128,37 +154,55 @@ func (s *SASL) authenticate(out io.Writer, in *bufio.Reader) (user string, err e
 	case !beginsAuth(head):
 		return "", errNoAuth
 	}
-	server := digestmd5.NewServer(saslService, saslHost, func(user string) (string, bool) {
+	user, err = converse(func(first []byte) (verifier, error) { return s.choose(ctx, first, members) }, out, in)
+	if err != nil {
+		_, _ = out.Write(authPacket{status: authError, token: []byte{}}.append(nil))
+		return "", fmt.Errorf("%w: %w", errAuth, err)
+	}
+	return user, nil
+}
+
+// choose returns the mechanism that the first token belongs to.
+func (s *SASL) choose(ctx context.Context, first []byte, members *directory) (verifier, error) {
+	switch gssapi := kerberos.IsToken(first); {
+	case gssapi && s.acceptsKerberos():
+		admit := func(c *kerberos.Conversation) error { return s.Kerberos.Admit(ctx, c, members.hosts()) }
+		return memberLogin{s.Kerberos.Acceptor.Begin(), admit}, nil
+	case gssapi:
+		return nil, errors.New("it logs in with Kerberos, but the section for servers has no Krb5LoginModule here")
+	case s.acceptsKerberos() && len(s.Users) == 0:
+		return nil, errors.New("it logs in with a password, but this server accepts only Kerberos")
+	}
+	return digestmd5.NewServer(saslService, saslHost, func(user string) (string, bool) {
 		password, ok := s.Users[user]
 		return password, ok
 	}).WithPrevious(func(user string) (string, bool) {
 		password, ok := s.Previous[user]
 		return password, ok
-	})
-	if err := converse(server, out, in); err != nil {
-		_, _ = out.Write(authPacket{status: authError, token: []byte{}}.append(nil))
-		return "", fmt.Errorf("%w: %w", errAuth, err)
-	}
-	return server.Username(), nil
+	}), nil
 }
 
-// converse performs the server's side of the authentication.
-func converse(server *digestmd5.Server, out io.Writer, in *bufio.Reader) error {
+// converse performs the server's side of the authentication, and returns the user.
+func converse(choose func(first []byte) (verifier, error), out io.Writer, in *bufio.Reader) (string, error) {
+	var server verifier
 	for range maxAuthRounds {
 		p, err := readAuthPacket(in)
+		if err == nil && server == nil {
+			server, err = choose(p.token)
+		}
 		if err != nil {
-			return err
+			return "", err
 		}
 		answer := authPacket{status: authInProgress}
 		if answer.token, err = server.Step(p.token); err != nil {
-			return err
+			return "", err
 		}
 		if server.Done() {
 			answer.status = authSuccess
 		}
 		if _, err := out.Write(answer.append(nil)); err != nil || server.Done() {
-			return err
+			return server.Username(), err
 		}
 	}
-	return fmt.Errorf("no end after %d rounds", maxAuthRounds)
+	return "", fmt.Errorf("no end after %d rounds", maxAuthRounds)
 }

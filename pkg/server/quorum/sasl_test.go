@@ -60,7 +60,7 @@ func TestSASLBetweenTwoServers(t *testing.T) {
 				said <- err
 			}()
 			in := bufio.NewReader(b)
-			user, err := test.acceptor.authenticate(b, in)
+			user, err := test.acceptor.authenticate(t.Context(), b, in, nil)
 			if !errors.Is(err, test.judges) {
 				t.Errorf("the acceptor finds %v, want %v", err, test.judges)
 			}
@@ -105,7 +105,7 @@ func FuzzAuthenticate(f *testing.F) {
 	f.Add(authPacket{token: []byte{}}.append(nil))
 	f.Add(append(authPacket{token: []byte{}}.append(nil), authPacket{token: []byte(`username="peer"`)}.append(nil)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, err := required().authenticate(io.Discard, bufio.NewReader(bytes.NewReader(b))); err == nil {
+		if _, err := required().authenticate(t.Context(), io.Discard, bufio.NewReader(bytes.NewReader(b)), nil); err == nil {
 			t.Errorf("%q is believed", b)
 		}
 	})

@@ -207,16 +207,6 @@ func (s Section) Warnings() []string {
 // className returns the name of a class without its package.
 func className(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
 
-// Kerberos reports whether the section has a login module for Kerberos.
-func (s Section) Kerberos() bool {
-	for _, m := range s.Modules {
-		if strings.HasSuffix(m.Class, "Krb5LoginModule") {
-			return true
-		}
-	}
-	return false
-}
-
 // plain refuses values that Java would expand.
 func (s Section) plain(o Option) error {
 	if !strings.Contains(o.Value, "${") {
