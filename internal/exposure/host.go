@@ -2,6 +2,7 @@ package exposure
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -139,6 +140,9 @@ func ReadLocal(servers []inventory.Server) []string {
 		files = append(files, v.Auth.Kerberos.Keytab, v.Auth.Login.Keytab, v.TLS.Key, v.TLS.KeyPasswordFile)
 		for _, s := range v.Auth.Secrets() {
 			files = append(files, s.File)
+		}
+		if own := v.TLS.Servers; v.TLS.IsOwn() {
+			files = append(files, cmp.Or(own.Key, own.Cert), own.KeyPasswordFile)
 		}
 		if v.TLS.IsManaged() {
 			files = append(files, v.TLS.Cert, strings.TrimSuffix(v.TLS.CA, ".pem")+".key")

@@ -39,7 +39,7 @@ func (l *lines) text(servers []Server) string {
 	}
 	// A server that has no port for TLS yet cannot close the other one.
 	ports, hosts := l.ports(servers)
-	if (l.managedTLS || l.secureOnly && len(ports) == 0) && !has.TLS.IsManaged() {
+	if (l.managedTLS || l.secureOnly && len(ports) == 0) && !has.TLS.ByZkctl() {
 		section("tls", append(removals(has, "ssl.", "sslQuorum", "portUnification"), "managed: true"))
 	}
 	if len(ports) > 0 && !has.Ports.OnlySecure() {

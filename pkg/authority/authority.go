@@ -23,7 +23,7 @@ import (
 
 // Files in the directory of an authority. The directory of a server on its host has a CertFile too.
 const (
-	CertFile     = "ca.pem"       // the certificate of the authority, and then those of Authority.Others; not secret
+	CertFile     = "ca.pem"       // the certificate of the authority, during a replacement also the other one; not secret
 	KeyFile      = "ca.key"       // its private key
 	OperatorFile = "operator.pem" // key and certificate with which zkctl connects to the servers
 )
@@ -39,11 +39,17 @@ type Authority struct {
 	Dir  string
 	Cert *x509.Certificate // the one that signs
 
-	// Others are trusted too while the authority is replaced: see [Step]. Next is the one among them that will sign, or nil.
-	Others []*x509.Certificate
-	Next   *x509.Certificate
+	// Next is trusted too, and will sign after [Switch]. It is nil unless the last step was [Add].
+	Next *x509.Certificate
 
-	known []*x509.Certificate // see knownFile
+	// They are in PEM, so that an Authority can be compared.
+	others string // all that are trusted beside Cert during a replacement
+	known  string // see knownFile
+}
+
+// Trusting returns an authority without its files. The first of the certificates is its own.
+func Trusting(dir string, certs []*x509.Certificate) *Authority {
+	return &Authority{Dir: dir, Cert: certs[0], others: string(EncodeCerts(certs[1:]))}
 }
 
 // Open reads the certificate of the authority in a directory. The error is [fs.ErrNotExist] if there is none. The key is
@@ -191,7 +197,7 @@ func (a *Authority) CertPEM() []byte { return EncodeCerts(a.Trusted()) }
 
 // Trusted returns the certificate of the authority, and then the others.
 func (a *Authority) Trusted() []*x509.Certificate {
-	return append([]*x509.Certificate{a.Cert}, a.Others...)
+	return append([]*x509.Certificate{a.Cert}, ParseCerts([]byte(a.others))...)
 }
 
 // EncodeCerts returns certificates in PEM.

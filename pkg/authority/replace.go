@@ -42,7 +42,7 @@ func (a *Authority) Stage() Step {
 	switch {
 	case a.Next != nil:
 		return Add
-	case len(a.Others) > 0:
+	case a.others != "":
 		return Switch
 	}
 	return 0
@@ -54,20 +54,24 @@ func (a *Authority) readOthers(certs []*x509.Certificate) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	a.known = ParseCerts(text)
+	a.known = string(text)
 	next, err := a.nextCert()
 	if err != nil {
 		return err
 	}
 	for _, cert := range certs {
-		if cert.Equal(a.Cert) || !slices.ContainsFunc(a.known, cert.Equal) {
+		if cert.Equal(a.Cert) || !a.knows(cert) {
 			continue
 		}
-		if a.Others = append(a.Others, cert); cert.Equal(next) {
+		if a.others += string(certPEM(cert.Raw)); cert.Equal(next) {
 			a.Next = cert
 		}
 	}
 	return nil
+}
+
+func (a *Authority) knows(cert *x509.Certificate) bool {
+	return slices.ContainsFunc(ParseCerts([]byte(a.known)), cert.Equal)
 }
 
 // nextCert returns the certificate in NextDir, or nil if there is none.
@@ -104,7 +108,7 @@ func Created(cert *x509.Certificate) bool {
 // Missed reports whether a host that trusts these authorities has seen a step that was made with another copy of the directory.
 func (a *Authority) Missed(trusted []*x509.Certificate) bool {
 	unknown := func(cert *x509.Certificate) bool {
-		return Created(cert) && !cert.Equal(a.Cert) && !slices.ContainsFunc(a.known, cert.Equal)
+		return Created(cert) && !cert.Equal(a.Cert) && !a.knows(cert)
 	}
 	switch {
 	case len(trusted) == 0:
@@ -120,9 +124,9 @@ func (a *Authority) After(step Step) *Authority {
 	out := *a
 	switch {
 	case step == Switch && a.Stage() == Add:
-		out.Cert, out.Others, out.Next = a.Next, slices.DeleteFunc(a.Trusted(), a.Next.Equal), nil
+		out.Cert, out.others, out.Next = a.Next, string(EncodeCerts(slices.DeleteFunc(a.Trusted(), a.Next.Equal))), nil
 	case step == Finish && a.Stage() == Switch:
-		out.Others = nil
+		out.others = ""
 	}
 	return &out
 }
@@ -173,7 +177,7 @@ func (a *Authority) add(ensemble string) error {
 		}
 	}
 	trusted := append(slices.DeleteFunc(a.Trusted(), next.Cert.Equal), next.Cert)
-	if err := a.write(knownFile, slices.Concat(a.known, trusted)); err != nil {
+	if err := a.write(knownFile, append(ParseCerts([]byte(a.known)), trusted...)); err != nil {
 		return err
 	}
 	return a.write(CertFile, trusted)

@@ -41,7 +41,7 @@ func TestReplace(t *testing.T) {
 			if added.Stage() != Add || !added.Cert.Equal(first.Cert) || added.Next.Subject.String() == first.Cert.Subject.String() {
 				t.Fatalf("added: %+v", added)
 			}
-			if again := made(t, added, Add); !again.Next.Equal(added.Next) || len(again.Others) != 1 {
+			if again := made(t, added, Add); !again.Next.Equal(added.Next) || len(again.Trusted()) != 2 {
 				t.Fatalf("added again: %+v", again)
 			}
 			if lost == "" {
@@ -51,7 +51,7 @@ func TestReplace(t *testing.T) {
 			operator, err := switched.Operator()
 			must(t, err)
 			must(t, operator.CheckSignatureFrom(added.Next))
-			if switched.Stage() != Switch || len(switched.Others) != 1 || !switched.Others[0].Equal(first.Cert) {
+			if switched.Stage() != Switch || len(switched.Trusted()) != 2 || !switched.Trusted()[1].Equal(first.Cert) {
 				t.Fatalf("switched: %+v", switched)
 			}
 			last := made(t, made(t, switched, Finish), Finish)

@@ -82,7 +82,7 @@ func (cf *certifier) openAuthority(ctx context.Context) error {
 			return err
 		}
 		if len(trusted) > 0 {
-			cf.authority, cf.fromHost = &authority.Authority{Dir: dir, Cert: trusted[0], Others: trusted[1:]}, true
+			cf.authority, cf.fromHost = authority.Trusting(dir, trusted), true
 			return nil
 		}
 	}

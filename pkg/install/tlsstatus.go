@@ -114,6 +114,9 @@ func (cf *certifier) checkReplacement(ctx context.Context, out *TLSStatus) error
 		return err
 	}
 	state, next := "is done", afterStep(a.Stage(), a.Dir)
+	if len(cf.hosts.away) > 0 {
+		state, next = "may not be finished", "run zkctl tls status again when all hosts can be reached"
+	}
 	for _, s := range servers {
 		if why := tlsplan.Behind(a, s); why != "" {
 			out.warn("%s", why)

@@ -37,6 +37,9 @@ func (s *Session) PlanAuthority(ctx context.Context, which authority.Step) (plan
 	if err != nil {
 		return plan, "", err
 	}
+	if len(s.hosts.chosenNames()) < len(s.hosts.servers) {
+		return plan, "complete this step on the other hosts: run " + tlsplan.StepCommand(which) + " without --only", nil
+	}
 	if a, openErr := authority.Open(tls.AuthorityDir()); openErr == nil && which == authority.Add && a.Stage() == authority.Switch {
 		which = authority.Switch
 	}

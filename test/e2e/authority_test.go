@@ -204,7 +204,7 @@ func (e *localEnsemble) replaceLostAuthority(t *testing.T, w *tlsWriter) {
 	says(t, e.exits(t, 3, "tls", "status").stdout, "if it is lost: zkctl tls rotate --authority")
 	says(t, step(1, "--switch"), "there is no new one")
 
-	step(0, "--only", "zk1")
+	says(t, step(0, "--only", "zk1"), "next: complete this step on the other hosts")
 	says(t, e.exits(t, 3, "tls", "status").stdout, "zk2 does not trust the new authority yet", "step 1 of 3 is not finished")
 	says(t, step(1, "--switch"), "zk2 does not trust")
 	e.exits(t, 0, "install", "--yes")

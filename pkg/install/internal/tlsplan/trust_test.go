@@ -121,7 +121,8 @@ func TestChangeOfAuthority(t *testing.T) {
 	}
 
 	settled := &authority.Authority{Cert: a.cert}
-	added := &authority.Authority{Cert: a.cert, Others: onlyB, Next: b.cert}
+	added := authority.Trusting("", both)
+	added.Next = b.cert
 	switched := added.After(authority.Switch)
 	for _, c := range []struct {
 		name       string
