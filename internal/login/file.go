@@ -71,6 +71,10 @@ func fromJAAS(name string, text []byte) (*client.SASL, error) {
 	if !ok {
 		return nil, fmt.Errorf("%s has no section Client, only %s", name, strings.Join(f.Names(), ", "))
 	}
+	if section.Kerberos() {
+		k, err := section.KerberosLogin()
+		return &client.SASL{Kerberos: &client.Kerberos{Principal: k.Principal, Keytab: k.Keytab, Cache: k.Cache}}, err
+	}
 	user, password, err := section.Login()
 	return &client.SASL{User: user, Password: password}, err
 }

@@ -23,6 +23,8 @@ func describe(c Credentials, err error) string {
 	return fmt.Sprintf("sasl %s %q %q", c.SASL.User, c.SASL.Password, c.SASL.PreviousPassword)
 }
 
+const krb5Module = "Client { com.sun.security.auth.module.Krb5LoginModule required "
+
 var files = map[string]string{
 	"digest:ann:hush\n":                      "addauth digest ann:hush",
 	"digest:ann:a {hush}":                    "addauth digest ann:a {hush}",
@@ -30,7 +32,9 @@ var files = map[string]string{
 	"kerberos \n":                            `kerberos "" "" "" map[]`,
 	"kerberos:ann@A:/k/ann.keytab":           `kerberos "ann@A" "/k/ann.keytab" "" map[]`,
 	"/* a: b */ // c\nClient\n{ org.apache.zookeeper.server.auth.DigestLoginModule required username=ann password=\"hush\"; };": `sasl ann "hush" ""`,
-	`Server { a.B required user_ann="hush"; };`: "error: auth has no section Client, only Server",
+	krb5Module + `useKeyTab=true keyTab="/k" principal="ann@A"; };`:                                                             `kerberos "ann@A" "/k" "" map[]`,
+	krb5Module + `useTicketCache=true ticketCache="/c"; };`:                                                                     `kerberos "" "" "/c" map[]`,
+	`Server { a.B required user_ann="hush"; };`:                                                                                 "error: auth has no section Client, only Server",
 	"sasl:hush":           "error: auth needs the form sasl:USER:PASSWORD",
 	"sasl:ann:hush\nmore": "error: auth has several lines",
 	"hush":                "error: auth has no scheme and credentials",

@@ -35,12 +35,12 @@ func openClient(ctx context.Context, address string, conf *tls.Config, creds Cre
 	if err != nil {
 		return nil, err
 	}
-	return logIn(ctx, conn, creds, nil)
+	return logIn(ctx, conn, address, creds, creds.SASL)
 }
 
 // logIn opens a session on a connection, and authenticates it. sasl may be nil.
-func logIn(ctx context.Context, conn net.Conn, creds Credentials, sasl *client.SASL) (*client.Client, error) {
-	c, err := openSession(ctx, conn, clientTimeout, sasl)
+func logIn(ctx context.Context, conn net.Conn, server string, creds Credentials, sasl *client.SASL) (*client.Client, error) {
+	c, err := openSession(ctx, conn, server, clientTimeout, sasl)
 	if err != nil {
 		return nil, err
 	}
@@ -58,14 +58,15 @@ func dialClient(ctx context.Context, address string, conf *tls.Config) (net.Conn
 }
 
 // openSession opens a session on a connection. The client ends with that connection or with ctx. It does not connect again,
-// because its callers examine one server, or choose the next one themselves. sasl may be nil.
-func openSession(ctx context.Context, conn net.Conn, limit time.Duration, sasl *client.SASL) (*client.Client, error) {
+// because its callers examine one server, or choose the next one themselves. Kerberos finds the principal of the server by its
+// address. sasl may be nil.
+func openSession(ctx context.Context, conn net.Conn, server string, limit time.Duration, sasl *client.SASL) (*client.Client, error) {
 	alive, lose := context.WithCancelCause(ctx)
 	opening, cancel := context.WithTimeoutCause(alive, limit, os.ErrDeadlineExceeded)
 	defer cancel()
 	used := false
 	c, err := client.Open(opening, client.Config{
-		Servers: []string{conn.RemoteAddr().String()}, Timeout: clientTimeout, SASL: sasl,
+		Servers: []string{server}, Timeout: clientTimeout, SASL: sasl,
 		Dial: func(context.Context, string, string) (net.Conn, error) {
 			if used {
 				lose(client.ErrConnectionLost)

@@ -26,7 +26,7 @@ func (pr *prober) client(ctx context.Context, creds Credentials) (c *client.Clie
 			if statuses[i].State != fourletter.Serving || (statuses[i].Role == fourletter.ModeLeader) != leader {
 				continue
 			}
-			logins, err := pr.logins(ctx, v)
+			logins, err := pr.logins(ctx, v, creds)
 			if err != nil {
 				return nil, v.Name, err
 			}
@@ -37,7 +37,7 @@ func (pr *prober) client(ctx context.Context, creds Credentials) (c *client.Clie
 			}
 			if errors.Is(err, proto.ErrAuthFailed) {
 				do := "check the credentials in the file given with --auth-file"
-				if creds.Scheme == "" {
+				if creds.Scheme == "" && creds.SASL == nil {
 					do = "check auth.superUser and auth.login in the inventory; zkctl install gives the servers new passwords"
 				}
 				return nil, v.Name, &problem.Problem{Op: "authenticate to", On: v.Name, Err: err, Do: do}
@@ -70,12 +70,15 @@ func (pr *prober) openAs(ctx context.Context, v inventory.Server, creds Credenti
 	if err != nil {
 		return nil, err
 	}
-	return logIn(ctx, conn, creds, sasl)
+	return logIn(ctx, conn, v.ClientAddress, creds, sasl)
 }
 
 // logins returns the logins to try at a server, in their order. ACLs and the member list need the super user. The server
 // may not have the passwords of the inventory yet, so the super user in the files on its host comes first.
-func (pr *prober) logins(ctx context.Context, v inventory.Server) ([]*client.SASL, error) {
+func (pr *prober) logins(ctx context.Context, v inventory.Server, creds Credentials) ([]*client.SASL, error) {
+	if creds.SASL != nil {
+		return []*client.SASL{creds.SASL}, nil
+	}
 	var out []*client.SASL
 	if m := pr.hosts.connectedTo(v); m != nil && v.Auth.IsSet() {
 		conf, _ := m.readHostConfig(ctx, m.installed(v).ConfigFile()) // without the files, the inventory's login is left

@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -42,7 +43,21 @@ type PingTimes struct {
 var pingData = make([]byte, 100)
 
 // Run writes and reads an ephemeral znode through one server. The znode disappears with the session.
-func (p Ping) Run(ctx context.Context, address string) (t PingTimes, err error) {
+func (p Ping) Run(ctx context.Context, address string) (PingTimes, error) {
+	sasl, previous := p.Credentials.SASL, p.Credentials.SASL.Previous()
+	if previous == nil {
+		return p.run(ctx, address, sasl)
+	}
+	current := *sasl
+	current.PreviousPassword = "" // a session of this package has only one connection
+	t, err := p.run(ctx, address, &current)
+	if errors.Is(err, client.ErrAuthFailed) {
+		return p.run(ctx, address, previous)
+	}
+	return t, err
+}
+
+func (p Ping) run(ctx context.Context, address string, sasl *client.SASL) (t PingTimes, err error) {
 	start := time.Now()
 	dialing, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
@@ -57,7 +72,7 @@ func (p Ping) Run(ctx context.Context, address string) (t PingTimes, err error) 
 		}
 	}()
 	start = time.Now()
-	c, err := openSession(ctx, conn, p.Timeout, nil)
+	c, err := openSession(ctx, conn, address, p.Timeout, sasl)
 	if t.Session = time.Since(start); err != nil {
 		return t, err
 	}

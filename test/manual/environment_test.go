@@ -77,6 +77,7 @@ func chosenByUser() []string { return []string{"inventory", "transport"} }
 
 const chosenByUserText = "- `${NAME}` and `${NAME:-default}` in an [inventory](inventory.md). `zkctl inventory pull` prints such variables in place\n" +
 	"  of [secrets](../identity.md#get-the-inventory-back).\n" +
+	"- `{env: NAME}` for a [password](../guide.md#passwords) in an inventory.\n" +
 	"- `${NAME}` in the SSH configuration, and `$NAME` in its `IdentityAgent`.\n" +
 	"- `{{env \"NAME\"}}` in a template of `zkctl config render`."
 

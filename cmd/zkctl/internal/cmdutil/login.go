@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // authEnv is the environment variable that has what the file of --auth-file would have.
@@ -100,10 +101,24 @@ type Login struct {
 func (o *AuthFlags) Login(ctx context.Context, env Environment, s Selection) (Login, error) {
 	s.withhold()
 	c, err := o.given(env)
+	if s.Here != nil && c.SASL != nil && c.SASL.Kerberos != nil {
+		c.SASL.Kerberos.Services = map[string]string{"localhost": "zookeeper/" + ownHost(s.Here)}
+	}
 	if err != nil || c.IsSet() {
 		return Login{c, "check " + o.source()}, err
 	}
 	return s.login(ctx)
+}
+
+// ownHost returns the name of this host in the principal of its server, which zkctl reaches as localhost.
+func ownHost(cfg *config.Config) string {
+	for _, m := range cfg.Servers {
+		if len(m.Addresses) > 0 && (m.ID == cfg.MyID || cfg.MyID == 0 && isHere(m)) {
+			return m.Addresses[0].Host
+		}
+	}
+	name, _ := os.Hostname() // without it, the login fails and names the principal
+	return name
 }
 
 // MayLogIn reports whether [AuthFlags.Login] has a source of credentials. It reads no password of an inventory.

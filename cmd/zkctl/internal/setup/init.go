@@ -43,7 +43,7 @@ func InitCommand(env cmdutil.Environment) *cli.Command {
 				return cmdutil.UsageError{Err: err}
 			}
 			if _, err := os.Lstat(file); secure && err != nil { // otherwise writeNew refuses the file
-				if err := createPasswords(env, secretsDir(file), text.Bytes()); err != nil {
+				if err := createPasswords(env, secretsDir(file)); err != nil {
 					return err
 				}
 			}

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
 	"errors"
@@ -20,14 +21,18 @@ func secretsDir(file string) string {
 	return strings.TrimSuffix(strings.TrimSuffix(cmp.Or(file, "hosts"), ".yaml"), ".yml") + "-secrets"
 }
 
-// createPasswords creates the files in dir that the text of an inventory names. It keeps those that exist.
-func createPasswords(env cmdutil.Environment, dir string, text []byte) error {
+// createPasswords creates the files in dir that the secure example names. It keeps those that exist.
+func createPasswords(env cmdutil.Environment, dir string) error {
 	fail := func(err error) error {
 		return &problem.Problem{Op: "create the passwords", Err: err, Do: "name a file in a directory that you may write to with --file"}
 	}
-	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "the new inventory", Dir: "/", Text: text})
+	var text bytes.Buffer // without the user's addresses, which may need more keys to be valid
+	if err := inventory.SecureExample(&text, "secrets"); err != nil {
+		return err
+	}
+	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "the example", Dir: "/", Text: text.Bytes()})
 	if err != nil {
-		return cmdutil.UsageError{Err: err}
+		return err
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return fail(err)

@@ -38,7 +38,7 @@ func ReconfigCommand(env cmdutil.Environment) *cli.Command {
 			"servers, which follow without a vote until this command adds them. Removed " +
 			"servers keep running without a vote until you stop them.\n\n" +
 			"The command needs write permission on /zookeeper/config, which only the super " +
-			"user has by default. The file of --auth-file holds one line such as " +
+			"user has by default. Without auth.superUser in the inventory, name a file with --auth-file that holds one line such as " +
 			"digest:super:PASSWORD.",
 		Flags: append(flags, o.YesFlag(),
 			o.AuthFlag(), o.DryRunFlag()),

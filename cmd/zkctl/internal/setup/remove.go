@@ -22,7 +22,7 @@ func RemoveCommand(env cmdutil.Environment) *cli.Command {
 			"has to take over the lead, that happens before the member lists change.\n\n" +
 			"A host that does not answer can be removed too. If the command is interrupted, " +
 			"run it again.\n\n" +
-			"Servers with reconfigEnabled need --auth-file, as for zkctl reconfig.",
+			"Servers with reconfigEnabled need auth.superUser or --auth-file, as for zkctl reconfig.",
 		Flags: o.flags(o.AuthFlag()),
 		Action: func(c *cli.Context) error {
 			if c.Args().Len() != 1 {

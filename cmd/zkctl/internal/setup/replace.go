@@ -26,7 +26,7 @@ func ReplaceCommand(env cmdutil.Environment) *cli.Command {
 			"uninstalled if it answers, and the others learn the new address, one after " +
 			"another. Without --address, the same machine is installed again.\n\n" +
 			"If the command is interrupted, run it again.\n\n" +
-			"With --address, servers with reconfigEnabled need --auth-file, as for zkctl reconfig.",
+			"With --address, servers with reconfigEnabled need auth.superUser or --auth-file, as for zkctl reconfig.",
 		Flags: o.flags(o.AuthFlag(), &cli.StringFlag{Name: "address", Usage: "`ADDRESS` of the new machine", Destination: &address}),
 		Action: func(c *cli.Context) (err error) {
 			if c.Args().Len() != 1 {

@@ -13,11 +13,11 @@ import (
 )
 
 // uninstallAtEnd leaves no process running, even if the test fails.
-func (d *localUser) uninstallAtEnd(t *testing.T, inv string) {
+func (d *localUser) uninstallAtEnd(t *testing.T, flags ...string) {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes")
+		d.run(ctx, t, 0, "", append([]string{"uninstall", "--delete-data", "--yes"}, flags...)...)
 	})
 }
 
@@ -39,13 +39,13 @@ hosts: [{name: zk1, address: 127.0.0.1}]
 	if left := listing(t, d.home); left != "" {
 		t.Fatalf("the installation has begun: %s", left)
 	}
-	d.uninstallAtEnd(t, inv)
+	d.uninstallAtEnd(t, "-i", inv)
 	d.env = []string{"STORE_PASSWORD=hush"}
 	d.exits(t, 0, "install", "-i", inv, "--yes")
 
 	d.env = []string{"ZKCTL_INVENTORY=" + inv}
 	for _, command := range []string{
-		"status", "leader", "4lw ruok", "znode create /a", "logs", "history", "purge --dry-run", "backup copy.tar.gz",
+		"status", "leader", "4lw ruok", "znode create /a", "logs", "history", "purge --dry-run", "backup --to .",
 		"stop --yes", "start", "restart --yes",
 	} {
 		saysNot(t, d.exits(t, 0, strings.Fields(command)...).all(), "STORE_PASSWORD", "outdated")
@@ -68,4 +68,37 @@ hosts: [{name: zk1, address: 127.0.0.1}]
 	d.env = []string{"STORE_PASSWORD=hush"}
 	says(t, d.exits(t, 0, "plan", "-i", inv).stdout, "nothing to do")
 	d.env = nil
+}
+
+// The inventory of init --secure needs only other hosts. The ensemble then serves its own users, and nobody else.
+func TestInitSecure(t *testing.T) {
+	d := newLocalUser(t)
+	d.exits(t, 0, "init", "--secure", "-f", "hosts.yaml", "127.0.0.1,127.0.0.1,127.0.0.1")
+	here := "connection: local\npaths: {baseDir: '~/zk/{name}'}\nconfig: {admin.enableServer: false}\nhosts:\n"
+	ports := freeport.Many(t, 9)
+	for i := range 3 {
+		here += fmt.Sprintf("- {name: zk%d, ports: {secureClient: %d, quorum: %d, election: %d}}\n", i+1, ports[i], ports[3+i], ports[6+i])
+	}
+	must(t, os.WriteFile(filepath.Join(d.dir, "here.yaml"), []byte(here), 0o600))
+	must(t, os.WriteFile(filepath.Join(d.dir, "app.yaml"), []byte("auth: {login: {user: app}}\n"), 0o600))
+	d.env = []string{"ZKCTL_INVENTORY=hosts.yaml:here.yaml"}
+	d.uninstallAtEnd(t)
+	d.exits(t, 0, "install", "--yes")
+	says(t, d.exits(t, 0, "plan").stdout, "nothing to do")
+	says(t, d.exits(t, 0, "znode", "whoami").stdout, "sasl: admin")
+	d.exits(t, 0, "ping", "--count", "1")
+	d.exits(t, 0, "znode", "create", "/app/a", "--acl", "inherit", "-i", "hosts.yaml", "-i", "here.yaml", "-i", "app.yaml")
+	says(t, d.exits(t, 0, "znode", "getAcl", "/app/a").stdout, "'sasl,'app")
+	d.exits(t, 6, "znode", "ls", "/", "--servers", fmt.Sprintf("127.0.0.1:%d", ports[0]), "--tls-ca", "hosts-tls/ca.pem")
+
+	pulled := d.exits(t, 0, "inventory", "pull", "localhost")
+	says(t, pulled.stdout, "file: hosts-secrets/admin")
+	says(t, pulled.stderr, "hosts-secrets/admin, hosts-secrets/app, hosts-secrets/servers")
+	password, err := os.ReadFile(filepath.Join(d.dir, "hosts-secrets", "admin"))
+	must(t, err)
+	saysNot(t, pulled.all(), strings.TrimSpace(string(password)))
+
+	host := *d
+	host.dir, host.env = d.home, []string{"ZOOCFGDIR=" + filepath.Join(d.home, "zk/zk2/conf")}
+	says(t, host.exits(t, 0, "znode", "whoami").stdout, "sasl: admin")
 }
