@@ -1,0 +1,40 @@
+package kerberos
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/kdc"
+)
+
+// zkctl's commands log in with Kerberos without an inventory.
+func TestCommandsLogIn(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, kdc.Start(t, kdc.Options{}), 1)
+	s.RestartAll()
+	ann := "ann@" + s.kdc.Realm
+	keytab := s.kdc.Keytab(ann)
+	byKeytab := "ZKCTL_AUTH=kerberos:" + ann + ":" + keytab
+	jaas := write(t, filepath.Join(t.TempDir(), "client.conf"), "Client { "+module(ann, keytab)+" };")
+	for _, tc := range []struct {
+		env           []string
+		command, says string
+		status        int
+	}{
+		{[]string{byKeytab}, "znode whoami", ann, 0},
+		{[]string{"ZKCTL_AUTH_FILE=" + jaas}, "znode whoami", ann, 0},
+		{[]string{"ZKCTL_AUTH=kerberos", "KRB5CCNAME=FILE:" + s.kdc.Kinit(ann, keytab)}, "znode whoami", ann, 0},
+		{[]string{"ZKCTL_AUTH=kerberos"}, "znode whoami", "kinit", 6},
+		{[]string{byKeytab}, "ping --count 1", "NETWORK", 0},
+		{[]string{byKeytab}, "bench set --connections 2 --keys 2 --duration 200ms --warmup 0s", "set", 0},
+	} {
+		cmd := exec.CommandContext(t.Context(), ensemble.Binary(t), append(strings.Fields(tc.command), "--servers", s.Addr(1))...)
+		cmd.Env = append(s.kdc.Env(), tc.env...)
+		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != tc.status || !strings.Contains(string(out), tc.says) {
+			t.Errorf("%v zkctl %s: %v, want status %d and %q\n%s", tc.env, tc.command, err, tc.status, tc.says, out)
+		}
+	}
+}
