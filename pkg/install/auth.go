@@ -7,12 +7,14 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -22,6 +24,8 @@ type authPlan struct {
 	found    map[string]authplan.Found // by server name; without servers on hosts that are not connected
 	stages   authplan.Stages
 	versions map[string][]authVersion // of the chosen servers, for each stage
+
+	strangers []string // see findStrangers
 }
 
 // wantedAuth is the section auth of the inventory, with its secrets.
@@ -71,15 +75,18 @@ func (fl *fleet) readAuth(ctx context.Context) (wantedAuth, error) {
 	a := fl.servers[0].Auth
 	w := outlineOf(a)
 	var errs []error
+	unfit := func(what string, err error, do string) {
+		errs = append(errs, &problem.Problem{Op: "read auth on", On: "this machine", Err: fmt.Errorf("%s: %w", what, err), Do: do})
+	}
 	read := func(whose string, ref inventory.Secret) string {
 		if !ref.IsSet() {
 			return ""
 		}
 		password, err := ref.Read(ctx)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("the %s: %w", whose, err))
+			unfit("the "+whose, err, "")
 		} else if err := authplan.CheckPassword(password); err != nil {
-			errs = append(errs, &problem.Problem{Op: "use the " + whose, Err: err, Do: "choose another password"})
+			unfit("the "+whose, err, "choose another password")
 		}
 		return password
 	}
@@ -90,7 +97,7 @@ func (fl *fleet) readAuth(ctx context.Context) (wantedAuth, error) {
 	if a.Servers.UsesKerberos() {
 		principal, err := authplan.ServicePrincipal(fl.servers)
 		if w.goal.Servers.Uses.Kerberos = principal; err != nil {
-			errs = append(errs, &problem.Problem{Op: "use Kerberos between the servers", Err: err, Do: "give auth.kerberos.principal the form SERVICE/{address}@REALM"})
+			unfit("Kerberos between the servers", err, "give auth.kerberos.principal the form SERVICE/{address}@REALM")
 		}
 	} else if a.Servers.IsSet() {
 		w.goal.Servers.Uses = authplan.Login{User: authplan.ServerUser, Password: read("password of the servers", a.Servers.Password)}
@@ -102,7 +109,7 @@ func (fl *fleet) readAuth(ctx context.Context) (wantedAuth, error) {
 		}
 		k, err := readKerberos(v.Auth.Kerberos)
 		if w.kerberos[v.Name] = k; err != nil {
-			errs = append(errs, &problem.Problem{Op: "read the files of Kerberos for", On: v.Name, Err: err})
+			unfit("Kerberos for "+v.Name, err, "check auth.kerberos; klist -k shows the principals in a keytab")
 		}
 	}
 	return w, errors.Join(errs...)
@@ -132,7 +139,7 @@ func (i *inspector) logins(ctx context.Context) error {
 	_, err := i.hosts.readAuth(ctx)
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, err := range joined.Unwrap() {
-			i.find("this machine", Fail, "", "%v", err)
+			i.find("this machine", Fail, problem.Remedy(err), "%v", errors.Unwrap(err))
 		}
 		return nil
 	}
@@ -185,6 +192,9 @@ func (es *ensembleState) planAuth(ctx context.Context) (*authPlan, error) {
 		servers = append(servers, authplan.Server{Name: v.Name, Chosen: es.hosts.chosen(v), Known: h.conf.file != "" && f.Readable, Setup: f.Setup,
 			Runs: h.runs, Pending: f.Edited || rec.Started != nil && rec.Auth != authMark(h.conf.settings), Offers: f.Clients.Offers(a.clients)})
 	}
+	if err := a.findStrangers(es); err != nil {
+		return nil, err
+	}
 	a.stages = authplan.Plan(servers, a.goal, len(es.hosts.away) > 0)
 	for _, v := range es.hosts.servers {
 		if m := es.hosts.connectedTo(v); m != nil && es.hosts.chosen(v) {
@@ -220,6 +230,43 @@ func (a *authPlan) checkWay(v inventory.Server, f authplan.Found, inQuorum bool)
 	return nil
 }
 
+// findStrangers finds the servers on new hosts, if each host has its own principal. A server accepts only the principals of
+// its members' hosts, so they cannot join before the others have a new member list.
+func (a *authPlan) findStrangers(es *ensembleState) error {
+	listed, refuses := make(map[string]bool), false
+	for name, f := range a.found {
+		if h := es.found[name]; h.runs && h.Data == safety.Held {
+			refuses = refuses || f.Setup.Servers.Level >= authplan.Used && strings.Contains(f.Setup.Servers.Uses.Kerberos, "/_HOST") && len(h.conf.members) > 1
+			for _, member := range h.conf.members {
+				for _, address := range member.Addresses {
+					listed[strings.ToLower(address.Host)] = true
+				}
+			}
+		}
+	}
+	voters := 0
+	for _, v := range es.hosts.servers {
+		if refuses && !listed[strings.ToLower(v.Address)] {
+			a.strangers = append(a.strangers, v.Name)
+		} else if v.Role == inventory.Participant {
+			voters++
+		}
+	}
+	if len(a.strangers) == 0 {
+		return nil
+	}
+	p := &problem.Problem{Op: "add", On: strings.Join(a.strangers, ", "), Err: errors.New("with Kerberos, the servers refuse a host until it is in their member list")}
+	switch {
+	case slices.ContainsFunc(es.hosts.servers, reconfigures):
+		p.Do = "reconfig adds only servers that follow already: first install auth.servers.password with the present hosts, then change the hosts, and then go back to auth.servers.kerberos"
+	case voters <= es.hosts.voters()/2:
+		p.Do = "add fewer hosts at once, so that the present ones are a majority"
+	default:
+		return nil
+	}
+	return p
+}
+
 // authSettings returns the settings for logins in a server's zoo.cfg for a stage. Operations that do not write the files for
 // logins read no secrets. They get the settings that the host has, or else those of a new server.
 func (es *ensembleState) authSettings(v inventory.Server, stage int) inventory.Config {
@@ -241,6 +288,9 @@ func (a *authPlan) notes() []string {
 	var out []string
 	if !a.stages.Complete(a.goal) {
 		out = append(out, "the change of the logins needs all hosts, and continues when zkctl install reaches them")
+	}
+	if len(a.strangers) > 0 {
+		out = append(out, "with Kerberos, "+strings.Join(a.strangers, ", ")+" can join only when the leader has restarted; clients may have to wait until it is back")
 	}
 	for name := range a.versions {
 		if a.goal.Clients == authplan.Off && a.found[name].Setup.Clients != authplan.Off {

@@ -237,7 +237,7 @@ func reconfigRemedy(err error) string {
 	}
 	switch code {
 	case proto.ErrNoAuth:
-		return "this needs write permission on " + configNode + ": give the super user's name and password with --auth-file (digest:super:PASSWORD; zoo.cfg has DigestAuthenticationProvider.superDigest)"
+		return "this needs write permission on " + configNode + ": set auth.superUser in the inventory, or give the super user's name and password with --auth-file (digest:super:PASSWORD; zoo.cfg has DigestAuthenticationProvider.superDigest)"
 	case proto.ErrReconfigDisabled:
 		return "set reconfigEnabled: true under config of the inventory and run zkctl install; without it, zkctl install changes the list itself"
 	case proto.ErrNewConfigNoQuorum:

@@ -44,6 +44,11 @@ func (ex *execution) roll(ctx context.Context, plan Plan, results []HostResult) 
 	run := r.newRoll(plan)
 	if len(restarts) > 0 {
 		run.Readdressed = ex.prober.readdressed(ctx)
+		if ex.state.auth != nil { // they too must wait for the new member list
+			for _, name := range ex.state.auth.strangers {
+				run.Readdressed[name] = true
+			}
+		}
 	}
 	run.Base = slices.DeleteFunc(ex.state.formerVoters(starts), func(v inventory.Server) bool { return run.Readdressed[v.Name] })
 	starts, restarts = r.startDemoted(ctx, starts, restarts)

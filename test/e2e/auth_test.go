@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -8,12 +9,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -72,7 +76,7 @@ func TestSecureRunningEnsemble(t *testing.T) {
 
 	rewrite("")
 	writePasswords(t, inv, "1", "admin", "kafka")
-	says(t, run(1, "install", "--yes"), "nothing was changed", "password of the servers")
+	says(t, run(1, "install", "--yes"), "nothing was changed", "check logins this machine: the password of the servers")
 	writePasswords(t, inv, "1", "servers")
 	var report struct {
 		Plan struct {
@@ -172,10 +176,10 @@ func (w *world) checkSecrets(t *testing.T, processes string) {
 	}))
 }
 
-// TestKerberosFromInventory installs a new ensemble with Kerberos, changes it to passwords, and opens it.
+// TestKerberosFromInventory installs a new ensemble with Kerberos, adds and removes a host, changes it to passwords, and opens it.
 func TestKerberosFromInventory(t *testing.T) {
 	k := kdc.Start(t, kdc.Options{})
-	keytab, operator := k.Keytab("zookeeper/127.0.0.1"), k.Keytab("ops")
+	keytab, operator := k.Keytab("zookeeper/127.0.0.1", "zookeeper/127.0.0.4"), k.Keytab("ops")
 	d, inv := newLocalUser(t), demoInventory(t)
 	open, err := os.ReadFile(inv)
 	must(t, err)
@@ -217,6 +221,13 @@ func TestKerberosFromInventory(t *testing.T) {
 		t.Errorf("files with Kerberos: %s", got)
 	}
 
+	ports := freeport.Many(t, 3)
+	open = fmt.Appendf(open, "  - {name: zk4, address: 127.0.0.4, clientAddress: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}, config: {admin.enableServer: false}}\n", ports[0], ports[1], ports[2])
+	rewrite(withKerberos, "KEYTAB", keytab, "CONFIG", k.Config, "OPERATOR", operator)
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").stdout, "zk4 can join only when the leader has restarted", "4 of 4 servers serve")
+	d.exits(t, 0, "remove", "-i", inv, "zk4", "--yes")
+	open = open[:bytes.Index(open, []byte("  - {name: zk4"))]
+
 	writePasswords(t, inv, "1", "servers")
 	rewrite("auth: {servers: {password: {file: servers}}}\n")
 	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").stdout, "clients can no longer log in", "step 2 of 3: use it")
@@ -230,4 +241,46 @@ func TestKerberosFromInventory(t *testing.T) {
 		t.Errorf("without auth, the directory is left: %v", err)
 	}
 	says(t, d.exits(t, 0, "install", "-i", inv).stdout, "nothing to do")
+}
+
+// TestSecuredMembersChange changes the members with reconfig while zkctl's own password changes, and locks a client out on purpose.
+func TestSecuredMembersChange(t *testing.T) {
+	d, inv := newLocalUser(t), demoInventory(t)
+	text, err := os.ReadFile(inv)
+	must(t, err)
+	text = bytes.Replace(text, []byte("\nconfig:\n"), []byte(`
+auth:
+  superUser: admin
+  users: [{name: admin, password: {file: admin}}]
+  servers: {password: {file: servers}}
+  acls: [{path: /, acl: [sasl:admin:cdrwa]}]
+config:
+  reconfigEnabled: true
+`), 1)
+	must(t, os.WriteFile(inv, text, 0o600))
+	writePasswords(t, inv, "1", "admin", "servers")
+	t.Cleanup(func() { // leave no process running, even if the test fails
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes")
+	})
+	d.exits(t, 0, "install", "-i", inv, "--yes")
+	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/").stdout, "admin")
+	saysNot(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper").stdout, "admin")
+
+	port := regexp.MustCompile(`client: (\d+)`).FindSubmatch(text)[1]
+	stranger, _, err := zk.Connect([]string{"127.0.0.1:" + string(port)}, sessionTimeout, zk.WithLogger(&harness.Transcript{}))
+	must(t, err)
+	defer stranger.Close()
+	eventually(t, "a read without a login", func() error { _, _, err := stranger.Get("/zookeeper"); return err })
+	must(t, os.WriteFile(inv, bytes.Replace(text, []byte("auth:\n"), []byte("auth:\n  required: true\n"), 1), 0o600))
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").stdout, "would be locked out")
+	if _, _, err := stranger.Get("/zookeeper"); err == nil {
+		t.Error("a client without a login can still read")
+	}
+
+	writePasswords(t, inv, "2", "admin")
+	d.exits(t, 0, "remove", "-i", inv, "zk3", "--yes")
+	says(t, d.exits(t, 0, "install", "-i", inv).stdout, "nothing to do")
+	saysNot(t, d.exits(t, 0, "znode", "get", "-i", inv, "/zookeeper/config").stdout, "server.3")
 }

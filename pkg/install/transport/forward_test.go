@@ -31,7 +31,7 @@ func greeter(t *testing.T) string {
 func TestConnect(t *testing.T) {
 	addr := greeter(t)
 	remote, _ := connected(t)
-	for name, h := range map[string]Host{"over SSH": remote, "here": Local("here", nil)} {
+	for name, h := range map[string]Host{"over SSH": remote, "shared": NewRecall(Shared(remote)), "here": Local("here", nil)} {
 		conn, err := Connect(testContext(t), h, addr)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
