@@ -43,6 +43,8 @@ func TestSASLBetweenTwoServers(t *testing.T) {
 		says, judges     error // errors of the connecting and of the accepting side
 	}{
 		"the same password": {required(), required(), nil, nil},
+		"previous password": {with(func(s *SASL) { s.Password = "old" }), with(func(s *SASL) { s.Previous = map[string]string{"peer": "old"} }), nil, nil},
+		"no previous one":   {with(func(s *SASL) { s.Password = "" }), with(func(s *SASL) { s.Previous = map[string]string{"other": ""} }), errAuth, errAuth},
 		"wrong password":    {with(func(s *SASL) { s.Password = "other" }), required(), errAuth, errAuth},
 		"unknown user":      {with(func(s *SASL) { s.User = "other" }), required(), errAuth, errAuth},
 		"no login":          {with(func(s *SASL) { s.Login = false }), required(), nil, errNoAuth},

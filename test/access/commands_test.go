@@ -1,0 +1,264 @@
+package access
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/test/ensemble"
+)
+
+// A command is run on a subtree of the ordinary user, and on one of another user.
+type command struct {
+	// args follow the name. DIR is the subtree, and TMP a directory with the files data, export.json and t.tmpl.
+	args    string
+	who     who    // appOwner stands for the owner of the subtree
+	lists   bool   // it names the ephemerals, watches or writes that the user may see, and says if it hides others
+	until   string // it does not end; this output shows that it works
+	refusal string // it fails with this text for those who may use it
+	// elsewhere names the tests of a command that needs hosts.
+	elsewhere string
+}
+
+func commands() map[string]command {
+	table := map[string]command{
+		"clients":  {args: "--paths --wide", lists: true},
+		"sessions": {args: "-o json", lists: true},
+		"watches":  {args: "--wide", lists: true},
+		"top":      {args: "--batch --count 1 --view paths", lists: true},
+		"doctor":   {args: "--security", until: "open"},
+		"4lw":      {args: "dump"},
+
+		"znode config": {who: served},
+		"znode sync":   {args: "DIR", who: served},
+		"znode whoami": {who: served},
+		// Apache's quotas are znodes below /zookeeper/quota, whose ACL is open.
+		"znode listquota": {args: "/" + openName, who: served, refusal: "quota"},
+		"znode delquota":  {args: "/" + openName, who: served, refusal: "quota"},
+		"znode reconfig":  {args: "--remove 2", who: served, refusal: "reconfig"},
+		"znode watch":     {args: "-v DIR/item", who: appOwner, until: "DIR/item"},
+	}
+	for name, args := range map[string]string{
+		"bench": "set --path DIR/bench --duration 10ms --warmup 1ms --connections 1 --keys 1", "ping": "--path DIR --count 1",
+		"shell": "get DIR/item", "lock": "DIR/lock -- true", "elect": "DIR/leader -- true", "register": "DIR/members -- true", "members": "DIR",
+		"config render": "--once TMP/t.tmpl:-", "config set": "DIR/item TMP/data",
+
+		"znode cp": "DIR/item DIR/copy", "znode create": "DIR/new", "znode delete": "DIR/item", "znode deleteall": "DIR/item",
+		"znode diff": "DIR/item DIR/item", "znode du": "DIR", "znode edit": "DIR/item", "znode export": "DIR TMP/new.json", "znode find": "DIR",
+		"znode get": "DIR/item", "znode getAcl": "DIR/item", "znode getAllChildrenNumber": "DIR", "znode import": "TMP/export.json DIR/new",
+		"znode ls": "DIR", "znode ls2": "DIR", "znode mv": "DIR/item DIR/moved", "znode set": "DIR/item x", "znode setAcl": "DIR/item world:anyone:r",
+		"znode setquota": "-n 10 DIR", "znode stat": "DIR/item", "znode tree": "DIR",
+	} {
+		table[name] = command{args: args, who: appOwner}
+	}
+	for name := range strings.FieldsSeq("reconfig remove replace") {
+		table[name] = command{elsewhere: "test/e2e"}
+	}
+	return table
+}
+
+func TestEveryCommandHasARow(t *testing.T) {
+	help := func(args ...string) string {
+		out, err := exec.CommandContext(t.Context(), ensemble.Binary(t), append(args, "--help")...).Output()
+		must(t, err)
+		return string(out)
+	}
+	const listed = `(?m)^  ([0-9a-z][\w-]+)  +\S`
+	names := []string{"4lw"}
+	for _, name := range matches(listed, help()) {
+		text := help(name)
+		if _, list, ok := strings.Cut(text, "\nCommands:\n"); ok {
+			for _, below := range matches(listed, list) {
+				if strings.Contains(help(name, below), "--auth-file") {
+					names = append(names, name+" "+below)
+				}
+			}
+		} else if strings.Contains(text, "--auth-file") {
+			names = append(names, name)
+		}
+	}
+	checkRows(t, commands(), names)
+}
+
+func TestCommands(t *testing.T) {
+	table := commands()
+	maps.DeleteFunc(table, func(_ string, c command) bool { return c.elsewhere != "" })
+	bothWays(t, func(t *testing.T, w *world) {
+		export := filepath.Join(t.TempDir(), "export.json")
+		w.create(t, "/empty", "", aclOf("app"), false)
+		if status, out := w.zkctl(t, super(), "znode", "export", "/empty", export); status != 0 {
+			t.Fatal(out)
+		}
+		n := 0
+		// Those that list come first, because the servers name only the paths with most writes.
+		names := slices.Sorted(maps.Keys(table))
+		slices.SortStableFunc(names, func(a, b string) int { return strings.Compare(fmt.Sprint(table[b].lists), fmt.Sprint(table[a].lists)) })
+		for _, name := range names {
+			for _, u := range []user{anonymous(), madeUp(), ordinary(), super()} {
+				for _, owner := range owners() {
+					if owner == "app" && (u != ordinary() || table[name].who != appOwner) {
+						continue // only the ordinary user can tell the subtrees apart
+					}
+					n++
+					t.Run(fmt.Sprintf("%s %v in %s", name, u, owner), func(t *testing.T) {
+						w.checkCommand(t, u, name, table[name], owner, fmt.Sprintf("/tree%d", n), export)
+					})
+				}
+			}
+		}
+	})
+}
+
+// checkCommand runs a command on a new subtree.
+func (w *world) checkCommand(t *testing.T, u user, name string, c command, owner, dir, export string) {
+	t.Helper()
+	may := w.may(u, route{who: c.who})
+	before := ""
+	if c.who == appOwner || strings.Contains(c.args, "DIR") {
+		before = w.state(t, w.subtree(t, dir, owner))
+	}
+	if c.who == appOwner {
+		may = u.owns(owner)
+	}
+	tmp := filepath.Dir(write(t, "data", "x"))
+	must(t, os.WriteFile(filepath.Join(tmp, "t.tmpl"), fmt.Appendf(nil, `{{get "%s/item"}}`, dir), 0o600))
+	must(t, os.Link(export, filepath.Join(tmp, "export.json")))
+	fill := strings.NewReplacer("DIR", dir, "TMP", tmp).Replace
+	status, out := w.run(t, u, fill(c.until), strings.Fields(name+" "+fill(c.args)))
+	const noPermission = 6
+	switch {
+	case may && c.refusal != "" && (status == noPermission || !strings.Contains(out, c.refusal)), may && c.refusal == "" && status != 0:
+		t.Errorf("exit status %d, but the user may do this:\n%s", status, out)
+	case !may && status != noPermission && (status != 1 || name != "ping" && name != "bench"): // these two count failures
+		t.Errorf("exit status %d, but the user may not do this:\n%s", status, out)
+	case !may && before != "" && w.state(t, dir) != before:
+		t.Errorf("the subtree has changed:\n%s", out)
+	}
+	w.checkSecrets(t, u, out, c.lists)
+	if says := strings.Contains(out, "hidden: "); c.lists && says == u.super {
+		t.Errorf("it says that something is hidden: %v\n%s", says, out)
+	}
+}
+
+// state returns a text that changes with a subtree.
+func (w *world) state(t *testing.T, dir string) string {
+	t.Helper()
+	var stats []client.Stat
+	for _, path := range []string{dir, dir + "/item"} {
+		stat, _ := w.admin.Stat(t.Context(), path) // a missing znode is a change, too
+		stats = append(stats, stat)
+	}
+	return fmt.Sprint(stats)
+}
+
+func (w *world) zkctl(t *testing.T, u user, args ...string) (status int, out string) {
+	t.Helper()
+	return w.run(t, u, "", args)
+}
+
+// flags returns the flags with which a command logs in as a user. Configured users come from an inventory.
+func (w *world) flags(t *testing.T, u user) []string {
+	t.Helper()
+	switch {
+	case u.name == "":
+		return []string{"--servers", w.Addr(1)}
+	case !u.configured:
+		return []string{"--servers", w.Addr(1), "--auth-file", write(t, "auth", "digest:"+u.name+":"+u.password)}
+	}
+	_, port, _ := net.SplitHostPort(w.Addr(1))
+	return []string{"-i", write(t, "hosts.yaml", fmt.Sprintf(`name: access
+ports: {client: %s}
+connection: local
+hosts: [{name: zk, address: %s}]
+auth:
+  superUser: admin
+  login: {user: %s}
+  users:
+    - {name: admin, password: {file: %q}}
+    - {name: app, password: {file: %q}}
+`, port, w.host, u.name, write(t, "admin", super().password), write(t, "app", ordinary().password)))}
+}
+
+// run runs zkctl. If the output has the text until, it ends the command, and the status is 0.
+func (w *world) run(t *testing.T, u user, until string, args []string) (status int, out string) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), ensemble.Patience)
+	defer cancel()
+	at := slices.Index(args, "--")
+	if at < 0 {
+		at = len(args)
+	}
+	cmd := exec.CommandContext(ctx, ensemble.Binary(t), slices.Insert(args, at, w.flags(t, u)...)...)
+	text := &watcher{until: until, found: cancel}
+	cmd.Stdout, cmd.Stderr, cmd.Dir = text, text, t.TempDir()
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + cmd.Dir, "EDITOR=true"}
+	if err := cmd.Run(); cmd.ProcessState == nil {
+		t.Fatal(err)
+	}
+	if status = cmd.ProcessState.ExitCode(); text.seen && status != 6 {
+		status = 0
+	}
+	return status, text.out.String()
+}
+
+// A watcher collects output, and calls found when that has a text.
+type watcher struct {
+	out   bytes.Buffer
+	until string // "" for never
+	found func()
+	seen  bool
+}
+
+func (w *watcher) Write(p []byte) (int, error) {
+	w.out.Write(p)
+	if w.until != "" && strings.Contains(w.out.String(), w.until) {
+		w.seen = true
+		w.found()
+	}
+	return len(p), nil
+}
+
+func TestKillNeedsTheSuperUser(t *testing.T) {
+	bothWays(t, func(t *testing.T, w *world) {
+		victim := w.open(t, client.Config{SASL: &client.SASL{User: "other", Password: "other-password"}})
+		for _, u := range []user{anonymous(), madeUp(), ordinary(), super()} {
+			status, out := w.zkctl(t, u, "sessions", "--yes", "--admin-port", adminPort, "--kill", fmt.Sprintf("%#x", uint64(victim.Session().ID)))
+			if (status == 0) != u.super {
+				t.Errorf("%v: exit status %d\n%s", u, status, out)
+			}
+		}
+	})
+}
+
+// If the whitelist hides the words, the commands log in to the AdminServer.
+func TestCommandsOnTheAdminServer(t *testing.T) {
+	w := newWorld(t, true, map[string]string{"4lw.commands.whitelist": "srvr"})
+	for _, args := range []string{"clients --paths --wide", "sessions -o json", "watches --wide"} {
+		for _, u := range users() {
+			status, out := w.zkctl(t, u, strings.Fields(args+" --admin-port "+adminPort)...)
+			if (status == 0) != u.configured {
+				t.Errorf("%s as %v: exit status %d\n%s", args, u, status, out)
+			}
+			w.checkSecrets(t, u, out, true)
+		}
+	}
+}
+
+// A command that cannot log in shows what anybody may see, and says why that is not all.
+func TestFailedLoginIsExplained(t *testing.T) {
+	w := newWorld(t, false, nil)
+	status, out := w.zkctl(t, anonymous(), "watches", "--wide", "--auth-file", filepath.Join(t.TempDir(), "missing"))
+	if status != 0 || !strings.Contains(out, "hidden: 4 watches; the login failed: read credentials") {
+		t.Errorf("exit status %d\n%s", status, out)
+	}
+	w.checkSecrets(t, anonymous(), out, true)
+}
