@@ -26,15 +26,19 @@ func start(t *testing.T) *ensemble.Ensemble {
 	return ensemble.Start(t, ensemble.Options{
 		Servers: 3, Direct: true,
 		Config: map[string]string{"tickTime": "1000", "admin.enableServer": "true", "DigestAuthenticationProvider.superDigest": superDigest},
-		Launch: func(sid int) ensemble.Launcher {
-			return func(file string) *exec.Cmd {
-				if err := addAddress(file, sid); err != nil {
-					t.Error(err)
-				}
-				return ensemble.Zkctl(t)(file)
-			}
-		},
+		Launch: func(sid int) ensemble.Launcher { return withAdminAddress(t, sid) },
 	})
+}
+
+// withAdminAddress starts a server with an AdminServer on its own address.
+func withAdminAddress(t *testing.T, sid int) ensemble.Launcher {
+	t.Helper()
+	return func(file string) *exec.Cmd {
+		if err := addAddress(file, sid); err != nil {
+			t.Error(err)
+		}
+		return ensemble.Zkctl(t)(file)
+	}
 }
 
 // addAddress lets the AdminServer listen on the address in the server's line.

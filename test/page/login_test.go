@@ -1,0 +1,39 @@
+package page
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/ensemble"
+)
+
+// With enforced logins, the page shows clients only after a user of the JAAS file has signed in.
+func TestEnforcedLogin(t *testing.T) {
+	jaas := filepath.Join(t.TempDir(), "jaas.conf")
+	if err := os.WriteFile(jaas, []byte(`Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_admin="secret"; };`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b := startBrowser(t)
+	e := ensemble.Start(t, ensemble.Options{
+		Direct: true,
+		Config: map[string]string{
+			"admin.enableServer": "true", "java.security.auth.login.config": jaas, "superUser": "admin", "sessionRequireClientSASLAuth": "true",
+			"authProvider.sasl": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+		},
+		Launch: func(sid int) ensemble.Launcher { return withAdminAddress(t, sid) },
+	})
+	p := b.open(t, address(e, 1), "#overview", 1280, false)
+	p.expect("Failed to load resource")
+	p.shows("Sign in")
+	value[string](p, "location.hash = '#clients'")
+	p.shows("this server serves only users of the scheme sasl: sign in")
+	p.click("Sign in")
+	p.fillIn("user", "admin")
+	p.fillIn("password", "wrong")
+	p.click("Sign in")
+	p.shows("check the name and the password")
+	p.fillIn("password", "secret")
+	p.click("Sign in")
+	p.shows("0 of 0")
+}
