@@ -11,7 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -20,11 +22,12 @@ import (
 // A command is run on a subtree of the ordinary user, and on one of another user.
 type command struct {
 	// args follow the name. DIR is the subtree, and TMP a directory with the files data, export.json and t.tmpl.
-	args    string
-	who     who    // appOwner stands for the owner of the subtree
-	lists   bool   // it names the ephemerals, watches or writes that the user may see, and says if it hides others
-	until   string // it does not end; this output shows that it works
-	refusal string // it fails with this text for those who may use it
+	args   string
+	who    who    // appOwner stands for the owner of the subtree
+	lists  bool   // it names the ephemerals, watches or writes that the user may see, and says if it hides others
+	waits  bool   // it does not end, and prints the data of DIR/item when that changes
+	status int    // for those who may use it
+	denial string // others get this text, or the exit status for no permission
 	// elsewhere names the tests of a command that needs hosts.
 	elsewhere string
 }
@@ -35,21 +38,23 @@ func commands() map[string]command {
 		"sessions": {args: "-o json", lists: true},
 		"watches":  {args: "--wide", lists: true},
 		"top":      {args: "--batch --count 1 --view paths", lists: true},
-		"doctor":   {args: "--security", until: "open"},
-		"4lw":      {args: "dump"},
+		"doctor":   {args: "--security", status: 3},
+		"bench":    {args: "set --path DIR/bench --duration 10ms --warmup 1ms --connections 1 --keys 1", who: appOwner, denial: "not authorized"},
+		"ping":     {args: "--path DIR --count 1", who: appOwner, denial: "not authorized"},
+		// It runs its command also while it cannot register.
+		"register": {args: "DIR/members -- true", who: appOwner, denial: "is not listed now"},
 
 		"znode config": {who: served},
 		"znode sync":   {args: "DIR", who: served},
 		"znode whoami": {who: served},
 		// Apache's quotas are znodes below /zookeeper/quota, whose ACL is open.
-		"znode listquota": {args: "/" + openName, who: served, refusal: "quota"},
-		"znode delquota":  {args: "/" + openName, who: served, refusal: "quota"},
-		"znode reconfig":  {args: "--remove 2", who: served, refusal: "reconfig"},
-		"znode watch":     {args: "-v DIR/item", who: appOwner, until: "DIR/item"},
+		"znode listquota": {args: "/zookeeper", who: served, status: 5},
+		"znode delquota":  {args: "/zookeeper", who: served, status: 5},
+		"znode reconfig":  {args: "--remove 2", who: served, status: 1},
+		"znode watch":     {args: "-v DIR/item", who: appOwner, waits: true},
 	}
 	for name, args := range map[string]string{
-		"bench": "set --path DIR/bench --duration 10ms --warmup 1ms --connections 1 --keys 1", "ping": "--path DIR --count 1",
-		"shell": "get DIR/item", "lock": "DIR/lock -- true", "elect": "DIR/leader -- true", "register": "DIR/members -- true", "members": "DIR",
+		"shell": "get DIR/item", "lock": "DIR/lock -- true", "elect": "DIR/leader -- true", "members": "DIR",
 		"config render": "--once TMP/t.tmpl:-", "config set": "DIR/item TMP/data",
 
 		"znode cp": "DIR/item DIR/copy", "znode create": "DIR/new", "znode delete": "DIR/item", "znode deleteall": "DIR/item",
@@ -73,7 +78,7 @@ func TestEveryCommandHasARow(t *testing.T) {
 		return string(out)
 	}
 	const listed = `(?m)^  ([0-9a-z][\w-]+)  +\S`
-	names := []string{"4lw"}
+	var names []string
 	for _, name := range matches(listed, help()) {
 		text := help(name)
 		if _, list, ok := strings.Cut(text, "\nCommands:\n"); ok {
@@ -133,12 +138,19 @@ func (w *world) checkCommand(t *testing.T, u user, name string, c command, owner
 	must(t, os.WriteFile(filepath.Join(tmp, "t.tmpl"), fmt.Appendf(nil, `{{get "%s/item"}}`, dir), 0o600))
 	must(t, os.Link(export, filepath.Join(tmp, "export.json")))
 	fill := strings.NewReplacer("DIR", dir, "TMP", tmp).Replace
-	status, out := w.run(t, u, fill(c.until), strings.Fields(name+" "+fill(c.args)))
+	until := ""
+	if c.waits {
+		until = secretOf(owner)
+		if may {
+			defer w.keepWriting(t, dir+"/item", until)()
+		}
+	}
+	status, out := w.run(t, u, until, strings.Fields(name+" "+fill(c.args)))
 	const noPermission = 6
 	switch {
-	case may && c.refusal != "" && (status == noPermission || !strings.Contains(out, c.refusal)), may && c.refusal == "" && status != 0:
+	case may && (status != c.status || c.denial != "" && strings.Contains(out, c.denial)):
 		t.Errorf("exit status %d, but the user may do this:\n%s", status, out)
-	case !may && status != noPermission && (status != 1 || name != "ping" && name != "bench"): // these two count failures
+	case !may && status != noPermission && (c.denial == "" || !strings.Contains(out, c.denial)):
 		t.Errorf("exit status %d, but the user may not do this:\n%s", status, out)
 	case !may && before != "" && w.state(t, dir) != before:
 		t.Errorf("the subtree has changed:\n%s", out)
@@ -147,6 +159,19 @@ func (w *world) checkCommand(t *testing.T, u user, name string, c command, owner
 	if says := strings.Contains(out, "hidden: "); c.lists && says == u.super {
 		t.Errorf("it says that something is hidden: %v\n%s", says, out)
 	}
+}
+
+// keepWriting writes a znode again and again, until stop is called.
+func (w *world) keepWriting(t *testing.T, path, data string) (stop func()) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for tick := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-tick {
+			_, _ = w.admin.Set(ctx, path, []byte(data), -1) // after errors, the command does not end
+		}
+	})
+	return func() { cancel(); wg.Wait() }
 }
 
 // state returns a text that changes with a subtree.
@@ -204,7 +229,7 @@ func (w *world) run(t *testing.T, u user, until string, args []string) (status i
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		t.Fatal(err)
 	}
-	if status = cmd.ProcessState.ExitCode(); text.seen && status != 6 {
+	if status = cmd.ProcessState.ExitCode(); text.seen {
 		status = 0
 	}
 	return status, text.out.String()
