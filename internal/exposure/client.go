@@ -25,8 +25,10 @@ func Knock(ctx context.Context, ask fourletter.Client, address string, cfg clien
 	if err != nil {
 		return Door{Err: err}
 	}
-	_, err = ask.Ask(ctx, address, fourletter.Dump)
-	door.Dump = err == nil
+	if text, err := ask.Ask(ctx, address, fourletter.Dump); err == nil {
+		dump, _ := fourletter.ParseDump(text) // an answer in another format hides nothing
+		door.Dump = dump.Hidden == 0
+	}
 	return door
 }
 

@@ -47,7 +47,7 @@ type Door struct {
 	Plain     bool  // it was asked without TLS
 	Anonymous bool  // it serves a client without a login
 	MadeUp    bool  // it refuses that, but serves one with a login that nobody has configured
-	Dump      bool  // it answers the word dump
+	Dump      bool  // it answers the word dump, and hides nothing in that
 }
 
 // Tree is what the ACLs of the znodes allow everybody.

@@ -177,7 +177,7 @@ func (j *judge) words() {
 	keep := []string{"srvr", "stat", "mntr", "ruok", "conf", "isro", "envi", "cons", "dirs", "wchs"}
 	answers := func(s Server) []string {
 		if c := s.Host.Config; c != nil {
-			return slices.DeleteFunc(pathWords(), func(word string) bool { return !c.WordAllowed(word) })
+			return slices.DeleteFunc(pathWords(), func(word string) bool { return !c.WordAllowed(word) || c.WordsCheckACL })
 		}
 		if s.Door.Dump {
 			return []string{"dump"}

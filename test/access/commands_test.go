@@ -156,6 +156,9 @@ func (w *world) checkCommand(t *testing.T, u user, name string, c command, owner
 		t.Errorf("the subtree has changed:\n%s", out)
 	}
 	w.checkSecrets(t, u, out, c.lists)
+	if strings.Contains(out, "words-name-paths") {
+		t.Errorf("doctor does not notice 4lw.checkACL:\n%s", out)
+	}
 	if says := strings.Contains(out, "hidden: "); c.lists && says == u.super {
 		t.Errorf("it says that something is hidden: %v\n%s", says, out)
 	}

@@ -32,6 +32,7 @@ const (
 	keyProvider  = "authProvider.sasl"
 	keySuper     = "superUser"
 	keyDigest    = "sasl.acceptDigestLogin"
+	keyWords     = "4lw.checkACL"
 	keyEnforce   = "enforce.auth.enabled"
 	keySchemes   = "enforce.auth.schemes"
 	keyOffer     = "quorum.auth.enableSasl"
@@ -155,6 +156,7 @@ func (c Content) Settings(v Version) inventory.Config {
 	set(clients != Off, keyProvider, "org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
 	set(clients != Off, keySuper, c.Clients.SuperUser)
 	set(clients != Off && len(c.Clients.Users) > 0, keyDigest, "true")
+	set(clients != Off, keyWords, "true") // the default whitelist has dump and mntr
 	set(clients == Required, keyEnforce, "true")
 	set(clients == Required, keySchemes, "sasl")
 	set(servers.Level >= Offered, keyOffer, "true")
@@ -172,7 +174,7 @@ func Managed(all inventory.Config) inventory.Config {
 		return nil
 	}
 	var out inventory.Config
-	for _, key := range []string{KeyJAAS, KeyKrb5, keyProvider, keySuper, keyDigest, keyEnforce, keySchemes, keyOffer, keyUse, keyRequire, keyPrincipal} {
+	for _, key := range []string{KeyJAAS, KeyKrb5, keyProvider, keySuper, keyDigest, keyWords, keyEnforce, keySchemes, keyOffer, keyUse, keyRequire, keyPrincipal} {
 		if value, ok := all.Get(key); ok {
 			out = append(out, inventory.Setting{Key: key, Value: value})
 		}
