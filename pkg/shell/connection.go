@@ -247,8 +247,11 @@ func (c *connection) close() error {
 	}
 	select {
 	case <-a.done:
-		if a.err == nil {
-			return a.client.Close()
+		if a.err != nil {
+			return nil
+		}
+		if err := a.client.Close(); !errors.Is(err, client.ErrLoginRequired) { // such a session has nothing
+			return err
 		}
 	default: // it is still being opened
 		go func() {

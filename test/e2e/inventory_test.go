@@ -85,9 +85,11 @@ func TestInitSecure(t *testing.T) {
 	d.uninstallAtEnd(t)
 	d.exits(t, 0, "install", "--yes")
 	says(t, d.exits(t, 0, "plan").stdout, "nothing to do")
+	d.exits(t, 0, "doctor", "--security")
 	says(t, d.exits(t, 0, "znode", "whoami").stdout, "sasl: admin")
 	d.exits(t, 0, "ping", "--count", "1")
 	d.exits(t, 0, "znode", "create", "/app/a", "--acl", "inherit", "-i", "hosts.yaml", "-i", "here.yaml", "-i", "app.yaml")
+	d.exits(t, 6, "znode", "create", "/b", "-i", "hosts.yaml", "-i", "here.yaml", "-i", "app.yaml")
 	says(t, d.exits(t, 0, "znode", "getAcl", "/app/a").stdout, "'sasl,'app")
 	d.exits(t, 6, "znode", "ls", "/", "--servers", fmt.Sprintf("127.0.0.1:%d", ports[0]), "--tls-ca", "hosts-tls/ca.pem")
 

@@ -112,7 +112,7 @@ func TestExitStatusPage(t *testing.T) {
 		rows = append(rows, []string{strconv.Itoa(status), Escape(found.meanings[status])})
 	}
 	page := NewPage("Exit statuses", "the constants in the source, by test/manual/exit_test.go")
-	page.Block("Every command can exit with 0, 1 and 2. Only commands that [use an ensemble](../use.md) exit with 5 or more.")
+	page.Block("Every command can exit with 0, 1 and 2. Only commands that [use an ensemble](../use.md), and `ping` for a login, exit with 5 or more.")
 	page.Table([]string{"status", "meaning"}, rows)
 	page.Block("## By command")
 	page.Table([]string{"command", "statuses"}, [][]string{
