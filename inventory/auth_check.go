@@ -86,6 +86,8 @@ func (a Auth) contradicts(key, value string) string {
 		return "auth.users"
 	case key == "java.security.krb5.conf" && a.Kerberos.Config != "":
 		return "auth.kerberos.config"
+	case key == "4lw.checkACL" && value == "false" && (len(a.Users) > 0 || a.Kerberos.IsSet()):
+		return jaas
 	case key == "skipACL" && value == "yes" && len(a.ACLs) > 0:
 		return "auth.acls"
 	}

@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/kdc"
 )
 
 // The whitelist decides who may send a word. The login decides which paths the answer names.
@@ -198,4 +200,28 @@ func TestDigestLoginSatisfiesSASL(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestLoginsOfApacheAreUnknown(t *testing.T) {
+	java := ensemble.Java(t)
+	w := &world{Ensemble: ensemble.Start(t, ensemble.Options{Launch: func(int) ensemble.Launcher { return java }})}
+	w.open(t, client.Config{})
+	list, missing := clients.ClientsWithLogins(t.Context(), []clients.Server{{Name: "zk", Address: w.Addr(1)}})
+	if len(missing) > 0 || len(list) != 1 || list[0].LoginText() != "unknown" {
+		t.Errorf("%+v, %v", list, missing)
+	}
+}
+
+func TestWordAfterAKerberosLogin(t *testing.T) {
+	realm := kdc.Start(t, kdc.Options{})
+	section := fmt.Sprintf(`Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true keyTab=%q principal="zookeeper/zk@ZK.TEST";`, realm.Keytab("zookeeper/zk"))
+	w := newWorld(t, true, map[string]string{
+		"java.security.auth.login.config": write(t, "jaas.conf", strings.Replace(jaas, "Server {", section, 1)), "java.security.krb5.conf": realm.Config,
+		"kerberos.removeRealmFromPrincipal": "true",
+	})
+	login := &client.SASL{Kerberos: &client.Kerberos{Principal: "app@ZK.TEST", Keytab: realm.Keytab("app"), Config: realm.Config, Service: "zookeeper/zk"}}
+	s := clients.Server{Address: w.Addr(1), Credentials: &clients.Credentials{Load: func() (client.Config, error) { return client.Config{SASL: login}, nil }}}
+	dump, err := s.Dump(t.Context())
+	must(t, errors.Join(err, s.Credentials.Err()))
+	w.checkSecrets(t, ordinary(), fmt.Sprint(dump.Ephemerals), true)
 }

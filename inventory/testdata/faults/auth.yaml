@@ -25,6 +25,7 @@ config:
   superUser: root
   java.security.auth.login.config: /etc/jaas.conf
   skipACL: yes
+  4lw.checkACL: false
 hosts:
   - address: a
     config:
