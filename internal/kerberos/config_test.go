@@ -1,6 +1,7 @@
 package kerberos
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -149,4 +150,14 @@ func TestRefusedRules(t *testing.T) {
 		_, err := ParseRules(text, "R")
 		wantError(t, err, want)
 	}
+}
+
+func TestCanonicalNames(t *testing.T) {
+	names, err := net.LookupAddr("127.0.0.1")
+	if err != nil {
+		t.Skipf("the loopback address has no name: %v", err)
+	}
+	c := &Conversation{state: accepted, client: "zookeeper/" + strings.TrimSuffix(names[0], ".") + "@R"}
+	check(t, (&Peers{Canonical: true}).Admit(t.Context(), c, []string{"127.0.0.1"}))
+	wantError(t, new(Peers).Admit(t.Context(), c, []string{"127.0.0.1"}), "not that of a member")
 }

@@ -116,19 +116,27 @@ func TestServerCheck(t *testing.T) {
 	check(t, err)
 	cut := write(t, filepath.Join(t.TempDir(), "cut"), string(good[:len(good)-10]))
 	k.Stop()
+	wantCheck := func(want string) {
+		t.Helper()
+		out, err := exec.Command(ensemble.Binary(t), "server", "check", "--config", filepath.Join(s.Dir(1), "zoo.cfg")).CombinedOutput()
+		if (err == nil) != (want == "") || !strings.Contains(string(out), want) {
+			t.Errorf("%v, want %q:\n%s", err, want, out)
+		}
+	}
 	own := s.module(1)
 	for _, test := range []struct{ accept, login, want string }{
-		{own, own, ""},
 		{module(s.principal(1), cut+"x"), own, "section Server: read the keytab"},
 		{module(s.principal(1), cut), own, "damaged, or not a keytab"},
 		{module(s.principal(1), s.keytab(2)), own, "has no key for " + s.principal(1)},
 		{own, module(s.principal(1), s.keytab(2)), "section QuorumLearner: keytab"},
 		{strings.Replace(own, "keyTab", "keytab", 1), own, `needs useKeyTab=true keyTab="FILE"`},
+		{own, own, ""},
 	} {
 		s.sections(1, test.accept, test.login)
-		out, err := exec.Command(ensemble.Binary(t), "server", "check", "--config", filepath.Join(s.Dir(1), "zoo.cfg")).CombinedOutput()
-		if (err == nil) != (test.want == "") || !strings.Contains(string(out), test.want) {
-			t.Errorf("%v, want %q:\n%s", err, test.want, out)
-		}
+		wantCheck(test.want)
 	}
+	s.configure(1, "security.auth_to_local=RULES:[1:$1]")
+	wantCheck("is not a rule")
+	s.configure(1, "requireKerberosConfig=true", "java.security.krb5.conf="+write(t, filepath.Join(t.TempDir(), "krb5.conf"), ""))
+	wantCheck("has no default_realm")
 }

@@ -141,3 +141,23 @@ func TestPasswordsBesideKerberos(t *testing.T) {
 	s.wantID(s.open(s.user("alice"), s.Addr(1)), "alice@ZK.TEST")
 	s.wantID(s.open(&client.SASL{User: "peer", Password: "s"}, s.Addr(2)), "peer")
 }
+
+func TestReconfigAdmitsHost(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, kdc.Start(t, kdc.Options{}), 3)
+	for sid := 1; sid <= 3; sid++ {
+		s.configure(sid, "reconfigEnabled=true", "standaloneEnabled=false", "superUser=admin@ZK.TEST")
+	}
+	s.RestartAll()
+	stays := s.WaitLeader()
+	leaves := stays%3 + 1
+	admin := s.open(s.user("admin"), s.Addr(stays))
+	s.Kill(leaves)
+	_, _, err := admin.Reconfig(t.Context(), client.Reconfig{Leaving: fmt.Sprint(leaves), ConfigID: -1})
+	check(t, err)
+	s.Restart(leaves)
+	s.waitLog(stays, "is not that of a member")
+	_, _, err = admin.Reconfig(t.Context(), client.Reconfig{Joining: s.Member(leaves, "observer"), ConfigID: -1})
+	check(t, err)
+	s.WaitServing(leaves)
+}
