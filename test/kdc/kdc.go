@@ -29,8 +29,6 @@ type Options struct {
 	Host string
 	// Command prepares the process of the KDC. For a test bed, it is the Command of its controller, and Host is the address of that.
 	Command func(ctx context.Context, argv ...string) *exec.Cmd
-	// Defaults are more lines for [libdefaults] in krb5.conf.
-	Defaults []string
 }
 
 // A KDC serves one realm over TCP and UDP. Its methods end the test if they fail.
@@ -62,12 +60,11 @@ func Start(t testing.TB, o Options) *KDC {
 	dns_canonicalize_hostname = false
 	qualify_shortname = ""
 	rdns = false
-	%[3]s
 [realms]
 	%[1]s = {
 		kdc = %[2]s
 	}
-`, k.Realm, k.Address, strings.Join(o.Defaults, "\n\t")))
+`, k.Realm, k.Address))
 	k.write("kdc.conf", fmt.Sprintf(`[kdcdefaults]
 	kdc_listen = %[2]s
 	kdc_tcp_listen = %[2]s
