@@ -10,26 +10,33 @@ import (
 
 	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
-// Knock asks the server at address as a stranger would. It only reads. A server that requires logins logs the refusals.
-func Knock(ctx context.Context, ask fourletter.Client, address string, cfg client.Config) Door {
-	cfg.Servers, cfg.Chroot, cfg.SASL, cfg.Auth = []string{address}, "", nil, nil
-	door := Door{Plain: ask.TLS == nil}
-	var err error
-	if door.Anonymous, err = serves(ctx, cfg, ask.Timeout); err == nil && !door.Anonymous {
-		cfg.Auth = []client.Auth{{Scheme: "digest", Data: []byte("zkctl-doctor:" + rand.Text())}}
-		door.MadeUp, err = serves(ctx, cfg, ask.Timeout)
+// Knock tries, as a stranger, the servers whose settings are not certain, and sets their Door. cfg has the addresses of the
+// servers in their order. It only reads.
+//
+// A client that is refused cannot close its session, and doctor reports many expired sessions. So Knock ends with the first
+// server that refuses it.
+func Knock(ctx context.Context, servers []Server, cfg client.Config, timeout time.Duration) {
+	for i, address := range cfg.Servers {
+		s := &servers[i]
+		if s.Host.Config != nil && !s.Host.Changed {
+			continue
+		}
+		stranger := client.Config{Servers: []string{address}, Dial: cfg.Dial}
+		var err error
+		if s.Door.Anonymous, err = serves(ctx, stranger, timeout); err == nil && !s.Door.Anonymous {
+			stranger.Auth = []client.Auth{{Scheme: "digest", Data: []byte("zkctl-doctor:" + rand.Text())}}
+			s.Door.MadeUp, err = serves(ctx, stranger, timeout)
+		}
+		if err != nil {
+			s.Door = Door{Err: err}
+			continue
+		}
+		if s.Door.Tried = true; !s.Door.Anonymous {
+			return
+		}
 	}
-	if err != nil {
-		return Door{Err: err}
-	}
-	if text, err := ask.Ask(ctx, address, fourletter.Dump); err == nil {
-		dump, _ := fourletter.ParseDump(text) // an answer in another format hides nothing
-		door.Dump = dump.Hidden == 0
-	}
-	return door
 }
 
 // serves reports whether a server answers a request of a client.
@@ -106,7 +113,9 @@ func (t *Tree) visit(ctx context.Context, c *client.Client, z pending) ([]pendin
 	if err != nil {
 		return nil, err
 	}
-	t.Seen++
+	if t.Seen++; stat.EphemeralOwner != 0 && acl.Everybody(list, client.PermAll) {
+		t.Ephemeral = append(t.Ephemeral, z.path)
+	}
 	switch {
 	case acl.Everybody(list, changes):
 		if t.Writable = append(t.Writable, z.path); z.path != "/" {

@@ -44,16 +44,17 @@ type Host struct {
 // Door is what a server answered to a stranger.
 type Door struct {
 	Err       error // why the server could not be asked; the other fields are empty then
+	Tried     bool  // it was asked, and has answered
 	Plain     bool  // it was asked without TLS
 	Anonymous bool  // it serves a client without a login
 	MadeUp    bool  // it refuses that, but serves one with a login that nobody has configured
-	Dump      bool  // it answers the word dump, and hides nothing in that
 }
 
 // Tree is what the ACLs of the znodes allow everybody.
 type Tree struct {
 	Err                error    // why the walk has failed
 	Writable, Readable []string // the tops of such subtrees; those that are writable are not listed as readable
+	Ephemeral          []string // those of both lists that end with a session
 	Reconfig           bool     // everybody may write /zookeeper/config
 	Seen               int      // znodes
 	Denied             int      // znodes whose ACL or children could not be read

@@ -91,17 +91,30 @@ func anonymous(s Server) bool {
 	switch {
 	case c != nil && !hasPlainPort(c) && strings.EqualFold(c.TLS.ClientAuth, "need"):
 		return false
-	case s.Door.Err == nil:
+	case s.Door.Tried:
 		return s.Door.Anonymous
 	}
-	return c != nil && !c.EnforceAuthEnabled && !c.SASL.RequireClientAuth
+	return c != nil && admits(c, "ip") // every connection has that scheme
+}
+
+// admits reports whether a login of a scheme is enough to be served.
+func admits(c *config.Config, scheme string) bool {
+	return !c.SASL.RequireClientAuth && (!c.EnforceAuthEnabled || slices.Contains(c.EnforceAuthSchemes, scheme))
+}
+
+// madeUp reports whether a server requires a login, but accepts one that nobody has configured.
+func madeUp(s Server) bool {
+	if c := s.Host.Config; c != nil && !s.Door.Tried {
+		return !admits(c, "ip") && admits(c, "digest") && c.DigestAuthEnabled
+	}
+	return s.Door.MadeUp
 }
 
 func (j *judge) logins() {
 	open := j.where(anonymous, loginOptional, "clients need no login", "give each client a user in auth.users, then set auth.required")
-	madeUp := j.where(func(s Server) bool { return s.Door.MadeUp }, madeUpLogin, "a client got in with a digest login that was made up",
+	weak := j.where(madeUp, madeUpLogin, "a digest login that was made up counts as a login",
 		"use auth.users and auth.required instead of enforce.auth.schemes. They check digest logins too")
-	j.lines.required = open || madeUp
+	j.lines.required = open || weak
 	j.lines.superUser = j.where(configured(func(c *config.Config) bool {
 		return c.SuperDigest == "" && len(c.SuperUsers) == 0 && c.X509SuperUser == "" && c.SASL.SuperPassword == ""
 	}), noSuperUser, "there is no super user", "set auth.superUser")
@@ -113,8 +126,8 @@ func (j *judge) acls() {
 	}
 	j.where(configured(func(c *config.Config) bool { return c.ReconfigEnabled && (c.SkipACL || j.Tree.Reconfig) }), reconfigOpen,
 		"reconfigEnabled is on, and everybody may write /zookeeper/config", "turn skipACL off, and give that znode the ACL world:anyone:r with zkctl znode setAcl")
-	const advice = "name the users of each subtree in auth.acls. Clients create open znodes unless they are set up to give them ACLs"
-	who, strangers := "every client that has logged in", slices.ContainsFunc(j.Servers, func(s Server) bool { return anonymous(s) || s.Door.MadeUp })
+	const advice = "name the users of each subtree in auth.acls, and install that. Clients create open znodes unless they are set up to give them ACLs"
+	who, strangers := "every client that has logged in", slices.ContainsFunc(j.Servers, func(s Server) bool { return anonymous(s) || madeUp(s) })
 	if strangers {
 		who = "everybody"
 	}
@@ -126,6 +139,8 @@ func (j *judge) acls() {
 		j.add(znodesReadable, "", "everybody may read "+some(open), "set auth.required, or "+advice)
 		j.lines.paths = append(j.lines.paths, open...)
 	}
+	// An entry of auth.acls would create them again, and for good.
+	j.lines.paths = slices.DeleteFunc(j.lines.paths, func(p string) bool { return slices.Contains(j.Tree.Ephemeral, p) })
 }
 
 // some lists the first paths.
@@ -146,7 +161,7 @@ func (j *judge) clientPorts() {
 		if c := s.Host.Config; c != nil {
 			return offersTLS(c) && hasPlainPort(c)
 		}
-		return s.Door.Plain
+		return s.Door.Tried && s.Door.Plain
 	}, plainPort, "a client port accepts connections without TLS", "move the clients to TLS, then set ports.secureOnly")
 }
 
@@ -169,31 +184,12 @@ func (j *judge) http() {
 	}
 }
 
-// pathWords are the four-letter words whose answers contain paths.
-func pathWords() []string { return []string{"dump", "wchc", "wchp"} }
-
 func (j *judge) words() {
-	var allowed []string
-	keep := []string{"srvr", "stat", "mntr", "ruok", "conf", "isro", "envi", "cons", "dirs", "wchs"}
-	answers := func(s Server) []string {
-		if c := s.Host.Config; c != nil {
-			return slices.DeleteFunc(pathWords(), func(word string) bool { return !c.WordAllowed(word) || c.WordsCheckACL })
-		}
-		if s.Door.Dump {
-			return []string{"dump"}
-		}
-		return nil
-	}
-	for _, s := range j.Servers {
-		allowed = append(allowed, answers(s)...)
-		if c := s.Host.Config; len(answers(s)) > 0 && c != nil && !slices.Contains(c.Whitelist, "*") {
-			keep = slices.DeleteFunc(slices.Clone(c.Whitelist), func(word string) bool { return slices.Contains(pathWords(), word) })
-		}
-	}
-	allowed = slices.Compact(slices.Sorted(slices.Values(allowed)))
-	if j.where(func(s Server) bool { return len(answers(s)) > 0 }, wordsNamePaths, "the answers to "+humanize.List(allowed)+" name znodes, whatever their ACLs",
-		"shorten 4lw.commands.whitelist under config. zkctl sessions, clients and watches then show less") {
-		j.lines.set("4lw.commands.whitelist", strings.Join(keep, ", "))
+	if j.where(configured(func(c *config.Config) bool {
+		return !c.WordsCheckACL && slices.ContainsFunc([]string{"dump", "wchc", "wchp"}, c.WordAllowed)
+	}), wordsNamePaths, "the word dump, wchc or wchp names znodes, whatever their ACLs",
+		"set 4lw.checkACL under config. With Apache's servers, remove these words from 4lw.commands.whitelist") {
+		j.lines.set("4lw.checkACL", "true")
 	}
 }
 

@@ -106,7 +106,9 @@ func (l *lines) auth(has inventory.Server) []string {
 		out = append(append(out, removals(has, "quorum.auth.")...), "servers:", "  password: {file: hosts-secrets/servers}")
 	}
 	paths := slices.DeleteFunc(slices.Clone(l.paths), func(p string) bool {
-		return slices.ContainsFunc(a.ACLs, func(e inventory.SubtreeACL) bool { return e.Path == p })
+		return slices.ContainsFunc(a.ACLs, func(e inventory.SubtreeACL) bool {
+			return strings.HasPrefix(p+"/", strings.TrimSuffix(e.Path, "/")+"/")
+		})
 	})
 	if len(paths) > 0 {
 		out = append(out, "acls: # add the users of each subtree first, or they are locked out")

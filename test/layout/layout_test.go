@@ -28,7 +28,7 @@ func may() map[string][]string {
 		"inventory":             {"internal/acl", "pkg/client", "pkg/authority", "pkg/spelling", "pkg/textfile"},
 		"internal/clientaddr":   {"pkg/server/config"},
 		"internal/epoch":        {},
-		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/four-letter", "pkg/install/transport", "pkg/server/auth/jaas", "pkg/server/config"},
+		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth/jaas", "pkg/server/config"},
 		"internal/guard":        {"pkg/recipes/process"},
 		"internal/login":        {"inventory", "pkg/client", "pkg/server/auth/jaas", "pkg/server/config", "pkg/textfile"},
 		"internal/harmless":     {"pkg/server/config", "pkg/textfile"},

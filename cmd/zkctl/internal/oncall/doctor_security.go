@@ -31,13 +31,12 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selectio
 		if f.Name, f.There, f.Entry = s.Name, s.There, chosen.Targets[i].Server; f.Entry != nil {
 			entries = append(entries, *f.Entry)
 		}
+		f.Door.Plain = chosen.Targets[i].TLS == nil
 		if s.Host != nil && s.Host.Err != nil {
 			f.Host.Err = s.Host.Err
 		}
 	}
-	cmdutil.Each(chosen.Targets, func(i int, t cmdutil.Target) {
-		facts.Servers[i].Door = exposure.Knock(ctx, t.Client(o.targets.Timeout), t.Address, cfg)
-	})
+	exposure.Knock(ctx, facts.Servers, cfg, o.targets.Timeout)
 	facts.Tree, facts.Local = exposure.Walk(ctx, cfg, o.targets.Timeout), exposure.ReadLocal(entries)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -50,7 +49,7 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selectio
 	}
 	examined := 0
 	for _, s := range facts.Servers {
-		if s.Door.Err == nil || s.Host.Config != nil {
+		if s.Door.Tried || s.Host.Config != nil {
 			examined++
 		}
 	}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/oncall"
+	"github.com/zkctl/zkctl/test/freeport"
+)
+
+// open runs doctor --security, and returns the codes of its findings and its lines for the inventory.
+func (r noTerminal) open(flags ...string) (codes []string, lines string) {
+	r.t.Helper()
+	out, _ := r.zkctl(cmdutil.ExitDegraded, append([]string{"doctor", "--security", "-o", "json"}, flags...)...)
+	var report oncall.DoctorReport
+	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Notes) > 0 {
+		r.t.Fatal(err, out)
+	}
+	for _, f := range report.Findings {
+		codes = append(codes, f.Code)
+	}
+	return codes, report.Inventory
+}
+
+// The lines that doctor --security prints close what it has found.
+func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long test")
+	}
+	t.Parallel()
+	r := noTerminal{t, t.TempDir()}
+	exe, inv := realZkctl(t), writeLocal(t, r.home, "hosts.yaml", "  tickTime: 500\n  admin.enableServer: false\n")
+	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data", "--revert") })
+	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
+	r.zkctl(cmdutil.ExitOK, "znode", "create", "-i", inv, "-p", "/app/config")
+	r.zkctl(cmdutil.ExitOK, "znode", "create", "-i", inv, "/public", "x", "world:anyone:r")
+
+	out, _ := r.zkctl(cmdutil.ExitDegraded, "doctor", "--security", "-i", inv)
+	match(t, "doctor --security", out, `^  everybody may change / and /app$`, `^  everybody may read /public$`, `^ensemble shop: 8 findings$`, `^  managed: true$`)
+	codes, lines := r.open("-i", inv)
+	want := []string{"servers-without-login", "servers-without-tls", "login-not-required", "no-super-user", "znodes-writable", "znodes-readable", "clients-without-tls", "words-name-paths"}
+	if !slices.Equal(codes, want) {
+		t.Errorf("%s, want %s", codes, want)
+	}
+
+	// Without the hosts, it finds what a client can see.
+	port := regexp.MustCompile(`127\.0\.0\.1:\d+`)
+	out, _ = r.zkctl(cmdutil.ExitOK, "status", "-i", inv, "-o", "json")
+	server := port.FindString(out)
+	out, _ = r.zkctl(cmdutil.ExitDegraded, "doctor", "--security", "--servers", server)
+	match(t, "with --servers", out, `login-not-required`, `znodes-writable`, `plain-client-port`, `note: the settings and files of`)
+
+	more, secrets := filepath.Join(r.home, "more.yaml"), filepath.Join(r.home, "hosts-secrets")
+	err := errors.Join(os.WriteFile(more, []byte(lines), 0o600), os.Mkdir(secrets, 0o700),
+		os.WriteFile(secrets+"/admin", []byte("Dummy-1\n"), 0o600), os.WriteFile(secrets+"/servers", []byte("Dummy-2\n"), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.zkctl(cmdutil.ExitOK, "inventory", "check", inv, more)
+	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "-i", more, "--binary", exe, "--yes")
+	// The plain port can be closed only now, when there is another one.
+	if codes, lines = r.open("-i", inv, "-i", more); !slices.Equal(codes, []string{"plain-client-port"}) {
+		t.Errorf("still open: %s\n%s", codes, lines)
+	}
+	out, _ = r.zkctl(cmdutil.ExitDegraded, "doctor", "--security", "--servers", server)
+	if strings.Contains(out, "login-not-required") || strings.Contains(out, "made-up-login") || !strings.Contains(out, "the ACLs were not examined") {
+		t.Errorf("with --servers:\n%s", out)
+	}
+}
+
+// Of an ensemble from init --secure, only the root is open, and only to those who have logged in.
+func TestDoctorSecurityAfterInitSecure(t *testing.T) {
+	if testing.Short() {
+		t.Skip("a long test")
+	}
+	t.Parallel()
+	r := noTerminal{t, t.TempDir()}
+	inv, here, ports := filepath.Join(r.home, "hosts.yaml"), filepath.Join(r.home, "here.yaml"), freeport.Many(t, 3)
+	r.zkctl(cmdutil.ExitOK, "init", "--secure", "--file", inv, "127.0.0.1")
+	text := fmt.Sprintf("name: secure%d\nconnection: local\npaths: {baseDir: ~/zk}\nports: {secureClient: %[1]d, quorum: %d, election: %d}\n"+
+		"config: {secureClientPortAddress: 127.0.0.1, preAllocSize: 64, admin.enableServer: false}\n", ports[0], ports[1], ports[2])
+	if err := os.WriteFile(here, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "-i", here, "--yes", "--delete-data") })
+	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "-i", here, "--binary", realZkctl(t), "--yes")
+	out, _ := r.zkctl(cmdutil.ExitDegraded, "doctor", "--security", "-i", inv, "-i", here)
+	match(t, "doctor --security", out, `^  every client that has logged in may change /$`, `: 1 finding$`)
+}
