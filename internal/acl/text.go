@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -47,7 +48,8 @@ func Parse(text string) ([]client.ACL, error) {
 				}
 			}
 			if bit == 0 {
-				return nil, fmt.Errorf("ACL %s: the permissions are letters of cdrwa, not %q", entry, rest[colon+1:])
+				shown := secret.Text(secret.Prose, entry) // it may be digest:USER:PASSWORD
+				return nil, fmt.Errorf("ACL %s: the permissions are letters of cdrwa, not %q", shown, shown[strings.LastIndexByte(shown, ':')+1:])
 			}
 			a.Perms |= bit
 		}

@@ -84,5 +84,8 @@ type Credentials struct{ Scheme, Data string }
 // CredentialsOf parses the header of a request. It reports false if there is none.
 func CredentialsOf(r *http.Request) (Credentials, bool) {
 	scheme, data, _ := strings.Cut(strings.TrimSpace(r.Header.Get("Authorization")), " ")
+	if data == "" && scheme != "" && scheme != "ip" && scheme != "x509" && scheme != "digest" {
+		scheme, data = "none", scheme // messages name the scheme, and a single word may be a password or a token
+	}
 	return Credentials{scheme, strings.TrimSpace(data)}, scheme != ""
 }
