@@ -1,0 +1,99 @@
+package apachebed
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+var layouts = flag.Bool("layouts", false, "run TestLayouts")
+
+// TestLayouts starts each layout, and reboots it under load. The tests that use the layouts cover them in CI.
+func TestLayouts(t *testing.T) {
+	if !*layouts {
+		t.Skip("starts many JVMs; run it with -layouts")
+	}
+	for name, c := range map[string]struct {
+		Options
+		version string
+	}{
+		"Debian":     {Options{Layout: Debian, SASL: true}, "3."},
+		"Tarball34":  {Options{Layout: Tarball34}, "3.4.13"},
+		"Kafka39":    {Options{Layout: Kafka39, Kerberos: true}, "3.9.3"},
+		"PlainOne34": {Options{Layout: Tarball34, Plain: true, Servers: 1}, "3.4.13"},
+		"PlainOne38": {Options{Layout: Debian, Plain: true, Servers: 1}, "3."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := Start(t, c.Options)
+			h := b.Servers[0]
+			load := b.StartLoad(t)
+			b.Reboot(t)
+			t.Logf("%+v", load.Verify(t))
+			if answer, err := b.Srvr(t.Context(), h); err != nil || !strings.HasPrefix(answer.Version, c.version) {
+				t.Errorf("the version is %q, want %s: %v", answer.Version, c.version, err)
+			}
+			account := harness.Exec(t, h, "ps -C java -o user:20=,group:20= | tr -s ' '")
+			if want := b.Site.User + " " + b.Site.Group; account != want {
+				t.Errorf("the server runs as %q, want %q", account, want)
+			}
+			if b.Site.Log != "" {
+				harness.Exec(t, h, "test -s "+b.Site.Log)
+			}
+			if b.Login != nil {
+				refusesAnonymous(t, b)
+			}
+			noticesLoss(t, load)
+			switch {
+			case c.Layout == Tarball34:
+				harness.Exec(t, h, "su zk -c '/opt/zookeeper/bin/zkCleanup.sh -n 10'")
+			case c.Layout == Debian && !c.Plain:
+				purge(t, h)
+			}
+		})
+	}
+}
+
+func refusesAnonymous(t *testing.T, b *Bed) {
+	t.Helper()
+	cfg := b.ClientConfig()
+	cfg.SASL = nil
+	c, err := client.Open(t.Context(), cfg)
+	if err == nil {
+		defer c.Leave()
+		_, err = c.Create(t.Context(), "/anonymous", nil)
+	}
+	if !errors.Is(err, client.ErrLoginRequired) {
+		t.Errorf("a write without a login: %v", err)
+	}
+}
+
+func noticesLoss(t *testing.T, l *Load) {
+	t.Helper()
+	c := l.bed.Connect(t)
+	harness.Must(t, c.Delete(t.Context(), l.root+"/"+l.written[0], -1))
+	if err := l.check(t.Context(), c); err == nil || !strings.Contains(err.Error(), "are lost") {
+		t.Errorf("after a znode was deleted: %v", err)
+	}
+}
+
+// purge checks that the scripts of the packages act on the host, and not on the machine.
+func purge(t *testing.T, h *testbed.Host) {
+	t.Helper()
+	harness.Exec(t, h, `set -ex
+systemctl is-active kafka zookeeper
+test -L /var/lib/zookeeper/myid
+ss -ltn | grep '127.0.0.1\]*:9010'
+apt-get -y remove zookeeper zookeeperd
+test ! -e /var/lib/zookeeper/myid -a -d /var/lib/zookeeper/version-2
+apt-get -y purge zookeeper zookeeperd
+test ! -e /var/lib/zookeeper
+! id zookeeper`)
+	_, err := os.Stat("/usr/share/zookeeper/bin/zkServer.sh")
+	harness.Must(t, err)
+}
