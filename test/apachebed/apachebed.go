@@ -14,6 +14,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"sync"
 	"testing"
 	"time"
@@ -185,7 +186,12 @@ func (b *Bed) ClientConfig(hosts ...*testbed.Host) client.Config {
 	if len(hosts) == 0 {
 		hosts = b.Servers
 	}
-	cfg := client.Config{Timeout: 20 * time.Second, SASL: b.Login, Dial: b.Controller().Dial}
+	cfg := client.Config{Timeout: 20 * time.Second, SASL: b.Login}
+	cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Second) // a host that reboots does not answer
+		defer cancel()
+		return b.Controller().Dial(ctx, network, address)
+	}
 	for _, h := range hosts {
 		cfg.Servers = append(cfg.Servers, h.Name+":2181")
 	}
