@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 
@@ -18,24 +19,43 @@ func Dial(ctx context.Context, m *Host, v inventory.Server) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	address := clientEndpoint(v)
+	address, remote := clientEndpoint(v), m == nil || !m.Local
 	if v.Connection == inventory.ConnectLocal {
-		address = LocalEndpoint(v)
+		address, remote = LocalEndpoint(v), false
 	}
-	direct, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	conn, err := fourletter.Client{TLS: conf}.Dial(direct, address)
-	if err == nil || m == nil || m.Local || m.Connect == nil {
-		return conn, err
+	// The loopback address of another machine must not be tried here, where another ensemble may listen on it.
+	err = errors.New("its client address " + address + " can be reached only on its host")
+	if !remote || !NamesLoopback(v.ClientAddress) || NamesLoopback(v.Address) {
+		direct, cancel := context.WithTimeout(ctx, Timeout)
+		defer cancel()
+		var conn net.Conn
+		if conn, err = (fourletter.Client{TLS: conf}).Dial(direct, address); err == nil {
+			return conn, nil
+		}
+	}
+	if !remote || m == nil || m.Connect == nil {
+		return nil, err
 	}
 	conn, forwardErr := m.Connect(ctx, LocalEndpoint(v))
 	switch {
 	case forwardErr != nil:
-		return nil, err
+		return nil, fmt.Errorf("%w; by way of SSH: %w", err, forwardErr)
 	case conf != nil:
-		return tls.Client(conn, conf), nil
+		return tls.Client(withDeadlines(conn), conf), nil
 	}
-	return conn, nil
+	return withDeadlines(conn), nil
+}
+
+// withDeadlines returns a connection to the same peer that supports deadlines. Those of SSH do not.
+func withDeadlines(conn net.Conn) net.Conn {
+	ours, theirs := net.Pipe()
+	relay := func(to, from net.Conn) {
+		_, _ = io.Copy(to, from) // the user of the connection sees that it has ended
+		to.Close()
+	}
+	go relay(conn, theirs)
+	go relay(theirs, conn)
+	return ours
 }
 
 // ask sends a word by way of [Dial], and parses the answer.
