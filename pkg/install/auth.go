@@ -170,7 +170,7 @@ func (es *ensembleState) planAuth(ctx context.Context) (*authPlan, error) {
 		return authMark(es.found[v.Name].conf.settings) != "" || es.found[v.Name].runs && es.records[v.Name].Auth != ""
 	})
 	if !managed && !es.hosts.servers[0].Auth.IsSet() {
-		return nil, nil //nolint:nilnil // there is nothing to plan
+		return nil, nil
 	}
 	wanted, err := es.hosts.readAuth(ctx)
 	if err != nil {

@@ -29,15 +29,6 @@ type Credentials struct {
 	SASL *client.SASL
 }
 
-// openClient connects to a server and opens a session: see openSession.
-func openClient(ctx context.Context, address string, conf *tls.Config, creds Credentials) (*client.Client, error) {
-	conn, err := dialClient(ctx, address, conf)
-	if err != nil {
-		return nil, err
-	}
-	return logIn(ctx, conn, address, creds, creds.SASL)
-}
-
 // logIn opens a session on a connection, and authenticates it. sasl may be nil.
 func logIn(ctx context.Context, conn net.Conn, server string, creds Credentials, sasl *client.SASL) (*client.Client, error) {
 	c, err := openSession(ctx, conn, server, clientTimeout, sasl)

@@ -1,6 +1,8 @@
 package install
 
 import (
+	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"os"
@@ -29,4 +31,13 @@ func TestSessionUsesOneConnection(t *testing.T) {
 			t.Errorf("a server that %s: %v, want %v", name, err, tc.want)
 		}
 	}
+}
+
+// openClient connects to a server and opens a session: see openSession.
+func openClient(ctx context.Context, address string, conf *tls.Config, creds Credentials) (*client.Client, error) {
+	conn, err := dialClient(ctx, address, conf)
+	if err != nil {
+		return nil, err
+	}
+	return logIn(ctx, conn, address, creds, creds.SASL)
 }
