@@ -51,6 +51,9 @@ func (c *checker) settings(path string, s Settings) {
 	if path != "" && s.TLS.Managed != nil {
 		c.r.fault(places.at(join(path, "tls.managed")), "set it at the top level", "tls.managed must be the same for all hosts")
 	}
+	if s.Apache.Unit != "" && s.Apache.Start != "" {
+		c.r.fault(places.at(join(path, "apache.start")), "remove start if the unit runs the server", "only one of apache.unit and apache.start can be set")
+	}
 	for i, b := range s.SSH.Bastions {
 		at := join(path, fmt.Sprintf("ssh.bastions[%d]", i))
 		if b.Address != "" {

@@ -13,6 +13,7 @@
 //	keys.go      the known zoo.cfg keys and the types of their values
 //	resolve.go   applies defaults, overrides and ids; finds conflicts between servers
 //	managed.go   the zoo.cfg settings and the files of tls.managed
+//	apache.go    the section apache: its defaults, and conflicts with zkctl's server
 //	auth.go      the section auth: its placeholders and paths; auth_check.go finds its faults
 //	secret.go    references to passwords, and how they are read
 //	problem.go   the format of errors and warnings

@@ -17,6 +17,8 @@ type Server struct {
 	ClientAddress string // used by clients
 	ID            int    // 1 to 255
 	Role          Role
+	Engine        Engine
+	Apache        Apache // zero, or complete with its defaults
 	Connection    Connection
 	SSH           Login   // ignored if Connection is local
 	Paths         Paths   // absolute; BaseDir is empty if it was not set
@@ -128,6 +130,8 @@ func (s *resolver) server(i int) Server {
 	if out.Service.Group == "" {
 		out.Service.Group = out.Service.User
 	}
+	out.Engine = cmp.Or(set.Engine, EngineZkctl)
+	out.Apache = s.apache(i, set.Apache, out)
 	s.autopurge(i, out)
 	s.secure(i, &out, set.TLS)
 	out.Auth = s.auth(out)

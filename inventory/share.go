@@ -132,6 +132,7 @@ func (s *resolver) checkConflicts(servers []Server) {
 		}
 		c.ports(i, server)
 		c.directories(i, server)
+		c.apache(i, server)
 		c.take("unit "+server.Service.Name, claim{"service.name", server.Service.Name, s.at(i, "service.name"), i})
 		s.loopback(i, servers)
 	}

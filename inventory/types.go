@@ -57,6 +57,14 @@ type Host struct {
 
 // Settings can be set for the whole ensemble, and overridden for a host.
 type Settings struct {
+	// Engine is the server that runs on a host: zkctl, or apache for Apache ZooKeeper. zkctl adopt writes apache, and
+	// zkctl migrate changes it. The keys paths, service and config always describe zkctl's server. Default: zkctl.
+	Engine Engine `yaml:"engine,omitempty" jsonschema:"enum=zkctl,enum=apache"`
+
+	// Apache describes the server of Apache ZooKeeper that runs on a host, or to which zkctl migrate --back returns.
+	// zkctl migrate --finish removes it.
+	Apache Apache `yaml:"apache,omitempty"`
+
 	// Connection is ssh, or local for servers on this machine, which need neither SSH nor root. Default: ssh.
 	Connection Connection `yaml:"connection,omitempty" jsonschema:"enum=ssh,enum=local"`
 
@@ -84,6 +92,40 @@ type Settings struct {
 
 	// Purge describes when old snapshots and transaction logs are deleted.
 	Purge Purge `yaml:"purge,omitempty"`
+}
+
+// Apache describes a server of Apache ZooKeeper that zkctl did not install. All paths are absolute. {name} in a path is
+// replaced with the name of the host and {ensemble} with the name of the ensemble.
+type Apache struct {
+	// Version is its release, such as 3.8.4. While it is set, zkctl's servers refuse operations that this release did
+	// not offer.
+	Version string `yaml:"version,omitempty" jsonschema:"pattern=^3[.][0-9]+([.][0-9]+)?$"`
+
+	// Config is its configuration file, such as /etc/zookeeper/conf/zoo.cfg.
+	Config string `yaml:"config,omitempty"`
+
+	// DataDir is the directory of its snapshots and myid.
+	DataDir string `yaml:"dataDir,omitempty"`
+
+	// DataLogDir is the directory of its transaction log. Default: its dataDir.
+	DataLogDir string `yaml:"dataLogDir,omitempty"`
+
+	// User is the user that runs it.
+	User string `yaml:"user,omitempty" jsonschema:"pattern=^[A-Za-z0-9_][A-Za-z0-9_.@-]*$"`
+
+	// Group is the group of its process. Default: the group with the name of the user.
+	Group string `yaml:"group,omitempty" jsonschema:"pattern=^[A-Za-z0-9_][A-Za-z0-9_.@-]*$"`
+
+	// Unit is the systemd unit that runs it, which may be generated from an init script. Only one of unit and start can
+	// be set.
+	Unit string `yaml:"unit,omitempty" jsonschema:"pattern=^[A-Za-z0-9_][A-Za-z0-9_.:@\\\\-]*$"`
+
+	// Start is the shell command that starts a server without a unit, such as /opt/zookeeper/bin/zkServer.sh start. It
+	// runs as the user, detached from the login.
+	Start string `yaml:"start,omitempty"`
+
+	// Log is the file with its log messages. Default: the journal of the unit.
+	Log string `yaml:"log,omitempty"`
 }
 
 // SSH describes how to log in to a host. Settings that are not set come from ~/.ssh/config, or else are the
@@ -388,6 +430,15 @@ type Role string
 const (
 	Participant Role = "participant" // votes
 	Observer    Role = "observer"    // serves clients, but does not vote
+)
+
+// Engine is the program that a server runs.
+type Engine string
+
+// The engines.
+const (
+	EngineZkctl  Engine = "zkctl"  // zkctl's own server
+	EngineApache Engine = "apache" // Apache ZooKeeper
 )
 
 // Connection is how zkctl connects to a host.

@@ -31,6 +31,8 @@ const (
 	// sourcesKey tells where the passwords and keytabs are. A change is a new revision, so that zkctl inventory pull has it. It
 	// undoes nothing: the places differ between operators, and a previous password is meant to go again.
 	sourcesKey = "auth.sources"
+	// engineKey undoes nothing either: commands compare it with what runs on the hosts.
+	engineKey = "engine"
 )
 
 // setting names one value of one host.
@@ -74,6 +76,13 @@ func valuesOf(v inventory.Server) map[string]string {
 		"service.profile": strconv.FormatBool(*v.Service.Profile), "service.maxOpenFiles": strconv.Itoa(v.Service.MaxOpenFiles),
 		"purge.enabled": strconv.FormatBool(*v.Purge.Enabled), "purge.keep": strconv.Itoa(v.Purge.Keep),
 		"purge.schedule": string(v.Purge.Schedule), "purge.randomDelay": time.Duration(v.Purge.RandomDelay).String(),
+	}
+	if a := v.Apache; a.IsSet() {
+		maps.Copy(values, map[string]string{
+			engineKey: string(v.Engine), "apache.version": a.Version, "apache.config": a.Config, "apache.dataDir": a.DataDir,
+			"apache.dataLogDir": a.DataLogDir, "apache.user": a.User, "apache.group": a.Group, "apache.unit": a.Unit,
+			"apache.start": a.Start, "apache.log": a.Log,
+		})
 	}
 	for _, c := range v.Config {
 		if !strings.HasPrefix(c.Value, v.ManagedTLSDir()+"/") { // these follow from tls.managed and paths.confDir
@@ -189,7 +198,7 @@ func (c comparison) undone() []Undo {
 	maps.Copy(all, c.next)
 	lost := make([][]setting, len(c.list))
 	for s := range all {
-		if now[s] == c.next[s] || s.key == sourcesKey || s.key != memberKey && !(now.has(s.host) && c.next.has(s.host)) {
+		if now[s] == c.next[s] || s.key == sourcesKey || s.key == engineKey || s.key != memberKey && !(now.has(s.host) && c.next.has(s.host)) {
 			continue
 		}
 		always := s.key == addressKey || s.key == managedKey || s.key == memberKey && c.next.has(s.host)

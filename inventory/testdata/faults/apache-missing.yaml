@@ -1,0 +1,2 @@
+engine: apache
+hosts: [{address: 10.0.0.1}]
