@@ -1,5 +1,13 @@
 // Package oldinstall finds and reads ZooKeeper installations on a host that zkctl did not make. It changes nothing.
 // Package takeover compares them with the inventory.
+//
+//	search.go, read.go  find data and configuration files, whether or not a server runs
+//	installation.go     the facts about one server of Apache ZooKeeper
+//	inspect.go          reads them from its process and its configuration; java.go parses the command line
+//	starters.go         what starts it and what depends on it; start.go writes a command that starts it
+//	cleanup.go          jobs that delete its old files
+//	manager.go          programs that control it
+//	source.go           asks the host, in few round trips
 package oldinstall
 
 import (

@@ -1,0 +1,109 @@
+package oldinstall
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// ErrNotRunning means that no process of Apache ZooKeeper matches.
+var ErrNotRunning = errors.New("no such server of Apache ZooKeeper runs")
+
+// A Selector chooses one of the servers that run on a host. The zero value chooses the only one.
+type Selector struct {
+	PID    int
+	Config string // its configuration file; symbolic links are followed
+}
+
+// An Installation is a server of Apache ZooKeeper, and what surrounds it on its host. All paths are absolute. Argv, Env,
+// Properties, Flags and the texts of lines may have secrets.
+type Installation struct {
+	Version string `json:"version"` // such as 3.8.0; "" if it is unknown
+
+	// The process. These are empty for a server that is down.
+	PID          int      `json:"pid,omitempty"`
+	Argv         []string `json:"argv,omitempty"`
+	Program      string   `json:"program,omitempty"` // the executable of Argv[0]
+	Env          []string `json:"env,omitempty"`     // NAME=value
+	WorkDir      string   `json:"workDir,omitempty"`
+	MaxOpenFiles int      `json:"maxOpenFiles,omitempty"`
+
+	User  string `json:"user"`
+	Group string `json:"group"`
+
+	ID           int               `json:"id"`         // in myid; 0 if there is none
+	ConfigFile   string            `json:"configFile"` // as the process names it; it may lead through symbolic links
+	Properties   []config.Property `json:"properties"` // of ConfigFile, and then of its dynamic file
+	Flags        []config.Property `json:"flags"`      // -D options, also from variables and @files; the last with a key counts
+	JVM          []string          `json:"jvm"`        // the other options and agents, without the class path
+	DataDir      string            `json:"dataDir"`
+	DataLogDir   string            `json:"dataLogDir"`
+	Log          string            `json:"log,omitempty"`       // the file with its messages; "" for the journal, or none
+	Snapshots    int               `json:"snapshots,omitempty"` // how many it has
+	DataMount    Mount             `json:"dataMount,omitzero"`
+	DataLogMount Mount             `json:"dataLogMount,omitzero"`
+	// ConfigChanged means that ConfigFile was changed after the process had started.
+	ConfigChanged bool `json:"configChanged,omitempty"`
+
+	Unit       string    `json:"unit,omitempty"`       // the systemd unit that runs this server and nothing else
+	InitScript string    `json:"initScript,omitempty"` // in /etc/init.d; Unit may be generated from it
+	Start      string    `json:"start,omitempty"`      // without Unit: a command for User; "" if it is unknown or has a secret
+	Starters   []Line    `json:"starters,omitempty"`   // what starts it at boot or later, other than Unit
+	Dependents []string  `json:"dependents,omitempty"` // units that require, want or follow Unit; no targets
+	Cleanups   []Cleanup `json:"cleanups,omitempty"`
+	Manager    Manager   `json:"manager,omitzero"`
+	Package    string    `json:"package,omitempty"` // the deb or rpm with its program
+	Files      []File    `json:"files,omitempty"`
+}
+
+// A Mount is the file system of a directory. It is zero for that of /var/lib.
+type Mount struct {
+	Point   string `json:"point"`
+	Private bool   `json:"private,omitempty"` // other users may not enter it
+}
+
+// A Line is a line of a script, a crontab or a unit, exactly as the file has it, without the line break. Text is empty if
+// the whole file is meant: a link in /etc/rc2.d, a timer, or a program of supervisord.
+type Line struct {
+	File string `json:"file"`
+	Text string `json:"text,omitempty"`
+}
+
+// A Cleanup is a job that deletes old snapshots and logs.
+type Cleanup struct {
+	Line
+	Timer    string `json:"timer,omitempty"`    // the systemd timer, if the job is not cron's
+	Keep     int    `json:"keep,omitempty"`     // snapshots; 0 if it is unknown
+	Days     int    `json:"days,omitempty"`     // the age at which it deletes files, if it does not count them
+	Schedule string `json:"schedule,omitempty"` // as purge.schedule has it; "" if there is no such form
+}
+
+// A Manager is a program other than systemd that controls the server.
+type Manager struct {
+	Name   string `json:"name"`             // such as Cloudera Manager, Ambari, Puppet, supervisord or a container
+	Advice string `json:"advice"`           // what to turn off first
+	Blocks bool   `json:"blocks,omitempty"` // it is active, and would undo a stop or a migration
+}
+
+// A File is a file that the settings name.
+type File struct {
+	Key  string `json:"key"` // the setting without "zookeeper.", or keyTab for a keytab in the JAAS file
+	Path string `json:"path"`
+}
+
+// Config returns the configuration as package takeover reads it.
+func (in Installation) Config() takeover.Config {
+	return takeover.Config{File: in.ConfigFile, Properties: in.Properties, Flags: in.Flags, WorkingDir: in.WorkDir}
+}
+
+// Flag returns the value of a -D option, or "".
+func (in Installation) Flag(key string) string {
+	for _, p := range slices.Backward(in.Flags) {
+		if p.Key == key {
+			return p.Value
+		}
+	}
+	return ""
+}
