@@ -25,7 +25,7 @@ func (a Auth) User(name string) (User, bool) {
 
 // Secrets returns the references to all passwords.
 func (a Auth) Secrets() []Secret {
-	all := []Secret{a.Servers.Password}
+	all := []Secret{a.Servers.Password, a.Login.Password}
 	for _, u := range a.Users {
 		all = append(all, u.Password, u.PreviousPassword)
 	}
@@ -54,6 +54,7 @@ func (s *resolver) auth(server Server) Auth {
 		return s.placeholders(places.at(key), strings.ReplaceAll(text, "{address}", server.Address), server, "{address}")
 	}
 	a.Kerberos.Principal = fill("auth.kerberos.principal", a.Kerberos.Principal)
+	a.Login.Password, a.Login.Service = s.secret("auth.login.password", a.Login.Password), fill("auth.login.service", a.Login.Service)
 	for key, file := range map[string]*string{
 		"auth.kerberos.keytab": &a.Kerberos.Keytab, "auth.kerberos.config": &a.Kerberos.Config, "auth.login.keytab": &a.Login.Keytab,
 	} {

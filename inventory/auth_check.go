@@ -147,7 +147,7 @@ func (c *checker) kerberos() {
 	} else if a.Servers.UsesKerberos() {
 		c.r.fault(places.at("auth.servers.kerberos"), "set auth.kerberos.principal and auth.kerberos.keytab", "the servers have no Kerberos principals")
 	}
-	for key, name := range map[string]string{"auth.kerberos.principal": a.Kerberos.Principal, "auth.login.principal": a.Login.Principal} {
+	for key, name := range map[string]string{"auth.kerberos.principal": a.Kerberos.Principal, "auth.login.principal": a.Login.Principal, "auth.login.service": a.Login.Service} {
 		if name != "" && !principalName.MatchString(name) {
 			c.r.fault(places.at(key), "write NAME@REALM or NAME/HOST@REALM", "%q is not a Kerberos principal", name)
 		}
@@ -156,15 +156,24 @@ func (c *checker) kerberos() {
 
 func (c *checker) login() {
 	places := c.inv.places
-	user, kerberos := places.at("auth.login.user"), places.at("auth.login.principal", "auth.login.keytab")
+	user, kerberos := places.at("auth.login.user"), places.at("auth.login.principal", "auth.login.keytab", "auth.login.service")
+	password, service := places.at("auth.login.password"), places.at("auth.login.service")
 	switch {
 	case user != nil && kerberos != nil:
 		c.r.fault(kerberos, "remove one of the two", "zkctl logs in either as a user or as a Kerberos principal")
+	case password != nil && c.hasUsers():
+		c.r.fault(places.keys["auth.login.password"], "remove it", "the passwords are under auth.users")
+	case password != nil:
+		c.complete("auth.login", "auth.login", "user")
+	case c.inv.Auth.Login.User != "" && !c.hasUsers():
+		c.r.fault(user, "set auth.login.password, or add the user to auth.users", "%s has no password", c.inv.Auth.Login.User)
 	case c.inv.Auth.Login.User != "":
 		c.knownUser(user, c.inv.Auth.Login.User)
-	case kerberos != nil && !c.hasKerberos():
+	case kerberos != nil && !c.hasKerberos() && c.hasUsers():
 		c.r.fault(kerberos, "set auth.kerberos, or auth.login.user instead", "the servers do not accept Kerberos")
-	case kerberos != nil:
+	case service != nil && c.hasKerberos():
+		c.r.fault(service, "remove it", "auth.kerberos.principal is the principal of the servers")
+	case places.at("auth.login.keytab") != nil:
 		c.complete("auth.login", "auth.login", "principal")
 	}
 }

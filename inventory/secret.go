@@ -155,7 +155,7 @@ func (s Secret) run(ctx context.Context) ([]byte, error) {
 // the inventory would then contain the password.
 func markSecrets(root *node) {
 	auth := root.get("auth")
-	refs := []*node{auth.get("servers").get("password")}
+	refs := []*node{auth.get("servers").get("password"), auth.get("login").get("password")}
 	if users := auth.get("users"); users != nil {
 		hideUnknown(users)
 		for _, u := range users.items {
@@ -164,7 +164,7 @@ func markSecrets(root *node) {
 		}
 	}
 	hideUnknown(auth.get("servers"), "password", "kerberos")
-	hideUnknown(auth.get("login"), "user", "principal", "keytab")
+	hideUnknown(auth.get("login"), "user", "password", "service", "principal", "keytab")
 	for _, choice := range []*node{auth.get("servers"), auth.get("login")} { // their keys exclude each other
 		if choice != nil {
 			choice.whole = true

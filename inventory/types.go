@@ -363,10 +363,18 @@ type Kerberos struct {
 	Config string `yaml:"config,omitempty"`
 }
 
-// AuthLogin describes how zkctl's own commands log in: as a user, or as a Kerberos principal.
+// AuthLogin describes how zkctl's own commands log in: as a user, or as a Kerberos principal. It also works without the
+// other keys of auth, for servers whose JAAS file zkctl does not write.
 type AuthLogin struct {
-	// User is a name from auth.users.
+	// User is a name from auth.users, or with password any user that the servers know.
 	User string `yaml:"user,omitempty"`
+
+	// Password tells where the password is, for a user who is not in auth.users.
+	Password Secret `yaml:"password,omitempty"`
+
+	// Service is the Kerberos principal of the servers if auth.kerberos is not set, such as zookeeper/{address}@EXAMPLE.COM.
+	// Without principal, zkctl logs in with the tickets of kinit. Default: zookeeper/{address} if principal is set.
+	Service string `yaml:"service,omitempty"`
 
 	// Principal is a Kerberos principal. Without keytab, its ticket must be in the cache of kinit.
 	Principal string `yaml:"principal,omitempty"`

@@ -17,6 +17,7 @@ func newApp(env cmdutil.Environment) *cli.App { return cmdutil.NewApp(env, comma
 func commands(env cmdutil.Environment) []*cli.Command {
 	return []*cli.Command{
 		setup.InitCommand(env),
+		setup.AdoptCommand(env),
 		setup.InventoryCommand(env),
 		setup.PlanCommand(env),
 		setup.InstallCommand(env),

@@ -25,21 +25,26 @@ func FromInventory(ctx context.Context, server inventory.Server, others ...inven
 		}
 		return s, nil
 	}
-	if err := server.Need("auth.kerberos", "secrets.auth.kerberos.config"); err != nil || !a.Kerberos.IsSet() {
+	if err := server.Need("auth.kerberos", "secrets.auth.kerberos.config"); err != nil || !a.Kerberos.IsSet() && a.Login.Principal == "" && a.Login.Service == "" {
 		return nil, err
 	}
 	k := &client.Kerberos{
 		Principal: a.Login.Principal, Keytab: a.Login.Keytab, Config: a.Kerberos.Config,
-		Service: a.Kerberos.Principal, Services: make(map[string]string),
+		Service: cmp.Or(a.Kerberos.Principal, a.Login.Service), Services: make(map[string]string),
 	}
 	for _, o := range others {
-		k.Services[o.ClientAddress] = o.Auth.Kerberos.Principal
+		if service := cmp.Or(o.Auth.Kerberos.Principal, o.Auth.Login.Service); service != "" {
+			k.Services[o.ClientAddress] = service
+		}
 	}
 	return &client.SASL{Kerberos: k, Optional: true}, nil
 }
 
 // User returns the user with a password as which zkctl's commands log in, and whether there is one.
 func User(a inventory.Auth) (inventory.User, bool) {
+	if a.Login.Password.IsSet() {
+		return inventory.User{Name: a.Login.User, Password: a.Login.Password}, true
+	}
 	user, ok := a.User(cmp.Or(a.Login.User, a.SuperUser))
 	return user, ok && a.Login.Principal == ""
 }

@@ -67,9 +67,12 @@ func TestFromInventory(t *testing.T) {
 		"{name: batch, password: {env: GONE}}], "
 	const kerberos = `kerberos: {principal: "zk/{name}@A", keytab: k}, `
 	for auth, want := range map[string]string{
-		"":                         "none",
-		users:                      "none",
-		users + "superUser: admin": `sasl admin "one" "two"`,
+		"":    "none",
+		users: "none",
+		"login: {user: old, password: {env: APP}}":                                    `sasl old "two" ""`,
+		`login: {service: "zk/{address}@A"}`:                                          `kerberos "" "" "" map[a1:zk/a1@A a2:zk/a2@A]`,
+		"login: {principal: ops@A, keytab: ops}":                                      `kerberos "ops@A" "/inv/ops" "" map[]`,
+		users + "superUser: admin":                                                    `sasl admin "one" "two"`,
 		users + "superUser: admin, login: {user: app}":                                `sasl app "two" ""`,
 		users + "superUser: batch":                                                    "error: log in as batch: environment variable GONE is not set",
 		kerberos + "superUser: ops":                                                   `kerberos "" "" "" map[a1:zk/zk1@A a2:zk/zk2@A]`,

@@ -28,6 +28,7 @@
 //	restore     the steps of a restore on one server
 //	recovery    the data to continue with after the loss of a majority
 //	oldinstall  finds and reads installations that zkctl did not make
+//	adoption    finds all members of such an ensemble, and writes its inventory
 //	takeover    compares the inventory with such an installation
 //	datamove    moves data to other directories
 //	datadir     reads which data a server has; package hostfile reads files that may not exist

@@ -15,7 +15,7 @@ import (
 func TestCommandsPassTheGate(t *testing.T) {
 	allowed := []string{
 		"options.go", "session.go", "purge_hosts.go", // they hand the connections to package install
-		"doctor.go", "history.go", "inventory_pull.go", "readers.go", // they read logs and settings, but no data
+		"adopt.go", "doctor.go", "history.go", "inventory_pull.go", "readers.go", // they read logs and settings, but no data
 	}
 	connects := regexp.MustCompile(`install\.Connector\b|\.Dialer\(|transport\.(NewDialer|Local)\(`)
 	seen := 0

@@ -111,7 +111,11 @@ func may() map[string][]string {
 		"pkg/install/internal/oldinstall": {
 			"inventory", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/takeover", "pkg/install/transport", "pkg/server/config",
 		},
+		"pkg/install/internal/adoption": {
+			"inventory", "pkg/install/internal/driver", "pkg/install/internal/oldinstall", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/plaintext", "pkg/server/config",
+		},
 		"pkg/install": {
+			"pkg/install/internal/adoption",
 			"pkg/install/internal/authplan", "pkg/install/internal/acltree", "internal/acl", "internal/kerberos", "pkg/clients",
 			"pkg/install/internal/oldinstall", "pkg/install/internal/probe", "pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",

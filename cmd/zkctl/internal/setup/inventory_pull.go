@@ -71,8 +71,7 @@ func (o *pullOptions) pull(ctx context.Context, target transport.Target) (instal
 		target.IdentityFiles = []string{o.identity}
 	}
 	host := transport.Local("this machine", console.Prompter(false))
-	here := strings.EqualFold(target.Address, "localhost") || net.ParseIP(target.Address).IsLoopback()
-	if !here || target.User != "" || target.Port != 0 {
+	if !isHere(target) {
 		var err error
 		if host, err = dialer.Dial(ctx, target); err != nil {
 			return install.Applied{}, err
@@ -80,6 +79,11 @@ func (o *pullOptions) pull(ctx context.Context, target transport.Target) (instal
 	}
 	defer host.Close()
 	return install.Pull(ctx, host, o.ensemble, o.revision)
+}
+
+// isHere reports whether a host on the command line stands for this machine, without SSH.
+func isHere(t transport.Target) bool {
+	return (strings.EqualFold(t.Address, "localhost") || net.ParseIP(t.Address).IsLoopback()) && t.User == "" && t.Port == 0
 }
 
 // write prints the inventory below a comment that says where it comes from.

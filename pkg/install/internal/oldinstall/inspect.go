@@ -226,12 +226,22 @@ func (i *inspection) readFiles() {
 		if key != "java.security.auth.login.config" {
 			continue
 		}
+		i.in.Principal = principalIn(i.raw("file", file), cmp.Or(i.in.Setting("sasl.serverconfig"), "Server"))
 		for _, m := range keytab.FindAllStringSubmatch(i.raw("file", file), -1) {
 			if f := (File{"keyTab", i.abs(m[1] + m[2])}); !slices.Contains(i.in.Files, f) {
 				i.in.Files = append(i.in.Files, f)
 			}
 		}
 	}
+}
+
+// principalIn returns the Kerberos principal in a section of a JAAS file, or "".
+func principalIn(text, section string) string {
+	m := regexp.MustCompile(`(?m)^\s*"?` + regexp.QuoteMeta(strings.ToValidUTF8(section, "")) + `"?\s*\{[^}]*?\bprincipal\s*=\s*"([^"]+)"`).FindStringSubmatch(text)
+	if m == nil {
+		return ""
+	}
+	return m[1]
 }
 
 // readVersion reads the version and the package of the server's jar.
@@ -258,4 +268,12 @@ func parseKeys(text string) map[string]string {
 		}
 	}
 	return keys
+}
+
+// Resolve returns the address that a host has for a name, or "". For the empty name, it returns the host's own first one.
+func Resolve(ctx context.Context, h driver.Host, name string) (string, error) {
+	return read(ctx, h.Conn, func(s *source) string {
+		address, _, _ := strings.Cut(s.get("address", name), " ")
+		return address
+	})
 }

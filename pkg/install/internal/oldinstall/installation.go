@@ -1,6 +1,7 @@
 package oldinstall
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -54,7 +55,8 @@ type Installation struct {
 	Dependents []string  `json:"dependents,omitempty"` // units that require, want or follow Unit; no targets
 	Cleanups   []Cleanup `json:"cleanups,omitempty"`
 	Manager    Manager   `json:"manager,omitzero"`
-	Package    string    `json:"package,omitempty"` // the deb or rpm with its program
+	Package    string    `json:"package,omitempty"`   // the deb or rpm with its program
+	Principal  string    `json:"principal,omitempty"` // with which it accepts clients that use Kerberos
 	Files      []File    `json:"files,omitempty"`
 }
 
@@ -106,4 +108,9 @@ func (in Installation) Flag(key string) string {
 		}
 	}
 	return ""
+}
+
+// Setting returns the value of a key in the configuration file, or else that of its system property, or "".
+func (in Installation) Setting(key string) string {
+	return cmp.Or(in.Config().Get(key), in.Flag("zookeeper."+key))
 }

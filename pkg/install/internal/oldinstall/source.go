@@ -58,6 +58,7 @@ answer() {
     if pkg=$(dpkg-query -S "$2"); then dpkg-query -W -f 'package=${Package}\nversion=${Version}\n' "${pkg%%:*}"
     elif rpm -qf "$2" >/dev/null; then rpm -qf --qf 'package=%{NAME}\nversion=%{VERSION}\n' "$2"; fi ;;
   logged) grep -ao 'zookeeper[.]version=[0-9.]*' "$2" | tail -n 1 ;;
+  address) if [ -n "$2" ]; then getent hosts -- "$2"; else hostname -I; fi ;;
   runs) grep -lsaE "$2" /proc/[0-9]*/cmdline ;;
   esac
 }

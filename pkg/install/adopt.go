@@ -1,0 +1,109 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/adoption"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// AdoptOptions configure [Adopt].
+type AdoptOptions struct {
+	// Hosts has a host on which a server runs, and then any members that SSH reaches by other addresses than those in the
+	// member list.
+	Hosts     []transport.Target
+	Local     bool   // the first host is this machine, which is used without SSH
+	Config    string // the configuration file of a server; needed if the first host has several ensembles
+	Connector Connector
+	Reporter  Reporter // may be nil
+}
+
+// Adopted is the inventory of an ensemble of Apache ZooKeeper.
+type Adopted struct {
+	Inventory string   `json:"inventory"` // YAML
+	Warnings  []string `json:"warnings"`
+}
+
+// Adopt finds the members of an ensemble of Apache ZooKeeper, and writes its inventory. It changes nothing on the hosts. If
+// the inventory needs corrections, it is returned with an error that lists them.
+func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
+	if len(opts.Hosts) == 0 {
+		return Adopted{}, errors.New("adopt: no host is given")
+	}
+	events := &eventSender{to: opts.Reporter, now: time.Now}
+	var open []transport.Host
+	defer func() {
+		for _, h := range open {
+			_ = h.Close() // it was only read
+		}
+	}()
+	search := adoption.Options{Config: opts.Config, Connect: func(ctx context.Context, l adoption.Login) (adoption.Machine, error) {
+		host := transport.Local(l.Name, opts.Connector.Prompter)
+		if !l.Local {
+			defer events.quietly(PhaseConnect, l.Name, "connect")()
+			var err error
+			if host, err = opts.Connector.Dialer.Dial(ctx, l.Target); err != nil {
+				return nil, err
+			}
+		}
+		open = append(open, host)
+		facts, err := host.Facts(ctx)
+		if err != nil {
+			return nil, err
+		}
+		root, err := host.Root(ctx)
+		return adoptedMachine{driver.Host{Conn: root, Facts: facts}, events}, err
+	}}
+	for i, t := range opts.Hosts {
+		t.Name = t.Address
+		search.Hosts = append(search.Hosts, adoption.Login{Target: t, Local: opts.Local && i == 0})
+	}
+	ensemble, err := adoption.Discover(ctx, search)
+	if err != nil {
+		return Adopted{}, err
+	}
+	text, warnings := ensemble.Inventory()
+	a := Adopted{Inventory: text, Warnings: append([]string{}, warnings...)}
+	if _, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "inventory", Dir: "/", Text: []byte(text)}); err != nil {
+		return a, &problem.Problem{Op: "check the new inventory", Err: err, Do: "correct these lines, and run zkctl inventory check"}
+	}
+	return a, nil
+}
+
+// adoptedMachine implements [adoption.Machine]. Its facts are those of the login user.
+type adoptedMachine struct {
+	host   driver.Host
+	events *eventSender
+}
+
+func (m adoptedMachine) Account() (hostname, user string) {
+	return m.host.Facts.Hostname, m.host.Facts.User
+}
+
+func (m adoptedMachine) Running(ctx context.Context) ([]oldinstall.Installation, error) {
+	name := m.host.Conn.Name()
+	end := m.events.quietly(PhaseConnect, name, "look for Apache ZooKeeper")
+	all, err := oldinstall.InspectAll(ctx, m.host)
+	end()
+	for _, in := range all {
+		if in.ConfigFile != "" {
+			m.events.report(Event{Phase: PhaseConnect, Host: name, Kind: Note, What: fmt.Sprintf("Apache ZooKeeper %s runs with %s (process %d)", in.Version, in.ConfigFile, in.PID)})
+		}
+	}
+	return all, err
+}
+
+func (m adoptedMachine) Stopped(ctx context.Context, like inventory.Apache) (oldinstall.Installation, error) {
+	return oldinstall.InspectStopped(ctx, m.host, like)
+}
+
+func (m adoptedMachine) Resolve(ctx context.Context, name string) (string, error) {
+	return oldinstall.Resolve(ctx, m.host, name)
+}

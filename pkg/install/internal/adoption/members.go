@@ -1,0 +1,126 @@
+package adoption
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// lineOf returns the line of a member. The other servers know its address: its own line may say 0.0.0.0.
+func (d *discovery) lineOf(ctx context.Context, m *member) (config.Server, error) {
+	var lines []config.Server
+	for _, o := range d.members {
+		if line, ok := listed(o.in, m.id); ok && o != m && o.assumed == nil && !isWildcard(line.Addresses[0].Host) {
+			lines = append(lines, line)
+		}
+	}
+	own, hasOwn := listed(m.in, m.id)
+	line := config.Server{ID: int64(m.id), Addresses: []config.Address{{Host: "0.0.0.0", QuorumPort: 2888, ElectionPort: 3888}}}
+	if len(lines) > 0 {
+		line, _ = commonest(lines, peerPart)
+	} else if hasOwn {
+		line = own
+	}
+	if hasOwn && m.assumed == nil && own.ClientPort != 0 {
+		line.ClientHost, line.ClientPort = own.ClientHost, own.ClientPort
+	}
+	if m.assumed == nil && m.in.Config().Get("peerType") == "observer" && !hasOwn {
+		line.Role = config.Observer
+	}
+	if !isWildcard(line.Addresses[0].Host) {
+		return line, nil
+	}
+	address, err := ownAddress(ctx, m)
+	line.Addresses = slices.Clone(line.Addresses)
+	line.Addresses[0].Host = address
+	return line, err
+}
+
+// ownAddress returns an address of a member that no list has. The name that the user typed may only be known to SSH.
+func ownAddress(ctx context.Context, m *member) (string, error) {
+	typed := m.login.Address
+	if _, err := netip.ParseAddr(typed); err == nil || m.site == nil {
+		return typed, nil
+	}
+	if ip, err := m.site.Resolve(ctx, typed); ip != "" || err != nil {
+		return typed, err
+	}
+	ip, err := m.site.Resolve(ctx, "")
+	return cmp.Or(ip, typed), err
+}
+
+// peerPart returns a line without the part for clients.
+func peerPart(s config.Server) string {
+	text, _, _ := strings.Cut(s.String(), ";")
+	return text
+}
+
+// commonest returns the first of the items whose key is the most frequent one, and how many have that key.
+func commonest[T any](items []T, key func(T) string) (best T, most int) {
+	count := make(map[string]int)
+	for _, item := range items {
+		count[key(item)]++
+	}
+	for _, item := range items {
+		if n := count[key(item)]; n > most {
+			best, most = item, n
+		}
+	}
+	return best, most
+}
+
+func isWildcard(host string) bool {
+	a, err := netip.ParseAddr(host)
+	return err == nil && a.IsUnspecified()
+}
+
+func isLoopback(host string) bool {
+	a, err := netip.ParseAddr(host)
+	return err == nil && a.IsLoopback() || strings.EqualFold(host, "localhost")
+}
+
+var hostLabel = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9_-]*)(\.|$)`)
+
+// setNames names the members after their addresses, or else after their machines, or else after their ids.
+func (e *Ensemble) setNames() {
+	hostname := func(m *member) string {
+		if m.site == nil {
+			return ""
+		}
+		name, _ := m.site.Account()
+		return name
+	}
+	for _, source := range []func(*member) string{(*member).address, hostname, func(m *member) string { return "zk" + strconv.Itoa(m.id) }} {
+		var names []string
+		for _, m := range e.members {
+			if label := hostLabel.FindStringSubmatch(source(m)); label != nil && !isLoopback(label[1]) && !slices.Contains(names, label[1]) {
+				m.name, names = label[1], append(names, label[1])
+			}
+		}
+		if len(names) == len(e.members) {
+			return
+		}
+	}
+}
+
+// renumber replaces an id in the names of a text, as in zoo1.cfg or /data/zk-1. It leaves versions alone.
+func renumber(text string, from, to int) string {
+	number := regexp.MustCompile(`([^\d.]0?)` + strconv.Itoa(from) + `([^\d.]|\.\D|$)`)
+	return number.ReplaceAllString(text, "${1}"+strconv.Itoa(to)+"${2}")
+}
+
+// shareMachines reports whether any two members are on one machine.
+func (e *Ensemble) shareMachines() bool {
+	for i, m := range e.members {
+		if slices.ContainsFunc(e.members[:i], func(o *member) bool { return o.login.Address == m.login.Address }) {
+			return true
+		}
+	}
+	return false
+}
