@@ -123,7 +123,7 @@ func surroundings(m *member) []string {
 		out = append(out, c.File+" deletes its old files")
 	}
 	if m.in.Package != "" {
-		out = append(out, "installed as the package "+m.in.Package)
+		out = append(out, "its jar is from the package "+m.in.Package)
 	}
 	return out
 }
