@@ -28,6 +28,7 @@ import (
 func jsonAnswers() map[string][]any {
 	answers := map[string][]any{
 		"4lw":                       {[]oncall.WordReport{}},
+		"adopt":                     {install.Adopted{}, install.Event{}},
 		"backup":                    {oncall.BackupReport{}, []oncall.VerifiedBackup{}, []backup.Entry{}, install.Event{}},
 		"bench":                     {use.BenchReport{}},
 		"clients":                   {oncall.ClientsReport{}},

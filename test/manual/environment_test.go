@@ -33,6 +33,7 @@ func variables() []variableGroup {
 			{"ZKCTL_TLS_INSECURE_SKIP_VERIFY", "`--tls-insecure-skip-verify`: accept any certificate of a server"},
 			{"KRB5_CONFIG", "the `krb5.conf` for [Kerberos](../kerberos.md), also of a server, unless another one is named. Default: `/etc/krb5.conf`"},
 			{"KRB5CCNAME", "the file with the tickets of `kinit`"},
+			{"JAVA_HOME", "set in `apache.start` by `zkctl adopt`, if Apache's server runs with a Java outside the usual places"},
 			{"SSH_AUTH_SOCK", "the socket of ssh-agent"},
 			{"SHELL", "runs `ProxyCommand` and `Match exec` of the SSH configuration"},
 		}},
