@@ -59,6 +59,7 @@ type member struct {
 	id      int
 	line    config.Server // as most of the others have it
 	name    string
+	client  string // its address for clients, if that is not the one in line
 	login   Login
 	site    *site // nil if it could not be reached
 	in      oldinstall.Installation
@@ -109,6 +110,9 @@ func Discover(ctx context.Context, opts Options) (*Ensemble, error) {
 	slices.SortFunc(d.members, func(a, b *member) int { return cmp.Compare(a.id, b.id) })
 	for _, m := range d.members {
 		if m.line, err = d.lineOf(ctx, m); err != nil {
+			return nil, err
+		}
+		if m.client, err = clientAddress(ctx, m); err != nil {
 			return nil, err
 		}
 	}
@@ -255,7 +259,11 @@ func (d *discovery) assume(m *member) *member {
 func (d *discovery) reach(ctx context.Context, address string) (*site, Login, error) {
 	first := d.sites[0]
 	for _, m := range d.members {
-		if own, ok := listed(m.in, m.id); m.site != nil && m.assumed == nil && (ok && own.Addresses[0].Host == address || m == d.first && isLoopback(address)) {
+		knownAs := slices.ContainsFunc(d.members, func(o *member) bool {
+			line, ok := listed(o.in, m.id)
+			return ok && line.Addresses[0].Host == address
+		})
+		if m.site != nil && (knownAs || m == d.first && isLoopback(address)) {
 			return m.site, m.login, nil
 		}
 	}

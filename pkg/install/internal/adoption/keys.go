@@ -192,7 +192,7 @@ func (list *entries) purge(in oldinstall.Installation) {
 		keep, schedule, sources = max(keep, c.Keep), cmp.Or(schedule, c.Schedule), append(sources, source)
 	}
 	if len(sources) == 0 {
-		list.add("purge", "enabled", "false", "no purge was found, so the files grow without limit; remove this line to keep 3 snapshots")
+		list.add("purge", "enabled", "false", "none was found, so the files grow without limit; true keeps 3 snapshots")
 		return
 	}
 	list.add("purge", "enabled", "true", "")

@@ -55,6 +55,18 @@ func ownAddress(ctx context.Context, m *member) (string, error) {
 	return cmp.Or(ip, typed), err
 }
 
+// clientAddress returns the address at which clients on other machines reach a member, or "" for that of its line.
+func clientAddress(ctx context.Context, m *member) (string, error) {
+	address, err := m.boundAddress(), error(nil)
+	if address == "" && isLoopback(m.address()) && !m.login.Local {
+		address, err = ownAddress(ctx, m)
+	}
+	if address == m.address() || isLoopback(address) {
+		return "", err
+	}
+	return address, err
+}
+
 // peerPart returns a line without the part for clients.
 func peerPart(s config.Server) string {
 	text, _, _ := strings.Cut(s.String(), ";")

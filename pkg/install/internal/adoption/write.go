@@ -154,9 +154,7 @@ func (w *writer) host(m *member, own entries) {
 	fmt.Fprintf(w, "  - name: %s\n", scalar(m.name))
 	var first entries
 	first.add("", "address", m.address(), "")
-	if bound := m.boundAddress(); bound != m.address() && !isLoopback(bound) {
-		first.add("", "clientAddress", bound, "")
-	}
+	first.add("", "clientAddress", m.client, "")
 	first.add("", "id", number(m.id), "")
 	if role := m.line.Role.String(); role != "participant" {
 		first.add("", "role", role, "")

@@ -1,0 +1,73 @@
+# An ensemble of Apache ZooKeeper, as zkctl adopt found it.
+#
+#   zkctl status -i hosts.yaml              zkctl operates the servers as they are
+#   zkctl migrate -i hosts.yaml --dry-run   shows how it would replace them
+
+name: zookeeper
+engine: apache
+
+apache:
+  # The old server. zkctl migrate --finish removes this section.
+  version: 3.8.0
+  config: /etc/zookeeper/conf/zoo.cfg
+  dataDir: /var/lib/zookeeper
+  user: zookeeper
+  unit: zookeeper.service
+  log: /var/log/zookeeper/zookeeper.log
+  # Found on the hosts:
+  #   - started by /etc/init.d/zookeeper
+  #   - kafka.service depends on it
+  #   - its jar is from the package libzookeeper-java
+
+ports:
+  client: 2181
+  quorum: 2888
+  election: 3888
+
+# The directories of zkctl's server.
+paths:
+  dataDir: /var/lib/zkctl/zkdata
+  dataLogDir: /var/lib/zkctl/zkdatalog
+
+service:
+  user: zkctl  # not the old account, which may go with its package
+
+# The settings of zoo.cfg and the -D flags.
+config:
+  preAllocSize: 1024
+  tickTime: 200
+  maxSessionTimeout: 40000
+  jute.maxbuffer: 4194304
+  initLimit: 100
+  syncLimit: 25
+  java.security.auth.login.config: /etc/zookeeper/conf/jaas.conf
+  sessionRequireClientSASLAuth: true
+  4lw.commands.whitelist: srvr, mntr, ruok
+  admin.enableServer: false
+  authProvider.1: org.apache.zookeeper.server.auth.SASLAuthenticationProvider
+  # Secrets are not printed. They stay on the hosts, where zkctl migrate carries them over:
+  #   - DigestAuthenticationProvider.superDigest
+  # Not kept:
+  #   - log.dir: logging is set with the flags --log-file, --log-format and --log-level
+  #   - root.logger: logging is set with the flags --log-file, --log-format and --log-level
+
+purge:
+  enabled: true
+  keep: 30  # from autopurge
+  schedule: hourly
+
+# Clients must log in with SASL. For zkctl's own commands, name a user of the servers' JAAS file here, or set
+# ZKCTL_AUTH=sasl:USER:PASSWORD. The servers keep that file.
+# auth:
+#   login: {user: NAME, password: {file: PATH}}
+
+hosts:
+  - name: h1
+    address: h1
+    id: 1
+  - name: h2
+    address: h2
+    id: 2
+  - name: h3
+    address: h3
+    id: 3

@@ -1,0 +1,71 @@
+# An ensemble of Apache ZooKeeper, as zkctl adopt found it.
+#
+#   zkctl status -i hosts.yaml              zkctl operates the servers as they are
+#   zkctl migrate -i hosts.yaml --dry-run   shows how it would replace them
+
+name: zookeeper
+engine: apache
+
+apache:
+  # The old server. zkctl migrate --finish removes this section.
+  version: 3.9.3
+  config: /opt/kafka/config/zookeeper.properties
+  dataDir: /var/lib/kafka/zookeeper
+  user: kafka
+  group: streaming
+  unit: kafka-zookeeper.service
+
+ports:
+  client: 2181
+  quorum: 2888
+  election: 3888
+
+# The directories of zkctl's server.
+paths:
+  dataDir: /var/lib/zkctl/zkdata
+  dataLogDir: /var/lib/zkctl/zkdatalog
+
+service:
+  user: zkctl  # not the old account, which may go with its package
+
+# The settings of zoo.cfg and the -D flags.
+config:
+  preAllocSize: 1024
+  maxClientCnxns: 0
+  tickTime: 200
+  maxSessionTimeout: 40000
+  initLimit: 100
+  syncLimit: 25
+  java.security.auth.login.config: /opt/kafka/config/zookeeper_jaas.conf
+  sessionRequireClientSASLAuth: true
+  kerberos.removeHostFromPrincipal: true
+  kerberos.removeRealmFromPrincipal: true
+  quorum.auth.enableSasl: true
+  quorum.auth.learnerRequireSasl: true
+  quorum.auth.serverRequireSasl: true
+  quorum.auth.kerberos.servicePrincipal: zookeeper/_HOST
+  4lw.commands.whitelist: srvr,ruok
+  admin.enableServer: false
+  authProvider.1: org.apache.zookeeper.server.auth.SASLAuthenticationProvider
+
+purge:
+  enabled: false  # no purge was found, so the files grow without limit; remove this line to keep 3 snapshots
+
+# Clients log in with Kerberos. With this section, zkctl's own commands use your ticket of kinit, or else a
+# keytab on this machine. The servers keep their JAAS file.
+auth:
+  login:
+    service: zookeeper/{address}@ZK.TEST
+    # principal: NAME@REALM
+    # keytab: NAME.keytab
+
+hosts:
+  - name: h1
+    address: h1
+    id: 1
+  - name: h2
+    address: h2
+    id: 2
+  - name: h3
+    address: h3
+    id: 3
