@@ -49,7 +49,7 @@ config:
   authProvider.1: org.apache.zookeeper.server.auth.SASLAuthenticationProvider
 
 purge:
-  enabled: false  # no purge was found, so the files grow without limit; remove this line to keep 3 snapshots
+  enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots
 
 # Clients log in with Kerberos. With this section, zkctl's own commands use your ticket of kinit, or else a
 # keytab on this machine. The servers keep their JAAS file.

@@ -107,4 +107,4 @@ hosts:
       dataDir: /var/lib/zkctl/zkdata
       dataLogDir: /var/lib/zkctl/zkdatalog
     purge:
-      enabled: false  # no purge was found, so the files grow without limit; remove this line to keep 3 snapshots
+      enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots

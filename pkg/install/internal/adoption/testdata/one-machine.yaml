@@ -32,11 +32,12 @@ config:
   admin.enableServer: false
 
 purge:
-  enabled: false  # no purge was found, so the files grow without limit; remove this line to keep 3 snapshots
+  enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots
 
 hosts:
   - name: zk1
     address: localhost
+    clientAddress: 192.0.2.1
     id: 1
     ssh:
       address: box
@@ -50,6 +51,7 @@ hosts:
       election: 3881
   - name: zk2
     address: localhost
+    clientAddress: 192.0.2.1
     id: 2
     ssh:
       address: box
@@ -63,6 +65,7 @@ hosts:
       election: 3882
   - name: zk3
     address: localhost
+    clientAddress: 192.0.2.1
     id: 3
     ssh:
       address: box

@@ -41,7 +41,7 @@ config:
   #     have
 
 purge:
-  enabled: false  # no purge was found, so the files grow without limit; remove this line to keep 3 snapshots
+  enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots
 
 # To let zkctl's own commands use the port with TLS, name PEM files on this machine.
 # tls: {ca: ca.pem, cert: zkctl.pem, key: zkctl.key}
