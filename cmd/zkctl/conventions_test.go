@@ -258,6 +258,7 @@ func TestWordsAfterDashesAreArguments(t *testing.T) {
 		"inventory check -- --help": "--help: no such file",
 		"inventory check -- help":   "help: no such file",
 		"backup ls -- -h":           "-h: no such file",
+		"adopt -- -x":               `"-x" is not user@host:port`,
 		"inventory pull -- -x":      `"-x" is not user@host:port`,
 		"4lw -- --help":             `"--help"`,
 		"install -- --dry-run":      "zkctl install takes no arguments, and --dry-run is one here",
