@@ -206,6 +206,7 @@ func (w *world) flags(t *testing.T, u user) []string {
 	return []string{"-i", write(t, "hosts.yaml", fmt.Sprintf(`name: access
 ports: {client: %s}
 connection: local
+paths: {baseDir: %q, confDir: %q}
 hosts: [{name: zk, address: %s}]
 auth:
   superUser: admin
@@ -213,7 +214,7 @@ auth:
   users:
     - {name: admin, password: {file: %q}}
     - {name: app, password: {file: %q}}
-`, port, w.host, u.name, write(t, "admin", super().password), write(t, "app", ordinary().password)))}
+`, port, w.Dir(1), w.Dir(1), w.host, u.name, write(t, "admin", super().password), write(t, "app", ordinary().password)))}
 }
 
 // run runs zkctl. If the output has the text until, it ends the command, and the status is 0.
