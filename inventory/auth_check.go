@@ -61,17 +61,22 @@ func (c *checker) hasUsers() bool {
 	return n != nil && n.kind != null && (n.kind != sequence || len(n.items) > 0)
 }
 
-// contradicts returns the key of auth that a setting of zoo.cfg contradicts, or "".
-func (a Auth) contradicts(key, value string) string {
-	jaas := ""
+// jaasKey returns a key of auth because of which zkctl writes the JAAS file, or "".
+func (a Auth) jaasKey() string {
 	switch {
 	case len(a.Users) > 0:
-		jaas = "auth.users"
+		return "auth.users"
 	case a.Kerberos.IsSet():
-		jaas = "auth.kerberos"
+		return "auth.kerberos"
 	case a.Servers.IsSet():
-		jaas = "auth.servers"
+		return "auth.servers"
 	}
+	return ""
+}
+
+// contradicts returns the key of auth that a setting of zoo.cfg contradicts, or "".
+func (a Auth) contradicts(key, value string) string {
+	jaas := a.jaasKey()
 	_, hasSuper := a.User("super")
 	switch {
 	case strings.HasPrefix(key, "quorum.auth.") && a.Servers.IsSet():

@@ -51,7 +51,7 @@ func withDeadlines(conn net.Conn) net.Conn {
 	ours, theirs := net.Pipe()
 	relay := func(to, from net.Conn) {
 		_, _ = io.Copy(to, from) // the user of the connection sees that it has ended
-		to.Close()
+		_ = to.Close()
 	}
 	go relay(conn, theirs)
 	go relay(theirs, conn)

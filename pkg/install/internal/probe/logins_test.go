@@ -26,7 +26,7 @@ func TestDialRemoteLoopback(t *testing.T) {
 	v := inventory.Server{Address: "zk1.invalid", ClientAddress: "127.0.0.1"}
 	v.Ports.Client = other.Addr().(*net.TCPAddr).Port
 	forwarded, end := net.Pipe()
-	defer end.Close()
+	defer func() { _ = end.Close() }()
 	m := &Host{Connect: func(context.Context, string) (net.Conn, error) { return channel{forwarded}, nil }}
 	conn, err := Dial(t.Context(), m, v)
 	if err != nil {
@@ -38,7 +38,7 @@ func TestDialRemoteLoopback(t *testing.T) {
 	}
 	go func() {
 		_, _ = io.WriteString(end, "host") // the test notices what is missing
-		end.Close()
+		_ = end.Close()
 	}()
 	if got, err := io.ReadAll(conn); string(got) != "host" || err != nil {
 		t.Errorf("with a connection to the host: %q, %v", got, err)

@@ -46,14 +46,14 @@ func keep(t *testing.T, o apachebed.Options, load bool, program, script string) 
 	harness.Operator(t, b.Testbed, program, "/usr/local/bin/zkctl")
 	if load {
 		l := b.StartLoad(t)
-		defer func() { fmt.Printf("load: %+v\n", l.Verify(t)) }()
+		defer func() { _, _ = fmt.Fprintf(os.Stdout, "load: %+v\n", l.Verify(t)) }()
 	}
 	ssh := strings.Join(b.Controller().Command(ctx, "ssh", "-F", b.SSHConfig(), "-l", "root").Args, " ")
 	if script != "" {
 		harness.Must(t, os.WriteFile(script, []byte("#!/bin/sh\nexec "+ssh+" \"$@\"\n"), 0o755))
 		defer func() { _ = os.Remove(script) }()
 	}
-	fmt.Printf("%s serves on h1 to h%d, and %s has zkctl. To log in:\n  %s %[3]s\nTo end it: kill %[5]d\n",
+	_, _ = fmt.Fprintf(os.Stdout, "%s serves on h1 to h%d, and %s has zkctl. To log in:\n  %s %[3]s\nTo end it: kill %[5]d\n",
 		o.Layout, len(b.Servers), b.Operator.Name, ssh, os.Getpid())
 	<-ctx.Done()
 }
