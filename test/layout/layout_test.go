@@ -111,6 +111,9 @@ func may() map[string][]string {
 		"pkg/install/internal/oldinstall": {
 			"inventory", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/takeover", "pkg/install/transport", "pkg/server/config",
 		},
+		"pkg/install/internal/retire": {
+			"inventory", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall", "pkg/install/problem", "pkg/install/transport",
+		},
 		"pkg/install/internal/adoption": {
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/oldinstall", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/plaintext", "pkg/server/config",
 		},

@@ -33,6 +33,11 @@ func (i *inspection) cleanup(l Line) (Cleanup, bool) {
 	return Cleanup{}, false
 }
 
+// IsCleanup reports whether a command purges snapshots and logs, or deletes files.
+func IsCleanup(command string) bool {
+	return purgeWords.MatchString(command) || deleteWords.MatchString(command)
+}
+
 // isData reports whether a path is one of the server's data directories, or leads into its snapshots and logs.
 func (i *inspection) isData(file string) bool {
 	dir, _, _ := strings.Cut(path.Clean(file), "/version-2")

@@ -235,6 +235,26 @@ func (i *inspection) readFiles() {
 	}
 }
 
+// WithKeytabs returns a JAAS file in which each keytab that is a key of paths is replaced by its value.
+func (in Installation) WithKeytabs(jaas string, paths map[string]string) string {
+	for _, m := range slices.Backward(keytab.FindAllStringSubmatchIndex(jaas, -1)) {
+		start, end := m[4], m[5]
+		file := ""
+		if start < 0 {
+			start, end, file = m[2]-1, m[3]+1, jaas[m[2]:m[3]]
+		} else {
+			file = jaas[start:end]
+		}
+		if !path.IsAbs(file) {
+			file = cmp.Or(in.WorkDir, "/") + "/" + file
+		}
+		if to, ok := paths[path.Clean(file)]; ok {
+			jaas = jaas[:start] + `"` + to + `"` + jaas[end:]
+		}
+	}
+	return jaas
+}
+
 // principalIn returns the Kerberos principal in a section of a JAAS file, or "".
 func principalIn(text, section string) string {
 	m := regexp.MustCompile(`(?m)^\s*"?` + regexp.QuoteMeta(strings.ToValidUTF8(section, "")) + `"?\s*\{[^}]*?\bprincipal\s*=\s*"([^"]+)"`).FindStringSubmatch(text)

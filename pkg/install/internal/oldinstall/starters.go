@@ -177,12 +177,22 @@ func (i *inspection) startsIt(command string) bool {
 	return startWords.MatchString(command) && i.means(command)
 }
 
+// IsStart reports whether a command starts a server of Apache ZooKeeper.
+func IsStart(command string) bool {
+	m := serviceStart.FindString(command)
+	return aboutOurs.MatchString(m) || startWords.MatchString(command)
+}
+
+// guard matches the test that a migration puts before a command. The file that it names is not the server's.
+var guard = regexp.MustCompile(`: guarded by zkctl-\w+; \[ -e .*? \]|'\[ -e "[^"]*" \] \|\| exec "\$\$@"'`)
+
 var serviceStart = regexp.MustCompile(`systemctl\s+(?:re)?start\s+([\w@.-]+)|(?:^|[\s/])service\s+([\w@.-]+)\s+(?:re)?start|/etc/init\.d/([\w.-]+)\s+(?:re)?start`)
 
 var relativeConfig = regexp.MustCompile(`[\s=]([\w.-][\w./-]*\.(?:cfg|properties))\b`)
 
 // means reports whether a command of Apache ZooKeeper is about this server, and not about another installation.
 func (i *inspection) means(command string) bool {
+	command = guard.ReplaceAllString(command, "")
 	var scripts []string
 	for _, file := range pathsIn(command) {
 		if ownScript.MatchString(path.Base(file)) {
