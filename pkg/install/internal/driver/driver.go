@@ -1,7 +1,8 @@
 // Package driver operates one server on one host. A [Driver] finds the server's process, starts and stops it, makes it start
 // at boot, and reads its log. It knows nothing of the other servers or of the run that it is a part of.
 //
-// [Unit] runs zkctl's server under systemd, and [Daemon] runs it without. Every driver must pass TestContract.
+// [Unit] runs zkctl's server under systemd, and [Daemon] runs it without. [Apache] runs a server of Apache ZooKeeper.
+// Every driver must pass TestContract.
 package driver
 
 import (

@@ -195,7 +195,7 @@ func (z Zkctl) Failed(op string, err error) error {
 	if line := LastError(string(exit.Stderr)); line != "" {
 		reason = errors.New(line)
 	}
-	return &problem.Problem{Op: op, On: z.Server.Name, Err: reason, Do: hostAdvice(lastAdvice(string(exit.Stderr))) + "see " + LogFile(z.Server) + " on that host"}
+	return &problem.Problem{Op: op, On: z.Server.Name, Err: reason, Do: hostAdvice(lastAdvice(string(exit.Stderr))) + "see " + LogPlace(z.Server) + " on that host"}
 }
 
 // hostAdvice returns the advice that a command printed on the host, so that another advice can follow.
