@@ -24,7 +24,13 @@ const (
 // startInstalled plans the start of a server with the files that are on its host. A running server is restarted only if
 // again is true.
 func (p *planner) startInstalled(ctx context.Context, v inventory.Server, again bool) error {
+	if v.IsApache() {
+		return p.startApache(ctx, v, again)
+	}
 	text, err := hostfile.Read(ctx, p.m.host, v.ConfigFile())
+	if err == nil && !hostfile.WrittenByZkctl(text) {
+		err = CheckAdopted(ctx, p.m.host, v)
+	}
 	if err != nil {
 		return err
 	}

@@ -222,7 +222,7 @@ func (c controller) start(ctx context.Context) error {
 			return err
 		}
 	}
-	if !c.systemd {
+	if !c.systemd && !c.v.IsApache() {
 		if err := c.m.zkctl(c.v).ChownFromRoot(ctx); err != nil {
 			return err
 		}

@@ -165,7 +165,7 @@ func (fl *fleet) logFiles() string {
 	var files []string
 	for _, m := range fl.machines {
 		for _, v := range m.servers {
-			if f := driver.LogFile(v); !slices.Contains(files, f) {
+			if f := driver.LogPlace(v); !slices.Contains(files, f) {
 				files = append(files, f)
 			}
 		}
@@ -202,6 +202,9 @@ func filesOf(v inventory.Server) []string {
 	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), authDir(v), v.Paths.LogDir, datamove.NoteFile(v), profileFile, driver.InitFile(v.Service.Name)}
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
+	}
+	if a := v.Apache; a.IsSet() {
+		files = append(files, a.Config, path.Join(a.DataDir, "myid"), path.Join(a.DataDir, "version-2"), path.Join(a.DataLogDir, "version-2"))
 	}
 	if v.TLS.ByZkctl() { // but not the key
 		files = append(files, path.Join(v.ManagedTLSDir(), authority.ServerCertFile), path.Join(v.ManagedTLSDir(), authority.CertFile))

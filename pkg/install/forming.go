@@ -124,6 +124,8 @@ func (fc *formCheck) faultOf(c candidate, all []candidate) error {
 	}
 	do := "zkctl install writes the server's files again; correct those that zkctl did not write on the host"
 	switch {
+	case fc.state.found[c.v.Name].apache:
+		do = apacheRepair
 	case ofTLS:
 		do = fc.certificateRemedy(c)
 	case c.config != nil:

@@ -135,7 +135,7 @@ func (ad *admission) hasServed() bool {
 
 // newID returns an id for an ensemble without one. It is random if the ensemble is new.
 func (ad *admission) newID() string {
-	if ad.hasServed() || ad.opts.TakeOver {
+	if ad.hasServed() || ad.opts.TakeOver || ad.hosts.servers[0].Apache.IsSet() {
 		return ad.derivedID()
 	}
 	var id [8]byte

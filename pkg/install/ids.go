@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
@@ -35,10 +36,7 @@ func (es *ensembleState) readIDs(ctx context.Context, all []*machine) (own map[s
 					return err
 				}
 			}
-			id, err := readID(ctx, m.host, v)
-			if err == nil && id == 0 {
-				id, err = m.readFormerID(ctx, v)
-			}
+			id, err := m.ownID(ctx, v)
 			if err != nil {
 				return err
 			}
@@ -64,6 +62,20 @@ func (es *ensembleState) readIDs(ctx context.Context, all []*machine) (own map[s
 		claims = append(claims, byServer[v.Name]...)
 	}
 	return own, serverid.Sorted(claims), err
+}
+
+// ownID reads the id of the server that a host has, or returns 0.
+func (m *machine) ownID(ctx context.Context, v inventory.Server) (int, error) {
+	if apache, err := hasApache(ctx, m.on(), v); err != nil {
+		return 0, err
+	} else if apache {
+		return readID(ctx, m.host, driver.AsApache(v))
+	}
+	id, err := readID(ctx, m.host, v)
+	if err == nil && id == 0 {
+		return m.readFormerID(ctx, v)
+	}
+	return id, err
 }
 
 // ids checks that no new server gets the id of a former server that still runs. It tries the election port, because only

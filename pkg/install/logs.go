@@ -2,7 +2,9 @@ package install
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strconv"
@@ -23,11 +25,39 @@ type LogSource struct {
 
 // LogOf returns where a server of the inventory writes its messages.
 func LogOf(v inventory.Server) LogSource {
+	if v.IsApache() {
+		return LogSource{File: v.Apache.Log, Unit: v.Apache.Unit}
+	}
 	src := LogSource{File: driver.LogFile(v)}
 	if v.Service.Name != "" && v.Service.Manager != inventory.ManagerBuiltin {
 		src.Unit = v.Service.Name + ".service"
 	}
 	return src
+}
+
+// CheckLog returns an error if the log of a server is empty because Apache ZooKeeper runs there and writes its messages
+// elsewhere.
+func CheckLog(ctx context.Context, host transport.Host, v inventory.Server) error {
+	src := LogOf(v)
+	if src.File != "" {
+		if part, err := ReadLog(ctx, host, v.Name, src, time.Time{}, 1); err != nil || len(part.Text) > 0 {
+			return err
+		}
+	}
+	if !v.IsApache() {
+		return CheckAdopted(ctx, host, v)
+	}
+	why := "the inventory names neither a file nor a unit"
+	switch {
+	case src.File != "":
+		why = src.File + " is missing or empty"
+	case src.Unit != "":
+		if text, err := ReadJournal(ctx, host, v.Name, src, time.Time{}, 1); err != nil || len(text) > 0 {
+			return err
+		}
+		why = "the journal of " + src.Unit + " is empty"
+	}
+	return &problem.Problem{Op: "read the log of", On: v.Name, Err: errors.New(why), Do: "set apache.log in the inventory to the file that the server writes"}
 }
 
 // A LogPart is a piece of a server's log.
@@ -60,7 +90,7 @@ if wanted "$current"; then files="$files
 $current"; fi
 for f in $files; do case $f in *.gz) gzip -dc -- "$f" ;; *) cat -- "$f" ;; esac; done |
   { if [ -n "$from" ]; then awk -v from="$from" '{
-    t = $0; sub(/^time=/, "", t); sub(/^[{]"time":"/, "", t); t = substr(t, 1, 10) "T" substr(t, 12, 8)
+    t = $0; sub(/^time=/, "", t); sub(/^([{]"time":"|[[])/, "", t); t = substr(t, 1, 10) "T" substr(t, 12, 8)
     if (t ~ /^[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]T[0-9][0-9]:/) show = t >= from
   } show'; else cat; fi; } | tail -n "$lines"`
 
@@ -121,8 +151,10 @@ func ReadJournal(ctx context.Context, host transport.Host, name string, src LogS
 	return res.Stdout, nil
 }
 
-// A LogTail reads what is appended to a log file.
+// A LogTail reads what is appended to a log file, or to the journal of a server without one.
 type LogTail struct {
+	unit   string // "" unless it reads the journal
+	cursor string // of the last entry that was read; "" at first, and "-" if there was none
 	file   string
 	inode  string
 	offset int64
@@ -140,10 +172,48 @@ for o in *; do if [ "$2" != - ] && [ "$(stat -c %i -- "$o")" = "$2" ]; then tail
 echo "rotated from $2"; cat -- "$f"`
 
 // NewLogTail returns a LogTail that begins at the end of the file at the first call of Next.
-func NewLogTail(src LogSource) *LogTail { return &LogTail{file: src.File} }
+func NewLogTail(src LogSource) *LogTail {
+	if src.File == "" {
+		return &LogTail{unit: src.Unit}
+	}
+	return &LogTail{file: src.File}
+}
+
+// Journal reports whether Next returns lines of the journal, as [ReadJournal] does.
+func (l *LogTail) Journal() bool { return l.unit != "" }
+
+// nextOfJournal is Next for a journal.
+func (l *LogTail) nextOfJournal(ctx context.Context, host transport.Host, name string) ([]byte, error) {
+	argv, first := []string{"journalctl", "-q", "--no-pager", "-o", "short-unix", "--show-cursor", "-u", l.unit}, l.cursor == ""
+	if first {
+		argv = append(argv, "-n", "1")
+	} else if l.cursor != "-" {
+		argv = append(argv, "--after-cursor", l.cursor)
+	}
+	res, err := host.Run(ctx, transport.Command{Argv: argv})
+	if err != nil {
+		return nil, &problem.Problem{Op: "follow the journal of " + l.unit + " on", On: name, Err: lastWords(err)}
+	}
+	var text []byte
+	l.cursor = cmp.Or(l.cursor, "-")
+	for line := range bytes.Lines(res.Stdout) {
+		if cursor, ok := bytes.CutPrefix(line, []byte("-- cursor: ")); ok {
+			l.cursor = string(bytes.TrimSpace(cursor))
+		} else if !first {
+			text = append(text, line...)
+		}
+	}
+	return text, nil
+}
 
 // Next returns the complete lines that were appended since the last call.
 func (l *LogTail) Next(ctx context.Context, host transport.Host, name string) ([]byte, error) {
+	switch {
+	case l.Journal():
+		return l.nextOfJournal(ctx, host, name)
+	case l.file == "":
+		return nil, nil
+	}
 	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", tailScript, "sh", l.file, l.inode, strconv.FormatInt(l.offset, 10)}})
 	if err != nil {
 		return nil, &problem.Problem{Op: "follow " + l.file + " on", On: name, Err: lastWords(err)}

@@ -44,6 +44,7 @@ type hostState struct {
 	mayFound       bool             // the file initialize exists
 	conf           hostConfig       // zero if there is none
 	current        inventory.Server // the server with the paths that it uses on the host
+	apache         bool             // the server is Apache's, whatever the inventory says; the files and conf are its own
 	runs           bool
 	standalone     bool   // its last start was without an ensemble, even if its zoo.cfg changed since
 	restored       string // see safety.Server.Restored; only known if another server may have the same files
@@ -266,6 +267,12 @@ func (es *ensembleState) readHosts(ctx context.Context) error {
 }
 
 func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostState, err error) {
+	if h.apache, err = hasApache(ctx, m.on(), v); err != nil {
+		return h, err
+	} else if h.apache {
+		return m.readApache(ctx, v)
+	}
+	v.Engine = inventory.EngineZkctl
 	if h.conf, h.current, err = m.installedAs(ctx, v); err != nil {
 		return h, err
 	}

@@ -64,7 +64,7 @@ func (m *machine) probed() *probe.Host {
 	return h
 }
 
-// installed returns a server with the paths that it currently uses on its host. They differ from the inventory if that
+// installed returns a server with the engine and the paths that it currently uses on its host. They differ from the inventory if that
 // was changed.
 func (m *machine) installed(v inventory.Server) inventory.Server {
 	if was, ok := m.current[v.Name]; ok {
@@ -78,8 +78,11 @@ func (m *machine) zkctl(v inventory.Server) driver.Zkctl {
 	return driver.Zkctl{Host: m.on(), Server: v}
 }
 
-// driver returns the driver of a server, with or without systemd.
+// driver returns the driver for the engine of a server. zkctl's runs with or without systemd.
 func (m *machine) driver(v inventory.Server, systemd bool) driver.Driver {
+	if v.IsApache() {
+		return m.apache(v)
+	}
 	if systemd {
 		return m.unit(v)
 	}

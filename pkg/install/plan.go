@@ -99,6 +99,8 @@ func (s Start) What() string {
 	switch {
 	case s.Restart:
 		return fmt.Sprintf("restart server %s (%s)%s", s.Server, s.Why, moves)
+	case s.Empty && s.do.v.IsApache():
+		return fmt.Sprintf("start server %s (it is empty, and copies the data from the ensemble)", s.Server)
 	case s.Empty:
 		return fmt.Sprintf("start server %s (it is empty: it copies the data from the ensemble before it votes)", s.Server)
 	default:
@@ -145,6 +147,8 @@ type job struct {
 // mode has what an operation permits or wants beyond the options of its session. It stays with the plan, and does not affect
 // other plans of the session.
 type mode struct {
+	withApache   bool                 // it also works with servers of Apache ZooKeeper; other jobs refuse them
+	migrates     bool                 // it changes the engines, so the inventory may have outdated ones
 	mayInterrupt bool                 // restarts may interrupt the service
 	atOnce       bool                 // the caller stops all servers that restart before it starts one
 	newDisks     []string             // servers that are to start empty, wherever their data was
@@ -162,6 +166,8 @@ type planner struct {
 	gate   *admission
 	state  *ensembleState
 	prober *prober
+
+	skipsApache bool // eachServer leaves out Apache's servers
 
 	m       *machine
 	mode    mode
@@ -184,16 +190,23 @@ type planner struct {
 //
 // If the plan could lose acknowledged data, the error is an [UnsafeError].
 func (s *Session) Plan(ctx context.Context) (Plan, error) {
-	return s.plan(ctx, installation(mode{}))
+	if err := s.checkBesideApache(ctx); err != nil {
+		return Plan{}, err
+	}
+	plan, err := s.plan(ctx, s.hosts.besideApache(installation(mode{})))
+	if slices.ContainsFunc(s.hosts.servers, inventory.Server.IsApache) {
+		plan.Notes = append(plan.Notes, "hosts with engine: apache get only zkctl and its purge; zkctl migrate replaces their servers, and applies the other settings")
+	}
+	return plan, err
 }
 
 // PlanAction returns what the action would do on each machine. It changes nothing. It fails if a chosen server is not
 // installed.
 func (s *Session) PlanAction(ctx context.Context, a Action) (Plan, error) {
 	if a == StopServers {
-		return s.plan(ctx, job{steps: []step{{"stop", eachServer((*planner).stop)}}, asks: []safety.Kind{safety.Stop}})
+		return s.plan(ctx, job{mode: mode{withApache: true}, steps: []step{{"stop", eachServer((*planner).stopChosen)}}, asks: []safety.Kind{safety.Stop}})
 	}
-	return s.plan(ctx, job{mode: mode{mayInterrupt: a == RestartAtOnce, atOnce: a == RestartAtOnce}, steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
+	return s.plan(ctx, job{mode: mode{withApache: true, mayInterrupt: a == RestartAtOnce, atOnce: a == RestartAtOnce}, steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
 		return p.startInstalled(ctx, v, a != StartServers)
 	})}}})
 }
@@ -201,11 +214,14 @@ func (s *Session) PlanAction(ctx context.Context, a Action) (Plan, error) {
 // PlanUninstall returns the changes that remove an installation. With deleteData they include the data and logs of the
 // servers. Files that zkctl did not write are kept. PlanUninstall itself changes nothing.
 func (s *Session) PlanUninstall(ctx context.Context, deleteData bool) (Plan, error) {
+	if err := s.hosts.checkRemovalBesideApache(deleteData); err != nil {
+		return Plan{}, err
+	}
 	kind := safety.Uninstall
 	if deleteData {
 		kind = safety.Delete
 	}
-	plan, err := s.plan(ctx, job{steps: uninstallSteps(deleteData), asks: []safety.Kind{kind}})
+	plan, err := s.plan(ctx, s.hosts.besideApache(job{steps: uninstallSteps(deleteData), asks: []safety.Kind{kind}}))
 	if err != nil || !deleteData {
 		return plan, err
 	}
@@ -243,7 +259,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	defer s.events.quietly(PhasePlan, "", "read the hosts and make the plan")()
 	defer s.hosts.prefetch(ctx)()
-	if err := s.gate.admit(ctx, j); err != nil {
+	if err := cmp.Or(s.gate.admit(ctx, j), s.hosts.admitEngines(ctx, j)); err != nil {
 		return Plan{}, err
 	}
 	results := make([]HostPlan, len(s.hosts.machines))
@@ -333,7 +349,9 @@ func eachServer(do func(*planner, context.Context, inventory.Server) error) func
 	return func(p *planner, ctx context.Context) error {
 		var errs []error
 		for _, v := range p.m.servers {
-			errs = append(errs, do(p, ctx, v))
+			if !p.skipsApache || !v.IsApache() {
+				errs = append(errs, do(p, ctx, v))
+			}
 		}
 		return errors.Join(errs...)
 	}
@@ -422,7 +440,7 @@ func (s *Session) look(ctx context.Context, edited *inventory.Inventory) ([]safe
 		return nil, err
 	}
 	defer s.hosts.prefetch(ctx)()
-	if err := s.gate.admit(ctx, job{mode: mode{edited: edited}}); err != nil {
+	if err := cmp.Or(s.gate.admit(ctx, job{mode: mode{edited: edited}}), s.hosts.admitEngines(ctx, job{})); err != nil {
 		return nil, err
 	}
 	if err := cmp.Or(s.state.readMembership(ctx), s.state.readHosts(ctx)); err != nil {

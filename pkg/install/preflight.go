@@ -109,6 +109,9 @@ func (s *Session) Preflight(ctx context.Context) ([]Finding, error) {
 	}
 	defer s.events.quietly(PhasePreflight, "", "check the hosts")()
 	defer s.hosts.prefetch(ctx)()
+	if err := cmp.Or(s.hosts.admitEngines(ctx, job{mode: mode{withApache: true}}), s.checkBesideApache(ctx)); err != nil {
+		return nil, err
+	}
 	results := make([][]Finding, len(s.hosts.machines))
 	index := make(map[*machine]int)
 	for i, m := range s.hosts.machines {
@@ -119,16 +122,16 @@ func (s *Session) Preflight(ctx context.Context) ([]Finding, error) {
 	}
 	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
 		in := s.inspector(m)
-		for _, c := range checks() {
-			in.check = c.name
-			if err := c.look(in, ctx); err != nil {
-				s.events.reportFailure(PhasePreflight, m.name, c.name, err)
-				return fmt.Errorf("check %s: %w", c.name, err)
-			}
+		if err := in.inspect(ctx); err != nil {
+			s.events.reportFailure(PhasePreflight, m.name, in.check, err)
+			return fmt.Errorf("check %s: %w", in.check, err)
 		}
 		results[index[m]] = in.out
 		return nil
 	})
+	if slices.ContainsFunc(s.hosts.servers, inventory.Server.IsApache) { // the data of other installations are in use
+		return append(slices.Concat(results...), s.hosts.clocks()...), err
+	}
 	old := s.oldData()
 	earlier, reported, searchErr := old.earlierData(ctx)
 	compared, compareErr := old.takeOvers(ctx, reported)

@@ -24,7 +24,7 @@ func (pr *prober) readdressed(ctx context.Context) map[string]bool {
 	var mu sync.Mutex
 	_ = pr.hosts.each(ctx, append(slices.Clone(pr.hosts.machines), pr.hosts.others...), func(ctx context.Context, m *machine) error { // servers that do not answer know nothing
 		for _, v := range pr.hosts.servers {
-			if v.Machine() != m.servers[0].Machine() {
+			if v.Machine() != m.servers[0].Machine() || m.installed(v).IsApache() { // its list may spell the addresses differently
 				continue
 			}
 			ctx, cancel := context.WithTimeout(ctx, probe.Timeout)

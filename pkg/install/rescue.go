@@ -38,7 +38,7 @@ func (pr *prober) inMemoryOf(ctx context.Context, v inventory.Server, st fourlet
 		_, said = st.Conditions[i].Pair()
 	}
 	mute := st.State == fourletter.Unreachable && pr.state.found[v.Name].runs || st.State != fourletter.Serving && st.EnviErr != nil
-	if m := pr.hosts.machineOf(v.Name); mute && m != nil && m.host != nil {
+	if m := pr.hosts.machineOf(v.Name); mute && m != nil && m.host != nil && !m.installed(v).IsApache() {
 		var res transport.Result
 		if cmd, err := pr.state.commandFor(ctx, m, m.installed(v), "server", "status", "--wait", "1s", "--config"); err == nil {
 			cmd.Reads = true

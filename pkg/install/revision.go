@@ -350,7 +350,7 @@ func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 			current.Paths.Binary, current.Paths.LogDir = cmp.Or(rec.Program, current.Paths.Binary), cmp.Or(rec.logDir(), current.Paths.LogDir)
 		}
 		return r.observe(ctx, m, current, old)
-	case r.effect == applies && r.at == beginning && r.hosts.chosen(v):
+	case r.effect == applies && r.at == beginning && r.hosts.chosen(v) && !v.IsApache():
 		return r.observe(ctx, m, v, old)
 	case r.effect != removes || old == nil:
 		return old, nil

@@ -58,6 +58,12 @@ func (p *planner) purge(ctx context.Context, v inventory.Server) error {
 	if !*v.Purge.Enabled {
 		return p.removePurge(ctx, v)
 	}
+	if v.IsApache() {
+		var err error
+		if v, err = forApachePurge(ctx, p.m.on(), v); err != nil {
+			return err
+		}
+	}
 	job, err := p.m.purgeJob(v)
 	if err != nil {
 		return err
@@ -78,7 +84,7 @@ func (p *planner) purge(ctx context.Context, v inventory.Server) error {
 		if err := cmp.Or(err, p.chownPurgeFiles(ctx, v)); err != nil {
 			return err
 		}
-		return p.crontab(ctx, v, purgeWords(v), line)
+		return cmp.Or(p.removeOtherPurge(ctx, v), p.crontab(ctx, v, purgeWords(v), line))
 	}
 	return nil // preflight reports it
 }
@@ -139,7 +145,16 @@ func (p *planner) daemonReload(ctx context.Context) error {
 
 // purgeWords returns the words that identify the line of the purge in a user's crontab.
 func purgeWords(v inventory.Server) []string {
-	return []string{" purge ", transport.Quote(v.ConfigFile())}
+	return []string{" purge ", transport.Quote(ConfigOf(v))}
+}
+
+// removeOtherPurge plans the removal of the line for the engine that a server does not have.
+func (p *planner) removeOtherPurge(ctx context.Context, v inventory.Server) error {
+	if !v.Apache.IsSet() {
+		return nil
+	}
+	v.Engine = engineOf(!v.IsApache())
+	return p.crontab(ctx, v, purgeWords(v), "")
 }
 
 // removeFormerCrontab plans the removal of the lines for a zoo.cfg that the server leaves.

@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -153,7 +154,13 @@ func (b snapshotter) sourceOn(m *machine) source {
 
 func (b snapshotter) snapshotFrom(ctx context.Context, m *machine, v inventory.Server) (snap Snapshot, err error) {
 	src := b.sourceOn(m)
-	if _, src.v, err = m.installedAs(ctx, v); err != nil {
+	apache, err := hasApache(ctx, m.on(), v)
+	if v.Engine = engineOf(apache); apache {
+		src.v = driver.AsApache(v)
+	} else if err == nil {
+		_, src.v, err = m.installedAs(ctx, v)
+	}
+	if err != nil {
 		return snap, err
 	}
 	if err := src.prepare(ctx); err != nil {
@@ -187,11 +194,16 @@ func (src *source) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if info == nil && src.v.IsApache() {
+		return &problem.Problem{Op: "make a snapshot on", On: src.v.Name, Err: fmt.Errorf("%s has no version-2", home), Do: "correct apache.dataDir in the inventory"}
+	}
 	if info == nil {
 		return &problem.Problem{Op: "make a snapshot on", On: src.v.Name, Err: fmt.Errorf("%s has no version-2", home),
 			Do: "set paths.confDir in the inventory to the directory of the server's zoo.cfg, or paths.dataDir to its dataDir"}
 	}
-	src.v.Service.User, src.v.Service.Group = info.Owner, info.Group
+	if !src.v.IsApache() {
+		src.v.Service.User, src.v.Service.Group = info.Owner, info.Group
+	}
 	if src.m.facts.UID != 0 {
 		src.v.Service.User = src.m.facts.User
 	}

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -36,7 +37,7 @@ func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, 
 	forget := s.hosts.prefetch(ctx)
 	if err = s.gate.identify(ctx); err == nil {
 		if err = s.gate.compare(job{}); err == nil {
-			err = s.gate.admit(ctx, job{})
+			err = cmp.Or(s.gate.admit(ctx, job{}), s.hosts.checkEngines(ctx))
 		}
 	}
 	if forget(); err != nil {
@@ -79,6 +80,7 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	if err = s.gate.identify(ctx); err == nil {
 		if err = s.gate.compare(job{}); err == nil {
 			_, err = s.gate.verdict(job{})
+			err = cmp.Or(err, s.hosts.checkEngines(ctx))
 		}
 	}
 	if errors.Is(err, ErrMismatch) || errors.Is(err, ErrOutdated) {
@@ -132,6 +134,10 @@ func (ad *admission) missingData(ctx context.Context) (map[string]string, error)
 	held := len(ad.hosts.reached()) < len(ad.hosts.connected()) // the data may be on the others
 	for _, m := range ad.hosts.reached() {
 		for _, v := range m.servers {
+			if v.IsApache() {
+				held = true
+				continue
+			}
 			_, current, err := m.installedAs(ctx, v)
 			if err != nil {
 				return nil, err

@@ -125,7 +125,7 @@ func (pr *prober) statuses(ctx context.Context) ([]inventory.Server, []fourlette
 func (pr *prober) status(ctx context.Context, v inventory.Server) fourletter.Status {
 	status := probe.Status(ctx, pr.hosts.machineOf(v.Name).probed(), v)
 	m := pr.hosts.connectedTo(v)
-	if status.State != fourletter.Unreachable || m == nil || !pr.state.listensElsewhere(v) {
+	if status.State != fourletter.Unreachable || m == nil || !pr.state.listensElsewhere(v) || pr.state.found[v.Name].apache {
 		return status
 	}
 	former := m.probed().StatusByConfig(ctx, v.Paths.Binary, m.installed(v).ConfigFile(), status.Address)

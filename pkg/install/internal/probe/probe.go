@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -105,6 +106,9 @@ func (m *Host) answer(ctx context.Context, v inventory.Server, conn net.Conn) {
 	if n, err := conn.Read(word); err != nil || n != len(word) {
 		return
 	}
+	if _, secure := v.ClientPort(); v.IsApache() && !secure && m.forward(ctx, LocalEndpoint(v), word, conn) { // the host may have no zkctl
+		return
+	}
 	res, err := m.Conn.Run(ctx, transport.Command{Argv: Command(v, string(word)), Reads: true})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {
@@ -114,6 +118,23 @@ func (m *Host) answer(ctx context.Context, v inventory.Server, conn net.Conn) {
 		res.Stdout = []byte(fourletter.NotServingAnswer)
 	}
 	_, _ = conn.Write(res.Stdout) // if this fails, the client gets an incomplete answer and reports that
+}
+
+// forward sends a word from the machine to an address, and copies the answer to w. It reports whether it could connect.
+func (m *Host) forward(ctx context.Context, address string, word []byte, w io.Writer) bool {
+	if m.Connect == nil {
+		return false
+	}
+	server, err := m.Connect(ctx, address)
+	if err != nil {
+		return false
+	}
+	defer server.Close()
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	if _, err := server.Write(word); err == nil {
+		_, _ = io.Copy(w, server) // the client reports an incomplete answer
+	}
+	return true
 }
 
 // Until calls is at every interval until it returns true or ctx ends.

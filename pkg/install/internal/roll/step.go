@@ -143,7 +143,7 @@ func (r *Roll) servesAgain(ctx context.Context, st *Step, forClients bool) error
 	defer cancel()
 	if err := r.Ensemble.WaitServing(wait, st.Server); err != nil {
 		return &problem.Problem{Op: "restart", On: st.Server.Name, Err: err,
-			Do: "see " + driver.LogFile(st.Server) + " on that host; the remaining servers were not restarted and still run"}
+			Do: "see " + driver.LogPlace(st.Server) + " on that host; the remaining servers were not restarted and still run"}
 	}
 	if !forClients {
 		return nil

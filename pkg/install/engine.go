@@ -1,0 +1,147 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// This file finds out whether a host has zkctl's server or Apache's, and refuses what does not fit.
+
+// ErrApache means that an operation is not possible with servers of Apache ZooKeeper.
+var ErrApache = errors.New("it needs zkctl's own servers")
+
+// ErrNotAdopted means that Apache ZooKeeper runs where the inventory describes a server of zkctl.
+var ErrNotAdopted = errors.New("the inventory describes a server of zkctl")
+
+// hasApache reports whether the server on a host is Apache's. zkctl's zoo.cfg decides: a migration writes it last and
+// removes it first. Without that file, the host may also be new.
+func hasApache(ctx context.Context, h driver.Host, v inventory.Server) (bool, error) {
+	if !v.Apache.IsSet() {
+		return false, nil
+	}
+	own, err := hostfile.Stat(ctx, h.Conn, v.ConfigFile())
+	if err != nil || own != nil {
+		return false, err
+	}
+	if v.IsApache() {
+		return true, nil
+	}
+	if files, err := datadir.List(ctx, h.Conn, datadir.Of(driver.AsApache(v))); err == nil && files.Data != safety.None { // a migration blocks these directories
+		return true, nil
+	}
+	p, err := driver.Apache{Host: h, Server: v}.Process(ctx)
+	return p.PID != 0, err
+}
+
+// engineOf returns the engine of a host with or without Apache's server.
+func engineOf(apache bool) inventory.Engine {
+	if apache {
+		return inventory.EngineApache
+	}
+	return inventory.EngineZkctl
+}
+
+// checkEngine returns an error if the inventory has another engine for a server than its host.
+func checkEngine(v inventory.Server, apache bool) error {
+	if v.IsApache() == apache {
+		return nil
+	}
+	has := "zkctl's server"
+	if apache {
+		has = "the server of Apache ZooKeeper"
+	}
+	return &problem.Problem{Err: fmt.Errorf("%w: %s has %s, and not engine: %s", ErrOutdated, v.Name, has, engineOf(!apache)),
+		Do: fmt.Sprintf("if zkctl migrate was interrupted, repeat it; else set engine: %s for that host. Only zkctl migrate changes the server of a host", engineOf(apache))}
+}
+
+// checkEngines returns an error if the inventory has another engine for a server than its host. A migration does not ask,
+// because it must be possible to repeat it.
+func (fl *fleet) checkEngines(ctx context.Context) error {
+	return fl.each(ctx, fl.reached(), func(ctx context.Context, m *machine) error {
+		var errs []error
+		for _, v := range fl.serversOn(m) {
+			apache, err := hasApache(ctx, m.on(), v)
+			if err == nil {
+				err = checkEngine(v, apache)
+			}
+			errs = append(errs, err)
+		}
+		return errors.Join(errs...)
+	})
+}
+
+// admitEngines returns an error if a job cannot work with the servers that the hosts have.
+func (fl *fleet) admitEngines(ctx context.Context, j job) error {
+	if j.migrates || !slices.ContainsFunc(fl.servers, func(v inventory.Server) bool { return v.Apache.IsSet() }) {
+		return nil
+	}
+	if err := fl.checkEngines(ctx); err != nil || j.withApache {
+		return err
+	}
+	return RefuseApache("this operation", fl.servers)
+}
+
+// RefuseApache returns an error that matches [ErrApache] if one of the servers is Apache's. op names the operation.
+func RefuseApache(op string, servers []inventory.Server) error {
+	var names []string
+	for _, v := range servers {
+		if v.IsApache() {
+			names = append(names, v.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return &problem.Problem{Err: fmt.Errorf("%s is not possible: %w, and Apache ZooKeeper runs on %s", op, ErrApache, strings.Join(names, ", ")),
+		Do: "zkctl migrate replaces Apache's servers with zkctl's while the ensemble serves"}
+}
+
+// CheckAdopted returns an error that matches [ErrNotAdopted] if Apache ZooKeeper has the client port of a server of zkctl.
+func CheckAdopted(ctx context.Context, host transport.Host, v inventory.Server) error {
+	if v.IsApache() {
+		return nil
+	}
+	port, _ := v.ClientPort()
+	listeners, err := Listeners(ctx, host, []int{port})
+	for _, l := range listeners {
+		if l.Port != port || !strings.Contains(l.Command, " org.apache.zookeeper.server.") {
+			continue
+		}
+		address := v.SSH.Address
+		if v.SSH.User != "" {
+			address = v.SSH.User + "@" + address
+		}
+		do := "zkctl adopt " + quote.Operand(address) + " prints an inventory with which zkctl operates Apache's servers"
+		if v.Apache.IsSet() {
+			do = fmt.Sprintf("stop process %d on that host, and find out what has started it", l.PID)
+		}
+		return &problem.Problem{Err: fmt.Errorf("%w, but Apache ZooKeeper has port %d of %s", ErrNotAdopted, port, v.Name), Do: do}
+	}
+	return err
+}
+
+// ConfigOf returns the configuration file of the engine that a server has.
+func ConfigOf(v inventory.Server) string {
+	if v.IsApache() {
+		return v.Apache.Config
+	}
+	return v.ConfigFile()
+}
+
+// ApachePID returns the process id of the server that v.Apache describes, or 0 if it does not run.
+func ApachePID(ctx context.Context, host transport.Host, v inventory.Server) (int, error) {
+	p, err := driver.Apache{Host: driver.Host{Conn: host}, Server: v}.Process(ctx)
+	return p.PID, err
+}
