@@ -49,6 +49,9 @@ func (s Server) on(format string, args ...any) string {
 // managed reports whether zkctl can change the server from here: an inventory names it, and zkctl installed it. If its host
 // was not read, it is like the others.
 func (f Facts) managed(s Server) bool {
+	if s.Adopted {
+		return false
+	}
 	if f.Inventory == "" || s.Host == nil {
 		return f.Inventory != ""
 	}
@@ -59,10 +62,18 @@ func (f Facts) managed(s Server) bool {
 	return len(others) == 0 || slices.ContainsFunc(others, func(o Server) bool { return !o.Host.Apache })
 }
 
+// operated reports whether zkctl can start, stop and purge the server from here.
+func (f Facts) operated(s Server) bool { return f.managed(s) || s.Adopted }
+
+// adopted reports whether the inventory has a server of Apache ZooKeeper.
+func (f Facts) adopted() bool {
+	return slices.ContainsFunc(f.Servers, func(s Server) bool { return s.Adopted })
+}
+
 // start returns the command that starts a server.
 func (f Facts) start(s Server) string {
 	switch {
-	case f.managed(s):
+	case f.operated(s):
 		return "zkctl start " + f.Inventory + " --only " + s.Name
 	case s.Host != nil && s.Host.Unit.Name != "":
 		return s.on("systemctl restart %s", s.Host.Unit.Name)
@@ -146,7 +157,7 @@ func (s Server) log() string {
 // purge returns the command that deletes old snapshots and logs.
 func (f Facts) purge(s Server) string {
 	switch {
-	case f.managed(s):
+	case f.operated(s):
 		return "zkctl purge " + f.Inventory
 	case s.Host != nil && s.Host.Apache:
 		return s.on("%s -n 3", s.script("zkCleanup.sh"))

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -124,7 +125,7 @@ func purge(f Facts) []Finding {
 		found := Finding{Code: PurgeFails, On: s.Name, Commands: commands(f.purge(s))}
 		switch {
 		case p.Failed: // a purge by hand does not end the failure of the unit
-			unit := s.Host.Unit.Name + "-purge"
+			unit := cmp.Or(p.Unit, s.Host.Unit.Name+"-purge")
 			found.What, found.Advice = "the last purge failed, and "+what, "see the reason, remove it, and purge again"
 			found.Commands = []string{s.on("journalctl -n 20 -u %s", unit), s.on("systemctl start %s", unit)}
 		case p.Scheduled && f.At.Sub(p.Oldest) < 2*purgePeriod:
@@ -132,6 +133,9 @@ func purge(f Facts) []Finding {
 		case p.Scheduled:
 			found.What = fmt.Sprintf("the purge does not run: %s, and the oldest snapshot is from %s", what, p.Oldest.UTC().Format(time.DateOnly))
 			found.Advice = "purge now, to see the reason"
+		case s.Adopted:
+			found.Code, found.What, found.Advice = NoPurge, "no purge is scheduled, and "+what, "purge now. To schedule it, set purge.enabled to true in the inventory, and install that"
+			found.Commands = append(found.Commands, "zkctl install "+f.Inventory)
 		case f.managed(s):
 			found.Code, found.What, found.Advice = NoPurge, "no purge is scheduled, and "+what, "purge now. install schedules it again, unless purge.enabled is false in the inventory"
 			found.Commands = append(found.Commands, "zkctl install "+f.Inventory)

@@ -86,6 +86,7 @@ func hostDown(f Facts, s Server) (Finding, bool) {
 		Advice: "check its power and network, then log in", Commands: commands(s.login()),
 	}
 	switch { // these are no commands to run now, because the host may not be lost
+	case f.adopted():
 	case f.managed(s) && f.lostMajority():
 		found.Advice += ". If the hosts are lost for good, continue with the data that are left: zkctl recover " + f.Inventory
 	case f.managed(s):
@@ -362,11 +363,11 @@ func serverFailed(f Facts, s Server) (Finding, bool) {
 // serverStopped: the server was stopped in order, or never started.
 func serverStopped(f Facts, s Server) (Finding, bool) {
 	what := "the server does not run. Someone stopped it, or it was never started"
-	if s.Host.Unit.Name != "" {
+	if s.Host.Unit.Name != "" && s.Host.Unit.State != "active" { // a unit from an init script outlives its process
 		what = "the unit " + s.Host.Unit.Name + " is stopped"
 	}
 	found := Finding{Code: ServerStopped, What: what, Since: s.since(), Advice: "start it", Commands: []string{f.start(s)}}
-	if f.managed(s) {
+	if f.operated(s) {
 		found.Advice = "start it. The history shows who stopped it with zkctl"
 		found.Commands = append(found.Commands, "zkctl history "+f.Inventory+" -n 5")
 	}

@@ -62,13 +62,13 @@ func noQuorum(f Facts) []Finding {
 	for _, s := range f.Servers {
 		switch {
 		case !isDown(s) || !s.Voter:
-		case f.managed(s):
+		case f.operated(s):
 			found.Commands = []string{"zkctl start " + f.Inventory}
 		case s.Host != nil && s.Host.Err == nil:
 			found.Commands = append(found.Commands, f.start(s))
 		}
 	}
-	if f.Inventory != "" && (f.lostMajority() || len(f.names(func(s Server) bool { return s.Voter && !s.reports(condition.WaitsForVoters) })) <= voters/2) {
+	if f.Inventory != "" && !f.adopted() && (f.lostMajority() || len(f.names(func(s Server) bool { return s.Voter && !s.reports(condition.WaitsForVoters) })) <= voters/2) {
 		found.Advice += ". If a majority has lost its hosts or its data for good, zkctl recover " + f.Inventory + " continues with the data that are left"
 	}
 	if len(running) > voters/2 {
@@ -151,7 +151,7 @@ func (f Facts) twin(s Server) string {
 }
 
 func (f Facts) restart(s Server) string {
-	if f.managed(s) {
+	if f.operated(s) {
 		return "zkctl restart " + f.Inventory + " --only " + s.Name
 	}
 	return f.start(s)

@@ -26,6 +26,8 @@ type Server struct {
 	ID     int                // 0 if unknown
 	Voter  bool               // a participant, as far as known
 
+	Adopted bool // the inventory has engine: apache for it
+
 	Members    string             // its member list; "" if unknown
 	Metrics    map[string]float64 // the values of mntr, without the prefix zk_
 	Clients    map[string]int     // number of connections by client address; nil if unknown
@@ -161,8 +163,9 @@ type Killed struct {
 // Purge describes the purge and what it left.
 type Purge struct {
 	Scheduled bool
-	Failed    bool // its last run failed
-	Keep      int  // snapshots that it keeps
+	Unit      string // of systemd, without .service; "" if it is named like the server's
+	Failed    bool   // its last run failed
+	Keep      int    // snapshots that it keeps
 	Snapshots int
 	Oldest    time.Time // when the oldest snapshot was written
 	Bytes     int64     // of all snapshots and logs

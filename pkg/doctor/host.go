@@ -102,9 +102,11 @@ func versions(f Facts) []Finding {
 	switch {
 	case f.Inventory == "":
 		found.Commands = []string{strings.TrimSpace("zkctl status " + f.Network)}
-	case len(apache) == 0:
+	case f.adopted() && slices.ContainsFunc(f.Servers, func(s Server) bool { return !s.Adopted }):
+		found.Advice, found.Commands = "complete the migration to zkctl, or go back with --back", []string{"zkctl migrate " + f.Inventory}
+	case len(apache) == 0 && !f.adopted():
 		found.Advice, found.Commands = "complete the upgrade", []string{"zkctl upgrade " + f.Inventory}
-	case len(apache) < len(f.Servers):
+	case len(apache) < len(f.Servers) && !f.adopted():
 		found.Advice = "complete the migration to zkctl, host by host"
 		found.Commands = []string{"zkctl plan " + f.Inventory + " --only " + apache[0] + " --take-over"}
 	default:

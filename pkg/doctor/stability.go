@@ -132,6 +132,8 @@ func (f Facts) named(text string) string {
 // events returns the command that shows what happened during the last hour.
 func (f Facts) events(s Server) []string {
 	switch {
+	case f.adopted():
+		return []string{"zkctl logs " + f.Inventory + " --since 1h"}
 	case f.Inventory != "":
 		return []string{"zkctl events " + f.Inventory + " --since 1h"}
 	case s.Host != nil && s.Host.Err == nil && !s.Host.Apache:

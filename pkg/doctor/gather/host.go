@@ -36,6 +36,8 @@ type Place struct {
 
 	server *inventory.Server
 	all    []inventory.Server
+	purge  string // the unit of zkctl's purge if the server is adopted; the other places are certain then
+	pid    int    // of an adopted server
 }
 
 // port returns the client port in the inventory. It identifies a server whose zoo.cfg is elsewhere.
@@ -71,9 +73,16 @@ func Host(ctx context.Context, h transport.Host, p Place) *doctor.Host {
 		return Unread(err)
 	}
 	if p.server != nil {
-		p.Unit = install.AsInstalled(ctx, h, *p.server).Service.Name
+		v := install.AsInstalled(ctx, h, *p.server)
+		if p.Unit = v.Service.Name; v.IsApache() {
+			a := v.Apache
+			p.Config, p.Log, p.Unit, p.Binary, p.purge = a.Config, a.Log, strings.TrimSuffix(a.Unit, ".service"), "", v.Service.Name+"-purge"
+			if p.pid, err = install.ApachePID(ctx, h, v); err != nil {
+				return Unread(err)
+			}
+		}
 	}
-	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port()}, Reads: true})
+	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge}, Reads: true})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		return Unread(err)

@@ -77,7 +77,7 @@ func slowSyncs(text string, zone *time.Location, since time.Time) (n int, longes
 
 var (
 	javaSync  = regexp.MustCompile(`fsync-ing the write ahead log .* took (\d+ms)`)
-	javaLine  = regexp.MustCompile(`^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)\S* .*?\b(ERROR|WARN|INFO|DEBUG)\b`)
+	javaLine  = regexp.MustCompile(`^\[?(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)\S* .*?\b(ERROR|WARN|INFO|DEBUG)\b`)
 	exception = regexp.MustCompile(`^(Caused by: )?[a-z]+(\.[A-Za-z0-9_$]+)+(Exception|Error)\b`)
 	pair      = regexp.MustCompile(`("(?:[^"\\]|\\.)*"|[^\s="]+)=("(?:[^"\\]|\\.)*"|\S*)`)
 )

@@ -24,12 +24,16 @@ func parse(out string, p Place, now time.Time) *reading {
 	r := &reading{}
 	r.Binary = p.Binary
 	file := strings.TrimSpace(parts["file"])
-	r.Apache = strings.TrimSpace(parts["zkctl"]) == "" && strings.TrimSpace(parts["config"]) != ""
+	r.Apache = strings.TrimSpace(parts["zkctl"]) == "" && strings.TrimSpace(parts["config"]) != "" || p.purge != ""
 	if r.Apache {
 		r.Binary = strings.TrimSpace(parts["scripts"])
 	}
 	r.Denied = strings.TrimSpace(parts["denied"])
-	r.readProcess(parts["processes"], parts["pidfile"], file)
+	if r.Purge.Unit = p.purge; p.purge == "" {
+		r.readProcess(parts["processes"], parts["pidfile"], file)
+	} else if p.pid != 0 {
+		r.readProcess(parts["processes"], strconv.Itoa(p.pid), file)
+	}
 	last := r.readUnit(parts["unit"])
 	r.readConfig(file, parts["config"], parts["dynamic"])
 	r.readMyID(parts["myid"], p)

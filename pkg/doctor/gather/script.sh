@@ -1,15 +1,16 @@
 # Prints the facts about a server on this host, in parts that begin with a line "@@ name".
 # $1 zoo.cfg, $2 log file, $3 systemd unit, $4 zkctl, $5 client port
+# $6 is the unit of the purge for an adopted server of Apache ZooKeeper. Nothing is guessed then.
 # Without an inventory, $2 and $3 are empty. The files that an installation left say where the log and the unit are.
-cfg=$1 log=$2 unit=$3 zkctl=$4 port=$5
-if [ -z "$log" ]; then
+cfg=$1 log=$2 unit=$3 zkctl=$4 port=$5 adopted=$6
+if [ -z "$log$adopted" ]; then
   log=$(sed -n 's/^ *"changes": "\(.*\)\/changes.log".*/\1/p' "$(dirname "$cfg")/zkctl.json" 2>/dev/null)/zookeeper.log
 fi
-if [ -z "$unit" ]; then
+if [ -z "$unit$adopted" ]; then
   unit=$(grep -ls -e "^ExecStart=.*start-foreground.*$cfg" /etc/systemd/system/*.service | head -n 1)
   unit=${unit##*/} unit=${unit%.service}
 fi
-purge=$unit-purge
+purge=${adopted:-$unit-purge}
 zone=$(date +%z)
 export TZ=UTC LC_ALL=C
 part() { printf '\n@@ %s\n' "$1"; }
@@ -17,7 +18,7 @@ key() { sed -n "s/^[[:space:]]*$1[[:space:]]*[=:][[:space:]]*//p" "$cfg" 2>/dev/
 
 # The patterns have brackets so that they do not match this script.
 servers=$(grep -lsaE 'org[.]apache[.]zookeeper[.]server[.]|start-foregroun[d]' /proc/[0-9]*/cmdline)
-if [ ! -e "$cfg" ] && [ ! -x "$zkctl" ]; then # Apache's server may have its zoo.cfg elsewhere
+if [ ! -e "$cfg" ] && [ ! -x "$zkctl" ] && [ -z "$adopted" ]; then # Apache's server may have its zoo.cfg elsewhere
   for f in $(for p in $servers; do tr '\0' '\n' <"$p" | grep '[.]cfg$' | tail -n 1; done 2>/dev/null) \
     /etc/zookeeper/conf/zoo.cfg /etc/zookeeper/zoo.cfg /opt/zookeeper/conf/zoo.cfg; do
     grep -qsE "^[[:space:]]*(clientPort|secureClientPort)[[:space:]]*[=:][[:space:]]*$port[[:space:]]*$" "$f" && cfg=$f && break
@@ -58,13 +59,14 @@ part unit
 if [ -d /run/systemd/system ]; then
   for u in "$unit" zookeeper; do
     [ -n "$u" ] || continue
+    [ "$u" = "$unit" ] || [ -z "$adopted" ] || continue
     [ "$u" = "$unit" ] || [ ! -x "$zkctl" ] || continue
     state=$(systemctl show -p LoadState,ActiveState,Result,MainPID,ExecMainPID,ExecMainStatus,NRestarts,ActiveExitTimestamp "$u.service" 2>/dev/null)
     case $state in *LoadState=loaded*) echo "Name=$u"; echo "$state"; part journal; journalctl -q -u "$u" -n 60 -o cat --no-pager 2>/dev/null; break ;; esac
   done
 fi
 
-[ -e "$log" ] || [ -x "$zkctl" ] || log=$(ls -t /var/log/zookeeper/*.log /var/log/zookeeper/*.out /opt/zookeeper/logs/*.out 2>/dev/null | head -n 1)
+[ -e "$log" ] || [ -x "$zkctl" ] || [ -n "$adopted" ] || log=$(ls -t /var/log/zookeeper/*.log /var/log/zookeeper/*.out /opt/zookeeper/logs/*.out 2>/dev/null | head -n 1)
 part log; [ -e "$log" ] && { stat -c %Y "$log"; echo "$log"; tail -c 60000 "$log"; }
 
 part disks
@@ -102,7 +104,7 @@ part purge
 systemctl show -p ActiveState,Result "$purge.timer" 2>/dev/null | grep -x ActiveState=active
 systemctl show -p Result "$purge.service" 2>/dev/null | sed 's/^/service /'
 { cat /etc/crontab /etc/cron.d/* /etc/cron.daily/* /etc/cron.weekly/* /etc/cron.hourly/* /var/spool/cron/crontabs/* /var/spool/cron/*; } 2>/dev/null |
-  grep -v '^[[:space:]]*#' | grep -E 'zkCleanup|PurgeTxnLog|zkctl.* purge ' | sed 's/^/cron /'
+  grep -v '^[[:space:]]*#' | grep -E "zkCleanup|PurgeTxnLog|zkctl.* purge ${adopted:+|find .*${data:-version-2}}" | sed 's/^/cron /'
 
 part certificates
 sed -n 's/^[[:space:]]*ssl[.]\(quorum[.]\)*keyStore[.]location[[:space:]]*[=:][[:space:]]*//p' "$cfg" 2>/dev/null | tr -d '\r' | sort -u |

@@ -29,7 +29,7 @@ func (s *Survey) Findings() []doctor.Finding {
 			server.Members, server.ID = s.Lists[i], s.IDs[i]
 		}
 		if t := s.Targets[i].Server; t != nil {
-			server.Voter, server.There = t.Role == inventory.Participant, SudoThere(t)
+			server.Voter, server.There, server.Adopted = t.Role == inventory.Participant, SudoThere(t), t.IsApache()
 		}
 		if s.Before != nil {
 			server.Before, server.Metrics = s.Before[i], numbers(m.Mntr)

@@ -221,7 +221,7 @@ func (s *Survey) tryElse() []string {
 			}
 		}
 		t := s.Targets[i]
-		if remote == nil && m.State == fourletter.Unreachable && t.Server != nil && t.Server.Connection == inventory.ConnectSSH {
+		if remote == nil && m.State == fourletter.Unreachable && t.Server != nil && t.Server.Connection == inventory.ConnectSSH && !t.Server.IsApache() {
 			remote = t.Server
 		}
 	}

@@ -111,7 +111,10 @@ func (o *Options) load() (*inventory.Inventory, []inventory.Server, error) {
 
 // open loads the inventory, opens the log and connects to the hosts.
 func (o *Options) open(ctx context.Context) (_ *Session, err error) {
-	inv, _, err := o.load()
+	inv, servers, err := o.load()
+	if err == nil {
+		err = refuseApache(o.Command, servers)
+	}
 	var unedited *inventory.Inventory
 	if err == nil && o.Edit != nil {
 		unedited = inv

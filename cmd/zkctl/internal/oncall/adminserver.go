@@ -45,7 +45,7 @@ var errNoAdmin = errors.New("its AdminServer is turned off")
 // findAdmin is readAdmin for an AdminServer that is about to be asked. It returns an error if the server does not listen on
 // the port itself: several servers on a host have the same default port, and only one of them gets it.
 func findAdmin(ctx context.Context, host transport.Host, v inventory.Server) (config.Admin, error) {
-	a, err := readAdmin(ctx, host, v.ConfigFile())
+	a, err := readAdmin(ctx, host, install.ConfigOf(v))
 	if err != nil {
 		return a, err
 	}
@@ -56,9 +56,14 @@ func findAdmin(ctx context.Context, host transport.Host, v inventory.Server) (co
 	if err != nil {
 		return a, err
 	}
-	holder := "nothing"
+	holder, pid := "nothing", 0
+	if v.IsApache() {
+		if pid, err = install.ApachePID(ctx, host, v); err != nil {
+			return a, err
+		}
+	}
 	for _, l := range listeners {
-		if slices.Contains(strings.Fields(l.Command), v.ConfigFile()) {
+		if slices.Contains(strings.Fields(l.Command), v.ConfigFile()) || pid != 0 && l.PID == pid {
 			return a, nil
 		}
 		if holder = "a process of another user"; l.PID != 0 {

@@ -155,7 +155,7 @@ func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) do
 		}
 		if t.Server != nil {
 			facts.Servers[i].Voter = t.Server.Role == inventory.Participant
-			facts.Servers[i].There = health.SudoThere(t.Server)
+			facts.Servers[i].There, facts.Servers[i].Adopted = health.SudoThere(t.Server), t.Server.IsApache()
 		} else if i == chosen.Own {
 			facts.Servers[i].There = health.SudoHere()
 		} else {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
@@ -56,7 +57,11 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selectio
 	err = o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error {
 		err := writeDiagnosis(w, o.Env.Screen(), report, examined)
 		if report.Inventory != "" && err == nil {
-			_, err = fmt.Fprintf(w, "\nAdd these lines to the inventory, and see with zkctl plan what they change:\n\n%s", report.Inventory)
+			add := "Add"
+			if slices.ContainsFunc(entries, inventory.Server.IsApache) {
+				add = "After zkctl migrate, add"
+			}
+			_, err = fmt.Fprintf(w, "\n%s these lines to the inventory, and see with zkctl plan what they change:\n\n%s", add, report.Inventory)
 		}
 		return err
 	})

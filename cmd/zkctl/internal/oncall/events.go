@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
@@ -126,8 +127,18 @@ func (o *eventsOptions) run(c *cli.Context) error {
 	if c.Context.Err() != nil {
 		return context.Cause(c.Context)
 	}
-	failed := errors.Join(errs...)
-	if failed != nil && !slices.Contains(errs, nil) {
+	shownErrs := r.each(func(i int, host transport.Host, v inventory.Server) error {
+		switch {
+		case own || errs[i] != nil:
+		case install.AsInstalled(c.Context, host, v).IsApache():
+			return &problem.Problem{Op: "read the events of", On: v.Name, Err: errors.New("a server of Apache ZooKeeper records none"), Do: "zkctl logs shows its log, and zkctl history what zkctl has changed"}
+		case len(list) == 0:
+			return install.CheckAdopted(c.Context, host, v)
+		}
+		return errs[i]
+	})
+	failed := errors.Join(shownErrs...)
+	if failed != nil && !slices.Contains(shownErrs, nil) {
 		return failed
 	}
 	shown := o.chosen(list)

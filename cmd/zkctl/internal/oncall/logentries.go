@@ -35,8 +35,8 @@ func parseLog(server string, part install.LogPart, at func(line string, zone *ti
 	return out
 }
 
-// logTime matches the times in the logs of zkctl's servers, as text and as JSON, and of Apache's.
-var logTime = regexp.MustCompile(`^(?:time=|\{"time":")?(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d{1,9}))?(Z|[+-]\d\d:\d\d)?`)
+// logTime matches the times in the logs of zkctl's servers, as text and as JSON, and of Apache's, also with Kafka's settings.
+var logTime = regexp.MustCompile(`^(?:time=|\{"time":"|\[)?(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d{1,9}))?(Z|[+-]\d\d:\d\d)?`)
 
 // lineTime returns the time at the begin of a line. Apache's servers write it without a zone.
 func lineTime(line string, zone *time.Location) (time.Time, bool) {

@@ -45,8 +45,8 @@ func LogsCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "logs", Category: cmdutil.GroupOnCall, Usage: "show the logs of all servers, merged by time",
 		Description: "Each line begins with the server's name. A message of several lines stays together. With systemd, the journal " +
-			"of the server's unit is included, which tells why a process ended. The logs of Apache's servers are read from " +
-			"the same directory (logDir in the inventory).\n\n" +
+			"of the server's unit is included, which tells why a process ended. With engine: apache, it reads " +
+			"apache.log and the journal of apache.unit.\n\n" +
 			"Without an inventory it shows the log of this machine's server, or else uses ./hosts.yaml.\n\n" +
 			sinceHelp + " The same applies to --until. With --since, --last has no default. Without --since, --grep searches the last " + fmt.Sprint(searchLines) + " lines of each server.\n\n" +
 			"Exits 3 if it could not read all hosts.",
@@ -106,12 +106,19 @@ func (o *logsOptions) run(c *cli.Context) error {
 			sources[i] = ownLog(v)
 		}
 	}
+	installed := slices.Clone(servers)
 	r.each(func(i int, host transport.Host, v inventory.Server) error { // errors are reported when the logs are read
 		if !own {
-			sources[i] = install.LogOf(install.AsInstalled(c.Context, host, v))
+			installed[i] = install.AsInstalled(c.Context, host, v)
+			sources[i] = install.LogOf(installed[i])
 		}
 		return nil
 	})
+	for i, v := range installed {
+		if v.Engine != servers[i].Engine {
+			fmt.Fprintf(o.Env.Stderr, "zkctl: warning: the inventory is outdated: %s has engine: %s\n", v.Name, v.Engine)
+		}
+	}
 	var tails []*install.LogTail
 	if o.follow { // from here on, so that nothing is missed
 		for _, src := range sources {
@@ -122,6 +129,14 @@ func (o *logsOptions) run(c *cli.Context) error {
 	entries, errs := o.read(c.Context, r, sources)
 	if c.Context.Err() != nil {
 		return context.Cause(c.Context)
+	}
+	if !own {
+		errs = r.each(func(i int, host transport.Host, v inventory.Server) error {
+			if errs[i] != nil || slices.ContainsFunc(entries, func(e logEntry) bool { return e.server == v.Name }) {
+				return errs[i]
+			}
+			return install.CheckLog(c.Context, host, installed[i])
+		})
 	}
 	failed := errors.Join(errs...)
 	if failed != nil && !slices.Contains(errs, nil) {
@@ -209,7 +224,9 @@ func (o *logsOptions) next(ctx context.Context, r *readers, tails []*install.Log
 	lists := make([][]logEntry, len(tails))
 	errs := r.each(func(i int, host transport.Host, v inventory.Server) error {
 		text, err := tails[i].Next(ctx, host, v.Name)
-		if err == nil {
+		if err == nil && tails[i].Journal() {
+			lists[i] = r.corrected(i, parseJournal(v.Name, text))
+		} else if err == nil {
 			lists[i] = r.corrected(i, parseLog(v.Name, install.LogPart{Text: text, Zone: cmp.Or(r.zones[i], time.UTC)}, lineTime))
 		}
 		return err

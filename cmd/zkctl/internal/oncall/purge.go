@@ -164,7 +164,7 @@ func (o *purgeOptions) here(ctx context.Context) error {
 		return err
 	}
 	cfg, _, err := config.Load(path)
-	if err != nil {
+	if err != nil && (o.keep == 0 || !purgeable(cfg, err)) {
 		return &problem.Problem{Op: "purge", Err: err, Do: "fix " + path + "; nothing was removed"}
 	}
 	job := purge.Job{DataDir: cfg.DataDir, LogDir: cfg.DataLogDir, Keep: cmp.Or(o.keep, max(cfg.PurgeRetainCount, purge.MinKeep)), Check: storage.VerifySnapshot, NoWait: true}
@@ -187,6 +187,15 @@ func (o *purgeOptions) here(ctx context.Context) error {
 		return failed
 	}
 	return errors.Join(o.output.Print(o.env.Stdout, report, func(w io.Writer) error { return report.write(w, o.env.Screen()) }), failed)
+}
+
+// purgeable reports whether a configuration names its data directories in spite of its faults. Apache ZooKeeper accepts
+// settings that zkctl's server refuses.
+func purgeable(cfg *config.Config, err error) bool {
+	var faults config.Faults
+	return errors.As(err, &faults) && cfg != nil && cfg.DataDir != "" && !slices.ContainsFunc(faults, func(f config.Fault) bool {
+		return f.Key == "" || f.Key == "dataDir" || f.Key == "dataLogDir"
+	})
 }
 
 // run purges, or with DryRun only plans, and fills in the report.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,13 +92,15 @@ func byMachine(servers []inventory.Server) [][]int {
 
 // onHost runs zkctl purge on the host.
 func (o *purgeOptions) onHost(ctx context.Context, host transport.Host, s inventory.Server) (*PurgeReport, error) {
-	keep := cmp.Or(o.keep, s.Purge.Keep)
-	argv := []string{s.Paths.Binary, "purge", "--config", s.ConfigFile(), "--keep", strconv.Itoa(keep), "--output", string(cmdutil.OutputJSON)}
-	argv = append(argv, o.given...)
-	if o.dryRun {
-		argv = append(argv, "--dry-run")
+	result, err := o.runOnHost(ctx, host, s)
+	if p, ok := errors.AsType[*problem.Problem](err); ok && s.IsApache() && p.Do != "" {
+		return nil, err
 	}
-	result, err := host.Run(ctx, transport.Command{Argv: argv, Env: map[string]string{install.RunOf: o.run.Environment()}})
+	if err != nil && len(result.Stdout) == 0 {
+		if err := install.CheckAdopted(ctx, host, s); errors.Is(err, install.ErrNotAdopted) {
+			return nil, err
+		}
+	}
 	report := new(PurgeReport)
 	if e := json.Unmarshal(result.Stdout, report); e != nil {
 		report = nil
@@ -106,6 +109,19 @@ func (o *purgeOptions) onHost(ctx context.Context, host transport.Host, s invent
 		}
 	}
 	return report, remoteProblem(s, err)
+}
+
+func (o *purgeOptions) runOnHost(ctx context.Context, host transport.Host, s inventory.Server) (transport.Result, error) {
+	args := append([]string{"--output", string(cmdutil.OutputJSON)}, o.given...)
+	if o.dryRun {
+		args = append(args, "--dry-run")
+	}
+	if s.IsApache() {
+		exe, _ := os.Executable() // it is needed only for a host without zkctl, which reports the error
+		return install.PurgeApache(ctx, host, s, exe, o.keep, args)
+	}
+	argv := []string{s.Paths.Binary, "purge", "--config", s.ConfigFile(), "--keep", strconv.Itoa(cmp.Or(o.keep, s.Purge.Keep))}
+	return host.Run(ctx, transport.Command{Argv: append(argv, args...), Env: map[string]string{install.RunOf: o.run.Environment()}})
 }
 
 // remoteProblem converts the error output of zkctl on a host into an error.

@@ -260,7 +260,7 @@ func (o *supportOptions) place(v inventory.Server, facts doctor.Facts, folder st
 	if v.Service.Name == "" {
 		src = ownLog(v)
 	}
-	p := support.Place{Name: v.Name, Folder: folder, Config: v.ConfigFile(), Binary: v.Paths.Binary, Unit: strings.TrimSuffix(src.Unit, ".service")}
+	p := support.Place{Name: v.Name, Folder: folder, Config: install.ConfigOf(v), Binary: v.Paths.Binary, Unit: strings.TrimSuffix(src.Unit, ".service")}
 	for _, s := range facts.Servers {
 		if s.Name != v.Name || s.Host == nil || s.Host.Err != nil {
 			continue
@@ -273,7 +273,7 @@ func (o *supportOptions) place(v inventory.Server, facts doctor.Facts, folder st
 		}
 	}
 	if len(p.DataDirs) == 0 && v.Paths.DataDir != "" {
-		p.DataDirs = []string{v.Paths.DataDir}
+		p.DataDirs = []string{map[bool]string{false: v.Paths.DataDir, true: v.Apache.DataDir}[v.IsApache()]}
 	}
 	p.Log, p.Patterns = src.File, src.Patterns()
 	return p

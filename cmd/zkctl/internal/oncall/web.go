@@ -21,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -149,6 +150,9 @@ func (p webPage) title() string {
 func findPages(ctx context.Context, r *readers, file string) ([]webPage, []error) {
 	pages := make([]webPage, len(r.servers))
 	errs := r.each(func(i int, host transport.Host, v inventory.Server) (err error) {
+		if err := install.RefuseApache("zkctl web", []inventory.Server{v}); err != nil {
+			return err
+		}
 		pages[i], err = findPage(ctx, host, v, cmp.Or(file, v.ConfigFile()))
 		return err
 	})

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -71,7 +73,11 @@ func (o *uninstallOptions) steps(ctx context.Context, s *hostrun.Session, report
 		if only := o.OnlyHosts(); len(only) > 0 {
 			what = hostrun.ListWords(only) + " of " + what
 		}
-		fmt.Fprintf(o.Env.Stdout, "%s: uninstalled%s\n", what, map[bool]string{true: ", with its data", false: "; its data and logs are still there"}[o.deleteData])
+		done := "uninstalled" + map[bool]string{true: ", with its data", false: "; its data and logs are still there"}[o.deleteData]
+		if slices.ContainsFunc(s.Servers(), inventory.Server.IsApache) {
+			done = "zkctl and its purge are removed; the servers of Apache ZooKeeper are unchanged"
+		}
+		fmt.Fprintf(o.Env.Stdout, "%s: %s\n", what, done)
 	}
 	return s.ReportUnreachable()
 }
