@@ -119,6 +119,11 @@ func reach(ctx context.Context, h driver.Host, in oldinstall.Installation, v inv
 	if err := p.scripts(ctx); err != nil {
 		return nil, err
 	}
+	if h.Facts.Systemd {
+		if err := p.reload(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return p.changes, nil
 }
 

@@ -27,7 +27,7 @@ func isUnitFile(file string) bool {
 	return strings.Contains(file, "/systemd/") && (strings.HasSuffix(file, ".service") || strings.HasSuffix(file, ".conf"))
 }
 
-// units plans the changes to systemd's units, and the reload after them.
+// units plans the changes to systemd's units.
 func (p *planner) units(ctx context.Context) error {
 	if p.in.Unit == p.server.Service.Name+".service" {
 		return &problem.Problem{Op: "replace " + p.in.Unit + " on", On: p.server.Name, Err: errors.New("zkctl's unit would have the same name"), Do: "choose another service.name"}
@@ -36,10 +36,11 @@ func (p *planner) units(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(p.dependencies(ctx, shared), p.conditions(ctx, others)); err != nil {
-		return err
-	}
+	return errors.Join(p.dependencies(ctx, shared), p.conditions(ctx, others))
+}
 
+// reload plans that systemd reads its units again. It comes last, since some units are generated from scripts.
+func (p *planner) reload(ctx context.Context) error {
 	// This file tells a later run that the reload is still due.
 	due := "/run/" + p.mark + ".reload"
 	if len(p.changes) > 0 {
