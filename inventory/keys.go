@@ -71,7 +71,7 @@ bool admin.portUnification admin.forceHttps admin.needClientAuth admin.snapshot.
 yesno forceSync leaderServes skipACL
 port secureClientPort metricsProvider.httpPort admin.serverPort
 host clientPortAddress secureClientPortAddress metricsProvider.httpHost admin.serverAddress
-text serverCnxnFactory snapshot.compression.method oraclePath DigestAuthenticationProvider.superDigest
+text compatibleWith serverCnxnFactory snapshot.compression.method oraclePath DigestAuthenticationProvider.superDigest
 text DigestAuthenticationProvider.digestAlg X509AuthenticationProvider.superUser superUser ssl.authProvider
 text requireKerberosConfig security.auth_to_local SASLAuthenticationProvider.superPassword
 text enforce.auth.schemes sasl.serverconfig ensembleAuthName quorum.auth.learner.saslLoginContext

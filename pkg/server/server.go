@@ -395,6 +395,8 @@ func (s *Server) pipelineConfig() pipeline.Config {
 		RequestThrottle: c.RequestThrottle,
 		RequestMemory:   requestMemory(c),
 		MaxTxn:          maxTxn(c),
+		MaxBuffer:       c.JuteMaxBuffer,
+		CompatibleWith:  c.CompatibleWith,
 		Logger:          s.log, Metrics: s.metrics,
 		Audit: s.audit, AuditUser: s.auditUser,
 	}

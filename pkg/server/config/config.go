@@ -263,6 +263,10 @@ type Config struct {
 	// to the tree. Key memoryLimitInMb, which Apache does not have. Default 0: no write is refused.
 	MemoryLimitInMb int64
 
+	// CompatibleWith is a version of Apache ZooKeeper, such as 3.4.13, that must be able to read all
+	// that the server writes. Key compatibleWith, which Apache does not have. Default "": none.
+	CompatibleWith string
+
 	// Monitoring.
 
 	// Whitelist names the four-letter words that are answered, or "*". Key

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/apache"
 )
 
 // setting is a key that has an effect.
@@ -54,6 +56,7 @@ func storageSettings() []setting {
 		javaBool("db.autocreate", func(c *Config) *bool { return &c.DBAutocreate }),
 		number("autopurge.snapRetainCount", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.PurgeRetainCount }),
 		hours("autopurge.purgeInterval", func(c *Config) *time.Duration { return &c.PurgeInterval }),
+		{name: "compatibleWith", set: setCompatibleWith, get: func(c *Config) string { return c.CompatibleWith }},
 		orDefault(choice("snapshot.compression.method", []string{"gz", "snappy"}, func(c *Config) *string { return &c.SnapshotCompression })),
 	}
 }
@@ -358,6 +361,14 @@ func setPeerType(c *Config, v string) *complaint {
 		return &complaint{fmt.Sprintf("%q is not a role", v), "write participant or observer"}
 	}
 	c.PeerType = role
+	return nil
+}
+
+func setCompatibleWith(c *Config, v string) *complaint {
+	if _, err := apache.ParseVersion(v); err != nil && v != "" {
+		return &complaint{err.Error(), "write for instance 3.4.13, or remove the line"}
+	}
+	c.CompatibleWith = v
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/apache"
 )
 
 // complete sets the defaults that depend on other keys.
@@ -40,7 +42,18 @@ func (r *reader) complete() {
 	}
 	c.TLS.Enabled = c.SecureClientPort != 0 || c.TLS.PortUnification
 	r.keepReverseLookup()
+	r.keepSnapshotsReadable()
 	c.collect()
+}
+
+// keepSnapshotsReadable turns off the compression of snapshots for a version in compatibleWith that cannot read them.
+func (r *reader) keepSnapshotsReadable() {
+	const key = "snapshot.compression.method"
+	c := r.cfg
+	if v, _ := apache.ParseVersion(c.CompatibleWith); v.Before(6, 0) && c.SnapshotCompression != "" {
+		c.SnapshotCompression = ""
+		r.warn(c.lines[key], key, "has no effect: Apache ZooKeeper "+c.CompatibleWith+" cannot read compressed snapshots", "remove this line, or compatibleWith")
+	}
 }
 
 // keepReverseLookup keeps clients working whose certificates have only the name of their host. Apache ZooKeeper refuses them

@@ -54,6 +54,11 @@ type Config struct {
 	// Began is called when a term begins in which clients are served. It must not block,
 	// and may be nil.
 	Began func(quorum.Term)
+	// CompatibleWith is a version of Apache ZooKeeper, such as 3.4.13, or "". The leader
+	// proposes only transactions that this version can read (compatibleWith).
+	CompatibleWith string
+	// MaxBuffer is jute.maxbuffer, which limits the transactions for old versions; 0 means its default.
+	MaxBuffer int
 	// EnforceQuota refuses writes that exceed the hard limit of a quota (enforceQuota).
 	EnforceQuota bool
 	// ConnThrottle limits the rate of new sessions; no limit if Tokens is 0.

@@ -41,6 +41,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
@@ -60,8 +61,10 @@ type Pipeline struct {
 	store     *storage.Store
 	log       *slog.Logger
 	consensus quorum.Consensus
-	ids       *session.IDs
-	start     time.Time
+
+	compatibleWith apache.Version
+	ids            *session.IDs
+	start          time.Time
 
 	mu         sync.RWMutex // the tree, and the order of replies and events
 	reading    atomic.Int64 // clients' reads that hold mu
@@ -155,6 +158,7 @@ func New(cfg Config, store *storage.Store, recovered *storage.Recovered) *Pipeli
 //lint:ignore SA1019 its type must not change for programs that use an earlier release
 func (p *Pipeline) Start(c quorum.Order) {
 	p.consensus = c
+	p.compatibleWith, _ = apache.ParseVersion(p.cfg.CompatibleWith)
 	p.helpers.Add(p.applying)
 	p.wg.Go(p.applying.Run)
 	p.wg.Go(p.writes.Run)

@@ -47,8 +47,9 @@ type preparer struct {
 	digests   bool         // add the tree's digest to transactions
 	noPaths   bool         // omit the paths from closeSession transactions
 	maxTxn    int          // see Config.MaxTxn
-	before    mark         // the changes before the last transaction
-	tooLong   int64        // the session of a write that was too long, until that is logged
+	oldest    oldestReader
+	before    mark  // the changes before the last transaction
+	tooLong   int64 // the session of a write that was too long, until that is logged
 }
 
 // errUnreadable means that a request's body cannot be decoded for its operation.
@@ -108,6 +109,9 @@ func codeOf(err error) proto.Code {
 }
 
 func (p *preparer) body(w *write, t *txn.Txn) (txn.Body, error) {
+	if err := p.oldest.check(w); err != nil {
+		return nil, err
+	}
 	d := jute.NewDecoder(w.Body)
 	switch w.Op {
 	case proto.OpCreateSession:
@@ -419,6 +423,9 @@ func (p *preparer) deleteContainer(path string, t *txn.Txn) (txn.Body, error) {
 	}
 	if p.kinds.KindOf(n.owner()) == tree.Ephemeral {
 		return nil, proto.ErrBadVersion
+	}
+	if !p.oldest.has(proto.OpDeleteContainer) {
+		t.Type = proto.OpDelete // it has the same body and effect
 	}
 	p.remove(n, t)
 	return &txn.Delete{Path: path}, nil

@@ -122,6 +122,7 @@ func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int
 	cur.prep.changes.release()
 	cur.prep.quotas.logWarnings()
 	p.logTooLong(cur.prep)
+	p.logIncompatible(cur.prep)
 	p.m.ChangesQueued.Add(int64(len(cur.prep.changes.order) - outstanding))
 	p.countPrepared(items[:n], start)
 	if len(out) > 0 {

@@ -40,6 +40,7 @@ func (p *Pipeline) prepareReconfig(cur *leaderTerm, it *prepItem) {
 		p.refuseUnreadable(cur, it)
 		return
 	}
+	p.logIncompatible(cur.prep)
 	if plan.err != nil {
 		p.log.Info("reconfiguration refused", "session", sessionText(w.Session), "err", plan.err)
 	}

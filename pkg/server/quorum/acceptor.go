@@ -180,5 +180,21 @@ func (p *Peer) admit(a *acceptor, conn *timedConn, in *bufio.Reader, info learne
 	if p.cfg.Reconfig != nil {
 		first.Members = &zab.Membership{Version: zab.Zxid(info.configVersion)}
 	}
-	p.startLink(newLink(sid, conn, in), first)
+	l := newLink(sid, conn, in)
+	if l.old = info.old; l.old {
+		p.log.Info("the learner is of Apache ZooKeeper 3.4; operations that it cannot read are refused while it is connected", "sid", sid)
+	}
+	p.startLink(l, first)
+}
+
+// HasOldLearner reports whether a learner of Apache ZooKeeper 3.4 is connected to this leader. It is safe for concurrent use.
+func (p *Peer) HasOldLearner() bool { return p.oldLearner.Load() }
+
+// noteOldLearners must be called after each change of p.links.
+func (p *Peer) noteOldLearners() {
+	old := false
+	for _, l := range p.links {
+		old = old || l.old
+	}
+	p.oldLearner.Store(old)
 }

@@ -138,7 +138,7 @@ func TestShortPackets(t *testing.T) {
 func TestLearnerInfoForms(t *testing.T) {
 	whole := learnerInfo{sid: 5, version: protocolVersion, configVersion: 9}
 	b := whole.append(nil)
-	for n, want := range map[int]learnerInfo{20: whole, 12: {sid: 5, version: protocolVersion}, 8: {sid: 5}} {
+	for n, want := range map[int]learnerInfo{20: whole, 12: {sid: 5, version: protocolVersion, old: true}, 8: {sid: 5, old: true}} {
 		if got, err := parseLearnerInfo(b[:n]); err != nil || got != want {
 			t.Errorf("%d bytes: %+v, %v, want %+v", n, got, err, want)
 		}

@@ -27,6 +27,7 @@ type link struct {
 	conn *timedConn
 	in   *bufio.Reader
 	out  *outbound
+	old  bool // see learnerInfo
 
 	direct  *nonblock.Writer // nil with TLS; only for whoever has set out.state
 	scratch []byte           // likewise

@@ -12,6 +12,7 @@ import (
 // read from it. Without one, the link is the one that was dialed to the leader.
 func (p *Peer) startLink(l *link, first ...zab.Packet) {
 	p.links[l.sid] = l
+	p.noteOldLearners()
 	l.conn.moved = func() {
 		p.inbox.put(func() {
 			if p.links[l.sid] == l {
@@ -156,6 +157,7 @@ func (p *Peer) hangup(sid zab.Sid) {
 	}
 	if l := p.links[sid]; l != nil {
 		delete(p.links, sid)
+		p.noteOldLearners()
 		p.close(l)
 	}
 }
@@ -172,6 +174,7 @@ func (p *Peer) drop(l *link, err error) {
 		return
 	}
 	delete(p.links, l.sid)
+	p.noteOldLearners()
 	p.close(l)
 	if benign(err) {
 		p.log.Info("link ended", "with", l.sid)

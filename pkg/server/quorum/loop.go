@@ -17,18 +17,19 @@ import (
 
 // Peer is this server in an ensemble. Create it with [NewPeer] and run it once.
 type Peer struct {
-	cfg       Config
-	log       *slog.Logger
-	machine   Machine
-	helpers   *workqueue.Helpers
-	inbox     *inbox
-	disk      *disk
-	started   atomic.Bool
-	status    atomic.Pointer[Status]
-	version   atomic.Int64 // of the membership in force
-	settled   atomic.Bool  // this server has a leader, or leads
-	observing atomic.Bool
-	forwards  atomic.Int64 // requests on their way to the leader that the loop has not seen yet
+	cfg        Config
+	log        *slog.Logger
+	machine    Machine
+	helpers    *workqueue.Helpers
+	inbox      *inbox
+	disk       *disk
+	started    atomic.Bool
+	status     atomic.Pointer[Status]
+	version    atomic.Int64 // of the membership in force
+	settled    atomic.Bool  // this server has a leader, or leads
+	observing  atomic.Bool
+	oldLearner atomic.Bool  // see HasOldLearner
+	forwards   atomic.Int64 // requests on their way to the leader that the loop has not seen yet
 
 	directory  *directory
 	complaints complaints

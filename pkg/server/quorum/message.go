@@ -20,6 +20,7 @@ type learnerInfo struct {
 	configVersion int64
 	database      uint64 // see appendDatabase
 	sender        *zab.Identity
+	old           bool // it has no configuration version, so the learner is of Apache ZooKeeper 3.4
 }
 
 func (l learnerInfo) append(b []byte) []byte {
@@ -31,7 +32,7 @@ func (l learnerInfo) append(b []byte) []byte {
 // null.
 func parseLearnerInfo(b []byte) (learnerInfo, error) {
 	d := jute.NewDecoder(b)
-	l := learnerInfo{sid: d.Long()}
+	l := learnerInfo{sid: d.Long(), old: len(b) < 20}
 	if len(b) >= 12 {
 		l.version = d.Int()
 	}
