@@ -162,7 +162,7 @@ func hasOwnKey(key string) bool {
 func (list *entries) config(m *member) {
 	kept, _ := settingsOf(m.in)
 	for _, s := range kept {
-		if !secret.In(s.Key, s.Value) && !hasOwnKey(s.Key) && (m.assumed == nil || !strings.HasSuffix(s.Key, "Address")) {
+		if !secret.In(s.Key, s.Value) && !hasOwnKey(s.Key) && (m.assumed == nil || !strings.HasSuffix(s.Key, "Address") || isWildcard(s.Value)) {
 			*list = append(*list, entry{section: "config", key: s.Key, value: s.Value})
 		}
 	}

@@ -1,30 +1,31 @@
 package adoption
 
 import (
-	"bytes"
-	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
-	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 )
 
-// settingsOf returns the settings that zkctl's server keeps, and a line for each of the others.
+// settingsOf returns the settings that zkctl's server keeps, and lines that name the others.
 func settingsOf(in oldinstall.Installation) (kept inventory.Config, dropped []string) {
-	var text bytes.Buffer
-	for _, p := range in.Properties {
-		if p.Key != "dynamicConfigFile" {
-			fmt.Fprintf(&text, "%s=%s\n", p.Key, strings.ReplaceAll(p.Value, `\`, `\\`))
+	for _, p := range takeover.Keep(in.Config(), in.Version) {
+		kept = append(kept, inventory.Setting{Key: p.Key, Value: p.Value})
+	}
+	var notes []string
+	keys := make(map[string]string)
+	for _, s := range takeover.Settings(in.Config(), in.JVM, in.Version, nil) {
+		switch {
+		case s.Fate != takeover.Meaningless && s.Fate != takeover.Unsupported:
+		case slices.Contains(notes, s.Note):
+			keys[s.Note] += ", " + s.Key
+		default:
+			notes, keys[s.Note] = append(notes, s.Note), s.Key
 		}
 	}
-	was, _, _ := config.Parse(in.ConfigFile, &text, config.Source{Name: "-D", Java: true, Properties: in.Flags})
-	for _, e := range was.Explain() {
-		if value, given := was.Raw[e.Key]; e.Note != "" {
-			dropped = append(dropped, e.Key+": "+e.Note)
-		} else if given {
-			kept = append(kept, inventory.Setting{Key: e.Key, Value: value})
-		}
+	for _, note := range notes {
+		dropped = append(dropped, keys[note]+": "+note)
 	}
 	return kept, dropped
 }

@@ -97,7 +97,7 @@ type File struct {
 
 // Config returns the configuration as package takeover reads it.
 func (in Installation) Config() takeover.Config {
-	return takeover.Config{File: in.ConfigFile, Properties: in.Properties, Flags: in.Flags, WorkingDir: in.WorkDir}
+	return takeover.Config{File: in.ConfigFile, Properties: in.Properties, Flags: in.Flags, WorkingDir: in.WorkDir, ID: in.ID}
 }
 
 // Flag returns the value of a -D option, or "".

@@ -250,8 +250,10 @@ func (r Reader) readOldDir(ctx context.Context, v inventory.Server, d *takeover.
 		case !ok:
 		case isLog:
 			d.Logs = true
-		case zxid >= d.Zxid:
-			d.Snapshots, d.Zxid, newest = true, zxid, e.Name
+		default:
+			if d.SnapshotCount++; zxid >= d.Zxid {
+				d.Snapshots, d.Zxid, newest = true, zxid, e.Name
+			}
 		}
 	}
 	id, err := hostfile.Read(ctx, r.Host.Conn, path.Join(d.Path, "myid"))

@@ -41,6 +41,7 @@ type Config struct {
 
 	Properties []config.Property // of zoo.cfg, and then of its dynamic file
 	Flags      []config.Property // -D options of the process, or of the files that start it
+	ID         int               // in myid; 0 if it is not known
 	WorkingDir string            // to which its paths are relative
 }
 
@@ -92,11 +93,12 @@ type Dir struct {
 	Path string
 	Real string // the path of its version-2 without symbolic links; "" if there is none
 
-	Snapshots bool
-	Logs      bool
-	Zxid      int64  // of the newest snapshot
-	MyID      string // the content of myid; "" if there is none
-	Taken     bool   // it belongs to another server of zkctl or of the inventory
+	Snapshots     bool
+	Logs          bool
+	SnapshotCount int
+	Zxid          int64  // of the newest snapshot
+	MyID          string // the content of myid; "" if there is none
+	Taken         bool   // it belongs to another server of zkctl or of the inventory
 
 	Elected time.Time       // when the server last joined an ensemble; zero if it never did
 	Members []config.Server // in the newest snapshot; nil if unknown

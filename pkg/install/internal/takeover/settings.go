@@ -1,106 +1,141 @@
 package takeover
 
 import (
-	"bytes"
-	"cmp"
 	"fmt"
-	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 
 	"github.com/zkctl/zkctl/internal/secret"
-	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
-// elsewhere reports whether a key is compared on its own, or has a replacement in the inventory.
-func elsewhere(key string) bool {
-	return slices.Contains([]string{"dataDir", "dataLogDir", "dynamicConfigFile", "peerType", "clientPort"}, key) ||
-		strings.HasPrefix(key, "server.") || strings.HasPrefix(key, "autopurge.")
-}
-
-// harm returns how data is lost if a server starts with another value for a key, or "".
-func harm(key string) string {
+// protection returns what is open if a server loses the old value of a key, or "".
+func (o *oldServer) protection(key string) string {
+	on := strings.EqualFold(o.Raw[key], "true")
 	switch {
-	case strings.HasPrefix(key, "group."), strings.HasPrefix(key, "weight."):
-		return "the servers would count their votes in different ways"
-	case key == "extendedTypesEnabled", key == "emulate353TTLNodes":
-		return "znodes with a TTL would be lost"
+	case among(key, "sessionRequireClientSASLAuth enforce.auth.*") && requiredSchemes(o.Config) != nil:
+		return "clients would need no login"
+	case among(key, "quorum.auth.enableSasl quorum.auth.learnerRequireSasl quorum.auth.serverRequireSasl") && on:
+		return "servers would not log in to each other"
+	case key == "sslQuorum" && on:
+		return "servers would talk without TLS"
+	case key == "secureClientPort" && o.SecureClientPort != 0, key == "client.portUnification" && on:
+		return "clients could not use TLS"
+	case among(key, "admin.forceHttps admin.needClientAuth") && on:
+		return "the AdminServer would be open"
+	case among(key, "ssl.crl ssl.ocsp ssl.quorum.crl ssl.quorum.ocsp") && on:
+		return "revoked certificates would be accepted"
+	case key == jaasKey:
+		return "nobody could log in with SASL"
 	}
 	return ""
+}
+
+// losses collects the settings that are lost in the same way.
+type losses struct {
+	keys, lines, reasons []string
+	secrets              bool
+}
+
+func (l *losses) add(o *oldServer, s Setting, reason string) {
+	value := o.value(s.Key)
+	if secret.In(s.Key, value) {
+		value, l.secrets = "SECRET", true
+	}
+	l.keys, l.lines = append(l.keys, s.Key), append(l.lines, s.Key+": "+scalar(value))
+	if !strings.Contains(strings.Join(l.reasons, "\n"), reason) {
+		l.reasons = append(l.reasons, reason)
+	}
+}
+
+func (l *losses) remedy() string {
+	do := fmt.Sprintf(`set "config: {%s}" in the inventory`, strings.Join(l.lines, ", "))
+	if l.secrets {
+		do += ", with the old values in place of SECRET"
+	}
+	return do
 }
 
 // settingsOf returns the settings of the old server that the new one would not have.
 func (c comparison) settingsOf(old Config) []Difference {
 	data, _ := old.Dirs()
-	self, _ := ownLine(old.Members(), c.dir(data))
-	var out []Difference
-	port, _ := strconv.Atoi(old.Get("clientPort"))
-	if port = cmp.Or(port, self.ClientPort); port != 0 && (port != c.Server.Ports.Client || c.Server.Ports.OnlySecure()) {
-		out = append(out, warn(set(c.Server, fmt.Sprintf("ports: {client: %d}", port)), "clients connect to port %d according to %s, but the new server would not listen there", port, old.File))
-	}
-	if host := self.ClientHost; host != "" && old.Get("clientPortAddress") == "" && !slices.ContainsFunc(c.resolve(host), netip.Addr.IsUnspecified) {
-		old.Properties = append(slices.Clone(old.Properties), config.Property{Key: "clientPortAddress", Value: host})
-	}
-
-	// Both servers are checked for faults elsewhere. The valid settings are enough here.
-	was, _, _ := config.Parse(old.File, bytes.NewReader(text(old.Properties)), config.Source{Name: "-D", Java: true, Properties: old.Flags})
-	now, _, _ := config.Parse(c.Server.ConfigFile(), bytes.NewReader(c.ZooCfg))
-	wanted := make(map[string]config.Effective)
-	for _, e := range now.Explain() {
-		wanted[e.Key] = e
-	}
-	var dropped, lines []string
-	anySecret := false
-	for _, e := range was.Explain() {
-		_, given := was.Raw[e.Key]
-		hidden := secret.In(e.Key, was.Raw[e.Key])
-		same := e.Value == wanted[e.Key].Value && (!hidden || was.Raw[e.Key] == now.Raw[e.Key])
-		if same || e.Note != "" || elsewhere(e.Key) || !given && harm(e.Key) == "" {
-			continue
-		}
-		value := cmp.Or(was.Raw[e.Key], e.Value)
-		if hidden {
-			value, anySecret = "SECRET", true
-		}
-		line := e.Key + ": " + scalar(value)
+	old.ID, _ = strconv.Atoi(c.dir(data).MyID)
+	o, now := readOld(old, ""), readNew(c.ZooCfg)
+	out := append(c.purgeOf(o, c.dir(data)), c.clientPortOf(o, old.File)...)
+	var harmful, open, dropped losses
+	for _, s := range o.settings(nil, now) {
+		_, set := now.Raw[s.Key]
+		protection := o.protection(s.Key)
 		switch {
-		case harm(e.Key) == "":
-			dropped, lines = append(dropped, e.Key), append(lines, line)
-		case e.Value != "false":
-			out = append(out, refuse(addConfig(line), "%s has %s=%s, and the inventory does not: %s", old.File, e.Key, value, harm(e.Key)))
+		case s.Fate == Kept || s.Fate == Meaningless || elsewhere(s.Key) || !s.ClientsNotice && s.Source != FromFile && s.Source != FromFlag:
+		case s.Fate == Unsupported:
+			d := warn("", "zkctl does not support %s=%s of the old server: %s", s.Key, s.Value, s.Note)
+			if protection != "" && !set {
+				d.Refuse, d.Do = true, fmt.Sprintf(`to go on without it, set "config: {%s: false}" in the inventory`, s.Key)
+			}
+			out = append(out, d)
+		case harm(s.Key) != "" && s.Value != "false":
+			harmful.add(o, s, harm(s.Key))
+		case protection != "" && !set && !protects(now, s.Key):
+			open.add(o, s, protection)
+		case s.Source != FromDefault || o.wasIgnored(s.Key) || s.Key == "tickTime" && set:
+			dropped.add(o, s, "")
 		}
 	}
-	if len(dropped) > 0 {
-		do := addConfig(lines...)
-		if anySecret {
-			do += ", with the old values in place of SECRET"
-		}
-		out = append(out, warn(do, "the inventory drops or changes settings of the old server (%s and its -D options): %s", old.File, strings.Join(dropped, ", ")))
+	const what = "the inventory drops or changes settings of the old server (%s and its -D options): %s"
+	if len(harmful.keys) > 0 {
+		out = append(out, refuse(harmful.remedy(), what+"; %s", old.File, strings.Join(harmful.keys, ", "), strings.Join(harmful.reasons, ", and ")))
+	}
+	if len(open.keys) > 0 {
+		do := open.remedy() + "; to drop one on purpose, set it to false there, or remove it from the old server's files"
+		out = append(out, refuse(do, what+"; %s", old.File, strings.Join(open.keys, ", "), strings.Join(open.reasons, ", and ")))
+	}
+	if len(dropped.keys) > 0 {
+		out = append(out, warn(dropped.remedy(), what, old.File, strings.Join(dropped.keys, ", ")))
 	}
 	return out
 }
 
-func addConfig(lines ...string) string {
-	return fmt.Sprintf(`set "config: {%s}" in the inventory`, strings.Join(lines, ", "))
+// protects reports whether the new server has other keys for the protection that a key gave.
+func protects(now newServer, key string) bool {
+	return among(key, "sessionRequireClientSASLAuth enforce.auth.*") && requiredSchemes(now.Config) != nil ||
+		among(key, "secureClientPort client.portUnification") && now.TLS.Enabled
 }
 
-// text returns properties as a zoo.cfg that names no dynamic file, so that the parser opens none.
-func text(properties []config.Property) []byte {
-	var b bytes.Buffer
-	escape := func(s string) {
-		for _, unit := range utf16.Encode([]rune(strings.TrimSpace(s))) {
-			fmt.Fprintf(&b, `\u%04x`, unit)
+// wasIgnored reports whether the old server had a line for a key, and ignored it.
+func (o *oldServer) wasIgnored(key string) bool {
+	for _, l := range o.lines {
+		if l.ignored != "" && strings.TrimPrefix(l.name, "zookeeper.") == key {
+			return true
 		}
 	}
-	for _, p := range properties {
-		if key := strings.TrimSpace(p.Key); key != "dynamicConfigFile" {
-			escape(key)
-			b.WriteByte('=')
-			escape(p.Value)
-			b.WriteByte('\n')
-		}
+	return false
+}
+
+func (c comparison) clientPortOf(o *oldServer, file string) []Difference {
+	if port := o.ClientPort; port != 0 && (port != c.Server.Ports.Client || c.Server.Ports.OnlySecure()) {
+		return []Difference{warn(set(c.Server, fmt.Sprintf("ports: {client: %d}", port)), "clients connect to port %d according to %s, but the new server would not listen there", port, file)}
 	}
-	return b.Bytes()
+	return nil
+}
+
+// purgeOf warns of a purge that keeps fewer snapshots than the old one. A cleanup job shows in the number that it has left.
+func (c comparison) purgeOf(o *oldServer, data Dir) []Difference {
+	p := c.Server.Purge
+	keep, key := p.Keep, "purge: {keep: %d}"
+	if p.Enabled == nil || !*p.Enabled {
+		now := readNew(c.ZooCfg)
+		if now.PurgeInterval == 0 {
+			return nil
+		}
+		keep, key = now.PurgeRetainCount, "config: {autopurge.snapRetainCount: %d}"
+	}
+	had, verb := data.SnapshotCount, "has"
+	if o.PurgeInterval > 0 {
+		had, verb = o.PurgeRetainCount, "keeps"
+	}
+	if keep >= had {
+		return nil
+	}
+	return []Difference{warn(`set "`+fmt.Sprintf(key, had)+`" in the inventory, and remove the old server's cleanup job if it has one`,
+		"the old server %s %d snapshots, but the purge of the inventory would delete all but %d", verb, had, keep)}
 }

@@ -237,7 +237,7 @@ func TestSettings(t *testing.T) {
 		{name: "defaults and keys without an effect", changes: with(has("maxClientCnxns=60\nnio.numWorkerThreads=3\nautopurge.purgeInterval=1\nsslQuorum=false\n"))},
 		{name: "kept", changes: with(has("sslQuorum=true\nssl.keyStore.password=hunter2\n"), settings("sslQuorum=true\nssl.keyStore.password=hunter2\n"))},
 		{name: "TLS and SASL", changes: with(has("sslQuorum=true\nsecureClientPort=2281\nquorum.auth.enableSasl=true\nauthProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n")),
-			warns: says("sslQuorum: true", "secureClientPort: 2281", "quorum.auth.enableSasl: true", "authProvider.1: org.")},
+			refuses: says("sslQuorum: true", "secureClientPort: 2281", "quorum.auth.enableSasl: true"), warns: says("authProvider.1: org.")},
 		{name: "another password", changes: with(has("ssl.keyStore.password=hunter2\n"), settings("ssl.keyStore.password=other\n")), warns: says("ssl.keyStore.password: SECRET")},
 		{name: "options of the JVM", changes: with(func(s *scene) {
 			s.Configs[0].Flags = []config.Property{{Key: "jute.maxbuffer", Value: "4194304"}, {Key: "zookeeper.skipACL", Value: "yes"}, {Key: "user.timezone", Value: "UTC"}}

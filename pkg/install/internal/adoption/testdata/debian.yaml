@@ -34,22 +34,27 @@ service:
 
 # The settings of zoo.cfg and the -D flags.
 config:
-  preAllocSize: 1024
-  tickTime: 200
-  maxSessionTimeout: 40000
-  jute.maxbuffer: 4194304
-  initLimit: 100
-  syncLimit: 25
   java.security.auth.login.config: /etc/zookeeper/conf/jaas.conf
   sessionRequireClientSASLAuth: true
+  jute.maxbuffer: 4194304
   4lw.commands.whitelist: srvr, mntr, ruok
   admin.enableServer: false
+  tickTime: 200
+  initLimit: 100
+  syncLimit: 25
+  maxSessionTimeout: 40000
+  preAllocSize: 1024
   authProvider.1: org.apache.zookeeper.server.auth.SASLAuthenticationProvider
   # Secrets are not printed. They stay on the hosts, where zkctl migrate carries them over:
   #   - DigestAuthenticationProvider.superDigest
   # Not kept:
-  #   - log.dir: logging is set with the flags --log-file, --log-format and --log-level
-  #   - root.logger: logging is set with the flags --log-file, --log-format and --log-level
+  #   - com.sun.management.jmxremote.port: zkctl has no JMX; it has metrics for Prometheus, and the word mntr
+  #   - com.sun.management.jmxremote.host, com.sun.management.jmxremote.authenticate,
+  #     com.sun.management.jmxremote.ssl, com.sun.management.jmxremote,
+  #     com.sun.management.jmxremote.local.only: it configures JMX
+  #   - log.dir, root.logger: logging is set with the flags --log-file, --log-format and --log-level
+  #   - -Xmx96m: zkctl has no heap of a fixed size; memoryLimitInMb limits its memory
+  #   - -XX:+UseSerialGC, -XX:TieredStopAtLevel, -XX:-UsePerfData: only Java reads it
 
 purge:
   enabled: true

@@ -30,13 +30,16 @@ service:
 
 # The settings of zoo.cfg and the -D flags.
 config:
-  preAllocSize: 1024
+  4lw.commands.whitelist: srvr, ruok
+  java.security.auth.login.config: /opt/kafka/config/zookeeper_jaas.conf
   maxClientCnxns: 0
+  admin.enableServer: false
   tickTime: 200
-  maxSessionTimeout: 40000
   initLimit: 100
   syncLimit: 25
-  java.security.auth.login.config: /opt/kafka/config/zookeeper_jaas.conf
+  maxSessionTimeout: 40000
+  preAllocSize: 1024
+  authProvider.1: org.apache.zookeeper.server.auth.SASLAuthenticationProvider
   sessionRequireClientSASLAuth: true
   kerberos.removeHostFromPrincipal: true
   kerberos.removeRealmFromPrincipal: true
@@ -44,9 +47,10 @@ config:
   quorum.auth.learnerRequireSasl: true
   quorum.auth.serverRequireSasl: true
   quorum.auth.kerberos.servicePrincipal: zookeeper/_HOST
-  4lw.commands.whitelist: srvr,ruok
-  admin.enableServer: false
-  authProvider.1: org.apache.zookeeper.server.auth.SASLAuthenticationProvider
+  # Not kept:
+  #   - java.awt.headless, -XX:+UseSerialGC, -XX:TieredStopAtLevel, -XX:-UsePerfData: only Java reads it
+  #   - kafka.logs.dir, log4j.configuration: it configures the log of the Java server
+  #   - -Xmx96m: zkctl has no heap of a fixed size; memoryLimitInMb limits its memory
 
 purge:
   enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots

@@ -46,6 +46,10 @@ config:
   tickTime: 2000
   initLimit: 10
   syncLimit: 5
+  admin.serverAddress: 0.0.0.0
+  admin.page.enabled: false
+  admin.snapshot.enabled: false
+  admin.restore.enabled: false
 
 purge:
   enabled: true

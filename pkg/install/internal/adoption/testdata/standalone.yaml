@@ -34,6 +34,10 @@ config:
   initLimit: 10
   syncLimit: 5
   ssl.keyStore.location: "/zk/$${a}.jks"
+  admin.serverAddress: 0.0.0.0
+  admin.page.enabled: false
+  admin.snapshot.enabled: false
+  admin.restore.enabled: false
   # Secrets are not printed. They stay on the hosts, where zkctl migrate carries them over:
   #   - ssl.keyStore.password
   # Not kept:

@@ -34,17 +34,23 @@ service:
 
 # The settings of zoo.cfg and the -D flags.
 config:
-  preAllocSize: 1024
+  jute.maxbuffer: 2097152
   maxClientCnxns: 200
   tickTime: 200
-  maxSessionTimeout: 40000
-  jute.maxbuffer: 2097152
   initLimit: 100
   syncLimit: 25
+  maxSessionTimeout: 40000
+  preAllocSize: 1024
+  4lw.commands.whitelist: conf, cons, crst, dump, envi, gtmk, isro, mntr, ruok, srst, srvr, stat, stmk, wchs
+  snapshot.trust.empty: true
+  admin.enableServer: false
   quorumListenOnAllIPs: true  # a server's own line says 0.0.0.0
   # Not kept:
-  #   - log.dir: logging is set with the flags --log-file, --log-format and --log-level
-  #   - log.file: logging is set with the flags --log-file, --log-format and --log-level
+  #   - log.dir, log.file: logging is set with the flags --log-file, --log-format and --log-level
+  #   - com.sun.management.jmxremote, com.sun.management.jmxremote.local.only: it configures JMX
+  #   - -XX:+HeapDumpOnOutOfMemoryError, -XX:OnOutOfMemoryError, -XX:+UseSerialGC, -XX:TieredStopAtLevel,
+  #     -XX:-UsePerfData: only Java reads it
+  #   - -Xmx96m: zkctl has no heap of a fixed size; memoryLimitInMb limits its memory
 
 purge:
   enabled: true

@@ -1,0 +1,117 @@
+package takeover
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+const (
+	whitelistKey = "4lw.commands.whitelist"
+	jaasKey      = "java.security.auth.login.config"
+	// words34 are the words that Apache ZooKeeper answers by default from 3.4.10 to 3.4.14.
+	words34 = "conf, cons, crst, dump, envi, gtmk, isro, mntr, ruok, srst, srvr, stat, stmk, wchs"
+)
+
+// among reports whether a key is one of the names, which are separated by blanks. A name that ends with * is a prefix.
+func among(key, names string) bool {
+	for name := range strings.FieldsSeq(names) {
+		if prefix, isPrefix := strings.CutSuffix(name, "*"); key == name || isPrefix && strings.HasPrefix(key, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// onlyZkctl reports whether no release of Apache ZooKeeper reads a key of zkctl's server.
+func onlyZkctl(key string) bool {
+	return among(key, "compatibleWith memoryLimitInMb 4lw.checkACL sasl.acceptDigestLogin admin.page.enabled")
+}
+
+// reads reports whether a release reads a key that has an effect in zkctl's server. A key that came to several lines
+// counts from the oldest of them, so that in doubt it stays in force.
+func reads(v apache.Version, key string) bool {
+	if key == whitelistKey {
+		return !v.Before(4, 10) && (v.Minor != 5 || !v.Before(5, 3))
+	}
+	for _, since := range []struct {
+		minor, patch int
+		keys         string
+	}{
+		{1, 0, `dataDir dataLogDir clientPort clientPortAddress tickTime minSessionTimeout maxSessionTimeout maxClientCnxns initLimit
+			syncLimit electionAlg peerType quorumListenOnAllIPs autopurge.* server.* group.* weight.* jute.maxbuffer readonlymode.enabled
+			java.security.* authProvider.* DigestAuthenticationProvider.superDigest SASLAuthenticationProvider.superPassword superUser
+			allowSaslFailedClients cnxTimeout forceSync fsync.warningthresholdms globalOutstandingLimit kerberos.remove* leaderServes
+			preAllocSize requireKerberosConfig sasl.serverconfig security.auth_to_local skipACL snapCount`},
+		{4, 10, "quorum.auth.*"},
+		{4, 14, "clientPortListenBacklog"},
+		{5, 3, "reconfigEnabled"},
+		{5, 4, "extendedTypesEnabled emulate353TTLNodes"},
+		{5, 5, "sslQuorum* portUnification ssl.quorum.*"},
+		{6, 0, `maxCnxns snapSizeLimitInKb txnLogSizeLimitInKb commitLogCount snapshot.compression.method digest.enabled
+			closeSessionTxn.enabled db.autocreate multiAddress.* enableEagerACLCheck sessionRequireClientSASLAuth ensembleAuthName
+			connection_throttle_* request_throttle_* request_stale_* largeRequest* audit.* jvm.pause.* metricsProvider.*
+			clientTcpKeepAlive admin.portUnification admin.forceHttps`},
+		{7, 0, "enforce.auth.* enforceQuota throttled_op_wait_time DigestAuthenticationProvider.*"},
+		{7, 1, "admin.needClientAuth"},
+		{7, 2, "client.certReload"},
+		{8, 1, "ssl.clientHostnameVerification ssl.allowReverseDnsLookup"},
+		{9, 0, "admin.snapshot.enabled admin.restore.enabled admin.rateLimiterIntervalInMS IPAuthenticationProvider.*"},
+	} {
+		if among(key, since.keys) {
+			return !v.Before(since.minor, since.patch)
+		}
+	}
+	return !v.Before(5, 0)
+}
+
+// defaultsOf returns the defaults of a release that differ from those of zkctl's server or of an inventory. given is
+// the configuration without them.
+func defaultsOf(v apache.Version, given *config.Config) []config.Property {
+	var out []config.Property
+	add := func(when bool, key, value string) {
+		if _, set := given.Raw[key]; when && !set {
+			out = append(out, config.Property{Key: key, Value: value})
+		}
+	}
+	add(true, "tickTime", "3000")
+	if !v.Known() {
+		return out
+	}
+	add(!reads(v, whitelistKey), whitelistKey, "*")
+	add(reads(v, whitelistKey) && v.Before(5, 0), whitelistKey, words34)
+	// The default of an inventory would show sessions and paths to clients without a login.
+	add(!v.Before(5, 3) && (given.SASL.RequireClientAuth || given.EnforceAuthEnabled), whitelistKey, "srvr")
+	add(v.Before(6, 0) && strings.Contains(given.Raw["serverCnxnFactory"], "Netty"), "maxClientCnxns", "0")
+	add(v.Minor == 5 && v.Before(5, 3), "reconfigEnabled", "true")
+	for _, key := range []string{"extendedTypesEnabled", "emulate353TTLNodes"} {
+		add(v == apache.Version{Minor: 5, Patch: 3}, key, "true")
+	}
+	add(v.Before(5, 0), "snapshot.trust.empty", "true") // a young server has no snapshot, and its log may start in any epoch
+	add(v.Before(5, 0), "admin.enableServer", "false")
+	admin := !v.Before(5, 0) && given.Admin.Enabled
+	add(admin, "admin.serverAddress", "0.0.0.0")
+	// Other hosts reach this port. They get no new ways to read or replace the tree.
+	_, bound := given.Raw["admin.serverAddress"]
+	open := admin && (!bound || !slices.Contains([]string{"127.0.0.1", "::1", "localhost"}, given.Admin.Address))
+	add(open, "admin.page.enabled", "false")
+	add(open && v.Before(9, 0), "admin.snapshot.enabled", "false")
+	add(open && v.Before(9, 0), "admin.restore.enabled", "false")
+	return out
+}
+
+// strictnessOf returns what zkctl's server checks and a release did not. No key turns these checks off.
+func strictnessOf(v apache.Version, was *config.Config) []Setting {
+	var out []Setting
+	add := func(when bool, key, note string) {
+		if when {
+			out = append(out, Setting{Key: key, Source: FromDefault, Fate: Changed, Note: note})
+		}
+	}
+	checksExists := !v.Before(9, 2) || v.Minor == 8 && !v.Before(8, 4) || v.Minor == 7 && !v.Before(7, 3)
+	add(!was.SkipACL && !checksExists, "exists", "it needs the permission READ, as in Apache ZooKeeper since 3.9.2")
+	add(!was.SkipACL && v.Before(4, 14), "getACL", "it needs the permission READ or ADMIN, as in Apache ZooKeeper since 3.4.14")
+	return out
+}
