@@ -4,6 +4,7 @@
 //	discover.go  from one host to all members
 //	members.go   their addresses, ports and names, and the differences between their lists
 //	keys.go      the keys of the inventory for one member
+//	settings.go  its settings: kept, secret or lost
 //	notes.go     what the inventory cannot express, as comments and warnings
 //	write.go     the text: shared values at the top, and differences under the hosts
 package adoption

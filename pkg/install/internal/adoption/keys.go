@@ -155,12 +155,11 @@ func (list *entries) paths(in oldinstall.Installation, shared bool) {
 
 // hasOwnKey reports whether a setting has a place in the inventory outside config, or is derived from the member's line.
 func hasOwnKey(key string) bool {
-	return slices.Contains([]string{"dataDir", "dataLogDir", "dynamicConfigFile", "peerType", "clientPort", "secureClientPort", "clientPortAddress"}, key) ||
-		strings.HasPrefix(key, "server.") || strings.HasPrefix(key, "autopurge.")
+	return key == "secureClientPort" || key == "clientPortAddress"
 }
 
 func (list *entries) config(m *member) {
-	kept, _ := settingsOf(m.in)
+	kept := keptSettings(m.in)
 	for _, s := range kept {
 		if !secret.In(s.Key, s.Value) && !hasOwnKey(s.Key) && (m.assumed == nil || !strings.HasSuffix(s.Key, "Address") || isWildcard(s.Value)) {
 			*list = append(*list, entry{section: "config", key: s.Key, value: s.Value})

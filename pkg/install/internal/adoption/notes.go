@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -126,23 +125,6 @@ func surroundings(m *member) []string {
 		out = append(out, "its jar is from the package "+m.in.Package)
 	}
 	return out
-}
-
-// secrets returns the keys that are kept, but not printed.
-func secrets(m *member) []string {
-	var out []string
-	kept, _ := settingsOf(m.in)
-	for _, s := range kept {
-		if secret.In(s.Key, s.Value) {
-			out = append(out, s.Key)
-		}
-	}
-	return out
-}
-
-func notKept(m *member) []string {
-	_, dropped := settingsOf(m.in)
-	return dropped
 }
 
 // requiresLogin reports whether a server refuses clients that do not log in with SASL.

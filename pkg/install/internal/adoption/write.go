@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 )
 
@@ -38,7 +39,8 @@ func (e *Ensemble) Inventory() (text string, warnings []string) {
 	w.section("service", "", top)
 	w.section("config", "The settings of zoo.cfg and the -D flags.", top)
 	w.list("  ", "Secrets are not printed. They stay on the hosts, where zkctl migrate carries them over:", e.collect(secrets))
-	w.list("  ", "Not kept:", e.collect(notKept))
+	w.list("  ", "Not supported by zkctl's server:", e.collect(func(m *member) []string { return lost(m.in, takeover.Unsupported) }))
+	w.list("  ", "Without meaning for zkctl's server:", e.collect(func(m *member) []string { return lost(m.in, takeover.Meaningless) }))
 	w.section("purge", "", top)
 	e.writeLogin(w)
 	w.WriteString("\nhosts:\n")

@@ -47,8 +47,9 @@ config:
   authProvider.1: org.apache.zookeeper.server.auth.SASLAuthenticationProvider
   # Secrets are not printed. They stay on the hosts, where zkctl migrate carries them over:
   #   - DigestAuthenticationProvider.superDigest
-  # Not kept:
+  # Not supported by zkctl's server:
   #   - com.sun.management.jmxremote.port: zkctl has no JMX; it has metrics for Prometheus, and the word mntr
+  # Without meaning for zkctl's server:
   #   - com.sun.management.jmxremote.host, com.sun.management.jmxremote.authenticate,
   #     com.sun.management.jmxremote.ssl, com.sun.management.jmxremote,
   #     com.sun.management.jmxremote.local.only: it configures JMX

@@ -47,7 +47,7 @@ config:
   quorum.auth.learnerRequireSasl: true
   quorum.auth.serverRequireSasl: true
   quorum.auth.kerberos.servicePrincipal: zookeeper/_HOST
-  # Not kept:
+  # Without meaning for zkctl's server:
   #   - java.awt.headless, -XX:+UseSerialGC, -XX:TieredStopAtLevel, -XX:-UsePerfData: only Java reads it
   #   - kafka.logs.dir, log4j.configuration: it configures the log of the Java server
   #   - -Xmx96m: zkctl has no heap of a fixed size; memoryLimitInMb limits its memory

@@ -40,7 +40,7 @@ config:
   admin.restore.enabled: false
   # Secrets are not printed. They stay on the hosts, where zkctl migrate carries them over:
   #   - ssl.keyStore.password
-  # Not kept:
+  # Without meaning for zkctl's server:
   #   - serverCnxnFactory: it tunes threads, buffers or caches of the Java server, which this one does not
   #     have
 

@@ -45,7 +45,7 @@ config:
   snapshot.trust.empty: true
   admin.enableServer: false
   quorumListenOnAllIPs: true  # a server's own line says 0.0.0.0
-  # Not kept:
+  # Without meaning for zkctl's server:
   #   - log.dir, log.file: logging is set with the flags --log-file, --log-format and --log-level
   #   - com.sun.management.jmxremote, com.sun.management.jmxremote.local.only: it configures JMX
   #   - -XX:+HeapDumpOnOutOfMemoryError, -XX:OnOutOfMemoryError, -XX:+UseSerialGC, -XX:TieredStopAtLevel,
