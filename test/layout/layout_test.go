@@ -27,6 +27,7 @@ func may() map[string][]string {
 		"internal/acl":          {"pkg/client"},
 		"inventory":             {"internal/acl", "pkg/client", "pkg/authority", "pkg/spelling", "pkg/textfile"},
 		"internal/clientaddr":   {"pkg/server/config"},
+		"internal/datacopy":     {"internal/apache", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
 		"internal/epoch":        {},
 		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth/jaas", "pkg/server/config"},
 		"internal/guard":        {"pkg/recipes/process"},
@@ -81,6 +82,10 @@ func may() map[string][]string {
 		},
 		"pkg/install/internal/roll": {
 			"inventory", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/tlsplan", "pkg/install/problem", "pkg/install/safety",
+		},
+		"pkg/install/internal/handover": {
+			"internal/datacopy", "inventory", "pkg/client", "pkg/install/internal/authplan", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall",
+			"pkg/install/internal/parallel", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/server/config", "pkg/server/storage", "pkg/server/tree", "pkg/textfile",
 		},
 		"pkg/install/internal/datamove": {
 			"inventory", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport", "pkg/server/events",

@@ -19,6 +19,7 @@
 //	dataDir/version-2/zkctl.rejoin      only while this server has no vote: see RejoinName
 //	dataDir/version-2/zkctl.intent      only during a truncation or the installation of a
 //	                                    snapshot
+//	logDir/version-2/log.7fffffffffffffff only while a migration keeps servers out: see FenceName
 //	dataDir/replaced-<time>/            data that a truncation, an installation or a restore
 //	logDir/replaced-<time>/             replaced, with zkctl.about: see replaced.Name
 //

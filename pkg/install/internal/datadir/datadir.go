@@ -5,6 +5,7 @@ package datadir
 import (
 	"context"
 	"fmt"
+	"math"
 	"path"
 	"strconv"
 	"strings"
@@ -42,7 +43,7 @@ func ParseName(name string) (isLog bool, zxid int64, ok bool) {
 		hex = strings.TrimSuffix(strings.TrimSuffix(hex, ".gz"), ".snappy")
 	}
 	at, err := strconv.ParseUint(hex, 16, 64)
-	return isLog, int64(at), err == nil
+	return isLog, int64(at), err == nil && at != math.MaxInt64 // that is the fence of a migration
 }
 
 // firstZxid is the zxid of a new ensemble before its first transaction.

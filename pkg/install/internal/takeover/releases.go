@@ -30,6 +30,12 @@ func onlyZkctl(key string) bool {
 	return among(key, "compatibleWith memoryLimitInMb 4lw.checkACL sasl.acceptDigestLogin admin.page.enabled")
 }
 
+// Reads reports whether a version of Apache ZooKeeper reads a key of zkctl's server.
+func Reads(version, key string) bool {
+	v, _ := apache.ParseVersion(version) // an unknown version counts as the newest
+	return !onlyZkctl(key) && reads(v, key)
+}
+
 // reads reports whether a release reads a key that has an effect in zkctl's server. A key that came to several lines
 // counts from the oldest of them, so that in doubt it stays in force.
 func reads(v apache.Version, key string) bool {
