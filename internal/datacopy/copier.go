@@ -55,7 +55,7 @@ func (c copier) run(ctx context.Context) error {
 	case c.Action == Unfence:
 		return c.unfence(ctx)
 	case c.Action == Fence && switched:
-		return c.fence(ctx)
+		return c.fence()
 	case c.Action == Fence:
 		return fmt.Errorf("the host still starts the server in %s", c.From.DataDir)
 	case c.Action != Prepare && c.Action != Complete:
@@ -63,8 +63,8 @@ func (c copier) run(ctx context.Context) error {
 	case switched:
 		return fmt.Errorf("the host already starts the server in %s", c.To.DataDir)
 	}
-	if err := c.openSource(ctx); err != nil {
-		return err
+	if c.From.fenced() {
+		return outdated(c.From)
 	}
 	if c.Action == Complete {
 		return c.complete(ctx)
@@ -92,19 +92,8 @@ func (s Side) fenced() bool {
 	return slices.ContainsFunc(s.versions(), func(dir string) bool { return exists(filepath.Join(dir, storage.FenceName)) })
 }
 
-// openSource finishes a copy to the source that was interrupted after the switch.
-func (c copier) openSource(ctx context.Context) error {
-	if !c.From.fenced() {
-		return nil
-	}
-	if !exists(c.From.ready()) && c.To.fenced() {
-		return fmt.Errorf("%s does not have the current data: see %s", c.From.DataDir, filepath.Join(c.From.logs(), storage.FenceName))
-	}
-	r, err := c.reversed(ctx)
-	if err != nil {
-		return err
-	}
-	return r.fence(ctx)
+func outdated(s Side) error {
+	return fmt.Errorf("%s does not have the current data: see %s", s.DataDir, filepath.Join(s.logs(), storage.FenceName))
 }
 
 // putFence keeps servers out of the directories of s. The other side has the data.
@@ -146,8 +135,10 @@ func (c copier) closeTarget() error {
 			return err
 		}
 	}
-	if err := c.remove(c.To.ready()); err != nil {
-		return err
+	for _, s := range []Side{c.To, c.From} { // that of the source is left of an interrupted copy in the other direction
+		if err := c.remove(s.ready()); err != nil {
+			return err
+		}
 	}
 	return c.putFence(c.To, c.From)
 }
@@ -199,7 +190,7 @@ func fingerprint(s Side) (string, error) {
 	return b.String(), nil
 }
 
-// complete puts all data of the stopped source into the target, which stays fenced.
+// complete puts all data of the stopped source into the target, and lifts its fence.
 func (c copier) complete(ctx context.Context) error {
 	before, err := fingerprint(c.From)
 	if err != nil {
@@ -225,7 +216,10 @@ func (c copier) complete(ctx context.Context) error {
 	if err := c.install(); err != nil {
 		return err
 	}
-	return c.write(c.To.ready(), []byte(before))
+	if err := c.write(c.To.ready(), []byte(before)); err != nil {
+		return err
+	}
+	return c.removeFence(c.To)
 }
 
 // stageEpochs copies the epochs. Apache ZooKeeper refuses a currentEpoch below that of the last transaction, which a
@@ -296,24 +290,22 @@ func (c copier) setAside(dir, aside string) error {
 	return c.move(dir, aside)
 }
 
-// fence closes the source, and then opens the target.
-func (c copier) fence(ctx context.Context) error {
-	if !c.To.fenced() && !slices.ContainsFunc(c.From.versions(), exists) { // its package was purged
+// fence closes the source. The target may have run since its copy, or may never have given up its data.
+func (c copier) fence() error {
+	if c.To.fenced() {
+		return outdated(c.To)
+	}
+	if !slices.ContainsFunc(c.From.versions(), exists) { // its package was purged, or nothing was ever copied there
 		return nil
 	}
 	if !c.From.fenced() {
-		if !c.To.fenced() {
-			return fmt.Errorf("no data were copied to %s", c.To.DataDir)
+		if files, err := loose(c.To.snapshots()); err != nil || len(files) == 0 && !exists(c.To.ready()) {
+			return errors.Join(fmt.Errorf("no data were copied to %s", c.To.DataDir), err)
 		}
 		copied, missing := os.ReadFile(c.To.ready())
-		if now, err := fingerprint(c.From); missing != nil || err != nil || now != string(copied) { // somebody has started the source
-			if err := c.complete(ctx); err != nil {
-				return err
-			}
+		if now, err := fingerprint(c.From); missing == nil && (err != nil || now != string(copied)) {
+			return refuse("find out what has started that server, and migrate in the other direction first", "the files in %s changed after the copy", c.From.DataDir)
 		}
-	}
-	if c.To.fenced() && !exists(c.To.ready()) {
-		return fmt.Errorf("the copy in %s is not complete", c.To.DataDir)
 	}
 	if err := c.putFence(c.From, c.To); err != nil {
 		return err
@@ -326,13 +318,10 @@ func (c copier) fence(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := c.removeFence(c.To); err != nil {
-		return err
-	}
 	return c.remove(c.To.ready())
 }
 
-// unfence closes the target, and gives the source its files back. The source keeps the target's promise not to follow
+// unfence gives the source its files back. The source keeps the target's promise not to follow
 // older leaders.
 func (c copier) unfence(ctx context.Context) error {
 	r, err := c.reversed(ctx)
@@ -342,9 +331,6 @@ func (c copier) unfence(ctx context.Context) error {
 	closed := c.From.fenced()
 	if closed && !exists(c.To.ready()) && slices.ContainsFunc(c.From.versions(), func(dir string) bool { return !exists(filepath.Join(dir, asideName)) }) {
 		return fmt.Errorf("the former data are no longer in %s", filepath.Join(c.From.snapshots(), asideName))
-	}
-	if err := c.putFence(c.To, c.From); err != nil {
-		return err
 	}
 	for _, dir := range c.From.versions() {
 		if aside := filepath.Join(dir, asideName); closed && exists(aside) {

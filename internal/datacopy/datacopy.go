@@ -5,8 +5,8 @@
 // A copy is one snapshot and the transactions after it. Each is read and checked, so a copy has no torn end, no file of
 // zkctl's own, and nothing that its reader does not understand.
 //
-// At most one of the two servers can start at any time, whatever is killed. The directories of the other one have the
-// file [storage.FenceName]. All work is done inside version-2, which may be a link or a mount point:
+// The server that [Request].Switch chooses can start at any time, whatever is killed. The directories of the other one have
+// the file [storage.FenceName], except between Complete and Fence. All work is done inside version-2, which may be a link or a mount point:
 //
 //	zkctl.incoming/     the copy, until it is complete
 //	zkctl.ready         the copy is in place; the file describes the source at that time

@@ -28,7 +28,7 @@ import (
 
 // A Copy takes the data of a server from Server.Apache to Server.Paths, or back. The order is: Prepare, stop the source,
 // Complete, write or remove zkctl's zoo.cfg, Fence, start the target. Each method can be repeated after any
-// interruption. The two servers can never both start, even by hand.
+// interruption. The server that zoo.cfg chooses can always start, so the host may reboot at any point.
 type Copy struct {
 	Host   driver.Host
 	Server inventory.Server
@@ -115,12 +115,12 @@ func (c Copy) Prepare(ctx context.Context) error {
 }
 
 // Complete copies the rest and myid while both servers are down. The source is unchanged and can still start. The target
-// cannot start before Fence.
+// is no longer fenced.
 func (c Copy) Complete(ctx context.Context) error {
 	return c.do(ctx, "copy the data of", datacopy.Complete)
 }
 
-// Fence sets the source's data aside, so that its server cannot start or vote, and then lets the target start.
+// Fence sets the source's data aside, so that its server cannot start or vote.
 func (c Copy) Fence(ctx context.Context) error {
 	return c.do(ctx, "set aside the former data of", datacopy.Fence)
 }
@@ -133,7 +133,7 @@ func (c Copy) Fenced(ctx context.Context) (bool, error) {
 	return fence != nil && ready == nil, errors.Join(errFence, errReady)
 }
 
-// Unfence fences the stopped target, and gives the source the data that it had. The server then lacks what the target
+// Unfence gives the source the data that it had. The server then lacks what the target
 // has acknowledged. So call it only if the target never served, or if a quorum of the others has all that.
 func (c Copy) Unfence(ctx context.Context) error {
 	return c.do(ctx, "bring back the former data of", datacopy.Unfence)
