@@ -343,6 +343,12 @@ func serverFailed(f Facts, s Server) (Finding, bool) {
 	if s.Host.Apache && u.State == "inactive" && u.Result == "success" {
 		return Finding{}, false // it was stopped. Its log has errors also when nothing failed
 	}
+	if s.Host.Apache && u.State == "active" { // a unit from an init script outlives its process
+		return Finding{
+			Code: ServerFailed, What: "the process has ended, although systemd shows the unit " + u.Name + " as active", Since: l.Last,
+			Advice: "see its log and that of the kernel, and start it", Commands: commands(s.log(), f.start(s)),
+		}, true
+	}
 	failed := u.State == "failed" || u.State == "activating"
 	if !failed && l.Failure == "" {
 		return Finding{
@@ -363,7 +369,7 @@ func serverFailed(f Facts, s Server) (Finding, bool) {
 // serverStopped: the server was stopped in order, or never started.
 func serverStopped(f Facts, s Server) (Finding, bool) {
 	what := "the server does not run. Someone stopped it, or it was never started"
-	if s.Host.Unit.Name != "" && s.Host.Unit.State != "active" { // a unit from an init script outlives its process
+	if s.Host.Unit.Name != "" {
 		what = "the unit " + s.Host.Unit.Name + " is stopped"
 	}
 	found := Finding{Code: ServerStopped, What: what, Since: s.since(), Advice: "start it", Commands: []string{f.start(s)}}

@@ -13,7 +13,9 @@ type Gate struct {
 	Err      error  // why the check could not be made
 	Refusal  string // why these commands refuse the inventory; "" if they do not
 	Mismatch bool   // the hosts have another ensemble or other servers; else the inventory is outdated
-	Remedy   string // for a mismatch
+	Remedy   string // for a mismatch, or another engine
+
+	OtherEngine bool // a host has another engine than the inventory says
 
 	Undone  []string          // the changes that the inventory lacks, one text for each revision
 	Pull    string            // the command that prints the current inventory
@@ -28,6 +30,8 @@ func gate(f Facts) []Finding {
 	switch {
 	case g.Mismatch:
 		return []Finding{{Code: InventoryMismatch, What: g.Refusal, Advice: g.Remedy, Commands: []string{g.Pull}}}
+	case g.OtherEngine:
+		return []Finding{{Code: InventoryOutdated, Severity: Error, What: g.Refusal, Why: "zkctl does not start or stop servers with this inventory", Advice: g.Remedy}}
 	case g.Refusal == "" && len(g.Undone) == 0:
 		return nil
 	}

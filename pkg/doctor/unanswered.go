@@ -7,12 +7,16 @@ func (s Server) unanswered() (notes []string) {
 	if !s.Serves() {
 		return nil
 	}
+	envi := s.Status.EnviErr
+	if s.Adopted { // Apache's answer has none of this
+		envi = nil
+	}
 	for _, word := range []struct {
 		err  error
 		what string
 	}{
 		{s.Status.MntrErr, "load, watches and open files"},
-		{s.Status.EnviErr, "events, large sessions and sequence counters"},
+		{envi, "events, large sessions and sequence counters"},
 		{s.ClientsErr, "connections"},
 	} {
 		if word.err != nil {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -24,6 +23,12 @@ var ErrApache = errors.New("it needs zkctl's own servers")
 
 // ErrNotAdopted means that Apache ZooKeeper runs where the inventory describes a server of zkctl.
 var ErrNotAdopted = errors.New("the inventory describes a server of zkctl")
+
+// ErrOtherEngine means that a host has another engine than the inventory says. It matches [ErrOutdated].
+var ErrOtherEngine = fmt.Errorf("%w", ErrOutdated)
+
+// adoptAdvice is the advice for an inventory that does not know Apache's servers.
+const adoptAdvice = "zkctl adopt HOST prints an inventory with which zkctl operates and migrates Apache's servers"
 
 // hasApache reports whether the server on a host is Apache's. zkctl's zoo.cfg decides: a migration writes it last and
 // removes it first. Without that file, the host may also be new.
@@ -62,7 +67,7 @@ func checkEngine(v inventory.Server, apache bool) error {
 	if apache {
 		has = "the server of Apache ZooKeeper"
 	}
-	return &problem.Problem{Err: fmt.Errorf("%w: %s has %s, and not engine: %s", ErrOutdated, v.Name, has, engineOf(!apache)),
+	return &problem.Problem{Err: fmt.Errorf("%w: it says engine: %s, but %s has %s", ErrOtherEngine, engineOf(!apache), v.Name, has),
 		Do: fmt.Sprintf("if zkctl migrate was interrupted, repeat it; else set engine: %s for that host. Only zkctl migrate changes the server of a host", engineOf(apache))}
 }
 
@@ -119,11 +124,7 @@ func CheckAdopted(ctx context.Context, host transport.Host, v inventory.Server) 
 		if l.Port != port || !strings.Contains(l.Command, " org.apache.zookeeper.server.") {
 			continue
 		}
-		address := v.SSH.Address
-		if v.SSH.User != "" {
-			address = v.SSH.User + "@" + address
-		}
-		do := "zkctl adopt " + quote.Operand(address) + " prints an inventory with which zkctl operates Apache's servers"
+		do := adoptAdvice
 		if v.Apache.IsSet() {
 			do = fmt.Sprintf("stop process %d on that host, and find out what has started it", l.PID)
 		}

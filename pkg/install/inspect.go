@@ -411,7 +411,7 @@ func (i *inspector) foreign(ctx context.Context) error {
 		switch {
 		case slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "org.apache.zookeeper.server.") }):
 			java++
-			i.find(i.m.name, Warn, "stop it before you use its ports or data", "Apache ZooKeeper runs on this machine, with %s", words[len(words)-1])
+			i.find(i.m.name, Warn, "stop it before you use its ports or data; or: "+adoptAdvice, "Apache ZooKeeper runs on this machine, with %s", words[len(words)-1])
 		case words[1] == "server":
 			ours++
 		}

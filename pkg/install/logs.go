@@ -228,8 +228,8 @@ func (l *LogTail) Next(ctx context.Context, host transport.Host, name string) ([
 	case l.inode == "":
 		l.inode, l.offset = inode, size
 		return nil, nil
-	case inode == l.inode && size < l.offset: // truncated
-		l.offset = size
+	case inode == l.inode && size < l.offset: // truncated, as by zkServer.sh at a start
+		l.offset = 0
 		return nil, nil
 	}
 	before, after, rotated := text, []byte(nil), false

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	if err := s.locks.lockForRun(ctx); err != nil {
 		return Reconfig{}, err
 	}
-	if err := s.gate.admitLocked(ctx, job{}); err != nil {
+	if err := cmp.Or(s.gate.admitLocked(ctx, job{}), s.hosts.admitEngines(ctx, job{})); err != nil {
 		return Reconfig{}, err
 	}
 	servers, statuses := s.prober.statuses(ctx)

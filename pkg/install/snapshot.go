@@ -199,7 +199,7 @@ func (src *source) prepare(ctx context.Context) error {
 	}
 	if info == nil {
 		return &problem.Problem{Op: "make a snapshot on", On: src.v.Name, Err: fmt.Errorf("%s has no version-2", home),
-			Do: "set paths.confDir in the inventory to the directory of the server's zoo.cfg, or paths.dataDir to its dataDir"}
+			Do: "set paths.confDir in the inventory to the directory of the server's zoo.cfg, or paths.dataDir to its dataDir; or: " + adoptAdvice}
 	}
 	if !src.v.IsApache() {
 		src.v.Service.User, src.v.Service.Group = info.Owner, info.Group

@@ -30,6 +30,9 @@ func (s *Session) Programs(ctx context.Context) ([]HostProgram, error) {
 	if _, err := s.gate.verdict(job{}); err != nil { // else a former host would only be reported as not installed
 		return nil, err
 	}
+	if err := s.hosts.admitEngines(ctx, job{}); err != nil {
+		return nil, err
+	}
 	found := make([][]HostProgram, len(s.hosts.machines))
 	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
 		var here []HostProgram

@@ -20,9 +20,12 @@ func (t Target) Explain(word string, err error) error {
 	return &problem.Problem{Op: word, On: t.Title(), Err: fourletter.ErrNotWhitelisted, Do: t.Allow(word)}
 }
 
-// Allow says how to change the inventory so that the server answers a word.
+// Allow says what to change so that the server answers a word.
 func (t Target) Allow(word string) string {
 	allowed, _ := t.Server.Config.Get(WhitelistKey)
 	list := strings.TrimPrefix(allowed+", "+word, ", ")
+	if t.Server.IsApache() {
+		return fmt.Sprintf("add %s to %s in %s on the hosts, or in the flags of the JVM if it is there, and run zkctl restart", word, WhitelistKey, t.Server.Apache.Config)
+	}
 	return fmt.Sprintf("put \"%s: %s\" below config: in the inventory and run zkctl install, which writes %s=%s to zoo.cfg", WhitelistKey, list, WhitelistKey, list)
 }

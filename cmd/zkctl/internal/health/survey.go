@@ -261,7 +261,7 @@ func (s *Survey) notes() []string {
 		} else if m.MntrErr != nil {
 			out = append(out, fmt.Sprintf("data size and uptime of %s are not known: %v", s.Targets[i].Name, m.MntrErr))
 		}
-		if errors.Is(m.EnviErr, fourletter.ErrNotWhitelisted) && m.State == fourletter.NotServing {
+		if errors.Is(m.EnviErr, fourletter.ErrNotWhitelisted) && m.State == fourletter.NotServing && (s.Targets[i].Server == nil || !s.Targets[i].Server.IsApache()) {
 			silent = append(silent, s.Targets[i].Name)
 		}
 	}

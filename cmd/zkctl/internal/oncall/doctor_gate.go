@@ -26,6 +26,7 @@ func judgeInventory(ctx context.Context, inv *inventory.Inventory, hosts map[str
 	if v.Refusal != nil {
 		g.Refusal = strings.ReplaceAll(v.Refusal.Error(), "\n", ". ")
 		g.Mismatch, g.Remedy = errors.Is(v.Refusal, install.ErrMismatch), problem.Remedy(v.Refusal)
+		g.OtherEngine = errors.Is(v.Refusal, install.ErrOtherEngine)
 	}
 	for _, u := range v.Undone {
 		g.Undone = append(g.Undone, hostrun.DescribeUndo(u)+" ("+strings.Join(u.Changes, "; ")+")")

@@ -324,7 +324,7 @@ func (o *supportOptions) words(ctx context.Context, targets []cmdutil.Target, fo
 			switch {
 			case word == fourletter.Srst, word == fourletter.Crst:
 				continue
-			case word == fourletter.Busy && !strings.Contains(status.Version, "-zkctl-"), word == fourletter.Hash && strings.HasPrefix(status.Version, "3.4"):
+			case word == fourletter.Busy && !strings.Contains(status.Version, "-zkctl-"), (word == fourletter.Hash || word == fourletter.Dirs) && strings.HasPrefix(status.Version, "3.4"):
 				continue // it does not know the word, and would log an error
 			case (word == fourletter.Wchc || word == fourletter.Wchp) && status.Watches >= manyToList:
 				o.bundle.Lacks(t.Name, word, fmt.Errorf("the server has %d watches", status.Watches))
