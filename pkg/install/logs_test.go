@@ -50,6 +50,11 @@ func TestLogTail(t *testing.T) {
 	next("")
 	write(file, "new\n")
 	next("new\n")
+	if err := os.WriteFile(file, []byte("a\n"), 0o644); err != nil { // truncated and written between two calls
+		t.Fatal(err)
+	}
+	next("")
+	next("a\n")
 
 	other := NewLogTail(LogSource{File: file}) // begins at the end
 	tail = other

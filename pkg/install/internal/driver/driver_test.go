@@ -21,7 +21,7 @@ import (
 	"github.com/zkctl/zkctl/test/freeport"
 )
 
-// TestContract runs a real server with each driver. Only the init system is simulated.
+// TestContract runs a server with each driver. The init system is simulated, and so is Apache's JVM.
 func TestContract(t *testing.T) {
 	program := buildZkctl(t)
 	unit := func(z Zkctl) Driver { return Unit{Zkctl: z} }
@@ -53,23 +53,32 @@ func TestContract(t *testing.T) {
 					t.Errorf("Files lacks %s", file)
 				}
 			}
-			checkLife(t, s, d, tc.facts.Systemd)
+			checkLife(t, s, d, life{managed: tc.facts.Systemd, config: s.v.ConfigFile(), dataDir: s.v.Paths.DataDir, log: LogFile(s.v),
+				lines: [3]string{"t level=WARN a", "t level=ERROR b", "t level=INFO c"}})
 			s.converge(d.PlanRemoval)
 			if tc.atBoot(s) || len(s.files) > 0 {
 				t.Errorf("after the removal it starts at boot: %v, and has %v", tc.atBoot(s), s.files)
 			}
 		})
 	}
+	t.Run("Apache", apacheContract)
+}
+
+// life has what differs between the servers in checkLife.
+type life struct {
+	managed              bool
+	config, dataDir, log string
+	lines                [3]string // of a log: a warning, an error and another message
 }
 
 // checkLife starts and stops a server.
-func checkLife(t *testing.T, s *system, d Driver, managed bool) {
+func checkLife(t *testing.T, s *system, d Driver, l life) {
 	ctx, cancel := context.WithTimeout(t.Context(), d.StartLimit())
 	defer cancel()
 	expect := func(when string, err error, runs bool) {
 		t.Helper()
 		p, lookErr := d.Process(ctx)
-		if err != nil || lookErr != nil || (p.PID != 0) != runs || p.Managed != (runs && managed) || s.listens() != runs {
+		if err != nil || lookErr != nil || (p.PID != 0) != runs || p.Managed != (runs && l.managed) || s.listens() != runs {
 			t.Fatalf("%s: %+v, listens %v: %v", when, p, s.listens(), errors.Join(err, lookErr))
 		}
 	}
@@ -82,15 +91,15 @@ func checkLife(t *testing.T, s *system, d Driver, managed bool) {
 	expect("after a stop", d.Stop(ctx), false)
 	expect("after a second stop", d.Stop(ctx), false)
 	expect("after a second start", d.Start(ctx), true)
-	must(t, os.Remove(filepath.Join(s.v.Paths.DataDir, "zookeeper_server.pid")))
+	must(t, os.Remove(filepath.Join(l.dataDir, "zookeeper_server.pid")))
 	expect("without its pid file", nil, true)
 	expect("after a stop without its pid file", d.Stop(ctx), false)
 
-	must(t, os.WriteFile(LogFile(s.v), []byte("t level=WARN a\nt level=ERROR b\nt level=INFO c\n"), 0o644))
-	if line := d.LastComplaint(ctx); line != "t level=ERROR b" {
+	must(t, os.WriteFile(l.log, []byte(strings.Join(l.lines[:], "\n")+"\n"), 0o644))
+	if line := d.LastComplaint(ctx); line != l.lines[1] {
 		t.Errorf("the last complaint is %q", line)
 	}
-	must(t, os.WriteFile(s.v.ConfigFile(), []byte("clientPort=none\n"), 0o644))
+	must(t, os.WriteFile(l.config, []byte("clientPort=none\n"), 0o644))
 	if err := d.Start(ctx); err == nil || !strings.Contains(err.Error(), s.v.Name) || !strings.Contains(err.Error(), "clientPort") {
 		t.Errorf("a start with an invalid zoo.cfg must name the server and the reason: %v", err)
 	}

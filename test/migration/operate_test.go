@@ -1,0 +1,71 @@
+package migration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/apachebed"
+	"github.com/zkctl/zkctl/test/harness"
+)
+
+// TestOperate runs the commands for an adopted ensemble on Debian's package, under load.
+func TestOperate(t *testing.T) {
+	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian})
+	h1 := b.Servers[0]
+	expect := func(status int, command string, texts ...string) string {
+		t.Helper()
+		out := b.MustOperate(t, "ZKCTL_INVENTORY=hosts.yaml zkctl "+command+"; echo status $?")
+		for _, text := range append(texts, fmt.Sprintf("status %d", status)) {
+			if !strings.Contains(out, text) {
+				t.Fatalf("zkctl %s does not print %q:\n%s", command, text, out)
+			}
+		}
+		return out
+	}
+	// state describes what must stay as it is: Kafka's process, and the owners of Apache's files.
+	state := func() (all string) {
+		for _, h := range b.Servers {
+			all += harness.Exec(t, h, "systemctl show -p MainPID kafka; find /var/lib/zookeeper /var/log/zookeeper ! -type l ! -user zookeeper; find /var/tmp /var/lib/zookeeper -name '.zkctl*'") + "\n"
+		}
+		return all
+	}
+	before := state()
+	b.MustOperate(t, `zkctl adopt --accept-new-host-keys h1 >hosts.yaml && mkdir backups && echo '{name: a, hosts: [{name: h1, address: h1}]}' >plain.yaml`)
+	expect(1, "logs -i plain.yaml", "zkctl adopt")
+	expect(1, "stop -i plain.yaml -y", "zkctl adopt")
+
+	load := b.StartLoad(t)
+	expect(0, "status", "HEALTHY")
+	expect(0, "doctor", "no findings")
+	expect(0, "logs --since 10m --grep 'ELECTION TOOK'", "h1  ", "h2  ", "h3  ")
+	expect(0, "backup --to backups", " znodes at ")
+	expect(0, "support-bundle -o bundle.tgz && tar xOzf bundle.tgz --wildcards '*/h1/zoo.cfg'", "dataDir=/var/lib/zookeeper")
+	b.MustOperate(t, "sed -i 's/keep: 30/keep: 3/' hosts.yaml") // autopurge still keeps 30
+	expect(0, "purge -o json", `"keep": 30`)
+
+	leader := b.WaitServing(t)
+	out := expect(0, "restart -y", "HEALTHY")
+	if last := out[strings.LastIndex(out, "restart server "):]; !strings.HasPrefix(last, "restart server "+leader.Name) {
+		t.Errorf("the leader %s was not the last one:\n%s", leader.Name, out)
+	}
+	expect(0, "stop -y --only h1")
+	harness.Exec(t, h1, "! ps -C java -o stat= | grep -v Z")
+	expect(3, "doctor", "server-stopped", "zkctl start -i hosts.yaml --only h1")
+	expect(1, "restart -y --only h2", "quorum")
+	expect(0, "start", "HEALTHY")
+	expect(0, "history", "stop server h1")
+
+	expect(0, "install -y --only h1")
+	expect(0, "plan --only h1", "nothing to do")
+	harness.Exec(t, h1, "test ! -e /etc/zkctl && systemctl start zkctl-h1-purge && systemctl cat zkctl-h1-purge | grep -c -e '--keep 30$' -e '^User=zookeeper$' | grep -x 2")
+	expect(0, "uninstall -y", "unchanged")
+	harness.Exec(t, h1, "test ! -e /usr/local/bin/zkctl && ! ls /etc/systemd/system | grep zkctl")
+
+	if after := state(); after != before {
+		t.Errorf("before:\n%s\nafter:\n%s", before, after)
+	}
+	if report := load.Verify(t); report.Expired > 0 {
+		t.Errorf("sessions expired: %+v", report)
+	}
+}
