@@ -133,6 +133,19 @@ func TestOutdatedEngine(t *testing.T) {
 	}
 }
 
+// A migrated host whose zoo.cfg is gone, as after an interrupted uninstall, does not count as Apache's again.
+func TestFencedDataAreNotApaches(t *testing.T) {
+	dir := adopted(t)
+	text, _ := os.ReadFile(filepath.Join(dir, "hosts.yaml"))
+	writeBelow(t, dir, "hosts.yaml", strings.Replace(string(text), "engine: apache", "engine: zkctl", 1))
+	for _, name := range []string{"zk1", "zk2", "zk3"} {
+		writeBelow(t, dir, name+"/version-2/log.7fffffffffffffff", "")
+	}
+	if code, out := runAdopted(t, dir, "uninstall -y"); code != cmdutil.ExitOK {
+		t.Errorf("status %d:\n%s", code, out)
+	}
+}
+
 func TestLogsOfApache(t *testing.T) {
 	dir := adopted(t)
 	since := time.Date(2026, 1, 2, 4, 0, 0, 0, time.Local).UTC().Format(time.RFC3339)

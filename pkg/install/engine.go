@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -43,7 +44,8 @@ func hasApache(ctx context.Context, h driver.Host, v inventory.Server) (bool, er
 	if v.IsApache() {
 		return true, nil
 	}
-	if files, err := datadir.List(ctx, h.Conn, datadir.Of(driver.AsApache(v))); err == nil && files.Data != safety.None { // a migration blocks these directories
+	files, err := datadir.List(ctx, h.Conn, datadir.Of(driver.AsApache(v)))
+	if err == nil && files.Data != safety.None && files.Zxid != math.MaxInt64 { // a migration leaves that log as a fence
 		return true, nil
 	}
 	p, err := driver.Apache{Host: h, Server: v}.Process(ctx)
