@@ -139,7 +139,9 @@ func TestFencedDataAreNotApaches(t *testing.T) {
 	text, _ := os.ReadFile(filepath.Join(dir, "hosts.yaml"))
 	writeBelow(t, dir, "hosts.yaml", strings.Replace(string(text), "engine: apache", "engine: zkctl", 1))
 	for _, name := range []string{"zk1", "zk2", "zk3"} {
-		writeBelow(t, dir, name+"/version-2/log.7fffffffffffffff", "")
+		if err := os.Rename(filepath.Join(dir, name, "version-2/snapshot.100000005"), filepath.Join(dir, name, "version-2/log.7fffffffffffffff")); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if code, out := runAdopted(t, dir, "uninstall -y"); code != cmdutil.ExitOK {
 		t.Errorf("status %d:\n%s", code, out)

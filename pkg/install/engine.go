@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -45,7 +44,7 @@ func hasApache(ctx context.Context, h driver.Host, v inventory.Server) (bool, er
 		return true, nil
 	}
 	files, err := datadir.List(ctx, h.Conn, datadir.Of(driver.AsApache(v)))
-	if err == nil && files.Data != safety.None && files.Zxid != math.MaxInt64 { // a migration leaves that log as a fence
+	if err == nil && files.Data != safety.None { // a migration leaves only a fence there, which does not count
 		return true, nil
 	}
 	p, err := driver.Apache{Host: h, Server: v}.Process(ctx)
