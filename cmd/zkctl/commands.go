@@ -18,6 +18,7 @@ func commands(env cmdutil.Environment) []*cli.Command {
 	return []*cli.Command{
 		setup.InitCommand(env),
 		setup.AdoptCommand(env),
+		setup.MigrateCommand(env),
 		setup.InventoryCommand(env),
 		setup.PlanCommand(env),
 		setup.InstallCommand(env),

@@ -186,7 +186,7 @@ func (u commandUnderTest) checkInventory(t *testing.T) {
 	name := strings.Join(u.path, " ")
 	args := u.with(strings.Fields(requiredArgs(name, u.ArgsUsage))...)
 	changesHosts := slices.Contains([]string{
-		"install", "upgrade", "rollback", "remove", "replace", "rename", "reconfig", "uninstall", "tls enable", "tls disable", "tls rotate",
+		"install", "migrate", "upgrade", "rollback", "remove", "replace", "rename", "reconfig", "uninstall", "tls enable", "tls disable", "tls rotate",
 		"start", "stop", "restart", "purge", "backup", "restore", "recover",
 	}, name)
 	r := typeLine(t, false, "", args...)

@@ -47,6 +47,7 @@ func jsonAnswers() map[string][]any {
 		"purge":                     {oncall.PurgeReport{}, []oncall.HostPurge{}},
 		"reconfig":                  {setup.ReconfigReport{}, install.Event{}},
 		"remove":                    {setup.HostChangeReport{}, install.Event{}},
+		"migrate":                   {setup.MigrateReport{}, install.Event{}},
 		"rename":                    {setup.HostChangeReport{}, install.Event{}},
 		"replace":                   {setup.HostChangeReport{}, install.Event{}},
 		"restart":                   {oncall.ServiceReport{}, install.Event{}},

@@ -28,6 +28,7 @@
 //	restore     the steps of a restore on one server
 //	recovery    the data to continue with after the loss of a majority
 //	oldinstall  finds and reads installations that zkctl did not make
+//	migration   the decisions and the order of a move between Apache ZooKeeper and zkctl's server
 //	adoption    finds all members of such an ensemble, and writes its inventory
 //	takeover    compares the inventory with such an installation
 //	datamove    moves data to other directories
@@ -66,6 +67,9 @@
 //	demote.go     lets a voter that becomes an observer vote until the others have restarted
 //	move.go       plans the moves of data, and makes them in the turn of their server
 //	verify.go     waits until there is a leader and every server serves
+//
+// A migration is such a job too: migrate.go reads the hosts, migrate_steps.go plans, and migrate_turn.go gives package migration
+// the turns. migrated.go adds what its records have to the servers of every session.
 //
 // All changes are planned before the first one is made, and each is idempotent. After an error, the next run plans again
 // from the current state and does the rest. A record beside zoo.cfg shows whether a server runs with older files than

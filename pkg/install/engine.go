@@ -90,7 +90,7 @@ func (fl *fleet) checkEngines(ctx context.Context) error {
 
 // admitEngines returns an error if a job cannot work with the servers that the hosts have.
 func (fl *fleet) admitEngines(ctx context.Context, j job) error {
-	if j.migrates || !slices.ContainsFunc(fl.servers, func(v inventory.Server) bool { return v.Apache.IsSet() }) {
+	if j.migration != nil || !slices.ContainsFunc(fl.servers, func(v inventory.Server) bool { return v.Apache.IsSet() }) {
 		return nil
 	}
 	if err := fl.checkEngines(ctx); err != nil || j.withApache {

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -199,7 +200,7 @@ func (fl *fleet) prefetch(ctx context.Context) (forget func()) {
 
 // filesOf returns the files and directories that a plan reads for a server.
 func filesOf(v inventory.Server) []string {
-	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), authDir(v), v.Paths.LogDir, datamove.NoteFile(v), profileFile, driver.InitFile(v.Service.Name)}
+	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), authDir(v), v.Paths.LogDir, datamove.NoteFile(v), migration.File(v), profileFile, driver.InitFile(v.Service.Name)}
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
 	}

@@ -34,6 +34,8 @@ type ensembleState struct {
 	isNew   bool                 // the ensemble has never had data
 	levels  tlsplan.Stages       // see planLevels
 	auth    *authPlan            // nil if the plan changes no logins: see planAuth
+
+	migrations migrations
 }
 
 // hostState describes a server as it is installed on its host: its data and its zoo.cfg.

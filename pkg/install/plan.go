@@ -148,7 +148,6 @@ type job struct {
 // other plans of the session.
 type mode struct {
 	withApache   bool                 // it also works with servers of Apache ZooKeeper; other jobs refuse them
-	migrates     bool                 // it changes the engines, so the inventory may have outdated ones
 	mayInterrupt bool                 // restarts may interrupt the service
 	atOnce       bool                 // the caller stops all servers that restart before it starts one
 	newDisks     []string             // servers that are to start empty, wherever their data was
@@ -156,6 +155,7 @@ type mode struct {
 	renewAll     bool                 // create new certificates for all servers
 	authority    authority.Step       // the step of the replacement of the certificate authority, or 0
 	edited       *inventory.Inventory // replaces Options.Edited; may be nil
+	migration    *migrator            // nil unless the operation changes the engines, so that the inventory may have outdated ones
 }
 
 // planner collects the changes of one machine.
@@ -313,7 +313,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	if err == nil {
 		err = s.ledger.planRecords(ctx, &plan)
 	}
-	if err == nil && plan.restartsAny() {
+	if err == nil && plan.restartsAny() && j.migration == nil { // a migration checks the files that it prepares
 		err = s.forming.checkForming(ctx, plan, false)
 	}
 	if err == nil {
@@ -461,7 +461,7 @@ func (s *Session) facts(ctx context.Context) []safety.Server {
 			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.mayFound, h.runs, h.Zxid
 			f.Started = (s.state.records[v.Name].Started != nil || s.gate.identity.Started(v.Name)) && !s.opts.StartEmpty
 			f.Members, f.Alone, f.History = h.conf.voters(v.ID), h.standaloneData || h.standalone, h.history
-			f.Restored = h.restored
+			f.Restored, f.VotesEmpty = h.restored, h.apache
 			if h.standalone {
 				f.Members = []int{v.ID}
 			}

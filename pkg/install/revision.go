@@ -352,7 +352,7 @@ func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 		return r.observe(ctx, m, current, old)
 	case r.effect == applies && r.at == beginning && r.hosts.chosen(v) && !v.IsApache():
 		return r.observe(ctx, m, v, old)
-	case r.effect != removes || old == nil:
+	case old == nil || r.effect != removes && (!v.IsApache() || r.at != finished): // the way back from a migration removes it too
 		return old, nil
 	}
 	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}

@@ -28,6 +28,10 @@ func (ex *execution) roll(ctx context.Context, plan Plan, results []HostResult) 
 		r.rollPrograms(ctx, plan)
 		return
 	}
+	if plan.job.migration != nil {
+		r.migrate(ctx, plan)
+		return
+	}
 	r.renewInTurn(ctx, plan)
 	var starts, restarts []Start
 	for i, h := range plan.Hosts {

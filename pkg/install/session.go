@@ -244,6 +244,8 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 		}
 		m.servers = mine
 	}
+	s.state.migrations.plain = s.hosts.servers
+	s.state.readMigrations(ctx)
 	return nil
 }
 

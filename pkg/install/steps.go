@@ -28,6 +28,7 @@ func installSteps() []step {
 		{"account", eachServer((*planner).account)},
 		{"directories", eachServer((*planner).directories)},
 		{"data", eachServer((*planner).moveData)},
+		{migrationStep, eachServer((*planner).migrationRecord)},
 		{certificateStep, eachServer((*planner).certificate)},
 		{authStep, eachServer((*planner).logins)},
 		{configurationStep, eachServer((*planner).configuration)},
@@ -55,7 +56,7 @@ func uninstallSteps(deleteData bool) []step {
 		{"systemd", (*planner).daemonReload},
 	}
 	if deleteData {
-		steps = append(steps, step{"data", eachServer((*planner).removeData)})
+		steps = append(steps, step{"data", eachServer((*planner).removeData)}, step{migrationStep, eachServer((*planner).removeMigration)})
 	}
 	return append(steps,
 		step{"configuration", eachServer((*planner).removeConfiguration)},

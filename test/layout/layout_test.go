@@ -123,7 +123,12 @@ func may() map[string][]string {
 		"pkg/install/internal/adoption": {
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/oldinstall", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/plaintext", "pkg/server/config",
 		},
+		"pkg/install/internal/migration": {
+			"inventory", "pkg/install/internal/handover", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall", "pkg/install/internal/roll",
+			"pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport",
+		},
 		"pkg/install": {
+			"pkg/install/internal/migration", "pkg/install/internal/handover", "pkg/install/internal/retire",
 			"pkg/install/internal/adoption",
 			"pkg/install/internal/authplan", "pkg/install/internal/acltree", "internal/acl", "internal/kerberos", "pkg/clients",
 			"pkg/install/internal/oldinstall", "pkg/install/internal/probe", "pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",

@@ -5,7 +5,7 @@
 // All decisions follow three rules. Only a server that is known to have data counts as having data; a server that could
 // not be checked counts as neither empty nor full. An acknowledged write is on a majority of the voters, so a majority
 // must never be removed at once. An empty server copies the data from a leader before it votes, so a server with the
-// data must be able to lead first.
+// data must be able to lead first. Only a server of Apache ZooKeeper votes while it is empty.
 package safety
 
 import (
@@ -40,6 +40,9 @@ type Server struct {
 	Started  bool // it was started before
 	Founding bool // the file that lets an empty server vote exists, so its first start never completed
 	Runs     bool // its process is running
+
+	// VotesEmpty is true for a server of Apache ZooKeeper, which votes even if it has no data.
+	VotesEmpty bool
 
 	// InMemory is true if its files are gone, so that it does not serve and has its data only in memory. Data then
 	// describes files that are incomplete or are not its own.
@@ -188,6 +191,9 @@ func (e ensemble) found() Answer {
 // start allows starting an empty server only if a server with the data can lead.
 func (e ensemble) start() Answer {
 	if a := e.otherHistories(); !a.Safe() {
+		return a
+	}
+	if a := e.emptyVotes(); !a.Safe() {
 		return a
 	}
 	empty := e.filter(func(s Server) bool { return e.chosen(s) && s.Data == None && !s.Founding && !s.InMemory }) // a rescue writes the data first

@@ -23,6 +23,9 @@ type Step struct {
 	Progress *Progress   // the roll fills it in
 	Done     func(error) // gets the result, unless the roll ends before the step
 
+	// These follow a restart, and may be nil. The server is put back if Check fails, but not if After does.
+	Check, After func(context.Context) error
+
 	Installed    bool  // its host has a zoo.cfg
 	Standalone   bool  // its last start was without an ensemble
 	Voters       []int // ids of the voters in that zoo.cfg
@@ -104,10 +107,29 @@ func (r *Roll) restart(ctx context.Context, st *Step, wasUp bool) error {
 	if err == nil && wasUp && !r.Readdressed[st.Server.Name] && !r.endsQuorum(st) {
 		err = r.servesAgain(ctx, st, forClients)
 	}
+	return r.conclude(ctx, st, err, wasUp)
+}
+
+// conclude ends a restart, which has failed if err is not nil.
+func (r *Roll) conclude(ctx context.Context, st *Step, err error, wasUp bool) error {
+	if err == nil && st.Check != nil {
+		err = st.Check(ctx)
+	}
 	if err != nil {
 		return r.failed(ctx, st, err, wasUp)
 	}
+	if st.After != nil {
+		return st.After(ctx)
+	}
 	return nil
+}
+
+// WaitServing waits until a server serves that [Roll.Start] has started.
+func (r *Roll) WaitServing(ctx context.Context, st *Step) error {
+	if r.Ensemble.Status(ctx, st.Server).State == fourletter.Serving {
+		return nil
+	}
+	return r.servesAgain(ctx, st, false)
 }
 
 // launch starts a server that is down with its new driver.

@@ -1,0 +1,105 @@
+package setup
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/plaintext"
+)
+
+// show prints the old settings, the checks and, if it is whole, the plan.
+func (o *migrateOptions) show(s *hostrun.Session, report *MigrateReport, whole bool) error {
+	if o.Output != cmdutil.OutputTable {
+		return nil
+	}
+	s.Console.Say("")
+	printSettings(o.Env.Stdout, o.Env.Screen(), report.Settings)
+	if err := printFindings(o.Env.Stdout, o.Env.Screen(), report.Checks); err != nil || !whole {
+		return err
+	}
+	return o.ShowPlan(report.Plan)
+}
+
+// printSettings lists the settings under their fates. It names the servers of those that not all have.
+func printSettings(out io.Writer, s cmdutil.Screen, settings []install.OldSetting) {
+	all := 0
+	for _, st := range settings {
+		all = max(all, len(st.Servers))
+	}
+	for _, f := range [][2]string{{"kept", "kept"}, {"meaningless", "without meaning here"}, {"changed", "changed"}, {"unsupported", "not supported"}} {
+		fate := f[0]
+		if !slices.ContainsFunc(settings, func(st install.OldSetting) bool { return st.Fate == fate }) {
+			continue
+		}
+		fmt.Fprintln(out, s.Paint(cmdutil.ToneLead, "old settings, "+f[1]+":"))
+		for _, st := range settings {
+			if st.Fate == fate {
+				fmt.Fprintf(out, "  %s\n", settingLine(s, st, len(st.Servers) < all))
+			}
+		}
+		fmt.Fprintln(out)
+	}
+}
+
+func settingLine(s cmdutil.Screen, st install.OldSetting, some bool) string {
+	line := st.Key
+	if st.Value != "" {
+		line += "=" + st.Value
+	}
+	if some {
+		line += " on " + hostrun.ListWords(st.Servers)
+	}
+	if st.Note != "" {
+		line += " (" + st.Note + ")"
+	}
+	switch line = plaintext.Of(line); {
+	case st.Accepted:
+		return s.Paint(cmdutil.ToneWarn, line+": clients would see this; accepted")
+	case st.ClientsNotice:
+		return s.Paint(cmdutil.ToneBad, line+": clients would see this")
+	}
+	return line
+}
+
+// showNext says what can follow a complete run.
+func (o *migrateOptions) showNext(s *hostrun.Session, report *MigrateReport) {
+	if o.Output != cmdutil.OutputTable || o.back {
+		return
+	}
+	out, command := o.Env.Stdout, strings.TrimSpace("zkctl migrate "+cmdutil.InventoryArgs(o.paths))
+	switch {
+	case o.finish:
+		printLeftovers(out, report.Leftovers)
+	case slices.ContainsFunc(s.Servers(), inventory.Server.IsApache):
+		fmt.Fprintf(out, "\n%s migrates the other servers, and --back ends the trial.\n", command)
+	default:
+		fmt.Fprintf(out, "\nAll servers are zkctl's. They refuse operations that the old version did not offer, so that %s --back works.\n", command)
+		fmt.Fprintf(out, "When you are sure that you stay: %s --finish\n", command)
+	}
+}
+
+// printLeftovers says what may be deleted after a migration.
+func printLeftovers(out io.Writer, leftovers []install.Leftover) {
+	if len(leftovers) > 0 {
+		fmt.Fprintln(out, "\nThe migration is finished. You may now delete Apache ZooKeeper, and its data:")
+	}
+	for _, l := range leftovers {
+		var parts []string
+		if l.Package != "" {
+			parts = append(parts, "the package "+l.Package)
+		}
+		for _, path := range l.Paths {
+			parts = append(parts, quote.Path(path))
+		}
+		if len(parts) > 0 {
+			fmt.Fprintf(out, "  %s: %s\n", l.Server, plaintext.Of(strings.Join(parts, ", ")))
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package migration
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// Secrets returns the settings of an old server that zkctl keeps, and that adopt leaves out of the inventory.
+func Secrets(old oldinstall.Installation) (out inventory.Config) {
+	for _, p := range takeover.Keep(old.Config(), old.Version) {
+		if secret.In(p.Key, p.Value) {
+			out = out.With(inventory.Config{{Key: p.Key, Value: p.Value}})
+		}
+	}
+	return out
+}
+
+// A Setting is a setting that some old servers have, and what becomes of it.
+type Setting struct {
+	takeover.Setting
+	Servers  []string
+	Accepted bool // clients would notice, and the operator knows
+}
+
+// Merge adds the settings of one server to those of the others. accepted has the keys of the accepted differences.
+func Merge(all []Setting, server string, more []takeover.Setting, accepted []string) []Setting {
+	for _, s := range more {
+		if at := slices.IndexFunc(all, func(o Setting) bool { return o.Setting == s }); at >= 0 {
+			all[at].Servers = append(all[at].Servers, server)
+			continue
+		}
+		ok := s.ClientsNotice && slices.ContainsFunc(accepted, func(key string) bool { return sameKey(key, s.Key) })
+		all = append(all, Setting{Setting: s, Servers: []string{server}, Accepted: ok})
+	}
+	return all
+}
+
+// CheckAccepted refuses the differences that clients would see, unless they are accepted.
+func CheckAccepted(all []Setting) error {
+	var keys, lines, flags []string
+	for _, s := range all {
+		if s.ClientsNotice && !s.Accepted && !slices.Contains(keys, s.Key) {
+			keys, lines, flags = append(keys, s.Key), append(lines, s.Key+": "+s.Note), append(flags, "--accept "+quote.Word(s.Key))
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return &problem.Problem{Op: "migrate", Err: fmt.Errorf("refused, because clients would see a difference:\n  %s", strings.Join(lines, "\n  ")),
+		Do: "give config in the inventory the old values where zkctl supports them, or go on with " + strings.Join(flags, " ")}
+}

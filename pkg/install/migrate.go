@@ -1,0 +1,344 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/handover"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/retire"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// MigrationOptions configure [Session.PlanMigration].
+type MigrationOptions struct {
+	Back   bool     // go from zkctl's server to Apache ZooKeeper
+	Accept []string // keys of settings in which clients may see a difference
+
+	// Backup is called before the first change if a running server is replaced. It may be nil. BackupTo tells the user where it
+	// writes.
+	Backup   func(context.Context) error
+	BackupTo string
+
+	// Record notes the new engine of a server in the inventory's file, when the server has passed its checks.
+	Record func(server string, engine inventory.Engine) error
+}
+
+// A Migration is a plan for [Session.Apply], with its reasons.
+type Migration struct {
+	Settings  []OldSetting `json:"settings"`
+	Checks    []Finding    `json:"checks"`
+	Plan      Plan         `json:"plan"`
+	Leftovers []Leftover   `json:"leftovers,omitempty"` // only after the migration is finished
+}
+
+// An OldSetting is a setting of Apache ZooKeeper's servers, and what becomes of it.
+type OldSetting struct {
+	Key           string   `json:"key"`
+	Value         string   `json:"value"`  // without secrets
+	Source        string   `json:"source"` // where it is set
+	Servers       []string `json:"servers"`
+	Fate          string   `json:"fate"` // kept, meaningless, unsupported or changed
+	ClientsNotice bool     `json:"clientsNotice"`
+	Accepted      bool     `json:"accepted"`
+	Note          string   `json:"note,omitempty"`
+}
+
+// A Leftover is what a host no longer needs of Apache ZooKeeper.
+type Leftover struct {
+	Server  string   `json:"server"`
+	Package string   `json:"package,omitempty"`
+	Paths   []string `json:"paths"`
+}
+
+// A migrator has what the plan of a migration knows beyond a session.
+type migrator struct {
+	MigrationOptions
+	to       inventory.Engine
+	outdated map[string]bool // servers whose engine in the user's file is not the new one
+
+	mu      sync.Mutex
+	servers map[string]*migrant // those on connected hosts
+}
+
+// A migrant is one server in a migration.
+type migrant struct {
+	state  migration.State
+	action migration.Action
+	record migration.Record // as it will be written
+	copies []retire.File
+	notes  []string
+
+	settings []takeover.Setting // set by the plan
+}
+
+// PlanMigration plans to replace the chosen servers with those of the other engine, one at a time. It goes on from what the hosts
+// have. [Options].Inventory must have the new engine for them, and [Options].Unedited what the user's file has.
+//
+// With an error, the result has the settings and the checks as far as they are known.
+func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
+	mg := &migrator{MigrationOptions: o, to: inventory.EngineZkctl}
+	steps := mg.forwardSteps()
+	if o.Back {
+		mg.to, steps = inventory.EngineApache, mg.backSteps()
+	}
+	out := Migration{Settings: []OldSetting{}, Checks: []Finding{}}
+	s.opts.Edit = nil // Record makes it, server by server
+	if err := s.readMigrants(ctx, mg); err != nil {
+		return out, err
+	}
+	if o.Back {
+		if err := migration.CheckOpen(mg.states(s.hosts.servers)); err != nil {
+			return out, err
+		}
+	}
+	if err := s.decideMigration(ctx, mg); err != nil {
+		return out, err
+	}
+	plan, err := s.plan(ctx, job{steps: steps, mode: mode{migration: mg}})
+	settings := mg.settings(s.hosts.servers)
+	for _, st := range settings {
+		out.Settings = append(out.Settings, OldSetting{Key: st.Key, Value: st.Value, Source: st.Source, Servers: st.Servers, Fate: string(st.Fate),
+			ClientsNotice: st.ClientsNotice, Accepted: st.Accepted, Note: st.Note})
+	}
+	if err == nil {
+		err = migration.CheckServing(mg.actions(), len(s.state.serving) > 0, mg.to)
+	}
+	if err == nil && !o.Back {
+		out.Checks, err = s.checkMigrants(ctx, mg)
+	}
+	if err = errors.Join(err, FailedChecks(out.Checks), migration.CheckAccepted(settings)); err != nil {
+		return out, err
+	}
+	if o.Backup != nil && plan.restartsAny() && len(s.state.serving) > 0 { // an interrupted run may have left too few servers for a backup
+		plan.Here = append(plan.Here, Change{Step: "backup", What: "back up the data to " + o.BackupTo + ", and verify the backup", apply: o.Backup})
+	}
+	plan.Notes = append(plan.Notes, mg.notes(s.hosts.servers)...)
+	out.Plan = plan
+	return out, nil
+}
+
+// readMigrants takes the locks, and reads the state of each server.
+func (s *Session) readMigrants(ctx context.Context, mg *migrator) error {
+	if err := s.locks.lockForRun(ctx); err != nil {
+		return err
+	}
+	defer s.events.quietly(PhasePlan, "", "find out which server each host has")()
+	defer s.hosts.prefetch(ctx)()
+	if err := s.gate.admit(ctx, job{}); err != nil {
+		return err
+	}
+	s.state.readMigrations(ctx) // again, because another run may have had the locks
+	written, err := cmp.Or(s.opts.Unedited, s.opts.Inventory).Resolve(nil)
+	if err := cmp.Or(err, s.state.migrations.err); err != nil {
+		return err
+	}
+	mg.servers, mg.outdated = make(map[string]*migrant), make(map[string]bool)
+	for _, v := range written {
+		mg.outdated[v.Name] = v.Engine != mg.to
+	}
+	return s.hosts.each(ctx, s.hosts.reached(), func(ctx context.Context, m *machine) error {
+		for _, v := range s.hosts.serversOn(m) {
+			one := &migrant{record: s.state.migrations.records[v.Name]}
+			var err error
+			if one.state, err = (engines{m: m, v: v, record: one.record}).state(ctx); err != nil {
+				return &problem.Problem{Op: "read the state of", On: v.Name, Err: err}
+			}
+			mg.mu.Lock()
+			mg.servers[v.Name] = one
+			mg.mu.Unlock()
+		}
+		return nil
+	})
+}
+
+// states returns the states of the servers on connected hosts.
+func (mg *migrator) states(servers []inventory.Server) (out []migration.State) {
+	for _, v := range servers {
+		if one := mg.servers[v.Name]; one != nil {
+			out = append(out, one.state)
+		}
+	}
+	return out
+}
+
+func (mg *migrator) actions() (out []migration.Action) {
+	for _, one := range mg.servers {
+		out = append(out, one.action)
+	}
+	return out
+}
+
+// decideMigration finds the action of each chosen server, and reads the old servers that are to be replaced.
+func (s *Session) decideMigration(ctx context.Context, mg *migrator) error {
+	defer s.events.quietly(PhasePlan, "", "read the old installations")()
+	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
+		var errs []error
+		for _, v := range m.servers {
+			one := mg.servers[v.Name]
+			var err error
+			if one.action, err = migration.Decide(one.state, mg.to); err == nil && !mg.Back && one.action.HandsOver() {
+				err = one.inspect(ctx, m, v)
+			}
+			errs = append(errs, err)
+		}
+		return errors.Join(errs...)
+	})
+	records := maps.Clone(s.state.migrations.records)
+	for name, one := range mg.servers {
+		records[name] = one.record
+	}
+	s.state.applyMigrations(records)
+	return err
+}
+
+// inspect makes the record of a server that is to become zkctl's.
+func (one *migrant) inspect(ctx context.Context, m *machine, v inventory.Server) (err error) {
+	r := one.record.In(migration.Prepared)
+	if one.state.Runs {
+		now, err := oldinstall.Inspect(ctx, m.on(), oldinstall.Selector{Config: v.Apache.Config})
+		if err != nil {
+			return &problem.Problem{Op: "read the old server of", On: v.Name, Err: err}
+		}
+		r.Old = r.Refresh(now)
+	}
+	if one.notes, err = migration.Check(v, r.Old); err != nil {
+		return err
+	}
+	r.Apache, r.Secrets = v.Apache, migration.Secrets(r.Old)
+	one.copies, r.Paths, err = retire.Files(ctx, m.on(), r.Old, v)
+	one.record = r
+	return err
+}
+
+// settings returns the settings of the old servers that are replaced.
+func (mg *migrator) settings(servers []inventory.Server) (all []migration.Setting) {
+	for _, v := range servers {
+		if one := mg.servers[v.Name]; one != nil {
+			all = migration.Merge(all, v.Name, one.settings, mg.Accept)
+		}
+	}
+	return all
+}
+
+// notes returns what the operator should know about the old servers.
+func (mg *migrator) notes(servers []inventory.Server) (notes []string) {
+	jmx := false
+	for _, v := range servers {
+		if one := mg.servers[v.Name]; one != nil && one.settings != nil {
+			notes = append(notes, one.notes...)
+			jmx = jmx || takeover.UsesJMX(one.record.Old.Config(), one.record.Old.JVM)
+		}
+	}
+	if jmx {
+		notes = append(notes, "the old servers offer JMX, and zkctl's do not; "+takeover.JMXTable+" has the metric for each attribute")
+	}
+	return notes
+}
+
+// checkMigrants makes those checks of an installation that hold while the old server has the ports and the files.
+func (s *Session) checkMigrants(ctx context.Context, mg *migrator) ([]Finding, error) {
+	defer s.events.quietly(PhasePreflight, "", "check the hosts")()
+	defer s.hosts.prefetch(ctx)()
+	results := make([][]Finding, len(s.hosts.machines))
+	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
+		if !mg.handsOver(m) {
+			return nil
+		}
+		in := s.inspector(m)
+		for _, c := range checks() {
+			if !slices.Contains([]string{"platform", "rights", "service manager", "schedule", "configuration", "open files", "directories", "disk", "address"}, c.name) {
+				continue
+			}
+			in.check = c.name
+			if err := c.look(in, ctx); err != nil {
+				return fmt.Errorf("check %s: %w", c.name, err)
+			}
+		}
+		results[slices.Index(s.hosts.machines, m)] = in.out
+		return nil
+	})
+	return append([]Finding{}, slices.Concat(results...)...), err
+}
+
+// handsOver reports whether a server of the machine has yet to get its data.
+func (mg *migrator) handsOver(m *machine) bool {
+	return slices.ContainsFunc(m.servers, func(v inventory.Server) bool { return mg.servers[v.Name].action.HandsOver() })
+}
+
+// PlanMigrationEnd plans the end of a migration, after which there is no way back. The servers restart without the limits of the old
+// version. [Options].Edit removes the old servers from the inventory.
+func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
+	out := Migration{Settings: []OldSetting{}, Checks: []Finding{}}
+	mg := &migrator{to: inventory.EngineZkctl}
+	if len(s.hosts.only)+len(s.hosts.away) > 0 {
+		return out, &problem.Problem{Op: "finish the migration", Err: errors.New("that needs all hosts"), Do: "run the command without --only, when all hosts can be reached"}
+	}
+	if err := s.readMigrants(ctx, mg); err != nil {
+		return out, err
+	}
+	if err := migration.CheckFinish(mg.states(s.hosts.servers)); err != nil {
+		return out, err
+	}
+	records := maps.Clone(s.state.migrations.records)
+	for _, v := range s.hosts.servers {
+		r := records[v.Name]
+		if !r.HasOld() {
+			continue
+		}
+		paths, err := handover.Leftovers(ctx, s.hosts.connectedTo(v).on(), v)
+		if err != nil {
+			return out, err
+		}
+		records[v.Name], out.Leftovers = r.In(migration.Finished), append(out.Leftovers, Leftover{Server: v.Name, Package: r.Old.Package, Paths: paths})
+	}
+	if len(records) == 0 && s.opts.Edit == nil {
+		return out, &problem.Problem{Op: "finish the migration", Err: errors.New("this ensemble was not migrated"), Do: "zkctl adopt and zkctl migrate begin a migration"}
+	}
+	s.state.applyMigrations(records)
+	var err error
+	out.Plan, err = s.plan(ctx, job{steps: append([]step{{migrationStep, eachServer((*planner).finishMigration)}}, installSteps()...), asks: []safety.Kind{safety.Members}})
+	if len(out.Leftovers) > 0 {
+		out.Plan.Notes = append(out.Plan.Notes, "after this, zkctl migrate --back is no longer possible")
+	}
+	return out, err
+}
+
+// finishMigration plans to forget the way back. The record says so first, so that an interrupted run cannot be followed by a
+// return.
+func (p *planner) finishMigration(ctx context.Context, v inventory.Server) error {
+	r := p.state.migrations.records[v.Name]
+	if !r.HasOld() {
+		return nil
+	}
+	p.writeMigration(v, r.In(migration.Finished), "close the way back")
+	if err := p.retire(ctx, v, r, retire.Finish); err != nil {
+		return err
+	}
+	p.writeMigration(v, migration.Record{Phase: migration.Finished, Secrets: r.Secrets, Paths: r.Paths}, "forget the old server")
+	return nil
+}
+
+// removeCopies removes the copies of the files that the old server's settings name, and their directories.
+func (m *machine) removeCopies(ctx context.Context, v inventory.Server, r migration.Record) error {
+	for _, copied := range r.Paths {
+		if below, ok := strings.CutPrefix(copied, v.Paths.ConfDir+"/"); ok {
+			top, _, _ := strings.Cut(below, "/")
+			if err := m.host.RemoveAll(ctx, v.Paths.ConfDir+"/"+top); err != nil && !hostfile.IsNotExist(err) {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// This file lets all operations use what a migration has left on the hosts.
+
+// migrationStep is the name of the steps that write the record of a migration.
+const migrationStep = "migration"
+
+// migrations has the hosts' records of a migration from Apache ZooKeeper.
+type migrations struct {
+	plain   []inventory.Server // as the inventory has them
+	records migration.Records
+	at      map[string]string // the directory of each record
+	err     error             // of records that could not be read; only operations that write a zoo.cfg need them
+}
+
+// readMigrations reads the records of the servers, and gives them the settings that these add.
+func (es *ensembleState) readMigrations(ctx context.Context) {
+	found := migrations{plain: es.migrations.plain, records: make(migration.Records), at: make(map[string]string)}
+	var mu sync.Mutex
+	found.err = es.hosts.each(ctx, es.hosts.reached(), func(ctx context.Context, m *machine) error {
+		for _, v := range es.hosts.serversOn(m) {
+			places := append([]inventory.Server{v}, m.inFormerConfDirs(v)...)
+			if was, ok := m.renamed[v.Name]; ok {
+				places = append(places, was)
+			}
+			for _, at := range places {
+				r, err := migration.Read(ctx, m.host, at)
+				if err != nil {
+					return err
+				}
+				if r.Phase != "" {
+					mu.Lock()
+					found.records[v.Name], found.at[v.Name] = r, at.Paths.ConfDir
+					mu.Unlock()
+					break
+				}
+			}
+		}
+		return nil
+	})
+	es.migrations = found
+	es.applyMigrations(found.records)
+}
+
+// applyMigrations gives the servers of the session the settings of these records.
+func (es *ensembleState) applyMigrations(records migration.Records) {
+	fl := es.hosts
+	fl.servers = records.Apply(es.migrations.plain)
+	for _, m := range fl.connected() {
+		for i, v := range m.servers {
+			m.servers[i] = fl.servers[slices.IndexFunc(fl.servers, func(o inventory.Server) bool { return o.Name == v.Name })]
+		}
+	}
+}
+
+// migrationRecord plans the record of a server that was added after a migration, or whose zoo.cfg moves.
+func (p *planner) migrationRecord(_ context.Context, v inventory.Server) error {
+	found := p.state.migrations
+	r, at := found.records.Of(v.Name, found.plain), found.at[v.Name]
+	switch {
+	case found.err != nil || r.Phase == "" || at == v.Paths.ConfDir || v.IsApache():
+		return found.err
+	case r.HasOld():
+		return &problem.Problem{Op: "move the zoo.cfg of", On: v.Name, Err: fmt.Errorf("the way back to Apache ZooKeeper needs it in %s", at), Do: "run zkctl migrate --finish first"}
+	}
+	p.writeMigration(v, r, "keep the secret settings of Apache ZooKeeper")
+	return nil
+}
+
+// writeMigration plans the record of a server. The plan does not show its content.
+func (p *planner) writeMigration(v inventory.Server, r migration.Record, why string) {
+	p.out.files = append(p.out.files, migration.File(v))
+	p.add(v.Name, why+" in "+migration.File(v), func(ctx context.Context) error { return r.Write(ctx, p.m.host, v) })
+}
+
+// removeMigration plans the removal of a server's record, and of the files that belong to it.
+func (p *planner) removeMigration(_ context.Context, v inventory.Server) error {
+	r := p.state.migrations.records[v.Name]
+	if r.Phase == "" {
+		return nil
+	}
+	p.add(v.Name, "remove "+migration.File(v)+" and the copies that it lists", func(ctx context.Context) error {
+		err := errors.Join(hostfile.Remove(ctx, p.m.host, migration.Standby(v)), p.m.removeCopies(ctx, v, r))
+		if err != nil {
+			return err
+		}
+		return hostfile.Remove(ctx, p.m.host, migration.File(v))
+	})
+	return nil
+}
