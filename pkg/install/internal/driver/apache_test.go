@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "java" {
-		fmt.Println("2026-01-02 03:04:05,678 - ERROR [main] -", serveAsJava(os.Args[len(os.Args)-1]))
+		_, _ = fmt.Fprintln(os.Stdout, "2026-01-02 03:04:05,678 - ERROR [main] -", serveAsJava(os.Args[len(os.Args)-1]))
 		time.Sleep(500 * time.Millisecond) // a JVM takes this long to fail
 		os.Exit(2)
 	}

@@ -129,8 +129,9 @@ func (m *Host) forward(ctx context.Context, address string, word []byte, w io.Wr
 	if err != nil {
 		return false
 	}
-	defer server.Close()
-	defer context.AfterFunc(ctx, func() { server.Close() })()
+	hangUp := func() { _ = server.Close() }
+	defer hangUp()
+	defer context.AfterFunc(ctx, hangUp)()
 	if _, err := server.Write(word); err == nil {
 		_, _ = io.Copy(w, server) // the client reports an incomplete answer
 	}
