@@ -199,16 +199,8 @@ func (c copier) complete(ctx context.Context) error {
 	if err := c.closeTarget(); err != nil {
 		return err
 	}
-	last, err := c.extend(ctx)
-	if err != nil {
-		p, err := c.stage(ctx, false)
-		if err != nil {
-			return errors.Join(err, c.removeIncoming())
-		}
-		last = p.Last
-	}
-	if err := c.stageEpochs(last); err != nil {
-		return err
+	if err := c.stageRest(ctx); err != nil {
+		return errors.Join(err, c.removeIncoming())
 	}
 	if after, err := fingerprint(c.From); err != nil || after != before {
 		return refuse("stop the server that uses them, and run the command again", "the files in %s changed during the copy", c.From.DataDir)
@@ -220,6 +212,18 @@ func (c copier) complete(ctx context.Context) error {
 		return err
 	}
 	return c.removeFence(c.To)
+}
+
+// stageRest completes the copy in zkctl.incoming. It starts again if that is missing or outdated.
+func (c copier) stageRest(ctx context.Context) error {
+	if last, err := c.extend(ctx); err == nil {
+		return c.stageEpochs(last)
+	}
+	p, err := c.stage(ctx, false)
+	if err != nil || p.empty() {
+		return err
+	}
+	return c.stageEpochs(p.Last)
 }
 
 // stageEpochs copies the epochs. Apache ZooKeeper refuses a currentEpoch below that of the last transaction, which a

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -52,6 +53,11 @@ func (h history) load(o tree.Options) (base, error) {
 		if !errors.Is(err, storage.ErrCorrupt) {
 			return base{t, f.Zxid, path}, err
 		}
+	}
+	// The first leaders of an ensemble may have written nothing. Only 3.4 has no snapshot even then.
+	v, _ := apache.ParseVersion(h.side.Version)
+	if len(h.logs) > 0 && h.logs[0].Zxid > 1<<32+1 && !v.Before(5, 0) {
+		return base{}, fmt.Errorf("%w: %s has no valid snapshot, and the logs start with 0x%x", storage.ErrCorrupt, h.side.snapshots(), h.logs[0].Zxid)
 	}
 	return base{tree: tree.New(o)}, nil
 }

@@ -27,6 +27,9 @@ type progress struct {
 	Snapshots []storage.NamedFile `json:"snapshots"`
 }
 
+// empty reports whether the source has no data. It may be new, or it may have lost them.
+func (p progress) empty() bool { return !p.Logged && len(p.Snapshots) == 0 }
+
 func (c copier) progressFile() string {
 	return filepath.Join(c.To.snapshots(), incomingName, "progress")
 }
@@ -92,6 +95,9 @@ func readSource(ctx context.Context, r Request, live bool, write func(storage.Re
 	if err != nil {
 		return s, err
 	}
+	if s.empty() && target.apache {
+		return s, refuse("start the server, wait until it serves, and run the command again", "%s has no data, and Apache ZooKeeper would vote without them", r.From.DataDir)
+	}
 	for zxid := range skipped {
 		if int32(zxid) == 0 && zxid <= s.Last { // the start of an epoch is not a transaction
 			delete(skipped, zxid)
@@ -118,6 +124,9 @@ func (c copier) stage(ctx context.Context, live bool) (progress, error) {
 	s, err := readSource(ctx, c.Request, live, log.write)
 	if err = errors.Join(err, log.close()); err != nil {
 		return progress{}, err
+	}
+	if s.empty() { // zkctl's server has no vote if its directories are empty
+		return s.progress, nil
 	}
 	if s.flatten {
 		if err := c.clearIncoming(); err != nil {

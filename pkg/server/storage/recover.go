@@ -61,7 +61,7 @@ func (s *Store) Recover(ctx context.Context) (*Recovered, error) {
 		return nil, s.fail(err)
 	}
 	s.watch.suspend()
-	if err := cmp.Or(s.checkNotFenced(), s.checkNotRejoining()); err != nil {
+	if err := s.checkNotRejoining(); err != nil {
 		return nil, err
 	}
 	if err := s.checkFormat(Format); err != nil {

@@ -176,6 +176,9 @@ func (s *Store) prepare() error {
 		}
 		s.locks = append(s.locks, l)
 	}
+	if err := s.checkNotFenced(); err != nil {
+		return err
+	}
 	if err := s.checkLayout(); err != nil {
 		return err
 	}

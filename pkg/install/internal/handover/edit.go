@@ -75,7 +75,7 @@ func (e *edit) members() {
 	movedPort := port != cmp.Or(e.old.values["clientPort"], strconv.Itoa(oldSelf.ClientPort))
 	lines := maps.Clone(now)
 	for key, value := range now {
-		if e.sameMember(key, was[key], value) && (key != e.ownKey() || !movedPort) {
+		if e.sameMember(key, was[key], value) && (key != e.ownKey() || !movedPort || oldSelf.ClientPort == 0) {
 			lines[key] = was[key]
 		}
 	}
