@@ -77,7 +77,7 @@ func ofStorage() []mutant {
 		{"a missing log file is not noticed", storage + "/recover.go", "if err := p.checkReached(logs); err != nil {", "if err := p.checkReached(logs); err != nil && p.last < 0 {", storage, "TestMissing"},
 		{"the end of an epoch may be missing", storage + "/replay.go", "return p.checkEpochStart(zxid, path)", "return nil", storage, "TestMissing"},
 		{"an interrupted rejoin forgets the promised epoch", storage + "/epochs.go", "e.Accepted = max(e.Accepted, promised.value)", "_ = promised", "./pkg/server/inspect", "^TestEveryCrashPointOfSetAside$"},
-		{"a server starts after an interrupted rejoin", storage + "/recover.go", "cmp.Or(s.checkNotFenced(), s.checkNotRejoining())", "cmp.Or(s.checkNotFenced())", "./pkg/server/inspect", "^TestEveryCrashPointOfSetAside$"},
+		{"a server starts after an interrupted rejoin", storage + "/recover.go", "if err := s.checkNotRejoining(); err != nil {", "if err := s.checkNotRejoining(); err != nil && s.last < 0 {", "./pkg/server/inspect", "^TestEveryCrashPointOfSetAside$"},
 		{"an epoch file's checksum is not checked", storage + "/checksum.go", "if !bytes.Equal(addChecksum(name, text), content) {", "if !bytes.Equal(addChecksum(name, text), content) && len(content) == 0 {", storage, "TestEverySmallFile"},
 		{"an accepted epoch below the current one is not detected", storage + "/epochs.go", "if e.Accepted < e.Current {", "if e.Accepted < 0 {", storage, "^TestReadEpochs$"},
 	}
