@@ -20,7 +20,7 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 # Compilers and linters are faster with less garbage collection. Tests run without it.
 FAST := GOGC=400
 
-.PHONY: help build package demo check test test-deps race lint e2e checker mutants nemesis operations operators soak findings bench fuzz golden cover clean simulate matrix
+.PHONY: help build package demo check test test-deps race lint e2e checker mutants nemesis migration operations operators soak findings bench fuzz golden cover clean simulate matrix
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -86,6 +86,9 @@ nemesis: DURATION := $(if $(filter file,$(origin DURATION)),10m,$(DURATION))
 nemesis: test-deps ## hosts that lose power, network, disk space and the right time under clients, for DURATION (10m; root) on HOSTS (3) booted by INIT (plain)
 	go run ./test/datejumps -o bin/zkctl-jumps
 	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-jumps go test -timeout 0 -count=1 -v -run TestNemesis ./test/checker/... -nemesis.duration=$(DURATION) -nemesis.hosts=$(HOSTS) -nemesis.init=$(INIT)
+
+migration: test-deps ## adopt, migrate, reboot and go back under load, for each layout of Apache ZooKeeper (root)
+	go test -timeout 0 -count=1 -v ./test/migration -migration.all
 
 operations: test-deps ## install, remove, upgrade, restore and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
 	go test -timeout 0 -count=1 -v ./test/operations -operations.all -operations.init=$(INIT)

@@ -1,0 +1,311 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/test/apachebed"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+var allLayouts = flag.Bool("migration.all", false, "migrate all layouts, and not only Debian's")
+
+// TestMigrateDebian has required SASL, JVM flags, a purge that keeps 30 snapshots, and units that depend on the server.
+func TestMigrateDebian(t *testing.T) {
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, dependents)
+	j.login = "export ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword
+	j.units = []string{"kafka", "bound", "packaged"}
+	j.adopt()
+	_, err := j.Connect(t).Create(t.Context(), "/closed", nil, client.WithACL(client.ACL{Perms: 1, ID: client.ID{Scheme: "digest", ID: "nobody:none"}}))
+	harness.Must(t, err)
+	flagsAreKept := func() {
+		j.refusesAnonymous()
+		j.acceptsBytes(3 << 20)
+		j.superReads("/closed")
+	}
+
+	j.migrate()
+	flagsAreKept()
+	j.purgeKeeps(30)
+	j.reboot(ownServer)
+	j.goBack()
+
+	j.migrate()
+	j.change("migrate --finish --yes", ownServer)
+	j.everywhere(`/var/lib/dpkg/info/zookeeperd.postinst configure 3.4 # as in an upgrade
+apt-get -y remove zookeeper zookeeperd
+apt-get -y purge zookeeper zookeeperd
+test ! -e /var/lib/zookeeper
+rm -rf /etc/zookeeper`)
+	j.runs(ownServer)
+	j.reboot(ownServer)
+	flagsAreKept()
+	j.load.Verify(t)
+}
+
+// dependents adds two more kinds of units to the kafka.service of the layout.
+const dependents = `unit() {
+	printf '[Unit]\n%s\nAfter=zookeeper.service\n[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n' "$1"
+}
+unit BindsTo=zookeeper.service >/etc/systemd/system/bound.service
+unit 'PartOf=zookeeper.service
+Wants=zookeeper.service' >/lib/systemd/system/packaged.service
+systemctl enable --now bound packaged`
+
+// TestMigrateTarball34 has a version without container znodes, which rc.local starts.
+func TestMigrateTarball34(t *testing.T) {
+	needAllLayouts(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34}, `sed -i '1s/$/ -e/; s|^exit 0|touch /run/later|' /etc/rc.local`)
+	container := func() error {
+		_, err := j.Connect(t).Create(t.Context(), "/container", nil, client.Container)
+		return err
+	}
+	refusesContainer := func() {
+		t.Helper()
+		if err := container(); !errors.Is(err, client.ErrUnimplemented) {
+			t.Fatalf("a container znode before --finish: %v", err)
+		}
+	}
+	j.adopt()
+	j.change("migrate --yes --only h1", "")
+	j.runsOn(j.Servers[:1], ownServer)
+	j.runsOn(j.Servers[1:], oldServer)
+	refusesContainer()
+
+	j.migrate()
+	j.acceptsBytes(3 << 19)
+	j.purgeKeeps(10)
+	j.everywhere(`grep 'suspended by' /etc/cron.d/zookeeper-cleanup; touch /root/before-boot`)
+	j.reboot(ownServer)
+	j.everywhere(`test -e /run/later; test -z "$(find /opt/zookeeper/logs/ -newer /root/before-boot)"`)
+	refusesContainer()
+	j.goBack()
+	j.reboot(oldServer)
+
+	j.migrate()
+	j.change("migrate --finish --yes", ownServer)
+	harness.Must(t, container())
+	j.load.Verify(t)
+}
+
+// TestMigrateKafka39 has a unit with Restart=always, and Kerberos for clients and between the servers.
+func TestMigrateKafka39(t *testing.T) {
+	needAllLayouts(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Kerberos: true}, ":")
+	j.login = "kinit -kt " + apachebed.ClientKeytab + " " + apachebed.SASLUser
+	j.adopt()
+	j.migrate()
+	j.refusesAnonymous()
+	j.reboot(ownServer)
+	j.goBack()
+	j.reboot(oldServer)
+	j.refusesAnonymous()
+	j.load.Verify(t)
+}
+
+func needAllLayouts(t *testing.T) {
+	t.Helper()
+	if !*allLayouts {
+		t.Skip("make migration runs this layout")
+	}
+}
+
+// These are the names of the servers' processes.
+const (
+	oldServer = "java"
+	ownServer = "zkctl"
+)
+
+// A journey is an ensemble under load, and the operator who migrates it.
+type journey struct {
+	*apachebed.Bed
+	t     *testing.T
+	load  *apachebed.Load
+	login string   // the command with which the operator logs in
+	units []string // that depend on the server
+
+	files string // what starts the old servers, before the migration
+	pids  string // of units, since the last boot
+}
+
+// startJourney starts an ensemble and its load, and runs a script on its hosts.
+func startJourney(t *testing.T, o apachebed.Options, script string) *journey {
+	t.Helper()
+	j := &journey{Bed: apachebed.Start(t, o), t: t}
+	j.everywhere(script)
+	j.load = j.StartLoad(t)
+	return j
+}
+
+// everywhere runs a script with sh -e on the hosts of all servers.
+func (j *journey) everywhere(script string) {
+	j.t.Helper()
+	harness.ExecAll(j.t, j.Servers, "set -ex\n"+script)
+}
+
+// collect returns the output of a script on the hosts of all servers.
+func (j *journey) collect(script string) (all string) {
+	j.t.Helper()
+	for _, h := range j.Servers {
+		all += h.Name + ":\n" + harness.Exec(j.t, h, script) + "\n"
+	}
+	return all
+}
+
+func (j *journey) zkctl(args string) string {
+	j.t.Helper()
+	return j.MustOperate(j.t, j.login+"\nzkctl "+args)
+}
+
+func (j *journey) oldFiles() string {
+	j.t.Helper()
+	return j.collect(`find /etc/systemd/system /etc/init.d /etc/cron.d /etc/rc.local ` + j.Site.Config + ` ! -path '*zkctl*purge*' \
+	-printf '%p %m %u %l\n' -type f -exec cksum {} + 2>/dev/null | sort`)
+}
+
+func (j *journey) unitPIDs() string {
+	j.t.Helper()
+	return j.collect("for unit in " + strings.Join(j.units, " ") + "; do systemctl is-active $unit && systemctl show -p MainPID $unit || exit; done")
+}
+
+func (j *journey) adopt() {
+	j.t.Helper()
+	j.files, j.pids = j.oldFiles(), j.unitPIDs()
+	j.zkctl("adopt h2 >hosts.yaml")
+}
+
+// change runs a command under load. No session may expire. Afterwards all hosts must run the given server, if that is not empty.
+func (j *journey) change(command, server string) {
+	j.t.Helper()
+	j.load.Take(j.t)
+	began := time.Now()
+	out := j.zkctl(command + " -i hosts.yaml")
+	report := j.load.Take(j.t)
+	j.t.Logf("zkctl %s took %v; %d writes, longest pause %v", command, time.Since(began).Round(time.Second), report.Writes, report.LongestPause.Round(time.Millisecond))
+	if report.Expired > 0 {
+		j.t.Errorf("%d sessions expired during zkctl %s:\n%s", report.Expired, command, out)
+	}
+	if server != "" {
+		j.runs(server)
+	}
+}
+
+func (j *journey) migrate() {
+	j.t.Helper()
+	j.change("migrate --yes", ownServer)
+}
+
+func (j *journey) goBack() {
+	j.t.Helper()
+	j.change("migrate --back --yes", oldServer)
+	if now := j.oldFiles(); now != j.files {
+		j.t.Errorf("the way back did not restore the files:\n%s\nwant\n%s", now, j.files)
+	}
+}
+
+// runs checks that each host runs only the given server, that the dependent units never stopped, and that zkctl sees no fault.
+func (j *journey) runs(server string) {
+	j.t.Helper()
+	j.runsOn(j.Servers, server)
+	if now := j.unitPIDs(); now != j.pids {
+		j.t.Errorf("a dependent unit was restarted:\n%s\nwant\n%s", now, j.pids)
+	}
+	harness.Within(time.Minute)(j.t, "the ensemble is healthy", func() error {
+		out, err := j.Operate(j.t, j.login+"\nzkctl status -i hosts.yaml")
+		if err != nil {
+			return fmt.Errorf("%w\n%s", err, out)
+		}
+		return nil
+	})
+}
+
+func (j *journey) runsOn(hosts []*testbed.Host, server string) {
+	j.t.Helper()
+	for _, h := range hosts {
+		got := harness.Exec(j.t, h, `ps -e -o comm=,args= | awk '$1 == "java" || $1 == "zkctl" && $3 == "server" { print $1 }'`)
+		if got != server {
+			j.t.Fatalf("%s runs %q, want only %s", h.Name, got, server)
+		}
+	}
+}
+
+// reboot reboots all hosts. No unit may fail. If zkctl's server is to run, the old unit must not even try, and dependents start later.
+func (j *journey) reboot(server string) {
+	j.t.Helper()
+	j.Reboot(j.t)
+	j.everywhere(`timeout 60 systemctl is-system-running --wait || { systemctl --failed >&2; exit 1; }`)
+	if server == ownServer {
+		j.everywhere(`at() { systemctl show --value -p "$1TimestampMonotonic" "$2"; }
+for unit in ` + j.Site.Unit + `; do test "$(at InactiveExit $unit)" = 0; done
+own=$(ps -o unit= -p "$(pgrep -f '^[^ ]*zkctl server')")
+for unit in ` + strings.Join(j.units, " ") + `; do test "$(at InactiveExit $unit)" -ge "$(at ActiveEnter $own)"; done`)
+	}
+	j.pids = j.unitPIDs()
+	j.runs(server)
+}
+
+func (j *journey) purgeKeeps(count int) {
+	j.t.Helper()
+	j.everywhere(fmt.Sprintf(`systemctl is-active '*-purge.timer'
+grep -E -e '^ExecStart=.* --keep[ =]%d( |$)' /etc/systemd/system/*-purge.service`, count))
+}
+
+// onEach calls use with a session on each server in turn, and returns the result for each.
+func (j *journey) onEach(configure func(*client.Config), use func(context.Context, *client.Client) error) (errs []error) {
+	for _, h := range j.Servers {
+		ctx, cancel := context.WithTimeout(j.t.Context(), time.Minute)
+		cfg := j.ClientConfig(h)
+		configure(&cfg)
+		c, err := client.Open(ctx, cfg)
+		if err == nil {
+			err = use(ctx, c)
+			_ = c.Close() // the server may have closed the connection
+		}
+		cancel()
+		errs = append(errs, err)
+	}
+	return errs
+}
+
+func (j *journey) refusesAnonymous() {
+	j.t.Helper()
+	for _, err := range j.onEach(func(cfg *client.Config) { cfg.SASL = nil }, func(ctx context.Context, c *client.Client) error {
+		_, err := c.Create(ctx, "/anonymous", nil)
+		return err
+	}) {
+		if !errors.Is(err, client.ErrLoginRequired) {
+			j.t.Errorf("a write without a login: %v", err)
+		}
+	}
+}
+
+// acceptsBytes checks that jute.maxbuffer is kept.
+func (j *journey) acceptsBytes(size int) {
+	j.t.Helper()
+	harness.Must(j.t, errors.Join(j.onEach(func(*client.Config) {}, func(ctx context.Context, c *client.Client) error {
+		_, err := c.Create(ctx, "/large-", make([]byte, size), client.Sequential)
+		return err
+	})...))
+}
+
+// superReads checks that superDigest is kept.
+func (j *journey) superReads(path string) {
+	j.t.Helper()
+	harness.Must(j.t, errors.Join(j.onEach(func(*client.Config) {}, func(ctx context.Context, c *client.Client) error {
+		if _, _, err := c.Get(ctx, path); !errors.Is(err, client.ErrNoAuth) {
+			return errors.Join(errors.New("an ordinary user is not refused "+path), err)
+		}
+		if err := c.AddAuth(ctx, "digest", []byte(apachebed.SuperLogin)); err != nil {
+			return err
+		}
+		_, _, err := c.Get(ctx, path)
+		return err
+	})...))
+}
