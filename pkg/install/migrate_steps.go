@@ -229,7 +229,10 @@ func (p *planner) retire(ctx context.Context, v inventory.Server, r migration.Re
 		}
 		return err
 	}
-	for _, c := range planned {
+	for i, c := range planned {
+		if i < len(planned)-1 && slices.ContainsFunc(p.out.Changes, func(o Change) bool { return o.Server == v.Name && o.What == c.What }) {
+			continue // an earlier step of this run makes it
+		}
 		p.add(v.Name, c.What, all)
 		all = func(context.Context) error { return nil }
 	}

@@ -43,7 +43,8 @@ type Options struct {
 	Command    string   // the command line without secrets; noted like Owner
 	Version    string   // of zkctl; noted like Owner
 	Reporter   Reporter // may be nil
-	// Credentials may change the member list. PlanReplace needs them for servers with reconfigEnabled.
+	// Credentials may change the member list. PlanReplace needs them for servers with reconfigEnabled. A migration
+	// logs in with them to compare the trees.
 	Credentials Credentials
 	Logger      *slog.Logger // debug messages; nil for none
 	// Edit is a change of the inventory that is part of the plan of an installation. Inventory has it already.

@@ -42,7 +42,7 @@ type Options struct {
 	DryRun      bool
 	diff        bool                // install, plan and uninstall
 	SkipAway    bool                // start, stop, restart and reconfig: go on without hosts that cannot be reached
-	SuperUser   install.Credentials // replace
+	SuperUser   install.Credentials // replace, migrate
 	Output      cmdutil.Output
 
 	Edit   *inventory.Edit      // install and tls: a change of the inventory that is part of the plan; nil for none

@@ -21,6 +21,7 @@ import (
 // migrateOptions are the flags of migrate.
 type migrateOptions struct {
 	hostrun.Options
+	cmdutil.AuthFlags
 	back, finish bool
 	accept       cli.StringSlice
 	backupTo     string
@@ -53,7 +54,7 @@ func MigrateCommand(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "backup-to", Usage: "`DIR` directory for the backup (default ~/.zkctl/backup)", Destination: &o.backupTo, TakesFile: true},
 			&cli.BoolFlag{Name: "no-backup", Usage: "make no backup", Destination: &o.noBackup},
 			&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true},
-			o.DiffFlag(), o.YesFlag(), o.DryRunFlag()),
+			o.AuthFlag(), o.DiffFlag(), o.YesFlag(), o.DryRunFlag()),
 		Action: func(c *cli.Context) error {
 			if err := o.check(c); err != nil {
 				return err
@@ -87,6 +88,9 @@ func (o *migrateOptions) run(ctx context.Context) (err error) {
 		if o.Binary, err = os.Executable(); err != nil {
 			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
 		}
+	}
+	if o.SuperUser, err = o.Credentials(o.Env); err != nil {
+		return err
 	}
 	if o.Edit, err = o.edit(); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
