@@ -294,9 +294,10 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	records := maps.Clone(s.state.migrations.records)
 	for _, v := range s.hosts.servers {
 		r := records[v.Name]
-		if !r.HasOld() {
+		if !r.Apache.IsSet() {
 			continue
 		}
+		v.Apache = r.Apache // the inventory no longer has it
 		paths, err := handover.Leftovers(ctx, s.hosts.connectedTo(v).on(), v)
 		if err != nil {
 			return out, err
@@ -309,7 +310,7 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	s.state.applyMigrations(records)
 	var err error
 	out.Plan, err = s.plan(ctx, job{steps: append([]step{{migrationStep, eachServer((*planner).finishMigration)}}, installSteps()...), asks: []safety.Kind{safety.Members}})
-	if len(out.Leftovers) > 0 {
+	if !out.Plan.Empty() {
 		out.Plan.Notes = append(out.Plan.Notes, "after this, zkctl migrate --back is no longer possible")
 	}
 	return out, err
@@ -326,7 +327,8 @@ func (p *planner) finishMigration(ctx context.Context, v inventory.Server) error
 	if err := p.retire(ctx, v, r, retire.Finish); err != nil {
 		return err
 	}
-	p.writeMigration(v, migration.Record{Phase: migration.Finished, Secrets: r.Secrets, Paths: r.Paths}, "forget the old server")
+	r.Old = oldinstall.Installation{Package: r.Old.Package}
+	p.writeMigration(v, r.In(migration.Finished), "forget the old server")
 	return nil
 }
 

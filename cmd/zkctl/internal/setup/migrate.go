@@ -144,9 +144,10 @@ func (o *migrateOptions) steps(ctx context.Context, s *hostrun.Session, report *
 	case o.DryRun:
 		return nil
 	case report.Plan.Empty():
-		return o.Conclude(ctx, s, &report.Outcome, s.Status(ctx))
+		err = o.Conclude(ctx, s, &report.Outcome, s.Status(ctx))
+	default:
+		err = o.CarryOut(ctx, s, &report.Outcome, s.Makes(report.Plan))
 	}
-	err = o.CarryOut(ctx, s, &report.Outcome, s.Makes(report.Plan))
 	if report.Status != nil {
 		o.showNext(s, report)
 	}

@@ -36,7 +36,7 @@ type Record struct {
 	Note   string                  `json:"note"`
 	Phase  Phase                   `json:"phase"`
 	Apache inventory.Apache        `json:"apache,omitzero"` // as the inventory had it
-	Old    oldinstall.Installation `json:"old,omitzero"`    // zero after the migration was finished
+	Old    oldinstall.Installation `json:"old,omitzero"`    // only its package after the migration was finished
 
 	Secrets inventory.Config  `json:"secrets,omitempty"` // settings of the old server that no inventory should have
 	Paths   map[string]string `json:"paths,omitempty"`   // file that the settings name -> its copy
