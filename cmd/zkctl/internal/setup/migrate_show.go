@@ -91,15 +91,11 @@ func printLeftovers(out io.Writer, leftovers []install.Leftover) {
 		fmt.Fprintln(out, "\nThe migration is finished. You may now delete Apache ZooKeeper, and its data:")
 	}
 	for _, l := range leftovers {
-		var parts []string
 		if l.Package != "" {
-			parts = append(parts, "the package "+l.Package)
+			fmt.Fprintf(out, "  %s: the package %s\n", l.Server, plaintext.Of(l.Package))
 		}
 		for _, path := range l.Paths {
-			parts = append(parts, quote.Path(path))
-		}
-		if len(parts) > 0 {
-			fmt.Fprintf(out, "  %s: %s\n", l.Server, plaintext.Of(strings.Join(parts, ", ")))
+			fmt.Fprintf(out, "  %s: %s\n", l.Server, plaintext.Of(quote.Path(path)))
 		}
 	}
 }
