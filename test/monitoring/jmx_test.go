@@ -1,0 +1,26 @@
+package monitoring
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestJMXTable checks that servers show each metric in the column "zkctl".
+func TestJMXTable(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(docs, "jmx.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	names, rows := shown(t), 0
+	for line := range strings.Lines(string(text)) {
+		if cells := strings.Split(line, "|"); len(cells) == 6 && strings.Contains(cells[1], "`") {
+			check(t, cells[1], cells[3], names)
+			rows++
+		}
+	}
+	if rows < 30 {
+		t.Errorf("only %d rows were found", rows)
+	}
+}
