@@ -165,11 +165,15 @@ func (b Boot) LocalBlock() ([]byte, error) {
 type Profile struct {
 	Dirs        []string   // absolute directories to add to PATH, without ':'
 	Environment []Variable // to export
+	Config      string     // the zoo.cfg that the variables lead to, for a comment; may be empty
 }
 
 // Render returns the file, in POSIX sh. A shell can read it several times with the same result.
 func (p Profile) Render() ([]byte, error) {
 	c := &checks{what: "profile"}
+	if p.Config != "" {
+		c.path("config", p.Config)
+	}
 	for _, d := range p.Dirs {
 		c.path("directory", d)
 		if strings.Contains(d, ":") {

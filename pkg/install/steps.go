@@ -355,8 +355,9 @@ func (p *planner) profile(ctx context.Context) error {
 
 // writeProfile plans a profile with the programs of the servers, and the zoo.cfg of the first one.
 func (p *planner) writeProfile(ctx context.Context, servers []inventory.Paths) error {
-	profile := templates.Profile{Environment: []templates.Variable{
-		{Name: "ZOOCFGDIR", Value: servers[0].ConfDir}, {Name: "ZOOCFG", Value: path.Join(servers[0].ConfDir, "zoo.cfg")},
+	// Apache's scripts join ZOOCFG to ZOOCFGDIR. The path in Config shows to which ensemble the file belongs.
+	profile := templates.Profile{Config: path.Join(servers[0].ConfDir, "zoo.cfg"), Environment: []templates.Variable{
+		{Name: "ZOOCFGDIR", Value: servers[0].ConfDir}, {Name: "ZOOCFG", Value: "zoo.cfg"},
 	}}
 	for _, paths := range servers {
 		if dir := path.Dir(paths.Binary); !slices.Contains(profile.Dirs, dir) {

@@ -186,7 +186,7 @@ func (w *world) survivesPurge(t *testing.T, inv string) {
 func loginProfile(t *testing.T, w *world) {
 	w.installed(t)
 	h := w.hosts()[1]
-	for _, words := range []string{"zkctl version", "zkctl server status", "zkctl status --servers 127.0.0.1", "echo $ZOOCFG"} {
+	for _, words := range []string{"zkctl version", "zkctl server status", "zkctl status --servers 127.0.0.1", "ls $ZOOCFGDIR/$ZOOCFG"} {
 		cmd := w.tb.SSH(t.Context(), testbed.SudoUser, h, "bash", "-lc", "'"+words+"'")
 		out, err := cmd.CombinedOutput()
 		w.log.Printf("%s at a login: %v\n%s", words, err, out)

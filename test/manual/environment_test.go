@@ -38,7 +38,7 @@ func variables() []variableGroup {
 			{"SHELL", "runs `ProxyCommand` and `Match exec` of the SSH configuration"},
 		}},
 		{"Run a server", "Installed servers do not see the environment of your shell: see [Java system properties](../guide.md#java-system-properties).", [][2]string{
-			{"ZOOCFGDIR", "the directory of `zoo.cfg`. `zkctl install` sets it and `ZOOCFG` in `/etc/profile.d/zkctl.sh`"},
+			{"ZOOCFGDIR", "the directory of `zoo.cfg`. `zkctl install` sets it and `ZOOCFG=zoo.cfg` in `/etc/profile.d/zkctl.sh`"},
 			{"ZOOCFG", "the configuration file. A name without a directory is in `ZOOCFGDIR`. Default: `zoo.cfg`"},
 			{"ZOOPIDFILE", "`--pid-file`: the file with the server's process id. Default: `zookeeper_server.pid` in `dataDir`"},
 			{"SERVER_JVMFLAGS JVMFLAGS", "Java system properties, such as `-Dzookeeper.snapCount=50000`. `JVMFLAGS` overrides the other one"},
