@@ -54,6 +54,7 @@ const (
 	InventoryOutdated Code = "inventory-outdated"
 	InventoryMismatch Code = "inventory-mismatch"
 	DataMissing       Code = "data-missing"
+	WrongEngine       Code = "wrong-engine"
 )
 
 type about struct {
@@ -66,7 +67,8 @@ const downWhy = "clients of this server have moved to the others, and the ensemb
 func catalogue() map[Code]about {
 	all := map[Code]about{
 		NoQuorum:       {Critical, "no client can read or write until more than half of the voters run"},
-		TwoLeaders:     {Error, "one of them has been replaced, and its clients see old data until it notices"},
+		TwoLeaders:     {Critical, "their clients see different data; if both have a quorum, the writes of one side will be lost"},
+		WrongEngine:    {Error, "commands would start and stop the wrong server, and the one that answers may have other settings and data"},
 		DiskFull:       {Error, "a server stops when it cannot store a write; " + downWhy},
 		DataCorrupt:    {Error, "the server does not start with damaged data; " + downWhy},
 		MyIDMissing:    {Error, "a server does not start without its number; " + downWhy},

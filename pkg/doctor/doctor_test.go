@@ -123,6 +123,11 @@ func TestFindings(t *testing.T) {
 			s.Host.Apache, s.Host.Unit.Name, s.Host.Log.Failure = true, "zookeeper", "java.net.SocketException: Connection reset"
 		}, ServerStopped, "zk3", "zookeeper is stopped", "ssh zk3 sudo systemctl restart zookeeper"},
 
+		"Apache answers": {func(f *Facts) {
+			f.Servers = f.Servers[1:2]
+			f.Voters, f.Servers[0].Members = 1, ""
+			f.Servers[0].Status.Role, f.Servers[0].Status.Version = fourletter.ModeStandalone, "3.8.0-abc, built on x"
+		}, WrongEngine, "zk2", "in the place of zkctl's", "ssh zk2 sudo pgrep -af org.apache.zookeeper.server"},
 		"two leaders": {func(f *Facts) {
 			f.Servers[0].Status.Role, f.Servers[0].Status.Zxid, f.Servers[0].Status.SyncedFollowers = fourletter.ModeLeader, 0x200000001, 2
 		}, TwoLeaders, "", "zk1 and zk2", "zkctl restart -i hosts.yaml --only zk1"},
@@ -192,7 +197,7 @@ func TestFindings(t *testing.T) {
 			f.Servers[0].Status.Conditions = []condition.Condition{{Code: condition.CertificateExpires, Gravity: condition.Warning, Text: "it expires"}}
 		}, CertExpires, "zk1", "expires in 10d00h", "zkctl tls rotate --due -i hosts.yaml"},
 		"expired":  {func(f *Facts) { f.Servers[0].Host.Certs[0].Expires = now.Add(-time.Hour) }, CertExpires, "zk1", "has expired", "ssh zk1 sudo openssl x509 -noout -subject -issuer -enddate -in /etc/zkctl/tls.pem"},
-		"versions": {func(f *Facts) { f.Servers[0].Status.Version = "3.8.0-5a02a05, built on x" }, MixedVersions, "", "zk1: 3.8.0-5a02a05; zk2, zk3: 3.9.3-zkctl-v1", "zkctl upgrade -i hosts.yaml"},
+		"versions": {func(f *Facts) { f.Servers[0].Status.Version = "3.9.3-zkctl-v0, built on x" }, MixedVersions, "", "zk1: 3.9.3-zkctl-v0; zk2, zk3: 3.9.3-zkctl-v1", "zkctl upgrade -i hosts.yaml"},
 		"migration": {func(f *Facts) {
 			f.Servers[1].Status.Version, f.Servers[1].Host.Apache = "3.8.0-5a02a05, built on x", true
 		}, MixedVersions, "", "zk2: 3.8.0-5a02a05", "zkctl plan -i hosts.yaml --only zk2 --take-over"},

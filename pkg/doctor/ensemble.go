@@ -12,14 +12,19 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
-// judge evaluates the ensemble as zkctl status does.
+// judge evaluates the ensemble as zkctl status does, except that Down always means that nobody serves. Two leaders have a
+// finding of their own.
 func (f Facts) judge() fourletter.Ensemble {
 	statuses := make([]fourletter.Status, len(f.Servers))
 	for i, s := range f.Servers {
 		statuses[i] = s.Status
 		statuses[i].Address = s.Name
 	}
-	return fourletter.Evaluate(statuses, f.Voters)
+	e := fourletter.Evaluate(statuses, f.Voters)
+	if e.Leaders() > 1 {
+		e.Verdict = fourletter.Degraded
+	}
+	return e
 }
 
 // names returns the names of the servers for which is returns true.
@@ -107,7 +112,8 @@ func twoLeaders(f Facts) []Finding {
 	old := slices.DeleteFunc(slices.Clone(leaders), func(name string) bool { return name == e.Members[e.Leader].Address })
 	found := Finding{
 		Code: TwoLeaders, What: fmt.Sprintf("%s say that they lead. %s has the newest epoch", strings.Join(leaders, " and "), e.Members[e.Leader].Address),
-		Advice: "this ends by itself within syncLimit. If it does not, restart the older leader: the servers may belong to different ensembles",
+		Advice: "this ends by itself within syncLimit. If it does not, the servers have different member lists: " +
+			"stop the clients' writes, back up both sides, make the lists equal, and restart the older leader",
 	}
 	for _, s := range f.Servers {
 		if slices.Contains(old, s.Name) {
@@ -115,6 +121,31 @@ func twoLeaders(f Facts) []Finding {
 		}
 	}
 	return []Finding{found}
+}
+
+// wrongEngine: Apache ZooKeeper answers on a host that has zkctl's server, or zkctl's where the inventory has Apache's. An
+// ordinary inventory may describe hosts that have only Apache's.
+func wrongEngine(f Facts) []Finding {
+	var out []Finding
+	for _, s := range f.Servers {
+		found := Finding{Code: WrongEngine, On: s.Name}
+		switch ours := strings.Contains(s.Status.Version, "zkctl"); {
+		case !s.Serves() || s.Status.Version == "":
+			continue
+		case ours && s.Adopted:
+			found.What = "zkctl's server answers, but the inventory has engine: apache"
+			found.Advice = "if zkctl migrate was interrupted, run it again; otherwise get the current inventory with zkctl inventory pull"
+			found.Commands = []string{"zkctl migrate " + f.Inventory + " --dry-run"}
+		case !ours && !s.Adopted && s.Host != nil && s.Host.Err == nil && s.Host.Config.Exists && !s.Host.Apache:
+			found.What = "Apache ZooKeeper answers in the place of zkctl's server"
+			found.Advice = "stop Apache's server and disable what starts it (a unit that requires it, rc.local, cron); then start zkctl's"
+			found.Commands = commands(s.on("pgrep -af org.apache.zookeeper.server"))
+		default:
+			continue
+		}
+		out = append(out, found)
+	}
+	return out
 }
 
 // sameID: a server has the number of another one.

@@ -11,7 +11,7 @@ import (
 type Verdict int
 
 // Healthy: every server does its part. Degraded: clients are served, but
-// something is wrong. Down: no client is served.
+// something is wrong. Down: no client is served, or several leaders serve different data.
 const (
 	Healthy Verdict = iota
 	Degraded
@@ -118,14 +118,18 @@ func hasRole(role string) func(Member) bool {
 	return func(m Member) bool { return m.State == Serving && m.Role == role }
 }
 
+// Leaders returns how many servers say that they lead.
+func (e Ensemble) Leaders() int { return e.count(hasRole(ModeLeader)) }
+
 // judgeLeader finds the leader, and decides whether the ensemble serves clients.
 func (e *Ensemble) judgeLeader(voters int) {
-	leaders := e.count(hasRole(ModeLeader))
+	leaders := e.Leaders()
 	learners := e.count(hasRole(ModeFollower)) + e.count(hasRole(ModeObserver))
 	e.pickLeader()
 	switch {
 	case len(e.Members) == 1 && hasRole(ModeStandalone)(e.Members[0]):
 	case leaders > 1:
+		e.Verdict = Down
 		e.reason("%d servers call themselves leader: %s", leaders, e.names(hasRole(ModeLeader)))
 		e.judgeQuorum(voters)
 	case leaders == 1:

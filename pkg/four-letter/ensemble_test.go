@@ -54,7 +54,7 @@ func TestEvaluate(t *testing.T) {
 		{"not added yet", []Status{leaderWith("a", 5, 2), up("b", ModeFollower, 5), withoutVote(up("c", ModeFollower, 5))}, 2, Healthy, ""},
 		{"servers without a vote do not count for the quorum", []Status{up("a", ModeLeader, 5), withoutVote(up("d", ModeFollower, 5))}, 3, Degraded,
 			"only 1 of 3 voters answered as leader or follower, fewer than the quorum of 2"},
-		{"two leaders", []Status{leaderWith("a", 0x100000009, 2), leaderWith("b", 0x200000001, 1), up("c", ModeFollower, 0x200000001)}, 3, Degraded,
+		{"two leaders", []Status{leaderWith("a", 0x100000009, 2), leaderWith("b", 0x200000001, 1), up("c", ModeFollower, 0x200000001)}, 3, Down,
 			"2 servers call themselves leader: a, b; a is in epoch 1, the leader in epoch 2"},
 		{"another epoch", []Status{leaderWith("a", 0x200000001, 2), up("b", ModeFollower, 0x200000001), up("c", ModeFollower, 0x100000009)}, 3, Degraded,
 			"c is in epoch 1, the leader in epoch 2"},

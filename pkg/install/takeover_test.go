@@ -21,7 +21,7 @@ func utf16Text(text string) string {
 func TestReadOldInstallation(t *testing.T) {
 	const (
 		members = "server.1=0.0.0.0:2:3\nserver.2=localhost:5:6\n"
-		conf    = "dataDir=DIR/zk1/zkdata\ndataLogDir=DIR/zk1/zkdatalog\n"
+		conf    = "tickTime=2000\ndataDir=DIR/zk1/zkdata\ndataLogDir=DIR/zk1/zkdatalog\n"
 	)
 	for _, tc := range []struct {
 		name    string

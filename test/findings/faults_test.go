@@ -279,6 +279,8 @@ func notCaused() map[doctor.Code]string {
 
 		doctor.InventoryOutdated: identity, doctor.InventoryMismatch: identity, doctor.DataMissing: identity,
 
+		doctor.WrongEngine: "it needs both servers on one host, and these hosts have one: TestFindings in pkg/doctor has its facts",
+
 		doctor.Code(condition.TreeDiffers):  "the server repairs itself within seconds, and only a bug or damaged memory causes it: TestWrongTreeIsReplaced in test/ensemble",
 		doctor.Code(condition.DigestsUnfit): "it needs a leader that sends wrong digests, and no release does: TestWrongLeaderDigestsAfterRestart in pkg/server",
 	}

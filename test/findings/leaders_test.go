@@ -27,7 +27,7 @@ func formerLeader(t *testing.T, s *scene) {
 		}
 	}
 	s.write(t, 3, 10, s.others(s.h, observer)...) // from then on, the observer is behind
-	s.expect(doctor.TwoLeaders, doctor.Error, nil)
+	s.expect(doctor.TwoLeaders, doctor.Critical, nil)
 	s.expect(doctor.OldEpoch, doctor.Error, observer)
 }
 

@@ -116,7 +116,7 @@ func TestExitStatusPage(t *testing.T) {
 	page.Table([]string{"status", "meaning"}, rows)
 	page.Block("## By command")
 	page.Table([]string{"command", "statuses"}, [][]string{
-		{"`status`, `leader`", "0 if the ensemble is healthy, 3 if it serves with a problem, 4 if it does not serve"},
+		{"`status`, `leader`", "0 if the ensemble is healthy, 3 if it serves with a problem, 4 if it does not serve or has two leaders"},
 		{"`doctor`", "0 without [findings](../findings.md), 4 with a critical one, otherwise 3"},
 		{"`install`, `plan`", "4 if the ensemble does not serve, also if there is nothing to change"},
 		{"`start`, `stop`, `restart`", "3 if a [host was unreachable](../operations.md#a-host-is-unreachable) and left out"},

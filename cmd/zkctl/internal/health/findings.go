@@ -53,7 +53,7 @@ func numbers(a fourletter.MntrAnswer) map[string]float64 {
 
 // reasoned reports whether the reasons of the verdict already say what a finding says.
 func reasoned(f doctor.Finding) bool {
-	return slices.Contains([]doctor.Code{doctor.ServerDown, doctor.NoQuorum, doctor.TwoLeaders, doctor.CutOff, doctor.Outside, doctor.OldEpoch}, f.Code) ||
+	return slices.Contains([]doctor.Code{doctor.ServerDown, doctor.NoQuorum, doctor.TwoLeaders, doctor.CutOff, doctor.Outside, doctor.OldEpoch, doctor.WrongEngine}, f.Code) ||
 		slices.Contains(condition.Codes(), condition.Code(f.Code))
 }
 

@@ -93,6 +93,8 @@ type Survey struct {
 	Lists   []string             // by target: its member list; "" if not known
 	Before  []*fourletter.Status // by target: the status at least a second earlier; nil if they were asked once
 	fourletter.Ensemble
+
+	engineTry []string // see JudgeEngines
 }
 
 // Ask asks all targets.
@@ -210,6 +212,11 @@ func (s *Survey) conditions() []conditionReport {
 // not serve and report the reason as a condition.
 func (s *Survey) tryElse() []string {
 	var out []string
+	if s.split() {
+		out = append(out, "a replaced leader gives up within syncLimit. If this lasts, the servers have different member lists, and their data diverge: "+
+			"stop the clients' writes, back up both sides, and compare the lists")
+	}
+	out = append(out, s.engineTry...)
 	var remote *inventory.Server // one that did not answer here
 	for i, m := range s.Members {
 		if m.State == fourletter.NotServing && len(m.Conditions) > 0 {
@@ -403,6 +410,9 @@ func (s *Survey) printVerdict(w io.Writer, to cmdutil.Screen, attention string, 
 		name = "ensemble " + s.Name
 	}
 	verdict := [...]string{"HEALTHY", "DEGRADED, but serving", "NOT SERVING"}[s.Verdict]
+	if s.split() {
+		verdict += " as one ensemble"
+	}
 	verdictTone := [...]cmdutil.Tone{cmdutil.ToneGood, cmdutil.ToneWarn, cmdutil.ToneBad}[s.Verdict]
 	fmt.Fprintf(w, "%s: %s%s%s\n", name, to.Paint(verdictTone, verdict), s.summary(), attention)
 	for _, reason := range reasons {
@@ -426,7 +436,7 @@ func (s *Survey) summary() string {
 		}
 	}
 	out := fmt.Sprintf(" (%d of %d servers serve", serving, len(s.Members))
-	if s.Leader >= 0 {
+	if s.Leader >= 0 && !s.split() {
 		out += ", " + s.Targets[s.Leader].Name + " leads"
 	}
 	return out + ")"

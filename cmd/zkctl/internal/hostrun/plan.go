@@ -13,10 +13,10 @@ import (
 )
 
 // IsDown reports whether an ensemble does not serve. It returns false if a server answers but its whitelist hides its
-// state.
+// state, and if there are several leaders.
 func IsDown(e fourletter.Ensemble) bool {
 	mute := slices.ContainsFunc(e.Members, func(m fourletter.Member) bool { return m.State == fourletter.Mute })
-	return e.Verdict == fourletter.Down && !mute
+	return e.Verdict == fourletter.Down && !mute && e.Leaders() < 2
 }
 
 // PrintPlan shows the dangerous steps and the notes, and then all changes, those of servers with equal changes together.

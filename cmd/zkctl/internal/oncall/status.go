@@ -21,7 +21,7 @@ type statusOptions struct {
 }
 
 // verdictStatuses explains the exit statuses of status and leader.
-const verdictStatuses = "Exits 0 when the ensemble is healthy, 3 when it serves but something is wrong, 4 when it does not serve"
+const verdictStatuses = "Exits 0 when the ensemble is healthy, 3 when it serves but something is wrong, 4 when it does not serve or has two leaders"
 
 // StatusCommand returns zkctl status.
 func StatusCommand(env cmdutil.Environment) *cli.Command {
@@ -49,6 +49,7 @@ func (o *statusOptions) run(ctx context.Context) error {
 	survey := func(ctx context.Context) *health.Survey {
 		s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
 		s.Flag = chosen.Flag
+		s.JudgeEngines()
 		return s
 	}
 	if o.watch > 0 {

@@ -371,6 +371,7 @@ func (o *supportOptions) diagnosis(chosen cmdutil.Selection, facts doctor.Facts)
 func (o *supportOptions) status(ctx context.Context, chosen cmdutil.Selection) error {
 	s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
 	s.Flag = chosen.Flag
+	s.JudgeEngines()
 	return o.show("status", "the servers: zkctl status", s.Report(), func(w io.Writer) error { return s.Write(w, cmdutil.Screen{}) })
 }
 

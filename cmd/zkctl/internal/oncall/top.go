@@ -130,6 +130,7 @@ func (o *topOptions) judge(answers []top.Answers) (fourletter.Ensemble, []doctor
 		statuses[i].Address = s.Targets[i].Title()
 	}
 	s.Judge(statuses)
+	s.JudgeEngines()
 	return s.Ensemble, s.Findings()
 }
 
