@@ -9,7 +9,7 @@ import (
 // Severity tells how urgent a finding is.
 type Severity string
 
-// With a Critical finding, the ensemble does not serve. With an Error, it serves, but a part of it does not work. With a
+// With a Critical finding, the ensemble does not serve as one. With an Error, it serves, but a part of it does not work. With a
 // Warning, everything works, but that will not last.
 const (
 	Critical Severity = "critical"

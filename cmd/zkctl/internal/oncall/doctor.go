@@ -56,7 +56,7 @@ func DoctorCommand(env cmdutil.Environment) *cli.Command {
 			"examines Apache ZooKeeper. With --servers it only asks the servers. Without flags it uses " +
 			"hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
 			"--security lists what is open instead, and the lines of the inventory that close it. It also exits 3 if it could not examine a server.\n\n" +
-			"Exits 0 without findings, 3 with some, and 4 when the ensemble does not serve.",
+			"Exits 0 without findings, 3 with some, and 4 when the ensemble does not serve or has two leaders.",
 		Flags: append(o.targets.Flags(), o.Output.Flag(),
 			&cli.BoolFlag{Name: "security", Usage: "list what is open, and how to close it", Destination: &o.security},
 			o.auth.AuthFlag(),
