@@ -166,7 +166,7 @@ func (j *journey) zkctl(args string) string {
 
 func (j *journey) oldFiles() string {
 	j.t.Helper()
-	return j.collect(`find /etc/systemd/system /etc/init.d /etc/cron.d /etc/rc.local ` + j.Site.Config + ` ! -path '*zkctl*purge*' \
+	return j.collect(`find /etc/systemd/system /etc/init.d /etc/cron.d /etc/rc.local ` + j.Site.Config + ` ! -name '*zkctl*purge*' ! -name timers.target.wants \
 	-printf '%p %m %u %l\n' -type f -exec cksum {} + 2>/dev/null | sort`)
 }
 
