@@ -15,6 +15,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"path"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -61,6 +64,8 @@ type Options struct {
 	SASL     bool // clients must log in with DIGEST-MD5; only for Debian
 	Kerberos bool // clients and servers must log in with Kerberos; only for Kafka39
 
+	ByAddress bool // the member list has the addresses of the hosts, and not their names
+
 	Config []string // more lines for the configuration file; the last line for a key counts
 	Flags  []string // more options for the JVM, without spaces or quotes
 }
@@ -82,35 +87,69 @@ type Bed struct {
 func Start(t *testing.T, o Options) *Bed {
 	t.Helper()
 	o.Servers = cmp.Or(o.Servers, 3)
-	site, known := sites()[o.Layout]
-	switch {
-	case !known:
-		t.Fatalf("there is no layout %q: use %s, %s or %s", o.Layout, Debian, Tarball34, Kafka39)
-	case o.Plain && o.Layout == Kafka39, o.SASL && o.Layout != Debian, o.Kerberos && o.Layout != Kafka39:
-		t.Fatalf("%+v: Kafka39 needs systemd, SASL needs Debian, and Kerberos needs Kafka39", o)
-	}
+	o.check(t)
 	testbed.Need(t)
-	software := software(t, o.Layout)
 	flavour := testbed.Systemd
 	if o.Plain {
-		flavour, site.Unit = testbed.Plain, ""
+		flavour = testbed.Plain
 	}
 	tb := harness.Boot(t, testbed.Options{Hosts: o.Servers + o.Empty + 1, Flavour: flavour, NoSync: true, BootTimeout: patience})
-	b := &Bed{Testbed: tb, Servers: tb.Hosts()[:o.Servers:o.Servers], Operator: tb.Host(o.Servers + o.Empty), Site: site, options: o}
+	b := newBed(tb, o)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(b.Logs())
 		}
 	})
+	b.start(t)
+	return b
+}
+
+// Install is like [Start], but uses the first hosts of a testbed that the caller has booted and will close.
+func Install(t *testing.T, tb *testbed.Testbed, o Options) *Bed {
+	t.Helper()
+	o.Servers = cmp.Or(o.Servers, 3)
+	o.check(t)
+	b := newBed(tb, o)
+	b.start(t)
+	return b
+}
+
+func (o Options) check(t *testing.T) {
+	t.Helper()
+	switch _, known := sites()[o.Layout]; {
+	case !known:
+		t.Fatalf("there is no layout %q: use %s, %s or %s", o.Layout, Debian, Tarball34, Kafka39)
+	case o.Plain && o.Layout == Kafka39, o.SASL && o.Layout != Debian, o.Kerberos && o.Layout != Kafka39:
+		t.Fatalf("%+v: Kafka39 needs systemd, SASL needs Debian, and Kerberos needs Kafka39", o)
+	}
+}
+
+func newBed(tb *testbed.Testbed, o Options) *Bed {
+	hosts, site := tb.Hosts(), sites()[o.Layout]
+	if o.Plain {
+		site.Unit = ""
+	}
+	return &Bed{Testbed: tb, Servers: hosts[:o.Servers:o.Servers], Operator: hosts[len(hosts)-1], Site: site, options: o}
+}
+
+// start installs the servers and waits until they serve.
+func (b *Bed) start(t *testing.T) {
+	t.Helper()
+	o := b.options
 	if o.SASL {
 		b.Login = &client.SASL{User: SASLUser, Password: SASLPassword}
 	}
 	if o.Kerberos {
 		b.startKerberos(t)
 	}
-	b.install(t, software)
+	b.install(t, software(t, o.Layout))
 	b.WaitServing(t)
-	return b
+}
+
+// IsServer reports whether the content of /proc/PID/cmdline is that of a server of Apache ZooKeeper.
+func IsServer(cmdline []byte) bool {
+	words := strings.Split(string(cmdline), "\x00")
+	return path.Base(words[0]) == "java" && slices.Contains(words, "org.apache.zookeeper.server.quorum.QuorumPeerMain")
 }
 
 // Operate runs a shell script in /root on the operator's host, which has the program under test as zkctl. It returns the

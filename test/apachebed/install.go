@@ -140,6 +140,9 @@ func (b *Bed) settings(own *testbed.Host) string {
 	}
 	for i, h := range b.Servers {
 		address := h.Name
+		if b.options.ByAddress {
+			address = h.Addr.String()
+		}
 		if h == own && b.options.Layout == Tarball34 {
 			address = "0.0.0.0"
 		}
