@@ -10,6 +10,9 @@
 //   - every server has every acknowledged write;
 //   - there were no more elections than the operation and the fault need.
 //
+// The migrations begin with the servers of test/apachebed. They have two more
+// faults, and each host must run one server in the end.
+//
 // By default a few operations run with one fault each. All operations with all
 // faults, or some of them:
 //
@@ -20,5 +23,6 @@
 // With -operations.init systemd, systemd runs the servers.
 //
 // To read the code, start with operations_test.go (the table), then
-// faults_test.go, world_test.go (hosts and zkctl) and client_test.go.
+// faults_test.go, world_test.go (hosts and zkctl), client_test.go and
+// migrate_test.go.
 package operations

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/testbed"
@@ -10,6 +11,8 @@ import (
 type fault struct {
 	name  string
 	begin func(t *testing.T, w *world, victim *testbed.Host) // victim is a host of the ensemble
+	// strike runs the command itself, and takes the place of begin. It may be nil.
+	strike func(s *scene, t *testing.T, command string, r *rand.Rand)
 	// elections is how many leaders the fault can cost, directly or because the
 	// repeated command restarts the new leader as well.
 	elections int64
@@ -23,19 +26,27 @@ const (
 	diskFull     = "a disk is full"
 )
 
+// faults returns the faults that can hit an operation.
+func (op operation) faults() []fault {
+	if op.engine != "" && hasTurns(op.run(nil)[0]) {
+		return append(faults(), turnFaults()...)
+	}
+	return faults()
+}
+
 func faults() []fault {
 	return []fault{
-		{operatorDies, func(t *testing.T, w *world, _ *testbed.Host) { must(t, w.operator.Kill(t.Context())) }, 0},
-		{operatorCut, func(t *testing.T, w *world, _ *testbed.Host) {
+		{name: operatorDies, begin: func(t *testing.T, w *world, _ *testbed.Host) { must(t, w.operator.Kill(t.Context())) }},
+		{name: operatorCut, begin: func(t *testing.T, w *world, _ *testbed.Host) {
 			for _, h := range w.servers() {
 				must(t, w.tb.Cut(t.Context(), w.operator.Name, h.Name))
 			}
-		}, 0},
-		{hostDies, func(t *testing.T, _ *world, victim *testbed.Host) { must(t, victim.Kill(t.Context())) }, 1},
-		{hostCut, func(t *testing.T, _ *world, victim *testbed.Host) { must(t, victim.Unplug(t.Context())) }, 1},
-		{diskFull, func(t *testing.T, _ *world, victim *testbed.Host) {
+		}},
+		{name: hostDies, begin: func(t *testing.T, _ *world, victim *testbed.Host) { must(t, victim.Kill(t.Context())) }, elections: 1},
+		{name: hostCut, begin: func(t *testing.T, _ *world, victim *testbed.Host) { must(t, victim.Unplug(t.Context())) }, elections: 1},
+		{name: diskFull, begin: func(t *testing.T, _ *world, victim *testbed.Host) {
 			// A server may free space at the same time.
 			eventually(t, "a full disk", func() error { return victim.FillDisk(t.Context(), "/var/lib") })
-		}, 1},
+		}, elections: 1},
 	}
 }

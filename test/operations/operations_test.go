@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"hash/fnv"
@@ -38,8 +39,11 @@ func TestOperations(t *testing.T) {
 		}
 		t.Run(op.name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, op.hosts())
-			for _, f := range faults() {
+			var w *world
+			if op.engine == "" { // a migration gets new hosts for each fault
+				w = newWorld(t, op.hosts())
+			}
+			for _, f := range op.faults() {
 				if !*all && f.name != op.usual {
 					continue
 				}
@@ -95,12 +99,17 @@ type scene struct {
 
 // play starts an operation, lets a fault interrupt it, and repeats it.
 func play(t *testing.T, w *world, op operation, f fault) {
+	if op.engine != "" {
+		w = adoptedWorld(t, random(f.name+op.name))
+	}
 	s := &scene{world: w, operation: op}
 	t.Cleanup(func() { w.report(t) })
-	w.wipe(t, w.servers())
-	execIn(t, w.operator, "rm -rf /root/backups && mkdir /root/backups")
-	s.write(t, op.from)
-	w.ok(t, "install", "-i", inventory, "--yes")
+	if op.engine == "" {
+		w.wipe(t, w.servers())
+		execIn(t, w.operator, "rm -rf /root/backups && mkdir /root/backups")
+		s.write(t, op.from)
+		w.ok(t, "install", "-i", inventory, "--yes")
+	}
 	s.writer = w.newWriter(t)
 	s.leader, s.follower = w.healthy(t).roles()
 	if op.prepare != nil {
@@ -115,6 +124,16 @@ func play(t *testing.T, w *world, op operation, f fault) {
 		op.after(t, s)
 	}
 	s.judge(t, before, f)
+	if op.engine != "" {
+		s.judgeEngines(t)
+	}
+}
+
+// random returns the random numbers of the seed for a purpose.
+func random(purpose string) *rand.Rand {
+	hash := fnv.New64()
+	hash.Write([]byte(purpose))
+	return rand.New(rand.NewPCG(*seed, hash.Sum64()))
 }
 
 // write writes the inventory on the operator's machine.
@@ -126,15 +145,14 @@ func (s *scene) write(t *testing.T, m members) {
 // carryOut runs the commands of the operation, and interrupts and repeats one.
 func (s *scene) carryOut(t *testing.T, f fault) {
 	t.Helper()
-	hash := fnv.New64()
-	hash.Write([]byte(s.name + f.name))
-	r := rand.New(rand.NewPCG(*seed, hash.Sum64()))
+	r := random(s.name + f.name)
 	commands := s.run(s)
 	hit := r.IntN(len(commands))
 	for i, command := range commands {
 		if i == hit {
 			s.interrupt(t, command, f, r)
 			harness.Repair(t, s.tb)
+			command = cmp.Or(s.instead, command)
 		}
 		if i == hit && s.over(t, command) {
 			command = "install --yes" // it starts what the fault has stopped
@@ -177,6 +195,14 @@ var changes = regexp.MustCompile(`(?m) (\d+) changes?(;|$)`)
 // connected to the hosts.
 func (s *scene) interrupt(t *testing.T, command string, f fault, r *rand.Rand) {
 	t.Helper()
+	switch {
+	case f.strike != nil:
+		f.strike(s, t, command, r)
+		return
+	case hasTurns(command):
+		s.interruptTurns(t, command, f, r)
+		return
+	}
 	phases, n, most := "apply start copy", 3, time.Second
 	if verb, _, _ := strings.Cut(command, " "); verb == "backup" || verb == "reconfig" {
 		phases = "connect"
@@ -196,12 +222,18 @@ func (s *scene) interrupt(t *testing.T, command string, f fault, r *rand.Rand) {
 	}
 	<-time.After(delay)
 	s.log.Printf("%s, %v after step %d of %d; the host is %s", f.name, delay, after, n, victim.Name)
+	code := s.hit(t, run, f, victim)
+	t.Logf("%s: %s %v after step %d of %d (%s): exit status %d", run.words, f.name, delay, after, n, victim.Name, code)
+}
+
+// hit lets a fault begin, and returns the exit status of the run.
+func (s *scene) hit(t *testing.T, run *run, f fault, victim *testbed.Host) int {
+	t.Helper()
 	f.begin(t, s.world, victim)
 	if f.name == operatorDies {
 		_ = run.cmd.Process.Kill()
 	}
-	code := s.wait(t, run)
-	t.Logf("%s: %s %v after step %d of %d (%s): exit status %d", run.words, f.name, delay, after, n, victim.Name, code)
+	return s.wait(t, run)
 }
 
 func (s *scene) words(command string, more ...string) []string {

@@ -18,6 +18,8 @@ type operation struct {
 	silent  int                      // how many changes of its plan are reported only as a part of a restart
 	elects  int64                    // how many new leaders the operation needs
 	usual   string                   // the fault in a usual run; "" if there is none
+	engine  string                   // of all servers after a migration; "" for an operation that does not begin with Apache ZooKeeper
+	instead string                   // the command that follows the interruption; "" if it is the same one
 }
 
 func to(m members) func(*scene) members { return func(*scene) members { return m } }
@@ -105,7 +107,7 @@ func operations() []operation {
 		}
 		fixed = append(fixed, op)
 	}
-	return fixed
+	return append(fixed, migrations()...)
 }
 
 // loseDisk removes everything from the follower's host.
