@@ -90,12 +90,12 @@ nemesis: test-deps ## hosts that lose power, network, disk space and the right t
 migration: test-deps ## adopt, migrate, reboot and go back under load, for each layout of Apache ZooKeeper (root)
 	go test -timeout 0 -count=1 -v ./test/migration -migration.all
 
-operations: test-deps ## install, remove, upgrade, restore and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
+operations: test-deps ## install, remove, upgrade, restore, migrate and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
 	go test -timeout 0 -count=1 -v ./test/operations -operations.all -operations.init=$(INIT)
 
 operators: SEEDS := $(if $(filter file,$(origin SEEDS)),200,$(SEEDS))
-operators: test-deps ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (200; root)
-	go test -timeout 0 -count=1 -v ./test/operators -operators.seeds=$(SEEDS)
+operators: test-deps ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (200; root), and a fifth as many migrations
+	go test -timeout 0 -count=1 -v ./test/operators -operators.seeds=$(SEEDS) -operators.adopted=$$(($(SEEDS) / 5))
 
 soak: DURATION := $(if $(filter file,$(origin DURATION)),1h,$(DURATION))
 soak: ## changing values, sessions, watches and leaders for DURATION (1h): do memory, goroutines, files and disk use level off?

@@ -20,6 +20,7 @@ type view struct {
 // check examines both ensembles after a step. It asks zkctl status about those that the step concerned.
 func (w *world) check(concerned ...*cluster) {
 	for _, c := range w.clusters {
+		w.enginesOf(c)
 		if slices.Contains(concerned, c) {
 			w.settle(c)
 			w.checkHealthy(c, c.current())

@@ -119,13 +119,13 @@ func (w *world) addHost(c *cluster) {
 		added.Role = "observer"
 	}
 	w.tell("%s/hosts.yaml gets the host %v", c.label, added)
-	w.operate(c, w.edit(c.current(), func(d *document) { d.Hosts = append(d.Hosts, added) }), "install")
+	w.operate(c, w.edit(c.current(), func(d *document) { d.Hosts = append(d.Hosts, entry{member: added}) }), "install")
 }
 
 func (w *world) dropHost(c *cluster) {
 	dropped := w.troubled(c, c.current())
 	w.tell("%s/hosts.yaml loses the host %v", c.label, dropped)
-	s := w.edit(c.current(), func(d *document) { d.Hosts = where(d.Hosts, func(m member) bool { return m != dropped }) })
+	s := w.edit(c.current(), func(d *document) { d.Hosts = where(d.Hosts, func(e entry) bool { return e.member != dropped }) })
 	// Without the host that came last, the file is an earlier one.
 	if r := w.operate(c, s, "install"); r.outcome == refused && strings.Contains(r.text, "--revert") {
 		w.kind = "install --revert"

@@ -26,7 +26,10 @@ func faultKinds() []kind {
 		}},
 		{"a host returns", func(w *world, c *cluster) int { return some(weigh(w.justChanged(c), 30, 18), (*world).dead)(w, c) },
 			func(w *world, c *cluster) { w.bringBack(pick(w, w.dead(c))) }},
-		{"a host is cloned", func(w *world, c *cluster) int { return weigh(len(w.unneeded()) > 0, calm(4)(w, c), 0) }, (*world).cloneHost},
+		{"a host is cloned", func(w *world, c *cluster) int { // Apache ZooKeeper does not keep a clone out
+			shared := !w.twins && w.other(c).current().apache
+			return weigh(len(w.unneeded()) > 0 && !c.current().apache && !shared, calm(4)(w, c), 0)
+		}, (*world).cloneHost},
 		{"a host loses its disk", some(3, (*world).losable), func(w *world, c *cluster) { w.loseDisk(pick(w, w.losable(c))) }},
 		{"a host boots without mounts", calm(3), func(w *world, c *cluster) { w.reboot(true, w.victim(c)) }},
 		{"all hosts boot without mounts", calm(2), func(w *world, c *cluster) { w.reboot(true, where(w.members(c), (*host).On)...) }},

@@ -2,6 +2,7 @@ package operators
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ type sheet struct {
 	text    string
 	members []member
 	tls     bool
+	apache  bool // it describes servers of Apache ZooKeeper, so a migration is not finished
 
 	file string // its name if it is not hosts.yaml
 	kind string // "outdated", "mistaken" or ""
@@ -26,11 +28,17 @@ type member struct {
 	Role    string `yaml:",omitempty"`
 }
 
+// An entry is a member with its engine, which is no part of its identity.
+type entry struct {
+	member `yaml:",inline"`
+	Engine string `yaml:",omitempty"`
+}
+
 // document is an inventory as the test edits it. It keeps the keys that zkctl has added.
 type document struct {
 	Rest   map[string]yaml.Node `yaml:",inline"`
 	Config map[string]string
-	Hosts  []member
+	Hosts  []entry
 }
 
 func (w *world) firstSheet(c *cluster, hosts []*host) *sheet {
@@ -54,13 +62,14 @@ func (w *world) firstSheet(c *cluster, hosts []*host) *sheet {
 
 func (w *world) parse(text string) *sheet {
 	var doc struct {
-		Hosts []member
-		TLS   struct{ Managed bool }
+		Hosts  []member
+		TLS    struct{ Managed bool }
+		Apache struct{ Config string }
 	}
 	if err := yaml.Unmarshal([]byte(text), &doc); err != nil || len(doc.Hosts) == 0 {
 		w.fail("this is not an inventory (%v):\n%s", err, text)
 	}
-	return &sheet{text: text, members: doc.Hosts, tls: doc.TLS.Managed}
+	return &sheet{text: text, members: doc.Hosts, tls: doc.TLS.Managed, apache: doc.Apache.Config != ""}
 }
 
 // edit returns a changed copy of an inventory.
@@ -79,10 +88,12 @@ func (s sheet) as(kind, file string) *sheet {
 	return &s
 }
 
-// oneLine returns the inventory in YAML's flow style.
+var comment = regexp.MustCompile(`(?m)(^| )#.*`)
+
+// oneLine returns the inventory in YAML's flow style, without comments.
 func (s *sheet) oneLine() string {
 	var doc yaml.Node
-	if yaml.Unmarshal([]byte(s.text), &doc) != nil {
+	if yaml.Unmarshal([]byte(comment.ReplaceAllString(s.text, "")), &doc) != nil {
 		return s.text
 	}
 	doc.Content[0].Style = yaml.FlowStyle

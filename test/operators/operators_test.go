@@ -14,6 +14,7 @@ import (
 var (
 	first    = flag.Uint64("operators.first", 1, "the first seed")
 	seeds    = flag.Uint64("operators.seeds", 2, "number of seeds")
+	adopted  = flag.Uint64("operators.adopted", 0, "number of further seeds that begin with Apache ZooKeeper")
 	steps    = flag.Int("operators.steps", 15, "steps of a seed")
 	parallel = flag.Int("operators.parallel", 4, "seeds that run at the same time")
 	chatty   = flag.Bool("operators.chatty", false, "print the steps of all seeds, with the output of all commands")
@@ -27,7 +28,11 @@ func TestOperators(t *testing.T) {
 	total := newReach()
 	slots := make(chan struct{}, max(*parallel, 1))
 	var running sync.WaitGroup
-	for seed := *first; seed < *first+*seeds; seed++ {
+	for n := range *seeds + *adopted {
+		seed := *first + n
+		if n >= *seeds {
+			seed = firstAdopted + n - *seeds
+		}
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()

@@ -58,7 +58,8 @@ func (r *reach) ended(seed uint64, failed bool) {
 	}
 }
 
-// manySeeds is the number of seeds from which every kind of step must be done at least once.
+// manySeeds is the number of seeds from which every kind of step must be done at least once. The steps of a migration need
+// a fifth as many.
 const manySeeds = 100
 
 // report logs the counts. A long run fails if a kind of step was never done.
@@ -74,10 +75,14 @@ func (r *reach) report(t *testing.T) {
 	}
 	slices.Sort(r.failed)
 	t.Logf("%d seeds with %.1f s of CPU time each; %d failed: %v\n%s", r.seeds, cpuTime().Seconds()/float64(max(r.seeds, 1)), len(r.failed), r.failed, &b)
-	if r.seeds < manySeeds {
-		return
+	var expected []kind
+	if r.seeds >= manySeeds {
+		expected = kinds()
 	}
-	for _, k := range kinds() {
+	if *adopted >= manySeeds/5 {
+		expected = append(expected, migrationKinds()...)
+	}
+	for _, k := range expected {
 		if r.steps[k.name][done] == 0 {
 			t.Errorf("no seed has done the step %q", k.name)
 		}

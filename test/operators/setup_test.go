@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,19 +17,23 @@ type layout struct {
 	prod, staging settings
 	offset        int // index of the first host of staging
 
-	mu    sync.Mutex
-	dir   string         // for saved
-	saved *testbed.Saved // the hosts after the installation, which all seeds with this layout start from
+	mu      sync.Mutex
+	dir     string         // for saved
+	adopted *sheet         // what zkctl adopt has printed for prod; nil if zkctl has installed it
+	saved   *testbed.Saved // the hosts after the installation, which all seeds with this layout start from
+}
+
+// usual has the default ports and directories.
+func usual(name, hostPrefix string, listenAll bool) settings {
+	return settings{name: name, hostPrefix: hostPrefix, dir: "zkctl", binary: "/usr/local/bin/zkctl", listenAll: listenAll}
+}
+
+// second has other ports and directories.
+func second(hostPrefix, binary string, listenAll bool) settings {
+	return settings{name: "staging", hostPrefix: hostPrefix, dir: "second", binary: "/usr/local/bin/" + binary, portOffset: 10, listenAll: listenAll}
 }
 
 func layouts() []*layout {
-	// usual has the default ports and directories, and second has others.
-	usual := func(name, hostPrefix string, listenAll bool) settings {
-		return settings{name: name, hostPrefix: hostPrefix, dir: "zkctl", binary: "/usr/local/bin/zkctl", listenAll: listenAll}
-	}
-	second := func(hostPrefix, binary string, listenAll bool) settings {
-		return settings{name: "staging", hostPrefix: hostPrefix, dir: "second", binary: "/usr/local/bin/" + binary, portOffset: 10, listenAll: listenAll}
-	}
 	return []*layout{
 		{prod: usual("", "zk", true), staging: usual("", "zk", true), offset: 3},
 		{prod: usual("", "zk", false), staging: usual("", "st", false), offset: 3},
@@ -45,7 +50,11 @@ func layouts() []*layout {
 
 // setUp boots hosts on which both ensembles are installed.
 func (w *world) setUp() {
-	l := pick(w, w.tools.layouts)
+	choices := w.tools.layouts
+	if w.adopted() {
+		choices = w.tools.adopted
+	}
+	l := pick(w, choices)
 	// ssh does not look for its files in $HOME.
 	w.write("bin/ssh", "#!/bin/sh\nexec /usr/bin/ssh -F ~/.ssh/config -o BatchMode=yes -o ConnectTimeout=3 \"$@\"\n")
 	must(w.t, os.Chmod(filepath.Join(w.dir, "bin/ssh"), 0o755))
@@ -69,8 +78,16 @@ func (w *world) installed(l *layout) *testbed.Saved {
 		return l.saved
 	}
 	w.boot(l, nil)
-	for _, c := range w.clusters {
+	order := w.clusters
+	if w.adopted() { // install refuses a host with the data of Apache ZooKeeper
+		slices.Reverse(order[:])
+	}
+	for _, c := range order {
 		w.each(w.members(c), func(h *host) error { return w.provide(c, h) })
+		if c.apache != "" {
+			l.adopted = w.adopt(c)
+			c.versions[0] = l.adopted
+		}
 		if r := w.zkctl(c, c.current(), "install"); r.outcome != done {
 			w.fail("%s cannot be installed from %s", c.label, c.current().oneLine())
 		}
@@ -97,6 +114,9 @@ func (w *world) boot(l *layout, from *testbed.Saved) {
 	for i, c := range w.clusters {
 		c.ledger = newLedger()
 		c.versions = []*sheet{w.firstSheet(c, w.hosts[i*l.offset:][:3])}
+	}
+	if l.adopted != nil {
+		w.clusters[0].versions[0] = l.adopted
 	}
 	w.startWriters()
 }

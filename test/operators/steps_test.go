@@ -26,10 +26,16 @@ func (w *world) takeStep() {
 	if urgent := where(w.clusters[:], func(c *cluster) bool { return !c.view.whole || w.justChanged(c) }); len(urgent) > 0 && w.chance(70) {
 		c = pick(w, urgent)
 	}
+	choices := kinds()
+	if w.adopted() {
+		if choices = append(choices, migrationKinds()...); w.chance(60) {
+			c = w.clusters[0]
+		}
+	}
 	// Each kind draws a time, and the earliest one wins. So a changed weight of one kind seldom changes the choice.
 	var next kind
 	var earliest float64
-	for _, k := range kinds() {
+	for _, k := range choices {
 		draw := w.rand.ExpFloat64()
 		if weight := float64(k.weight(w, c)); weight > 0 && (next.take == nil || draw/weight < earliest) {
 			next, earliest = k, draw/weight

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,6 +25,7 @@ type tools struct {
 	prepare  string    // script for the disk of the hosts
 
 	layouts []*layout
+	adopted []*layout // for the seeds that begin with Apache ZooKeeper
 
 	written atomic.Int64 // numbers the znodes; seeds start with those of the installation
 	help    sync.Map     // from the words of a command to its help
@@ -38,8 +40,8 @@ func newTools(t *testing.T) *tools {
 	}
 	program, err := os.ReadFile(source)
 	must(t, err)
-	tl := &tools{layouts: layouts()}
-	for _, l := range tl.layouts {
+	tl := &tools{layouts: layouts(), adopted: adoptedLayouts()}
+	for _, l := range slices.Concat(tl.layouts, tl.adopted) {
 		l.dir = t.TempDir()
 	}
 	var known strings.Builder

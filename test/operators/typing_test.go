@@ -116,6 +116,7 @@ func (w *world) enter(cmd command) result {
 		h.owner.CompareAndSwap(nil, c)
 	}
 	theirs, owed, was, wasUnfinished := w.belongingsOf(other), c.ledger.now(), c.current(), c.unfinished != nil
+	engines := w.enginesOf(c)
 
 	c.setBusy(true)
 	began := time.Now()
@@ -128,6 +129,7 @@ func (w *world) enter(cmd command) result {
 	}
 
 	w.checkUntouched(other, theirs, other.view.serving)
+	w.checkEngines(cmd, r, engines)
 	text, err := os.ReadFile(filepath.Join(w.dir, file))
 	must(w.t, err)
 	r.inventory = string(text)
@@ -165,6 +167,8 @@ func (w *world) note(cmd command, r result, owed writes) {
 	switch name {
 	case "install", "replace", "remove", "tls enable", "recover":
 		w.noteApplied(cmd, r)
+	case "migrate":
+		w.noteMigrated(cmd, r)
 	case "restore":
 		kept := w.backupIn(cmd.line).has
 		if r.outcome == failed {
@@ -183,7 +187,7 @@ func (w *world) note(cmd command, r result, owed writes) {
 	}
 	if r.outcome == failed {
 		c.unfinished = &command{c, w.parse(text).as(cmd.sheet.kind, cmd.sheet.file), cmd.line}
-	} else if c.unfinished != nil && (name == verb(c.unfinished.line) || name == "install" && verb(c.unfinished.line) != "restore") {
+	} else if c.unfinished != nil && (name == verb(c.unfinished.line) || name == "install" && !slices.Contains([]string{"restore", "migrate"}, verb(c.unfinished.line))) {
 		c.unfinished = nil
 	}
 }

@@ -1,6 +1,7 @@
 package operators
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"io/fs"
@@ -9,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/test/apachebed"
 )
 
 // read returns a file of a host, or "" if the host is off or lacks the file.
@@ -23,17 +26,28 @@ func (h *host) read(path string) string {
 
 // server returns the process id of an ensemble's server on a host, or "".
 func (h *host) server(c *cluster) string {
+	pids := h.servers(c)
+	return cmp.Or(pids[own], pids[apache])
+}
+
+// servers returns the process ids of an ensemble's servers on a host, by their engines.
+func (h *host) servers(c *cluster) map[string]string {
 	root, err := h.Root()
 	if err != nil {
-		return ""
+		return nil
 	}
+	pids := make(map[string]string)
 	for _, file := range glob(root + "/proc/[0-9]*/cmdline") {
 		words, _ := os.ReadFile(file) // the process may be gone
-		if strings.Contains(string(words), "\x00start-foreground\x00--config\x00"+c.confDir()+"/") {
-			return filepath.Base(filepath.Dir(file))
+		pid := filepath.Base(filepath.Dir(file))
+		switch {
+		case strings.Contains(string(words), "\x00start-foreground\x00--config\x00"+c.confDir()+"/"):
+			pids[own] = cmp.Or(pids[own], pid)
+		case c.apache != "" && apachebed.IsServer(words):
+			pids[apache] = cmp.Or(pids[apache], pid)
 		}
 	}
-	return ""
+	return pids
 }
 
 func glob(pattern string) []string {

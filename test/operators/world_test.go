@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -71,7 +72,8 @@ type settings struct {
 	dir        string // its directories are /etc/DIR, /var/lib/DIR and /var/log/DIR
 	binary     string
 	portOffset int
-	listenAll  bool // quorumListenOnAllIPs, with which the server of a clone can start
+	listenAll  bool             // quorumListenOnAllIPs, with which the server of a clone can start
+	apache     apachebed.Layout // with which it begins; "" if zkctl installs it
 }
 
 func (s settings) port() int       { return 2181 + s.portOffset }
