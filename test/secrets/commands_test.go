@@ -42,8 +42,13 @@ func plans(lines ...string) []row {
 	return out
 }
 
-// notRun returns the commands without a row, and why. There are none at present.
-func notRun() map[string]string { return nil }
+// notRun returns the commands without a row, and why.
+func notRun() map[string]string {
+	return map[string]string{
+		"adopt":   "it needs Apache ZooKeeper; the tests of package adoption search its output",
+		"migrate": "it needs Apache ZooKeeper; it prints the masked settings of package takeover, and diffs as install does",
+	}
+}
 
 // commands returns all commands, and whether each has output formats. A test of cmd/zkctl keeps the page complete.
 func commands(t *testing.T) map[string]bool {
