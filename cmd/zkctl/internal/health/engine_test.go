@@ -56,3 +56,12 @@ func TestTwoLeaders(t *testing.T) {
 	s := testSurvey("shop", 3, leading(0x200000005, 1), serving(fourletter.ModeFollower, 0x200000005), leading(0x200000003, 2))
 	wantVerdict(t, s, fourletter.Down, "NOT SERVING as one ensemble (3 of 3 servers serve)", "2 servers call themselves leader", "stop the clients' writes")
 }
+
+func TestStandaloneLacksNoLeader(t *testing.T) {
+	s := testSurvey("shop", 1, serving(fourletter.ModeStandalone, 5))
+	s.Targets[0].Server.Engine = inventory.EngineApache
+	s.JudgeEngines()
+	if try := s.try(); len(try) != 1 || !strings.Contains(try[0], "zkctl migrate") {
+		t.Errorf("the remedies are %q", try)
+	}
+}

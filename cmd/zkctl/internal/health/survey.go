@@ -232,7 +232,7 @@ func (s *Survey) tryElse() []string {
 			remote = t.Server
 		}
 	}
-	if s.Leader < 0 && s.Verdict == fourletter.Degraded && len(s.Members) > 0 {
+	if s.Leads() < 0 && s.Verdict == fourletter.Degraded && len(s.Members) > 0 {
 		do := "name all servers of the ensemble, with -i or --servers, to see the one that leads"
 		if s.Name != "" {
 			do = "the leader is not in the inventory: if it was taken out, run the command again that removes it from the ensemble (zkctl reconfig, or zkctl install without reconfigEnabled)"
