@@ -52,11 +52,11 @@ func (p *planner) acls(ctx context.Context) error {
 	}
 	counts := p.countACLs(ctx, rules)
 	for i, rule := range rules {
-		what := "set the ACL of %s and below to %s"
+		what := fmt.Sprintf("set the ACL of %s and below to %s", rule.Path, aclText(rule.ACL))
 		switch {
 		case counts == nil:
 		case counts[i].Missing:
-			what = "create %s with the ACL %s"
+			what = fmt.Sprintf("create %s with the ACL %s", rule.Path, aclText(rule.ACL))
 		case counts[i].Differ == 0:
 			continue
 		case counts[i].Partial:
@@ -65,7 +65,7 @@ func (p *planner) acls(ctx context.Context) error {
 			what += fmt.Sprintf(" (znodes that change: %d)", counts[i].Differ)
 		}
 		h := p.stage(p.state.stages())
-		h.Changes = append(h.Changes, Change{Step: p.step, What: fmt.Sprintf(what, rule.Path, aclText(rule.ACL)),
+		h.Changes = append(h.Changes, Change{Step: p.step, What: what,
 			apply: func(ctx context.Context) error { return p.prober.setACLs(ctx, rule, rules) }})
 	}
 	return nil

@@ -34,11 +34,12 @@ func variables() []variableGroup {
 			{"KRB5_CONFIG", "the `krb5.conf` for [Kerberos](../kerberos.md), also of a server, unless another one is named. Default: `/etc/krb5.conf`"},
 			{"KRB5CCNAME", "the file with the tickets of `kinit`"},
 			{"JAVA_HOME", "set in `apache.start` by `zkctl adopt`, if Apache's server runs with a Java outside the usual places"},
+			{"CLASSPATH", "read from the process of Apache's server. `zkctl migrate --back` checks that its files still exist"},
 			{"SSH_AUTH_SOCK", "the socket of ssh-agent"},
 			{"SHELL", "runs `ProxyCommand` and `Match exec` of the SSH configuration"},
 		}},
 		{"Run a server", "Installed servers do not see the environment of your shell: see [Java system properties](../guide.md#java-system-properties).", [][2]string{
-			{"ZOOCFGDIR", "the directory of `zoo.cfg`. `zkctl install` sets it and `ZOOCFG=zoo.cfg` in `/etc/profile.d/zkctl.sh`"},
+			{"ZOOCFGDIR", "the directory of `zoo.cfg`. `zkctl install` sets it and `ZOOCFG=zoo.cfg` in `/etc/profile.d/zkctl.sh`. Apache's scripts read both too, so use `service.profile: false` on a host that also has another ensemble of Apache's"},
 			{"ZOOCFG", "the configuration file. A name without a directory is in `ZOOCFGDIR`. Default: `zoo.cfg`"},
 			{"ZOOPIDFILE", "`--pid-file`: the file with the server's process id. Default: `zookeeper_server.pid` in `dataDir`"},
 			{"SERVER_JVMFLAGS JVMFLAGS", "Java system properties, such as `-Dzookeeper.snapCount=50000`. `JVMFLAGS` overrides the other one"},
