@@ -297,7 +297,11 @@ func (mg *migrator) turn(p *planner, _ context.Context, v inventory.Server) erro
 		p.out.Starts = append(p.out.Starts, start)
 	}
 	if one.action != migration.Nothing { // the roll makes this change, because a failure puts the old server back
-		p.out.Changes = append(p.out.Changes, Change{Server: v.Name, Step: p.step, What: compareWhat, late: true})
+		what := "check that it serves, with the same tree as any other server"
+		if one.action != migration.Confirm {
+			what = "after its start, " + what
+		}
+		p.out.Changes = append(p.out.Changes, Change{Server: v.Name, Step: p.step, What: what, late: true})
 	}
 	return nil
 }

@@ -13,9 +13,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
-// compareWhat is the name of the check at the end of a server's turn.
-const compareWhat = "after the restart, compare its tree with those of the others"
-
 // engines has the two servers of a migration on their host. It implements [migration.Host].
 type engines struct {
 	m      *machine
