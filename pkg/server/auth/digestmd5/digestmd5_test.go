@@ -234,3 +234,15 @@ func FuzzClient(f *testing.F) {
 		}
 	})
 }
+
+// kazoo hashes a password in UTF-8, also if ISO 8859-1 has all its characters.
+func TestPasswordInUTF8(t *testing.T) {
+	for password, right := range map[string]bool{"gr\u00fcn": true, "fr\u00fcher": true, "gr\u00f6n": false} {
+		s := NewServer("zookeeper", "zk-sasl-md5", users("bob", "gr\u00fcn")).WithPrevious(users("bob", "fr\u00fcher"))
+		c := NewClient("zookeeper", "zk-sasl-md5", "bob", password)
+		c.proof.utf8 = true
+		if err := talk(s, c); (err == nil) != right || c.Done() != right {
+			t.Errorf("%s: %v", password, err)
+		}
+	}
+}

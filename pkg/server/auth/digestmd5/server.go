@@ -2,7 +2,6 @@ package digestmd5
 
 import (
 	"bytes"
-	"crypto/subtle"
 	"fmt"
 	"strconv"
 	"strings"
@@ -96,8 +95,7 @@ func (s *Server) verify(msg []byte) ([]byte, error) {
 		old.password, hasOld = s.previous(user)
 	}
 	// Compute both responses for unknown users, too, so that the time does not reveal them.
-	proves := func(p proof) bool { return subtle.ConstantTimeCompare(p.response("AUTHENTICATE"), d["response"]) == 1 }
-	isCurrent, isOld := proves(p), proves(old) && hasOld
+	isCurrent, isOld := p.matches(d["response"]), old.matches(d["response"]) && hasOld
 	if !known || !isCurrent && !isOld {
 		return nil, fmt.Errorf("%w: unknown user %q or wrong password", ErrFailed, user)
 	}
