@@ -25,7 +25,11 @@ const (
 // connect creates a client on the controller for the servers of some hosts.
 func (w *world) connect(t *testing.T, hosts []*testbed.Host) *zk.Conn {
 	t.Helper()
-	return harness.Connect(t, w.tb, w.log, hosts, sessionTimeout, time.Second)
+	conn := harness.Connect(t, w.tb, w.log, hosts, sessionTimeout, time.Second)
+	if w.login != "" {
+		eventually(t, "a client's login", func() error { return conn.AddAuth("digest", []byte(w.login)) })
+	}
+	return conn
 }
 
 // A write is a znode whose creation was acknowledged.

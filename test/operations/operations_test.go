@@ -60,6 +60,7 @@ type members struct {
 	config            []string // further lines of config
 	paths             string   // keys of paths
 	reconfig          bool     // the servers have reconfigEnabled
+	secured           bool     // TLS and logins are required
 }
 
 func (m members) text(w *world) string {
@@ -76,8 +77,21 @@ func (m members) text(w *world) string {
 	for _, n := range m.observers {
 		fmt.Fprintf(&b, "  - {name: h%d, address: %s, role: observer}\n", n, w.tb.Host(n-1).Addr)
 	}
+	if m.secured {
+		b.WriteString(securedLines)
+	}
 	return b.String()
 }
+
+// securedLines close an ensemble. The clients of the test log in as writer.
+const securedLines = `tls: {managed: true}
+auth:
+  superUser: admin
+  required: true
+  users: [{name: admin, password: {command: echo of-admin}}, {name: writer, password: {command: echo of-writer}}]
+  servers: {password: {command: echo of-servers}}
+  acls: [{path: /, acl: [sasl:writer:cdrwa]}]
+`
 
 // hosts returns the number of hosts that an operation uses.
 func (op operation) hosts() int {
@@ -109,6 +123,9 @@ func play(t *testing.T, w *world, op operation, f fault) {
 		execIn(t, w.operator, "rm -rf /root/backups && mkdir /root/backups")
 		s.write(t, op.from)
 		w.ok(t, "install", "-i", inventory, "--yes")
+	}
+	if w.login = ""; op.secures {
+		w.login = "writer:of-writer"
 	}
 	s.writer = w.newWriter(t)
 	s.leader, s.follower = w.healthy(t).roles()

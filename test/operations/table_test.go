@@ -17,6 +17,7 @@ type operation struct {
 	after   func(*testing.T, *scene) // may be nil
 	silent  int                      // how many changes of its plan are reported only as a part of a restart
 	elects  int64                    // how many new leaders the operation needs
+	secures bool                     // clients need a login afterwards
 	usual   string                   // the fault in a usual run; "" if there is none
 	engine  string                   // of all servers after a migration; "" for an operation that does not begin with Apache ZooKeeper
 	instead string                   // the command that follows the interruption; "" if it is the same one
@@ -78,6 +79,8 @@ func operations() []operation {
 		{name: "voter to observer", from: members{voters: four}, to: to(members{voters: three, observers: []int{4}}), run: install, elects: 2},
 		{name: "move the data", from: members{voters: three}, to: to(members{voters: three, paths: moved}), run: install, elects: 1},
 		{name: "change a setting", from: members{voters: three}, to: to(members{voters: three, config: []string{"snapCount: 20000"}}), run: install, elects: 1},
+		// Each of the three stages restarts the leader.
+		{name: "secure", from: members{voters: three}, to: to(members{voters: three, secured: true}), run: install, secures: true, elects: 3},
 		{name: "remove a follower", from: members{voters: three}, run: follower("remove", ""), elects: 2},
 		{name: "remove the leader", from: members{voters: three}, run: leader("remove", ""), elects: 3, usual: operatorCut},
 		{name: "replace", from: members{voters: three}, prepare: loseDisk, run: follower("replace", "")},

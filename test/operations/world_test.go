@@ -34,6 +34,7 @@ type world struct {
 	tb       *testbed.Testbed
 	operator *testbed.Host
 	program  string // zkctl on the operator's machine
+	login    string // of the clients, as USER:PASSWORD; "" for none
 	log      *harness.Transcript
 }
 
