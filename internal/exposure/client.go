@@ -6,6 +6,7 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/acl"
@@ -101,6 +102,9 @@ func Walk(ctx context.Context, cfg client.Config, timeout time.Duration) Tree {
 	return t
 }
 
+// isSystem reports whether a znode belongs to the servers themselves. Those are meant to be readable.
+func isSystem(znode string) bool { return strings.HasPrefix(znode+"/", "/zookeeper/") }
+
 // pending is a znode that the walk has yet to read.
 type pending struct {
 	path     string
@@ -121,7 +125,7 @@ func (t *Tree) visit(ctx context.Context, c *client.Client, z pending) ([]pendin
 		if t.Writable = append(t.Writable, z.path); z.path != "/" {
 			return nil, nil
 		}
-	case acl.Everybody(list, client.PermRead) && !z.readable && z.path != "/":
+	case acl.Everybody(list, client.PermRead) && !z.readable && z.path != "/" && !isSystem(z.path):
 		t.Readable, z.readable = append(t.Readable, z.path), true
 	}
 	if stat.NumChildren == 0 || stat.NumChildren > maxChildren {
@@ -131,7 +135,7 @@ func (t *Tree) visit(ctx context.Context, c *client.Client, z pending) ([]pendin
 	names, _, err := c.Children(ctx, z.path)
 	var below []pending
 	for _, name := range slices.Sorted(slices.Values(names)) {
-		if child := path.Join(z.path, name); child != "/zookeeper" {
+		if child := path.Join(z.path, name); child != "/zookeeper/config" {
 			below = append(below, pending{child, z.readable})
 		}
 	}

@@ -57,6 +57,7 @@ func TestJudge(t *testing.T) {
 		"no super user":             {server: Server{Host: Host{Config: parseConfig("zoo.cfg", []byte("dataDir=/d\nsecureClientPort=1"), &doctor.Host{}, nil)}}, want: []doctor.Code{noSuperUser}, line: "superUser: admin"},
 		"skipACL":                   {server: Server{Host: hostWith("skipACL=yes\nreconfigEnabled=true")}, want: []doctor.Code{aclsSkipped, reconfigOpen}, line: `skipACL: "no"`},
 		"znodes":                    {server: Server{Host: hostWith("")}, tree: Tree{Writable: []string{"/", "/a"}}, want: []doctor.Code{znodesWritable}, line: `path: "/a"`},
+		"a quota":                   {server: Server{Host: hostWith("")}, tree: Tree{Writable: []string{"/zookeeper/quota/a"}}, want: []doctor.Code{znodesWritable}, line: `path: "/zookeeper",`},
 		"AdminServer":               {server: Server{Host: hostWith("admin.serverAddress=10.0.0.1")}, want: []doctor.Code{httpExposed}, line: "admin.serverAddress"},
 		"metrics":                   {server: Server{Host: hostWith("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider")}, want: []doctor.Code{httpExposed}, line: "httpHost"},
 		"words":                     {server: Server{Host: hostWith("4lw.commands.whitelist=srvr,wchp,mntr")}, want: []doctor.Code{wordsNamePaths}, line: "4lw.checkACL"},

@@ -133,7 +133,10 @@ func (j *judge) acls() {
 	}
 	if open := j.Tree.Writable; len(open) > 0 {
 		j.add(znodesWritable, "", who+" may change "+some(open), advice)
-		j.lines.paths = slices.Clone(open)
+		j.lines.paths = slices.DeleteFunc(slices.Clone(open), isSystem)
+		if len(j.lines.paths) < len(open) && !slices.Contains(open, "/") { // an entry for a quota would create it again
+			j.lines.paths = append(j.lines.paths, "/zookeeper")
+		}
 	}
 	if open := j.Tree.Readable; len(open) > 0 && strangers {
 		j.add(znodesReadable, "", "everybody may read "+some(open), "set auth.required, or "+advice)

@@ -318,6 +318,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	if err == nil {
 		s.guardClients(ctx, &plan)
+		s.guardZnodes(ctx, &plan)
 	}
 	return plan, err
 }

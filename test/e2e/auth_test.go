@@ -230,7 +230,8 @@ func TestKerberosFromInventory(t *testing.T) {
 
 	writePasswords(t, inv, "1", "servers")
 	rewrite("auth: {servers: {password: {file: servers}}}\n")
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").stdout, "clients can no longer log in", "step 2 of 3: use it")
+	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").all(), "stopped, because", "--allow-lockout")
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").stdout, "clients can no longer log in", "step 2 of 3: use it")
 	if got := files(); got != "jaas-4.conf 600" {
 		t.Errorf("files with a password: %s", got)
 	}
@@ -266,7 +267,8 @@ config:
 	})
 	d.exits(t, 0, "install", "-i", inv, "--yes")
 	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/").stdout, "admin")
-	saysNot(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper").stdout, "admin")
+	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper").stdout, "admin", "anyone")
+	saysNot(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper/config").stdout, "admin")
 
 	port := regexp.MustCompile(`client: (\d+)`).FindSubmatch(text)[1]
 	stranger, _, err := zk.Connect([]string{"127.0.0.1:" + string(port)}, sessionTimeout, zk.WithLogger(&harness.Transcript{}))

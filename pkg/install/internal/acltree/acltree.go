@@ -11,19 +11,32 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
 // inFlight is the number of requests that are sent without waiting for an answer.
 const inFlight = 64
 
-// system is the subtree of the servers themselves. It keeps its ACLs.
-const system = "/zookeeper"
+// The znodes of the servers themselves.
+const (
+	system  = "/zookeeper"
+	quotas  = "/zookeeper/quota"
+	members = "/zookeeper/config" // it keeps its ACL, which decides who may use reconfig
+)
 
 // A Rule is the ACL of a znode and of the znodes below it, except those of a rule with a longer path.
 type Rule struct {
 	Path string
 	ACL  []client.ACL
+}
+
+// aclOf returns the ACL that the rule gives a znode. Everybody may read the servers' own znodes, as clients do to list quotas.
+func (r Rule) aclOf(znode string) []client.ACL {
+	if own := znode == system || strings.HasPrefix(znode+"/", quotas+"/"); !own || acl.Everybody(r.ACL, client.PermRead) {
+		return r.ACL
+	}
+	return append(slices.Clone(r.ACL), client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
 }
 
 // A Count is the result of a comparison.
@@ -42,7 +55,7 @@ func Compare(ctx context.Context, c *client.Client, rule Rule, all []Rule) (Coun
 		return Count{Missing: true}, nil
 	}
 	w := &walk{c: c, rule: rule, all: all}
-	err := w.run(ctx)
+	err := descend(ctx, rule.Path, w.visit)
 	return Count{Differ: w.differ.Load(), Partial: w.partial.Load()}, err
 }
 
@@ -54,22 +67,22 @@ func Apply(ctx context.Context, c *client.Client, rule Rule, all []Rule) error {
 	if err := create(ctx, c, rule.Path, rule.ACL); err != nil {
 		return fmt.Errorf("create %s: %w", rule.Path, err)
 	}
-	return (&walk{c: c, rule: rule, all: all, sets: true}).run(ctx)
+	return descend(ctx, rule.Path, (&walk{c: c, rule: rule, all: all, sets: true}).visit)
 }
 
-// create creates a znode. Missing parents get the ACL of the znode above them, and so does the znode if acl is nil.
-func create(ctx context.Context, c *client.Client, znode string, acl []client.ACL) error {
+// create creates a znode. Missing parents get the ACL of the znode above them, and so does the znode if list is nil.
+func create(ctx context.Context, c *client.Client, znode string, list []client.ACL) error {
 	_, err := c.Stat(ctx, znode)
 	if !errors.Is(err, client.ErrNoNode) {
 		return err
 	}
-	if err = create(ctx, c, path.Dir(znode), nil); err == nil && acl == nil {
-		acl, _, err = c.ACL(ctx, path.Dir(znode))
+	if err = create(ctx, c, path.Dir(znode), nil); err == nil && list == nil {
+		list, _, err = c.ACL(ctx, path.Dir(znode))
 	}
 	if err != nil {
 		return err
 	}
-	if _, err = c.Create(ctx, znode, nil, client.WithACL(acl...)); errors.Is(err, client.ErrNodeExists) {
+	if _, err = c.Create(ctx, znode, nil, client.WithACL(list...)); errors.Is(err, client.ErrNodeExists) {
 		return nil
 	}
 	return err
@@ -86,12 +99,15 @@ type walk struct {
 	partial atomic.Bool
 }
 
-// run visits the znodes in batches, depth first, so that few paths wait in memory.
-func (w *walk) run(ctx context.Context) error {
+// A visitor handles a znode, and returns the paths of the children to visit.
+type visitor func(ctx context.Context, znode string) ([]string, error)
+
+// descend visits the znodes in batches, depth first, so that few paths wait in memory.
+func descend(ctx context.Context, top string, visit visitor) error {
 	const batch = 16 * inFlight
-	for waiting := []string{w.rule.Path}; len(waiting) > 0; {
+	for waiting := []string{top}; len(waiting) > 0; {
 		rest := max(0, len(waiting)-batch)
-		children, err := w.visitAll(ctx, waiting[rest:])
+		children, err := visitAll(ctx, waiting[rest:], visit)
 		if err != nil {
 			return err
 		}
@@ -100,7 +116,7 @@ func (w *walk) run(ctx context.Context) error {
 	return nil
 }
 
-func (w *walk) visitAll(ctx context.Context, znodes []string) ([]string, error) {
+func visitAll(ctx context.Context, znodes []string, visit visitor) ([]string, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	children := make([][]string, len(znodes))
@@ -110,11 +126,7 @@ func (w *walk) visitAll(ctx context.Context, znodes []string) ([]string, error) 
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(znodes)) && ctx.Err() == nil; i = next.Add(1) - 1 {
 				var err error
-				switch children[i], err = w.visit(ctx, znodes[i]); {
-				case err == nil, errors.Is(err, client.ErrNoNode): // a client has deleted it
-				case errors.Is(err, client.ErrNoAuth) && !w.sets:
-					w.partial.Store(true)
-				default:
+				if children[i], err = visit(ctx, znodes[i]); err != nil && !errors.Is(err, client.ErrNoNode) { // a client may delete it
 					fail(err)
 				}
 			}
@@ -126,13 +138,19 @@ func (w *walk) visitAll(ctx context.Context, znodes []string) ([]string, error) 
 
 // visit compares or sets the ACL of a znode, and returns its children that belong to the rule.
 func (w *walk) visit(ctx context.Context, znode string) (children []string, err error) {
-	if strings.HasPrefix(znode+"/", system+"/") {
+	if znode == members {
 		return nil, nil
 	}
+	defer func() {
+		if errors.Is(err, client.ErrNoAuth) && !w.sets {
+			w.partial.Store(true)
+			err = nil
+		}
+	}()
 	has, stat, err := w.c.ACL(ctx, znode)
-	if errors.Is(err, client.ErrNoAuth) || err == nil && !same(has, w.rule.ACL) {
+	if errors.Is(err, client.ErrNoAuth) || err == nil && !same(has, w.rule.aclOf(znode)) {
 		if w.differ.Add(1); w.sets {
-			stat, err = w.c.SetACL(ctx, znode, w.rule.ACL, -1)
+			stat, err = w.c.SetACL(ctx, znode, w.rule.aclOf(znode), -1)
 		}
 	}
 	if err != nil || stat.NumChildren == 0 {
@@ -145,6 +163,37 @@ func (w *walk) visit(ctx context.Context, znode string) (children []string, err 
 		}
 	}
 	return children, err
+}
+
+// Stranded returns the tops of the subtrees whose ACL names a user of the scheme sasl who does not stay, and lets nobody else change
+// it. Znodes that the client may not read count as such.
+func Stranded(ctx context.Context, c *client.Client, stays func(user string) bool) ([]string, error) {
+	if err := c.Sync(ctx, "/"); err != nil {
+		return nil, err
+	}
+	lost := func(a client.ACL) bool { return a.ID.Scheme == "sasl" && !stays(a.ID.ID) }
+	repairs := func(a client.ACL) bool { return !lost(a) && a.Perms&client.PermAdmin != 0 }
+	var mu sync.Mutex
+	var tops []string
+	err := descend(ctx, "/", func(ctx context.Context, znode string) (children []string, err error) {
+		list, stat, err := c.ACL(ctx, znode)
+		if err == nil && stat.NumChildren > 0 {
+			children, _, err = c.Children(ctx, znode)
+		}
+		if errors.Is(err, client.ErrNoAuth) || err == nil && slices.ContainsFunc(list, lost) && !slices.ContainsFunc(list, repairs) {
+			mu.Lock()
+			defer mu.Unlock()
+			if tops, err = append(tops, znode), nil; znode != "/" { // the root alone says too little
+				return nil, nil
+			}
+		}
+		for i, name := range children {
+			children[i] = path.Join(znode, name)
+		}
+		return children, err
+	})
+	slices.Sort(tops)
+	return tops, err
 }
 
 // same reports whether two ACLs have the same entries, in any order.
