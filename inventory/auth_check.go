@@ -193,6 +193,8 @@ func (c *checker) acls(servers []Server) {
 		case subtree.Path == "":
 		case client.CheckPath(subtree.Path) != nil:
 			c.r.fault(at, "write it like /kafka/brokers, without a slash at the end", "%q is not the path of a znode", subtree.Path)
+		case subtree.Path == "/zookeeper/config":
+			c.r.fault(at, "remove the entry; zkctl znode setAcl changes that ACL", "zkctl install leaves the ACL of %s alone", subtree.Path)
 		case first[subtree.Path] != nil:
 			c.r.fault(at, "put all its entries into one list", "%s has two ACLs; the other is at %s:%d", subtree.Path, first[subtree.Path].src.name, first[subtree.Path].line)
 		default:
@@ -232,7 +234,7 @@ func (c *checker) aclEntries(at *node, text string, plugins bool) {
 			c.knownUser(at, id)
 		case scheme == "world" && id != "anyone":
 			c.r.fault(at, "write world:anyone:"+acl.Letters(e.Perms), "the only id of the scheme world is anyone")
-		case scheme == "digest" && strings.Count(id, ":") != 1:
+		case scheme == "digest" && !acl.HasHash(id):
 			c.r.fault(at, "for a user of auth.users, write sasl:NAME:"+acl.Letters(e.Perms), "an id of the scheme digest is NAME:HASH")
 		case scheme == "ip" && !isNetwork(id):
 			c.r.fault(at, "write it like 10.0.0.5 or 10.0.0.0/24", "%s is not an IP address or a network", id)

@@ -29,23 +29,16 @@ const secretForms = "write {file: PATH}, {env: NAME} or {command: COMMAND}"
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // readOnce has the passwords from commands and pipes. A command may ask for a passphrase, and a pipe can be read only once.
-// It also has the variables that [Auth.Withhold] has removed.
 var readOnce = struct {
 	sync.Mutex
-	values   map[Secret]string
-	withheld map[string]string
-}{values: make(map[Secret]string), withheld: make(map[string]string)}
+	values map[Secret]string
+}{values: make(map[Secret]string)}
 
 // Withhold removes the variables with passwords from the environment of this process, so that the programs that it starts do not
-// get them. [Secret.Read] still finds them.
+// get them. [Secret.Read] still finds them, and a password's command gets them.
 func (a Auth) Withhold() {
-	readOnce.Lock()
-	defer readOnce.Unlock()
 	for _, s := range a.Secrets() {
-		if value, set := os.LookupEnv(s.Env); set {
-			readOnce.withheld[s.Env] = value
-			_ = os.Unsetenv(s.Env) // it does not fail on Unix
-		}
+		secret.Withhold(s.Env)
 	}
 }
 
@@ -110,10 +103,7 @@ func (s Secret) fetch(ctx context.Context) (raw []byte, keep bool, err error) {
 		info, err := f.Stat()
 		return raw, err != nil || !info.Mode().IsRegular(), nil
 	case s.Env != "":
-		value, set := os.LookupEnv(s.Env)
-		if !set {
-			value, set = readOnce.withheld[s.Env]
-		}
+		value, set := secret.LookupEnv(s.Env)
 		if !set {
 			return nil, false, fmt.Errorf("environment variable %s is not set; set it to the password", s.Env)
 		}
@@ -130,7 +120,7 @@ func (s Secret) fetch(ctx context.Context) (raw []byte, keep bool, err error) {
 func (s Secret) run(ctx context.Context) ([]byte, error) {
 	var out, complaint bytes.Buffer
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", s.Command)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Dir, &out, &complaint
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.Dir, secret.Environ(), &out, &complaint
 	cmd.WaitDelay = time.Second // it may start an agent that keeps its output open
 	err := cmd.Run()
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
@@ -155,6 +145,7 @@ func (s Secret) run(ctx context.Context) ([]byte, error) {
 // the inventory would then contain the password.
 func markSecrets(root *node) {
 	auth := root.get("auth")
+	markHarmless(auth)
 	refs := []*node{auth.get("servers").get("password"), auth.get("login").get("password")}
 	if users := auth.get("users"); users != nil {
 		hideUnknown(users)
@@ -176,6 +167,27 @@ func markSecrets(root *node) {
 				n.whole, n.raw = true, true
 			}
 		}
+	}
+}
+
+// markHarmless marks the keys and values below n that messages may quote, also if their line has a password.
+func markHarmless(n *node) {
+	if n == nil {
+		return
+	}
+	plain := []string{"superUser", "required", "name", "user", "path", "file", "kerberos", "principal", "service", "keytab", "config"}
+	keys := append([]string{"users", "servers", "acls", "acl", "login", "password", "previousPassword", "env", "command"}, plain...)
+	for _, item := range n.items {
+		markHarmless(item)
+	}
+	for _, p := range n.pairs {
+		// A key without a value may be the rest of a password with a comma.
+		p.key.harmless = p.value.kind != null && closest(p.key.text, keys) != ""
+		p.value.harmless = slices.Contains(plain, p.key.text)
+		for _, item := range p.value.items {
+			item.harmless = p.key.text == "acl" && strings.Count(item.text, ":") >= 2
+		}
+		markHarmless(p.value)
 	}
 }
 

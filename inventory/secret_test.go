@@ -36,3 +36,19 @@ func TestLinesAfterSecretsAreShown(t *testing.T) {
 		}
 	}
 }
+
+func TestHarmlessTextBesidePasswordsIsShown(t *testing.T) {
+	for auth, want := range map[string]string{
+		"users: [{name: a, pasword: hush}]":                                            `unknown key "pasword"`,
+		"users: [{name: a, password: {env: A}}], acls: [{path: app, acl: [sasl:a:r]}]": `"app" is not the path`,
+		"users: [{name: a, password: {env: A}}, {name: b c, password: {env: A}}]":      `"b c" cannot be the name`,
+		"users: [{name: a, password: x,hush}]":                                         `unknown key "********"`,
+		"acls: [{path: /a, acl: ['digest:a:hush:r']}]":                                 "NAME:HASH",
+		"acls: [{path: /zookeeper/config, acl: [world:anyone:r]}]":                     "leaves the ACL of /zookeeper/config alone",
+	} {
+		_, err := Parse(Options{}, Source{Name: "hosts.yaml", Text: []byte("hosts: [{address: a}]\nauth: {" + auth + "}\n")})
+		if err == nil || strings.Contains(err.Error(), "hush") || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", auth, err)
+		}
+	}
+}

@@ -41,6 +41,8 @@ type node struct {
 	pairs []pair // entries of a mapping, in order
 	items []*node
 
+	harmless bool // text is no secret, whatever else is in its line
+
 	src       *document
 	line, col int
 }
@@ -92,7 +94,7 @@ func (n *node) problem(hint, message string) Problem {
 // masked returns the text of n without secrets. n must have a line.
 func (n *node) masked() string {
 	line := []rune(n.src.lines[n.line-1])
-	if start := string(line[:min(n.col, len(line))]); n.text != "" && !strings.HasPrefix(n.src.masked(n.line), start) {
+	if start := string(line[:min(n.col, len(line))]); n.text != "" && !n.harmless && !strings.HasPrefix(n.src.masked(n.line), start) {
 		return secret.Masked
 	}
 	return secret.Text(secret.Settings, n.text)

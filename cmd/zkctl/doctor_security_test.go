@@ -2,8 +2,10 @@ package main
 
 import (
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -44,7 +46,7 @@ func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 	r.zkctl(cmdutil.ExitOK, "znode", "create", "-i", inv, "/public", "x", "world:anyone:r")
 
 	out, _ := r.zkctl(cmdutil.ExitDegraded, "doctor", "--security", "-i", inv)
-	match(t, "doctor --security", out, `^  everybody may change / and /app$`, `^  everybody may read /public$`, `^ensemble shop: 8 findings$`, `^  managed: true$`)
+	match(t, "doctor --security", out, `^  everybody may change /, /app and /zookeeper$`, `^  everybody may read /public$`, `^ensemble shop: 8 findings$`, `^  managed: true$`)
 	codes, lines := r.open("-i", inv)
 	want := []string{"servers-without-login", "servers-without-tls", "login-not-required", "no-super-user", "znodes-writable", "znodes-readable", "clients-without-tls", "words-name-paths"}
 	if !slices.Equal(codes, want) {
@@ -76,7 +78,7 @@ func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 	}
 }
 
-// Of an ensemble from init --secure, only the root is open, and only to those who have logged in.
+// Nothing of an ensemble from init --secure is open, and the user app can change only /app.
 func TestDoctorSecurityAfterInitSecure(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a long test")
@@ -92,6 +94,36 @@ func TestDoctorSecurityAfterInitSecure(t *testing.T) {
 	}
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "-i", here, "--yes", "--delete-data") })
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "-i", here, "--binary", realZkctl(t), "--yes")
-	out, _ := r.zkctl(cmdutil.ExitDegraded, "doctor", "--security", "-i", inv, "-i", here)
-	match(t, "doctor --security", out, `^  every client that has logged in may change /$`, `: 1 finding$`)
+	run := func(want int, line string) string {
+		t.Helper()
+		out, errOut := r.zkctl(want, append(strings.Fields(line), "-i", inv, "-i", here)...)
+		return out + errOut
+	}
+	app := " -i " + filepath.Join(r.home, "app.yaml")
+	writeFiles(t, r.home, map[string]string{"app.yaml": "auth: {login: {user: app}}\n"})
+	run(cmdutil.ExitOK, "znode setquota -n 5 /app")
+	match(t, "doctor --security", run(cmdutil.ExitOK, "doctor --security"), `: no findings`)
+	run(cmdutil.ExitOK, "znode listquota /app"+app)
+	for _, line := range []string{
+		"create /zookeeper/x", "set /zookeeper x", "setAcl /zookeeper/quota sasl:app:cdrwa", "create /zookeeper/quota/b", "set /zookeeper/quota/app/zookeeper_limits count=9",
+	} {
+		match(t, line, run(6, "znode "+line+app), `try: the ACL does not allow this for sasl:app; `)
+	}
+	run(cmdutil.ExitOK, "znode setAcl /zookeeper/quota world:anyone:cdrwa")
+	match(t, "doctor --security", run(cmdutil.ExitDegraded, "doctor --security"), `may change /zookeeper/quota$`, `: 1 finding$`)
+
+	writeFiles(t, r.home, map[string]string{"hosts-secrets/admin": "wrong"})
+	match(t, "a wrong password", run(cmdutil.ExitDegraded, "doctor --security"), `to examine the ACLs, check the password`, `: not everything could be examined; see the notes$`)
+
+	// The authority is replaced, but this machine has the former one.
+	ca := filepath.Join(r.home, "hosts-tls/ca.pem")
+	own, err := os.ReadFile(ca)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer writeFiles(t, r.home, map[string]string{"hosts-tls/ca.pem": string(own)})
+	other := httptest.NewTLSServer(nil)
+	other.Close()
+	writeFiles(t, r.home, map[string]string{"hosts-tls/ca.pem": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: other.Certificate().Raw}))})
+	match(t, "another authority", run(7, "znode ls / --timeout 2s"), `try: `+regexp.QuoteMeta(ca)+` may be outdated`)
 }

@@ -67,3 +67,13 @@ func Args(args []string) []string {
 func takesSecret(word string) bool {
 	return strings.HasPrefix(word, "-") && !strings.Contains(word, "=") && Key(strings.TrimLeft(word, "-"))
 }
+
+// Scheme returns the scheme of a login for a message. It masks those that ZooKeeper does not have, because a password with a colon
+// looks like SCHEME:DATA.
+func Scheme(name string) string {
+	switch name {
+	case "digest", "sasl", "ip", "x509", "ensemble", "world", "auth", "super", "key":
+		return name
+	}
+	return Masked
+}

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -329,7 +330,7 @@ func (k *conn) authenticate() error {
 	for _, a := range list {
 		if _, err := k.ask(proto.XidAuth, proto.OpAuth, proto.AuthPacket{Scheme: a.Scheme, Auth: a.Data}.Append(nil)); err != nil {
 			if errors.Is(err, ErrAuthFailed) {
-				return &sessionError{fmt.Errorf("%w: the server refused the credentials for the scheme %q", ErrAuthFailed, a.Scheme)}
+				return &sessionError{fmt.Errorf("%w: the server refused the credentials for the scheme %q", ErrAuthFailed, secret.Scheme(a.Scheme))}
 			}
 			return fmt.Errorf("authenticate: %w", err)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -290,5 +291,5 @@ func (c *Client) AddAuth(ctx context.Context, scheme string, data []byte) error 
 	r.frame = proto.AuthPacket{Scheme: scheme, Auth: data}.Append(r.frame)
 	r.auth = &Auth{Scheme: scheme, Data: data}
 	_, err := c.do(ctx, r)
-	return wrap("authenticate with the scheme "+scheme, "", err)
+	return wrap("authenticate with the scheme "+secret.Scheme(scheme), "", err)
 }

@@ -178,7 +178,7 @@ func converse(w io.Writer, r io.Reader, word, request string) ([]byte, error) {
 func (c Client) advice(word, address string, err error) string {
 	host, port, _ := net.SplitHostPort(address)
 	var dns *net.DNSError
-	if do := tlsAdvice(host, port, err); do != "" {
+	if do := TLSAdvice(host, port, err); do != "" {
 		return do
 	}
 	switch {

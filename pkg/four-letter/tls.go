@@ -10,8 +10,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/certname"
 )
 
-// tlsAdvice returns the remedy for a failed handshake, and "" for other errors.
-func tlsAdvice(host, port string, err error) string {
+// TLSAdvice returns the remedy for a failed handshake, and "" for other errors.
+func TLSAdvice(host, port string, err error) string {
 	var header tls.RecordHeaderError
 	var unknown x509.UnknownAuthorityError
 	var invalid x509.CertificateInvalidError

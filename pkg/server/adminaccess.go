@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -28,7 +29,7 @@ func (a *adminServer) identities(r *http.Request) ([]proto.ID, error) {
 	}
 	ids, err := a.w.s.auth.SignIn(c.Scheme, []byte(c.Data), a.peer(r))
 	if err != nil {
-		return nil, fmt.Errorf("%w with scheme %s: %w", admin.ErrNotAuthenticated, c.Scheme, err)
+		return nil, fmt.Errorf("%w with scheme %s: %w", admin.ErrNotAuthenticated, secret.Scheme(c.Scheme), err)
 	}
 	return ids, nil
 }

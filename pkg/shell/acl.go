@@ -49,6 +49,15 @@ func parseACL(text string) ([]client.ACL, error) {
 	return list, nil
 }
 
+// typedACL is parseACL with the warnings of a session.
+func typedACL(s *command.Session, text string) ([]client.ACL, error) {
+	list, err := parseACL(text)
+	if s.CheckACL != nil {
+		s.CheckACL(list)
+	}
+	return list, err
+}
+
 func getACL(ctx context.Context, s *command.Session, a command.Args) error {
 	path, err := existing(a.At(0))
 	if err != nil {
@@ -80,7 +89,7 @@ func setACL(ctx context.Context, s *command.Session, a command.Args) error {
 	if err != nil {
 		return err
 	}
-	acl, err := parseACL(a.At(1))
+	acl, err := typedACL(s, a.At(1))
 	if err != nil {
 		return err
 	}

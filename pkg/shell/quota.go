@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	acls "github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -193,14 +194,18 @@ func createQuota(ctx context.Context, c *client.Client, path string, l Limits) e
 		return fmt.Errorf("%s has a quota already, which is below %s: delete that first", inside, path)
 	}
 	at := quotaRoot + path
-	if err := createParents(ctx, c, at+"/"); err != nil {
+	var options []client.CreateOption
+	if list, err := acls.Read(ctx, c, quotaRoot); err == nil { // else everybody could change the new quota
+		options = append(options, client.WithACL(list...))
+	}
+	if err := createParents(ctx, c, at+"/", options...); err != nil {
 		return err
 	}
 	// The usage comes first, because the server begins to count when the limits appear.
-	if _, err := c.Create(ctx, at+usageOf, []byte("count=0,bytes=0")); err != nil && !errors.Is(err, client.ErrNodeExists) {
+	if _, err := c.Create(ctx, at+usageOf, []byte("count=0,bytes=0"), options...); err != nil && !errors.Is(err, client.ErrNodeExists) {
 		return explain(err, at+usageOf)
 	}
-	_, err = c.Create(ctx, at+limitsOf, []byte(l.String()))
+	_, err = c.Create(ctx, at+limitsOf, []byte(l.String()), options...)
 	return explain(err, at+limitsOf)
 }
 

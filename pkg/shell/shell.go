@@ -32,6 +32,8 @@ type Config struct {
 	Terminal bool            // Out is a terminal
 	History  string          // the file for it; may be empty
 	Report   func(err error) // prints the error of a command
+	// CheckACL warns of mistakes in an ACL that the user has typed. It may be nil.
+	CheckACL func([]client.ACL)
 	// KeepGoing lets a script go on after a failure, as zkCli.sh does.
 	KeepGoing bool
 }
@@ -154,7 +156,7 @@ func (s *Shell) runWords(ctx context.Context, line string, words []string) error
 	}
 	session := &command.Session{
 		Out: s.Out, Err: s.Err, Terminal: s.Terminal, Confirm: s.confirm, Watch: s.watches.add, Unwatch: s.watches.remove,
-		Open: s.link.another,
+		Open: s.link.another, CheckACL: s.CheckACL,
 	}
 	if s.editor != nil {
 		session.In = s.In

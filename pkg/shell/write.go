@@ -186,7 +186,7 @@ func create(ctx context.Context, s *command.Session, a command.Args) error {
 		return command.Usagef("%q after the ACL: data with spaces needs quotes", rest[1])
 	}
 	if len(rest) > 0 {
-		acl, err := parseACL(rest[0])
+		acl, err := typedACL(s, rest[0])
 		if err != nil {
 			return err
 		}
@@ -242,12 +242,12 @@ func createOptions(a command.Args) ([]client.CreateOption, error) {
 	return options, nil
 }
 
-func createParents(ctx context.Context, c *client.Client, path string) error {
+func createParents(ctx context.Context, c *client.Client, path string, options ...client.CreateOption) error {
 	for i := 1; i < len(path); i++ {
 		if path[i] != '/' {
 			continue
 		}
-		if _, err := c.Create(ctx, path[:i], nil); err != nil && !errors.Is(err, client.ErrNodeExists) {
+		if _, err := c.Create(ctx, path[:i], nil, options...); err != nil && !errors.Is(err, client.ErrNodeExists) {
 			if _, there := c.Stat(ctx, path[:i]); there == nil {
 				continue // for example without permission above it
 			}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -49,7 +50,7 @@ func (p *Policy) HasEnsembleName() bool { return p.cfg.EnsembleNames != nil }
 // or wraps [proto.ErrAuthFailed].
 func (p *Policy) Authenticate(scheme string, data []byte, peer Peer) ([]proto.ID, error) {
 	if !p.Offers(scheme) {
-		return nil, fmt.Errorf("%w: unknown scheme %q; available: %s", proto.ErrAuthFailed, scheme, p.names())
+		return nil, fmt.Errorf("%w: unknown scheme %q; available: %s", proto.ErrAuthFailed, secret.Scheme(scheme), p.names())
 	}
 	switch {
 	case scheme == "ip":

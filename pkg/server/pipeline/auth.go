@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -133,7 +134,7 @@ func (c *Conn) authenticate(req *request) error {
 	case err != nil:
 		c.p.stats.AuthFailed.Add(1)
 		c.reply(req, proto.ErrAuthFailed, 0, nil)
-		return fmt.Errorf("auth with scheme %q: %w", a.Scheme, err)
+		return fmt.Errorf("auth with scheme %q: %w", secret.Scheme(a.Scheme), err)
 	}
 	c.reply(req, proto.OK, 0, nil)
 	return nil

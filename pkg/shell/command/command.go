@@ -70,6 +70,8 @@ type Session struct {
 	Watch func(path string, w *client.Watch)
 	// Unwatch ends the watches of a znode that were given to Watch, and returns how many there were.
 	Unwatch func(path string) int
+	// CheckACL warns of mistakes in an ACL that the user has typed. It may be nil.
+	CheckACL func([]client.ACL)
 	// Open connects to another ensemble, which is named as in zkCli.sh: host:port,host:port/chroot, or the file name of an
 	// inventory. "" opens another session with the servers and credentials of Client. The command closes the client.
 	Open func(ctx context.Context, servers string) (*client.Client, error)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/spelling"
 )
@@ -51,7 +52,8 @@ func (e ExitError) Error() string { return fmt.Sprintf("exit status %d", int(e))
 
 // Run runs the command that args name, prints its error, and returns the exit status.
 func Run(ctx context.Context, app *cli.App, args []string, env Environment) int {
-	ctx = withInvocation(ctx, args)
+	secret.Withhold(authEnv)
+	ctx = withUsedLogin(withInvocation(ctx, args))
 	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, helpFirst(app.Commands, args)))
 	if slices.Contains(args, "--") {
 		hideHelpCommand(app.Commands)

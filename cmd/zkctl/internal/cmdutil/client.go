@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math"
 	"net"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -16,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -29,6 +33,9 @@ type ClientFlags struct {
 	chroot  string
 	origin  *ClientFlags     // the flags of the first ensemble, if these are for another one
 	acls    client.ACLPolicy // nil without --acl
+	typed   []client.ACL     // the value of --acl, unless it is inherit
+
+	last atomic.Pointer[Selection] // of the latest configuration
 }
 
 func (f *ClientFlags) Flags() []cli.Flag {
@@ -49,6 +56,7 @@ func (f *ClientFlags) CreatorFlags() []cli.Flag {
 			if f.acls, err = acl.NewPolicy(text); err != nil {
 				return Usagef("--acl: %w", err)
 			}
+			f.typed, _ = acl.Parse(text) // inherit is no ACL
 			return nil
 		},
 	})
@@ -67,11 +75,42 @@ func (f *ClientFlags) Open(ctx context.Context, env Environment, timeout time.Du
 	c, err := client.Open(ctx, cfg)
 	switch {
 	case errors.Is(err, client.ErrNotConnected):
-		err = &problem.Problem{Err: err, Do: "zkctl doctor examines the servers"}
+		err = &problem.Problem{Err: err, Do: cmp.Or(f.last.Load().tlsRemedy(err), "zkctl doctor examines the servers")}
 	case errors.Is(err, client.ErrAuthFailed):
 		err = &problem.Problem{Err: err, Do: who.Remedy}
 	}
 	return c, err
+}
+
+// tlsRemedy returns the remedy for a failed handshake, and "" for other errors.
+func (s Selection) tlsRemedy(err error) string {
+	t := s.Targets[0]
+	if i := slices.IndexFunc(s.Targets, func(t Target) bool { return strings.Contains(err.Error(), t.Address) }); i >= 0 {
+		t = s.Targets[i]
+	}
+	host, port, _ := net.SplitHostPort(t.Address) // it was dialed
+	do := fourletter.TLSAdvice(host, port, err)
+	if errors.As(err, new(x509.UnknownAuthorityError)) && t.Server != nil && t.Server.TLS.ByZkctl() {
+		do = install.TLSFiles(*t.Server).CA + " may be outdated: get the present files from whoever replaced the authority, or " + do
+	}
+	return do
+}
+
+// ACLChecker returns a function that warns of the mistakes in an ACL that the user has typed.
+func (f *ClientFlags) ACLChecker(env Environment) func([]client.ACL) {
+	return func(list []client.ACL) { warnOfACL(env, *cmp.Or(f.last.Load(), &Selection{}), list) }
+}
+
+func warnOfACL(env Environment, s Selection, list []client.ACL) {
+	var users []string
+	if len(s.Targets) > 0 && s.Targets[0].Server != nil && !s.Targets[0].Server.Auth.Kerberos.IsSet() {
+		for _, u := range s.Targets[0].Server.Auth.Users {
+			users = append(users, u.Name)
+		}
+	}
+	for _, text := range acl.Doubts(list, users) {
+		fmt.Fprintln(env.Stderr, "zkctl: warning: "+PlainText(text))
+	}
 }
 
 // Config returns the configuration for the selected servers.
@@ -88,6 +127,10 @@ func (f *ClientFlags) config(ctx context.Context, env Environment) (client.Confi
 	who, err := f.login(ctx, env, selected)
 	if err != nil {
 		return client.Config{}, Login{}, err
+	}
+	noteLogin(ctx, who)
+	if f.last.Swap(&selected) == nil {
+		f.ACLChecker(env)(f.typed)
 	}
 	cfg := client.Config{Chroot: cmp.Or(f.chroot, f.Targets.chroot()), MaxReply: maxReply}
 	if cfg.ACLs = f.acls; f.acls == nil {
@@ -126,14 +169,20 @@ type StatusError struct {
 func (e StatusError) Error() string { return e.Err.Error() }
 func (e StatusError) Unwrap() error { return e.Err }
 
+// PermissionRemedy says what to do if an ACL forbids a request.
+const PermissionRemedy = "name a file with credentials with --auth-file; zkctl znode getAcl PATH shows who may do what"
+
 // ClientStatus selects the exit status for an error of a client.
-func ClientStatus(err error) error {
+func ClientStatus(ctx context.Context, err error) error {
+	if problem.Remedy(err) == "" && loginOf(ctx).IsSet() {
+		err = WithPermissionRemedy(ctx, err, PermissionRemedy)
+	}
 	if errors.Is(err, client.ErrReplyTooLarge) {
 		const do = "run the command on a host of the ensemble. zkctl snapshot dump lists znodes from the files there, without a request"
 		return StatusError{&problem.Problem{Err: err, Do: do}, ExitFailed}
 	}
 	if errors.Is(err, client.ErrLoginRequired) {
-		return StatusError{&problem.Problem{Err: err, Do: LoginRemedy}, exitNoPermission}
+		return StatusError{&problem.Problem{Err: err, Do: RequiredRemedy(ctx)}, exitNoPermission}
 	}
 	for _, s := range []struct {
 		err    error

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/login"
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -44,15 +45,13 @@ func (o *AuthFlags) source() string {
 	return "the file of --auth-file"
 }
 
-// given returns the credentials in the file of --auth-file, or else those in the environment. It removes the variable, so that
-// the programs that zkctl starts do not get it.
+// given returns the credentials in the file of --auth-file, or else those in the environment.
 func (o *AuthFlags) given(env Environment) (login.Credentials, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if value := env.Getenv(authEnv); value != "" && o.AuthFile == "" {
 		o.kept = []byte(value)
 	}
-	_ = os.Unsetenv(authEnv) // it does not fail on Unix
 	name, text := o.AuthFile, o.kept
 	switch {
 	case name == "" && text == nil:
@@ -69,11 +68,19 @@ func (o *AuthFlags) given(env Environment) (login.Credentials, error) {
 		}
 	}
 	c, err := login.Parse(name, text)
+	if o.AuthFile == "" && hasOddScheme(c) { // a file may have the scheme of a plugin of Apache ZooKeeper
+		err = fmt.Errorf("%s does not begin with a scheme", name)
+	}
 	if err != nil {
 		return login.Credentials{}, &problem.Problem{Op: "read credentials", Err: err,
-			Do: "write one line such as digest:super:PASSWORD, sasl:USER:PASSWORD or kerberos, or name a JAAS file with the section Client"}
+			Do: "write one line such as sasl:USER:PASSWORD, digest:super:PASSWORD or kerberos, or name a JAAS file with the section Client"}
 	}
 	return c, nil
+}
+
+// hasOddScheme reports whether ZooKeeper lacks the scheme of the credentials. It may be a name, or a part of a password.
+func hasOddScheme(c login.Credentials) bool {
+	return c.Auth != nil && secret.Scheme(c.Auth.Scheme) == secret.Masked
 }
 
 // Credentials returns what the user has given, for a command on the hosts of an inventory.
@@ -98,11 +105,14 @@ type Login struct {
 }
 
 // Login returns the credentials that the user has given, or else those of the servers' inventory or zoo.cfg.
-func (o *AuthFlags) Login(ctx context.Context, env Environment, s Selection) (Login, error) {
-	s.withhold()
+func (o *AuthFlags) Login(ctx context.Context, env Environment, s Selection) (l Login, err error) {
+	defer func() { noteLogin(ctx, l) }()
 	c, err := o.given(env)
 	if s.Here != nil && c.SASL != nil && c.SASL.Kerberos != nil {
 		c.SASL.Kerberos.Services = map[string]string{"localhost": "zookeeper/" + ownHost(s.Here)}
+	}
+	if hasOddScheme(c) {
+		return Login{c, "begin " + o.source() + " with a scheme, as in sasl:USER:PASSWORD"}, nil
 	}
 	if err != nil || c.IsSet() {
 		return Login{c, "check " + o.source()}, err
@@ -125,13 +135,6 @@ func ownHost(cfg *config.Config) string {
 func (o *AuthFlags) MayLogIn(env Environment, s Selection) bool {
 	v := s.Targets[0].Server
 	return o.AuthFile != "" || env.Getenv(authEnv) != "" || v != nil && v.Auth.IsSet() || s.Here != nil && login.FromServer(s.Here) != nil
-}
-
-// withhold keeps the passwords of the inventory from the programs that zkctl starts.
-func (s Selection) withhold() {
-	if v := s.Targets[0].Server; v != nil {
-		v.Auth.Withhold()
-	}
 }
 
 // login returns the credentials in the inventory or the zoo.cfg that has selected the servers.
@@ -187,7 +190,6 @@ func (f *ClientFlags) login(ctx context.Context, env Environment, s Selection) (
 	if f.origin == nil {
 		return f.auth.Login(ctx, env, s)
 	}
-	s.withhold()
 	if own, err := s.login(ctx); err != nil || own.IsSet() {
 		return own, err
 	}

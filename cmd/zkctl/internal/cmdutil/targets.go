@@ -232,6 +232,7 @@ func load(env Environment, opts inventory.Options, paths []string) (*inventory.I
 	if err != nil {
 		return nil, nil, err
 	}
+	inv.Auth.Withhold()
 	servers, err := inv.Resolve(nil)
 	if err != nil {
 		return nil, nil, err

@@ -258,6 +258,11 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []cmdutil.Target,
 
 // writeDiagnosis prints the findings in at most 80 columns. Commands have lines of their own, and are never broken.
 func writeDiagnosis(w io.Writer, to cmdutil.Screen, r DoctorReport, servers int) error {
+	return writeFindings(w, to, r, to.Paint(cmdutil.ToneGood, "no findings")+", "+humanize.Count(servers, "server")+" examined")
+}
+
+// writeFindings prints a report. none is its last line if it has no findings.
+func writeFindings(w io.Writer, to cmdutil.Screen, r DoctorReport, none string) error {
 	name := "ensemble"
 	if r.Ensemble != "" {
 		name = "ensemble " + r.Ensemble
@@ -283,7 +288,7 @@ func writeDiagnosis(w io.Writer, to cmdutil.Screen, r DoctorReport, servers int)
 		WriteParagraph(w, "note: ", note)
 	}
 	if len(r.Findings) == 0 {
-		_, err := fmt.Fprintf(w, "%s: %s, %s examined\n", name, to.Paint(cmdutil.ToneGood, "no findings"), humanize.Count(servers, "server"))
+		_, err := fmt.Fprintf(w, "%s: %s\n", name, none)
 		return err
 	}
 	_, err := fmt.Fprintf(w, "%s: %s\n", name, humanize.Count(len(r.Findings), "finding"))

@@ -48,6 +48,9 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selectio
 		f.What = cmdutil.PlainText(f.What) // it has paths of znodes
 		report.Findings = append(report.Findings, health.ReportFinding(f))
 	}
+	if cmdutil.Refused(facts.Tree.Err) {
+		report.Notes = append(report.Notes, "to examine the ACLs, "+cmdutil.RefusedRemedy(ctx))
+	}
 	examined := 0
 	for _, s := range facts.Servers {
 		if s.Door.Tried || s.Host.Config != nil {
@@ -55,7 +58,12 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selectio
 		}
 	}
 	err = o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error {
-		err := writeDiagnosis(w, o.Env.Screen(), report, examined)
+		var err error
+		if to := o.Env.Screen(); facts.Complete() {
+			err = writeDiagnosis(w, to, report, examined)
+		} else {
+			err = writeFindings(w, to, report, to.Paint(cmdutil.ToneWarn, "not everything could be examined")+"; see the notes")
+		}
 		if report.Inventory != "" && err == nil {
 			add := "Add"
 			if slices.ContainsFunc(entries, inventory.Server.IsApache) {

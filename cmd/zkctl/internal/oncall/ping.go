@@ -100,7 +100,7 @@ func (o *pingOptions) run(ctx context.Context) error {
 	failed := errors.Join(errs...)
 	if !slices.Contains(errs, nil) {
 		if !slices.ContainsFunc(errs, func(err error) bool { return !cmdutil.Refused(err) }) {
-			return cmdutil.ClientStatus(failed)
+			return cmdutil.ClientStatus(ctx, failed)
 		}
 		return failed
 	}
@@ -124,7 +124,7 @@ func (o *pingOptions) explainPing(ctx context.Context, t cmdutil.Target, who cmd
 	case errors.Is(err, proto.ErrAuthFailed):
 		do = who.Remedy
 	case errors.Is(err, proto.ErrRequireSASL):
-		do = cmdutil.LoginRemedy
+		do = cmdutil.RequiredRemedy(ctx)
 	case !errors.As(err, &code):
 		if _, reason := t.Client(o.targets.Timeout).Ask(ctx, t.Address, fourletter.Srvr); reason != nil && !errors.Is(reason, fourletter.ErrNotWhitelisted) {
 			return reason

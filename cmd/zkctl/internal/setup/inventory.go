@@ -1,8 +1,12 @@
 package setup
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -74,6 +78,9 @@ func inventoryCheck(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
+			if err := checkSecrets(c.Context, servers); err != nil {
+				return fmt.Errorf("the inventory is well-formed, but zkctl install cannot use it on this machine:\n%w", err)
+			}
 			report := newCheckReport(inv, servers)
 			if out == cmdutil.OutputTable {
 				for _, w := range report.Warnings {
@@ -83,6 +90,30 @@ func inventoryCheck(env cmdutil.Environment) *cli.Command {
 			return out.Print(env.Stdout, report, func(w io.Writer) error { return report.write(w, env.Screen()) })
 		},
 	}
+}
+
+// checkSecrets returns an error for each password or file under auth that cannot be read. It runs no command and reads no pipe.
+func checkSecrets(ctx context.Context, servers []inventory.Server) error {
+	var errs []error
+	add := func(err error) {
+		if err != nil && !slices.ContainsFunc(errs, func(e error) bool { return e.Error() == err.Error() }) {
+			errs = append(errs, err)
+		}
+	}
+	for _, s := range servers[0].Auth.Secrets() {
+		if info, err := os.Stat(s.File); s.Command == "" && (err != nil || info.Mode().IsRegular() || info.IsDir()) {
+			_, err := s.Read(ctx)
+			add(err)
+		}
+	}
+	for _, v := range servers {
+		for _, file := range []string{v.Auth.Kerberos.Keytab, v.Auth.Kerberos.Config, v.Auth.Login.Keytab} {
+			if _, err := os.Stat(file); file != "" && err != nil {
+				add(fmt.Errorf("find a file for Kerberos: %w", err))
+			}
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func newCheckReport(inv *inventory.Inventory, servers []inventory.Server) CheckReport {

@@ -87,7 +87,7 @@ func BenchCommand(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			return cmdutil.ClientStatus(o.run(c.Context, loads))
+			return cmdutil.ClientStatus(c.Context, o.run(c.Context, loads))
 		},
 	}
 }
@@ -263,7 +263,7 @@ func (o *benchOptions) run(ctx context.Context, loads []bench.Load) (err error) 
 			benches = append(benches, b)
 		}
 		if err != nil {
-			return withRemedy(err, "name a znode below which the client may create others with --path, or credentials with --auth-file")
+			return cmdutil.WithPermissionRemedy(ctx, err, "name a znode below which the client may create others with --path, or credentials with --auth-file")
 		}
 		report.Ensembles = append(report.Ensembles, benchEnsemble{Name: string(rune('A' + i)), Servers: cfg.Client.Servers})
 	}

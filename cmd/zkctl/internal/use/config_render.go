@@ -109,7 +109,7 @@ func (o *configRenderOptions) run(ctx context.Context) error {
 	for again := false; ; again = true {
 		c, err := reopen(ctx, o.env, &o.client, 0, again)
 		if err != nil {
-			return cmdutil.ClientStatus(err)
+			return cmdutil.ClientStatus(ctx, err)
 		}
 		source := configfile.NewSource(c)
 		if o.once {
@@ -180,7 +180,7 @@ func (o *configRenderOptions) round(ctx context.Context, c *client.Client, sourc
 	}
 	texts, err := source.Render(reading, templates)
 	if err != nil {
-		return cmdutil.ClientStatus(err)
+		return cmdutil.ClientStatus(ctx, err)
 	}
 	if err := o.update(ctx, texts); err != nil {
 		return err

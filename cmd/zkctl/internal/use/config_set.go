@@ -41,7 +41,7 @@ func configSetCommand(env cmdutil.Environment) *cli.Command {
 			if err := checkNode("config set", c.Args().First()); err != nil {
 				return err
 			}
-			return cmdutil.ClientStatus(o.upload(c.Context, c.Args().First(), c.Args().Get(1)))
+			return cmdutil.ClientStatus(c.Context, o.upload(c.Context, c.Args().First(), c.Args().Get(1)))
 		},
 	}
 }

@@ -72,7 +72,7 @@ func (o *electOptions) runCommand(ctx context.Context, path string, argv []strin
 			return recipes.Lead(ctx, c, path, request)
 		})
 		if err != nil {
-			return lockFailed(path, err)
+			return lockFailed(ctx, path, err)
 		}
 		warnOfUnknown(ctx, o.env, c, path)
 		notifySystemd(o.env, sd.SdNotifyReady)

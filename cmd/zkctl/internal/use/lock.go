@@ -176,7 +176,7 @@ func (o *lockOptions) runCommand(ctx context.Context, path string, argv []string
 		return nil
 	}
 	if err != nil {
-		return lockFailed(path, err)
+		return lockFailed(ctx, path, err)
 	}
 	defer closeClient(o.env, c)
 	warnOfUnknown(ctx, o.env, c, path)
@@ -210,14 +210,14 @@ func finished(what string, status int, err error) error {
 }
 
 // lockFailed selects the exit status for a lock that was not acquired.
-func lockFailed(path string, err error) error {
+func lockFailed(ctx context.Context, path string, err error) error {
 	if errors.Is(err, recipes.ErrTaken) || errors.Is(err, errWaited) {
 		return cmdutil.StatusError{Err: &problem.Problem{Err: fmt.Errorf("lock %s: %w", path, err), Do: "zkctl lock ls " + quote.Word(path) + " shows who holds it"}, Status: exitTaken}
 	}
 	if errors.Is(err, recipes.ErrNumbersUsedUp) {
 		return &problem.Problem{Err: err, Do: "use another path, or delete that znode while nobody holds the lock; tokens keep growing"}
 	}
-	return cmdutil.ClientStatus(err)
+	return cmdutil.ClientStatus(ctx, err)
 }
 
 // errWaited is the cause when the time of --wait is over.

@@ -51,18 +51,18 @@ func showQueue(c *cli.Context, what string, f *cmdutil.ClientFlags, env cmdutil.
 	}
 	session, err := f.Open(c.Context, env, 0, nil)
 	if err != nil {
-		return cmdutil.ClientStatus(err)
+		return cmdutil.ClientStatus(c.Context, err)
 	}
 	defer session.Close()
 	ctx, cancel := context.WithTimeout(c.Context, f.Targets.Timeout)
 	defer cancel()
 	list, err := recipes.Queue(ctx, session, path)
 	if err != nil {
-		return cmdutil.ClientStatus(err)
+		return cmdutil.ClientStatus(c.Context, err)
 	}
 	unknown, err := recipes.Unknown(ctx, session, path)
 	if err != nil {
-		return cmdutil.ClientStatus(err)
+		return cmdutil.ClientStatus(c.Context, err)
 	}
 	out := make([]QueueReport, len(list)+len(unknown))
 	for i, r := range slices.Concat(list, unknown) {

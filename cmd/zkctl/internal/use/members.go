@@ -87,7 +87,7 @@ func (o *membersOptions) run(ctx context.Context, path string) error {
 	for again := false; ; again = true {
 		c, err := reopen(ctx, o.env, &o.client, 0, again)
 		if err != nil {
-			return cmdutil.ClientStatus(err)
+			return cmdutil.ClientStatus(ctx, err)
 		}
 		if !o.watch && o.atLeast == 0 {
 			defer c.Close()
@@ -95,7 +95,7 @@ func (o *membersOptions) run(ctx context.Context, path string) error {
 			defer cancel()
 			list, err := recipes.Members(ctx, c, path)
 			if err != nil {
-				return cmdutil.ClientStatus(err)
+				return cmdutil.ClientStatus(ctx, err)
 			}
 			return o.print(newMemberReports(list), line)
 		}
@@ -121,7 +121,7 @@ func (o *membersOptions) run(ctx context.Context, path string) error {
 		case ctx.Err() != nil:
 			return cmdutil.ExitError(cmdutil.ExitFailed) // ended by a signal
 		case !forgotten(err):
-			return cmdutil.ClientStatus(err)
+			return cmdutil.ClientStatus(ctx, err)
 		}
 	}
 }

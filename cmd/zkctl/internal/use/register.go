@@ -131,7 +131,7 @@ func (o *registerOptions) checkClient(ctx context.Context) error {
 		_ = c.Close() // it has nothing
 	}
 	if cmdutil.Refused(err) {
-		return cmdutil.ClientStatus(err)
+		return cmdutil.ClientStatus(ctx, err)
 	}
 	return nil
 }

@@ -57,15 +57,16 @@ func runShell(ctx context.Context, env cmdutil.Environment, f *cmdutil.ClientFla
 	cfg := shell.Config{
 		Timeout: f.Targets.Timeout, Servers: strings.Join(own.Servers, ","), Commands: shell.Commands(), Version: env.Build.Version,
 		In: env.Stdin, Out: env.Stdout, Err: env.Stderr, Terminal: isTerminal(env.Stdout), History: shellHistory(env), KeepGoing: keepGoing,
+		CheckACL: f.ACLChecker(env),
 		Report: func(err error) {
-			cmdutil.PrintError(env.Stderr, cmdutil.ClientStatus(withRemedy(err, "addauth SCHEME CREDENTIALS adds an identity; getAcl PATH shows who may do what")))
+			cmdutil.PrintError(env.Stderr, cmdutil.ClientStatus(ctx, cmdutil.WithPermissionRemedy(ctx, err, "addauth SCHEME CREDENTIALS adds an identity; getAcl PATH shows who may do what")))
 		},
 		Open: func(ctx context.Context, servers string, onState func(client.State)) (*client.Client, error) {
 			return f.Another(ctx, env, servers, onState)
 		},
 	}
 	if len(words) > 0 {
-		return znodeError(shell.RunCommand(ctx, cfg, words))
+		return znodeError(ctx, shell.RunCommand(ctx, cfg, words))
 	}
 	if env.Stdin != nil && term.IsTerminal(int(env.Stdin.Fd())) && cfg.Terminal {
 		return shell.Interactive(context.WithoutCancel(ctx), cfg) // Ctrl-C ends only a command
@@ -73,16 +74,16 @@ func runShell(ctx context.Context, env cmdutil.Environment, f *cmdutil.ClientFla
 	err = shell.RunScript(ctx, cfg)
 	var line *shell.LineError
 	if errors.As(err, &line) && line.Reported {
-		return cmdutil.ExitError(znodeStatus(err))
+		return cmdutil.ExitError(znodeStatus(ctx, err))
 	}
-	return znodeError(err)
+	return znodeError(ctx, err)
 }
 
 // znodeStatus returns the exit status for the error of a command that was printed already.
-func znodeStatus(err error) int {
+func znodeStatus(ctx context.Context, err error) int {
 	var usage cmdutil.UsageError
 	var own cmdutil.StatusError
-	switch err = znodeError(err); {
+	switch err = znodeError(ctx, err); {
 	case errors.As(err, &usage):
 		return cmdutil.ExitUsage
 	case errors.As(err, &own):

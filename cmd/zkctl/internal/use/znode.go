@@ -54,7 +54,7 @@ func (o *znodeOptions) cli() *cli.Command {
 					a.Options[option.Name] = ctx.String(option.Name)
 				}
 			}
-			return znodeError(o.run(ctx.Context, a))
+			return znodeError(ctx.Context, o.run(ctx.Context, a))
 		},
 	}
 	if lower := strings.ToLower(c.Name); lower != c.Name {
@@ -82,7 +82,7 @@ func (o *znodeOptions) cli() *cli.Command {
 }
 
 // znodeError selects the exit status for the error of a command.
-func znodeError(err error) error {
+func znodeError(ctx context.Context, err error) error {
 	var status command.Status
 	var usage command.UsageError
 	switch {
@@ -91,15 +91,7 @@ func znodeError(err error) error {
 	case errors.As(err, &usage):
 		return cmdutil.UsageError{Err: err}
 	}
-	return cmdutil.ClientStatus(withRemedy(err, "name a file with credentials with --auth-file; zkctl znode getAcl PATH shows who may do what"))
-}
-
-// withRemedy adds a remedy to an error for missing permissions.
-func withRemedy(err error, do string) error {
-	if errors.Is(err, client.ErrNoAuth) {
-		return &problem.Problem{Err: err, Do: do}
-	}
-	return err
+	return cmdutil.ClientStatus(ctx, cmdutil.WithPermissionRemedy(ctx, err, cmdutil.PermissionRemedy))
 }
 
 func (o *znodeOptions) run(ctx context.Context, a command.Args) error {
@@ -123,9 +115,10 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args) error {
 	var watches []*client.Watch
 	s := &command.Session{
 		Client: c, Out: o.output.Stream(o.env.Stdout), Err: o.env.Stderr, Terminal: isTerminal(o.env.Stdout), JSON: o.output.Structured(),
-		Confirm: func(ctx context.Context, question string) error { return confirm(ctx, o.env, question) },
-		Watch:   func(_ string, w *client.Watch) { watches = append(watches, w) },
-		Unwatch: func(string) int { return 0 },
+		Confirm:  func(ctx context.Context, question string) error { return confirm(ctx, o.env, question) },
+		Watch:    func(_ string, w *client.Watch) { watches = append(watches, w) },
+		CheckACL: o.clients.ACLChecker(o.env),
+		Unwatch:  func(string) int { return 0 },
 		Open: func(ctx context.Context, servers string) (*client.Client, error) {
 			return o.clients.Another(ctx, o.env, servers, nil)
 		},
