@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -33,7 +32,8 @@ type Rule struct {
 
 // aclOf returns the ACL that the rule gives a znode. Everybody may read the servers' own znodes, as clients do to list quotas.
 func (r Rule) aclOf(znode string) []client.ACL {
-	if own := znode == system || strings.HasPrefix(znode+"/", quotas+"/"); !own || acl.Everybody(r.ACL, client.PermRead) {
+	public := func(a client.ACL) bool { return a.ID.Scheme == "world" && a.Perms&client.PermRead != 0 }
+	if own := znode == system || strings.HasPrefix(znode+"/", quotas+"/"); !own || slices.ContainsFunc(r.ACL, public) {
 		return r.ACL
 	}
 	return append(slices.Clone(r.ACL), client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
