@@ -16,8 +16,10 @@ package datacopy
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 
@@ -83,6 +85,9 @@ type Answer struct {
 	Base string `json:"base,omitempty"` // of Newest; "" if there is no snapshot
 	Sums Sums   `json:"sums,omitzero"`
 }
+
+// Write sends the answer to package handover. Both sides are the same version of zkctl, so the format may change.
+func (a Answer) Write(w io.Writer) error { return json.NewEncoder(w).Encode(a) }
 
 // Serve carries out a request.
 func Serve(ctx context.Context, r Request) Answer {

@@ -18,7 +18,7 @@ func serverMigrateData(env cmdutil.Environment) *cli.Command {
 			if c.NArg() != 1 || json.Unmarshal([]byte(c.Args().First()), &r) != nil {
 				return cmdutil.Usagef("server %s: only zkctl migrate runs this command", datacopy.Command)
 			}
-			return json.NewEncoder(env.Stdout).Encode(datacopy.Serve(c.Context, r))
+			return datacopy.Serve(c.Context, r).Write(env.Stdout)
 		},
 	}
 }
