@@ -81,6 +81,7 @@ type Answer struct {
 	Error   string `json:"error,omitempty"`
 	Do      string `json:"do,omitempty"`
 	Damaged bool   `json:"damaged,omitempty"` // the error is in the files
+	Behind  bool   `json:"behind,omitempty"`  // the logs end before the zxid of Sum
 
 	Base string `json:"base,omitempty"` // of Newest; "" if there is no snapshot
 	Sums Sums   `json:"sums,omitzero"`
@@ -106,7 +107,7 @@ func Serve(ctx context.Context, r Request) Answer {
 	if err == nil {
 		return a
 	}
-	a = Answer{Error: err.Error(), Do: problem.Remedy(err), Damaged: errors.Is(err, storage.ErrCorrupt)}
+	a = Answer{Error: err.Error(), Do: problem.Remedy(err), Damaged: errors.Is(err, storage.ErrCorrupt), Behind: errors.Is(err, errBehind)}
 	switch {
 	case a.Do != "":
 	case a.Damaged:

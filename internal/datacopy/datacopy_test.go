@@ -413,3 +413,26 @@ func TestSumReadsLogsAsApacheDoes(t *testing.T) {
 		t.Errorf("with overlapping logs: %v, want a gap", err)
 	}
 }
+
+// Apache ZooKeeper 3.4 goes on serving after a full disk has ended its logging.
+func TestSumReportsLogsThatEndEarly(t *testing.T) {
+	h := newHost(t, "3.4.13", false)
+	h.log(creates(1, 5)...)
+	for zxid, want := range map[int64]bool{5: false, 9: true} {
+		h.r.Action, h.r.Zxid = Sum, zxid
+		if a := Serve(t.Context(), h.r); a.Behind != want || (a.Error != "") != want || a.Damaged {
+			t.Errorf("at 0x%x: %q, behind: %t, damaged: %t; want behind: %t", zxid, a.Error, a.Behind, a.Damaged, want)
+		}
+	}
+}
+
+// After a full disk and a restart, a server has a damaged log, and a later snapshot from its leader.
+func TestDamageBeforeTheSnapshotIsHarmless(t *testing.T) {
+	h, txns := newHost(t, "3.4.13", false), creates(1, 7)
+	log := h.log(txns[:3]...)
+	h.put(log, strings.Replace(read(log), "/1", "/x", 1))
+	h.snapshot(5, storage.Plain, txns[:5])
+	h.log(txns[5:]...)
+	h.finish()
+	h.has(h.r.To, txns)
+}

@@ -94,6 +94,10 @@ func (h history) walk(ctx context.Context, from int64, visit func(storage.Record
 			}
 			return ctx.Err()
 		})
+		// A full disk damages the log of Apache ZooKeeper. It does not read that log again if the next one has all that follows.
+		if errors.Is(err, storage.ErrCorrupt) && last == from && i+1 < len(h.logs) && h.logs[i+1].Zxid == from+1 {
+			err = nil
+		}
 	}
 	if errors.Is(err, errEnough) {
 		err = nil

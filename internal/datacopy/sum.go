@@ -54,6 +54,9 @@ func newest(s Side) (string, error) {
 	return "", err
 }
 
+// errBehind means that the logs end before a transaction that the server has applied.
+var errBehind = errors.New("the logs lack transactions")
+
 // replay applies the logs to b, up to a zxid. With the counter 0, that is the start of an epoch.
 func replay(ctx context.Context, h history, b *base, to int64) error {
 	if b.zxid > to {
@@ -74,7 +77,7 @@ func replay(ctx context.Context, h history, b *base, to int64) error {
 		return nil
 	})
 	if err == nil && b.zxid != to && int32(to) != 0 {
-		err = fmt.Errorf("the logs in %s lead to 0x%x, not to 0x%x", h.side.logs(), last, to)
+		err = fmt.Errorf("%w: those in %s lead to 0x%x, not to 0x%x", errBehind, h.side.logs(), last, to)
 	}
 	return err
 }

@@ -159,6 +159,9 @@ func (s *scene) write(t *testing.T, m members) {
 	harness.WriteFile(t, s.operator, strings.NewReader(m.text(s.world)), inventory, "600")
 }
 
+// revive matches the advice of migrate for an Apache server that a full disk has ended, or that has stopped logging.
+var revive = regexp.MustCompile(`try: .*zkctl ((?:re)?start --only h\d)`)
+
 // carryOut runs the commands of the operation, and interrupts and repeats one.
 func (s *scene) carryOut(t *testing.T, f fault) {
 	t.Helper()
@@ -179,7 +182,12 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 				t.Fatalf("start: exit status %d\n%s", code, out)
 			}
 		}
-		if code, _ := s.zkctl(t, s.words(command)...); code == 3 { // done, but a server has not joined again yet
+		code, out := s.zkctl(t, s.words(command)...)
+		if advice := revive.FindStringSubmatch(out); code == 1 && f.name == diskFull && s.engine != "" && advice != nil {
+			s.ok(t, s.words(advice[1], "--yes")...)
+			code, _ = s.zkctl(t, s.words(command)...)
+		}
+		if code == 3 { // done, but a server has not joined again yet
 			s.healthy(t)
 		} else if code != 0 {
 			t.Fatalf("%s: exit status %d", command, code)

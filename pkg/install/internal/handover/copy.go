@@ -86,6 +86,9 @@ func ask(ctx context.Context, h driver.Host, v inventory.Server, op string, r da
 		return a, &problem.Problem{Op: op, On: v.Name, Err: err, Do: "check that " + v.Paths.Binary + " on that host is this version of zkctl, and run the command again"}
 	case a.Damaged:
 		return a, &problem.Problem{Op: op, On: v.Name, Err: fmt.Errorf("%w: %s", errDamaged, a.Error), Do: a.Do}
+	case a.Behind: // Apache ZooKeeper 3.4 goes on serving when it cannot write its log
+		return a, &problem.Problem{Op: op, On: v.Name, Err: errors.New(a.Error),
+			Do: "the server may have stopped logging when its disk was full; run zkctl restart --only " + v.Name + ", and then this command again"}
 	case a.Error != "":
 		return a, &problem.Problem{Op: op, On: v.Name, Err: errors.New(a.Error), Do: a.Do}
 	}
