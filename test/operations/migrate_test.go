@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -73,7 +74,7 @@ func adoptedWorld(t *testing.T, r *rand.Rand) *world {
 	layout := layouts[r.IntN(len(layouts))]
 	t.Logf("the layout is %s", layout)
 	b := apachebed.Start(t, apachebed.Options{Layout: layout, Plain: plain, ByAddress: true})
-	w := &world{tb: b.Testbed, program: "/root/zkctl", log: &harness.Transcript{}}
+	w := &world{tb: b.Testbed, site: b.Site, program: "/root/zkctl", log: &harness.Transcript{}}
 	w.operator = harness.Operator(t, w.tb, ensemble.Binary(t), w.program)
 	text := string(w.output(t, "adopt", b.Servers[0].Addr.String())) + "\nssh: {user: root, connectTimeout: 3s}\n"
 	harness.WriteFile(t, w.operator, strings.NewReader(text), inventory, "600")
@@ -207,6 +208,29 @@ func (s *scene) breakNewServer(t *testing.T, command string, r *rand.Rand) {
 	s.healthy(t)
 	s.has(t, s.writer, s.servers(), s.gone)
 	execIn(t, h, `mv "$1.whole" "$1"`, program)
+}
+
+var advisedStart = regexp.MustCompile(`try: .*zkctl ((?:re)?start) --only (h\d)`)
+
+// revive follows the advice of migrate for an Apache server that a full disk has ended, or that has stopped logging. It returns
+// false if the output has no such advice.
+func (s *scene) revive(t *testing.T, output string) bool {
+	t.Helper()
+	advice := advisedStart.FindStringSubmatch(output)
+	if advice == nil {
+		return false
+	}
+	verb, h := advice[1], s.host(t, advice[2])
+	if leader, _ := s.status(t).roles(); leader == h.Name { // it can win the election that its own failure has caused
+		s.elects++
+	}
+	if code, _ := s.zkctl(t, s.words(verb, "--only", h.Name, "--yes", "--timeout", "20s")...); code == 1 && len(running(h)) == 0 {
+		t.Logf("Apache ZooKeeper on %s cannot read its own log, so it gets the data of its leader", h.Name)
+		execIn(t, h, `for dir in $1 $2; do mv "$dir/version-2" "$dir/damaged"; done`, s.site.DataDir, s.site.DataLogDir)
+		s.ok(t, s.words("start", "--only", h.Name, "--yes")...)
+	}
+	s.healthy(t)
+	return true
 }
 
 // judgeEngines checks that each host runs one server, of the engine that the operation ends with. The inventory must agree, or

@@ -159,9 +159,6 @@ func (s *scene) write(t *testing.T, m members) {
 	harness.WriteFile(t, s.operator, strings.NewReader(m.text(s.world)), inventory, "600")
 }
 
-// revive matches the advice of migrate for an Apache server that a full disk has ended, or that has stopped logging.
-var revive = regexp.MustCompile(`try: .*zkctl ((?:re)?start --only h\d)`)
-
 // carryOut runs the commands of the operation, and interrupts and repeats one.
 func (s *scene) carryOut(t *testing.T, f fault) {
 	t.Helper()
@@ -183,8 +180,7 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 			}
 		}
 		code, out := s.zkctl(t, s.words(command)...)
-		if advice := revive.FindStringSubmatch(out); code == 1 && f.name == diskFull && s.engine != "" && advice != nil {
-			s.ok(t, s.words(advice[1], "--yes")...)
+		if code == 1 && f.name == diskFull && s.engine != "" && s.revive(t, out) {
 			code, _ = s.zkctl(t, s.words(command)...)
 		}
 		if code == 3 { // done, but a server has not joined again yet

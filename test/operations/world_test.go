@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -36,6 +37,7 @@ type world struct {
 	program  string // zkctl on the operator's machine
 	login    string // of the clients, as USER:PASSWORD; "" for none
 	log      *harness.Transcript
+	site     apachebed.Site // of the servers of Apache ZooKeeper, if there are any
 }
 
 // newWorld boots hosts for servers and the operator's machine.
