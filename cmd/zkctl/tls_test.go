@@ -37,7 +37,7 @@ func secureServer(t *testing.T, dir string) (port int) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ready, ended := make(chan struct{}), make(chan error, 1)
-	s := server.New(cfg, server.Options{Version: "3.9.3-test", Logger: slog.New(slog.DiscardHandler), Ready: func() { close(ready) }})
+	s := server.New(cfg, server.Options{Version: "3.9.3-zkctl-test", Logger: slog.New(slog.DiscardHandler), Ready: func() { close(ready) }})
 	go func() { ended <- s.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()

@@ -75,7 +75,7 @@ func variables() []variableGroup {
 }
 
 // chosenByUser returns the packages that may read a variable whose name the source does not have. The page explains each.
-func chosenByUser() []string { return []string{"inventory", "transport"} }
+func chosenByUser() []string { return []string{"inventory", "secret", "transport"} }
 
 const chosenByUserText = "- `${NAME}` and `${NAME:-default}` in an [inventory](inventory.md). `zkctl inventory pull` prints such variables in place\n" +
 	"  of [secrets](../identity.md#get-the-inventory-back).\n" +
