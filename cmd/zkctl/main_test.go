@@ -73,6 +73,7 @@ func setupScript(env *testscript.Env) error {
 	env.Setenv("ZKCTL_INVENTORY", "")
 	env.Setenv("ZOOCFG", "")
 	env.Setenv("ZOOCFGDIR", "")
+	env.Setenv("ZKCTL_ZOOCFG", "")
 	work := env.WorkDir
 	env.Defer(func() { stopServers(env.T(), work) })
 	return nil

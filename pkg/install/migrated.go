@@ -66,6 +66,11 @@ func (es *ensembleState) applyMigrations(records migration.Records) {
 	}
 }
 
+// hadApache reports whether a server belongs to an ensemble that comes from Apache ZooKeeper.
+func (es *ensembleState) hadApache(v inventory.Server) bool {
+	return v.Apache.IsSet() || es.migrations.records.Of(v.Name, es.migrations.plain).Phase != ""
+}
+
 // migrationRecord plans the record of a server that was added after a migration, or whose zoo.cfg moves.
 func (p *planner) migrationRecord(_ context.Context, v inventory.Server) error {
 	found := p.state.migrations

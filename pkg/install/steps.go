@@ -359,6 +359,9 @@ func (p *planner) writeProfile(ctx context.Context, servers []inventory.Paths) e
 	profile := templates.Profile{Config: path.Join(servers[0].ConfDir, "zoo.cfg"), Environment: []templates.Variable{
 		{Name: "ZOOCFGDIR", Value: servers[0].ConfDir}, {Name: "ZOOCFG", Value: "zoo.cfg"},
 	}}
+	if slices.ContainsFunc(p.m.servers, p.state.hadApache) { // its zkServer.sh would start the old program on zkctl's data
+		profile.Environment = []templates.Variable{{Name: "ZKCTL_ZOOCFG", Value: profile.Config}}
+	}
 	for _, paths := range servers {
 		if dir := path.Dir(paths.Binary); !slices.Contains(profile.Dirs, dir) {
 			profile.Dirs = append(profile.Dirs, dir)

@@ -41,6 +41,7 @@ func variables() []variableGroup {
 		{"Run a server", "Installed servers do not see the environment of your shell: see [Java system properties](../guide.md#java-system-properties).", [][2]string{
 			{"ZOOCFGDIR", "the directory of `zoo.cfg`. `zkctl install` sets it and `ZOOCFG=zoo.cfg` in `/etc/profile.d/zkctl.sh`. Apache's scripts read both too, so use `service.profile: false` on a host that also has another ensemble of Apache's"},
 			{"ZOOCFG", "the configuration file. A name without a directory is in `ZOOCFGDIR`. Default: `zoo.cfg`"},
+			{"ZKCTL_ZOOCFG", "the configuration file, if neither of those is set. After `zkctl migrate` the profile sets only this one, which Apache's scripts ignore"},
 			{"ZOOPIDFILE", "`--pid-file`: the file with the server's process id. Default: `zookeeper_server.pid` in `dataDir`"},
 			{"SERVER_JVMFLAGS JVMFLAGS", "Java system properties, such as `-Dzookeeper.snapCount=50000`. `JVMFLAGS` overrides the other one"},
 			{"ZOO_DATADIR_AUTOCREATE_DISABLE", "any value means `datadir.autocreate=false`"},

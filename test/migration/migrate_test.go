@@ -39,6 +39,7 @@ func TestMigrateDebian(t *testing.T) {
 
 	j.migrate()
 	j.change("migrate --finish --yes", ownServer)
+	j.everywhere(`. /etc/profile.d/zkctl.sh; test -z "$ZOOCFGDIR$ZOOCFG"; zkctl server status # Apache's scripts must not find zkctl's data`)
 	j.everywhere(`/var/lib/dpkg/info/zookeeperd.postinst configure 3.4 # as in an upgrade
 apt-get -y remove zookeeper zookeeperd
 apt-get -y purge zookeeper zookeeperd

@@ -22,6 +22,9 @@ const (
 // without a directory is in $ZOOCFGDIR, as for zkServer.sh.
 func (e Environment) ZooCfg() (path string, named bool) {
 	file, dir := e.Getenv(cfgFileEnv), e.Getenv(cfgDirEnv)
+	if own := e.Getenv("ZKCTL_ZOOCFG"); own != "" && file == "" && dir == "" {
+		return own, true
+	}
 	path = cmp.Or(file, "zoo.cfg")
 	if dir != "" && !strings.Contains(path, "/") {
 		path = filepath.Join(dir, path)
