@@ -36,7 +36,10 @@ func engineRemedies(v *inventory.Server) []string {
 	case v.IsApache():
 		return []string{"if zkctl migrate was interrupted, run it again; otherwise get the current inventory with zkctl inventory pull"}
 	case v.Apache.IsSet():
-		return []string{"if zkctl migrate --back was interrupted, run it again; otherwise " + stopApache}
+		return []string{
+			"if zkctl migrate --back was interrupted, run it again; if it has ended, this inventory is outdated: get the current one with zkctl inventory pull",
+			"only if zkctl doctor reports wrong-engine for the host, " + stopApache,
+		}
 	}
 	return []string{
 		"if zkctl was installed there, " + stopApache,

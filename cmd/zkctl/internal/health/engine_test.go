@@ -37,7 +37,7 @@ func TestEngines(t *testing.T) {
 	}{
 		"zkctl":           {ours, inventory.EngineZkctl, old, fourletter.Healthy, nil},
 		"adopted":         {theirs, inventory.EngineApache, old, fourletter.Healthy, nil},
-		"Apache returned": {theirs, inventory.EngineZkctl, old, fourletter.Degraded, []string{"is Apache ZooKeeper 3.4.13", "stop Apache's server"}},
+		"Apache returned": {theirs, inventory.EngineZkctl, old, fourletter.Degraded, []string{"is Apache ZooKeeper 3.4.13", "zkctl inventory pull", "only if zkctl doctor reports wrong-engine for the host, stop Apache's server"}},
 		"by hand":         {theirs, inventory.EngineZkctl, inventory.Apache{}, fourletter.Degraded, []string{"3 of 3 servers serve", "stop Apache's server", "--take-over"}},
 		"outdated":        {ours, inventory.EngineApache, old, fourletter.Degraded, []string{"has engine: apache", "zkctl migrate"}},
 	} {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -30,6 +31,47 @@ func (s *Survey) judgeMembers(leaders config.Membership) {
 	if len(s.Reasons) > before && s.Verdict == fourletter.Healthy {
 		s.Verdict = fourletter.Degraded
 	}
+}
+
+// judgeMigrated stands in for [Survey.judgeMembers] if Apache's server leads and tells no member list. zkctl has written the
+// lists of the migrated servers, so they have the addresses of the inventory.
+func (s *Survey) judgeMigrated() {
+	if leader := s.Targets[s.Leader].Server; leader == nil || !leader.IsApache() {
+		return
+	}
+	for i, m := range s.Members {
+		own, err := config.ParseMembership(s.Lists[i])
+		if v := s.Targets[i].Server; err != nil || v == nil || v.IsApache() || m.State != fourletter.Serving || len(own.Servers) < 2 {
+			continue
+		}
+		var others config.Server
+		for j, t := range s.Targets {
+			if v := t.Server; j != i && v != nil {
+				others.Addresses = append(others.Addresses, config.Address{Host: v.Address, QuorumPort: v.Ports.Quorum, ElectionPort: v.Ports.Election})
+			}
+		}
+		if !shareServer(own, config.Membership{Servers: []config.Server{others}}) {
+			s.Reasons = append(s.Reasons, m.Address+" belongs to another ensemble: its member list has no other server of the inventory")
+			s.Verdict = max(s.Verdict, fourletter.Degraded)
+		}
+	}
+}
+
+// memberNotes names the servers with another role than in the inventory, or says why the members were not compared with it.
+func (s *Survey) memberNotes() (out []string) {
+	if s.Name == "" || s.Leader < 0 || len(s.Lists) == 0 {
+		return nil
+	}
+	list, known := s.memberList(s.Statuses())
+	if !known && s.noList != nil && s.noList[s.Leader] != "" {
+		return []string{s.noList[s.Leader] + ": it was not checked that these servers are the members, and which of them vote"}
+	}
+	for i, t := range s.Targets {
+		if member, listed := list.Server(int64(s.IDs[i])); listed && t.Server != nil && member.Role == config.Observer && t.Server.Role == inventory.Participant {
+			out = append(out, t.Name+" has no vote: the ensemble's member list names it as an observer; zkctl reconfig changes that (zkctl install, where reconfigEnabled is not set)")
+		}
+	}
+	return out
 }
 
 // shareServer reports whether two member lists have a quorum address in common. A wildcard names no host.

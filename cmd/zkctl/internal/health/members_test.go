@@ -2,10 +2,13 @@ package health
 
 import (
 	"fmt"
+	"io"
+	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
@@ -48,5 +51,46 @@ func TestStandaloneServerMissesNoLeader(t *testing.T) {
 		if testSurvey("orders", 1, status).writeLast(&out); strings.Contains(out.String(), "no leader since") != want {
 			t.Errorf("%v: %q", state, out.String())
 		}
+	}
+}
+
+func TestStatusComparesMigratedServersWithTheInventory(t *testing.T) {
+	for list, want := range map[string]fourletter.Verdict{
+		"server.1=zk1:2888:3888\nserver.2=zk2:2888:3888\nserver.3=zk3:2888:3888\n": fourletter.Healthy,
+		"server.1=x:2888:3888\nserver.2=y:2888:3888\nserver.3=zk3:2888:3888\n":     fourletter.Degraded,
+	} {
+		follower := serving(fourletter.ModeFollower, 1<<32)
+		s := testSurvey("orders", 3, leading(1<<32, 2), follower, follower)
+		for _, target := range s.Targets {
+			target.Server.Address, target.Server.Ports = target.Name, inventory.Ports{Quorum: 2888, Election: 3888}
+		}
+		s.Targets[0].Server.Engine = inventory.EngineApache
+		wantVerdict(t, s.listing(2, list), want)
+	}
+}
+
+func TestStatusSaysWhatItKnowsOfTheVotes(t *testing.T) {
+	for answer, want := range map[string]string{
+		fourletter.NotWhitelistedAnswer(fourletter.Conf): "conf is not in 4lw.commands.whitelist of zk1: it was not checked",
+		"clientPort=2181\nserverId=1\n":                  "zk1 does not tell its member list: it was not checked",
+		"serverId=1\nmembership: \nserver.1=a:2888:3888:participant\nserver.2=b:2888:3888:observer\nversion=0": "zk2 has no vote",
+	} {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = l.Close() })
+		go func() {
+			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+				_, _ = io.ReadFull(conn, make([]byte, 4))
+				_, _ = io.WriteString(conn, answer)
+				_ = conn.Close()
+			}
+		}()
+		s := testSurvey("orders", 2, leading(1<<32, 1), serving(fourletter.ModeFollower, 1<<32))
+		s.Lists, s.Targets[0].Address, s.Targets[1].Address = make([]string, 2), l.Addr().String(), l.Addr().String()
+		s.askMembers(t.Context(), time.Minute)
+		s.IDs[1] = 2 // one listener plays both servers
+		wantVerdict(t, s, fourletter.Healthy, want)
 	}
 }

@@ -95,6 +95,7 @@ type Survey struct {
 	fourletter.Ensemble
 
 	engineTry []string // see JudgeEngines
+	noList    []string // by target: why it did not tell its member list; nil if they were not asked
 }
 
 // Ask asks all targets.
@@ -133,6 +134,8 @@ func (s *Survey) Judge(statuses []fourletter.Status) {
 	}
 	if s.Ensemble = fourletter.Evaluate(statuses, voters); known && s.Leader >= 0 {
 		s.judgeMembers(list)
+	} else if s.Leader >= 0 {
+		s.judgeMigrated()
 	}
 }
 
@@ -152,16 +155,22 @@ func (s *Survey) memberList(statuses []fourletter.Status) (newest config.Members
 // askMembers asks each server for its id and its member list. The inventory has the id of a
 // server that does not answer.
 func (s *Survey) askMembers(ctx context.Context, timeout time.Duration) {
+	s.noList = make([]string, len(s.Targets))
 	cmdutil.Each(s.Targets, func(i int, t cmdutil.Target) {
 		if t.Server != nil {
 			s.IDs[i] = t.Server.ID
 		}
 		answer, err := t.Client(timeout).Ask(ctx, t.Address, fourletter.Conf)
+		if errors.Is(err, fourletter.ErrNotWhitelisted) {
+			s.noList[i] = "conf is not in 4lw.commands.whitelist of " + t.Name
+		}
 		if err != nil {
-			return // not in the whitelist, or Status has the error
+			return // Status has the other errors
 		}
 		conf, _ := fourletter.ParseConf(answer)
-		s.TakeConf(i, conf)
+		if s.TakeConf(i, conf); conf.Membership == "" { // Apache ZooKeeper 3.4
+			s.noList[i] = t.Name + " does not tell its member list"
+		}
 	})
 }
 
@@ -278,7 +287,7 @@ func (s *Survey) notes() []string {
 	if len(blind) > 0 {
 		out = append(out, "mntr is not in 4lw.commands.whitelist of "+strings.Join(blind, ", ")+": data size and uptime are not known")
 	}
-	return out
+	return append(out, s.memberNotes()...)
 }
 
 // token replaces the spaces of a phrase for json.
