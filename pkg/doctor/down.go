@@ -178,7 +178,7 @@ func myIDMissing(f Facts, s Server) (Finding, bool) {
 		what = m.File + " is empty. It holds the number of the server"
 	case err != nil:
 		what = fmt.Sprintf("%s contains %.20q, which is not a number", m.File, text)
-	case !slices.Contains(m.Listed, id):
+	case !slices.Contains(m.Listed, id) && !s.unlisted():
 		what = fmt.Sprintf("%s contains %d, but zoo.cfg has no line server.%d", m.File, id, id)
 	default:
 		return Finding{}, false
@@ -220,7 +220,7 @@ func (s Server) numbered() []string {
 	if m := s.Host.MyID; m.Want > 0 {
 		return []string{s.write(strconv.Itoa(m.Want), m.File)}
 	}
-	return []string{s.on("grep ^server %s", s.Host.Config.File), s.write("N", s.Host.MyID.File)}
+	return []string{s.on("grep ^server %s", cmp.Or(s.Host.Config.DynamicFile, s.Host.Config.File)), s.write("N", s.Host.MyID.File)}
 }
 
 // configInvalid: the server refuses its zoo.cfg.

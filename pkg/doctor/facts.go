@@ -29,6 +29,7 @@ type Server struct {
 	Adopted bool // the inventory has engine: apache for it
 
 	Members    string             // its member list; "" if unknown
+	MembersErr error              // why it did not answer conf, which has that list
 	Metrics    map[string]float64 // the values of mntr, without the prefix zk_
 	Clients    map[string]int     // number of connections by client address; nil if unknown
 	ClientsErr error              // why Clients is nil
@@ -89,6 +90,10 @@ type Config struct {
 
 	Members string   // its member list; "" if the server is standalone
 	Differs []string // how it differs from the inventory
+
+	DynamicFile  string // the file with the member list; "" if that is in File
+	Reconfigures bool   // reconfigEnabled: the server also runs while the list lacks it
+	Observes     bool   // the list has the server as an observer, and the inventory as a participant
 }
 
 // MyID is the file with the number of a server.

@@ -134,7 +134,8 @@ func (r *reading) readConfig(file, text, dynamic string) {
 		r.ClientAddress = cfg.ClientPortAddress
 	}
 	if cfg != nil && len(cfg.Servers) > 0 {
-		r.Config.Members = cfg.Membership().Lines()
+		r.Config.Members, r.Config.Reconfigures = cfg.Membership().Lines(), cfg.ReconfigEnabled
+		r.Config.DynamicFile, _ = config.DynamicFile([]byte(text))
 	}
 	if cfg != nil && cfg.DataDir != "" {
 		r.DataDirs = slices.Compact([]string{cfg.DataDir, cmp.Or(cfg.DataLogDir, cfg.DataDir)})
@@ -153,6 +154,7 @@ func (r *reading) readMyID(text string, p Place) {
 			r.MyID.Listed = append(r.MyID.Listed, int(s.ID))
 			if p.server != nil && slices.Contains(s.Addresses, addressOf(*p.server)) {
 				r.MyID.Want = int(s.ID)
+				r.Config.Observes = s.Role == config.Observer && p.server.Role == inventory.Participant
 			}
 		}
 	}

@@ -25,20 +25,22 @@ func Network(ctx context.Context, t Target, timeout time.Duration) doctor.Server
 	s := doctor.Server{Name: t.Name}
 	var conf fourletter.ConfAnswer
 	var wg sync.WaitGroup
-	ask := func(word string, use func([]byte)) {
-		wg.Go(func() {
-			if answer, err := client.Ask(ctx, t.Address, word); err == nil {
-				use(answer)
-			} // else the word is not in the whitelist, or Status has the error
-		})
-	}
 	wg.Go(func() { s.Status = client.Status(ctx, t.Address) })
-	ask(fourletter.Conf, func(answer []byte) { conf, _ = fourletter.ParseConf(answer) })
+	wg.Go(func() {
+		var answer []byte
+		if answer, s.MembersErr = client.Ask(ctx, t.Address, fourletter.Conf); s.MembersErr == nil {
+			conf, _ = fourletter.ParseConf(answer)
+		}
+	})
 	wg.Go(func() {
 		answer, err := client.Ask(ctx, t.Address, fourletter.Cons)
 		s.Clients, s.ClientsErr = clients(answer), err
 	})
-	ask(fourletter.Mntr, func(answer []byte) { s.Metrics = metrics(answer) })
+	wg.Go(func() {
+		if answer, err := client.Ask(ctx, t.Address, fourletter.Mntr); err == nil { // else Status has the error
+			s.Metrics = metrics(answer)
+		}
+	})
 	wg.Wait()
 	AddConf(&s, conf)
 	return s
