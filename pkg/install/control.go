@@ -125,7 +125,7 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, move: p.moves[v.Name], rename: p.pendingRename(v)}
 	c.stray = st.PID != 0 && c.systemd && !st.Managed
 	c.forceNew = p.needsForceNew(v)
-	start := Start{Server: v.Name, Empty: p.startsEmpty(v), do: c}
+	start := Start{Server: v.Name, Empty: p.startsEmpty(v), do: c, unlisted: p.state.awaitsReconfig(v)}
 	if st.PID != 0 {
 		stale := old.stale(now)
 		if !slices.Contains(stale, "zoo.cfg") && p.rewritten[v.Name] {

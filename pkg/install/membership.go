@@ -108,6 +108,12 @@ func (es *ensembleState) lists(v, other inventory.Server) bool {
 	return member
 }
 
+// awaitsReconfig reports whether the ensemble keeps its own member list, and that list lacks the server.
+func (es *ensembleState) awaitsReconfig(v inventory.Server) bool {
+	_, member := es.members.list.Server(int64(v.ID))
+	return reconfigures(v) && es.members.from != "" && !member
+}
+
 // serverVersion returns zoo.cfg as the server changes it after the start, when it has a member list of its own. A
 // stopped server that was removed from its list gets the original text, like a new server.
 func (p *planner) serverVersion(ctx context.Context, v inventory.Server, text []byte) ([]byte, error) {

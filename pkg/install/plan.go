@@ -87,7 +87,8 @@ type Start struct {
 	Empty   bool   `json:"empty,omitempty"` // it has no data and must copy the ensemble's before it can vote
 	Moves   string `json:"moves,omitempty"` // the data that moves, with its former and its new directory
 
-	do controller
+	do       controller
+	unlisted bool // only a reconfig adds it to the member list
 }
 
 // What describes the start in the same form as [Change].What.
@@ -101,6 +102,8 @@ func (s Start) What() string {
 		return fmt.Sprintf("restart server %s (%s)%s", s.Server, s.Why, moves)
 	case s.Empty && s.do.v.IsApache():
 		return fmt.Sprintf("start server %s (it is empty, and copies the data from the ensemble)", s.Server)
+	case s.Empty && s.unlisted:
+		return fmt.Sprintf("start server %s (it is empty: it copies the data from the ensemble, and is no member until zkctl reconfig adds it)", s.Server)
 	case s.Empty:
 		return fmt.Sprintf("start server %s (it is empty: it copies the data from the ensemble before it votes)", s.Server)
 	default:
