@@ -20,7 +20,7 @@ func refuseApache(command string, servers []inventory.Server) error {
 	case "leader":
 		name, instead = "leader move", "zkctl restart --only LEADER makes the others elect a new one"
 	case "reconfig":
-		instead = "zkctl members changes the members of servers with reconfigEnabled"
+		instead = "with reconfigEnabled, the command reconfig of zkctl shell changes the members; run zkctl adopt again afterwards"
 	case "upgrade", "rollback":
 		instead = "zkctl install updates the program on the hosts"
 	}

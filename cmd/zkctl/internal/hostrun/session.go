@@ -109,6 +109,22 @@ func (o *Options) load() (*inventory.Inventory, []inventory.Server, error) {
 	return cmdutil.LoadServers(o.Env, o.Inventories.Value())
 }
 
+// warningsOf returns the warnings of an inventory. If an edit is still to be written, those that the file has already keep
+// their lines in it.
+func warningsOf(inv, unedited *inventory.Inventory) []inventory.Problem {
+	if unedited == nil {
+		return inv.Warnings
+	}
+	out, left := slices.Clone(inv.Warnings), slices.Clone(unedited.Warnings)
+	for i, w := range out {
+		if at := slices.IndexFunc(left, func(o inventory.Problem) bool { return o.Message == w.Message }); at >= 0 {
+			out[i] = left[at]
+			left = slices.Delete(left, at, at+1)
+		}
+	}
+	return out
+}
+
 // open loads the inventory, opens the log and connects to the hosts.
 func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	inv, servers, err := o.load()
@@ -123,7 +139,7 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, w := range inv.Warnings {
+	for _, w := range warningsOf(inv, unedited) {
 		fmt.Fprintf(o.Env.Stderr, "warning: %s\n", w)
 	}
 	s := &Session{env: o.Env, Console: cmdutil.NewConsole(o.Env, o.Output)}
