@@ -160,6 +160,24 @@ func TestInventories(t *testing.T) {
 	}
 }
 
+func TestConfIsAddedUnlessClientsMustLogIn(t *testing.T) {
+	for lines, want := range map[string]string{
+		"4lw.commands.whitelist=srvr,ruok":                                                       "whitelist: srvr, ruok, conf  #",
+		"4lw.commands.whitelist=conf,srvr":                                                       "whitelist: conf, srvr\n",
+		"4lw.commands.whitelist=srvr,ruok sessionRequireClientSASLAuth=true":                     "whitelist: srvr, ruok\n",
+		"4lw.commands.whitelist=srvr,ruok enforce.auth.enabled=true enforce.auth.schemes=digest": "whitelist: srvr, ruok\n",
+	} {
+		hosts := network{"a": {servers: installations{server(0, "/zk", "clientPort=2181 "+lines)}}}
+		e, err := Discover(t.Context(), Options{Hosts: []Login{{Target: transport.Target{Address: "a"}}}, Connect: hosts.connect})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := e.Inventory(); !strings.Contains(got, want) {
+			t.Errorf("%s:\n%s", lines, got)
+		}
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	docker := oldinstall.Installation{PID: 9, Manager: oldinstall.Manager{Name: "a container", Blocks: true}}
 	for want, m := range map[string]machine{

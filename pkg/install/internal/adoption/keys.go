@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 )
 
 // An entry is a key of the inventory with the value that one member has.
@@ -160,9 +161,15 @@ func hasOwnKey(key string) bool {
 
 func (list *entries) config(m *member) {
 	kept := keptSettings(m.in)
+	open := !requiresLogin(m.in) && !strings.EqualFold(m.in.Setting("enforce.auth.enabled"), "true") // in any scheme
 	for _, s := range kept {
 		if !secret.In(s.Key, s.Value) && !hasOwnKey(s.Key) && (m.assumed == nil || !strings.HasSuffix(s.Key, "Address") || isWildcard(s.Value)) {
-			*list = append(*list, entry{section: "config", key: s.Key, value: s.Value})
+			e := entry{section: "config", key: s.Key, value: s.Value}
+			// Without a required login, every client can read the member list in /zookeeper/config.
+			if words := takeover.WithConf(s.Key, s.Value); words != s.Value && open {
+				e.value, e.comment = words, "conf is added, so that zkctl can check the members"
+			}
+			*list = append(*list, e)
 		}
 	}
 	if m.clientPort() != "" {

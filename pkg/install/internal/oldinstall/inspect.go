@@ -177,6 +177,7 @@ func (i *inspection) readConfig() {
 	if name := in.Config().Get("dynamicConfigFile"); name != "" {
 		members, _ := config.ParseProperties([]byte(i.raw("file", i.abs(name))))
 		in.Properties = append(in.Properties, members...)
+		in.ConfigChanged = in.ConfigChanged && !i.writtenTogether(in.ConfigFile, i.abs(name)) // the server writes both for a new list
 	}
 	if data := in.Config().Get("dataDir"); data != "" {
 		in.DataDir, in.DataLogDir = i.abs(data), i.abs(cmp.Or(in.Config().Get("dataLogDir"), data))
@@ -189,6 +190,13 @@ func (i *inspection) readConfig() {
 		in.DataMount, in.DataLogMount = i.mount(in.DataDir), i.mount(in.DataLogDir)
 	}
 	i.readFiles()
+}
+
+// writtenTogether reports whether two files were last changed at about the same time.
+func (i *inspection) writtenTogether(a, b string) bool {
+	first, errA := strconv.Atoi(i.get("modified", a))
+	second, errB := strconv.Atoi(i.get("modified", b))
+	return errA == nil && errB == nil && max(first-second, second-first) <= 5
 }
 
 // mount returns the file system of a directory. It is zero for that of /var/lib.

@@ -142,6 +142,8 @@ func TestLayouts(t *testing.T) {
 			"Start:KAFKA_HEAP_OPTS='-Xmx1G -Xms1G' /opt/kafka/bin/zookeeper-server-start.sh -daemon /srv/zk/config/zookeeper.properties "},
 		"Ansible": {server(7, "zookeeper.service", "-cp /usr/share/zookeeper/lib/zookeeper.jar MAIN "+cfg) + "-- jar /usr/share/zookeeper/lib/zookeeper.jar --\nversion=3.9.1-abc\n" +
 			"-- age 7 --\n500\n-- modified " + cfg + " --\n20\n", "Version:3.9.1 | Unit:zookeeper.service | ConfigChanged:true"},
+		"the server wrote a new member list": {server(7, "zookeeper.service", "MAIN "+cfg) + file(cfg, "dynamicConfigFile=/zk/dynamic.2") +
+			"-- age 7 --\n500\n-- modified " + cfg + " --\n20\n-- modified /zk/dynamic.2 --\n21\n", "ConfigChanged:false"},
 		"Puppet": {tarball("zookeeper.service") + file("/opt/puppetlabs/puppet/cache/state/resources.txt", "service[zookeeper]"), "Name:Puppet | puppet agent --disable | Blocks:true"},
 		"Puppet is disabled": {tarball("zookeeper.service") + file("/var/lib/puppet/state/resources.txt", "service[zookeeper]") + file("/var/lib/puppet/state/agent_disabled.lock", ""),
 			"Name:Puppet | Blocks:false"},

@@ -108,6 +108,16 @@ func defaultsOf(v apache.Version, given *config.Config) []config.Property {
 	return out
 }
 
+// WithConf returns a value of zoo.cfg with the word conf, if it is a whitelist that lacks it. zkctl's commands need that word to
+// see the members.
+func WithConf(key, value string) string {
+	words := strings.Fields(strings.ReplaceAll(value, ",", " "))
+	if key != whitelistKey || len(words) == 0 || slices.Contains(words, "*") || slices.Contains(words, "conf") {
+		return value
+	}
+	return value + ", conf"
+}
+
 // strictnessOf returns what zkctl's server checks and a release did not. No key turns these checks off.
 func strictnessOf(v apache.Version, was *config.Config) []Setting {
 	var out []Setting
