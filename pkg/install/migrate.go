@@ -118,7 +118,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	if err == nil && !o.Back {
 		out.Checks, err = s.checkMigrants(ctx, mg)
 	}
-	if err = errors.Join(err, FailedChecks(out.Checks), migration.CheckAccepted(settings)); err != nil {
+	if err = errors.Join(err, FailedChecks(out.Checks), migration.CheckAccepted(settings, o.Accept...)); err != nil {
 		return out, err
 	}
 	if o.Backup != nil && plan.restartsAny() && len(s.state.serving) > 0 { // an interrupted run may have left too few servers for a backup

@@ -134,7 +134,7 @@ func (mg *migrator) compare(p *planner, ctx context.Context, v inventory.Server)
 	if host.Names, host.Own, err = (&oldData{hosts: p.hosts}).resolveOld(ctx, p.m, host); err != nil {
 		return err
 	}
-	errs := []error{handover.Copy{Host: p.m.on(), Server: v}.Check(ctx)}
+	errs := []error{handover.Copy{Host: p.m.on(), Server: v}.Check(ctx), p.m.apache(v).CheckCommand(ctx)} // a failed turn starts it again
 	for _, d := range takeover.Members(host, takeover.Wanted{Server: v, Servers: p.hosts.servers, ZooCfg: text}, old.Config()) {
 		if d.Refuse {
 			errs = append(errs, &problem.Problem{Op: "migrate", On: v.Name, Err: errors.New(d.What), Do: d.Do})
@@ -250,7 +250,7 @@ func (mg *migrator) returnFiles(p *planner, ctx context.Context, v inventory.Ser
 	if err != nil {
 		return err
 	}
-	if err := (handover.Copy{Host: p.m.on(), Server: v, Back: true}).Check(ctx); err != nil {
+	if err := errors.Join(handover.Copy{Host: p.m.on(), Server: v, Back: true}.Check(ctx), p.m.apache(v).CheckCommand(ctx)); err != nil {
 		return err
 	}
 	p.writeMigration(v, r.In(migration.Returning), "note the start of the way back")

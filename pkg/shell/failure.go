@@ -35,7 +35,7 @@ func explain(err error, path string) error {
 		{client.ErrQuotaExceeded, "Quota exceeded: " + path},
 		{client.ErrSystem, "System error (zkctl status shows whether the leader is at its memory limit): " + path},
 		{client.ErrNotReadOnly, "The server has no quorum and serves only reads; not changed: " + path},
-		{client.ErrUnimplemented, "The server is too old for this, or does not allow it: " + path},
+		{client.ErrUnimplemented, "The server is too old for this, or does not allow it (as with compatibleWith, until zkctl migrate --finish): " + path},
 	} {
 		if errors.Is(err, known.err) {
 			return failure{known.text, err}

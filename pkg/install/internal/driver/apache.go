@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -129,8 +130,11 @@ func (a Apache) Files() []string { return []string{a.Server.Apache.Config} }
 // Check returns an error if the server could not be started again after a stop, or if other units would stop with it. It only
 // reads.
 func (a Apache) Check(ctx context.Context) error {
-	if err := a.checkStart(ctx); err != nil || a.unit() == "" {
+	if err := a.checkStart(ctx); err != nil {
 		return err
+	}
+	if a.unit() == "" {
+		return a.CheckCommand(ctx)
 	}
 	bound, err := a.show(ctx, a.unit(), "BoundBy")
 	for unit := range strings.FieldsSeq(bound) {
@@ -140,6 +144,24 @@ func (a Apache) Check(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// startProgram matches a command that begins with an absolute path, after any assignments of variables.
+var startProgram = regexp.MustCompile(`^\s*(?:\w+=(?:'[^']*'|[\w./:,=+@-])*\s+)*(/[\w./+@-]+)(?:\s|$)`)
+
+// CheckCommand returns an error if the server is started with a program that the host lacks. It is the part of [Apache.Check]
+// that also holds for a retired server.
+func (a Apache) CheckCommand(ctx context.Context) error {
+	program := startProgram.FindStringSubmatch(a.Server.Apache.Start)
+	if program == nil || a.unit() != "" {
+		return nil
+	}
+	out, err := a.Host.Output(ctx, "/bin/sh", "-c", `[ -f "$1" ] || echo missing`, "sh", program[1])
+	if err != nil || strings.TrimSpace(out) != "missing" {
+		return err
+	}
+	return &problem.Problem{On: a.Server.Name, Err: fmt.Errorf("zkctl cannot start Apache ZooKeeper: there is no program %s", program[1]),
+		Do: "correct apache.start in the inventory, or put that program back"}
 }
 
 func (a Apache) checkStart(ctx context.Context) error {
@@ -167,6 +189,9 @@ func (a Apache) show(ctx context.Context, unit, property string) (string, error)
 	out, err := a.Host.Output(ctx, "systemctl", "show", "-p", property, unit) // --value needs systemd 230
 	return strings.TrimPrefix(strings.TrimSpace(out), property+"="), err
 }
+
+// notRun matches the error of a start command that the shell did not find or could not run.
+var notRun = regexp.MustCompile(`exit status 12[67]; the start command failed`)
 
 // Start implements [Driver]. It returns when the client port is open.
 func (a Apache) Start(ctx context.Context) error {
@@ -199,6 +224,9 @@ func (a Apache) Start(ctx context.Context) error {
 		return nil
 	}
 	err = withoutScript(err)
+	if notRun.MatchString(err.Error()) && a.Server.Apache.Start != "" { // the log has only older messages
+		return &problem.Problem{Op: "start", On: a.Server.Name, Err: err, Do: "correct apache.start in the inventory"}
+	}
 	if line := a.LastComplaint(ctx); line != "" {
 		err = fmt.Errorf("%w; it logged last: %s", err, line)
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -138,6 +139,24 @@ func TestApacheReportsAFailedStartCommand(t *testing.T) {
 	err := Apache{Host: Host{Conn: transport.Local("zk1", nil)}, Server: s.v}.Start(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "no JAVA_HOME; exit status 3") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestApacheNamesAMissingStartProgram(t *testing.T) {
+	s, _ := newApache(t)
+	d := Apache{Host: Host{Conn: transport.Local("zk1", nil)}, Server: s.v}
+	for command, missing := range map[string]bool{
+		"/bin/sh x": false, "A='b /nonexistent c' /bin/sh": false, "cd /tmp && bin/zk": false, "/nonexistent/$V/zk": false,
+		"A='b c' D=e /nonexistent/zk start": true, "/nonexistent/zk": true,
+	} {
+		d.Server.Apache.Start = command
+		if err := d.Check(t.Context()); (err != nil) != missing {
+			t.Errorf("%s: %v", command, err)
+		}
+	}
+	d.Server.Apache.Start = "cd / && /nonexistent/zk"
+	if err := d.Start(t.Context()); !strings.Contains(problem.Remedy(err), "apache.start") {
+		t.Errorf("%v: %s", err, problem.Remedy(err))
 	}
 }
 

@@ -67,6 +67,10 @@ func TestConfig(t *testing.T) {
 		more   string   // another file
 	}{
 		"no change": {change: func(*Return, string) {}},
+		"adopt added the word conf": {change: func(r *Return, _ string) {
+			r.Old.Flags = append(r.Old.Flags, config.Property{Key: "zookeeper.4lw.commands.whitelist", Value: "srvr,mntr"})
+			r.replace("srvr, mntr", "srvr, mntr, conf")
+		}},
 		"five servers": {edits: []string{"c:2888:3888\n", "c:2888:3888\nserver.4=d:2888:3888\nserver.5=e:2888:3888:observer\n"}, change: func(r *Return, _ string) {
 			r.ZooCfg = append(r.ZooCfg, "server.4=d:2888:3888\nserver.5=e:2888:3888:observer\n"...)
 			r.Servers = append(r.Servers, inventory.Server{ID: 4}, inventory.Server{ID: 5})
@@ -140,5 +144,25 @@ func TestConfigRefuses(t *testing.T) {
 		if _, err := Config(t.Context(), r); err == nil || !strings.Contains(err.Error()+"; "+problem.Remedy(err), want) {
 			t.Errorf("got %v; %s\nwant %s", err, problem.Remedy(err), want)
 		}
+	}
+}
+
+func TestPendingReconfigIsNamed(t *testing.T) {
+	r, _ := newReturn(t, "3.8.0")
+	r.ZooCfg, r.Servers = append(r.ZooCfg, "reconfigEnabled=true\n"...), append(r.Servers, inventory.Server{ID: 4})
+	_, err := Config(t.Context(), r)
+	if do := strings.Join(problem.Remedies(err), "\n"); !strings.Contains(do, "with zkctl reconfig") {
+		t.Errorf("%v: %s", err, do)
+	}
+}
+
+func TestDirectoriesMustBeThoseOfTheOldServer(t *testing.T) {
+	r, _ := newReturn(t, "3.8.0")
+	r.Old.DataDir, r.Old.DataLogDir, r.Server.Apache.DataDir, r.Server.Apache.DataLogDir = "/old", "/old", "/old", "/old"
+	_, err := Config(t.Context(), r)
+	must(t, err)
+	r.Server.Apache.DataLogDir = "/typo"
+	if _, err := Config(t.Context(), r); err == nil || !strings.Contains(err.Error(), "apache.dataLogDir /typo") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -114,7 +114,11 @@ func (e *edit) checkInventory(lines map[string]string) {
 	slices.Sort(listed)
 	slices.Sort(wanted)
 	if !slices.Equal(listed, wanted) && (len(listed) > 0 || len(wanted) > 1) {
-		e.refusals = append(e.refusals, e.refuse("complete the change of the members with zkctl install",
+		command := "zkctl install"
+		if strings.EqualFold(e.now.values["reconfigEnabled"], "true") {
+			command = "zkctl reconfig"
+		}
+		e.refusals = append(e.refusals, e.refuse("complete the change of the members with "+command,
 			"the server lists the ids %v, but the inventory has %v", listed, wanted))
 	}
 }
@@ -148,7 +152,7 @@ func (e *edit) settings() {
 	for _, key := range differing(was, now) {
 		flag := e.Old.Flag("zookeeper."+key) != ""
 		switch value := now[key]; {
-		case e.leaves(key, was[key]):
+		case e.leaves(key, was[key]), value == takeover.WithConf(key, was[key]): // adopt has added that word
 		case hasPrefix(key, "ssl", "portUnification", "secureClientPort", "client.portUnification", "client.certReload"):
 			tls = append(tls, key)
 		case !takeover.Reads(version, key):
@@ -168,11 +172,19 @@ func (e *edit) settings() {
 		}
 		e.refusals = append(e.refusals, e.refuse(do, "the old server does not have today's settings for TLS: %s", strings.Join(tls, ", ")))
 	}
-	for key, dir := range map[string]string{"dataDir": e.Server.Apache.DataDir, "dataLogDir": e.Server.Apache.DataLogDir} {
-		// The file of an added host may have other directories.
-		if has := cmp.Or(e.old.values[key], e.old.values["dataDir"]); e.Old.PID == 0 && path.Clean(has) != dir {
-			e.put(key, dir)
-		}
+	e.directory("dataDir", e.Server.Apache.DataDir, e.Old.DataDir)
+	e.directory("dataLogDir", e.Server.Apache.DataLogDir, e.Old.DataLogDir)
+}
+
+// directory makes sure that the old server reads the directory that gets the data. used is the one that it had before the migration.
+func (e *edit) directory(key, dir, used string) {
+	switch has := path.Clean(cmp.Or(e.old.values[key], e.old.values["dataDir"])); {
+	case has == dir:
+	case e.Old.PID == 0: // the file of an added host may have other directories
+		e.put(key, dir)
+	case used != "" && used != dir:
+		e.refusals = append(e.refusals, e.refuse("correct apache."+key+" in the inventory",
+			"the inventory has apache.%s %s, but %s has %s", key, dir, e.Server.Apache.Config, has))
 	}
 }
 

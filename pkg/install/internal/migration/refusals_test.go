@@ -86,6 +86,7 @@ func TestDifferencesNeedAcceptance(t *testing.T) {
 		t.Errorf("%+v", all)
 	}
 	says(t, CheckAccepted(merge("tickTime")), "a Java class", "--accept authProvider.1 --accept skipACL")
+	says(t, CheckAccepted(merge("skipAcl"), "skipAcl"), "--accept skipAcl matches no setting")
 	says(t, CheckAccepted(merge("skipACL")), "go on with --accept authProvider.1")
 	says(t, CheckAccepted(merge("zookeeper.skipACL", "authProvider.1")))
 }

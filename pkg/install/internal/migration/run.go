@@ -31,6 +31,7 @@ func Run(ctx context.Context, r *roll.Roll, turns []Turn) {
 		st.Change, st.Progress, st.Restart = t.Switch, &roll.Progress{}, t.Switch.Action == Replace
 		st.Installed, st.KeepsMembers, st.Check, st.After = true, true, t.check(r), t.Tidy
 		if st.Restart {
+			st.Done = t.afterReturn(st.Done)
 			restarts = append(restarts, st)
 		} else {
 			left = append(left, t)
@@ -97,6 +98,17 @@ func (t Turn) confirm(ctx context.Context, r *roll.Roll) error {
 		return t.advise(err)
 	}
 	return t.Tidy(ctx)
+}
+
+// afterReturn makes done say what a failed turn on the way back leaves behind. The edits that retired the old server were taken
+// out before the turn.
+func (t Turn) afterReturn(done func(error)) func(error) {
+	return func(err error) {
+		if err != nil && t.Switch.To == inventory.EngineApache {
+			err = &problem.Problem{Err: err, Do: "the hosts stay prepared for Apache ZooKeeper: run the command again, or zkctl migrate to keep zkctl's servers"}
+		}
+		done(err)
+	}
 }
 
 // advise adds the way to the other engine to the error of a server that is not put back.

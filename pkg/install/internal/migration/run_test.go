@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/handover"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 const (
@@ -336,6 +337,16 @@ func TestFailurePutsTheOldServerBack(t *testing.T) {
 			if _, down := w.count(); down > 0 || !errors.Is(err, errInjected) {
 				t.Fatalf("%s: %d servers are down: %v", w.about, down, err)
 			}
+		}
+	}
+}
+
+func TestFailedReturnSaysWhatItLeaves(t *testing.T) {
+	for to, want := range map[inventory.Engine]bool{java: true, zkctl: false} {
+		var got error
+		Turn{Switch: &Switch{To: to}}.afterReturn(func(err error) { got = err })(errInjected)
+		if !errors.Is(got, errInjected) || strings.Contains(problem.Remedy(got), "stay prepared") != want {
+			t.Errorf("to %s: %v: %s", to, got, problem.Remedy(got))
 		}
 	}
 }

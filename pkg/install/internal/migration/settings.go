@@ -43,8 +43,9 @@ func Merge(all []Setting, server string, more []takeover.Setting, accepted []str
 	return all
 }
 
-// CheckAccepted refuses the differences that clients would see, unless they are accepted.
-func CheckAccepted(all []Setting) error {
+// CheckAccepted refuses the differences that clients would see, unless they are accepted. The refusal names the accepted keys
+// that match no setting.
+func CheckAccepted(all []Setting, accepted ...string) error {
 	var keys, lines, flags []string
 	for _, s := range all {
 		if s.ClientsNotice && !s.Accepted && !slices.Contains(keys, s.Key) {
@@ -53,6 +54,11 @@ func CheckAccepted(all []Setting) error {
 	}
 	if len(keys) == 0 {
 		return nil
+	}
+	for _, key := range accepted {
+		if !slices.ContainsFunc(all, func(s Setting) bool { return sameKey(key, s.Key) }) {
+			lines = append(lines, "(--accept "+quote.Word(key)+" matches no setting)")
+		}
 	}
 	return &problem.Problem{Op: "migrate", Err: fmt.Errorf("refused, because clients would see a difference:\n  %s", strings.Join(lines, "\n  ")),
 		Do: "give config in the inventory the old values where zkctl supports them, or go on with " + strings.Join(flags, " ")}
