@@ -39,7 +39,7 @@ func commands() map[string]command {
 		"watches":  {args: "--wide", lists: true},
 		"top":      {args: "--batch --count 1 --view paths", lists: true},
 		"doctor":   {args: "--security", status: 3},
-		"bench":    {args: "set --path DIR/bench --duration 10ms --warmup 1ms --connections 1 --keys 1", who: appOwner, denial: "not authorized"},
+		"bench":    {args: "set --path DIR/bench --duration 1s --rate 50 --warmup 1ms --connections 1 --keys 1", who: appOwner, denial: "not authorized"},
 		"ping":     {args: "--path DIR --count 1", who: appOwner, denial: "not authorized"},
 		// It runs its command also while it cannot register.
 		"register": {args: "DIR/members -- true", who: appOwner, denial: "is not listed now"},

@@ -29,7 +29,7 @@ func TestCommandsLogIn(t *testing.T) {
 		{[]string{"ZKCTL_AUTH=kerberos", "KRB5CCNAME=FILE:" + s.kdc.Kinit(ann, keytab)}, "znode whoami", ann, 0},
 		{[]string{"ZKCTL_AUTH=kerberos"}, "znode whoami", "kinit", 6},
 		{[]string{byKeytab}, "ping --count 1", "NETWORK", 0},
-		{[]string{byKeytab}, "bench set --connections 2 --keys 2 --duration 200ms --warmup 0s", "set", 0},
+		{[]string{byKeytab}, "bench set --connections 2 --keys 2 --duration 1s --rate 50 --warmup 0s", "set", 0},
 	} {
 		cmd := exec.CommandContext(t.Context(), ensemble.Binary(t), append(strings.Fields(tc.command), "--servers", s.Addr(1))...)
 		cmd.Env = append(s.kdc.Env(), tc.env...)

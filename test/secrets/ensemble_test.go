@@ -76,7 +76,7 @@ func ensembleRows() []row {
 		"znode find /", "znode edit /app", "znode export /app export.json", "znode diff /app export.json", "znode import export.json /imported",
 		"znode cp -r --force /app /copy", "znode setquota -n 100 /app", "znode listquota /app", "znode delquota /app", "znode deleteall /imported", "shell whoami",
 		"lock /app/lock --acl inherit -- true", "lock ls /app/lock", "elect /app/leader -- true", "elect who /app/leader", "register /app/members -- true", "members /app/members",
-		"config set /app/config template", "config render template:rendered --once", "bench get --connections 1 --keys 1 --duration 10ms --warmup 0s",
+		"config set /app/config template", "config render template:rendered --once", "bench get --connections 1 --keys 1 --duration 1s --rate 50 --warmup 0s",
 	), []row{
 		{line: "init --secure --file new/hosts.yaml 127.0.0.1"},
 		{line: "doctor --security", costly: true, status: []int{degraded}},
