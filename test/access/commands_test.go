@@ -68,6 +68,7 @@ func commands() map[string]command {
 	for name := range strings.FieldsSeq("reconfig remove replace") {
 		table[name] = command{elsewhere: "test/e2e"}
 	}
+	table["migrate"] = command{elsewhere: "test/migration"}
 	return table
 }
 
