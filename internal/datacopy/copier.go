@@ -46,7 +46,7 @@ func (c copier) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer held.Close()
+	defer func() { _ = held.Close() }()
 	if c.uid, c.gid, err = owner(ctx, c.To); err != nil {
 		return err
 	}

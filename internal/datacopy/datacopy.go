@@ -22,6 +22,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -112,11 +113,14 @@ func Serve(ctx context.Context, r Request) Answer {
 	case a.Do != "":
 	case a.Damaged:
 		a.Do = "zkctl txnlog verify " + r.From.DataDir + " " + r.From.LogDir + " on that host shows more"
-	case storage.NoRoom(err):
+	case isFull(err):
 		a.Do = "free some space there, and run the command again"
 	}
 	return a
 }
+
+// isFull reports whether a disk or a quota is full.
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // A refusal is an error that another attempt does not change.
 type refusal struct{ what, do string }

@@ -170,7 +170,7 @@ func (m milestones) check(s Side) error {
 func again(ctx context.Context, attempts int, work func() error) error {
 	for n := 1; ; n++ {
 		err := work()
-		if err == nil || n == attempts || errors.As(err, new(refusal)) || storage.NoRoom(err) {
+		if err == nil || n == attempts || errors.As(err, new(refusal)) || isFull(err) {
 			return err
 		}
 		select {

@@ -355,6 +355,11 @@ func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, o
 	case old == nil || r.effect != removes && (!v.IsApache() || r.at != finished): // the way back from a migration removes it too
 		return old, nil
 	}
+	return r.leftOf(ctx, m, v, old)
+}
+
+// leftOf returns the entry of a removed server, or nil if its host has none of its data.
+func (r recorder) leftOf(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
 	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}
 	for _, d := range old.DataDirs {
 		marked, err := m.anyExists(ctx, datadir.MarkFile(d.Path))

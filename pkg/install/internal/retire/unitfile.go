@@ -99,7 +99,7 @@ func (g goal) skipExec(text string, starters []string) (string, error) {
 		}
 		setting := execSetting.FindString(plain)
 		if setting == "" || strings.ContainsAny(setting, "@:") {
-			return "", errors.New("the command that starts the old server has the prefix @ or :")
+			return "", errors.New("the command that starts the old server has : or @ as a prefix")
 		}
 		lines[i] = setting + "/bin/sh -c '" + script + "' " + g.mark + " " + plain[len(setting):]
 	}

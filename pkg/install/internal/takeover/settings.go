@@ -81,6 +81,11 @@ func (c comparison) settingsOf(old Config) []Difference {
 			dropped.add(o, s, "")
 		}
 	}
+	return append(out, describeLosses(old, harmful, open, dropped)...)
+}
+
+// describeLosses returns one difference for each kind of lost settings.
+func describeLosses(old Config, harmful, open, dropped losses) (out []Difference) {
 	const what = "the inventory drops or changes settings of the old server (%s and its -D options): %s"
 	if len(harmful.keys) > 0 {
 		out = append(out, refuse(harmful.remedy(), what+"; %s", old.File, strings.Join(harmful.keys, ", "), strings.Join(harmful.reasons, ", and ")))
