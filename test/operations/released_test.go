@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
 )
@@ -91,8 +92,8 @@ func (w *world) pull(t *testing.T) string {
 }
 
 // hasIdentity checks that the hosts have the inventory, and refuse that of
-// another ensemble. An upgrade does not change the configuration, so a plan is
-// only empty if the release wrote the same as today's version.
+// another ensemble. An upgrade does not change the configuration, so a plan
+// restarts no server only if the release wrote the same as today's version.
 func (w *world) hasIdentity(t *testing.T, epoch int64, sameConfig bool) {
 	t.Helper()
 	plan := func(file string) string {
@@ -104,8 +105,13 @@ func (w *world) hasIdentity(t *testing.T, epoch int64, sameConfig bool) {
 	if own, pulled := plan(inventory), plan(file); own != pulled || own == "" {
 		t.Errorf("the plan of the inventory is\n%s\nand that of the one on the hosts\n%s", own, pulled)
 	}
-	if out := w.ok(t, "plan", "-i", file); sameConfig && !strings.Contains(out, "nothing to do") {
-		t.Errorf("the plan of the inventory on the hosts has changes:\n%s", out)
+	var pulled install.Plan
+	must(t, json.Unmarshal([]byte(plan(file)), &pulled))
+	for _, h := range pulled.Hosts {
+		// The releases exported ZOOCFG as a path.
+		if sameConfig && (len(h.Starts) > 0 || len(h.Changes) != 1 || h.Changes[0].Step != "profile") {
+			t.Errorf("the plan of the inventory on the hosts does not change just the profile: %+v", h)
+		}
 	}
 
 	const foreign = "/root/staging.yaml"
