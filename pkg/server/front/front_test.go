@@ -129,6 +129,7 @@ func (c *client) frame(b []byte) { c.raw(frame(b)) }
 
 func (c *client) raw(b []byte) {
 	c.t.Helper()
+	_ = c.SetDeadline(time.Now().Add(patience)) // a test may use one connection for longer
 	if _, err := c.Write(b); err != nil {
 		c.t.Fatal(err)
 	}

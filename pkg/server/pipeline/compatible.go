@@ -7,6 +7,7 @@ import (
 	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/pkg/server/quorum"
 )
 
 // oldLearners is a [quorum.Consensus] that can have learners of Apache ZooKeeper 3.4.
@@ -60,6 +61,17 @@ func (r *oldestReader) check(w *write) error {
 		}
 	}
 	return nil
+}
+
+// checkForOldLeader returns the answer to a write that a learner must not pass on, or [proto.OK]. The leader may be of the old
+// release, and then drops the learner with all its clients.
+func (p *Pipeline) checkForOldLeader(req *request) proto.Code {
+	r := oldestReader{version: p.compatibleWith}
+	w := write{Request: quorum.Request{Session: -1, Op: req.Op, Body: req.body}} // any session but 0 is a client's
+	if req.Op == proto.OpMulti && r.version.Before(5, 3) {
+		w.decode()
+	}
+	return codeOf(r.check(&w))
 }
 
 func (r *oldestReader) refuse(op proto.Op, code proto.Code) error {

@@ -45,3 +45,30 @@ func TestContainerIsDeletedAsZnodeFor34(t *testing.T) {
 		t.Errorf("%+v (%v), want a delete", x, err)
 	}
 }
+
+// A leader of 3.4 drops a learner that passes on an operation which it does not know.
+func TestLearnerRefusesForOldLeader(t *testing.T) {
+	cfg := testConfig()
+	cfg.CompatibleWith = "3.4.13"
+	f := newFixture(t, cfg, nil)
+	f.follow(1)
+	made := make(chan *client)
+	go func() { c := f.dial(); _ = c.handshake(0, nil, 0); made <- c }()
+	f.consensus.wait(t, "createSession", func() bool { return len(f.consensus.forwarded) == 1 })
+	f.commit(&txn.Txn{Header: txn.Header{ClientID: f.consensus.forwarded[0].Session, Zxid: 1<<32 | 1, Type: proto.OpCreateSession}, Body: &txn.CreateSession{Timeout: 10000}})
+	c := <-made
+	container := create("/container", proto.ModeContainer)
+	for _, op := range []proto.Op{proto.OpCreate2, proto.OpCreateContainer, proto.OpDeleteContainer, proto.OpReconfig} {
+		if got := c.do(op, container).Err; got != proto.ErrUnimplemented {
+			t.Errorf("%v: %v", op, got)
+		}
+	}
+	header := func(b []byte, op proto.Op, done bool) []byte {
+		return jute.AppendInt(jute.AppendBool(jute.AppendInt(b, int32(op)), done), -1)
+	}
+	if got := c.do(proto.OpMulti, header(append(header(nil, proto.OpCreateContainer, false), container...), -1, true)).Err; got != proto.ErrMarshalling {
+		t.Errorf("multi: %v", got)
+	}
+	c.send(proto.OpCreate, create("/plain", 0))
+	f.consensus.wait(t, "only the plain create", func() bool { return len(f.consensus.forwarded) == 2 && f.consensus.forwarded[1].Op == proto.OpCreate })
+}

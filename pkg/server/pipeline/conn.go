@@ -351,5 +351,7 @@ func (c *Conn) screen(req *request) {
 		req.answeredHere = true
 	case cur.ReadOnly && kindOf(req.Op) == writeOp:
 		req.refused = proto.ErrNotReadOnly
+	case c.p.cfg.CompatibleWith != "" && kindOf(req.Op) == writeOp && !cur.leading():
+		req.refused = c.p.checkForOldLeader(req)
 	}
 }
