@@ -57,6 +57,9 @@ func may() map[string][]string {
 		"pkg/install/problem":   {},
 		"pkg/install/safety":    {"inventory"},
 		"pkg/install/transport": {"pkg/install/problem", "pkg/textfile"},
+		"internal/past": {
+			"pkg/backup", "pkg/server/inspect", "pkg/server/jute", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn",
+		},
 		"pkg/install/internal/takeover": {
 			"inventory", "pkg/server/config",
 		},

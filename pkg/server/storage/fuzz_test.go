@@ -81,7 +81,11 @@ func FuzzSnapshot(f *testing.F) {
 			}
 		}
 		var in SnapshotInfo
-		_, _ = parseSnapshot(bufio.NewReader(bytes.NewReader(b)), tree.Options{}, &in)
+		r := bufio.NewReader(bytes.NewReader(b))
+		_ = parseSnapshot(r, &in, func() error {
+			_, err := tree.Read(r, tree.Options{})
+			return err
+		})
 	})
 }
 

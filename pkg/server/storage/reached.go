@@ -77,6 +77,18 @@ func (s *Store) readReached() (r reached, found bool, err error) {
 	return r, found, err
 }
 
+// EpochStarts returns what a server of this package has recorded in a version-2 directory about the log files that
+// begin an epoch: for the first zxid of each, the last zxid before it. It is empty without a readable record.
+func EpochStarts(fsys disk.FS, dir string) map[int64]int64 {
+	starts := map[int64]int64{}
+	if r, _, err := (&Store{fs: fsys, snapDir: dir}).readReached(); err == nil {
+		for _, a := range r.epochStarts {
+			starts[a.log] = a.last
+		}
+	}
+	return starts
+}
+
 // recoveryHint is the remedy for untrustworthy files.
 const recoveryHint = "restore a backup, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin"
 

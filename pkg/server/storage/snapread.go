@@ -193,8 +193,10 @@ func readSnapshot(fsys disk.FS, path string, o tree.Options) (*tree.Tree, Snapsh
 	info := SnapshotInfo{Path: path, Zxid: zxid, Size: st.Size}
 	var t *tree.Tree
 	err = readUnpacked(fsys, path, func(r *bufio.Reader) error {
-		var err error
-		t, err = parseSnapshot(r, o, &info)
+		err := parseSnapshot(r, &info, func() (err error) {
+			t, err = tree.Read(r, o)
+			return err
+		})
 		if err != nil {
 			return corruptSnapshot(path, err)
 		}
@@ -208,24 +210,43 @@ func readSnapshot(fsys disk.FS, path string, o tree.Options) (*tree.Tree, Snapsh
 	return t, info, nil
 }
 
-// parseSnapshot parses a snapshot that verifySnapshot has checked.
-func parseSnapshot(r *bufio.Reader, o tree.Options, info *SnapshotInfo) (*tree.Tree, error) {
+// ScanSnapshot passes the contents of a snapshot to read, which must consume exactly what [tree.Read] would. It does
+// not check the checksum: call [VerifySnapshotOn] first. The result describes the end of the file. An error of read is
+// returned as it is.
+func ScanSnapshot(fsys disk.FS, path string, read func(*bufio.Reader) error) (SnapshotInfo, error) {
+	_, zxid := ParseName(filepath.Base(path))
+	info := SnapshotInfo{Path: path, Zxid: zxid}
+	var failed error
+	err := readUnpacked(fsys, path, func(r *bufio.Reader) error {
+		err := parseSnapshot(r, &info, func() error {
+			failed = read(r)
+			return failed
+		})
+		if err != nil && failed == nil {
+			return corruptSnapshot(path, err)
+		}
+		return err
+	})
+	return info, err
+}
+
+// parseSnapshot parses a snapshot that verifySnapshot has checked. contents reads the part between header and seal.
+func parseSnapshot(r *bufio.Reader, info *SnapshotInfo, contents func() error) error {
 	var h [snapshotHeaderSize]byte
 	if _, err := io.ReadFull(r, h[:]); err != nil {
-		return nil, fmt.Errorf("header: %w", err)
+		return fmt.Errorf("header: %w", err)
 	}
 	if m := binary.BigEndian.Uint32(h[:]); m != snapshotMagic {
-		return nil, fmt.Errorf("it starts with 0x%x, not with ZKSN", m)
+		return fmt.Errorf("it starts with 0x%x, not with ZKSN", m)
 	}
-	t, err := tree.Read(r, o)
-	if err != nil {
-		return nil, err
+	if err := contents(); err != nil {
+		return err
 	}
 	end, err := io.ReadAll(io.LimitReader(r, sealSize+trailerMax+1))
 	if err != nil {
-		return nil, fmt.Errorf("end: %w", err)
+		return fmt.Errorf("end: %w", err)
 	}
-	return t, info.parseEnd(end)
+	return info.parseEnd(end)
 }
 
 // parseEnd parses the data after the znodes. The optional parts differ in their lengths.

@@ -1,0 +1,181 @@
+package past
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
+	"github.com/zkctl/zkctl/pkg/server/txn"
+)
+
+// A file is a snapshot or a log.
+type file struct {
+	path    string
+	zxid    int64 // in its name
+	written time.Time
+}
+
+// files are the snapshots and logs of a server, sorted by zxid. They stay open, so a purge does not affect the reader.
+// As a file system, files opens only these.
+type files struct {
+	disk.FS
+	snapshots, logs []file
+	open            map[string]disk.File
+	epochStarts     map[int64]int64 // see storage.EpochStarts
+}
+
+// holdFiles opens the files of data directories, or of their version-2.
+func holdFiles(fsys disk.FS, dirs []string) (*files, error) {
+	f := &files{FS: fsys, open: map[string]disk.File{}, epochStarts: map[int64]int64{}}
+	for _, dir := range dirs {
+		if st, err := fsys.Stat(filepath.Join(dir, storage.VersionDir)); err == nil && st.Dir {
+			dir = filepath.Join(dir, storage.VersionDir)
+		}
+		if err := f.hold(dir); err != nil {
+			f.close()
+			return nil, err
+		}
+		maps.Copy(f.epochStarts, storage.EpochStarts(fsys, dir))
+	}
+	if len(f.open) == 0 {
+		return nil, fmt.Errorf("there is no snapshot and no log in %q", dirs)
+	}
+	byZxid := func(a, b file) int { return cmp.Compare(a.zxid, b.zxid) }
+	slices.SortStableFunc(f.snapshots, byZxid)
+	slices.SortStableFunc(f.logs, byZxid)
+	return f, nil
+}
+
+func (f *files) hold(dir string) error {
+	infos, err := f.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, in := range infos {
+		if in.Name == storage.IntentName || in.Name == storage.RejoiningName || in.Name == storage.FenceName {
+			return fmt.Errorf("the files in %s are being replaced or are outdated: it has %s", dir, in.Name)
+		}
+		path := filepath.Join(dir, in.Name)
+		kind, zxid := storage.ParseName(in.Name)
+		if in.Dir || kind == storage.KindOther || f.open[path] != nil {
+			continue
+		}
+		held, err := f.FS.OpenFile(path, os.O_RDONLY, 0)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // it was purged just now
+		}
+		if err != nil {
+			return err
+		}
+		f.open[path] = held
+		if kind == storage.KindSnapshot {
+			f.snapshots = append(f.snapshots, file{path, zxid, in.ModTime})
+		} else {
+			f.logs = append(f.logs, file{path, zxid, in.ModTime})
+		}
+	}
+	return nil
+}
+
+func (f *files) close() {
+	for _, held := range f.open {
+		_ = held.Close() // it was only read
+	}
+}
+
+// OpenFile returns a file that is held.
+func (f *files) OpenFile(path string, _ int, _ fs.FileMode) (disk.File, error) {
+	if held := f.open[path]; held != nil {
+		return heldFile{held}, nil
+	}
+	return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
+}
+
+type heldFile struct{ disk.File }
+
+func (heldFile) Close() error { return nil }
+
+// errEnough ends the reading of logs early.
+var errEnough = errors.New("enough was read")
+
+// readLog calls visit with the records of a log. lost says why the file may have had more; it is "" at a clean end, and
+// after a record that was torn by a crash or is being written.
+func (f *files) readLog(ctx context.Context, log file, visit func(txn.Header, []byte) error) (lost string, err error) {
+	l, err := storage.OpenLogOn(f, log.path)
+	if err != nil {
+		return "", err
+	}
+	defer l.Close()
+	for n := 0; ; n++ {
+		if n%1024 == 0 && ctx.Err() != nil {
+			return "", ctx.Err()
+		}
+		rec, err := l.Next()
+		if err != nil {
+			return endOfLog(l, log, err)
+		}
+		h, err := txn.DecodeHeader(rec.Data)
+		if err == nil {
+			err = visit(h, rec.Data)
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+}
+
+func endOfLog(l *storage.LogReader, log file, end error) (lost string, err error) {
+	var damage *storage.DamageError
+	switch {
+	case errors.Is(end, io.EOF):
+		if lost, err = l.CheckEnd(); lost != "" {
+			lost = fmt.Sprintf("%s has lost its end: %s", log.path, lost)
+		}
+		return lost, err
+	case errors.As(end, &damage):
+		if lost, err = l.CheckTorn(damage); lost != "" {
+			lost = damage.Error()
+		}
+		return lost, err
+	}
+	return "", end
+}
+
+// walk calls visit with the transactions after a zxid, up to last or to the first gap. It returns the zxid that it reached.
+func (f *files) walk(ctx context.Context, after, last int64, visit func(txn.Header, []byte) error) (int64, error) {
+	for i, log := range f.logs {
+		if after >= last {
+			break
+		}
+		if i+1 < len(f.logs) && f.logs[i+1].zxid <= after+1 {
+			continue
+		}
+		_, err := f.readLog(ctx, log, func(h txn.Header, data []byte) error {
+			switch {
+			case h.Zxid <= after:
+				return nil
+			case h.Zxid > last || !storage.Follows(after, h.Zxid):
+				return errEnough
+			}
+			after = h.Zxid
+			return visit(h, data)
+		})
+		if errors.Is(err, errEnough) {
+			break
+		}
+		if err != nil {
+			return after, err
+		}
+	}
+	return after, nil
+}

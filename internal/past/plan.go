@@ -1,0 +1,305 @@
+package past
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/server/txn"
+)
+
+// errBehind means that the log ends before the zxid that the server has applied. A follower may apply a transaction
+// before it has written it.
+var errBehind = errors.New("the log ends before the last committed transaction")
+
+// errGap means that the files do not have a point.
+var errGap = errors.New("the files do not have that point")
+
+// A plan says what to send.
+type plan struct {
+	header
+	base file  // without a path, the history begins with an empty tree
+	last int64 // the last transaction to send
+}
+
+// plan chooses the snapshot and the transactions for the request.
+func (t *timeline) plan(ctx context.Context) (*plan, error) {
+	p := &plan{}
+	var err error
+	if p.At, p.Joins, err = t.locate(ctx, 0); errors.Is(err, errGap) {
+		return nil, t.tooEarly(ctx, p.At.Zxid)
+	} else if err != nil {
+		return nil, err
+	}
+	if p.Until = p.At; t.req.Until != nil {
+		until, joins, err := t.locate(ctx, 1)
+		if errors.Is(err, errGap) {
+			return nil, t.tooEarly(ctx, max(until.Zxid, p.At.Zxid))
+		} else if err != nil {
+			return nil, err
+		}
+		if until.Zxid > p.At.Zxid {
+			p.Until, p.Joins = until, append(p.Joins, joins...)
+		}
+	}
+	found, err := t.chooseBase(ctx, p)
+	if err == nil && !found {
+		err = t.tooEarly(ctx, p.At.Zxid)
+	}
+	p.Notes = t.notes
+	return p, err
+}
+
+// locate returns the transaction for one of the points, and the joins on which it depends that this is right.
+func (t *timeline) locate(ctx context.Context, which int) (mark, []join, error) {
+	p := t.points[which]
+	if !p.isTime() && t.req.Serving && int64(p.Zxid) > max(t.req.Applied, t.req.Newest) {
+		return mark{}, nil, &TooLateError{Asked: p, LatestZxid: Zxid(t.req.Newest), Serving: true}
+	}
+	for {
+		for i, r := range slices.Backward(t.runs) {
+			m, ok, err := t.hit(ctx, i, which)
+			if err != nil {
+				return m, nil, err
+			}
+			if ok {
+				exact := !p.isTime() && !p.IsZero() && m.Zxid == int64(p.Zxid)
+				joins, err := t.vouch(ctx, p, i, m, m.Zxid == r.last.Zxid && !exact)
+				return m, joins, err
+			}
+		}
+		if t.unread == 0 {
+			return mark{Zxid: -1}, nil, errGap
+		}
+		if err := t.extend(ctx); err != nil {
+			return mark{}, nil, err
+		}
+	}
+}
+
+// hit returns the last transaction of a run that is at or before one of the points.
+func (t *timeline) hit(ctx context.Context, i, which int) (mark, bool, error) {
+	r, p := t.runs[i], t.points[which]
+	switch {
+	case r.logged:
+		return r.hits[which], r.hits[which].Zxid != 0, nil
+	case r.snapshot == nil: // the empty tree is there at all times
+		return r.first, r.first.Zxid == 0, nil
+	case p.includes(r.first):
+		if i > 0 { // prefer the transaction before, which all hosts have
+			if j, err := t.joinAfter(ctx, i-1); err != nil || j.Grade == proved && t.runs[i-1].logged && (p.isTime() || p.IsZero()) {
+				return r.first, false, err
+			}
+		}
+		return r.first, true, nil
+	case i == 0 && counter(r.first.Zxid) == 0:
+		c, ok, err := t.contentsOf(ctx, *r.snapshot)
+		return r.first, ok && c.empty, err
+	}
+	return r.first, false, nil
+}
+
+// vouch checks that a transaction of a run is committed. With final, it also checks that no later one is missing that
+// could be at or before the point. It returns the joins that other hosts must confirm.
+func (t *timeline) vouch(ctx context.Context, p Point, i int, m mark, final bool) ([]join, error) {
+	if final {
+		return t.vouchForNext(ctx, p, i)
+	}
+	if counter(m.Zxid) == 0 || t.req.Newest >= m.Zxid && epoch(t.req.Newest) == epoch(m.Zxid) {
+		return nil, nil
+	}
+	for i+1 < len(t.runs) && epoch(t.runs[i+1].first.Zxid) == epoch(t.runs[i].last.Zxid) {
+		i++
+	}
+	if t.req.Serving && i+1 == len(t.runs) {
+		return nil, nil
+	}
+	j, err := t.joinAfter(ctx, i)
+	switch {
+	case err != nil || j.Grade == proved:
+		return nil, err
+	case i+1 == len(t.runs) && t.req.Newest == 0:
+		return nil, t.tooLate(ctx, p)
+	case slices.Contains(t.req.Refuted, j.Last):
+		return nil, errGap
+	}
+	j.AtLeast = m.Zxid
+	return []join{j}, nil
+}
+
+// vouchForNext checks that the history goes on after a run with the next transaction in the files, or ends there.
+func (t *timeline) vouchForNext(ctx context.Context, p Point, i int) (joins []join, err error) {
+	if !p.isTime() && counter(int64(p.Zxid)) != 0 && i+1 < len(t.runs) {
+		if j, err := t.joinAfter(ctx, i); err == nil && j.Grade >= likely {
+			return nil, fmt.Errorf("there is no committed transaction %v: the history goes on with %v after %v", p.Zxid, Zxid(j.Next), Zxid(j.Last))
+		}
+	}
+	for ; i+1 < len(t.runs); i++ {
+		j, err := t.joinAfter(ctx, i)
+		switch {
+		case err != nil:
+			return nil, err
+		case j.Grade == broken && t.req.Serving && j.Next == t.limit && !t.runs[i+1].logged && t.runs[i+1].snapshot == nil:
+			return nil, errBehind
+		case j.Grade == broken || slices.Contains(t.req.Refuted, j.Last):
+			return nil, errGap
+		case j.Grade != proved:
+			joins = append(joins, j)
+		}
+		if t.runs[i+1].logged || !p.isTime() && !p.IsZero() && j.Next >= int64(p.Zxid) {
+			return joins, nil
+		}
+	}
+	switch last := t.runs[i].last.Zxid; {
+	case last == t.req.Newest && last != 0, t.req.Serving && (t.req.Newest == last || counter(t.req.Newest) == 0):
+		return joins, nil
+	case t.req.Newest == 0:
+		return nil, t.tooLate(ctx, p)
+	}
+	return nil, fmt.Errorf("its history ends with %v, before the last committed transaction %v", Zxid(t.runs[i].last.Zxid), Zxid(t.req.Newest))
+}
+
+// tooLate returns the error for a point in the last epoch when no server serves.
+func (t *timeline) tooLate(ctx context.Context, p Point) error {
+	joins, err := t.joinsFrom(ctx, 0)
+	if err != nil {
+		return err
+	}
+	e := &TooLateError{Asked: p}
+	for _, j := range joins {
+		if j.Grade >= likely {
+			e.LatestZxid = Zxid(j.Last)
+		}
+	}
+	return e
+}
+
+// bases returns the snapshots, after the empty tree if the logs begin with that.
+func (t *timeline) bases() []file {
+	if len(t.logs) > 0 && (t.logs[0].zxid == 1 || t.logs[0].zxid == 1<<32|1) {
+		return append([]file{{}}, t.snapshots...)
+	}
+	return t.snapshots
+}
+
+// usable examines a base. ok is false if it is damaged.
+func (t *timeline) usable(ctx context.Context, base file) (c contents, ok bool, err error) {
+	if base.path == "" {
+		return contents{closed: true, empty: true}, t.fromEmpty(), nil
+	}
+	return t.contentsOf(ctx, base)
+}
+
+// chooseBase finds the newest snapshot from which the logs lead to the points.
+func (t *timeline) chooseBase(ctx context.Context, p *plan) (found bool, err error) {
+	for _, base := range slices.Backward(t.bases()) {
+		if base.zxid > p.At.Zxid || base.path != "" && slices.Contains(t.req.Fuzzy, base.zxid) {
+			continue
+		}
+		joins, whole, err := t.between(ctx, base.zxid, p.Until.Zxid)
+		if err != nil || !whole {
+			return false, err
+		}
+		c, ok, err := t.usable(ctx, base)
+		if err != nil {
+			return false, err
+		}
+		if !ok || c.last > p.At.Zxid {
+			continue
+		}
+		p.base, p.Base, p.Written, p.last, p.Joins = base, base.zxid, base.written, p.Until.Zxid, append(p.Joins, joins...)
+		// The end of a snapshot that came from a leader says nothing about the changes in it.
+		i, _ := t.find(base.zxid)
+		exact := c.empty || c.closed && t.runs[i].logged
+		if p.Check = !exact && (t.req.Checked == nil || *t.req.Checked != base.zxid); p.Check {
+			p.last = max(t.nextSnapshot(base.zxid), p.At.Zxid)
+		}
+		return true, nil
+	}
+	return false, nil
+}
+
+// nextSnapshot returns the zxid at which the next snapshot was begun. A server writes only one at a time, so that
+// before has no later change.
+func (t *timeline) nextSnapshot(after int64) int64 {
+	for _, s := range t.snapshots {
+		if s.zxid > after {
+			return s.zxid
+		}
+	}
+	return math.MaxInt64
+}
+
+// between reports whether the logs lead from one zxid to another, and returns the joins that other hosts must confirm.
+func (t *timeline) between(ctx context.Context, from, to int64) (joins []join, whole bool, err error) {
+	if err := t.reach(ctx, from); err != nil {
+		return nil, false, err
+	}
+	i, found := t.find(from)
+	for ; found && t.runs[i].last.Zxid < to; i++ {
+		j, err := t.joinAfter(ctx, i)
+		if err != nil || j.Grade == broken || slices.Contains(t.req.Refuted, j.Last) {
+			return nil, false, err
+		}
+		if j.Grade != proved {
+			joins = append(joins, j)
+		}
+	}
+	return joins, found, nil
+}
+
+// tooEarly returns the error with the first point after a zxid that can be read. For changes, the logs must lead from
+// there to the last one that was asked for.
+func (t *timeline) tooEarly(ctx context.Context, after int64) error {
+	if err := t.reach(ctx, -1); err != nil {
+		return err
+	}
+	goal := int64(0)
+	if t.req.Until != nil {
+		if until, _, err := t.locate(ctx, 1); err == nil {
+			goal = until.Zxid
+		}
+	}
+	for _, base := range t.bases() {
+		if base.zxid > t.limit || slices.Contains(t.req.Fuzzy, base.zxid) || t.nextSnapshot(base.zxid) <= after {
+			continue
+		}
+		m, ok, err := t.firstPoint(ctx, base, goal)
+		if err != nil {
+			return err
+		}
+		if ok && m.Zxid > after {
+			return &TooEarlyError{Earliest: time.UnixMilli(m.Time), EarliestZxid: Zxid(m.Zxid)}
+		}
+	}
+	return errors.New(strings.Join(append([]string{"no whole snapshot and no complete log lead to that point"}, t.notes...), "; "))
+}
+
+// firstPoint returns the first point that can be read with a base, if the logs lead from there to goal.
+func (t *timeline) firstPoint(ctx context.Context, base file, goal int64) (m mark, ok bool, err error) {
+	if _, whole, err := t.between(ctx, base.zxid, goal); err != nil || !whole {
+		return m, false, err
+	}
+	c, ok, err := t.usable(ctx, base)
+	if err != nil || !ok || c.last > t.limit {
+		return m, false, err
+	}
+	if _, whole, err := t.between(ctx, base.zxid, c.last); err != nil || !whole {
+		return m, false, err
+	}
+	i, found := t.find(c.last)
+	if !found {
+		return m, false, nil
+	}
+	if m = t.runs[i].first; m.Zxid != c.last {
+		_, err = t.walk(ctx, c.last-1, c.last, func(h txn.Header, _ []byte) error {
+			m = mark{h.Zxid, h.Time}
+			return nil
+		})
+	}
+	return m, true, err
+}
