@@ -21,6 +21,8 @@ import (
 type Helpers struct {
 	here    atomic.Int32
 	patient atomic.Int32
+	entered atomic.Uint32 // calls of Enter
+	skip    atomic.Int32  // see yield
 	stages  []Stage
 }
 
@@ -42,6 +44,7 @@ func (h *Helpers) Add(s ...Stage) { h.stages = append(h.stages, s...) }
 // else to do.
 func (h *Helpers) Enter(patient bool) {
 	h.here.Add(1)
+	h.entered.Add(1)
 	if patient {
 		h.patient.Add(1)
 	}
@@ -58,7 +61,7 @@ func (h *Helpers) Patient() bool { return h.patient.Load() > 0 }
 // the same value as for Enter.
 func (h *Helpers) Leave(patient bool, enough func() bool) {
 	if !patient {
-		runtime.Gosched() // others that are ready bring more, and a batch costs less
+		h.yield()
 	}
 	for again := true; again; {
 		again = false
@@ -74,6 +77,24 @@ func (h *Helpers) Leave(patient bool, enough func() bool) {
 		h.patient.Add(-1)
 	}
 	h.Pause()
+}
+
+// skipYields is the number of times that a lone helper does not yield, after that was useless.
+const skipYields = 15
+
+// yield lets other goroutines that are ready bring more work, since a batch costs less. But it also
+// wakes a thread, so a server with little to do seldom tries it.
+func (h *Helpers) yield() {
+	if h.here.Load() == 1 && h.skip.Add(-1) >= 0 {
+		return
+	}
+	before := h.entered.Load()
+	runtime.Gosched()
+	if h.entered.Load() == before && h.here.Load() == 1 {
+		h.skip.Store(skipYields)
+	} else {
+		h.skip.Store(0)
+	}
 }
 
 // Pause lets a helper wait, until Resume.
