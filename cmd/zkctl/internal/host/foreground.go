@@ -143,6 +143,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 		}
 	}
 	server.TuneGC()
+	relaxTimers()
 	err = srv.Run(ctx)
 	notify(log, sd.SdNotifyStopping)
 	if err != nil {
