@@ -174,6 +174,7 @@ func (p *Peer) send(out zab.Packet) {
 	case out.Kind == zab.Ack && p.place.Role != zab.Leading:
 		l.conn.timeout.Store(int64(p.cfg.syncTimeout()))
 	case out.Kind == zab.UpToDate:
+		l.pace.on = isNear(l.conn.Conn)
 		l.conn.timeout.Store(int64(p.cfg.syncTimeout()))
 	}
 }
@@ -191,7 +192,9 @@ func (p *Peer) queue(l *link, item outItem) {
 	if !l.out.put(item, bound) {
 		p.drop(l, errTooSlow)
 	}
-	p.inbox.flushLater(l)
+	if !l.pace.delays(&item.packet, p.applied) {
+		p.inbox.flushLater(l)
+	}
 }
 
 // takeSnapshot requests a snapshot of everything committed so far from the machine.

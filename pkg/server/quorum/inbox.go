@@ -114,6 +114,9 @@ func (b *inbox) unlock() {
 	for _, l := range b.unsent[n:] {
 		l.out.signal()
 	}
+	for _, l := range b.unsent {
+		l.pace.flushed()
+	}
 	clear(b.unsent)
 	b.unsent = b.unsent[:0]
 	b.turn.Unlock()

@@ -42,6 +42,7 @@ type link struct {
 	// Used by the loop only.
 	syncing zab.Kind // how the learner is being brought up to date: Diff, Snap, or 0
 	synced  bool     // NEWLEADER has been queued: the queue is limited from now on
+	pace    pace
 
 	sending atomic.Bool // a snapshot has been queued and is not written yet
 
@@ -76,10 +77,14 @@ type timedConn struct {
 	born     time.Time
 	last     atomic.Int64 // age when bytes of one last moved; 0 is never
 	reported atomic.Int64 // age when moved was last called; 0 is never
+
+	// Only for the goroutine that reads.
+	reader io.Reader
+	readBy time.Time // the deadline that is set
 }
 
 func newTimedConn(conn net.Conn, timeout time.Duration) *timedConn {
-	c := &timedConn{Conn: conn, born: time.Now()}
+	c := &timedConn{Conn: conn, reader: nonblock.NewReader(conn), born: time.Now()}
 	c.timeout.Store(int64(timeout))
 	return c
 }
@@ -96,13 +101,24 @@ func (c *timedConn) deadline() time.Time {
 // send anything.
 func (c *timedConn) Read(b []byte) (int, error) {
 	for {
-		_ = c.SetReadDeadline(c.deadline())
-		n, err := c.Conn.Read(b)
+		c.extendRead()
+		n, err := c.reader.Read(b)
 		if last := c.last.Load(); errors.Is(err, os.ErrDeadlineExceeded) && last != 0 && c.age()-last < c.timeout.Load() {
 			continue
 		}
 		c.noteProgress(n)
 		return n, err
+	}
+}
+
+// extendRead sets the deadline for a read. It may be a little later than the timeout requires, so
+// that most reads need not change a timer.
+func (c *timedConn) extendRead() {
+	timeout := time.Duration(c.timeout.Load())
+	spare := min(timeout/64, 20*time.Millisecond)
+	if end := time.Now().Add(timeout); end.After(c.readBy) || c.readBy.Sub(end) > spare {
+		c.readBy = end.Add(spare)
+		_ = c.SetReadDeadline(c.readBy)
 	}
 }
 

@@ -1,7 +1,9 @@
 package quorum
 
 import (
+	"net"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,4 +19,18 @@ func dropDeadConnections(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, deadAfter)
 	})
+}
+
+// shortestRoundTrip returns the shortest round trip that the kernel has measured on a connection.
+func shortestRoundTrip(conn *net.TCPConn) (shortest time.Duration, known bool) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return 0, false
+	}
+	_ = raw.Control(func(fd uintptr) {
+		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil && info.Min_rtt > 0 {
+			shortest, known = time.Duration(info.Min_rtt)*time.Microsecond, true
+		}
+	})
+	return shortest, known
 }

@@ -2,7 +2,14 @@
 
 package quorum
 
-import "syscall"
+import (
+	"net"
+	"syscall"
+	"time"
+)
 
 // dropDeadConnections does nothing where TCP_USER_TIMEOUT does not exist.
 func dropDeadConnections(_, _ string, _ syscall.RawConn) error { return nil }
+
+// shortestRoundTrip is known only on Linux.
+func shortestRoundTrip(*net.TCPConn) (shortest time.Duration, known bool) { return 0, false }
