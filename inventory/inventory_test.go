@@ -144,7 +144,7 @@ ssh: {user: a, port: 1, sudo: true, connectTimeout: 5s, bastions: x@jump, knownH
 paths: {dataDir: /d, baseDir: /base}
 service: {user: u1, atBoot: true, maxOpenFiles: 2000}
 config: {tickTime: 1000, foo.bar: 1, maxClientCnxns: 10}
-purge: {keep: 4, schedule: 6h}
+purge: {keep: 4, keepFor: 7d, schedule: 6h}
 hosts:
   - {name: zk1, address: 10.0.0.1}
   - name: zk2
@@ -176,7 +176,7 @@ hosts:
 	if one.Service.Group != "u1" || two.Service.Group != "g2" || two.Service.Name != "zoo" || *two.Service.AtBoot || two.Service.MaxOpenFiles != 2000 {
 		t.Errorf("service: %+v, %+v", one.Service, two.Service)
 	}
-	if !*one.Purge.Enabled || *two.Purge.Enabled || two.Purge.Keep != 9 || two.Purge.Schedule != "6h" {
+	if !*one.Purge.Enabled || *two.Purge.Enabled || two.Purge.Keep != 9 || two.Purge.KeepFor.String() != "7d" || two.Purge.Schedule != "6h" {
 		t.Errorf("purge: %+v, %+v", one.Purge, two.Purge)
 	}
 	var keys []string

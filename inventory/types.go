@@ -422,6 +422,10 @@ type Purge struct {
 	// Default: 3.
 	Keep int `yaml:"keep,omitempty" jsonschema:"minimum=3"`
 
+	// KeepFor is how far the snapshots and logs reach back at least, such as 48h or 7d. It keeps more of them than keep if
+	// that is needed. A disk that is almost full shortens it.
+	KeepFor Age `yaml:"keepFor,omitempty"`
+
 	// Schedule is hourly, daily, weekly, a time of day such as "03:30", a number of hours such as
 	// 6h, or a systemd calendar expression such as "Mon..Fri 03:30" or "*-*-01 04:00". Default: daily.
 	Schedule Schedule `yaml:"schedule,omitempty"`

@@ -27,7 +27,7 @@ func (p Purge) RootCrontabLine() (string, error) {
 	if _, err := p.CrontabLine(); err != nil { // for its checks
 		return "", err
 	}
-	script, args := fmt.Sprintf(`exec "$0" purge --config "$1" --keep %d`, p.Keep), []string{p.Binary, p.ConfigFile}
+	script, args := p.assignments()+fmt.Sprintf(`exec "$0" purge --config "$1" --keep %d`, p.Keep), []string{p.Binary, p.ConfigFile}
 	if p.LogFile != "" {
 		script, args = script+` >>"$2" 2>&1`, append(args, p.LogFile)
 	}
@@ -48,7 +48,7 @@ func (p Purge) cronLine(user string) (string, error) {
 	if p.LogFile != "" {
 		c.path("log file", p.LogFile)
 	}
-	command := shellCommand(p.ExecStart())
+	command := p.assignments() + shellCommand(p.ExecStart())
 	if p.LogFile != "" {
 		command += " >>" + shellQuote(p.LogFile) + " 2>&1"
 	}

@@ -87,6 +87,7 @@ type Purge struct {
 	Binary      string        // absolute path of zkctl; no $, backslash or quote
 	ConfigFile  string        // absolute path of zoo.cfg
 	Keep        int           // number of snapshots to keep, at least 3
+	KeepFor     time.Duration // how much history to keep in addition; 0 for none
 	User, Group string        // empty: root, or the owner of the crontab
 	Writable    []string      // the data directories
 	OnCalendar  string        // schedule for systemd (systemd.time(7))

@@ -26,7 +26,7 @@ func diskFilling(f Facts) []Finding {
 	var out []Finding
 	for _, s := range f.read() {
 		for _, d := range s.Host.Disks {
-			what := d.filling(s.Host.Purge.soon())
+			what := cmp.Or(d.filling(s.Host.Purge.soon()), d.lacksRoomFor(s.Host.Purge))
 			if what == "" || isDown(s) && d.full() {
 				continue
 			}
@@ -43,10 +43,24 @@ func diskFilling(f Facts) []Finding {
 					found.Commands = commands(f.purge(s), f.restart(s))
 				}
 			}
+			if keepFor := s.Host.Purge.KeepFor; keepFor > 0 {
+				found.Advice += ". purge.keepFor keeps the files of " + humanize.Duration(keepFor) + "; shorten it, or purge with --keep-for 0"
+			}
 			out = append(out, found)
 		}
 	}
 	return out
+}
+
+// lacksRoomFor says that the history which a purge keeps will not fit on the disk, or returns "".
+func (d Disk) lacksRoomFor(p Purge) string {
+	const day = 24 * time.Hour
+	need := float64(d.PerDay) * float64(p.KeepFor+day) / float64(day) // a day passes between purges
+	if p.KeepFor <= 0 || need <= float64(d.Free+p.Bytes) {
+		return ""
+	}
+	return fmt.Sprintf("%s has %s free of %s, but the history of %s needs %s if the server writes as much as during the last day (%s)", d.Mount,
+		humanize.Size(d.Free), humanize.Size(d.Size), humanize.Duration(p.KeepFor), humanize.Size(int64(need)), humanize.Size(d.PerDay))
 }
 
 // fullOf changes the finding about a disk with little space into that about a full one.
@@ -128,7 +142,7 @@ func purge(f Facts) []Finding {
 			unit := cmp.Or(p.Unit, s.Host.Unit.Name+"-purge")
 			found.What, found.Advice = "the last purge failed, and "+what, "see the reason, remove it, and purge again"
 			found.Commands = []string{s.on("journalctl -n 20 -u %s", unit), s.on("systemctl start %s", unit)}
-		case p.Scheduled && f.At.Sub(p.Oldest) < 2*purgePeriod:
+		case p.Scheduled && f.At.Sub(p.Oldest) < 2*purgePeriod+p.KeepFor:
 			continue // the next one deletes them
 		case p.Scheduled:
 			found.What = fmt.Sprintf("the purge does not run: %s, and the oldest snapshot is from %s", what, p.Oldest.UTC().Format(time.DateOnly))

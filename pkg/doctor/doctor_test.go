@@ -157,6 +157,10 @@ func TestFindings(t *testing.T) {
 		"lost zoo.cfg": {func(f *Facts) { f.Servers[0].Host.Config.Exists = false }, ConfigInvalid, "zk1", "is missing", "zkctl install -i hosts.yaml"},
 		"lost myid":    {func(f *Facts) { f.Servers[0].Host.MyID.Exists = false }, MyIDMissing, "zk1", "is missing", "zkctl install -i hosts.yaml"},
 		"disk fills":   {func(f *Facts) { f.Servers[0].Host.Disks[0].PerDay = 50 << 30 }, DiskFilling, "zk1", "is full in 1d04h", "zkctl purge -i hosts.yaml"},
+		"long history": {func(f *Facts) {
+			f.Servers[0].Host.Disks[0].PerDay, f.Servers[0].Host.Purge.KeepFor = 10<<30, 30*24*time.Hour
+		},
+			DiskFilling, "zk1", "the history of 30d needs 310GiB", "zkctl purge -i hosts.yaml"},
 		"little space": {func(f *Facts) { f.Servers[0].Host.Disks[0].Free = 1 << 30 }, DiskFilling, "zk1", "/var has 1.0GiB free", "zkctl purge -i hosts.yaml"},
 		"full while it runs": {func(f *Facts) {
 			f.Servers[0].Host.Disks[0].Free, f.Servers[0].Host.Disks[0].PerDay = 4096, 50<<30

@@ -168,9 +168,10 @@ type Killed struct {
 // Purge describes the purge and what it left.
 type Purge struct {
 	Scheduled bool
-	Unit      string // of systemd, without .service; "" if it is named like the server's
-	Failed    bool   // its last run failed
-	Keep      int    // snapshots that it keeps
+	Unit      string        // of systemd, without .service; "" if it is named like the server's
+	Failed    bool          // its last run failed
+	Keep      int           // snapshots that it keeps
+	KeepFor   time.Duration // history that it keeps in addition
 	Snapshots int
 	Oldest    time.Time // when the oldest snapshot was written
 	Bytes     int64     // of all snapshots and logs

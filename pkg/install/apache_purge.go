@@ -44,6 +44,21 @@ func forApachePurge(ctx context.Context, h driver.Host, v inventory.Server) (inv
 	return v, nil
 }
 
+// otherPurge returns the name of a purge on the host of an Apache server that does not know purge.keepFor, or "".
+func otherPurge(ctx context.Context, h driver.Host, v inventory.Server) string {
+	in, err := oldinstall.InspectStopped(ctx, h, v.Apache)
+	if err != nil {
+		return "" // the plan reports it
+	}
+	if hours, _ := strconv.Atoi(in.Config().Get("autopurge.purgeInterval")); hours > 0 {
+		return "autopurge.purgeInterval in " + v.Apache.Config
+	}
+	if len(in.Cleanups) > 0 {
+		return "a cleanup job on the host"
+	}
+	return ""
+}
+
 // PurgeApache runs zkctl purge for a server of Apache ZooKeeper, as its account. If keep is 0, the purge keeps as many
 // snapshots as a scheduled one. args are further flags. A host without zkctl gets a temporary copy of the file program.
 func PurgeApache(ctx context.Context, host transport.Host, v inventory.Server, program string, keep int, args []string) (res transport.Result, err error) {

@@ -225,8 +225,25 @@ func (i *inspector) manager(context.Context) error {
 	return nil
 }
 
-func (i *inspector) schedule(context.Context) error {
+// keepFor warns if another purge deletes the history that purge.keepFor asks for.
+func (i *inspector) keepFor(ctx context.Context, v inventory.Server) {
+	if v.Purge.KeepFor == 0 {
+		return
+	}
+	other := ""
+	if hours, set := v.Config.Get("autopurge.purgeInterval"); set && hours != "0" {
+		other = "autopurge.purgeInterval"
+	} else if v.IsApache() {
+		other = otherPurge(ctx, i.m.on(), v)
+	}
+	if other != "" {
+		i.find(v.Name, Warn, "remove it, and let zkctl purge with purge.enabled: true", "%s deletes snapshots and logs regardless of purge.keepFor", other)
+	}
+}
+
+func (i *inspector) schedule(ctx context.Context) error {
 	for _, v := range i.m.servers {
+		i.keepFor(ctx, v)
 		switch {
 		case !*v.Purge.Enabled:
 			i.pass(v.Name, "the purge is disabled")
@@ -235,6 +252,8 @@ func (i *inspector) schedule(context.Context) error {
 				"there is neither systemd nor cron to run the purge, so old snapshots and logs would fill the disk")
 		case !i.m.systemd(v) && !i.cronRuns():
 			i.find(v.Name, Warn, "install and start cron", "cron's directories exist, but no cron program was found: the purge may never run")
+		case v.Purge.KeepFor > 0:
+			i.pass(v.Name, "purge %s, keeping %d snapshots and the history of %s", v.Purge.Schedule, v.Purge.Keep, v.Purge.KeepFor)
 		default:
 			i.pass(v.Name, "purge %s, keeping %d snapshots", v.Purge.Schedule, v.Purge.Keep)
 		}

@@ -388,6 +388,6 @@ func (m *machine) purgeJob(v inventory.Server) (templates.Purge, error) {
 		Name: purgeName(v), Description: "Purge of ZooKeeper server " + v.Name + " (zkctl)",
 		Binary: v.Paths.Binary, ConfigFile: ConfigOf(v), Keep: v.Purge.Keep, User: v.Service.User, Group: v.Service.Group,
 		Writable: slices.Compact(append(datadir.Of(v), v.Paths.LogDir)), OnCalendar: calendar, Cron: cron, RandomDelay: time.Duration(v.Purge.RandomDelay),
-		LogFile: path.Join(v.Paths.LogDir, "purge.log"),
+		LogFile: path.Join(v.Paths.LogDir, "purge.log"), KeepFor: time.Duration(v.Purge.KeepFor),
 	}, nil
 }

@@ -7,6 +7,8 @@
 // removes nothing; Apache ZooKeeper would still remove files older than those it finds. Source:
 // PurgeTxnLog.java.
 //
+// With [Job.KeepFor], L is no later than the newest valid snapshot that was complete so long ago.
+//
 // Replaced histories that were set aside beside version-2 are removed by the age and size in
 // [Limits]. They stay as long as their server has to copy the state of a leader and has not
 // followed one yet.

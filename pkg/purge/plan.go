@@ -6,6 +6,9 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // MinKeep is the minimum number of snapshots that a purge keeps, as with Apache ZooKeeper.
@@ -20,6 +23,8 @@ type Job struct {
 	DataDir string // as in zoo.cfg, the directory above version-2
 	LogDir  string // dataLogDir of zoo.cfg; "" means DataDir
 	Keep    int    // number of valid snapshots to keep, at least MinKeep
+	// KeepFor also keeps what is needed for the state at any time that is at most so long ago.
+	KeepFor time.Duration
 	// Check reads a complete snapshot, as a server would load it, and returns an error if it is
 	// invalid. If Check is nil, only the first and last bytes are checked, as by Apache ZooKeeper.
 	Check func(path string) error
@@ -85,8 +90,44 @@ func (j Job) Plan() (Plan, error) {
 		return Plan{}, err
 	}
 	p.choose(filepath.Join(j.DataDir, versionDir), j.Keep, snapshots, logs, func(f File) error { return j.test(f.Path) })
+	j.keepHistory(&p, snapshots, logs)
 	err = j.planReplaced(&p)
 	return p, err
+}
+
+// keepHistory takes the files that KeepFor needs out of the removals of a plan. These begin with the newest valid snapshot
+// that was complete KeepFor ago. The snapshots after it are not read.
+func (j Job) keepHistory(p *Plan, snapshots, logs []File) {
+	if j.KeepFor <= 0 || len(p.Remove) == 0 {
+		return
+	}
+	since := time.Now().Add(-j.KeepFor)
+	old := func(f File) bool { return !f.info.ModTime().After(since) }
+	kept, _ := split(p.Keep, Snapshot)
+	older, _ := split(p.Remove, Snapshot)
+	reaches := old(kept[0])
+	for _, f := range slices.Backward(older) {
+		if reaches {
+			break
+		}
+		if old(f) {
+			if err := j.test(f.Path); err != nil {
+				p.Broken = slices.Insert(p.Broken, 0, Rejected{f, err})
+				continue
+			}
+			reaches = true
+		} else if quickTest(f.Path) != nil {
+			continue // it stays, but nothing depends on it
+		}
+		kept = slices.Insert(kept, 0, f)
+	}
+	p.Remove = nil
+	if p.divide(kept, snapshots, logs); !reaches {
+		p.Keep, p.Remove = slices.Concat(kept, logs), nil
+	}
+	if len(p.Remove) == 0 {
+		p.Nothing = "all files are needed for the history of " + humanize.Duration(j.KeepFor)
+	}
 }
 
 // Choose applies the rule of the package comment to files that are not in a local directory; dir is

@@ -400,3 +400,43 @@ func FuzzName(f *testing.F) {
 		}
 	})
 }
+
+// TestKeepFor gives the snapshots ages of 1h, 2h and so on, from the newest one back.
+func TestKeepFor(t *testing.T) {
+	for name, tt := range map[string]struct {
+		keepFor time.Duration
+		broken  int // the age of a snapshot that is cut off
+		like    int // the number of snapshots that stay
+	}{
+		"less than keep":     {keepFor: 90 * time.Minute, like: 3},
+		"more than keep":     {keepFor: 210 * time.Minute, like: 4},
+		"a broken base":      {keepFor: 210 * time.Minute, broken: 4, like: 4},
+		"more than there is": {keepFor: 1000 * time.Hour, like: 1000},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j, plain := javaDirs(t), javaDirs(t)
+			j.KeepFor, plain.Keep = tt.keepFor, tt.like
+			for _, job := range []Job{j, plain} {
+				snapshots, _, err := job.collect(new(Plan))
+				must(t, err)
+				for i, f := range snapshots {
+					age := len(snapshots) - i
+					if age == tt.broken {
+						must(t, os.Truncate(f.Path, 9))
+					}
+					must(t, os.Chtimes(f.Path, time.Time{}, time.Now().Add(-time.Duration(age)*time.Hour)))
+				}
+				p, err := job.Plan()
+				must(t, err)
+				_, err = job.Apply(t.Context(), p)
+				must(t, err)
+				if (p.Nothing == "") != (len(p.Remove) > 0) {
+					t.Errorf("%d files to remove, and %q", len(p.Remove), p.Nothing)
+				}
+			}
+			if got, want := left(t, j), left(t, plain); got != want {
+				t.Errorf("left %s\nwant %s", got, want)
+			}
+		})
+	}
+}

@@ -54,6 +54,8 @@ type Options struct {
 	// ScheduledPurge returns the number of snapshots that a purge outside of the server keeps, or
 	// 0 if none is scheduled. The server then also purges while its disk fills. It may be nil.
 	ScheduledPurge func(context.Context) int
+	// ScheduledKeepFor returns how much history that purge keeps in addition. It may be nil.
+	ScheduledKeepFor func(context.Context) time.Duration
 	// OwnProcess means that the process runs nothing but this server. The server then sets the
 	// memory limit of the garbage collector, and starts a collection when its tree has shrunk.
 	OwnProcess bool

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server"
@@ -30,15 +31,17 @@ func smallDisk(t *testing.T) string {
 }
 
 // TestPurgeWhenDiskFills writes three times the size of the disk. It waits whenever 85% are used, so the result does not
-// depend on how fast the server is.
+// depend on how fast the server is. History may fill the disk further, but must not stop the server.
 func TestPurgeWhenDiskFills(t *testing.T) {
 	for name, tt := range map[string]struct {
 		settings  string
 		scheduled int
 		keep      int
+		keepFor   time.Duration
 	}{
 		"autopurge": {settings: "autopurge.purgeInterval=24\nautopurge.snapRetainCount=5\n", keep: 5},
 		"scheduled": {scheduled: 4, keep: 4},
+		"history":   {scheduled: 4, keep: 4, keepFor: 48 * time.Hour},
 		"disabled":  {settings: "autopurge.snapRetainCount=5\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -54,7 +57,7 @@ func TestPurgeWhenDiskFills(t *testing.T) {
 				default:
 				}
 				return tt.scheduled
-			}})
+			}, ScheduledKeepFor: func(context.Context) time.Duration { return tt.keepFor }})
 			ctx, stop := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
 			go func() { ended <- s.Run(ctx) }()
@@ -65,7 +68,7 @@ func TestPurgeWhenDiskFills(t *testing.T) {
 			full := func() bool {
 				var st syscall.Statfs_t
 				check(t, syscall.Statfs(dir, &st))
-				return st.Bavail*100 < st.Blocks*15
+				return st.Bavail*100 < st.Blocks*15 && (tt.keepFor == 0 || st.Bavail*100 < st.Blocks*4)
 			}
 			snapshots := func() []string { list, _ := filepath.Glob(dir + "/version-2/snapshot.*"); return list }
 			most := 0

@@ -44,6 +44,9 @@ func parse(out string, p Place, now time.Time) *reading {
 	}
 	r.readLog(parts["log"], parts["journal"], zone, now)
 	r.readFiles(parts["files"], p.Keep, now)
+	if p.server != nil {
+		r.Purge.KeepFor = time.Duration(p.server.Purge.KeepFor)
+	}
 	r.readDisks(parts["disks"], parts["files"], now)
 	r.readKilled(parts["killed"], last, strings.TrimSpace(parts["pidfile"]))
 	r.readPurge(parts["purge"])

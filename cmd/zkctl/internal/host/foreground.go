@@ -123,7 +123,8 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	defer cancel()
 	go watchLevel(ctx, level, filepath.Join(filepath.Dir(o.pidFile), levelFile), log)
 	var srv *server.Server
-	srv = server.New(cfg, server.Options{Version: o.env.Build.Server(), Logger: log, Events: record, OwnProcess: true, ScheduledPurge: newPurgeSchedule(o.config).keep, Ready: func() {
+	schedule := newPurgeSchedule(o.config)
+	srv = server.New(cfg, server.Options{Version: o.env.Build.Server(), Logger: log, Events: record, OwnProcess: true, ScheduledPurge: schedule.keep, ScheduledKeepFor: schedule.keepFor, Ready: func() {
 		if !cfg.Distributed() {
 			awaitAlive(ctx, srv, log) // an ensemble's server waits for the others instead
 		}

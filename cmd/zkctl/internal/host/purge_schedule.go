@@ -31,46 +31,60 @@ func newPurgeSchedule(config string) purgeSchedule {
 	}}
 }
 
+// A retention is what a scheduled purge keeps. keep is 0 if there is none.
+type retention struct {
+	keep    int
+	keepFor time.Duration
+}
+
 // keep returns the number of snapshots that the scheduled purge keeps, or 0 if there is none.
-func (s purgeSchedule) keep(ctx context.Context) int {
+func (s purgeSchedule) keep(ctx context.Context) int { return s.read(ctx).keep }
+
+// keepFor returns the history that the scheduled purge keeps in addition.
+func (s purgeSchedule) keepFor(ctx context.Context) time.Duration { return s.read(ctx).keepFor }
+
+func (s purgeSchedule) read(ctx context.Context) (r retention) {
+	add := func(command, text string) {
+		if keep := templates.KeepOfPurge(command, s.config); keep > 0 {
+			r = retention{max(r.keep, keep), max(r.keepFor, templates.KeepForOfPurge(text))}
+		}
+	}
+	addCron := func(text string) {
+		for line := range strings.Lines(text) {
+			add(line, line)
+		}
+	}
 	units := filepath.Join(s.etc, "systemd/system")
 	timers, _ := filepath.Glob(filepath.Join(units, "timers.target.wants/*-purge.timer")) // the patterns are valid
-	keep := 0
 	for _, timer := range timers {
-		unit := filepath.Join(units, strings.TrimSuffix(filepath.Base(timer), ".timer")+".service")
-		keep = max(keep, templates.KeepOfPurge(execStart(unit), s.config))
+		add(readUnit(filepath.Join(units, strings.TrimSuffix(filepath.Base(timer), ".timer")+".service")))
 	}
 	jobs, _ := filepath.Glob(filepath.Join(s.etc, "cron.d/*-purge"))
 	for _, file := range jobs {
 		text, _ := os.ReadFile(file) // an unreadable schedule enables nothing
-		keep = max(keep, s.keepOfCron(string(text)))
+		addCron(string(text))
 	}
-	if keep == 0 {
-		keep = s.keepOfCron(s.crontab(ctx))
+	if r.keep == 0 {
+		addCron(s.crontab(ctx))
 	}
-	return keep
+	return r
 }
 
-func (s purgeSchedule) keepOfCron(text string) (keep int) {
-	for line := range strings.Lines(text) {
-		keep = max(keep, templates.KeepOfPurge(line, s.config))
-	}
-	return keep
-}
-
-// execStart returns the last ExecStart= line of a unit and its drop-in files, or "" if one of them cannot be read.
-func execStart(unit string) (last string) {
+// readUnit returns the last ExecStart= line and the text of a unit with its drop-in files. Both are "" if one of the files
+// cannot be read.
+func readUnit(unit string) (execStart, all string) {
 	dropIns, _ := filepath.Glob(unit + ".d/*.conf")
 	for _, file := range append([]string{unit}, dropIns...) {
 		text, err := os.ReadFile(file)
 		if err != nil {
-			return ""
+			return "", ""
 		}
-		for line := range strings.Lines(string(text)) {
-			if strings.HasPrefix(strings.TrimSpace(line), "ExecStart=") {
-				last = line
-			}
+		all += string(text) + "\n"
+	}
+	for line := range strings.Lines(all) {
+		if strings.HasPrefix(strings.TrimSpace(line), "ExecStart=") {
+			execStart = line
 		}
 	}
-	return last
+	return execStart, all
 }

@@ -6,16 +6,17 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/templates"
 )
 
 // TestPurgeSchedule reads the files that install writes, also after an operator has changed them.
 func TestPurgeSchedule(t *testing.T) {
-	for _, config := range []string{"/etc/zkctl/zoo.cfg", "/srv/a b/100%/$x/zoo.cfg"} {
+	for config, keepFor := range map[string]time.Duration{"/etc/zkctl/zoo.cfg": 0, "/etc/zk/zoo.cfg": 48 * time.Hour, "/srv/a b/100%/$x/zoo.cfg": 90 * time.Minute} {
 		job := templates.Purge{
 			Name: "zkctl-zk1-purge", Description: "purge", Binary: "/bin/zkctl", ConfigFile: config, Keep: 7, User: "zk",
-			OnCalendar: "daily", Cron: "0 0 * * *", LogFile: "/var/log/purge.log",
+			OnCalendar: "daily", Cron: "0 0 * * *", LogFile: "/var/log/purge.log", KeepFor: keepFor,
 		}
 		service, err1 := job.Service()
 		cron, err2 := job.CronFile()
@@ -46,6 +47,9 @@ func TestPurgeSchedule(t *testing.T) {
 			}
 			if got := s.keep(t.Context()); got != tt.keep {
 				t.Errorf("%s, %s: %d, want %d", config, name, got, tt.keep)
+			}
+			if got := s.keepFor(t.Context()); got != keepFor*time.Duration(min(tt.keep, 1)) {
+				t.Errorf("%s, %s: keeps the history of %v", config, name, got)
 			}
 			if s.config = "/other" + config; s.keep(t.Context()) != 0 {
 				t.Errorf("%s, %s: the purge of another server counts", config, name)

@@ -18,20 +18,23 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/purge"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/templates"
 )
 
 // PurgeReport is the output of a purge on one host with -o json and -o yaml.
 type PurgeReport struct {
-	Config  string       `json:"config"`   // path of the zoo.cfg
-	DataDir string       `json:"data_dir"` // as in zoo.cfg
-	LogDir  string       `json:"log_dir"`  // dataLogDir; data_dir when zoo.cfg has none
-	Keep    int          `json:"keep"`     // valid snapshots to keep
+	Config  string       `json:"config"`             // path of the zoo.cfg
+	DataDir string       `json:"data_dir"`           // as in zoo.cfg
+	LogDir  string       `json:"log_dir"`            // dataLogDir; data_dir when zoo.cfg has none
+	Keep    int          `json:"keep"`               // valid snapshots to keep
+	KeepFor string       `json:"keep_for,omitempty"` // history to keep in addition, such as 2d
 	DryRun  bool         `json:"dry_run"`
 	Removed []purgedFile `json:"removed"` // in the order of removal; with dry_run: to be removed
 	Bytes   int64        `json:"bytes"`   // disk space that these took
@@ -77,7 +80,8 @@ func purged(f purge.File, note string) purgedFile {
 type purgeOptions struct {
 	env         cmdutil.Environment
 	config      string
-	keep        int // 0: as in zoo.cfg or the inventory
+	keep        int            // 0: as in zoo.cfg or the inventory
+	keepFor     *time.Duration // nil: as in the inventory or the environment
 	dryRun      bool
 	inventories cli.StringSlice
 	acceptNew   bool
@@ -101,13 +105,15 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 			"every host of the inventory. Without either flag, it prefers $ZOOCFG to $ZKCTL_INVENTORY.\n\n" +
 			"It keeps the newest N valid snapshots and all logs since the oldest of them. N is " +
 			"autopurge.snapRetainCount of zoo.cfg, or keep of the inventory, unless --keep is " +
-			"given. It never deletes open files, or files that no server wrote.\n\n" +
+			"given. It keeps more if the history of --keep-for needs them, which is keepFor of the inventory by default. " +
+			"It never deletes open files, or files that no server wrote.\n\n" +
 			"It also deletes replaced data (see zkctl server replaced) that are too old or take " +
 			"too much space. The newest and the largest stay until they are too old.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` zoo.cfg of the server", Destination: &o.config, Value: path, DefaultText: "$ZOOCFGDIR/$ZOOCFG"},
 			cmdutil.InventoryFlag(&o.inventories),
 			&cli.IntFlag{Name: "keep", Usage: fmt.Sprintf("`N` snapshots to keep, at least %d", purge.MinKeep), Destination: &o.keep, Action: checkKeep},
+			&cli.DurationFlag{Name: "keep-for", Usage: "`TIME` of history to keep in addition; 0 for none", DefaultText: "keepFor of the inventory", Action: o.setKeepFor},
 			&cli.DurationFlag{Name: "replaced-age", Usage: "`TIME` keep replaced data this long", Value: o.limits.Age, Destination: &o.limits.Age, Action: checkAge},
 			cmdutil.SizeFlag("replaced-size", "keep at most this much of it", 1, &o.limits.Bytes),
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show what would be deleted, and delete nothing", Destination: &o.dryRun},
@@ -147,6 +153,26 @@ func checkKeep(_ *cli.Context, n int) error {
 	return nil
 }
 
+func (o *purgeOptions) setKeepFor(_ *cli.Context, d time.Duration) error {
+	if o.keepFor = &d; d < 0 {
+		return cmdutil.Usagef("--keep-for %v: must not be negative", d)
+	}
+	return nil
+}
+
+// history returns how much history a purge on this machine keeps.
+func (o *purgeOptions) history() (time.Duration, error) {
+	if o.keepFor != nil {
+		return *o.keepFor, nil
+	}
+	text := cmp.Or(o.env.Getenv(templates.KeepForVariable), "0")
+	d, err := humanize.ParseDuration(text)
+	if err != nil || d < 0 {
+		return 0, cmdutil.Usagef("$%s is %q; want a time such as 48h or 7d", templates.KeepForVariable, text)
+	}
+	return d, nil
+}
+
 func checkAge(_ *cli.Context, d time.Duration) error {
 	if d < 0 {
 		return cmdutil.Usagef("--replaced-age %v: must not be negative", d)
@@ -169,7 +195,11 @@ func (o *purgeOptions) here(ctx context.Context) error {
 	}
 	job := purge.Job{DataDir: cfg.DataDir, LogDir: cfg.DataLogDir, Keep: cmp.Or(o.keep, max(cfg.PurgeRetainCount, purge.MinKeep)), Check: storage.VerifySnapshot, NoWait: true}
 	job.Replaced = &o.limits
+	if job.KeepFor, err = o.history(); err != nil {
+		return err
+	}
 	report := PurgeReport{Config: path, DataDir: job.DataDir, LogDir: cmp.Or(job.LogDir, job.DataDir), Keep: job.Keep, DryRun: o.dryRun}
+	report.KeepFor = inventory.Age(job.KeepFor).String()
 	failed := report.run(ctx, job)
 	if what := report.change(); what != "" {
 		hostrun.RecordHere(ctx, o.env, path, what, failed)

@@ -116,6 +116,12 @@ func (o *purgeOptions) runOnHost(ctx context.Context, host transport.Host, s inv
 	if o.dryRun {
 		args = append(args, "--dry-run")
 	}
+	if o.keepFor != nil {
+		s.Purge.KeepFor = inventory.Age(*o.keepFor)
+	}
+	if s.Purge.KeepFor > 0 {
+		args = append(args, "--keep-for", s.Purge.KeepFor.String())
+	}
 	if s.IsApache() {
 		exe, _ := os.Executable() // it is needed only for a host without zkctl, which reports the error
 		return install.PurgeApache(ctx, host, s, exe, o.keep, args)
@@ -138,6 +144,9 @@ func remoteProblem(s inventory.Server, err error) error {
 	said, do := parseError(string(exit.Stderr))
 	if said == "" {
 		return &problem.Problem{Op: "purge", On: s.Name, Err: err}
+	}
+	if exit.Code == 2 && strings.Contains(said, "keep-for") {
+		do = "the zkctl on this host is too old for purge.keepFor: run zkctl upgrade, or purge with --keep-for 0"
 	}
 	return &problem.Problem{Op: "purge", On: s.Name, Err: errors.New(said), Do: do}
 }

@@ -76,6 +76,7 @@ func valuesOf(v inventory.Server) map[string]string {
 		"service.profile": strconv.FormatBool(*v.Service.Profile), "service.maxOpenFiles": strconv.Itoa(v.Service.MaxOpenFiles),
 		"purge.enabled": strconv.FormatBool(*v.Purge.Enabled), "purge.keep": strconv.Itoa(v.Purge.Keep),
 		"purge.schedule": string(v.Purge.Schedule), "purge.randomDelay": time.Duration(v.Purge.RandomDelay).String(),
+		"purge.keepFor": v.Purge.KeepFor.String(),
 	}
 	if a := v.Apache; a.IsSet() {
 		maps.Copy(values, map[string]string{
