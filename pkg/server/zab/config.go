@@ -54,6 +54,10 @@ type Config struct {
 	WindowCount int // committed proposals kept in memory for learners that lag; default 500; with fewer, snapshots are sent more often
 	WindowBytes int // limit on their size; 0 means no limit; the newest proposal is always kept
 
+	// Grace is for how many ticks a new leader keeps all committed proposals, up to WindowBytes,
+	// for the learners that come from an earlier epoch. Default 0.
+	Grace int
+
 	// FromLog means that the driver can read the log again. The Snap packet for a learner
 	// before the window then has a CatchUp.
 	FromLog bool

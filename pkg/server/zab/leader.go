@@ -31,6 +31,9 @@ type leading struct {
 
 	ticks int // since the start, for pings and quorum checks
 
+	recent      *window // see grace.go; nil outside of Config.Grace
+	recentUntil int     // the value of ticks at which it is dropped
+
 	handing *handingOver // not nil while this server hands its role to another one
 
 	successor *Sid // the designated next leader; this server only waits until the learners know of it
@@ -326,7 +329,7 @@ func (p *Peer) startSync(l *learner) {
 		p.grant(l, 0)
 		return
 	}
-	plan := p.history.plan(l.last)
+	plan := p.planSync(l.last)
 	l.stage, l.sync = syncing, plan.mode
 	kind := map[SyncMode]Kind{SyncDiff: Diff, SyncTrunc: Trunc, SyncSnap: Snap}[plan.mode]
 	p.send(l.sid, Packet{Kind: kind, Zxid: plan.zxid, Log: plan.log})
@@ -375,6 +378,7 @@ func (p *Peer) establish() {
 		return
 	}
 	lead.stage = established
+	p.beginGrace()
 	p.vote.PeerEpoch = lead.epoch
 	p.serveBy(p.members)
 	p.takeDatabase()
@@ -403,7 +407,9 @@ func (p *Peer) serve(l *learner) {
 // quorum.
 func (p *Peer) tickLeading() {
 	lead := p.leading
-	lead.ticks++
+	if lead.ticks++; lead.ticks >= lead.recentUntil {
+		lead.recent = nil
+	}
 	p.tickKeptOut()
 	if p.tickHandOver() {
 		return

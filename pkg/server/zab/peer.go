@@ -344,6 +344,9 @@ func (p *Peer) log(pr Proposal) {
 // commitNext hands the oldest uncommitted proposal out to be applied.
 func (p *Peer) commitNext() Proposal {
 	pr := p.history.commitNext()
+	if p.leading != nil && p.leading.recent != nil {
+		p.leading.recent.add(pr)
+	}
 	p.out.commit(pr)
 	return pr
 }
