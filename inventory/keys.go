@@ -48,7 +48,7 @@ int metricsProvider.numWorkerThreads metricsProvider.maxQueueSize metricsProvide
 int admin.idleTimeout admin.httpVersion admin.rateLimiterIntervalInMS ssl.handshakeDetectionTimeoutMillis ssl.quorum.handshakeDetectionTimeoutMillis
 count jute.maxbuffer jute.maxbuffer.extrasize znode.container.checkIntervalMs znode.container.maxPerMinute
 int znode.container.maxNeverUsedIntervalMs connectionMaxTokens connectionTokenFillTime connectionTokenFillCount
-int connectionFreezeTime memoryLimitInMb
+int connectionFreezeTime memoryLimitInMb clientHoldTime
 float connectionDropIncrease connectionDropDecrease connectionDecreaseRatio
 bool readonlymode.enabled follower.nodelay leader.nodelay forward_learner_requests_to_commit_processor_disabled
 text java.security.auth.login.config java.security.krb5.conf letAnySaslUserDoX

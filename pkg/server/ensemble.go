@@ -40,6 +40,9 @@ func (s *Server) quorumConfig(r *storage.Recovered) quorum.Config {
 		SASL: s.quorumSASL, TLS: s.quorumTLS(), History: s.history(), ForceSnap: c.ForceSnapshotSync,
 		Logger: s.log, Metrics: s.metrics, Conditions: s.conditions, Moved: s.record.moved,
 	}
+	if c.ClientHoldTime > 0 {
+		q.Contact, q.Grace = s.pipeline.Contact, c.ClientHoldTime
+	}
 	if c.ElectionPortBindRetry == 0 {
 		q.BindTries = -1 // for ever
 	}

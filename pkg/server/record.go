@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/periodic"
+	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -62,6 +63,12 @@ func (r *recorder) moved(m quorum.Move) {
 		e.Text = "leads the ensemble"
 	}
 	r.log.Add(e)
+}
+
+// released records how many clients stayed connected through a change of the leader.
+func (r *recorder) released(of pipeline.Release) {
+	r.log.Add(events.Event{Kind: events.Kept, Count: int64(of.Kept), Of: int64(of.Clients), Millis: of.Took.Milliseconds(),
+		Text: fmt.Sprintf("kept %d of %s connected", of.Kept, humanize.Count(of.Clients, "client"))})
 }
 
 // begin records the start, and the members if they changed while the server was down.

@@ -402,6 +402,9 @@ func (s *Server) pipelineConfig() pipeline.Config {
 		Logger:          s.log, Metrics: s.metrics,
 		Audit: s.audit, AuditUser: s.auditUser,
 	}
+	if c.Distributed() {
+		out.HoldTime, out.Released = c.ClientHoldTime, s.record.released
+	}
 	if c.ReconfigEnabled {
 		out.Reconfigure = membership.Rules{MultiAddress: c.MultiAddressEnabled, Standalone: c.StandaloneEnabled}.Reconfigure
 	}

@@ -263,6 +263,11 @@ type Config struct {
 	// to the tree. Key memoryLimitInMb, which Apache does not have. Default 0: no write is refused.
 	MemoryLimitInMb int64
 
+	// ClientHoldTime is how long a server without a leader keeps its clients connected. With 0 it
+	// closes their connections at once, as Apache does. Key clientHoldTime, which Apache does not
+	// have. Default 2 s.
+	ClientHoldTime time.Duration
+
 	// CompatibleWith is a version of Apache ZooKeeper, such as 3.4.13, that must be able to read all
 	// that the server writes. Key compatibleWith, which Apache does not have. Default "": none.
 	CompatibleWith string
@@ -316,7 +321,7 @@ func defaults() *Config {
 		PurgeRetainCount: minRetain, ClientPortListenBacklog: -1, MaxClientCnxns: 60,
 		GlobalOutstandingLimit: 1000, TickTime: 3 * time.Second, MinSessionTimeout: unset, MaxSessionTimeout: unset,
 		JuteMaxBuffer:     0xfffff,
-		StandaloneEnabled: true, LeaderServes: true,
+		StandaloneEnabled: true, LeaderServes: true, ClientHoldTime: 2 * time.Second,
 		CnxTimeout: 5 * time.Second, ElectionPortBindRetry: 3,
 		MinNotificationInterval: 200 * time.Millisecond, MaxNotificationInterval: time.Minute,
 

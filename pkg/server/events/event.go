@@ -30,6 +30,8 @@ const (
 	NoLeader Kind = "no-leader"
 	// Leader: the server began to lead or to follow (Leader, Former, Epoch, Cause, Millis without a leader).
 	Leader Kind = "leader"
+	// Kept: the server serves again, and clients have stayed connected (Count, of Of, and the Millis that they waited).
+	Kept Kind = "clients-kept"
 	// Members: other members are in force (Members).
 	Members Kind = "members"
 	// Snapshot: a snapshot was written (Millis, Bytes), or could not be (Cause).
@@ -52,7 +54,7 @@ const (
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Start, Stop, NoLeader, Leader, Members, Snapshot, Purge, SlowSync, Sessions, Refused, Condition, ConditionEnd, Lost}
+	return []Kind{Start, Stop, NoLeader, Leader, Kept, Members, Snapshot, Purge, SlowSync, Sessions, Refused, Condition, ConditionEnd, Lost}
 }
 
 // An Event is one line of the record. Fields that do not apply are zero.

@@ -33,6 +33,12 @@ type Guards struct {
 	// waited for memory. Apache has no such metrics.
 	SlowReadersClosed Counter `zk:"slow_readers_closed"`
 	ArrivalsClosed    Counter `zk:"slow_arrivals_closed"`
+	// ConnectionsHeld counts the connections that began to wait for the next leader. Of the
+	// clients at the end of a term, ConnectionsKept counts those that were still connected in the
+	// next one, and ConnectionsNotKept the others. Apache has no such metrics.
+	ConnectionsHeld    Counter `zk:"connections_held"`
+	ConnectionsKept    Counter `zk:"connections_kept"`
+	ConnectionsNotKept Counter `zk:"connections_not_kept"`
 	// HandshakesRefused counts TLS handshakes that exceeded the limit for concurrent ones,
 	// HandshakesFailed those that failed.
 	HandshakesRefused Counter `zk:"tls_handshake_exceeded"`

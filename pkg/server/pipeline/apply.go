@@ -84,7 +84,11 @@ func (p *Pipeline) applyTxns(ts []*txn.Txn, bytes int) *DigestMismatchError {
 	p.lockToApply()
 	defer p.mu.Unlock()
 	p.batchStats.start = p.clock()
+	holding := p.hold.Load() != nil
 	for i, t := range ts {
+		if holding {
+			p.answerLostSyncs(t)
+		}
 		if i%turnAfter == turnAfter-1 && p.preparerWaits.Load() {
 			p.mu.Unlock()
 			p.mu.Lock()

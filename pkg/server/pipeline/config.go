@@ -54,6 +54,12 @@ type Config struct {
 	// Began is called when a term begins in which clients are served. It must not block,
 	// and may be nil.
 	Began func(quorum.Term)
+	// HoldTime is how long connections are kept for the next term (clientHoldTime). With 0 they
+	// are closed when their term ends. Otherwise the consensus must call [Pipeline.Contact].
+	HoldTime time.Duration
+	// Released is called when a term has taken over the clients of the last one. It must not
+	// block, and may be nil.
+	Released func(Release)
 	// CompatibleWith is a version of Apache ZooKeeper, such as 3.4.13, or "". The leader
 	// proposes only transactions that this version can read (compatibleWith).
 	CompatibleWith string

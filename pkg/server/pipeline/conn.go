@@ -46,12 +46,18 @@ type Conn struct {
 	spareQueue []request   // an empty slice that is used again for queue
 	stalled    bool        // the queue waits for the output, and does not count as outstanding
 	handshake  *handshake  // nil unless the handshake waits for the ensemble
-	term       *term       // in which the client connected; set once
 	closed     atomic.Bool // written with mu locked
 	paused     bool        // WaitAnswered waits, with pauseLimit
 	pauseLimit int
 	progress   sync.Cond     // WaitAnswered must check again
 	done       chan struct{} // closed with the connection
+
+	term     atomic.Pointer[term]       // in which it is served, or was before a hold; written with mu locked
+	held     atomic.Pointer[heldOutput] // nil unless it is held; written with p.mu and mu locked
+	termless atomic.Bool                // it is held, or about to enter the next term; written with mu locked
+	skipped  atomic.Bool                // a request was dropped, so it must not continue in another term
+	moved    bool                       // the session's last transaction was not requested here; guarded by p.mu
+	lease    lease
 
 	arriving      atomic.Pointer[arrival] // the large request that is being read
 	throttled     atomic.Int32            // requests in the throttle
@@ -86,6 +92,8 @@ func (p *Pipeline) NewConn(out Output, client Client) *Conn {
 	c.delayer, _ = out.(Delayer)
 	c.sharer, _ = out.(Sharer)
 	c.progress.L = &c.mu
+	c.lease.since.Store(int64(p.clock())) // the handshake touches the session
+	c.lease.restart(p.clock())
 	c.identify(client.IDs)
 	c.stat.latency.reset()
 	c.stat.lastXid.Store(-1)
@@ -118,6 +126,9 @@ func (c *Conn) Close() {
 		return
 	}
 	close(c.done)
+	if h := c.held.Load(); h != nil {
+		h.drop()
+	}
 	c.unstall()
 	c.drop(func(req *request) bool { return req.outcome != nil || !req.awaitsTxn() })
 	for i := range c.queue {
@@ -212,8 +223,9 @@ func (c *Conn) handle(req *request) error {
 	if !c.mayRequest() {
 		return c.unauthenticated(req)
 	}
-	if !c.touch(req) {
-		return nil // the session is closing, and the connection with it
+	if cur := c.term.Load(); !c.touch(req) {
+		c.skipped.Store(true)
+		return cur.do(func() {}) // the session is closing, and the connection with it, unless the term has ended
 	}
 	if t := c.p.throttle; t != nil {
 		t.put(c, req)
@@ -265,7 +277,7 @@ func (c *Conn) read(req *request) error {
 		c.mu.Unlock()
 		return errStopped
 	}
-	if len(c.queue) > 0 {
+	if len(c.queue) > 0 || c.held.Load() != nil {
 		req.keepBody()
 		c.push(req)
 		c.mu.Unlock()
@@ -299,12 +311,17 @@ func (c *Conn) write(req *request) error {
 		}
 	}
 	req.keepBody()
-	if c.term.local != nil {
-		if err := c.upgrade(req); err != nil {
+	termless, cur := c.termless.Load(), c.term.Load()
+	if cur.local != nil && !termless {
+		if err := c.unlessHeld(c.upgrade(cur, req)); err != nil {
 			return err
 		}
 	}
 	c.mu.Lock()
+	if c.termless.Load() != termless || c.term.Load() != cur { // a hold has begun or ended meanwhile
+		c.mu.Unlock()
+		return c.write(req)
+	}
 	if c.closed.Load() {
 		c.mu.Unlock()
 		return errStopped
@@ -313,21 +330,33 @@ func (c *Conn) write(req *request) error {
 	if req.memory != nil {
 		frame = req.memory.frame
 	}
+	req.auth = c.auth
 	c.push(req)
-	ids := c.auth
 	c.mu.Unlock()
+	if termless {
+		return nil // enter submits it
+	}
 	if c.willWork && !c.working {
 		c.working, c.patient = true, c.p.stats.Outstanding() <= 1
 		c.p.helpers.Enter(c.patient)
 	}
-	r := quorum.Request{Session: c.session.Load(), Cxid: req.Xid, Op: req.Op, Body: req.body, Auth: ids}
-	return c.submit(write{Request: r, noEphemerals: req.noEphemerals, ownClient: true, frame: frame})
+	r := quorum.Request{Session: c.session.Load(), Cxid: req.Xid, Op: req.Op, Body: req.body, Auth: req.auth}
+	err := c.submit(cur, write{Request: r, noEphemerals: req.noEphemerals, ownClient: true, frame: frame})
+	return c.unlessHeld(err)
 }
 
-// submit sends a write or a sync to the leader of the term in which the client connected,
-// which may be this server.
-func (c *Conn) submit(w write) error {
-	p, cur := c.p, c.term
+// unlessHeld ignores the error that a term has ended if its connections are held. The next term
+// then submits what is queued.
+func (c *Conn) unlessHeld(err error) error {
+	if c.p.cfg.HoldTime > 0 {
+		return nil
+	}
+	return err
+}
+
+// submit sends a write or a sync to the leader of a term, which may be this server.
+func (c *Conn) submit(cur *term, w write) error {
+	p := c.p
 	w.from = p.cfg.Self
 	return cur.do(func() {
 		switch {
@@ -345,7 +374,7 @@ func (c *Conn) submit(w write) error {
 // to the leader: closeSession for a local session, and all writes while there is no leader
 // (ReadOnlyRequestProcessor.java).
 func (c *Conn) screen(req *request) {
-	cur := c.term
+	cur := c.term.Load()
 	switch {
 	case req.Op == proto.OpCloseSession && cur.local != nil && cur.local.Known(c.session.Load()):
 		req.answeredHere = true

@@ -68,6 +68,13 @@ func (t *connTable) remove(c *Conn, session int64) (kept bool) {
 	return slices.Contains(t.earlier[session], c)
 }
 
+// hasEarlier reports whether an earlier connection of the session waits for transactions.
+func (t *connTable) hasEarlier(session int64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.earlier[session]) > 0
+}
+
 // dropEarlier removes the earlier connections after their term has ended.
 func (t *connTable) dropEarlier() {
 	t.mu.Lock()
@@ -100,6 +107,7 @@ func (t *connTable) applied(x *txn.Txn, res *treeResult) bool {
 	if !taken {
 		taken = c.applied(x, res)
 	}
+	c.moved = !taken
 	if x.Type == proto.OpCloseSession {
 		c.Close()
 	}

@@ -88,6 +88,7 @@ func (p *Pipeline) reportWrongDigests(d *DigestMismatchError) {
 func (p *Pipeline) stopServing(d *DigestMismatchError) {
 	p.differs.Store(d)
 	p.leaveTerm()
+	p.closeHeld("the tree differs from that of the leader")
 	p.log.Error("the server stops serving clients", "err", d)
 	select {
 	case p.failed <- d:

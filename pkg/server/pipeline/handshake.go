@@ -131,7 +131,7 @@ func (c *Conn) newSession(cur *term, h *handshake) error {
 	if !c.begin(cur, id, h) {
 		return errStopped
 	}
-	return c.submit(write{Request: quorum.Request{Session: id, Op: proto.OpCreateSession, Body: jute.AppendInt(nil, timeout)}})
+	return c.submit(cur, write{Request: quorum.Request{Session: id, Op: proto.OpCreateSession, Body: jute.AppendInt(nil, timeout)}})
 }
 
 // refuseSession answers that a read-only server cannot create sessions. Clients do not
@@ -156,7 +156,8 @@ func (c *Conn) begin(cur *term, id int64, h *handshake) bool {
 		c.mu.Unlock()
 		return false
 	}
-	c.handshake, c.term = h, cur
+	c.handshake = h
+	c.term.Store(cur)
 	c.session.Store(id)
 	c.mu.Unlock()
 	if previous := c.p.conns.attach(id, c); previous != nil && previous != c {

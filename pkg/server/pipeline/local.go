@@ -41,8 +41,8 @@ func (p *preparer) checkCreator(m createMode, w *write) error {
 // fails.
 //
 // Source: QuorumZooKeeperServer.java (checkUpgradeSession).
-func (c *Conn) upgrade(req *request) error {
-	cur, id := c.term, c.session.Load()
+func (c *Conn) upgrade(cur *term, req *request) error {
+	id := c.session.Load()
 	if !cur.local.Known(id) || !createsEphemeral(req) {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (c *Conn) upgrade(req *request) error {
 		return nil
 	}
 	c.p.log.Info("upgrading a local session to a global one", "session", sessionText(id))
-	return c.submit(write{Request: quorum.Request{Session: id, Op: proto.OpCreateSession, Body: jute.AppendInt(nil, timeout)}})
+	return c.submit(cur, write{Request: quorum.Request{Session: id, Op: proto.OpCreateSession, Body: jute.AppendInt(nil, timeout)}})
 }
 
 // createsEphemeral reports whether a create or multi creates ephemeral znodes. It ignores

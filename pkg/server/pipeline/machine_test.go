@@ -373,7 +373,7 @@ func TestTouches(t *testing.T) {
 	f := newFixture(t, testConfig(), nil)
 	f.follow(1)
 	c := f.dial()
-	c.c.term = f.p.term.Load()
+	c.c.term.Store(f.p.term.Load())
 	c.c.session.Store(5)
 	c.c.sessionTimeout.Store(4000)
 	c.must(proto.OpPing, nil) // a learner does not know that the session has expired

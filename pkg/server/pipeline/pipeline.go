@@ -23,7 +23,8 @@
 // watch tables, the session table, the inboxes, the consensus and a connection's output.
 //
 // Work for the consensus and for the prepare goroutine is submitted with term.do, which
-// holds term.mu. After a term has ended, nothing more is submitted for it.
+// holds term.mu. After a term has ended, nothing more is submitted for it. Its connections may
+// continue in the next term: see hold.go.
 //
 // Source: the chain of RequestProcessors in Apache ZooKeeper (PrepRequestProcessor.java,
 // ProposalRequestProcessor.java, CommitProcessor.java, FinalRequestProcessor.java),
@@ -106,6 +107,9 @@ type Pipeline struct {
 	term       atomic.Pointer[term]        // nil while clients are not served
 	expected   atomic.Pointer[expectation] // what a client can expect while there is no term
 	epochStart atomic.Int64                // the zxid at which the current epoch begins
+	hold       atomic.Pointer[hold]        // nil unless connections wait for the next term
+	heldBytes  atomic.Int64                // of all heldOutputs
+	contact    contact
 	touched    session.Touches
 	snapshot   snapshotState
 	wg         sync.WaitGroup
@@ -171,6 +175,7 @@ func (p *Pipeline) Start(c quorum.Order) {
 // been committed.
 func (p *Pipeline) Stop() {
 	p.endTerm()
+	p.closeHeld("the server stops")
 	if p.throttle != nil {
 		p.throttle.close()
 	}

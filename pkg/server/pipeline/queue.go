@@ -22,6 +22,8 @@ type request struct {
 	refusedEarly bool          // refused before it was sent to the leader
 	answeredHere bool          // this server answers it, although requests of its kind go to the leader
 	noEphemerals bool          // it must not create ephemeral znodes: its session is local and stays local
+	held         bool          // it came during a hold, and waits for its end
+	auth         []proto.ID    // of a write: the identities with which it was sent
 }
 
 // keepBody makes the body valid after the call that received it. The body of a large
@@ -43,9 +45,14 @@ func (req *request) awaitsTxn() bool {
 	return !req.reads() && kindOf(req.Op) == writeOp && req.Op != proto.OpSync
 }
 
+// open reports whether the request is a write or sync that has no outcome yet.
+func (req *request) open() bool {
+	return req.outcome == nil && !req.reads() && kindOf(req.Op) == writeOp
+}
+
 // matches reports whether o is the outcome of this request.
 func (req *request) matches(o *outcome) bool {
-	return req.Xid == o.xid && req.outcome == nil && !req.reads() && kindOf(req.Op) == writeOp && (req.Op == proto.OpSync) == o.sync
+	return req.Xid == o.xid && req.open() && !req.held && (req.Op == proto.OpSync) == o.sync
 }
 
 // keepQueue is the greatest capacity of a queue that is kept for later use.
@@ -66,6 +73,7 @@ func (c *Conn) push(req *request) {
 		c.p.stats.sessions.Add(1)
 	}
 	c.p.stats.queued(req, 1)
+	req.held = c.held.Load() != nil
 	c.queue = append(c.queue, *req)
 	req.memory = nil // the copy in the queue has it
 	if n := cap(c.queue); n > cap(c.spareQueue) && n <= keepQueue {
@@ -107,7 +115,8 @@ func (c *Conn) dropQueue() {
 func (c *Conn) awaitsTxns() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.term != nil && c.term.do(func() {}) == nil &&
+	cur := c.term.Load()
+	return cur != nil && !cur.over() &&
 		slices.ContainsFunc(c.queue, func(req request) bool { return req.awaitsTxn() })
 }
 
@@ -212,7 +221,7 @@ func (c *Conn) next() (request, bool) {
 		return request{}, false
 	}
 	req := c.queue[0]
-	if req.outcome == nil && (!req.reads() || c.mustWait(&c.queue[0])) {
+	if req.outcome == nil && (!req.reads() || req.held || c.mustWait(&c.queue[0])) {
 		return request{}, false
 	}
 	c.queue[0] = request{}

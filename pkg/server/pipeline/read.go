@@ -43,7 +43,7 @@ func (c *Conn) answer(req *request) {
 	}
 	c.reply(req, codeOf(err), c.p.tree.LastZxid(), reply)
 	if req.Op == proto.OpCloseSession { // of a local session
-		c.term.local.Remove(c.session.Load())
+		c.term.Load().local.Remove(c.session.Load())
 		c.Close()
 	}
 	if c.closed.Load() { // it may have been closed while this request set a watch

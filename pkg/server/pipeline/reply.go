@@ -90,14 +90,14 @@ func (c *Conn) reply(req *request, code proto.Code, zxid int64, body func([]byte
 
 // send queues an answer with its body, even for an error.
 func (c *Conn) send(req *request, code proto.Code, zxid int64, body func([]byte) []byte) {
-	c.out.Frame(func(b []byte) []byte {
+	c.frame(func(b []byte) []byte {
 		at := len(b)
 		b = proto.ReplyHeader{Xid: req.replyXid(code), Zxid: zxid, Err: code}.Append(b)
 		if body != nil {
 			b = body(b)
 		}
 		size := len(b) - at
-		if c.sharer != nil { // other outputs may create several frames at the same time
+		if c.sharer != nil && c.sharedInFrame > 0 { // other outputs may create several frames at the same time
 			size, c.sharedInFrame = size+c.sharedInFrame, 0
 		}
 		c.p.responded(size)
@@ -119,7 +119,7 @@ func (req *request) replyXid(code proto.Code) int32 {
 
 // event sends a watch event to the client.
 func (c *Conn) event(typ proto.EventType, path string, zxid int64) {
-	c.out.Frame(func(b []byte) []byte {
+	c.frame(func(b []byte) []byte {
 		at := len(b)
 		b = proto.ReplyHeader{Xid: proto.XidEvent, Zxid: zxid}.Append(b)
 		b = proto.WatcherEvent{Type: typ, State: proto.StateSyncConnected, Path: path}.Append(b)

@@ -50,7 +50,10 @@ func (p *Pipeline) closeOrphans() {
 // LearnerSessionTracker.java, touchSession). On the leader it also checks whether this
 // server still serves the session, for requests that are not prepared.
 func (c *Conn) touch(req *request) bool {
-	p, cur := c.p, c.term
+	if c.termless.Load() {
+		return true
+	}
+	p, cur := c.p, c.term.Load()
 	id, timeout := c.session.Load(), int32(c.sessionTimeout.Load())
 	if cur.local != nil && cur.local.Touch(id, timeout, p.monotonic()) {
 		return true
@@ -67,6 +70,7 @@ func (c *Conn) touch(req *request) bool {
 	}
 	if !cur.ReadOnly {
 		p.touched.Touch(id, timeout)
+		c.renewLease()
 	}
 	return true
 }
@@ -146,7 +150,7 @@ func (p *Pipeline) expireLocalLoop(cur *term) {
 			p.log.Info("local session expired", "session", sessionText(id))
 			p.m.SessionsExpired.Inc()
 			cur.local.Remove(id)
-			if c := p.conns.get(id); c != nil && c.term == cur {
+			if c := p.conns.get(id); c != nil && c.term.Load() == cur {
 				c.Close()
 			}
 		}

@@ -124,7 +124,7 @@ func (t *sharedTable) outdate(key sharedKey) {
 // appendData appends the value of the znode at path to a frame.
 func (c *Conn) appendData(b []byte, path string, n tree.Node) []byte {
 	data := n.SharedData()
-	if len(data) < minShared || c.sharer == nil {
+	if len(data) < minShared || !c.shares() {
 		return jute.AppendBuffer(b, data)
 	}
 	return c.share(jute.AppendInt(b, int32(len(data))), sharedKey{path, false}, n.Data())
@@ -133,7 +133,7 @@ func (c *Conn) appendData(b []byte, path string, n tree.Node) []byte {
 // appendChildren appends the names of the children of the znode at path to a frame.
 func (c *Conn) appendChildren(b []byte, path string, n tree.Node) []byte {
 	names := n.SharedChildren()
-	if len(names) < minShared || c.sharer == nil {
+	if len(names) < minShared || !c.shares() {
 		return n.AppendChildren(b)
 	}
 	return c.share(jute.AppendInt(b, int32(n.NumChildren())), sharedKey{path, true}, names)
@@ -151,7 +151,7 @@ func (c *Conn) sharedSize(op proto.Op, n tree.Node) int {
 	if op != proto.OpGetData {
 		size = len(n.SharedChildren())
 	}
-	if size < minShared || c.sharer == nil {
+	if size < minShared || !c.shares() {
 		return 0
 	}
 	return size

@@ -34,6 +34,9 @@ func (t *term) do(f func()) error {
 	return nil
 }
 
+// over reports whether the term has ended.
+func (t *term) over() bool { return t.do(func() {}) != nil }
+
 func (t *term) end() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -89,6 +92,7 @@ func (p *Pipeline) beginTerm(t quorum.Term) {
 		p.wg.Go(func() { p.containerLoop(cur) })
 	}
 	p.term.Store(cur)
+	defer p.release(cur)
 	if t.ReadOnly {
 		p.log.Info("serving read-only clients")
 		return
@@ -112,10 +116,14 @@ func (p *Pipeline) leaveTerm() {
 	if cur == nil {
 		return
 	}
-	cur.end()
+	if p.cfg.HoldTime > 0 && !cur.ReadOnly && p.differs.Load() == nil {
+		p.holdConns(cur)
+	} else {
+		cur.end()
+		p.conns.closeAll()
+	}
 	p.writes.Clear()
 	p.writes.Put(prepItem{end: true})
-	p.conns.closeAll()
 	p.conns.dropEarlier()
 }
 

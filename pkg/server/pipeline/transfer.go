@@ -33,6 +33,7 @@ func (p *Pipeline) CanTruncate(zxid zab.Zxid) bool {
 
 // Truncate implements [quorum.Machine].
 func (p *Pipeline) Truncate(zxid zab.Zxid) error {
+	p.closeHeld("this server has transactions that the new leader does not have")
 	p.drain()
 	if err := p.store.Truncate(int64(zxid)); err != nil {
 		return fmt.Errorf("truncate the log to %v for the leader: %w", zxid, err)
@@ -57,6 +58,7 @@ func (p *Pipeline) Install(s quorum.Staged, zxid zab.Zxid) error {
 	if !ok {
 		return fmt.Errorf("no snapshot was received for %v", zxid)
 	}
+	p.closeHeld("the new leader has sent a snapshot")
 	p.drain()
 	t.SetLastZxid(int64(zxid))
 	// Without a digest: the tree is fuzzy, and a server that starts from this file would

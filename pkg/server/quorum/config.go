@@ -69,6 +69,9 @@ type Config struct {
 	MaxPacket   int     // bytes of data in a packet from a learner; default 64 MiB
 	QueueBytes  int     // limit on the queue of a learner before it is dropped, eight times as high during its snapshot; default 128 MiB
 
+	// Grace is how long a new leader keeps more than WindowCount proposals, see [zab.Config].
+	Grace time.Duration
+
 	Logger  *slog.Logger     // default: none
 	Metrics *metrics.Metrics // default: discarded
 	// Conditions receives the reasons that keep servers out of the ensemble; may be nil.
@@ -76,6 +79,9 @@ type Config struct {
 	// Moved is called by the loop when this server begins or ceases to serve as a leader or
 	// learner. It must not block; nil is allowed.
 	Moved func(Move)
+	// Contact is called by the loop, about twice in a TickTime, while this server serves. It must
+	// not block. If it is nil, a learner sends no packets to find that out.
+	Contact func(Contact)
 
 	// Timing, mostly for tests. Default in brackets.
 	Tick         time.Duration // of zab's clock [20 ms, or TickTime/10 if that is less]
@@ -197,6 +203,10 @@ func (c Config) zab() zab.Config {
 	if c.Origin.Alone {
 		alone = c.alone().Zab()
 	}
+	var grace int
+	if c.Grace > 0 {
+		grace = ticks(c.Grace)
+	}
 	var run uint64
 	if c.KeepRoster != nil {
 		run = max(rand.Uint64(), 1)
@@ -207,7 +217,7 @@ func (c Config) zab() zab.Config {
 		Self: c.Self, Ensemble: members.Ensemble,
 		Reconfig: c.Reconfig != nil, Version: members.Version, Addresses: members.Addresses, Text: members.Text, InForce: inForce, Next: next,
 		Epochs: c.Epochs, LastZxid: c.LastZxid, Rejoin: c.Rejoin, Window: c.Window,
-		WindowCount: c.WindowCount, WindowBytes: c.WindowBytes, FromLog: c.History != nil, ForceSnap: c.ForceSnap,
+		Grace: grace, WindowCount: c.WindowCount, WindowBytes: c.WindowBytes, FromLog: c.History != nil, ForceSnap: c.ForceSnap,
 		FinalizeWait: ticks(c.FinalizeWait), NotifyMin: ticks(c.NotifyMin), NotifyMax: ticks(c.NotifyMax),
 		TickTime: tickTime, InitLimit: c.InitLimit * tickTime, SyncLimit: c.SyncLimit * tickTime,
 		DialRetry: ticks(c.DialRetry), DialTries: 1 + int(dialLimit/c.DialRetry),

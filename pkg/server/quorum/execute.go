@@ -94,6 +94,7 @@ func (p *Peer) enter(place zab.RoleChange) {
 	case place.Role == zab.Looking:
 		p.counts.lookingSince = now
 		p.closeLinks()
+		clear(p.followed)
 	case p.place.Role == zab.Looking:
 		p.counts.electionTime = now.Sub(p.counts.lookingSince)
 	}
@@ -110,7 +111,10 @@ func (p *Peer) enter(place zab.RoleChange) {
 	}
 	p.log.Info("role", "role", place.Role.String(), "phase", place.Phase.String(), "leader", leaderText(place.Leader),
 		"epoch", place.Epoch, "serving", place.Serving)
-	p.whenRebased(func() { p.machine.Term(term) })
+	p.whenRebased(func() {
+		p.machine.Term(term)
+		p.beginContact()
+	})
 	p.publish()
 }
 
@@ -156,8 +160,13 @@ func (p *Peer) send(out zab.Packet) {
 	if l == nil {
 		return // the link has ended, and zab has been informed
 	}
-	if out.Kind == zab.Ping && p.place.Role != zab.Leading {
-		out.Data = appendTouches(p.machine.Touched())
+	switch out.Kind {
+	case zab.NewLeader, zab.UpToDate, zab.Ping:
+		if p.place.Role != zab.Leading {
+			p.pingLeader(l, fromZab(out))
+			return
+		}
+		l.noteQuestion(out.Kind)
 	}
 	item := outItem{packet: fromZab(out)}
 	if item.catchUp = p.catchUp(l, out.Log); item.catchUp == nil {

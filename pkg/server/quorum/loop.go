@@ -60,6 +60,8 @@ type Peer struct {
 	handingOver chan<- error      // answer to HandOver; nil if there is none to give
 	history     History           // nil: learners before the window get snapshots
 	counts      counters
+
+	followed map[zab.Sid]time.Time // leader: when each learner is known to have followed it
 }
 
 // counters are the values that Status adds to zab's own state.
@@ -85,6 +87,7 @@ func NewPeer(cfg Config, log Log, machine Machine) (*Peer, error) {
 	p := &Peer{
 		cfg: cfg, log: cfg.Logger.With("sid", cfg.Self), machine: machine,
 		zab: z, links: map[zab.Sid]*link{}, members: cfg.membership(), history: cfg.History,
+		followed: map[zab.Sid]time.Time{},
 	}
 	p.helpers = helpersOf(machine)
 	p.inbox = newInbox(p.helpers, p.process)

@@ -48,7 +48,7 @@ type Machine interface {
 	CanTruncate(zxid zab.Zxid) bool
 
 	// Term sets the server's role from now on. While the server neither serves nor is
-	// read-only, it has no client connections and no pending requests.
+	// read-only, it sends nothing to clients and submits no requests.
 	Term(Term)
 
 	// Request handles a client's write or sync that was forwarded by the learner from;

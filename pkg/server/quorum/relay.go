@@ -11,11 +11,12 @@ func (p *Peer) relay(l *link, in packet) error {
 	if p.place.Role == zab.Leading {
 		return p.relayToLeader(l, in)
 	}
-	return p.relayToLearner(in)
+	return p.relayToLearner(l, in)
 }
 
 // relayToLeader passes a learner's packets to the leader's machine.
 func (p *Peer) relayToLeader(l *link, in packet) error {
+	p.noteAnswer(l, in)
 	switch in.kind {
 	case typeRequest:
 		r, err := parseRequest(in)
@@ -29,6 +30,10 @@ func (p *Peer) relayToLeader(l *link, in packet) error {
 		session, timeout, err := parseRevalidate(in.data)
 		if err != nil {
 			return err
+		}
+		if session == probeSession {
+			p.answerProbe(l)
+			return nil
 		}
 		p.cfg.Metrics.Revalidate.Inc()
 		valid := p.place.Serving && p.machine.Revalidate(l.sid, session, timeout)
@@ -47,7 +52,7 @@ func (p *Peer) relayToLeader(l *link, in packet) error {
 
 // relayToLearner passes the leader's answers to the machine. The answer to a sync follows
 // the commits that it waits for.
-func (p *Peer) relayToLearner(in packet) error {
+func (p *Peer) relayToLearner(l *link, in packet) error {
 	switch in.kind {
 	case typeSync:
 		p.settle()
@@ -56,6 +61,10 @@ func (p *Peer) relayToLearner(in packet) error {
 		session, valid, err := parseRevalidated(in.data)
 		if err != nil {
 			return err
+		}
+		if session == probeSession {
+			p.probeAnswered(l, in.data)
+			return nil
 		}
 		p.machine.Revalidated(session, valid)
 	}

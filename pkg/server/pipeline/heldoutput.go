@@ -1,0 +1,82 @@
+package pipeline
+
+import (
+	"sync"
+	"time"
+)
+
+// A heldOutput collects the frames for a connection during a hold. It is flushed or dropped once.
+// All of them together may have as many bytes as Config.RequestMemory.
+type heldOutput struct {
+	p        *Pipeline
+	deadline time.Duration // on the pipeline's clock
+	timer    *time.Timer   // closes the connection at the deadline
+
+	mu      sync.Mutex
+	frames  [][]byte
+	bytes   int64
+	flushed bool
+	dropped bool
+}
+
+// frameOverhead is about the memory that a held frame needs besides its bytes.
+const frameOverhead = 32
+
+// frame queues one frame for the client, like [Output.Frame].
+func (c *Conn) frame(f func([]byte) []byte) {
+	h := c.held.Load()
+	if h == nil {
+		c.out.Frame(f)
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.flushed:
+		c.out.Frame(f)
+	case h.dropped:
+	case h.p.heldBytes.Load() > h.p.memory.limit:
+		h.forget()
+		h.dropped = true
+		go c.Close() // the watch tables may be locked
+	default:
+		b := f(nil)
+		size := int64(cap(b) + frameOverhead)
+		h.frames, h.bytes = append(h.frames, b), h.bytes+size
+		h.p.heldBytes.Add(size)
+	}
+}
+
+// shares reports whether the next frame may refer to the tree's memory; p.mu is locked.
+func (c *Conn) shares() bool { return c.sharer != nil && c.held.Load() == nil }
+
+// flush passes the frames to out. It reports false if they were dropped, or if it is too late.
+func (h *heldOutput) flush(out Output) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.dropped || h.p.clock() > h.deadline {
+		return false
+	}
+	h.timer.Stop()
+	for _, frame := range h.frames {
+		out.Frame(func(b []byte) []byte { return append(b, frame...) })
+	}
+	h.forget()
+	h.flushed = true
+	return true
+}
+
+// drop drops the frames and all later ones. It reports false if they were flushed before.
+func (h *heldOutput) drop() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.forget()
+	h.dropped = !h.flushed
+	return h.dropped
+}
+
+// forget releases the memory of the frames; h.mu is locked.
+func (h *heldOutput) forget() {
+	h.p.heldBytes.Add(-h.bytes)
+	h.frames, h.bytes = nil, 0
+}

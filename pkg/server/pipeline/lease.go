@@ -1,0 +1,71 @@
+package pipeline
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/server/quorum"
+)
+
+// This file decides how long a connection may be held. Its client must learn of the trouble
+// before the session can expire at a leader that this server does not hear. Such a leader is
+//
+//   - the old one, whose timer began no earlier than the last request that it is known to have
+//     been told of, or
+//   - a new one, whose timers began after the old one was last known to have a quorum.
+//
+// All times are on the pipeline's clock.
+
+// contact has the latest times that were passed to [Pipeline.Contact]; 0 before that.
+type contact struct{ touched, quorum atomic.Int64 }
+
+// Contact notes what the consensus has proven. Without it, no connection is held. It is called
+// from the goroutine that calls Term.
+func (p *Pipeline) Contact(c quorum.Contact) {
+	raise := func(known *atomic.Int64, t time.Time) {
+		if t.After(p.start) {
+			known.Store(max(known.Load(), int64(t.Sub(p.start))))
+		}
+	}
+	raise(&p.contact.touched, c.Touched)
+	raise(&p.contact.quorum, c.Quorum)
+}
+
+// A lease says since when the leader's timer for a session runs, at the earliest.
+type lease struct {
+	since   atomic.Int64
+	pending atomic.Int64 // a later touch; it counts when the leader has been told of it
+}
+
+// restart makes now the time of the pending touch.
+func (l *lease) restart(now time.Duration) { l.pending.Store(int64(now)) }
+
+// renewLease is called after the session was added to p.touched.
+func (c *Conn) renewLease() {
+	if pending := c.lease.pending.Load(); pending <= c.p.contact.touched.Load() {
+		c.lease.since.Store(pending)
+		c.lease.restart(c.p.clock())
+	}
+}
+
+// holdLimit returns until when the connection may be held after a term. Clients give up on a
+// silent server after two thirds of their session timeout, which leaves them one third to react.
+// A hold leaves them the same. It also ends before the client may have given up: requests that it
+// left behind must not be executed after those that it sends to another server.
+func (c *Conn) holdLimit(cur *term) time.Duration {
+	p := c.p
+	since := p.contact.quorum.Load()
+	if since == 0 {
+		return 0
+	}
+	switch pending := c.lease.pending.Load(); {
+	case cur.leading(), cur.local != nil && cur.local.Known(c.Session()): // this server has the timer
+	case pending <= p.contact.touched.Load():
+		since = min(since, pending)
+	default:
+		since = min(since, c.lease.since.Load())
+	}
+	c.lease.since.Store(since)
+	answered := p.clock() - time.Since(time.UnixMilli(c.stat.lastResponse.Load()))
+	return min(time.Duration(since), answered) + c.SessionTimeout()*2/3
+}
