@@ -70,6 +70,9 @@ func (e *expander) variable(n *node, key, ref string) string {
 		e.r.fault(n.find(ref), "write $${ for a literal ${", "%q is not the name of an environment variable", name)
 		return ref
 	}
+	if key == copyKey && name == backupFileVariable {
+		return ref
+	}
 	value, set := e.lookup(name)
 	switch {
 	case set && (value != "" || !hasFallback):

@@ -104,6 +104,7 @@ func Parse(opts Options, sources ...Source) (*Inventory, error) {
 		}
 		tree := parseTree(doc, r)
 		markSecrets(tree)
+		hideCopy(tree)
 		env.tree(tree, "")
 		root = mergeTrees(root, tree)
 	}

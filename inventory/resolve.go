@@ -28,6 +28,7 @@ type Server struct {
 	Service       Service // AtBoot and Profile are not nil
 	Config        Config  // zoo.cfg settings that no other field contains
 	Purge         Purge   // Enabled is not nil
+	Backup        Backup  // zero, or complete with its defaults
 
 	unset unsetValues
 }
@@ -132,6 +133,7 @@ func (s *resolver) server(i int) Server {
 	}
 	out.Engine = cmp.Or(set.Engine, EngineZkctl)
 	out.Apache = s.apache(i, set.Apache, out)
+	out.Backup = s.backup(i, set.Backup, out)
 	s.autopurge(i, out)
 	s.secure(i, &out, set.TLS)
 	out.Auth = s.auth(out)

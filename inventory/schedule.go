@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Schedule is the time at which the purge runs, in one of the forms that Purge.Schedule lists. The forms are a subset
+// Schedule is the time at which the purge or the backup runs, in one of the forms that Purge.Schedule lists. The forms are a subset
 // of systemd's calendar expressions that cron supports as well.
 type Schedule string
 

@@ -92,6 +92,9 @@ type Settings struct {
 
 	// Purge describes when old snapshots and transaction logs are deleted.
 	Purge Purge `yaml:"purge,omitempty"`
+
+	// Backup describes the backups that each host makes of its own server. Default: none.
+	Backup Backup `yaml:"backup,omitempty"`
 }
 
 // Apache describes a server of Apache ZooKeeper that zkctl did not install. All paths are absolute. {name} in a path is
@@ -433,6 +436,35 @@ type Purge struct {
 	// RandomDelay is the maximum random delay of a run, such as 10m, so that the hosts do not all purge at once
 	// (systemd only). Default: 10m.
 	RandomDelay Duration `yaml:"randomDelay,omitempty"`
+}
+
+// Backup describes the backups that each host makes of its own server.
+type Backup struct {
+	// Enabled is false to make no backups, for instance on one host. Default: true if the section has another key.
+	Enabled *bool `yaml:"enabled,omitempty"`
+
+	// Dir is the directory for the backups on each host, such as /var/backups/zkctl. It is required. Hosts may share it,
+	// as with NFS. {name} is replaced with the name of the host and {ensemble} with the name of the ensemble.
+	Dir string `yaml:"dir,omitempty"`
+
+	// Schedule has the same forms as purge.schedule, such as "02:30" or 6h, in the time zone of the host. Default: daily.
+	Schedule Schedule `yaml:"schedule,omitempty"`
+
+	// Stagger is the time between the starts of two hosts, so that they are not all busy at once. Default: 2m.
+	Stagger Duration `yaml:"stagger,omitempty"`
+
+	// Keep is the number of its backups that each host keeps. Default: 7.
+	Keep int `yaml:"keep,omitempty" jsonschema:"minimum=1"`
+
+	// KeepFor keeps all backups that are younger than this, such as 30d, in addition.
+	KeepFor Age `yaml:"keepFor,omitempty"`
+
+	// Copy is a shell command that copies each verified backup elsewhere. It runs on the host as the server's account,
+	// and finds the path of the file in $ZKCTL_BACKUP_FILE. zkctl treats it as a secret.
+	Copy string `yaml:"copy,omitempty"`
+
+	// CopyTimeout is the time after which that command is killed. Default: 30m.
+	CopyTimeout Duration `yaml:"copyTimeout,omitempty"`
 }
 
 // Role is the role of a server in the ensemble.

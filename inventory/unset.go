@@ -20,7 +20,7 @@ type unsetValue struct {
 type unsetValues []unsetValue
 
 // Need returns an [*Error] if a value in one of the sections is missing: see [Options].AllowUnset. A section is a key such
-// as ssh or auth.login, with all keys below it. The secrets under config and the names of files under auth are instead in
+// as ssh or auth.login, with all keys below it. The secrets under config, backup.copy and the names of files under auth are instead in
 // the section "secrets", as in secrets.auth.login. Without arguments, all values are needed.
 func (inv *Inventory) Need(sections ...string) error { return inv.unset.need(sections) }
 
@@ -40,7 +40,7 @@ func (list unsetValues) need(sections []string) error {
 	var problems []Problem
 	for _, v := range list {
 		key := v.key
-		if name, ok := strings.CutPrefix(key, "config."); ok && secret.Key(name) || isAuthFile(key) {
+		if name, ok := strings.CutPrefix(key, "config."); ok && secret.Key(name) || isAuthFile(key) || key == copyKey {
 			key = secretsSection + "." + key
 		}
 		needed := len(sections) == 0 || slices.ContainsFunc(sections, func(s string) bool { return isBelow(key, s) })
@@ -68,5 +68,5 @@ func mayBeUnset(key string) bool {
 	if section == "config" {
 		return rest != "" && !slices.Contains([]string{secureKey, "clientPortAddress", "secureClientPortAddress", "client.portUnification"}, rest)
 	}
-	return slices.Contains([]string{"ssh", "paths", "service", "purge", "auth"}, section)
+	return slices.Contains([]string{"ssh", "paths", "service", "purge", "backup", "auth"}, section)
 }

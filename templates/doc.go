@@ -8,6 +8,7 @@
 //	Purge.CronFile      the purge as a file of /etc/cron.d
 //	Purge.CrontabLine   the purge as a line of a user's crontab
 //	  .RootCrontabLine  the same for root's crontab, to run as the server's user
+//	Backup              the same five for the scheduled backup
 //	Boot.InitScript     /etc/init.d/NAME, for hosts without systemd
 //	Boot.CronFile       the same as a @reboot line of /etc/cron.d
 //	Boot.CrontabLine    the same as a @reboot line of a user's crontab

@@ -41,22 +41,23 @@ func asAccount(user, script string, args ...string) string {
 }
 
 func (p Purge) cronLine(user string) (string, error) {
-	c := p.checks()
-	if fields := strings.Fields(p.Cron); len(fields) != 5 || strings.Trim(p.Cron, "0123456789*/,- ") != "" {
-		c.addf("cron schedule %q must have five fields with only digits and the characters */,-", p.Cron)
+	return p.checks().cronLine(p.Cron, user, p.assignments()+shellCommand(p.ExecStart()), p.LogFile)
+}
+
+// cronLine returns the line that runs a command on a schedule, unless c has faults. user is empty or ends with a space.
+func (c *checks) cronLine(schedule, user, command, logFile string) (string, error) {
+	if fields := strings.Fields(schedule); len(fields) != 5 || strings.Trim(schedule, "0123456789*/,- ") != "" {
+		c.addf("cron schedule %q must have five fields with only digits and the characters */,-", schedule)
 	}
-	if p.LogFile != "" {
-		c.path("log file", p.LogFile)
-	}
-	command := p.assignments() + shellCommand(p.ExecStart())
-	if p.LogFile != "" {
-		command += " >>" + shellQuote(p.LogFile) + " 2>&1"
+	if logFile != "" {
+		c.path("log file", logFile)
+		command += " >>" + shellQuote(logFile) + " 2>&1"
 	}
 	c.cron(command)
 	if err := c.err(); err != nil {
 		return "", err
 	}
-	return p.Cron + " " + user + cronCommand(command), nil
+	return schedule + " " + user + cronCommand(command), nil
 }
 
 // cron refuses a backslash, because some versions of cron remove it before they call the shell.

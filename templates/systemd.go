@@ -113,21 +113,28 @@ func (p Purge) Service() ([]byte, error) {
 
 // Timer returns the unit file NAME.timer.
 func (p Purge) Timer() ([]byte, error) {
-	c := p.checks()
-	c.phrase("OnCalendar", p.OnCalendar)
-	if strings.ContainsAny(p.OnCalendar, `%\"'`) {
-		c.addf("OnCalendar %q is not a calendar expression", p.OnCalendar)
+	return timer{Description: p.Description, OnCalendar: p.OnCalendar, RandomDelay: p.RandomDelay, Accuracy: "1min", Service: p.Name + ".service"}.render(p.checks())
+}
+
+// timer starts a service on a schedule.
+type timer struct {
+	Description, OnCalendar, Accuracy, Service string
+	RandomDelay                                time.Duration
+}
+
+// render returns the unit file, unless c has faults.
+func (t timer) render(c *checks) ([]byte, error) {
+	c.phrase("OnCalendar", t.OnCalendar)
+	if strings.ContainsAny(t.OnCalendar, `%\"'`) {
+		c.addf("OnCalendar %q is not a calendar expression", t.OnCalendar)
 	}
-	if p.RandomDelay < 0 {
-		c.addf("random delay %s is negative", p.RandomDelay)
+	if t.RandomDelay < 0 {
+		c.addf("random delay %s is negative", t.RandomDelay)
 	}
 	if err := c.err(); err != nil {
 		return nil, err
 	}
-	return render("purge.timer.tmpl", struct {
-		Purge
-		Service string
-	}{p, p.Name + ".service"})
+	return render("timer.tmpl", t)
 }
 
 func (p Purge) checks() *checks {

@@ -56,6 +56,13 @@ func purge() Purge {
 	}
 }
 
+func backup() Backup {
+	return Backup{
+		Name: "zkctl-zk1-backup", Description: "Backup of zk1", Binary: "/bin/sh", JobFile: "/etc/my zk/zkctl-backup.json", User: "daemon", Group: "daemon",
+		OnCalendar: "*-*-* 02:30:00", Cron: "30 2 * * *", Timeout: time.Hour, LogFile: "/var/log/zkctl/backup.log",
+	}
+}
+
 func boot() Boot {
 	return Boot{Name: "zkctl-zk1", Description: "ZooKeeper server zk1 (zkctl)", Binary: "/usr/local/bin/zkctl", ConfigFile: "/etc/zkctl/zoo.cfg", LogFile: "/var/log/zkctl/zookeeper.log", User: "zookeeper"}
 }
@@ -83,6 +90,9 @@ func TestGolden(t *testing.T) {
 		"purge.timer":        purge().Timer,
 		"purge.cron":         purge().CronFile,
 		"purge.crontab":      func() ([]byte, error) { return asBytes(oddPurge.CrontabLine()) },
+		"backup.service":     backup().Service,
+		"backup.timer":       backup().Timer,
+		"backup.cron":        backup().CronFile,
 		"init.sh":            boot().InitScript,
 		"boot.cron":          boot().CronFile,
 		"boot.crontab":       func() ([]byte, error) { return asBytes(boot().CrontabLine()) },
@@ -248,6 +258,7 @@ func TestUnitsVerify(t *testing.T) {
 	for name, f := range map[string]func() ([]byte, error){
 		"zkctl-zk1.service": unit().Render, "zkctl-odd.service": oddUnit().Render,
 		p.Name + ".service": p.Service, p.Name + ".timer": p.Timer,
+		backup().Name + ".service": backup().Service, backup().Name + ".timer": backup().Timer,
 	} {
 		text, err := f()
 		if err != nil {
@@ -285,12 +296,15 @@ func TestRootCrontabLines(t *testing.T) {
 	b, p := boot(), purge()
 	b.Binary, b.ConfigFile, b.LogFile = program, "/etc/my zk/50%.cfg", log
 	p.Binary, p.ConfigFile, p.LogFile, p.User = program, b.ConfigFile, log, "zookeeper"
+	job := backup()
+	job.Binary, job.LogFile, job.User = program, log, "zookeeper"
 	for _, tc := range []struct {
 		line       func() (string, error)
 		when, want string
 	}{
 		{b.RootCrontabLine, "@reboot ", "zookeeper:<server><start><--config><" + b.ConfigFile + "><--log-file><" + log + ">"},
 		{p.RootCrontabLine, "30 3 * * * ", "zookeeper:<purge><--config><" + b.ConfigFile + "><--keep><3>"},
+		{job.RootCrontabLine, "30 2 * * * ", "zookeeper:<server><backup><--scheduled><--job><" + job.JobFile + ">"},
 	} {
 		line, err := tc.line()
 		command, ok := strings.CutPrefix(line, tc.when)
@@ -303,6 +317,7 @@ func TestRootCrontabLines(t *testing.T) {
 		if logged, _ := os.ReadFile(log); len(out) == 0 {
 			out = logged
 		}
+		_ = os.Remove(log) // the next line appends to it
 		if err != nil || string(out) != tc.want {
 			t.Errorf("%s\nran %q, %v\nwant %q", line, out, err, tc.want)
 		}
@@ -316,7 +331,7 @@ func TestUnitsOnOldSystemd(t *testing.T) {
 		Type NotifyAccess ExecStart Environment User Group UMask Restart RestartSec TimeoutStartSec TimeoutStopSec WatchdogSec StartLimitInterval
 		KillMode LimitNOFILE LimitCORE OOMScoreAdjust Nice IOSchedulingClass
 		NoNewPrivileges CapabilityBoundingSet ProtectSystem ProtectHome PrivateTmp PrivateDevices RestrictAddressFamilies SystemCallArchitectures
-		OnCalendar Persistent AccuracySec Unit WantedBy`)
+		IOSchedulingPriority OOMScoreAdjust OnCalendar Persistent AccuracySec Unit WantedBy`)
 	later := map[string]string{ // the version that added it, and what replaces it before
 		"StartLimitIntervalSec": "230: StartLimitInterval", "TimeoutAbortSec": "243: TimeoutStopSec", "RandomizedDelaySec": "229: all hosts purge at once",
 		"ReadWritePaths": "231: ProtectSystem=strict came with 232, and is ignored before",
@@ -325,7 +340,7 @@ func TestUnitsOnOldSystemd(t *testing.T) {
 		ProtectHostname RestrictNamespaces RestrictRealtime RestrictSUIDSGID LockPersonality MemoryDenyWriteExecute`) {
 		later[hardening] = "the service has more permissions"
 	}
-	for name, render := range map[string]func() ([]byte, error){"server": unit().Render, "purge": purge().Service, "timer": purge().Timer} {
+	for name, render := range map[string]func() ([]byte, error){"server": unit().Render, "purge": purge().Service, "timer": purge().Timer, "backup": backup().Service} {
 		text, err := render()
 		if err != nil {
 			t.Fatal(err)

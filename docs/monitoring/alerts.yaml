@@ -203,6 +203,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a snapshot could not be written; the log grows until one is"
 
+      - alert: ZooKeeperBackupOverdue
+        expr: max by (job) (backup_deadline_timestamp_seconds{job="zookeeper"}) < time()
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "no host has made its scheduled backup in time"
+          description: "zkctl doctor says why, and zkctl status shows the age of the last good backup."
+
+      - alert: ZooKeeperBackupFails
+        expr: backup_failed{job="zookeeper"} > 0 or backup_deadline_timestamp_seconds{job="zookeeper"} < time()
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: the scheduled backup or its copy has failed, or did not run"
+
       - alert: ZooKeeperConnectionsRefused
         expr: rate(connection_rejected{job="zookeeper"}[5m]) > 0
         for: 10m

@@ -63,7 +63,7 @@ func (f *Filter) scalar(key, value string, inConfig bool) string {
 		return value
 	case inConfig:
 		return f.setting(key, value)
-	case secret.Key(key), key == "command": // a command that prints a password may contain one
+	case secret.Key(key), key == "command", key == "copy": // a command that prints a password, or copies a backup, may contain one
 		return f.mask(key, value)
 	}
 	return secret.Value(key, value)

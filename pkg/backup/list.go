@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 )
 
 // An Entry is a backup in a directory.
@@ -46,8 +47,14 @@ func List(dir string) ([]Entry, error) {
 }
 
 // Prune deletes the oldest backups of an ensemble in a directory until keep are left. It never deletes newest, nor files
-// that are not backups of this ensemble: both its name and its id must be the same. It returns the deleted files.
+// that are not backups of this ensemble: both its name and its id must be the same. The scheduled backups of each server
+// count on their own, and so do those made by hand. It returns the deleted files.
 func Prune(dir, newest string, keep int) (deleted []string, err error) {
+	return PruneOlder(dir, newest, keep, 0)
+}
+
+// PruneOlder is like [Prune], but it also keeps the backups that were made less than keepFor before newest.
+func PruneOlder(dir, newest string, keep int, keepFor time.Duration) (deleted []string, err error) {
 	m, err := Read(newest)
 	if err != nil {
 		return nil, err
@@ -57,9 +64,13 @@ func Prune(dir, newest string, keep int) (deleted []string, err error) {
 		return nil, err
 	}
 	list = slices.DeleteFunc(list, func(e Entry) bool {
-		return e.Error != "" || e.Ensemble != m.Ensemble || e.EnsembleID != m.EnsembleID || filepath.Base(e.File) != e.FileName() || filepath.Base(e.File) == filepath.Base(newest)
+		return e.Error != "" || e.Ensemble != m.Ensemble || e.EnsembleID != m.EnsembleID || e.ScheduledOn != m.ScheduledOn ||
+			filepath.Base(e.File) != e.FileName() || filepath.Base(e.File) == filepath.Base(newest)
 	})
 	for _, e := range list[:max(len(list)-max(keep-1, 0), 0)] {
+		if keepFor > 0 && m.Time.Sub(e.Time) < keepFor {
+			break
+		}
 		if err := os.Remove(e.File); err != nil {
 			return deleted, err
 		}

@@ -36,6 +36,8 @@ type Manifest struct {
 	Version    string       `json:"zkctl"`
 	Znodes     int          `json:"znodes"`
 	Files      []File       `json:"files"`
+	// ScheduledOn is the id of the server whose schedule made the backup, or 0 if somebody ran zkctl backup.
+	ScheduledOn int `json:"scheduledOn,omitempty"`
 }
 
 // A File is a member of a backup.

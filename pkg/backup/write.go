@@ -22,9 +22,9 @@ func Write(ctx context.Context, dir, snapshot string, m Manifest) (path string, 
 	if err := m.describe(ctx, snapshot); err != nil {
 		return "", m, err
 	}
-	for { // another ensemble with the same name may have reached the same zxid in the same second
+	for { // another ensemble with the same name, or another host, may have reached the same zxid in the same second
 		path = filepath.Join(dir, m.FileName())
-		if other, err := Read(path); err != nil || other.EnsembleID == m.EnsembleID {
+		if other, err := Read(path); err != nil || other.EnsembleID == m.EnsembleID && other.ScheduledOn == m.ScheduledOn {
 			break
 		}
 		m.Time = m.Time.Add(-time.Second)

@@ -51,6 +51,9 @@ const (
 	ManyEphemerals  Code = "many-ephemerals"
 	SequenceLimit   Code = "sequence-limit"
 
+	BackupOverdue Code = "backup-overdue"
+	BackupFails   Code = "backup-fails"
+
 	InventoryOutdated Code = "inventory-outdated"
 	InventoryMismatch Code = "inventory-mismatch"
 	DataMissing       Code = "data-missing"
@@ -105,6 +108,9 @@ func catalogue() map[Code]about {
 		ManyWatches:     {Warning, "watches need memory, and a client sends all of them again when it connects to another server"},
 		SequenceLimit:   {Warning, "at 2147483647 the numbers of sequential children stop growing, which breaks locks and queues"},
 		ManyEphemerals:  {Warning, "the end of the session deletes all of them in one transaction, which delays other clients. Apache's servers fail if it exceeds jute.maxbuffer"},
+
+		BackupOverdue: {Error, "if the ensemble loses its data now, all writes since the last backup are lost"},
+		BackupFails:   {Warning, "fewer copies of the data remain if a host or the whole ensemble is lost"},
 
 		InventoryOutdated: {Warning, "zkctl install would undo these changes, and other findings may only follow from the old file"},
 		InventoryMismatch: {Error, "commands that change hosts refuse this inventory, and other findings may be about another ensemble"},

@@ -75,16 +75,25 @@ func TestFindings(t *testing.T) {
 		says    string // part of What
 		command string // the first one
 	}{
-		"host down":       {func(f *Facts) { stopped(f).Host = &Host{Err: errors.New("no route to host")} }, HostDown, "zk3", "no route to host", "ssh zk3"},
-		"login refused":   {func(f *Facts) { stopped(f).Host = &Host{Err: errors.New("permission denied"), Refused: true} }, ServerDown, "zk3", "permission denied", "ssh zk3"},
-		"host not read":   {func(f *Facts) { stopped(f).Host = nil }, ServerDown, "zk3", "connection refused", "zkctl doctor -i hosts.yaml"},
-		"disk full":       {func(f *Facts) { stopped(f).Host.Disks[0].Free = 4096 }, DiskFull, "zk3", "/var has 4.0KiB free of 100GiB", "zkctl purge -i hosts.yaml"},
-		"no inodes":       {func(f *Facts) { stopped(f).Host.Disks[0].Inodes = 0 }, DiskFull, "zk3", "no free inodes", "zkctl purge -i hosts.yaml"},
-		"no myid":         {func(f *Facts) { stopped(f).Host.MyID.Exists = false }, MyIDMissing, "zk3", "myid is missing", "zkctl install -i hosts.yaml"},
-		"wrong myid":      {func(f *Facts) { stopped(f).Host.MyID.Text = "7\n" }, MyIDMissing, "zk3", "no line server.7", `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},
-		"myid is text":    {func(f *Facts) { stopped(f).Host.MyID.Text = "zk3" }, MyIDMissing, "zk3", `"zk3", which is not a number`, `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},
-		"same myid":       {func(f *Facts) { f.Servers[2].ID, f.Servers[2].Host.MyID.Text = 2, "2" }, MyIDWrong, "zk3", "the number 2, like zk2", `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},
-		"same myid, down": {func(f *Facts) { stopped(f).Host.MyID.Text = "2\n" }, MyIDWrong, "zk3", "names this host in the line server.3", `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},
+		"backup overdue": {func(f *Facts) {
+			f.Servers[0].Host.Backup = &fourletter.Backup{Good: now.Add(-50 * time.Hour), Deadline: now.Add(-25 * time.Hour), Error: "too little memory"}
+			f.Servers[1].Status.Backup = &fourletter.Backup{Good: now.Add(-26 * time.Hour), Deadline: now.Add(-time.Hour)}
+		}, BackupOverdue, "", "is 1d02h old; zk1: too little memory; zk2: the backup did not start", "ssh zk1 sudo /usr/local/bin/zkctl server backup"},
+		"one backup is late": {func(f *Facts) {
+			f.Servers[0].Host.Backup = &fourletter.Backup{Deadline: now.Add(time.Hour)}
+			f.Servers[1].Host.Backup = &fourletter.Backup{Deadline: now.Add(-time.Hour), Busy: true, Job: "/etc/zkctl/zkctl-backup.json"}
+		}, BackupFails, "zk2", "was killed", "ssh zk2 sudo /usr/local/bin/zkctl server backup --job /etc/zkctl/zkctl-backup.json"},
+		"backup not installed": {func(f *Facts) { f.Servers[0].Host.BackupWanted = true }, BackupFails, "zk1", "none is scheduled", "zkctl install -i hosts.yaml"},
+		"host down":            {func(f *Facts) { stopped(f).Host = &Host{Err: errors.New("no route to host")} }, HostDown, "zk3", "no route to host", "ssh zk3"},
+		"login refused":        {func(f *Facts) { stopped(f).Host = &Host{Err: errors.New("permission denied"), Refused: true} }, ServerDown, "zk3", "permission denied", "ssh zk3"},
+		"host not read":        {func(f *Facts) { stopped(f).Host = nil }, ServerDown, "zk3", "connection refused", "zkctl doctor -i hosts.yaml"},
+		"disk full":            {func(f *Facts) { stopped(f).Host.Disks[0].Free = 4096 }, DiskFull, "zk3", "/var has 4.0KiB free of 100GiB", "zkctl purge -i hosts.yaml"},
+		"no inodes":            {func(f *Facts) { stopped(f).Host.Disks[0].Inodes = 0 }, DiskFull, "zk3", "no free inodes", "zkctl purge -i hosts.yaml"},
+		"no myid":              {func(f *Facts) { stopped(f).Host.MyID.Exists = false }, MyIDMissing, "zk3", "myid is missing", "zkctl install -i hosts.yaml"},
+		"wrong myid":           {func(f *Facts) { stopped(f).Host.MyID.Text = "7\n" }, MyIDMissing, "zk3", "no line server.7", `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},
+		"myid is text":         {func(f *Facts) { stopped(f).Host.MyID.Text = "zk3" }, MyIDMissing, "zk3", `"zk3", which is not a number`, `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},
+		"same myid":            {func(f *Facts) { f.Servers[2].ID, f.Servers[2].Host.MyID.Text = 2, "2" }, MyIDWrong, "zk3", "the number 2, like zk2", `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},
+		"same myid, down":      {func(f *Facts) { stopped(f).Host.MyID.Text = "2\n" }, MyIDWrong, "zk3", "names this host in the line server.3", `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},
 		"same myid, no leader": {func(f *Facts) {
 			f.Servers[2].ID, f.Servers[2].Host.MyID.Text, f.Servers[2].Status = 2, "2", fourletter.Status{State: fourletter.NotServing}
 		}, MyIDWrong, "zk3", "the number 2, like zk2", `ssh zk3 sudo 'sh -c "echo 3 >/var/lib/zkctl/zkdata/myid"'`},

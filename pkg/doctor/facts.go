@@ -80,6 +80,10 @@ type Host struct {
 	ClockAhead    time.Duration // of this machine's clock
 	ClockError    time.Duration // the maximum error of ClockAhead
 	Certs         []Certificate
+
+	Backup       *fourletter.Backup // the state of its scheduled backups; nil if there are none
+	BackupWanted bool               // the inventory schedules them
+	BackupBinary string             // the zkctl that makes them, also for Apache's server; "" without an inventory
 }
 
 // Config is a zoo.cfg.

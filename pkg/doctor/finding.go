@@ -50,7 +50,7 @@ func Diagnose(f Facts) []Finding {
 func checks() []func(Facts) []Finding {
 	return []func(Facts) []Finding{
 		noQuorum, gate, twoLeaders, wrongEngine, sameID, down, conditions, cutOff, outside, memberLists, missingVotes,
-		fragile, flapping, diskFilling, diskSpace, slowSyncs, purge,
+		fragile, flapping, diskFilling, diskSpace, slowSyncs, purge, backups,
 		expiredSessions, lag, requests, connections, openFiles, largeData, watches, ephemerals, counters,
 		clocks, certificates, versions, openPorts, inventory,
 	}

@@ -80,6 +80,8 @@ type Status struct {
 	Heavy []HeavySession
 	// Counters are the sequence counters that are closest to their end, likewise.
 	Counters []Counter
+	// Backup is the state of the scheduled backups on its host; nil if there are none, or it does not report them.
+	Backup *Backup
 	// EnviErr is the error of envi; otherwise nil.
 	EnviErr error
 
@@ -162,6 +164,8 @@ func (s *Status) takeEnvi(a EnviAnswer) {
 			s.Heavy = append(s.Heavy, h)
 		} else if c, ok := parseCounter(p.Key, p.Value); ok {
 			s.Counters = append(s.Counters, c)
+		} else if b, ok := parseBackup(p.Key, p.Value); ok {
+			s.Backup = &b
 		}
 	}
 	s.judgeExpiry()
@@ -268,7 +272,7 @@ func (s *Status) takeMntr(a MntrAnswer) {
 				Text: "more is not known here, as envi is not in its 4lw.commands.whitelist", Do: "look for condition=" + string(code) + " in its log"})
 		}
 	}
-	s.DataDir, s.DataLogDir = space(a, "data_dir"), space(a, "data_log_dir")
+	s.DataDir, s.DataLogDir, s.Backup = space(a, "data_dir"), space(a, "data_log_dir"), backupOf(a)
 	for _, key := range []string{"followers", "learners"} { // 3.4 and 3.5; 3.6 and later
 		if n, ok := a.Int(key); ok {
 			s.Followers = n

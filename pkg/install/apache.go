@@ -100,7 +100,7 @@ func (p *planner) stopChosen(ctx context.Context, v inventory.Server) error {
 
 // concernsApache reports whether a step of an installation or a removal is also for the hosts of Apache's servers.
 func concernsApache(st step) bool {
-	return slices.Contains([]string{"binary", "SELinux label", "purge schedule", "systemd"}, st.name)
+	return slices.Contains([]string{"binary", "SELinux label", "purge schedule", backupStep, "systemd"}, st.name)
 }
 
 // besideApache returns an installation or a removal that leaves Apache's servers as they are.

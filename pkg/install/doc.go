@@ -45,6 +45,7 @@
 //	gate.go       asks package gate whether the inventory may be used; until then the hosts refuse changes
 //	engine.go     finds out whether a host has zkctl's server or Apache's; jobs refuse Apache's unless their mode says otherwise
 //	apache.go     reads and operates Apache's servers; apache_purge.go purges their data
+//	service.go    schedules the purge, and the backups of backup_schedule.go
 //	look.go       reads what is on every host: data, zoo.cfg, running servers. Package safety uses this
 //	preflight.go  checks that find problems before anything is changed
 //	plan.go       compares the hosts with the inventory, and plans the changes; only reads

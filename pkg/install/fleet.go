@@ -201,6 +201,7 @@ func (fl *fleet) prefetch(ctx context.Context) (forget func()) {
 // filesOf returns the files and directories that a plan reads for a server.
 func filesOf(v inventory.Server) []string {
 	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), authDir(v), v.Paths.LogDir, datamove.NoteFile(v), migration.File(v), profileFile, driver.InitFile(v.Service.Name)}
+	files = append(files, backupJobFile(v), backupCopyFile(v))
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
 	}
@@ -213,7 +214,7 @@ func filesOf(v inventory.Server) []string {
 	for _, name := range []string{"myid", idName, "initialize", "version-2/zkctl.origin", "version-2/currentEpoch"} {
 		files = append(files, path.Join(v.Paths.DataDir, name))
 	}
-	for _, name := range []string{v.Service.Name, purgeName(v)} {
+	for _, name := range []string{v.Service.Name, purgeName(v), backupName(v)} {
 		files = append(files, driver.UnitFile(name+".service"), driver.UnitFile(name+".timer"), driver.CronFile(name))
 	}
 	return files

@@ -55,6 +55,7 @@ func (mg *migrator) forwardSteps() []step {
 		{"inventory", eachServer(mg.editInventory)},
 		{"old server", mg.after(mg.retire(retire.Plan))},
 		{"purge schedule", mg.after((*planner).purge)},
+		{backupStep, mg.after((*planner).backup)},
 		{"profile", mg.after(once((*planner).profile))},
 		{migrationStep, mg.after(func(p *planner, _ context.Context, v inventory.Server) error {
 			p.writeMigration(v, mg.servers[v.Name].record.In(migration.Migrated), "note the end of its turn")
@@ -73,6 +74,7 @@ func (mg *migrator) backSteps() []step {
 		{"start", eachServer(mg.turn)},
 		{"inventory", eachServer(mg.editInventory)},
 		{"purge schedule", mg.after((*planner).purge)},
+		{backupStep, mg.after((*planner).backup)},
 		{"service", mg.after((*planner).removeOwnService)},
 		{"old server", mg.after(mg.retire(retire.Unguard))},
 		{migrationStep, mg.after((*planner).removeMigration)},

@@ -243,6 +243,9 @@ func (i *inspector) keepFor(ctx context.Context, v inventory.Server) {
 
 func (i *inspector) schedule(ctx context.Context) error {
 	for _, v := range i.m.servers {
+		if err := i.backupSchedule(ctx, v); err != nil {
+			return err
+		}
 		i.keepFor(ctx, v)
 		switch {
 		case !*v.Purge.Enabled:

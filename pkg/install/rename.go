@@ -143,7 +143,7 @@ func (p *planner) formerName(ctx context.Context, v inventory.Server) error {
 		if p.state.records[v.Name].Server != v.Name { // it was not started under its new name yet
 			err = p.stop(ctx, was)
 		}
-		if err = errors.Join(err, p.removePurge(ctx, was), p.removeService(ctx, was)); err != nil {
+		if err = errors.Join(err, p.removePurge(ctx, was), p.removeBackupSchedule(ctx, was), p.removeService(ctx, was)); err != nil {
 			return err
 		}
 		p.reload = reload
@@ -171,7 +171,7 @@ func (p *planner) removeFormerName(ctx context.Context, v inventory.Server) erro
 	if !ok || was.Service.Name == v.Service.Name {
 		return nil
 	}
-	return errors.Join(p.removePurge(ctx, was), p.removeService(ctx, was))
+	return errors.Join(p.removePurge(ctx, was), p.removeBackupSchedule(ctx, was), p.removeService(ctx, was))
 }
 
 // renameOf returns the rename of a server, or nil if it keeps its name.

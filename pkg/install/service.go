@@ -68,8 +68,27 @@ func (p *planner) purge(ctx context.Context, v inventory.Server) error {
 	if err != nil {
 		return err
 	}
+	if !p.m.systemd(v) && p.m.on().CronHook() == driver.HookCrontab {
+		if err := cmp.Or(p.chownPurgeFiles(ctx, v), p.removeOtherPurge(ctx, v)); err != nil {
+			return err
+		}
+	}
+	return p.schedule(ctx, v, job.Name, purgeWords(v), job)
+}
+
+// A scheduledJob renders the files that run a command on a schedule.
+type scheduledJob interface {
+	Service() ([]byte, error)
+	Timer() ([]byte, error)
+	CronFile() ([]byte, error)
+	CrontabLine() (string, error)
+	RootCrontabLine() (string, error)
+}
+
+// schedule plans a systemd timer or a file for cron with a name, or else the line of a user's crontab that has the words.
+func (p *planner) schedule(ctx context.Context, v inventory.Server, name string, words []string, job scheduledJob) error {
 	if p.m.systemd(v) {
-		return p.timer(ctx, v)
+		return p.timer(ctx, v, name, job)
 	}
 	switch p.m.on().CronHook() {
 	case driver.HookCron:
@@ -77,30 +96,26 @@ func (p *planner) purge(ctx context.Context, v inventory.Server) error {
 		if err != nil {
 			return err
 		}
-		_, err = p.file(ctx, v.Name, driver.CronFile(job.Name), text, transport.FileMeta{Mode: 0o644})
+		_, err = p.file(ctx, v.Name, driver.CronFile(name), text, transport.FileMeta{Mode: 0o644})
 		return err
 	case driver.HookCrontab:
 		line, err := p.m.on().CrontabLine(v, job)
-		if err := cmp.Or(err, p.chownPurgeFiles(ctx, v)); err != nil {
+		if err != nil {
 			return err
 		}
-		return cmp.Or(p.removeOtherPurge(ctx, v), p.crontab(ctx, v, purgeWords(v), line))
+		return p.crontab(ctx, v, words, line)
 	}
 	return nil // preflight reports it
 }
 
-func (p *planner) timer(ctx context.Context, v inventory.Server) error {
-	job, err := p.m.purgeJob(v)
-	if err != nil {
-		return err
-	}
+func (p *planner) timer(ctx context.Context, v inventory.Server, unit string, job scheduledJob) error {
 	service, err1 := job.Service()
 	timer, err2 := job.Timer()
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	name := job.Name + ".timer"
-	changes1, err1 := p.file(ctx, v.Name, driver.UnitFile(job.Name+".service"), service, transport.FileMeta{Mode: 0o644})
+	name := unit + ".timer"
+	changes1, err1 := p.file(ctx, v.Name, driver.UnitFile(unit+".service"), service, transport.FileMeta{Mode: 0o644})
 	changes2, err2 := p.file(ctx, v.Name, driver.UnitFile(name), timer, transport.FileMeta{Mode: 0o644})
 	if err := cmp.Or(err1, err2); err != nil {
 		return err

@@ -38,6 +38,7 @@ func installSteps() []step {
 		{"service", eachServer((*planner).service)},
 		{"service", eachServer((*planner).removeFormerCrontab)},
 		{"purge schedule", eachServer((*planner).purge)},
+		{backupStep, eachServer((*planner).backup)},
 		{"systemd", (*planner).daemonReload},
 		{"former name", eachServer((*planner).formerName)},
 		{"start", eachServer((*planner).start)},
@@ -51,6 +52,7 @@ func uninstallSteps(deleteData bool) []step {
 	steps := []step{
 		{"former name", eachServer((*planner).removeFormerName)},
 		{"purge schedule", eachServer((*planner).removePurge)},
+		{backupStep, eachServer((*planner).removeBackup)},
 		{"stop", eachServer((*planner).stop)},
 		{"service", eachServer((*planner).removeService)},
 		{"systemd", (*planner).daemonReload},

@@ -48,12 +48,12 @@ func (p *planner) postpone(ctx context.Context, v inventory.Server, st driver.Pr
 	t.before, t.leaves = before, p.m.inFormerConfDirs(v)
 	for i := range p.out.Changes {
 		c := &p.out.Changes[i]
-		if c.Server != v.Name || c.late || !c.givesMeta() && !slices.Contains([]string{configurationStep, "service", "purge schedule"}, c.Step) {
+		if c.Server != v.Name || c.late || !c.givesMeta() && !slices.Contains([]string{configurationStep, "service", "purge schedule", backupStep}, c.Step) {
 			continue
 		}
 		c.late = true
 		t.changes = append(t.changes, *c)
-		t.reload = t.reload || (c.Step == "service" || c.Step == "purge schedule") && p.m.facts.Systemd
+		t.reload = t.reload || (c.Step == "service" || c.Step == "purge schedule" || c.Step == backupStep) && p.m.facts.Systemd
 	}
 	if !p.rewritten[v.Name] {
 		return t, nil

@@ -20,13 +20,13 @@ func (m *machine) keepFiles(ctx context.Context, v inventory.Server) (*driver.Ke
 	}
 	var paths []string
 	for _, o := range names {
-		paths = slices.Concat(paths, m.driver(o, m.systemd(o)).Files(), purgeFiles(o), []string{recordFile(o)})
+		paths = slices.Concat(paths, m.driver(o, m.systemd(o)).Files(), purgeFiles(o), backupFiles(o), []string{recordFile(o)})
 		for _, dir := range datadir.Of(o) {
 			paths = append(paths, datadir.MarkFile(dir))
 		}
 	}
 	for _, was := range m.inFormerConfDirs(v) {
-		paths = append(paths, was.ConfigFile(), recordFile(was))
+		paths = append(paths, was.ConfigFile(), recordFile(was), backupJobFile(was), backupCopyFile(was))
 	}
 	slices.Sort(paths)
 	paths = slices.Compact(paths)
@@ -42,14 +42,17 @@ func (m *machine) keepFiles(ctx context.Context, v inventory.Server) (*driver.Ke
 	}
 	var jobs [][]string
 	for _, o := range append(names, m.installed(v)) {
-		jobs = append(jobs, driver.BootWords(o), purgeWords(o))
+		jobs = append(jobs, driver.BootWords(o), purgeWords(o), backupWords(o))
 	}
 	return m.on().Keep(ctx, paths, metas, jobs)
 }
 
 // purgeFiles returns the files that may start the purge of a server.
-func purgeFiles(v inventory.Server) []string {
-	return []string{driver.UnitFile(purgeName(v) + ".service"), driver.UnitFile(purgeName(v) + ".timer"), driver.CronFile(purgeName(v))}
+func purgeFiles(v inventory.Server) []string { return scheduleFiles(purgeName(v)) }
+
+// scheduleFiles returns the files that may start a scheduled job.
+func scheduleFiles(name string) []string {
+	return []string{driver.UnitFile(name + ".service"), driver.UnitFile(name + ".timer"), driver.CronFile(name)}
 }
 
 // keepMemberFile calls write, which may write a zoo.cfg that was planned or kept a while ago. A server with reconfigEnabled

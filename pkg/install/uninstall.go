@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -47,7 +48,11 @@ func (p *planner) stop(ctx context.Context, v inventory.Server) error {
 }
 
 func (p *planner) removePurge(ctx context.Context, v inventory.Server) error {
-	name := purgeName(v)
+	return p.unschedule(ctx, v, purgeName(v), purgeWords(v))
+}
+
+// unschedule plans the removal of all that [planner.schedule] may have written.
+func (p *planner) unschedule(ctx context.Context, v inventory.Server, name string, words []string) error {
 	var removals []driver.Removal
 	if p.m.facts.Systemd {
 		removals = []driver.Removal{p.m.on().UnitRemoval(name + ".timer"), {File: driver.UnitFile(name + ".service")}}
@@ -57,7 +62,7 @@ func (p *planner) removePurge(ctx context.Context, v inventory.Server) error {
 			return err
 		}
 	}
-	return p.crontab(ctx, v, purgeWords(v), "")
+	return p.crontab(ctx, v, words, "")
 }
 
 func (p *planner) removeService(ctx context.Context, v inventory.Server) error {
@@ -116,7 +121,7 @@ func isData(name string) bool {
 }
 
 func isLog(name string) bool {
-	return strings.HasPrefix(name, "zookeeper") && strings.Contains(name, ".log") || strings.HasPrefix(name, "purge.log")
+	return strings.HasPrefix(name, "zookeeper") && strings.Contains(name, ".log") || strings.HasPrefix(name, "purge.log") || backupjob.IsOwn(name)
 }
 
 // clear removes the entries of dir for which ours is true. Then it removes dir and the server's base directory if they
@@ -300,11 +305,11 @@ func (p *planner) binaryUser(ctx context.Context, binary string) (string, error)
 // one.
 func (p *planner) mine(user string) bool {
 	words := strings.Fields(user)
-	if len(words) > 1 && words[1] != "server" {
+	if len(words) > 1 && words[1] != "server" || len(words) > 2 && words[2] == "backup" {
 		return true // a zkctl command that is no server
 	}
 	return slices.ContainsFunc(p.m.servers, func(v inventory.Server) bool {
-		files := append(p.m.driver(v, p.m.systemd(v)).Files(), purgeFiles(v)...)
+		files := slices.Concat(p.m.driver(v, p.m.systemd(v)).Files(), purgeFiles(v), backupFiles(v))
 		return slices.ContainsFunc(files, func(f string) bool { return slices.Contains(words, f) })
 	})
 }

@@ -126,6 +126,7 @@ func (s *Session) PlanRollback(ctx context.Context) (Plan, error) {
 		}
 		r := &replacement{events: p.events, m: p.m, dst: dst, source: previous(dst), sum: target, installed: true, has: h.Installed, next: *h.Previous}
 		r.what = fmt.Sprintf("replace %s %s with the previous %s", dst, r.has, r.next)
+		p.noteBackupsEnd(ctx, dst, r.source)
 		return r, p.checkVersions(ctx, r)
 	})
 }

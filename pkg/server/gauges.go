@@ -45,6 +45,7 @@ func (s *Server) gauges(g *metrics.Gauges) {
 	for _, d := range s.space {
 		d.gauges(g)
 	}
+	s.backupGauges(g)
 	s.memory.gauges(g)
 	s.quorumGauges(g)
 	for _, code := range condition.Codes() {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/memlimit"
 	"github.com/zkctl/zkctl/pkg/server/condition"
-	"github.com/zkctl/zkctl/pkg/server/internal/memlimit"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/periodic"
 	"github.com/zkctl/zkctl/pkg/server/tree"

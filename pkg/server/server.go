@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/kerberos"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/audit"
 	"github.com/zkctl/zkctl/pkg/server/auth"
@@ -56,6 +57,9 @@ type Options struct {
 	ScheduledPurge func(context.Context) int
 	// ScheduledKeepFor returns how much history that purge keeps in addition. It may be nil.
 	ScheduledKeepFor func(context.Context) time.Duration
+	// ScheduledBackup returns the state of the scheduled backups on the host, or nil if there are none. The server
+	// calls it every few seconds, and reports the result in envi and its metrics. It may be nil.
+	ScheduledBackup func() *fourletter.Backup
 	// OwnProcess means that the process runs nothing but this server. The server then sets the
 	// memory limit of the garbage collector, and starts a collection when its tree has shrunk.
 	OwnProcess bool
@@ -90,6 +94,7 @@ type Server struct {
 	conditions *condition.Registry // the problems of this server
 	record     recorder
 	space      []*diskSpace
+	backup     atomic.Pointer[fourletter.Backup]
 	memory     *memoryWatch
 
 	replays    kerberos.Replays // of all ports
@@ -295,6 +300,7 @@ func (s *Server) serve(outer context.Context) error {
 	run("memory", s.memory.run)
 	run("pauses", s.watchPauses)
 	run("events", s.watchEvents)
+	go s.watchBackups(ctx)
 	for _, d := range s.space {
 		go d.watch(ctx) // not waited for, because the disk may hang
 	}

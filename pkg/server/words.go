@@ -311,6 +311,9 @@ func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	for _, e := range w.s.record.log.Told() {
 		add(e.Key, e.Value)
 	}
+	if b := w.s.backup.Load(); b != nil {
+		add(b.Pair())
+	}
 	for _, h := range w.heavySessions() {
 		add(h.Pair())
 	}

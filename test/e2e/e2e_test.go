@@ -51,6 +51,7 @@ func common() []scene {
 	return []scene{
 		{"install", installFromNothing, false},
 		{"purge", purgeAndSchedule, true},
+		{"scheduled backups", scheduledBackups, true},
 		{"log files", logFiles, true},
 		{"kill the leader", killLeader, false},
 		{"reboot", rebootLeader, true},

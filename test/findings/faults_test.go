@@ -270,6 +270,7 @@ func hostFaults() []fault {
 func notCaused() map[doctor.Code]string {
 	const identity = "it needs more hosts, or disks to unmount: TestIdentity in test/e2e"
 	const memory = "it needs a full tree, and has no command to run: TestDoctorReportsMemory in test/limits"
+	const backups = "it needs an inventory with backups: scheduledBackups in test/e2e"
 	const unsteady = "it needs five elections or many thousand znodes: TestDoctorFindsUnsteady in test/ensemble"
 	return map[doctor.Code]string{
 		doctor.Flapping: unsteady, doctor.SessionsExpired: unsteady, doctor.ManyWatches: unsteady, doctor.ManyEphemerals: unsteady,
@@ -278,6 +279,8 @@ func notCaused() map[doctor.Code]string {
 		doctor.Code(condition.MemoryLow): memory, doctor.Code(condition.MemoryFull): memory,
 
 		doctor.InventoryOutdated: identity, doctor.InventoryMismatch: identity, doctor.DataMissing: identity,
+
+		doctor.BackupOverdue: backups, doctor.BackupFails: backups,
 
 		doctor.WrongEngine: "it needs both servers on one host, and these hosts have one: TestFindings in pkg/doctor has its facts",
 

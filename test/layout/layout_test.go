@@ -26,6 +26,7 @@ func may() map[string][]string {
 	return map[string][]string{
 		"internal/acl":          {"pkg/client"},
 		"inventory":             {"internal/acl", "pkg/client", "pkg/authority", "pkg/spelling", "pkg/textfile"},
+		"internal/backupjob":    {"pkg/four-letter", "pkg/textfile"},
 		"internal/clientaddr":   {"pkg/server/config"},
 		"internal/datacopy":     {"internal/apache", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
 		"internal/epoch":        {},
@@ -139,12 +140,12 @@ func may() map[string][]string {
 			"pkg/server/certname", "pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",
 			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program", "pkg/server/condition",
 			"pkg/install/internal/takeover", "pkg/install/internal/restore", "pkg/install/internal/recovery", "pkg/install/internal/hostchange", "pkg/install/internal/serverid", "pkg/install/internal/datamove", "pkg/install/internal/roll", "pkg/install/internal/tlsplan", "pkg/install/internal/driver", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "internal/epoch",
-			"pkg/server/condition", "internal/readiness", "internal/clientaddr", "internal/login", "internal/harmless",
+			"pkg/server/condition", "internal/readiness", "internal/clientaddr", "internal/login", "internal/harmless", "internal/backupjob",
 		},
 		"pkg/authority": {"pkg/server/storage/disk"},
 		"pkg/doctor":    {"pkg/four-letter", "pkg/server/condition", "pkg/server/config", "pkg/server/events", "pkg/server/zab"},
 		"pkg/doctor/gather": {
-			"inventory", "pkg/doctor", "pkg/four-letter", "pkg/install", "pkg/install/problem", "pkg/install/transport",
+			"internal/backupjob", "inventory", "pkg/doctor", "pkg/four-letter", "pkg/install", "pkg/install/problem", "pkg/install/transport",
 			"pkg/server/config",
 		},
 		"pkg/support":                         {"internal/harmless", "pkg/install/transport", "pkg/server/config"},
@@ -206,7 +207,7 @@ func may() map[string][]string {
 		"pkg/server/nonblock":  {},
 		"pkg/server/periodic":  {},
 
-		"pkg/server/internal/memlimit":   {},
+		"internal/memlimit":              {},
 		"pkg/server/internal/oldmembers": {"pkg/server/config", "pkg/server/zab"},
 	}
 }

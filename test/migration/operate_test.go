@@ -59,8 +59,15 @@ func TestOperate(t *testing.T) {
 	expect(0, "install -y --only h1")
 	expect(0, "plan --only h1", "nothing to do")
 	harness.Exec(t, h1, "test ! -e /etc/zkctl && systemctl start zkctl-h1-purge && systemctl cat zkctl-h1-purge | grep -c -e '--keep 30$' -e '^User=zookeeper$' | grep -x 2")
+	b.MustOperate(t, "echo 'backup: {dir: /var/backups/zk, stagger: 1s}' >>hosts.yaml")
+	expect(0, "install -y --only h1")
+	expect(0, "plan --only h1", "nothing to do")
+	harness.Exec(t, h1, "systemctl start zkctl-h1-backup && zkctl backup verify /var/backups/zk/*")
+	if out := expect(3, "doctor", "h2: backup-fails"); strings.Contains(out, "h1: backup-") {
+		t.Errorf("h1 has a backup:\n%s", out)
+	}
 	expect(0, "uninstall -y", "unchanged")
-	harness.Exec(t, h1, "test ! -e /usr/local/bin/zkctl && ! ls /etc/systemd/system | grep zkctl")
+	harness.Exec(t, h1, "ls /var/backups/zk/*.tar.gz && test ! -e /etc/zkctl && test ! -e /usr/local/bin/zkctl && ! ls /etc/systemd/system | grep zkctl")
 
 	if after := state(); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)

@@ -91,6 +91,10 @@ func situations() []situation {
 		{"sessions expire", series{"zk1 stale_sessions_expired": "0+200x20"}, "SessionsExpire:warning"},
 		{"few file descriptors", series{"zk2 open_file_descriptor_count": "900x20"}, "FileDescriptors:warning"},
 		{"a quota", series{`zk1 quota_exceeded_error_per_namespace key="app"`: "0+1x20"}, "QuotaExceeded:warning"},
+		{"backups are made", series{"zk1 backup_deadline_timestamp_seconds": "9000x20", "zk1 backup_failed": "0x20"}, ""},
+		{"one host makes no backups", series{"zk1 backup_deadline_timestamp_seconds": "9000x20", "zk2 backup_deadline_timestamp_seconds": "60x20"}, "BackupFails:warning"},
+		{"the copy of a backup fails", series{"zk1 backup_deadline_timestamp_seconds": "9000x20", "zk1 backup_failed": "1x20"}, "BackupFails:warning"},
+		{"no host makes backups", series{"zk1 backup_deadline_timestamp_seconds": "120x20", "zk2 backup_deadline_timestamp_seconds": "60x20"}, "BackupOverdue:critical BackupFails:warning"},
 		{"memory is low for a minute", series{"zk2 condition_memory_low": "0x18 1 1"}, ""},
 	}
 	for name, alert := range map[string]string{

@@ -56,6 +56,7 @@ func serverRows() []row {
 		{line: "support-bundle -o bundle.tar.gz"},
 		{line: "server hand-over --to 2 --yes", status: []int{1}}, // a standalone server has nobody to hand over to
 		{line: "server new-certificate keys", status: []int{1}},   // it gets no certificate
+		{line: "server backup", status: []int{1}},                 // none is scheduled
 		{line: "server stop"},
 	}, rows(
 		"txnlog dump --data data", "txnlog verify data", "txnlog stats data", "txnlog cut --zxid 2 --dry-run data", "snapshot dump --data data", "snapshot verify data",

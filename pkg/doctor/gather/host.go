@@ -82,7 +82,7 @@ func Host(ctx context.Context, h transport.Host, p Place) *doctor.Host {
 			}
 		}
 	}
-	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge}, Reads: true})
+	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge, p.backupJob()}, Reads: true})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		return Unread(err)

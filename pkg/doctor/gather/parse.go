@@ -50,6 +50,7 @@ func parse(out string, p Place, now time.Time) *reading {
 	r.readDisks(parts["disks"], parts["files"], now)
 	r.readKilled(parts["killed"], last, strings.TrimSpace(parts["pidfile"]))
 	r.readPurge(parts["purge"])
+	r.readBackup(parts["backup"], strings.TrimSpace(parts["backup record"]), p, zone)
 	r.readCertificates(parts["certificates"])
 	return r
 }

@@ -1,8 +1,9 @@
 # Prints the facts about a server on this host, in parts that begin with a line "@@ name".
 # $1 zoo.cfg, $2 log file, $3 systemd unit, $4 zkctl, $5 client port
 # $6 is the unit of the purge for an adopted server of Apache ZooKeeper. Nothing is guessed then.
+# $7 is the job of the scheduled backup.
 # Without an inventory, $2 and $3 are empty. The files that an installation left say where the log and the unit are.
-cfg=$1 log=$2 unit=$3 zkctl=$4 port=$5 adopted=$6
+cfg=$1 log=$2 unit=$3 zkctl=$4 port=$5 adopted=$6 backup=$7
 if [ -z "$log$adopted" ]; then
   log=$(sed -n 's/^ *"changes": "\(.*\)\/changes.log".*/\1/p' "$(dirname "$cfg")/zkctl.json" 2>/dev/null)/zookeeper.log
 fi
@@ -105,6 +106,15 @@ systemctl show -p ActiveState,Result "$purge.timer" 2>/dev/null | grep -x Active
 systemctl show -p Result "$purge.service" 2>/dev/null | sed 's/^/service /'
 { cat /etc/crontab /etc/cron.d/* /etc/cron.daily/* /etc/cron.weekly/* /etc/cron.hourly/* /var/spool/cron/crontabs/* /var/spool/cron/*; } 2>/dev/null |
   grep -v '^[[:space:]]*#' | grep -E "zkCleanup|PurgeTxnLog|zkctl.* purge ${adopted:+|find .*${data:-version-2}}" | sed 's/^/cron /'
+
+part backup; [ ! -f "$backup" ] || { stat -c %Y "$backup"; head -c 20000 "$backup"; } 2>/dev/null
+record=$(sed -n 's/^ *"record": "\(.*\)",*$/\1/p' "$backup" 2>/dev/null)
+part 'backup record'
+if [ -d "${record%/*}" ] && [ ! -x "${record%/*}" ] || { [ -e "$record" ] && [ ! -r "$record" ]; }; then
+  echo denied
+elif [ -f "$record" ]; then
+  head -c 20000 "$record"
+fi
 
 part certificates
 sed -n 's/^[[:space:]]*ssl[.]\(quorum[.]\)*keyStore[.]location[[:space:]]*[=:][[:space:]]*//p' "$cfg" 2>/dev/null | tr -d '\r' | sort -u |

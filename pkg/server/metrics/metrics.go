@@ -287,6 +287,7 @@ func GaugeNames() []string {
 		"quota_count_limit_per_namespace", "quota_bytes_limit_per_namespace",
 		"quota_count_usage_per_namespace", "quota_bytes_usage_per_namespace",
 		"data_dir_free_bytes", "data_dir_total_bytes", "data_log_dir_free_bytes", "data_log_dir_total_bytes",
+		"backup_last_success_timestamp_seconds", "backup_deadline_timestamp_seconds", "backup_failed",
 		"tree_live_bytes", "tree_held_bytes", "memory_live_bytes", "memory_held_bytes", "memory_limit_bytes",
 	}
 	for _, c := range condition.Codes() {

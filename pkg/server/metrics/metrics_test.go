@@ -199,6 +199,10 @@ func TestNamesLikeApache(t *testing.T) {
 		"data_dir_total_bytes":         "likewise",
 		"data_log_dir_free_bytes":      "likewise",
 		"data_log_dir_total_bytes":     "likewise",
+
+		"backup_last_success_timestamp_seconds": "of the backups that zkctl schedules",
+		"backup_deadline_timestamp_seconds":     "likewise",
+		"backup_failed":                         "likewise",
 	}
 	for _, c := range condition.Codes() {
 		ours[c.Metric()] = "a metric that only this server has"

@@ -37,6 +37,8 @@ type EnsembleReport struct {
 
 	LastElection *TimelineEntry `json:"last_election"` // null if no server reports one
 	LastPurge    *TimelineEntry `json:"last_purge"`    // likewise
+
+	LastBackup *backupReport `json:"last_backup,omitempty"` // the newest scheduled one; absent if no server reports one
 }
 
 // conditionReport is a condition that a server of zkctl's has set.
@@ -311,6 +313,7 @@ func (s *Survey) Report() EnsembleReport {
 		r.Servers[i] = s.Server(i)
 	}
 	r.LastElection, r.LastPurge, _ = s.lastEvents()
+	r.LastBackup = s.lastBackup()
 	if s.Leader >= 0 {
 		r.Leader = &r.Servers[s.Leader].Name
 	}
@@ -405,6 +408,7 @@ func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
 		s.writeLeastSpace(w)
 	}
 	s.writeLast(w)
+	s.writeLastBackup(w)
 	return s.writeFindings(w, to)
 }
 

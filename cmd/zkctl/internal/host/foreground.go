@@ -124,15 +124,16 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	go watchLevel(ctx, level, filepath.Join(filepath.Dir(o.pidFile), levelFile), log)
 	var srv *server.Server
 	schedule := newPurgeSchedule(o.config)
-	srv = server.New(cfg, server.Options{Version: o.env.Build.Server(), Logger: log, Events: record, OwnProcess: true, ScheduledPurge: schedule.keep, ScheduledKeepFor: schedule.keepFor, Ready: func() {
-		if !cfg.Distributed() {
-			awaitAlive(ctx, srv, log) // an ensemble's server waits for the others instead
-		}
-		daemon.Started(o.env.Getenv, nil)
-		notify(log, sd.SdNotifyReady)
-		go watchdog(ctx, srv, log)
-		log.Info("started", "version", o.env.Build.Version, "client port", cfg.ClientPort, "secure client port", cfg.SecureClientPort, "config", o.config, "pid", os.Getpid())
-	}})
+	srv = server.New(cfg, server.Options{Version: o.env.Build.Server(), Logger: log, Events: record, OwnProcess: true, ScheduledBackup: scheduledBackup(o.config),
+		ScheduledPurge: schedule.keep, ScheduledKeepFor: schedule.keepFor, Ready: func() {
+			if !cfg.Distributed() {
+				awaitAlive(ctx, srv, log) // an ensemble's server waits for the others instead
+			}
+			daemon.Started(o.env.Getenv, nil)
+			notify(log, sd.SdNotifyReady)
+			go watchdog(ctx, srv, log)
+			log.Info("started", "version", o.env.Build.Version, "client port", cfg.ClientPort, "secure client port", cfg.SecureClientPort, "config", o.config, "pid", os.Getpid())
+		}})
 	stopRescue = offerRescue(o.pidFile, srv, log)
 	if cfg.Distributed() {
 		path := filepath.Join(filepath.Dir(o.pidFile), daemon.ControlName)

@@ -56,7 +56,7 @@ func BackupCommand(env cmdutil.Environment) *cli.Command {
 		Description: "Writes the data of the running ensemble to one file in DIR, which zkctl restore reads. It contains " +
 			"every write that was acknowledged before the command started. The data comes from a follower if possible; " +
 			"with --only, from the host named there. The servers may be those of Apache ZooKeeper.\n\n" +
-			"--keep then deletes the oldest backups of the same ensemble in DIR.\n\n" +
+			"--keep then deletes the oldest backups of the same ensemble in DIR, but no scheduled ones. The section backup of the inventory schedules backups on the hosts.\n\n" +
 			"verify loads backups and checks their checksums, every znode and the digest. list shows the backups in a directory.",
 		Flags: append(cmdutil.WithoutDefaultInventory(flags),
 			&cli.StringFlag{Name: "to", Usage: "`DIR` directory for the backup; it must exist", Destination: &o.to, TakesFile: true},

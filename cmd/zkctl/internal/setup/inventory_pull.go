@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -97,6 +99,9 @@ func (o *pullOptions) write(w io.Writer, a install.Applied) error {
 	}
 	if len(a.Variables) > 0 {
 		comments = append(comments, "Set these variables to the secrets, which zoo.cfg on the hosts has: "+strings.Join(a.Variables, ", "))
+		if slices.ContainsFunc(a.Variables, func(name string) bool { return strings.Contains(name, "BACKUP_COPY") }) {
+			comments = append(comments, "The command of backup.copy is in "+backupjob.CopyName+" beside zoo.cfg.")
+		}
 	}
 	for _, line := range comments {
 		fmt.Fprintf(w, "# %s\n", plaintext.Of(line))

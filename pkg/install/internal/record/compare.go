@@ -33,6 +33,7 @@ const (
 	sourcesKey = "auth.sources"
 	// engineKey undoes nothing either: commands compare it with what runs on the hosts.
 	engineKey = "engine"
+	copyKey   = "backup.copy" // a secret
 )
 
 // setting names one value of one host.
@@ -90,8 +91,19 @@ func valuesOf(v inventory.Server) map[string]string {
 			values["config."+strings.TrimPrefix(c.Key, "zookeeper.")] = c.Value
 		}
 	}
+	if v.Backup.IsEnabled() {
+		maps.Copy(values, backupValues(v.Backup))
+	}
 	maps.Copy(values, authValues(v.Auth))
 	return values
+}
+
+// backupValues returns the settings of the section backup.
+func backupValues(b inventory.Backup) map[string]string {
+	return map[string]string{
+		"backup.dir": b.Dir, "backup.schedule": string(b.Schedule), "backup.stagger": time.Duration(b.Stagger).String(),
+		"backup.keep": strconv.Itoa(b.Keep), "backup.keepFor": b.KeepFor.String(), copyKey: b.Copy, "backup.copyTimeout": time.Duration(b.CopyTimeout).String(),
+	}
 }
 
 // authValues returns the settings of the section auth. The passwords are not known here.
@@ -282,7 +294,7 @@ func change(key, now, next string) string {
 		return "TLS would be switched on again"
 	case next == "":
 		return key + " would be removed"
-	case secret.In(key, now), secret.In(key, next), strings.Contains(now+next, "digest:"):
+	case key == copyKey, secret.In(key, now), secret.In(key, next), strings.Contains(now+next, "digest:"):
 		return key + " would have its former value again"
 	case now == "":
 		return fmt.Sprintf("%s would be %s again", key, next)

@@ -165,6 +165,7 @@ func TestRevisionMeansTheSame(t *testing.T) {
 		"ssh: {connectTimeout: 90s, sudo: false, bastions: [jo@b1:2222]}\npurge: {keepFor: 36h, randomDelay: 5m, schedule: '03:30'}\nservice: {atBoot: false}\n" +
 			"config: {skipACL: 'yes', 4lw.commands.whitelist: '*', ensembleAuthName: 'a $${b}: #c', superUser: 'null', snapCount: 010, ssl.keyStore.password: hunter2hunter2}\n" +
 			two + "- {name: zk3, address: a3, config: {ssl.keyStore.password: hunter2hunter2}}\n",
+		"backup: {dir: /backup, keepFor: 30d, stagger: 90s, copy: hunter2hunter2}\n" + two + "- {name: zk3, address: a3, backup: {copy: hunter2hunter2}}\n",
 	}
 	files, _ := filepath.Glob("../../../../inventory/*.yaml")
 	for _, file := range files {

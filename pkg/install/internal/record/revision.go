@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -54,6 +55,9 @@ func NewRevision(ensembleID string, inv *inventory.Inventory, servers []inventor
 		r.unknown = append(r.unknown, strings.Replace(key, "config.zookeeper.", "config.", 1))
 		if strings.HasPrefix(key, "auth.") {
 			r.unknown = append(r.unknown, sourcesKey)
+		}
+		if strings.HasPrefix(key, "backup.") { // the other keys depend on it
+			r.unknown = append(r.unknown, slices.Collect(maps.Keys(backupValues(inventory.Backup{})))...)
 		}
 	}
 	escapeVariables(&root)
@@ -118,23 +122,33 @@ func escapeVariables(n *yaml.Node) {
 	}
 }
 
-// hideSecrets replaces the secrets under the key config of a mapping by variables whose names end with suffix.
+// hideSecrets replaces the secrets under the key config of a mapping, and its backup.copy, by variables whose names end with
+// suffix.
 func (r *Revision) hideSecrets(mapping *yaml.Node, suffix, ensembleID string) error {
 	settings := value(mapping, "config").Content
 	for i := 0; i+1 < len(settings); i += 2 {
-		key, node := settings[i].Value, settings[i+1]
-		if !secret.In(key, node.Value) {
-			continue
+		if key, node := settings[i].Value, settings[i+1]; secret.In(key, node.Value) {
+			if err := r.hide(key, node, suffix, ensembleID); err != nil {
+				return err
+			}
 		}
-		sum, err := pbkdf2.Key(sha256.New, node.Value, []byte(ensembleID+key), hashRounds, 16)
-		if err != nil {
-			return err
-		}
-		name := variable(key) + suffix
-		r.Secrets[name] = hex.EncodeToString(sum)
-		r.hashes[inventory.Setting{Key: key, Value: strings.ReplaceAll(node.Value, "$${", "${")}] = r.Secrets[name]
-		*node = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "${" + name + "}"}
 	}
+	if node := value(value(mapping, "backup"), "copy"); node.Value != "" {
+		node.Value = strings.TrimSpace(node.Value)
+		return r.hide(copyKey, node, suffix, ensembleID)
+	}
+	return nil
+}
+
+func (r *Revision) hide(key string, node *yaml.Node, suffix, ensembleID string) error {
+	sum, err := pbkdf2.Key(sha256.New, node.Value, []byte(ensembleID+key), hashRounds, 16)
+	if err != nil {
+		return err
+	}
+	name := variable(key) + suffix
+	r.Secrets[name] = hex.EncodeToString(sum)
+	r.hashes[inventory.Setting{Key: key, Value: strings.ReplaceAll(node.Value, "$${", "${")}] = r.Secrets[name]
+	*node = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "${" + name + "}"}
 	return nil
 }
 

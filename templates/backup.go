@@ -1,0 +1,78 @@
+package templates
+
+import (
+	"cmp"
+	"time"
+)
+
+// Backup is the scheduled backup of one server.
+type Backup struct {
+	Name        string        // of the unit and the timer, without suffix, such as zkctl-zk1-backup
+	Description string        // one line
+	Binary      string        // absolute path of zkctl; no $, backslash or quote
+	JobFile     string        // absolute path of the file that describes the backup
+	User, Group string        // empty: root, or the owner of the crontab
+	OnCalendar  string        // schedule for systemd (systemd.time(7))
+	Cron        string        // schedule for cron, five fields
+	Timeout     time.Duration // after which systemd ends a run
+	LogFile     string        // absolute path for the output of runs by cron
+}
+
+// ExecStart returns the command of the backup.
+func (b Backup) ExecStart() []string {
+	return []string{b.Binary, "server", "backup", "--scheduled", "--job", b.JobFile}
+}
+
+// Service returns the unit file NAME.service.
+func (b Backup) Service() ([]byte, error) {
+	if err := b.checks().err(); err != nil {
+		return nil, err
+	}
+	return render("backup.service.tmpl", b)
+}
+
+// Timer returns the unit file NAME.timer. It has no random delay, because the hosts take turns.
+func (b Backup) Timer() ([]byte, error) {
+	return timer{Description: b.Description, OnCalendar: b.OnCalendar, Accuracy: "1s", Service: b.Name + ".service"}.render(b.checks())
+}
+
+// CronFile returns a file for /etc/cron.d that runs the backup.
+func (b Backup) CronFile() ([]byte, error) {
+	line, err := b.cronLine(cmp.Or(b.User, "root") + " ")
+	if err != nil {
+		return nil, err
+	}
+	return render("cron.tmpl", map[string]string{"Line": line})
+}
+
+// CrontabLine returns the backup as one line for the crontab of the server's user, without a line ending.
+func (b Backup) CrontabLine() (string, error) { return b.cronLine("") }
+
+// RootCrontabLine returns the backup as one line for root's crontab. The backup runs as User.
+func (b Backup) RootCrontabLine() (string, error) {
+	line, err := b.CrontabLine()
+	if err != nil || b.User == "" || b.User == "root" {
+		return line, err
+	}
+	const script = `exec "$0" server backup --scheduled --job "$1" >>"$2" 2>&1`
+	return b.Cron + " " + cronCommand(asAccount(b.User, script, b.Binary, b.JobFile, b.LogFile)), nil
+}
+
+func (b Backup) cronLine(user string) (string, error) {
+	return b.checks().cronLine(b.Cron, user, shellCommand(b.ExecStart()), b.LogFile)
+}
+
+func (b Backup) checks() *checks {
+	c := &checks{what: "backup " + b.Name}
+	c.word("name", b.Name)
+	c.phrase("description", b.Description)
+	c.program("binary", b.Binary)
+	c.path("job file", b.JobFile)
+	c.path("log file", b.LogFile)
+	c.account("user", b.User)
+	c.account("group", b.Group)
+	if b.Timeout < time.Second {
+		c.addf("the timeout must be at least 1s, not %s", b.Timeout)
+	}
+	return c
+}

@@ -1,0 +1,123 @@
+package e2e
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+const (
+	backupDir = "/var/backups/e2e"
+	copiesDir = "/srv/copies"
+)
+
+// scheduledBackups waits until the timer or cron has made backups while one host has no power, and restores a copy on
+// hosts that have lost everything.
+func scheduledBackups(t *testing.T, w *world) {
+	plain := w.installed(t)
+	k, pids := w.keep(t, w.hosts()), w.pids(t)
+	harness.ExecAll(t, w.hosts(), "rm -rf "+backupDir+" "+copiesDir+" && install -d -o zookeeper "+copiesDir)
+	inv := w.scheduleBackup(t, time.Now().Add(-10*time.Minute))
+	says(t, w.ok(t, "plan", "-i", inv).all(), "nothing to do")
+	if now := w.pids(t); now != pids {
+		t.Errorf("servers were restarted: %s, then %s", pids, now)
+	}
+	w.eventuallySays(t, "last backup: none yet", "status", "-i", inv)
+
+	// The hosts get the time while all of them run. If the machine is too slow for that, they get a later one.
+	away := w.others(w.leader(t, inv))[0]
+	for margin := 8 * time.Second; ; margin *= 3 {
+		due := time.Now().Add(margin).Truncate(time.Minute).Add(time.Minute)
+		inv = w.scheduleBackup(t, due)
+		must(t, away.Kill(t.Context()))
+		if time.Until(due) > time.Second {
+			time.Sleep(time.Until(due))
+			break
+		}
+		must(t, away.Boot(t.Context()))
+		w.healthy(t, inv)
+	}
+	for _, h := range w.others(away) {
+		eventually(t, "a copy on "+h.Name, func() error {
+			_, err := h.Exec(t.Context(), "sh", "-c", "ls "+copiesDir+"/*.tar.gz")
+			return err
+		})
+		says(t, execIn(t, h, hostBinary+" backup list "+backupDir+" && stat -c '%U %a' "+backupDir+"/*"), "e2e", "zookeeper 600")
+	}
+	w.eventuallySays(t, backupDir+"/e2e-", "status", "-i", inv)
+	h := w.others(away)[0]
+	file := filepath.Join(t.TempDir(), "copy.tar.gz")
+	must(t, os.WriteFile(file, w.fetch(t, h, "cat $(ls "+copiesDir+"/*.tar.gz | head -n 1)"), 0o600))
+	must(t, away.Boot(t.Context()))
+	w.healthy(t, inv)
+	w.backupFindings(t, inv, h)
+
+	w.ok(t, "install", "-i", plain, "--yes", "--revert")
+	harness.ExecAll(t, w.hosts(), `! ls /etc/zkctl /etc/cron.d /etc/systemd/system /etc/systemd/system/timers.target.wants /var/log/zkctl 2>/dev/null | grep -v backup.log | grep backup`)
+	execIn(t, h, "ls "+backupDir+"/*.tar.gz")
+
+	w.bare(t)
+	w.ok(t, "restore", "-i", w.installed(t), "--yes", file)
+	k.check(t, plain, w.hosts())
+	w.bare(t) // the next scene gets ordinary zxids
+}
+
+// scheduleBackup installs a backup that runs each hour at the minute of due, and returns the inventory.
+func (w *world) scheduleBackup(t *testing.T, due time.Time) string {
+	t.Helper()
+	const section = `backup: {dir: %s, schedule: "*:%02d", stagger: 1s, keep: 1, copy: 'cp "$ZKCTL_BACKUP_FILE" /srv/copies/new && mv /srv/copies/new "/srv/copies/$(basename "$ZKCTL_BACKUP_FILE")"'}`
+	inv := w.inventory(t, inventorySpec{extra: fmt.Sprintf(section, backupDir, due.Minute())})
+	saysNot(t, w.ok(t, "install", "-i", inv, "--yes", "--revert").all(), copiesDir)
+	return inv
+}
+
+// fetch returns the output of a script on a host, which may be binary.
+func (w *world) fetch(t *testing.T, h *testbed.Host, script string) []byte {
+	t.Helper()
+	data, err := base64.StdEncoding.DecodeString(execIn(t, h, script+" | base64"))
+	must(t, err)
+	return data
+}
+
+// backupFindings lets the copy fail on one host, and then makes all backups old.
+func (w *world) backupFindings(t *testing.T, inv string, h *testbed.Host) {
+	t.Helper()
+	now := func(h *testbed.Host, script string) { // a run by the timer may still hold the lock
+		eventually(t, "a backup on "+h.Name, func() error {
+			_, err := h.Exec(t.Context(), "sh", "-c", script, hostBinary)
+			return err
+		})
+	}
+	now(h, "chmod 0 "+copiesDir+`; "$0" server backup 2>&1 | grep 'backup.copy failed'`)
+	w.eventuallySays(t, h.Name+": backup-fails", "doctor", "-i", inv)
+	execIn(t, h, "chmod 755 "+copiesDir)
+	for _, h := range w.hosts() {
+		now(h, `"$0" server backup`)
+	}
+	if got := strings.TrimSpace(execIn(t, h, "stat -c %U "+backupDir+"/*")); got != "zookeeper" {
+		t.Errorf("root's run must leave one backup, which belongs to the server's account: %q", got)
+	}
+	saysNot(t, w.zkctl(t, "doctor", "-i", inv).all(), "backup-")
+	harness.ExecAll(t, w.hosts(), `sed -i 's/"good":"[0-9]*/"good":"2021/' /var/log/zkctl/backup.*.json`)
+	w.eventuallySays(t, "backup-overdue", "doctor", "-i", inv)
+	w.eventuallySays(t, "backup-overdue", "status", "-i", inv)
+	w.eventuallySays(t, "zk_backup_deadline_timestamp_seconds", "4lw", "mntr", "-i", inv)
+}
+
+// eventuallySays repeats a command until it prints a text. A server reads the record of the backups every five seconds.
+func (w *world) eventuallySays(t *testing.T, text string, args ...string) {
+	t.Helper()
+	eventually(t, text, func() error {
+		if out := w.zkctl(t, args...).all(); !strings.Contains(out, text) {
+			return fmt.Errorf("zkctl %s printed\n%s", args[0], out)
+		}
+		return nil
+	})
+}
