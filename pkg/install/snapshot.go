@@ -154,16 +154,7 @@ func (b snapshotter) sourceOn(m *machine) source {
 
 func (b snapshotter) snapshotFrom(ctx context.Context, m *machine, v inventory.Server) (snap Snapshot, err error) {
 	src := b.sourceOn(m)
-	apache, err := hasApache(ctx, m.on(), v)
-	if v.Engine = engineOf(apache); apache {
-		src.v = driver.AsApache(v)
-	} else if err == nil {
-		_, src.v, err = m.installedAs(ctx, v)
-	}
-	if err != nil {
-		return snap, err
-	}
-	if err := src.prepare(ctx); err != nil {
+	if err := src.prepare(ctx, v); err != nil {
 		return snap, err
 	}
 	defer func() {
@@ -187,18 +178,27 @@ func (b snapshotter) snapshotFrom(ctx context.Context, m *machine, v inventory.S
 	return snap, src.fetch(ctx, made, snap.File)
 }
 
-// prepare finds the account that owns the data, and checks the free space.
-func (src *source) prepare(ctx context.Context) error {
+// find finds the directories of a server, and the account that owns the data. op is for errors.
+func (src *source) find(ctx context.Context, v inventory.Server, op string) error {
+	apache, err := hasApache(ctx, src.m.on(), v)
+	if v.Engine = engineOf(apache); apache {
+		src.v = driver.AsApache(v)
+	} else if err == nil {
+		_, src.v, err = src.m.installedAs(ctx, v)
+	}
+	if err != nil {
+		return err
+	}
 	home := src.v.Paths.DataDir
 	info, err := hostfile.Stat(ctx, src.m.host, path.Join(home, "version-2"))
 	if err != nil {
 		return err
 	}
 	if info == nil && src.v.IsApache() {
-		return &problem.Problem{Op: "make a snapshot on", On: src.v.Name, Err: fmt.Errorf("%s has no version-2", home), Do: "correct apache.dataDir in the inventory"}
+		return &problem.Problem{Op: op, On: src.v.Name, Err: fmt.Errorf("%s has no version-2", home), Do: "correct apache.dataDir in the inventory"}
 	}
 	if info == nil {
-		return &problem.Problem{Op: "make a snapshot on", On: src.v.Name, Err: fmt.Errorf("%s has no version-2", home),
+		return &problem.Problem{Op: op, On: src.v.Name, Err: fmt.Errorf("%s has no version-2", home),
 			Do: "set paths.confDir in the inventory to the directory of the server's zoo.cfg, or paths.dataDir to its dataDir; or: " + adoptAdvice}
 	}
 	if !src.v.IsApache() {
@@ -208,11 +208,19 @@ func (src *source) prepare(ctx context.Context) error {
 		src.v.Service.User = src.m.facts.User
 	}
 	src.work = path.Join(home, workPrefix+rand.Text())
+	return nil
+}
+
+// prepare finds the files of a server, and checks the free space.
+func (src *source) prepare(ctx context.Context, v inventory.Server) error {
+	if err := src.find(ctx, v, "make a snapshot on"); err != nil {
+		return err
+	}
 	size, err := datadir.SnapshotSize(ctx, src.m.host, src.v)
 	if err != nil {
 		return err
 	}
-	return src.m.needSpace(ctx, src.v.Name, home, size)
+	return src.m.needSpace(ctx, src.v.Name, src.v.Paths.DataDir, size)
 }
 
 // needSpace checks that a host has room for a copy, and that a server still has room beside it.

@@ -21,11 +21,11 @@ type ACL struct {
 
 func aclCommands() []command.Command {
 	return []command.Command{
-		{
+		command.WithPast(command.Command{
 			Name: "getAcl", Args: "PATH", Usage: "print the ACL of a znode", MinArgs: 1, MaxArgs: 1, Run: getACL, JSON: []any{ACL{}},
 			Options: []command.Option{{Name: "s", Usage: "print the znode's metadata, too"}},
 			Example: "getAcl /app",
-		},
+		}, getDepth),
 		{
 			Name: "setAcl", Args: "PATH ACL", Usage: "replace the ACL of a znode", MinArgs: 2, MaxArgs: 2, Run: setACL, JSON: []any{Znode{}},
 			Options: []command.Option{

@@ -173,6 +173,13 @@ func (c *connection) wait(limit time.Duration) {
 	}
 }
 
+// ensemble returns the servers of the last session, as they were named.
+func (c *connection) ensemble() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.servers
+}
+
 // describe returns the connected server and the state, for the prompt.
 func (c *connection) describe() (server, state string) {
 	c.mu.Lock()

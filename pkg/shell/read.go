@@ -17,6 +17,8 @@ type Listing struct {
 	Path     string   `json:"path"`
 	Children []string `json:"children"` // their names; with -R the paths of all znodes below Path
 	Stat     *Stat    `json:"stat,omitempty"`
+
+	At *command.Earlier `json:"at,omitempty"` // with --at and --backup
 }
 
 // descendants is the output of getAllChildrenNumber as JSON.
@@ -33,17 +35,19 @@ type Znode struct {
 	Text *string `json:"text,omitempty"`
 	Data []byte  `json:"data,omitempty"`
 	Stat *Stat   `json:"stat"`
+
+	At *command.Earlier `json:"at,omitempty"` // with --at and --backup
 }
 
 func readCommands() []command.Command {
 	watch := command.Option{Name: "w", Usage: "report the next change; zkctl znode waits for it"}
 	stat := command.Option{Name: "s", Usage: "print the znode's metadata, too"}
 	return []command.Command{
-		{
+		command.WithPast(command.Command{
 			Name: "ls", Aliases: []string{"list"}, Args: "PATH", Usage: "list the children of a znode", MinArgs: 1, MaxArgs: 2, Run: ls, JSON: []any{Listing{}, Event{}},
 			Options: []command.Option{stat, watch, {Name: "R", Usage: "list all znodes below it, one path per line"}},
 			Example: "ls -R /app",
-		},
+		}, statDepth),
 		{
 			Name: "ls2", Args: "PATH", Usage: "ls -s, by its old name", MinArgs: 1, MaxArgs: 2, JSON: []any{Listing{}, Event{}},
 			Run: func(ctx context.Context, s *command.Session, a command.Args) error {
@@ -52,18 +56,18 @@ func readCommands() []command.Command {
 			},
 			Example: "ls2 /app",
 		},
-		{
+		command.WithPast(command.Command{
 			Name: "get", Args: "PATH", Usage: "print the data of a znode", MinArgs: 1, MaxArgs: 2, Run: get, JSON: []any{Znode{}, Event{}},
 			Options: append([]command.Option{stat, watch}, valueOptions()...),
 			Help: "On a terminal, characters that are not printable are shown by their number, and gzip is unpacked. " +
 				"In a file or pipe, the data is unchanged; text gets a newline at its end, as from zkCli.sh.",
 			Example: "get --indent /app/config",
-		},
-		{
+		}, getDepth),
+		command.WithPast(command.Command{
 			Name: "stat", Args: "PATH", Usage: "print the metadata of a znode", MinArgs: 1, MaxArgs: 2, Run: stats, JSON: []any{Znode{}, Event{}},
 			Options: []command.Option{watch},
 			Example: "stat /app/config",
-		},
+		}, statDepth),
 		{
 			Name: "getAllChildrenNumber", Args: "PATH", Usage: "count the znodes below a znode", MinArgs: 1, MaxArgs: 1,
 			Run: func(ctx context.Context, s *command.Session, a command.Args) error {
@@ -101,6 +105,28 @@ func watched(a command.Args) (path string, watch bool, err error) {
 	}
 }
 
+// statDepth is the [command.Depth] of a command that shows the stat or the children of a znode.
+func statDepth(s *command.Session, a command.Args) (int, error) {
+	switch _, watch, err := watched(a); {
+	case err != nil:
+		return 0, err
+	case watch:
+		return 0, command.Usagef("an earlier state does not change: leave out the watch, or --at and --backup")
+	case a.Has("R"):
+		return command.Subtree(s, a)
+	}
+	return 1, nil
+}
+
+// getDepth is the [command.Depth] of a command that shows the stat only with -s and as JSON.
+func getDepth(s *command.Session, a command.Args) (int, error) {
+	depth, err := statDepth(s, a)
+	if !a.Has("s") && !s.JSON {
+		depth = 0
+	}
+	return depth, err
+}
+
 func ls(ctx context.Context, s *command.Session, a command.Args) error {
 	path, watch, err := watched(a)
 	if err != nil {
@@ -124,7 +150,7 @@ func ls(ctx context.Context, s *command.Session, a command.Args) error {
 	}
 	slices.Sort(names)
 	if s.JSON {
-		out := Listing{Path: path, Children: slices.Concat([]string{}, names)}
+		out := Listing{Path: path, Children: slices.Concat([]string{}, names), At: s.At}
 		if a.Has("s") {
 			out.Stat = newStat(stat)
 		}
@@ -153,7 +179,7 @@ func lsTree(ctx context.Context, s *command.Session, path string, watch bool) er
 	if err != nil || !s.JSON {
 		return err
 	}
-	return printJSON(s.Out, Listing{Path: path, Children: found[1:]})
+	return printJSON(s.Out, Listing{Path: path, Children: found[1:], At: s.At})
 }
 
 func get(ctx context.Context, s *command.Session, a command.Args) error {
@@ -181,7 +207,7 @@ func get(ctx context.Context, s *command.Session, a command.Args) error {
 		if data, err = unpack(s, a, data, false); err != nil {
 			return err
 		}
-		out := Znode{Path: path, Stat: newStat(stat)}
+		out := Znode{Path: path, Stat: newStat(stat), At: s.At}
 		if text := string(data); data != nil && utf8.Valid(data) {
 			out.Text = &text
 		} else {
@@ -213,7 +239,7 @@ func stats(ctx context.Context, s *command.Session, a command.Args) error {
 		return explain(err, path)
 	}
 	if s.JSON {
-		return printJSON(s.Out, Znode{Path: path, Stat: newStat(stat)})
+		return printJSON(s.Out, Znode{Path: path, Stat: newStat(stat), At: s.At})
 	}
 	return printStat(s.Out, stat)
 }

@@ -34,6 +34,8 @@ type Config struct {
 	Report   func(err error) // prints the error of a command
 	// CheckACL warns of mistakes in an ACL that the user has typed. It may be nil.
 	CheckACL func([]client.ACL)
+	// Past returns the history of the ensemble that servers names, as for Open. It may be nil.
+	Past func(servers string) (command.History, error)
 	// KeepGoing lets a script go on after a failure, as zkCli.sh does.
 	KeepGoing bool
 }
@@ -171,7 +173,14 @@ func (s *Shell) runWords(ctx context.Context, line string, words []string) error
 			ctx = limited
 		}
 	}
-	return c.Run(ctx, session, a)
+	if s.Past == nil || !slices.ContainsFunc(c.Options, func(o command.Option) bool { return o.Past }) {
+		return c.Run(ctx, session, a)
+	}
+	if session.History, err = s.Past(s.link.ensemble()); err != nil {
+		return err
+	}
+	err = c.Run(ctx, session, a)
+	return errors.Join(err, session.History.Close())
 }
 
 func (s *Shell) unknown(name string) error {

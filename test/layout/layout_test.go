@@ -46,8 +46,8 @@ func may() map[string][]string {
 		"pkg/four-letter":       {"pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
 		"pkg/client":            {"internal/kerberos", "pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
 		"pkg/clients":           {"internal/watchquery", "pkg/client", "pkg/four-letter"},
-		"pkg/shell/command":     {"pkg/client"},
-		"pkg/shell/trees":       {"internal/acl", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/textfile"},
+		"pkg/shell/command":     {"internal/past", "pkg/client", "pkg/plaintext", "pkg/shell/internal/treeconn"},
+		"pkg/shell/trees":       {"internal/acl", "internal/past", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/textfile"},
 		"pkg/shell":             {"internal/acl", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling", "pkg/textfile"},
 		"pkg/recipes":           {"pkg/client"},
 		"pkg/bench":             {"pkg/client", "pkg/server/jute", "pkg/server/proto"},
@@ -60,6 +60,9 @@ func may() map[string][]string {
 		"pkg/install/transport": {"pkg/install/problem", "pkg/textfile"},
 		"internal/past": {
 			"pkg/backup", "pkg/server/inspect", "pkg/server/jute", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn",
+		},
+		"pkg/shell/internal/treeconn": {
+			"pkg/client", "pkg/server/jute", "pkg/server/proto",
 		},
 		"pkg/install/internal/takeover": {
 			"inventory", "pkg/server/config",
@@ -134,7 +137,7 @@ func may() map[string][]string {
 		"pkg/install": {
 			"pkg/install/internal/migration", "pkg/install/internal/handover", "pkg/install/internal/retire",
 			"pkg/install/internal/adoption",
-			"pkg/install/internal/authplan", "pkg/install/internal/acltree", "internal/acl", "internal/kerberos", "pkg/clients",
+			"pkg/install/internal/authplan", "pkg/install/internal/acltree", "internal/acl", "internal/kerberos", "internal/past", "pkg/clients",
 			"pkg/install/internal/oldinstall", "pkg/install/internal/probe", "pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 			"pkg/server/certname", "pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",

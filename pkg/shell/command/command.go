@@ -22,6 +22,8 @@ type Command struct {
 	MinArgs, MaxArgs int
 	// Patient commands go on while no server answers. Others end with an error after --timeout.
 	Patient bool
+	// Offline reports whether the command needs no [Session.Client] for these arguments. It may be nil.
+	Offline func(a Args) bool
 	// JSON has a value of each type that the command prints when [Session.JSON] is set. Releases only add fields to them.
 	// Without a type, zkctl znode has no -o for the command.
 	JSON []any
@@ -33,6 +35,7 @@ type Option struct {
 	Name  string // "s", "R" or "format"
 	Value string // the name of its value in the help; empty if it has none
 	Usage string
+	Past  bool // it is about the history, for which the command may need the hosts
 }
 
 // Args is a parsed command line.
@@ -75,4 +78,10 @@ type Session struct {
 	// Open connects to another ensemble, which is named as in zkCli.sh: host:port,host:port/chroot, or the file name of an
 	// inventory. "" opens another session with the servers and credentials of Client. The command closes the client.
 	Open func(ctx context.Context, servers string) (*client.Client, error)
+	// History has the earlier states of the ensemble. It may be nil.
+	History History
+	// Chroot stands in for that of Client, if the command runs without one.
+	Chroot string
+	// At is set if Client reads an earlier state.
+	At *Earlier
 }

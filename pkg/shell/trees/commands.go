@@ -7,7 +7,8 @@ import (
 // Commands returns the commands of this package.
 func Commands() []command.Command {
 	return []command.Command{
-		treeCommand(), duCommand(), findCommand(), copyCommand(), moveCommand(), diffCommand(), exportCommand(), importCommand(),
+		command.WithPast(treeCommand(), treeDepth), command.WithPast(duCommand(), command.Subtree), findCommand(), copyCommand(), moveCommand(), diffCommand(),
+		command.WithPast(exportCommand(), command.Subtree), importCommand(),
 		editCommand(), watchCommand(),
 	}
 }

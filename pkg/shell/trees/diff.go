@@ -2,6 +2,7 @@ package trees
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,21 +14,24 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
 func diffCommand() command.Command {
 	return command.Command{
-		Name: "diff", Args: "OLD NEW", Usage: "compare two trees, in ensembles or exported files",
+		Name: "diff", Args: "OLD [NEW]", Usage: "compare two trees, in ensembles or exported files",
 		Help: "Shows added, removed and changed data and ACLs, and znodes that would repeat sequence numbers of the other tree. The exit status is 0 if there is no difference, and 1 if " +
 			"there is one. Ephemeral znodes are left out.\n\n" + placesHelp +
-			" The same is true for an exported file: app.json or //tmp/app.json.",
+			" The same is true for an exported file: app.json or //tmp/app.json.\n\n" +
+			"With --at or --backup, OLD is a znode in that earlier state. NEW is then by default the same znode as it is now.",
 		Example: "diff app.json /app",
 		JSON:    []any{difference{}},
-		Options: []command.Option{{Name: "q", Usage: "show only which znodes differ"}, maxSizeOption},
-		MinArgs: 2, MaxArgs: 2,
+		Options: append([]command.Option{{Name: "q", Usage: "show only which znodes differ"}, maxSizeOption}, command.PastOptions()...),
+		MinArgs: 1, MaxArgs: 2,
 		Patient: true,
+		Offline: func(a command.Args) bool { return len(a.Rest) < 2 && !a.InPast() }, // it only reports the mistake
 		Run:     runDiff,
 	}
 }
@@ -101,6 +105,12 @@ func runDiff(ctx context.Context, s *command.Session, a command.Args) error {
 	if a.At(0) == "-" && a.At(1) == "-" {
 		return command.Usagef("only one of both can be the standard input")
 	}
+	if a.InPast() {
+		return diffPast(ctx, s, a)
+	}
+	if len(a.Rest) < 2 {
+		return command.Usagef("diff needs more arguments: diff OLD NEW, or diff --at POINT PATH")
+	}
 	old, closeOld, err := openTree(ctx, s, a, a.At(0), newProgress(s.Err, "compared"))
 	defer closeOld()
 	if err != nil {
@@ -111,11 +121,45 @@ func runDiff(ctx context.Context, s *command.Session, a command.Args) error {
 	if err != nil {
 		return err
 	}
+	return printDiff(s, a, old, current)
+}
+
+// diffPast compares an earlier state of a tree with another tree. Compared with itself, it may be missing at one of both times.
+func diffPast(ctx context.Context, s *command.Session, a command.Args) error {
+	root, err := znodeArg(a.At(0))
+	if err != nil {
+		return command.Usagef("with --at and --backup, OLD is a znode of this ensemble: %w", err)
+	}
+	then, err := s.Earlier(ctx, a, root, past.AllLevels)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = then.Client.Close() }() // it has no server
+	other := cmp.Or(a.At(1), root)
+	old := fromServer(ctx, then.Client, root, -1, newProgress(s.Err, "compared"))
+	_, missing := then.Client.Stat(ctx, root)
+	if missing != nil && (other != root || !errors.Is(missing, client.ErrNoNode)) {
+		return missing
+	}
+	current, closeCurrent, err := openTree(ctx, s, a, other, newProgress(io.Discard, ""))
+	defer closeCurrent()
+	switch {
+	case errors.Is(err, client.ErrNoNode) && other == root && missing == nil:
+		current = fromList(nil)
+	case err != nil:
+		return err
+	case missing != nil:
+		old = fromList(nil)
+	}
+	return printDiff(s, a, old, current)
+}
+
+func printDiff(s *command.Session, a command.Args, old, current *source) error {
 	out := newPrinter(s)
 	defer out.Flush()
 	list := array{w: out}
 	differences := 0
-	err = join(old, current, func(old, current *entry) error {
+	err := join(old, current, func(old, current *entry) error {
 		d := compareEntries(old, current)
 		if d.Change == "" {
 			return nil

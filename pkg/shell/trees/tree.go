@@ -3,6 +3,7 @@ package trees
 import (
 	"context"
 	"fmt"
+	"math"
 	"path"
 	"strconv"
 	"strings"
@@ -37,6 +38,15 @@ func depthOf(a command.Args, otherwise int) (int, error) {
 		return 0, command.Usagef("-d %s: want a number of levels, such as 2", text)
 	}
 	return n, nil
+}
+
+// treeDepth is the [command.Depth] of tree, which shows the numbers of children on its last level.
+func treeDepth(s *command.Session, a command.Args) (int, error) {
+	if !a.Has("d") {
+		return command.Subtree(s, a)
+	}
+	depth, err := depthOf(a, 0)
+	return min(depth, math.MaxInt32-1) + 1, err
 }
 
 // znodeArg returns an argument that is the path of a znode. A slash at the end is ignored.

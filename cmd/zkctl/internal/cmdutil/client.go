@@ -132,12 +132,12 @@ func (f *ClientFlags) config(ctx context.Context, env Environment) (client.Confi
 	if f.last.Swap(&selected) == nil {
 		f.ACLChecker(env)(f.typed)
 	}
-	cfg := client.Config{Chroot: cmp.Or(f.chroot, f.Targets.chroot()), MaxReply: maxReply}
+	cfg := client.Config{MaxReply: maxReply}
+	if cfg.Chroot, err = f.Chroot(); err != nil {
+		return client.Config{}, Login{}, err
+	}
 	if cfg.ACLs = f.acls; f.acls == nil {
 		cfg.ACLs = &acl.Warner{Warn: func(text string) { fmt.Fprintln(env.Stderr, "zkctl: warning: "+PlainText(text)) }}
-	}
-	if own := f.Targets.chroot(); own != "" && own != cfg.Chroot {
-		return client.Config{}, Login{}, Usagef("--servers ends with %s, but --chroot is %s; give only one", own, f.chroot)
 	}
 	settings := make(map[string]*tls.Config) // they differ in the name that is expected in the certificate
 	for _, t := range selected.Targets {
@@ -146,9 +146,6 @@ func (f *ClientFlags) config(ctx context.Context, env Environment) (client.Confi
 	}
 	cfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
 		return fourletter.Client{TLS: settings[address]}.Dial(ctx, address)
-	}
-	if err := client.CheckPath(f.chroot); f.chroot != "" && err != nil {
-		return client.Config{}, Login{}, Usagef("--chroot: %w", err)
 	}
 	return who.AddTo(cfg), who, nil
 }

@@ -27,6 +27,7 @@ type Console struct {
 	out    io.Writer
 	in     *os.File
 	json   bool
+	quiet  bool // see OnlySlow
 	steps  runningSteps
 	live   *liveLines // nil if the output is not a terminal
 	screen Screen
@@ -49,6 +50,13 @@ func NewConsole(env Environment, o Output) *Console {
 		c.watch()
 	}
 	return c
+}
+
+// OnlySlow makes the console show only slow steps, as plain lines. It is for a command that prints its own output meanwhile.
+func (c *Console) OnlySlow() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.quiet, c.live = true, nil
 }
 
 // watch shows slow steps every second, until stop is called.
@@ -89,6 +97,7 @@ func (c *Console) Report(e install.Event) {
 	defer c.mu.Unlock()
 	c.steps.report(e)
 	switch {
+	case c.quiet:
 	case c.json:
 		if text, err := json.Marshal(e); err == nil {
 			fmt.Fprintf(c.out, "%s\n", text)

@@ -11,6 +11,9 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 )
 
+// FlagGroupPast is the category of the flags for reading earlier states.
+const FlagGroupPast = "Flags for the history"
+
 // flagGroupTLS is the category of the flags for TLS, which the help shows last.
 const flagGroupTLS = "TLS flags (PEM files; or set $ZKCTL_TLS, $ZKCTL_TLS_CA and so on)"
 
@@ -115,19 +118,16 @@ type FlagHelp struct{ Names, Usage string }
 
 // FlagGroups returns the flags of a command, those for TLS last.
 func FlagGroups(c *cli.Command) []FlagGroup {
-	general, tls := FlagGroup{Title: "Flags"}, FlagGroup{Title: flagGroupTLS}
+	groups := []FlagGroup{{Title: "Flags"}, {Title: FlagGroupPast}, {Title: flagGroupTLS}}
 	for _, f := range c.Flags {
-		if g, ok := f.(cli.CategorizableFlag); ok && g.GetCategory() == flagGroupTLS {
-			tls.Flags = append(tls.Flags, newFlagHelp(f))
-		} else {
-			general.Flags = append(general.Flags, newFlagHelp(f))
+		i := 0
+		if g, ok := f.(cli.CategorizableFlag); ok {
+			i = max(0, slices.IndexFunc(groups, func(group FlagGroup) bool { return group.Title == g.GetCategory() }))
 		}
+		groups[i].Flags = append(groups[i].Flags, newFlagHelp(f))
 	}
-	general.Flags = append(general.Flags, FlagHelp{"-h, --help", "show this help"})
-	if tls.Flags == nil {
-		return []FlagGroup{general}
-	}
-	return []FlagGroup{general, tls}
+	groups[0].Flags = append(groups[0].Flags, FlagHelp{"-h, --help", "show this help"})
+	return slices.DeleteFunc(groups, func(g FlagGroup) bool { return g.Flags == nil })
 }
 
 // newFlagHelp describes a flag. Its usage begins with the name of its value in backquotes.

@@ -143,7 +143,7 @@ func ServerCommand(env cmdutil.Environment) *cli.Command {
 		Subcommands: onLinux(
 			recorded(env, serverStart(env)), serverForeground(env), recorded(env, serverStop(env)), recorded(env, serverRestart(env)),
 			serverStatus(env), serverPrintCmd(env), serverConfig(env), serverCheck(env), recorded(env, serverLogLevel(env)), recorded(env, serverHandOver(env)),
-			serverNewKey(env), serverNewCertificate(env), serverMigrateData(env), serverBackup(env),
+			serverNewKey(env), serverNewCertificate(env), serverMigrateData(env), serverSendHistory(env), serverBackup(env),
 			recorded(env, serverRejoin(env)), recorded(env, serverReplaced(env)), recorded(env, serverRestore(env)), recorded(env, serverForceNewEnsemble(env)),
 		),
 	}

@@ -12,7 +12,7 @@ import (
 // refuseApache returns an error if a command cannot work with the servers of Apache ZooKeeper in an inventory. A command
 // that is not listed here is refused.
 func refuseApache(command string, servers []inventory.Server) error {
-	if slices.Contains([]string{"start", "stop", "restart", "backup", "plan", "install", "uninstall", "migrate"}, command) {
+	if slices.Contains([]string{"start", "stop", "restart", "backup", "plan", "install", "uninstall", "migrate", pastCommand}, command) {
 		return nil
 	}
 	name, instead := strings.ReplaceAll(command, "-", " "), ""

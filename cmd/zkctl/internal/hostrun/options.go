@@ -31,6 +31,7 @@ type Options struct {
 	breakLock   bool
 	revert      bool
 	verbose     bool
+	quiet       bool // show only slow steps
 	EditsLater  bool // recover: only its plan tells whether the inventory is outdated
 	startEmpty  bool
 	Binary      string          // install and plan: the zkctl to install

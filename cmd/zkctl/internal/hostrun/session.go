@@ -103,6 +103,9 @@ func (s *Session) Close() error {
 
 // load reads the inventory. Commands that do not write the configuration of a server do not need its secrets.
 func (o *Options) load() (*inventory.Inventory, []inventory.Server, error) {
+	if o.Command == pastCommand {
+		return cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections()...)
+	}
 	if slices.Contains([]string{"start", "stop", "restart", "leader", "backup", "tls-status", "uninstall"}, o.Command) {
 		return cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections("purge", "config", "auth")...)
 	}
@@ -148,6 +151,9 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 			err = errors.Join(err, s.Close())
 		}
 	}()
+	if o.quiet {
+		s.Console.OnlySlow()
+	}
 	s.Console.Summarize(o.verbose, isDangerous)
 	s.close = append(s.close, s.Console.Close)
 	logger, err := s.openLog(o.Command)

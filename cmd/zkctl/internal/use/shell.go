@@ -12,12 +12,13 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell"
+	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
 // ShellCommand returns zkctl shell.
 func ShellCommand(env cmdutil.Environment) *cli.Command {
 	f := &cmdutil.ClientFlags{}
-	keepGoing := false
+	keepGoing, hosts := false, &historyFlags{}
 	return &cli.Command{
 		Name: "shell", Category: cmdutil.GroupUse, Usage: "a shell for znodes, with the commands of zkCli.sh",
 		ArgsUsage: "[HOST:PORT,...] [COMMAND...]",
@@ -27,7 +28,7 @@ func ShellCommand(env cmdutil.Environment) *cli.Command {
 			"Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "keep-going", Aliases: []string{"k"}, Usage: "in a file: report failures and go on", Destination: &keepGoing},
-		}, f.CreatorFlags()...),
+		}, append(f.CreatorFlags(), hosts.flags()...)...),
 		Action: func(c *cli.Context) error {
 			words := c.Args().Slice()
 			if len(words) > 0 && f.Targets.Servers.Value() == nil && f.Targets.Inventories.Value() == nil && namesServers(words[0]) {
@@ -36,7 +37,7 @@ func ShellCommand(env cmdutil.Environment) *cli.Command {
 				}
 				words = words[1:]
 			}
-			return runShell(c.Context, env, f, keepGoing, words)
+			return runShell(c.Context, env, f, hosts, keepGoing, words)
 		},
 	}
 }
@@ -48,7 +49,7 @@ func namesServers(arg string) bool {
 	return hosts == "localhost" || strings.ContainsAny(hosts, ":,.")
 }
 
-func runShell(ctx context.Context, env cmdutil.Environment, f *cmdutil.ClientFlags, keepGoing bool, words []string) error {
+func runShell(ctx context.Context, env cmdutil.Environment, f *cmdutil.ClientFlags, hosts *historyFlags, keepGoing bool, words []string) error {
 	// Mistakes in the flags are reported at once, although the session opens in the background.
 	own, err := f.Config(ctx, env)
 	if err != nil {
@@ -63,6 +64,13 @@ func runShell(ctx context.Context, env cmdutil.Environment, f *cmdutil.ClientFla
 		},
 		Open: func(ctx context.Context, servers string, onState func(client.State)) (*client.Client, error) {
 			return f.Another(ctx, env, servers, onState)
+		},
+		Past: func(servers string) (command.History, error) {
+			if servers == "" {
+				return hosts.of(env, f), nil
+			}
+			other, err := f.Elsewhere(servers)
+			return hosts.of(env, other), err
 		},
 	}
 	if len(words) > 0 {

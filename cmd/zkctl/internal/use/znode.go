@@ -23,6 +23,7 @@ import (
 type znodeOptions struct {
 	env     cmdutil.Environment
 	clients cmdutil.ClientFlags
+	history historyFlags
 	output  cmdutil.Output
 	command command.Command
 }
@@ -62,6 +63,8 @@ func (o *znodeOptions) cli() *cli.Command {
 	}
 	for _, option := range c.Options {
 		switch {
+		case option.Past:
+			out.Flags = append(out.Flags, &cli.StringFlag{Category: cmdutil.FlagGroupPast, Name: option.Name, Usage: "`" + option.Value + "` " + option.Usage, TakesFile: option.Value == "FILE"})
 		case option.Name == "yes":
 			out.Flags = append(out.Flags, cmdutil.YesFlag(option.Usage, nil))
 		case option.Value == "":
@@ -69,6 +72,9 @@ func (o *znodeOptions) cli() *cli.Command {
 		default:
 			out.Flags = append(out.Flags, &cli.StringFlag{Name: option.Name, Usage: "`" + option.Value + "` " + option.Usage})
 		}
+	}
+	if slices.ContainsFunc(c.Options, func(option command.Option) bool { return option.Past }) {
+		out.Flags = append(out.Flags, o.history.flags()...)
 	}
 	if c.JSON != nil {
 		out.Flags = append(out.Flags, o.output.Flag())
@@ -101,13 +107,30 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args) error {
 	if o.command.Name == "create" && a.Has("e") {
 		fmt.Fprintln(o.env.Stderr, "zkctl: the ephemeral znode ends with this command; zkctl shell keeps one")
 	}
-	c, err := o.clients.Open(ctx, o.env, 0, nil)
+	for _, option := range o.command.Options { // before anything connects
+		if _, err := a.Point(option.Name); err != nil && option.Value == "POINT" {
+			return err
+		}
+	}
+	chroot, err := o.clients.Chroot()
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.Close() }() // the session would expire by itself
+	var c *client.Client
+	if o.command.Offline == nil || !o.command.Offline(a) {
+		if c, err = o.clients.Open(ctx, o.env, 0, nil); err != nil {
+			return err
+		}
+		defer func() { _ = c.Close() }() // the session would expire by itself
+	}
+	history := o.history.of(o.env, &o.clients)
+	defer func() {
+		if err := history.Close(); err != nil {
+			fmt.Fprintf(o.env.Stderr, "zkctl: warning: %v\n", err)
+		}
+	}()
 	limited := ctx
-	if !o.command.Patient {
+	if !o.command.Patient && c != nil {
 		var stop context.CancelFunc
 		limited, stop = shell.WhileConnected(ctx, c, o.clients.Targets.Timeout)
 		defer stop()
@@ -118,7 +141,8 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args) error {
 		Confirm:  func(ctx context.Context, question string) error { return confirm(ctx, o.env, question) },
 		Watch:    func(_ string, w *client.Watch) { watches = append(watches, w) },
 		CheckACL: o.clients.ACLChecker(o.env),
-		Unwatch:  func(string) int { return 0 },
+		History:  history, Chroot: chroot,
+		Unwatch: func(string) int { return 0 },
 		Open: func(ctx context.Context, servers string) (*client.Client, error) {
 			return o.clients.Another(ctx, o.env, servers, nil)
 		},

@@ -1,0 +1,209 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/plaintext"
+	"github.com/zkctl/zkctl/pkg/shell/internal/treeconn"
+)
+
+// A History gives one command the snapshots and logs on the hosts. It connects to them when it is first used.
+type History interface {
+	Source() past.Source
+	// Clients returns a function that says what is known about the client of a session.
+	Clients(ctx context.Context) func(session past.Zxid) Origin
+	// Flags returns the flags that select the same znodes in another command of zkctl znode.
+	Flags() []string
+	// Close ends the connections.
+	Close() error
+}
+
+// An Origin is the client of a session. Fields are empty if they are not known.
+type Origin struct {
+	Address string `json:"address,omitempty"` // with the port, unless it is from the audit log
+	Login   string `json:"login,omitempty"`
+	Server  string `json:"server,omitempty"` // at which the session began
+}
+
+// Earlier says which earlier state a command has read, for programs.
+type Earlier struct {
+	Zxid string    `json:"zxid"`
+	Time time.Time `json:"time,omitzero"` // of that transaction
+	From string    `json:"from"`          // the server, or the backup
+}
+
+// PastOptions returns the options that select an earlier state.
+func PastOptions() []Option {
+	return []Option{
+		{Name: "at", Value: "POINT", Usage: "state at 10m (ago), 14:05, a date or a zxid", Past: true},
+		{Name: "backup", Value: "FILE", Usage: "state in this file of zkctl backup", Past: true},
+	}
+}
+
+// InPast reports whether one of [PastOptions] was given.
+func (a Args) InPast() bool { return a.Has("at") || a.Has("backup") }
+
+// Point returns the value of an option that is a time or a zxid. It is zero if the option was not given.
+func (a Args) Point(option string) (past.Point, error) {
+	if !a.Has(option) {
+		return past.Point{}, nil
+	}
+	p, err := past.ParsePoint(a.Options[option], time.Now(), time.Local) //nolint:gosmopolitan // a person has typed it
+	if err != nil {
+		return p, Usagef("--%s: %w", option, err)
+	}
+	return p, nil
+}
+
+// root returns the chroot, or "".
+func (s *Session) root() string {
+	if s.Client != nil {
+		return s.Client.Chroot()
+	}
+	return strings.TrimRight(s.Chroot, "/")
+}
+
+// Whole returns a path as the servers know it.
+func (s *Session) Whole(path string) string {
+	if path == "/" && s.root() != "" {
+		return s.root()
+	}
+	return s.root() + path
+}
+
+// Own is the reverse of Whole.
+func (s *Session) Own(whole string) string {
+	if whole == s.root() {
+		return "/"
+	}
+	return strings.TrimPrefix(whole, s.root())
+}
+
+// Hosts returns the history on the hosts.
+func (s *Session) Hosts() (past.Source, error) {
+	if s.History == nil {
+		return nil, Usagef("the history on the hosts is not available here")
+	}
+	return s.History.Source(), nil
+}
+
+// TreeAt reads a subtree in the state that [PastOptions] select, and tells the user which one that is. The paths in the
+// tree are those of [Session.Whole].
+func (s *Session) TreeAt(ctx context.Context, a Args, path string) (*past.Tree, error) {
+	return s.levelsAt(ctx, a, path, past.AllLevels)
+}
+
+func (s *Session) levelsAt(ctx context.Context, a Args, path string, depth int) (*past.Tree, error) {
+	at, err := a.Point("at")
+	if err != nil {
+		return nil, err
+	}
+	var src past.Source
+	switch file, given := a.Options["backup"]; {
+	case !given:
+		src, err = s.Hosts()
+	case file == "":
+		err = Usagef("--backup: name a file of zkctl backup")
+	default:
+		src = past.Backup(file)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t, err := past.LevelsAt(ctx, src, s.Whole(path), depth, at)
+	if err != nil {
+		return nil, err
+	}
+	s.Warn(t.Notes)
+	asked := ""
+	if !at.Time.IsZero() {
+		asked = " at " + Clock(at.Time) + ","
+	}
+	fmt.Fprintf(s.Err, "state%s after %s, from %s\n", asked, Describe(t.State), plaintext.Of(t.From))
+	return t, nil
+}
+
+// Warn prints the notes of a state.
+func (s *Session) Warn(notes []string) {
+	for _, note := range notes {
+		fmt.Fprintln(s.Err, "warning: "+plaintext.Of(note))
+	}
+}
+
+// Clock formats a time with the zone of this machine. --at accepts the text.
+func Clock(t time.Time) string {
+	local := t.Local() //nolint:gosmopolitan // for a person
+	if name, _ := local.Zone(); name == "UTC" {
+		return local.Format("2006-01-02 15:04:05.999 UTC")
+	}
+	return local.Format("2006-01-02 15:04:05.999 -07:00")
+}
+
+// Describe names the last transaction of a state.
+func Describe(s past.State) string {
+	if s.Time.IsZero() {
+		return "zxid " + s.Zxid.String()
+	}
+	return fmt.Sprintf("zxid %v (%s)", s.Zxid, Clock(s.Time))
+}
+
+// Earlier returns a session like s whose client reads a znode and depth levels below it, in the state that [PastOptions]
+// select. The caller closes that client.
+func (s *Session) Earlier(ctx context.Context, a Args, path string, depth int) (*Session, error) {
+	t, err := s.levelsAt(ctx, a, path, depth)
+	if err != nil {
+		return nil, err
+	}
+	then := *s
+	then.At = &Earlier{Zxid: t.Zxid.String(), Time: t.Time.UTC(), From: t.From}
+	then.Client, err = treeconn.Open(ctx, treeconn.Tree{
+		Zxid: int64(t.Zxid), Children: t.Children,
+		Find: func(path string) (treeconn.Znode, bool) {
+			z, ok := t.Get(path)
+			return treeconn.Znode{Data: z.Data, ACL: z.ACL, Stat: z.Stat}, ok
+		},
+	}, s.root())
+	return &then, err
+}
+
+// A Depth returns how many levels below its znode a command reads, or [past.AllLevels]. The stat of a znode needs the
+// level below it.
+type Depth func(s *Session, a Args) (int, error)
+
+// Subtree is the [Depth] of a command that reads everything below its znode.
+func Subtree(*Session, Args) (int, error) { return past.AllLevels, nil }
+
+// WithPast adds [PastOptions] to a command that only reads, and whose first argument is a znode.
+func WithPast(c Command, depth Depth) Command {
+	run := c.Run
+	c.Options, c.Offline = append(c.Options, PastOptions()...), Args.InPast
+	c.Run = func(ctx context.Context, s *Session, a Args) error {
+		if !a.InPast() {
+			return run(ctx, s, a)
+		}
+		levels, err := depth(s, a)
+		if err != nil {
+			return err
+		}
+		path := a.At(0)
+		if len(path) > 1 {
+			path = strings.TrimSuffix(path, "/")
+		}
+		if err := client.CheckPath(path); err != nil {
+			return Usagef("%s", strings.TrimPrefix(err.Error(), client.ErrBadArguments.Error()+": "))
+		}
+		then, err := s.Earlier(ctx, a, path, levels)
+		if err != nil {
+			return err
+		}
+		err = run(ctx, then, a)
+		return errors.Join(err, then.Client.Close())
+	}
+	return c
+}
