@@ -1,7 +1,9 @@
 package past
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -11,6 +13,9 @@ type TooEarlyError struct {
 	Earliest     time.Time `json:"earliest"` // the first point after it that can be read
 	EarliestZxid Zxid      `json:"earliest_zxid"`
 	Backup       string    `json:"backup,omitempty"` // the backup with that point; "" for the files of the hosts
+
+	joins  []join   // that other hosts must confirm for the earliest point
+	damage []string // of the files of the host
 }
 
 func (e *TooEarlyError) Error() string {
@@ -43,4 +48,66 @@ func (e *TooLateError) Error() string {
 	}
 	return fmt.Sprintf("no server serves, so it is unknown which transactions after %v were committed; start the servers, name that zxid or an earlier point, or use --backup",
 		e.LatestZxid)
+}
+
+// failures collect why hosts cannot answer a question.
+type failures struct {
+	early  *TooEarlyError // the earliest
+	late   *TooLateError  // the latest
+	others []hostError
+}
+
+// A hostError is the same error of one or more hosts.
+type hostError struct {
+	hosts string
+	err   error
+}
+
+func (e hostError) Error() string { return e.hosts + ": " + e.err.Error() }
+func (e hostError) Unwrap() error { return e.err }
+
+func (f *failures) add(host string, err error) {
+	var early *TooEarlyError
+	var late *TooLateError
+	same := slices.IndexFunc(f.others, func(o hostError) bool { return o.err.Error() == err.Error() })
+	switch {
+	case errors.As(err, &early):
+		if f.early == nil || early.EarliestZxid < f.early.EarliestZxid {
+			f.early = early
+		}
+		for _, damage := range early.damage {
+			f.add(host, errors.New(damage))
+		}
+	case errors.As(err, &late):
+		if f.late == nil || late.LatestZxid > f.late.LatestZxid {
+			f.late = late
+		}
+	case same >= 0:
+		f.others[same].hosts += ", " + host
+	default:
+		f.others = append(f.others, hostError{host, err})
+	}
+}
+
+// notes describes the failures for the case that another host has answered.
+func (f *failures) notes() (notes []string) {
+	for _, o := range f.others {
+		notes = append(notes, "skipped "+o.Error())
+	}
+	return notes
+}
+
+// err returns the error if no host has answered. serving is true if any server serves.
+func (f *failures) err(serving bool) error {
+	var all []error
+	switch {
+	case f.late != nil && (f.late.Serving || !serving || f.early == nil && len(f.others) == 0):
+		all = append(all, f.late)
+	case f.early != nil:
+		all = append(all, f.early)
+	}
+	for _, o := range f.others {
+		all = append(all, o)
+	}
+	return errors.Join(all...)
 }

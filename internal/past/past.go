@@ -102,7 +102,7 @@ func Changes(ctx context.Context, src Source, path string, recursive bool, since
 	}
 	from := since
 	if !since.isTime() {
-		from = AtZxid(max(since.Zxid-1, 0))
+		from = AtZxid(since.Zxid - Zxid(min(counter(int64(since.Zxid)), 1)))
 	}
 	for {
 		r, err := s.changes(ctx, shown, from, until, visit)
@@ -157,26 +157,32 @@ func (s *survey) read(ctx context.Context, h Host, r request, p replay) (*replay
 		return h.backup.read(ctx, r)
 	}
 	r, p.scope = s.bound(h, r), r.Scope
-	var ahead mark
+	refuted := func(joins []join) bool {
+		for _, j := range joins {
+			if !slices.Contains(r.Refuted, j.Last) && !s.confirmed(ctx, h, j) {
+				r.Refuted = append(r.Refuted, j.Last)
+				return true
+			}
+		}
+		return false
+	}
 	for {
 		try := p
 		err := call(ctx, h, r, func(head *header, frames *frameReader) error {
-			for _, j := range head.Joins {
-				if !s.confirmed(ctx, h, j) && !slices.Contains(r.Refuted, j.Last) {
-					r.Refuted = append(r.Refuted, j.Last)
-					return errRefuted
-				}
+			if refuted(head.Joins) {
+				return errRefuted
 			}
 			try.head = head
 			return try.run(frames)
 		})
+		var early *TooEarlyError
 		switch {
-		case errors.Is(err, errRefuted):
+		case errors.Is(err, errRefuted), errors.As(err, &early) && refuted(early.joins):
 		case err != nil:
-			return &try, explain(err, r, ahead)
-		case try.ahead.Zxid != 0 && !slices.Contains(r.Fuzzy, try.head.Base):
-			r.Fuzzy, ahead = append(r.Fuzzy, try.head.Base), try.ahead
-		case try.head.Check && r.Until != nil:
+			return &try, explain(err, r)
+		case try.ahead > r.changedUpTo(try.head.Base):
+			r.Fuzzy = append(r.Fuzzy, fuzzy{try.head.Base, try.ahead})
+		case try.head.Check && r.Until != nil && (r.Checked == nil || *r.Checked != try.head.Base):
 			r.At, r.Checked = AtZxid(Zxid(try.head.At.Zxid)), &try.head.Base
 		default:
 			return &try, nil
@@ -184,16 +190,11 @@ func (s *survey) read(ctx context.Context, h Host, r request, p replay) (*replay
 	}
 }
 
-// explain adds to the error of a host what only the caller knows. ahead is the last change in a snapshot that the host
-// was told not to use.
-func explain(err error, r request, ahead mark) error {
+// explain adds to the error of a host what only the caller knows.
+func explain(err error, r request) error {
 	var early *TooEarlyError
 	if !errors.As(err, &early) && len(r.Refuted) > 0 {
 		return fmt.Errorf("the other hosts do not confirm that an epoch ended with %v: %w", Zxid(r.Refuted[0]), err)
-	}
-	if ahead.Zxid != 0 && !errors.As(err, new(stopError)) && (early == nil || int64(early.EarliestZxid) > ahead.Zxid) {
-		early = &TooEarlyError{Earliest: time.UnixMilli(ahead.Time), EarliestZxid: Zxid(ahead.Zxid)}
-		err = early
 	}
 	if early != nil {
 		early.Asked = r.At

@@ -57,7 +57,7 @@ func (t *timeline) plan(ctx context.Context) (*plan, error) {
 // locate returns the transaction for one of the points, and the joins on which it depends that this is right.
 func (t *timeline) locate(ctx context.Context, which int) (mark, []join, error) {
 	p := t.points[which]
-	if !p.isTime() && t.req.Serving && int64(p.Zxid) > max(t.req.Applied, t.req.Newest) {
+	if !p.isTime() && (t.req.Serving || t.req.Newest != 0) && int64(p.Zxid) > max(t.req.Applied, t.req.Newest) {
 		return mark{}, nil, &TooLateError{Asked: p, LatestZxid: Zxid(t.req.Newest), Serving: true}
 	}
 	for {
@@ -133,11 +133,7 @@ func (t *timeline) vouch(ctx context.Context, p Point, i int, m mark, final bool
 
 // vouchForNext checks that the history goes on after a run with the next transaction in the files, or ends there.
 func (t *timeline) vouchForNext(ctx context.Context, p Point, i int) (joins []join, err error) {
-	if !p.isTime() && counter(int64(p.Zxid)) != 0 && i+1 < len(t.runs) {
-		if j, err := t.joinAfter(ctx, i); err == nil && j.Grade >= likely {
-			return nil, fmt.Errorf("there is no committed transaction %v: the history goes on with %v after %v", p.Zxid, Zxid(j.Next), Zxid(j.Last))
-		}
-	}
+	missing := !p.isTime() && counter(int64(p.Zxid)) != 0
 	for ; i+1 < len(t.runs); i++ {
 		j, err := t.joinAfter(ctx, i)
 		switch {
@@ -150,12 +146,15 @@ func (t *timeline) vouchForNext(ctx context.Context, p Point, i int) (joins []jo
 		case j.Grade != proved:
 			joins = append(joins, j)
 		}
+		if missing && j.Next > int64(p.Zxid) {
+			return nil, fmt.Errorf("there is no committed transaction %v: the history goes on with %v after %v", p.Zxid, Zxid(j.Next), Zxid(j.Last))
+		}
 		if t.runs[i+1].logged || !p.isTime() && !p.IsZero() && j.Next >= int64(p.Zxid) {
 			return joins, nil
 		}
 	}
 	switch last := t.runs[i].last.Zxid; {
-	case last == t.req.Newest && last != 0, t.req.Serving && (t.req.Newest == last || counter(t.req.Newest) == 0):
+	case !missing && (last == t.req.Newest && last != 0 || t.req.Serving && counter(t.req.Newest) == 0):
 		return joins, nil
 	case t.req.Newest == 0:
 		return nil, t.tooLate(ctx, p)
@@ -191,13 +190,15 @@ func (t *timeline) usable(ctx context.Context, base file) (c contents, ok bool, 
 	if base.path == "" {
 		return contents{closed: true, empty: true}, t.fromEmpty(), nil
 	}
-	return t.contentsOf(ctx, base)
+	c, ok, err = t.contentsOf(ctx, base)
+	c.last = max(c.last, t.req.changedUpTo(base.zxid))
+	return c, ok, err
 }
 
 // chooseBase finds the newest snapshot from which the logs lead to the points.
 func (t *timeline) chooseBase(ctx context.Context, p *plan) (found bool, err error) {
 	for _, base := range slices.Backward(t.bases()) {
-		if base.zxid > p.At.Zxid || base.path != "" && slices.Contains(t.req.Fuzzy, base.zxid) {
+		if base.zxid > p.At.Zxid {
 			continue
 		}
 		joins, whole, err := t.between(ctx, base.zxid, p.Until.Zxid)
@@ -212,10 +213,7 @@ func (t *timeline) chooseBase(ctx context.Context, p *plan) (found bool, err err
 			continue
 		}
 		p.base, p.Base, p.Written, p.last, p.Joins = base, base.zxid, base.written, p.Until.Zxid, append(p.Joins, joins...)
-		// The end of a snapshot that came from a leader says nothing about the changes in it.
-		i, _ := t.find(base.zxid)
-		exact := c.empty || c.closed && t.runs[i].logged
-		if p.Check = !exact && (t.req.Checked == nil || *t.req.Checked != base.zxid); p.Check {
+		if p.Check = !t.exact(base, c) && (t.req.Checked == nil || *t.req.Checked != base.zxid); p.Check {
 			p.last = max(t.nextSnapshot(base.zxid), p.At.Zxid)
 		}
 		return true, nil
@@ -265,41 +263,63 @@ func (t *timeline) tooEarly(ctx context.Context, after int64) error {
 		}
 	}
 	for _, base := range t.bases() {
-		if base.zxid > t.limit || slices.Contains(t.req.Fuzzy, base.zxid) || t.nextSnapshot(base.zxid) <= after {
+		if base.zxid > t.limit || t.nextSnapshot(base.zxid) <= after {
 			continue
 		}
-		m, ok, err := t.firstPoint(ctx, base, goal)
+		m, joins, ok, err := t.firstPoint(ctx, base, goal)
 		if err != nil {
 			return err
 		}
 		if ok && m.Zxid > after {
-			return &TooEarlyError{Earliest: time.UnixMilli(m.Time), EarliestZxid: Zxid(m.Zxid)}
+			return &TooEarlyError{Earliest: time.UnixMilli(m.Time), EarliestZxid: Zxid(m.Zxid), joins: joins, damage: t.notes}
 		}
 	}
 	return errors.New(strings.Join(append([]string{"no whole snapshot and no complete log lead to that point"}, t.notes...), "; "))
 }
 
-// firstPoint returns the first point that can be read with a base, if the logs lead from there to goal.
-func (t *timeline) firstPoint(ctx context.Context, base file, goal int64) (m mark, ok bool, err error) {
+// firstPoint returns the first point that can be read with a base, if the logs lead from there to goal, and the joins
+// on which that depends.
+func (t *timeline) firstPoint(ctx context.Context, base file, goal int64) (m mark, joins []join, ok bool, err error) {
 	if _, whole, err := t.between(ctx, base.zxid, goal); err != nil || !whole {
-		return m, false, err
+		return m, nil, false, err
 	}
 	c, ok, err := t.usable(ctx, base)
 	if err != nil || !ok || c.last > t.limit {
-		return m, false, err
-	}
-	if _, whole, err := t.between(ctx, base.zxid, c.last); err != nil || !whole {
-		return m, false, err
+		return m, nil, false, err
 	}
 	i, found := t.find(c.last)
 	if !found {
-		return m, false, nil
+		return m, nil, false, nil
 	}
-	if m = t.runs[i].first; m.Zxid != c.last {
-		_, err = t.walk(ctx, c.last-1, c.last, func(h txn.Header, _ []byte) error {
-			m = mark{h.Zxid, h.Time}
-			return nil
-		})
+	m, last := t.runs[i].first, c.last
+	if !t.exact(base, c) { // it may have all changes up to the time of its file
+		last = max(last, min(t.nextSnapshot(base.zxid), t.limit))
 	}
-	return m, true, err
+	_, err = t.walk(ctx, max(c.last-1, min(c.last, m.Zxid)), last, func(h txn.Header, _ []byte) error {
+		if age := base.written.Sub(time.UnixMilli(h.Time)); h.Zxid > c.last && (age <= 0 || age > longestSnapshot) {
+			return errEnough
+		}
+		m = mark{h.Zxid, h.Time}
+		return nil
+	})
+	if err != nil {
+		return m, nil, false, err
+	}
+	joins, ok, err = t.between(ctx, base.zxid, max(m.Zxid, goal))
+	if err != nil || !ok {
+		return m, nil, false, err
+	}
+	i, _ = t.find(m.Zxid)
+	more, err := t.vouch(ctx, AtZxid(Zxid(m.Zxid)), i, m, false)
+	if errors.Is(err, errGap) {
+		return m, nil, false, nil
+	}
+	return m, append(joins, more...), err == nil, err
+}
+
+// exact reports whether the last change in a base is known. The end of a snapshot that came from a leader says nothing
+// about that.
+func (t *timeline) exact(base file, c contents) bool {
+	i, found := t.find(base.zxid)
+	return c.empty && base.zxid == 0 || c.closed && found && t.runs[i].logged
 }

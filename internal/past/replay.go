@@ -17,7 +17,7 @@ type replay struct {
 	tree  *tree.Tree
 
 	at    *tree.Snapshot // the state at head.At, unless changes are wanted
-	ahead mark           // the last operation after head.At that the snapshot had already
+	ahead int64          // the last operation after head.At that the snapshot had already
 
 	shown   scope // of the changes
 	emit    func([]Change) error
@@ -47,7 +47,7 @@ func (p *replay) run(r *frameReader) (err error) {
 		case p.head.Check || p.emit == nil:
 			p.keep()
 			if p.applied(x) {
-				p.ahead = mark{x.Zxid, x.Time}
+				p.ahead = x.Zxid
 			}
 			p.apply(x)
 		default:

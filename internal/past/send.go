@@ -41,7 +41,9 @@ func SendFrom(ctx context.Context, fsys disk.FS, w io.Writer, text []byte, dirs 
 	var refused refusal
 	if errors.As(err, &refused) {
 		h := header{Error: err.Error()}
-		_, _ = errors.As(err, &h.Early), errors.As(err, &h.Late)
+		if !errors.As(err, &h.Late) && errors.As(err, &h.Early) {
+			h.Joins, h.Notes = h.Early.joins, h.Early.damage
+		}
 		err = writeHeader(out, &h)
 	}
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 )
@@ -84,44 +83,23 @@ type stopError struct{ error }
 
 // each calls read for one host after the other until it succeeds. It returns the failures of the hosts before as notes.
 func (s *survey) each(ctx context.Context, read func(Host) error) (notes []string, err error) {
-	var early *TooEarlyError
-	var late *TooLateError
-	var others []error
+	var f failures
 	for _, h := range s.hosts {
-		err := read(h)
 		var stop stopError
-		var e *TooEarlyError
-		var l *TooLateError
-		switch {
+		switch err := read(h); {
 		case err == nil:
-			return notes, nil
+			return f.notes(), nil
 		case errors.As(err, &stop):
 			return nil, stop.error
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)
-		case errors.As(err, &e):
-			if early == nil || e.EarliestZxid < early.EarliestZxid {
-				early = e
-			}
-		case errors.As(err, &l):
-			if late == nil || l.LatestZxid > late.LatestZxid {
-				late = l
-			}
 		case h.backup != nil:
 			return nil, err
 		default:
-			others = append(others, fmt.Errorf("%s: %w", h.Name, err))
-			notes = append(notes, fmt.Sprintf("cannot use the files of %s: %v", h.Name, err))
+			f.add(h.Name, err)
 		}
 	}
-	if late != nil && (late.Serving || s.newest == 0) {
-		others = slices.Insert(others, 0, error(late))
-	} else if early != nil {
-		others = slices.Insert(others, 0, error(early))
-	} else if len(others) == 0 {
-		return nil, late
-	}
-	return nil, errors.Join(others...)
+	return nil, f.err(s.newest != 0)
 }
 
 // An answer is what a host knows about the changes of the epoch after a zxid.
@@ -144,28 +122,23 @@ func (s *survey) joinsOf(ctx context.Context, h Host, from int64) []join {
 	return a.joins
 }
 
-// confirmed reports whether a join of a host is right. A proof on another host decides. Otherwise the majority of the
-// hosts with a likely join does.
+// weight is how much a join counts as a vote.
+func (g grade) weight() int { return max(int(g-doubtful), 0) }
+
+// confirmed reports whether a join of a host is right. A proof on another host decides. Otherwise the hosts vote, and
+// it takes a lead of one likely join, or of two unclear ones.
 func (s *survey) confirmed(ctx context.Context, asked Host, j join) bool {
-	votes := 0
-	if j.Grade == likely {
-		votes++
-	}
+	votes := j.Grade.weight()
 	for _, h := range s.hosts {
 		if h.Name == asked.Name {
 			continue
 		}
 		for _, o := range s.joinsOf(ctx, h, epoch(j.Last)<<32) {
-			switch {
-			case o.Grade < likely || epoch(o.Last) > epoch(j.Last) || epoch(o.Next) <= epoch(j.Last):
-			case o.Grade == proved:
-				return j.agrees(o)
-			case j.agrees(o):
-				votes++
-			default:
-				votes--
+			vote := j.vote(o)
+			if votes += vote * o.Grade.weight(); vote != 0 && o.Grade == proved {
+				return vote > 0
 			}
 		}
 	}
-	return votes > 0
+	return votes >= likely.weight()
 }

@@ -21,8 +21,9 @@ type grade int
 const (
 	broken   grade = iota // transactions are missing between them
 	doubtful              // the server may have got a snapshot from its leader between them, or a file has lost its end
+	unclear               // like likely, but the log may end with proposals that a snapshot from a leader has replaced
 	likely                // the log goes on with a new epoch, and nothing speaks against it
-	proved                // by the zxids, by a record of the server, or by digests
+	proved                // by the zxids, or by a record of the server
 )
 
 // A join is the place between two runs.
@@ -32,17 +33,28 @@ type join struct {
 	Grade grade `json:"grade"`
 	// AtLeast is set if it only matters that the epoch of Last was committed up to this zxid.
 	AtLeast int64 `json:"at_least,omitzero"`
+	// Open means that Next is not known to be a committed transaction.
+	Open bool `json:"open,omitzero"`
 }
 
-// agrees reports whether the join of another host confirms j. A zxid with the counter 0 is no transaction, so only
-// some hosts have it.
-func (j join) agrees(o join) bool {
-	if j.AtLeast != 0 {
-		return o.Last >= j.AtLeast
+// vote returns 1 if the join of another host confirms j, -1 if it contradicts it, and 0 if it does neither. A zxid with
+// the counter 0 is no transaction, so only some hosts have it.
+func (j join) vote(o join) int {
+	switch {
+	case o.Grade < unclear || epoch(o.Last) > epoch(j.Last) || epoch(o.Next) <= epoch(j.Last):
+		return 0
+	case j.AtLeast != 0 && o.Last >= j.AtLeast:
+		return 1
+	case o.Grade == unclear && o.Last > j.Last:
+		return 0
+	case j.AtLeast != 0, j.Last != o.Last && (counter(j.Last) != 0 || o.Last > j.Last):
+		return -1
+	case epoch(o.Next) >= epoch(j.Next):
+		return 1
+	case o.Open:
+		return 0
 	}
-	sameLast := j.Last == o.Last || counter(j.Last) == 0 && o.Last < j.Last
-	sameNext := j.Next == o.Next || counter(j.Next) == 0 && o.Next > j.Next || counter(o.Next) == 0 && j.Next == o.Next+1
-	return sameLast && sameNext
+	return -1 // j skips an epoch
 }
 
 // A run is a part of one log with consecutive zxids. A snapshot whose zxid is in no log is a run too, and so is the
@@ -264,25 +276,38 @@ func (t *timeline) gradeOf(ctx context.Context, a, b run) (grade, error) {
 	case hasRecord && counter(recorded) != 0 && recorded > last:
 		return broken, nil
 	}
+	return t.gradeByContents(ctx, a, b)
+}
+
+// gradeByContents grades a change of the epoch that no server has recorded. Equal digests are no proof, since not all
+// transactions change them.
+func (t *timeline) gradeByContents(ctx context.Context, a, b run) (grade, error) {
+	if a.snapshot != nil {
+		if _, whole, err := t.contentsOf(ctx, *a.snapshot); !whole {
+			return broken, err
+		}
+	}
 	after, err := t.digestOf(ctx, a, a.after)
 	if err != nil {
 		return broken, err
 	}
 	before, err := t.digestOf(ctx, b, b.before)
-	return t.gradeByDigests(a, b, after, before), err
-}
-
-// gradeByDigests grades a change of the epoch with the digests of the tree on both sides.
-func (t *timeline) gradeByDigests(a, b run, after, before uint64) grade {
 	switch {
+	case err != nil:
+		return broken, err
 	case after != 0 && after == before:
-		return proved
-	case a.lost != "", after != 0 && before != 0:
-		return doubtful
-	case b.snapshot != nil && !t.seen[b.snapshot.path].empty:
-		return doubtful
+		return likely, nil
+	case a.lost != "", after != 0 && before != 0, b.snapshot != nil && (a.logged || !t.seen[b.snapshot.path].empty):
+		return doubtful, nil
 	}
-	return likely
+	for _, s := range t.snapshots { // a leader may have sent one that is older than the end of the log
+		if written := s.written.UnixMilli(); a.logged && s.zxid < a.last.Zxid && written > a.last.Time && written-longestSnapshot.Milliseconds() < b.first.Time {
+			if c, whole, err := t.contentsOf(ctx, s); err != nil || whole && !c.closed && !c.empty {
+				return unclear, err
+			}
+		}
+	}
+	return likely, nil
 }
 
 // digestOf returns the digest of a run that is a snapshot at the start of an epoch, and otherwise logged.
@@ -304,11 +329,15 @@ func (t *timeline) joinsFrom(ctx context.Context, zxid int64) (joins []join, err
 		switch n := len(joins); {
 		case err != nil:
 			return nil, err
-		case n > 0 && joins[n-1].Next == j.Last && counter(j.Last) == 0 && min(joins[n-1].Grade, j.Grade) >= likely:
+		case n > 0 && joins[n-1].Next == j.Last && counter(j.Last) == 0 && min(joins[n-1].Grade, j.Grade) >= unclear:
 			joins[n-1].Next, joins[n-1].Grade = j.Next, min(joins[n-1].Grade, j.Grade)
 		case epoch(j.Next) > epoch(j.Last) && (counter(j.Last) != 0 || j.Last == 0):
 			joins = append(joins, j)
 		}
+	}
+	for i, j := range joins {
+		ends := i+1 < len(joins) && epoch(joins[i+1].Last) == epoch(j.Next) && joins[i+1].Grade >= likely
+		joins[i].Open = counter(j.Next) == 0 || !ends && epoch(j.Next) != epoch(t.req.Newest)
 	}
 	return joins, nil
 }

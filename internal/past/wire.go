@@ -44,11 +44,27 @@ type request struct {
 	At    Point  `json:"at,omitzero"`     // the state to reach; zero means the last one
 	Until *Point `json:"until,omitempty"` // if the operations after At are wanted, the last one
 
-	Fuzzy   []int64 `json:"fuzzy,omitempty"`   // snapshots that have changes after At
+	Fuzzy   []fuzzy `json:"fuzzy,omitempty"`   // snapshots that have changes after At
 	Checked *int64  `json:"checked,omitempty"` // a snapshot that has none
 	Refuted []int64 `json:"refuted,omitempty"` // join.Last of joins that the other hosts do not confirm
 
 	JoinsFrom *int64 `json:"joins_from,omitempty"` // asks only for the joins after this zxid
+}
+
+// A fuzzy snapshot has a change that is later than its name.
+type fuzzy struct {
+	Snapshot int64 `json:"snapshot"`
+	Change   int64 `json:"change"`
+}
+
+// changedUpTo returns the last change that the caller has found in a snapshot, or 0.
+func (r request) changedUpTo(snapshot int64) (zxid int64) {
+	for _, f := range r.Fuzzy {
+		if f.Snapshot == snapshot {
+			zxid = max(zxid, f.Change)
+		}
+	}
+	return zxid
 }
 
 // A header begins the answer.
@@ -132,6 +148,7 @@ func (r *frameReader) header() (*header, error) {
 	case err != nil:
 		return nil, err
 	case h.Early != nil:
+		h.Early.joins, h.Early.damage = h.Joins, h.Notes
 		return nil, h.Early
 	case h.Late != nil:
 		return nil, h.Late
