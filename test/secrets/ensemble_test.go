@@ -91,6 +91,8 @@ func ensembleRows() []row {
 		{line: "recover --dry-run", costly: true, status: []int{1}},     // the ensemble has a quorum
 		{line: "tls disable --dry-run", costly: true, status: []int{1}}, // the inventory names ports for TLS
 		{line: "backup -i hosts.yaml --to backups", costly: true},
+		{line: "znode log -R --diff /app", costly: true},
+		{line: "znode get --at now /app", costly: true},
 		{line: "restore --dry-run zk/zk1/data/version-2/snapshot.0", costly: true, status: []int{1}},
 		{line: "install --yes --diff --verbose -i changed.yaml", once: true},
 	}, rows(

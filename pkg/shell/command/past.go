@@ -17,7 +17,7 @@ import (
 type History interface {
 	Source() past.Source
 	// Clients returns a function that says what is known about the client of a session.
-	Clients(ctx context.Context) func(session past.Zxid) Origin
+	Clients(ctx context.Context) (func(session past.Zxid) Origin, error)
 	// Flags returns the flags that select the same znodes in another command of zkctl znode.
 	Flags() []string
 	// Close ends the connections.

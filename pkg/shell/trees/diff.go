@@ -228,15 +228,25 @@ func (d difference) print(out printer, old, current *entry) error {
 	if !d.Data {
 		return nil
 	}
-	if len(old.data)+len(current.data) > maxText || !isText(old.data) || !isText(current.data) {
+	if !byLines(old.data, current.data) {
 		_, err := fmt.Fprintf(out, "changed %s: %s -> %s\n", name, sideOf(old), sideOf(current))
 		return err
 	}
 	fmt.Fprintf(out, "changed %s\n", name)
-	text := diff.Diff("old", old.data, "new", current.data)
+	_, err := io.WriteString(out, out.lines(changedLines(old.data, current.data)))
+	return err
+}
+
+// byLines reports whether two values can be compared line by line.
+func byLines(old, current []byte) bool {
+	return len(old)+len(current) <= maxText && isText(old) && isText(current)
+}
+
+// changedLines returns the hunks of a unified diff.
+func changedLines(old, current []byte) string {
+	text := diff.Diff("old", old, "new", current)
 	for range 3 { // the lines with the names
 		_, text, _ = bytes.Cut(text, []byte("\n"))
 	}
-	_, err := io.WriteString(out, out.lines(string(text)))
-	return err
+	return string(text)
 }

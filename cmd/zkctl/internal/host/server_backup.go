@@ -110,7 +110,7 @@ func (r *backupRun) readJob() error {
 // becomeOwner gives this process a low priority, and makes it the first that the kernel ends for want of memory. If it is
 // root's, it then takes the account that owns the job, which can write the job and must be able to read the backups.
 func (r *backupRun) becomeOwner() error {
-	_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0o644) // a container may forbid it
+	cmdutil.YieldMemory()
 	threads, _ := os.ReadDir("/proc/self/task")
 	for _, t := range threads { // later ones inherit it
 		if id, err := strconv.Atoi(t.Name()); err == nil {

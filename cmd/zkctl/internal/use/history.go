@@ -106,10 +106,11 @@ func (h *history) Hosts(ctx context.Context) ([]past.Host, error) {
 }
 
 // Clients implements [command.History].
-func (h *history) Clients(ctx context.Context) func(past.Zxid) command.Origin {
+func (h *history) Clients(ctx context.Context) (func(past.Zxid) command.Origin, error) {
 	known, servers := map[int64]install.SessionClient{}, map[byte]string{}
-	switch {
-	case h.open(ctx) != nil: // reading the history fails, too
+	switch err := h.open(ctx); {
+	case err != nil:
+		return nil, err
 	case h.hosts != nil:
 		known = h.hosts.Clients(ctx)
 		for _, v := range h.session.Servers() {
@@ -134,5 +135,5 @@ func (h *history) Clients(ctx context.Context) func(past.Zxid) command.Origin {
 	return func(session past.Zxid) command.Origin {
 		c := known[int64(session)]
 		return command.Origin{Address: c.Address, Login: c.Login, Server: servers[byte(uint64(session)>>56)]} // its first byte is the id
-	}
+	}, nil
 }
