@@ -3,7 +3,7 @@
 //
 //	go run ./test/bench                                    # print the figures
 //	go run ./test/bench -docs docs                         # also write the page
-//	go run ./test/bench -parts table -duration 2s -warmup 1s
+//	go run ./test/bench -parts table -servers 1 -duration 2s -warmup 1s -most-warmup 18s
 //	go run ./test/bench -parts failover -docs docs         # write only this section again
 //	go run ./test/bench -from bin/benchmarks.json -docs docs   # write the page again, without measuring
 //
@@ -13,5 +13,7 @@
 // that other work on the machine slows down both. Apache's server comes from
 // Debian's packages (default-jre-headless, libzookeeper-java) and is skipped if
 // they are not installed. Version 3.9 is fetched from Debian's archive, unless
-// -apache installed is given. No test depends on the figures.
+// -apache installed is given. The floor (./floor) is the least that a server
+// can do. The files are written after each part, so a run that is cut off keeps
+// its figures. No test depends on them.
 package main

@@ -23,7 +23,7 @@ import (
 type figures struct {
 	Machine machine
 	Options optionsUsed
-	Table   []row
+	Tables  []*table
 	// Single has figures by name, and then by the name of the servers.
 	Single map[string]map[string]float64
 
@@ -44,48 +44,12 @@ type machine struct {
 	Cores  int
 	Memory int64 // bytes
 	Kernel string
-	Device string // of the data directories
 	Apache string // the version of its server, "" if it was not measured
 }
 
 type optionsUsed struct {
-	Duration, Warmup time.Duration
-	Rounds           int
-	Arguments        []string // of the command
-	SomeParts        bool     // other parts were left out or have failed
-}
-
-// row is a line of the table.
-type row struct {
-	Servers int
-	Load    string
-	Clients string
-	Cells   map[string]cell // by the name of the servers
-}
-
-// cell is the result of a load.
-type cell struct {
-	PerSecond     float64
-	P50, P99, Max float64 // ms
-	CPU           float64 // µs for a request
-}
-
-func newRow(servers int, as shape, l bench.Load, groups []*group, sums []*bench.Result) row {
-	r := row{Servers: servers, Load: string(l.Kind), Clients: strconv.Itoa(as.Connections), Cells: make(map[string]cell)}
-	if as.Window > 1 {
-		r.Clients += fmt.Sprintf(" × %d", as.Window)
-	}
-	if l.Kind == bench.Mix {
-		r.Load = fmt.Sprintf("%d %% get, %d %% set", l.Reads, 100-l.Reads)
-	}
-	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
-	for i, sum := range sums {
-		r.Cells[groups[i].name] = cell{
-			PerSecond: sum.PerSecond(), P50: ms(sum.Latency.Percentile(50)), P99: ms(sum.Latency.Percentile(99)), Max: ms(sum.Latency.Max()),
-			CPU: float64(sum.CPUPerRequest().Nanoseconds()) / 1000,
-		}
-	}
-	return r
+	Arguments []string // of the command
+	SomeParts bool     // other parts were left out or have failed
 }
 
 func (f *figures) set(name, servers string, value float64) {
@@ -102,6 +66,7 @@ func (f *figures) set(name, servers string, value float64) {
 type curve struct {
 	X      []float64
 	Series []series
+	Warm   []warmth
 }
 
 type series struct {
@@ -122,7 +87,7 @@ func (c *curve) add(name string, n int, y float64) {
 	}
 }
 
-func describeMachine(dir string) machine {
+func describeMachine() machine {
 	m := machine{Date: time.Now().UTC().Format(time.DateOnly), Cores: runtime.NumCPU(), CPU: runtime.GOARCH}
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
 		for line := range strings.Lines(string(text)) {
@@ -139,9 +104,6 @@ func describeMachine(dir string) machine {
 	var name unix.Utsname
 	if unix.Uname(&name) == nil {
 		m.Kernel, _, _ = strings.Cut(unix.ByteSliceToString(name.Release[:]), "-")
-	}
-	if d, err := blockDevice(dir); err == nil {
-		m.Device = d.name
 	}
 	return m
 }
@@ -160,19 +122,6 @@ func blockDevice(dir string) (device, error) {
 		return device{}, fmt.Errorf("%s is on no block device of its own; set TMPDIR to a directory on a disk: %w", dir, err)
 	}
 	return device{name: filepath.Base(path), path: path}, nil
-}
-
-// writes returns how many writes the device has completed (Documentation/block/stat.rst).
-func (d device) writes() (int64, error) {
-	text, err := os.ReadFile(filepath.Join(d.path, "stat"))
-	if err != nil {
-		return 0, err
-	}
-	fields := strings.Fields(string(text))
-	if len(fields) < 5 {
-		return 0, fmt.Errorf("%s/stat has %q", d.path, text)
-	}
-	return strconv.ParseInt(fields[4], 10, 64)
 }
 
 // switches returns how often the threads of a process have been scheduled.
@@ -202,17 +151,16 @@ func switches(p bench.Process) (n int64, err error) {
 //go:embed benchmarks.md.tmpl
 var pageText string
 
-// page returns docs/benchmarks.md.
+// page returns docs/benchmarks.md with the sections that were measured. mergePage adds their origin.
 func (f *figures) page() ([]byte, error) {
 	t, err := template.New("benchmarks.md").Funcs(template.FuncMap{
-		"count":     count,
-		"gigabytes": func(n int64) string { return fmt.Sprintf("%.0f", float64(n)/1e9) },
-		"cell":      func(r row, servers string) string { return tableCell(r.Cells, servers) },
-		"latency":   func(r row, servers string) string { return latencyCell(r.Cells, servers) },
+		"count":   count,
+		"servers": serversText,
+		"warm":    warmText,
 		"single": func(name, servers, format string) string {
 			v, ok := f.Single[name][servers]
 			if !ok {
-				return "–"
+				return none
 			}
 			return fmt.Sprintf(format, v)
 		},
@@ -256,20 +204,4 @@ func figure(v float64) string {
 		return strconv.FormatFloat(v, 'f', 1, 64)
 	}
 	return strconv.FormatFloat(v, 'f', 2, 64)
-}
-
-func tableCell(cells map[string]cell, servers string) string {
-	c, ok := cells[servers]
-	if !ok {
-		return "–"
-	}
-	return fmt.Sprintf("%s (%s µs)", count(c.PerSecond), figure(c.CPU))
-}
-
-func latencyCell(cells map[string]cell, servers string) string {
-	c, ok := cells[servers]
-	if !ok {
-		return "–"
-	}
-	return fmt.Sprintf("%s / %s", figure(c.P50), figure(c.P99))
 }

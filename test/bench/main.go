@@ -30,6 +30,9 @@ func main() {
 type options struct {
 	parts            []string
 	duration, warmup time.Duration
+	mostWarmup       time.Duration
+	servers          []int // of the parts table and values
+	tree             int   // znodes of the part table
 	rounds           int
 	znodes           int // of the parts restart and snapshot
 	most             int // of the part znodes
@@ -37,7 +40,7 @@ type options struct {
 	docs, json, from string
 	withJava         bool
 	apache           string   // "3.9" or "installed"
-	binary           string   // of zkctl; "" to build it
+	binary, floor    string   // executables; "" to build them
 	arguments        []string // the flags that decide what is measured
 }
 
@@ -50,10 +53,10 @@ type part struct {
 
 func parts() []part {
 	return []part{
-		{"table", "requests per second, latencies and CPU of one and of three servers", (*suite).measureTable},
+		{"table", "requests per second, latencies, CPU and system calls, beside the floor", (*suite).measureTables},
 		{"disk", "disk writes for each write of a lone client", (*suite).measureDisk},
 		{"idle", "wake-ups of an idle server", (*suite).measureIdle},
-		{"failover", "time without writes after the leader was killed", (*suite).measureFailover},
+		{"failover", "time without writes, and lost connections, when the leader is killed or moved", (*suite).measureLeader},
 		{"restart", "CPU time of a restart, and memory after it", (*suite).measureRestart},
 		{"snapshot", "latencies while a snapshot is written", (*suite).measureSnapshot},
 		{"watches", "CPU of requests, by the number of watches", (*suite).measureWatches},
@@ -73,12 +76,15 @@ func parse(args []string, errOut io.Writer) (options, error) {
 		names = append(names, p.name)
 		usage += "\n" + p.name + ": " + p.usage
 	}
-	var chosen string
+	var chosen, servers string
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(errOut)
 	f.StringVar(&chosen, "parts", strings.Join(names, ","), usage)
 	f.DurationVar(&o.duration, "duration", 20*time.Second, "how long each load is measured")
-	f.DurationVar(&o.warmup, "warmup", 10*time.Second, "how long each load runs before that; a JVM compiles meanwhile")
+	f.DurationVar(&o.warmup, "warmup", 10*time.Second, "how long each load runs before that")
+	f.DurationVar(&o.mostWarmup, "most-warmup", 90*time.Second, "how long new servers are warmed up at most, in 18 passes; at least 7 of them run")
+	f.StringVar(&servers, "servers", "3,1", "numbers of servers for the parts table and values: 3, 1 or both")
+	f.IntVar(&o.tree, "tree", 300000, "number of znodes for the part table")
 	f.IntVar(&o.rounds, "rounds", 5, "how often a measurement alternates between the kinds of servers")
 	f.IntVar(&o.znodes, "znodes", 1000000, "number of znodes for the parts restart and snapshot")
 	f.IntVar(&o.most, "most-znodes", 10000000, "largest number of znodes for the part znodes")
@@ -89,11 +95,12 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.BoolVar(&o.withJava, "java", true, "measure Apache's server too")
 	f.StringVar(&o.apache, "apache", apache39, "the version of Apache's server: 3.9, which is fetched from Debian's archive, or installed")
 	f.StringVar(&o.binary, "zkctl", "", "measure this executable instead of building the checkout")
+	f.StringVar(&o.floor, "floor", "", "use this executable instead of building test/bench/floor")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
 	f.Visit(func(given *flag.Flag) {
-		if !slices.Contains([]string{"docs", "json", "from", "zkctl"}, given.Name) {
+		if !slices.Contains([]string{"docs", "json", "from", "zkctl", "floor"}, given.Name) {
 			o.arguments = append(o.arguments, "-"+given.Name+"="+given.Value.String())
 		}
 	})
@@ -106,7 +113,10 @@ func parse(args []string, errOut io.Writer) (options, error) {
 			return o, fmt.Errorf("-parts %s: no part %q; there are %s", chosen, name, strings.Join(names, ", "))
 		}
 	}
-	if f.NArg() > 0 || o.duration <= 0 || o.warmup < 0 || o.rounds < 1 || o.znodes < 1 || o.most < 1 || o.mostApache < 1 {
+	if o.servers = map[string][]int{"1": {1}, "3": {3}, "1,3": {1, 3}, "3,1": {3, 1}}[servers]; o.servers == nil {
+		return o, fmt.Errorf("-servers %s: use 3, 1 or 3,1", servers)
+	}
+	if f.NArg() > 0 || min(o.duration, o.mostWarmup) <= 0 || o.warmup < 0 || min(o.rounds, o.tree, o.znodes, o.most, o.mostApache) < 1 {
 		return o, errors.New("unknown arguments, or values that are not above 0; see -help")
 	}
 	if o.docs != "" {
@@ -131,10 +141,11 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		if err := json.Unmarshal(text, &f); err != nil {
 			return fmt.Errorf("%s: %w", o.from, err)
 		}
-	} else if f, err = measure(ctx, o, errOut); ctx.Err() != nil {
-		return context.Cause(ctx)
-	} else if f.Machine.Date == "" { // no part has run
+	} else if f, err = measure(ctx, o, errOut); f.Machine.Date == "" { // no part has run
 		return err
+	}
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
 	}
 	return errors.Join(err, write(o, f, out)) // a part that failed does not lose the others
 }
@@ -146,7 +157,7 @@ func write(o options, f figures, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		if err := os.WriteFile(o.json, append(text, '\n'), 0o644); err != nil {
+		if err := replaceFile(o.json, append(text, '\n')); err != nil {
 			return err
 		}
 	}
@@ -155,34 +166,50 @@ func write(o options, f figures, out io.Writer) error {
 		return err
 	}
 	if o.docs == "" {
-		_, err := out.Write(page)
+		_, err := io.WriteString(out, mergePage("", string(page), f.origin()))
 		return err
 	}
 	file := filepath.Join(o.docs, "benchmarks.md")
+	var old []byte
 	if f.Options.SomeParts {
-		old, err := os.ReadFile(file)
-		if err == nil {
-			page = []byte(mergePage(string(old), string(page), f.origin()))
-		} else if !errors.Is(err, os.ErrNotExist) {
+		if old, err = os.ReadFile(file); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 	}
-	return errors.Join(os.WriteFile(file, page, 0o644), f.writeCharts(filepath.Join(o.docs, chartDir)))
+	return errors.Join(f.writeCharts(filepath.Join(o.docs, chartDir)), replaceFile(file, []byte(mergePage(string(old), string(page), f.origin()))))
+}
+
+// replaceFile writes a file so that the old one stays if the run is killed meanwhile.
+func replaceFile(file string, data []byte) error {
+	if err := os.WriteFile(file+".new", data, 0o644); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
+}
+
+// save writes the files with what has been measured so far. A run that is cut off keeps that.
+func (s *suite) save() {
+	f := s.figures
+	f.Options.SomeParts = true
+	if err := write(s.o, f, io.Discard); err != nil {
+		s.progress("cannot write the figures: %v", err)
+	}
 }
 
 // suite is a run of the measurements.
 type suite struct {
 	o         options
 	dir       string
-	launchers []namedLauncher
+	launchers []namedLauncher // zkctl, and Apache if it is measured
+	floors    []namedLauncher
 	figures   figures
 	log       io.Writer
 	heapGB    int // of the Apache servers that start next
 }
 
 type namedLauncher struct {
-	name   string
-	launch launcher
+	name, variant string
+	launch        launcher
 }
 
 // measure measures all chosen parts. It goes on after a part that has failed.
@@ -192,20 +219,26 @@ func measure(ctx context.Context, o options, log io.Writer) (figures, error) {
 		return figures{}, err
 	}
 	defer os.RemoveAll(dir)
-	ours, err := zkctl(ctx, dir, o.binary)
-	if err != nil {
+	if o.binary, err = executable(ctx, dir, o.binary, "./cmd/zkctl"); err != nil {
 		return figures{}, err
 	}
-	s := &suite{o: o, dir: dir, launchers: []namedLauncher{{nameZkctl, ours}}, log: log, heapGB: 1}
+	s := &suite{o: o, dir: dir, launchers: []namedLauncher{{name: nameZkctl, launch: zkctl(o.binary)}}, log: log, heapGB: 1}
+	if slices.Contains(o.parts, "table") || slices.Contains(o.parts, "disk") {
+		path, err := executable(ctx, dir, o.floor, "./test/bench/floor")
+		if err != nil {
+			return figures{}, err
+		}
+		s.floors = floors(path)
+	}
 	if o.withJava {
 		if apache, err := java(o.apache, &s.heapGB); err != nil {
 			fmt.Fprintln(log, err)
 		} else {
-			s.launchers = append(s.launchers, namedLauncher{nameApache, apache})
+			s.launchers = append(s.launchers, namedLauncher{name: nameApache, launch: apache})
 		}
 	}
-	s.figures.Machine = describeMachine(dir)
-	s.figures.Options = optionsUsed{Duration: o.duration, Warmup: o.warmup, Rounds: o.rounds, Arguments: o.arguments}
+	s.figures.Machine = describeMachine()
+	s.figures.Options = optionsUsed{Arguments: o.arguments, SomeParts: len(o.servers) == 1}
 	var errs []error
 	for _, p := range parts() {
 		if !slices.Contains(o.parts, p.name) || ctx.Err() != nil {
@@ -219,6 +252,7 @@ func measure(ctx context.Context, o options, log io.Writer) (figures, error) {
 			errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
 			continue
 		}
+		s.save()
 		s.progress("%s took %v", p.name, time.Since(began).Round(time.Second))
 	}
 	return s.figures, errors.Join(errs...)

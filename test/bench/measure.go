@@ -23,20 +23,30 @@ import (
 const (
 	nameZkctl  = "zkctl"
 	nameApache = "Apache"
+	nameFloor  = "floor"
 )
 
 // valueSize is the number of bytes in each value.
 const valueSize = 100
 
-// start starts n servers of each kind.
-func (s *suite) start(ctx context.Context, n int, more string) (groups []*group, err error) {
-	for _, l := range s.launchers {
+// usedZnodes is how many znodes a load reads and writes.
+const usedZnodes = 1000
+
+// start starts n servers of zkctl and n of Apache.
+func (s *suite) start(ctx context.Context, n int, more string) ([]*group, error) {
+	return s.startGroups(ctx, s.launchers, n, more)
+}
+
+// startGroups starts n servers with each launcher.
+func (s *suite) startGroups(ctx context.Context, launchers []namedLauncher, n int, more string) (groups []*group, err error) {
+	for _, l := range launchers {
 		dir, err := os.MkdirTemp(s.dir, strings.ToLower(l.name)+"-")
 		if err != nil {
 			return groups, err
 		}
 		g, err := start(ctx, l.name, dir, l.launch, n, more)
 		if g != nil {
+			g.variant = l.variant
 			groups = append(groups, g)
 		}
 		if err != nil {
@@ -61,9 +71,26 @@ type shape struct{ Connections, Window int }
 
 // open returns a load generator for a group. With keep, it does not delete its znodes, which takes long if they are many.
 func (g *group) open(ctx context.Context, s shape, keys int, keep bool) (*bench.Bench, error) {
+	return g.openJob(ctx, job{as: s, size: valueSize, keys: keys}, keep)
+}
+
+// openJob lists the leader last. So a lone client is on a follower in each group, which takes two messages more.
+func (g *group) openJob(ctx context.Context, j job, keep bool) (*bench.Bench, error) {
+	addresses := slices.Clone(g.addresses)
+	if last := len(addresses) - 1; last > 0 {
+		leader, err := g.leader(ctx)
+		if err != nil {
+			return nil, err
+		}
+		addresses[leader], addresses[last] = addresses[last], addresses[leader]
+	}
+	return g.openAt(ctx, addresses, j, keep)
+}
+
+func (g *group) openAt(ctx context.Context, addresses []string, j job, keep bool) (*bench.Bench, error) {
 	return bench.Open(ctx, bench.Config{
-		Client: client.Config{Servers: g.addresses, Dial: new(net.Dialer).DialContext}, Path: "/bench",
-		Connections: s.Connections, Window: s.Window, Size: bench.Sizes{Min: valueSize, Max: valueSize}, Keys: keys,
+		Client: client.Config{Servers: addresses, Dial: new(net.Dialer).DialContext}, Path: "/bench",
+		Connections: j.as.Connections, Window: j.as.Window, Size: bench.Sizes{Min: j.size, Max: j.size}, Keys: j.keys,
 		Timeout: patience, Processes: g.processes(), Keep: keep,
 	})
 }
@@ -83,26 +110,13 @@ func (s *suite) compare(ctx context.Context, groups []*group, as shape, loads ..
 		}
 		return out, nil
 	}
-	var benches []*bench.Bench
-	defer func() {
-		for _, b := range benches {
-			err = errors.Join(err, b.Close(ctx))
-		}
-	}()
-	for _, g := range groups {
-		b, err := g.open(ctx, as, 1000, false)
-		if b != nil {
-			benches = append(benches, b)
-		}
-		if err != nil {
-			return nil, err
-		}
+	benches, err := openAll(ctx, groups, smallJob(as, bench.Load{}))
+	defer func() { err = errors.Join(err, closeAll(ctx, benches)) }()
+	if err != nil {
+		return nil, err
 	}
 	for _, l := range loads {
 		s.progress("%s: servers %d, clients %d, requests of each %d", l.Kind, len(groups[0].addresses), as.Connections, as.Window)
-		if l.Duration == 0 {
-			l.Duration, l.Warmup = s.o.duration, s.o.warmup
-		}
 		sums, err := alternate(ctx, groups, benches, l, s.o.rounds)
 		if err != nil {
 			return nil, err
@@ -110,22 +124,6 @@ func (s *suite) compare(ctx context.Context, groups []*group, as shape, loads ..
 		out = append(out, sums)
 	}
 	return out, nil
-}
-
-// alternate runs a load on all groups in turn, and returns the sums of all rounds. It fails if a request failed.
-func alternate(ctx context.Context, groups []*group, benches []*bench.Bench, l bench.Load, rounds int) (sums []*bench.Result, err error) {
-	results, err := bench.Alternate(ctx, benches, l, rounds)
-	if err != nil {
-		return nil, err
-	}
-	for i, list := range results {
-		sum := bench.Sum(list)
-		if len(sum.Errors) > 0 {
-			return nil, fmt.Errorf("%s, %s: %d requests failed: %s", groups[i].name, l.Kind, sum.Failed(), sum.Errors[0].First)
-		}
-		sums = append(sums, sum)
-	}
-	return sums, nil
 }
 
 // spareFiles is how many files this process may have open beside the connections.
@@ -138,74 +136,6 @@ func openFiles() int {
 		return 1024 // the usual limit
 	}
 	return int(min(limit.Cur, math.MaxInt32))
-}
-
-// measureTable measures the loads of the table.
-func (s *suite) measureTable(ctx context.Context) error {
-	create, set, get := bench.Load{Kind: bench.Create}, bench.Load{Kind: bench.Set}, bench.Load{Kind: bench.Get}
-	type loads struct {
-		as   shape
-		list []bench.Load
-	}
-	for n, table := range map[int][]loads{
-		3: {{shape{1, 1}, []bench.Load{set}}, {shape{64, 1}, []bench.Load{set}}, {shape{16, 32}, []bench.Load{set, create, get, {Kind: bench.Mix, Reads: 90}}}},
-		1: {{shape{1, 1}, []bench.Load{set}}, {shape{64, 1}, []bench.Load{set}}, {shape{16, 64}, []bench.Load{set, create}}},
-	} {
-		groups, err := s.start(ctx, n, "")
-		for _, l := range table {
-			if err != nil {
-				break
-			}
-			var results [][]*bench.Result
-			results, err = s.compare(ctx, groups, l.as, l.list...)
-			for i, sums := range results {
-				s.figures.Table = append(s.figures.Table, newRow(n, l.as, l.list[i], groups, sums))
-			}
-		}
-		endAll(groups)
-		if err != nil {
-			return err
-		}
-	}
-	slices.SortStableFunc(s.figures.Table, func(a, b row) int { return b.Servers - a.Servers })
-	return nil
-}
-
-// measureDisk counts what the disk writes for a client that waits for each answer.
-func (s *suite) measureDisk(ctx context.Context) error {
-	device, err := blockDevice(s.dir)
-	if err != nil {
-		return err
-	}
-	groups, err := s.start(ctx, 1, "")
-	defer endAll(groups)
-	if err != nil {
-		return err
-	}
-	for _, g := range groups {
-		b, err := g.open(ctx, shape{1, 1}, 1, false)
-		if err != nil {
-			return err
-		}
-		if _, err = b.Run(ctx, bench.Load{Kind: bench.Set, Duration: s.o.warmup}); err == nil {
-			var before, after int64
-			var r *bench.Result
-			before, err = device.writes()
-			if err == nil {
-				r, err = b.Run(ctx, bench.Load{Kind: bench.Set, Duration: s.o.duration})
-			}
-			if err == nil {
-				after, err = device.writes()
-			}
-			if err == nil && r.Latency.Count() > 0 {
-				s.figures.set("disk writes per set", g.name, float64(after-before)/float64(r.Latency.Count()))
-			}
-		}
-		if err := errors.Join(err, b.Close(ctx)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // idleTime is how long the wake-ups of a server are counted.
@@ -234,59 +164,6 @@ func (s *suite) measureIdle(ctx context.Context) error {
 		s.figures.set("idle memory", g.name, float64(memory)/1e6)
 	}
 	return nil
-}
-
-// failovers is how often the leader is killed. The figure is the median.
-const failovers = 5
-
-// measureFailover measures the time without answers to writes when the leader is killed.
-func (s *suite) measureFailover(ctx context.Context) error {
-	groups, err := s.start(ctx, 3, "")
-	defer endAll(groups)
-	if err != nil {
-		return err
-	}
-	for _, g := range groups {
-		var pauses []time.Duration
-		for range failovers {
-			pause, err := g.failover(ctx)
-			if err != nil {
-				return fmt.Errorf("%s: %w", g.name, err)
-			}
-			pauses = append(pauses, pause)
-		}
-		slices.Sort(pauses)
-		s.figures.set("failover", g.name, float64(pauses[failovers/2].Microseconds())/1000)
-	}
-	return nil
-}
-
-// failover kills the leader while clients of the other servers write. It returns the longest time without an answer.
-func (g *group) failover(ctx context.Context) (time.Duration, error) {
-	leader, err := g.leader(ctx)
-	if err != nil {
-		return 0, err
-	}
-	others := *g
-	others.addresses = slices.Delete(slices.Clone(g.addresses), leader, leader+1)
-	b, err := others.open(ctx, shape{4, 1}, 10, false)
-	if err != nil {
-		return 0, err
-	}
-	timer := time.AfterFunc(3*time.Second, func() { _ = g.commands[leader].Process.Kill() })
-	r, err := b.Run(ctx, bench.Load{Kind: bench.Set, Warmup: 2 * time.Second, Duration: 10 * time.Second})
-	timer.Stop()
-	g.kill(leader)
-	if err := errors.Join(err, b.Close(ctx)); err != nil {
-		return 0, err
-	}
-	if r.Latency.Count() == 0 {
-		return 0, errors.New("no write was answered")
-	}
-	if err := g.run(leader); err != nil {
-		return 0, err
-	}
-	return r.Pause, g.await(ctx)
 }
 
 // measureRestart restarts a server with many znodes.
@@ -420,18 +297,19 @@ func (s *suite) requestCosts(ctx context.Context, to *curve, x float64, groups [
 	return nil
 }
 
-// startWarm starts one server of each kind and uses it for a while. A JVM would compile during the first measurements otherwise.
-func (s *suite) startWarm(ctx context.Context) ([]*group, error) {
+// startWarm starts one server of each kind and warms it up for a curve.
+func (s *suite) startWarm(ctx context.Context, of *curve) ([]*group, error) {
 	groups, err := s.start(ctx, 1, "")
 	if err == nil {
-		err = s.requestCosts(ctx, new(curve), 0, groups, shape{16, 16})
+		as := shape{16, 16}
+		of.Warm, err = s.warmUp(ctx, groups, []job{smallJob(as, bench.Load{Kind: bench.Get}), smallJob(as, bench.Load{Kind: bench.Set})})
 	}
 	return groups, err
 }
 
 // measureConnections measures requests of more and more clients, which wait for each answer.
 func (s *suite) measureConnections(ctx context.Context) error {
-	groups, err := s.startWarm(ctx)
+	groups, err := s.startWarm(ctx, &s.figures.Connections)
 	defer endAll(groups)
 	for _, n := range []int{10, 100, 1000, 10000} {
 		if err == nil {
@@ -446,7 +324,7 @@ const watchers = 100
 
 // measureWatches measures requests to znodes without watches while others have more and more.
 func (s *suite) measureWatches(ctx context.Context) error {
-	groups, err := s.startWarm(ctx)
+	groups, err := s.startWarm(ctx, &s.figures.Watches)
 	defer endAll(groups)
 	if err != nil {
 		return err

@@ -11,22 +11,31 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // sample returns figures of all parts.
 func sample() figures {
-	cells := map[string]cell{nameZkctl: {PerSecond: 12345.6, P50: 0.4, P99: 12.3, CPU: 8.76}, nameApache: {PerSecond: 999, P50: 1, P99: 250, CPU: 123.4}}
+	cells := map[string]cell{
+		nameZkctl:  {PerSecond: 12345.6, Rounds: []float64{12000, 12600}, P50: 0.4, P99: 12.3, P999: 20, Max: 31, CPU: 8.76, Calls: 2.5, Switches: 0.012},
+		nameApache: {PerSecond: 999, Rounds: []float64{1200, 900}, P50: 1, P99: 250, P999: 300, Max: 1200, CPU: 123.4, Switches: 11},
+		nameFloor:  {PerSecond: 24691, CPU: 4.38},
+	}
+	warm := []warmth{{Name: nameZkctl, Took: 30 * time.Second, Steady: true}, {Name: nameApache, Took: 90 * time.Second}}
 	costs := curve{X: []float64{1000, 10000, 100000, 1e6, 1e7}, Series: []series{
 		{Name: "zkctl get", Y: []float64{5, 5, 5, 5.1, 6}}, {Name: "zkctl set", Y: []float64{20, 20, 21, 22, 23}},
 		{Name: "Apache get", Y: []float64{5.2, 5.3, 5.4, 5.5}}, {Name: "Apache set", Y: []float64{5.1, 5.2, 5.2, 5.3}},
 	}}
 	f := figures{
-		Machine: machine{Date: "2026-01-02", CPU: "Example", Cores: 4, Memory: 16e9, Kernel: "6.1", Device: "sda", Apache: "3.8.0"},
-		Table:   []row{{Servers: 3, Load: "set", Clients: "16 × 32", Cells: cells}, {Servers: 1, Load: "set", Clients: "1", Cells: map[string]cell{nameZkctl: cells[nameZkctl]}}},
-		Znodes:  costs, Connections: costs, Watches: costs, RestartZnodes: 1000000, SnapshotZnodes: 1000000,
+		Machine: machine{Date: "2026-01-02", CPU: "Example", Cores: 4, Memory: 16e9, Kernel: "6.1", Apache: "3.8.0"},
+		Tables: []*table{
+			{Servers: 3, Znodes: 300000, Warm: warm, Rows: []row{{Load: "set", Clients: "16 × 32", Floor: "direct", Cells: cells}}},
+			{Servers: 1, Rows: []row{{Load: "set", Clients: "1", Cells: map[string]cell{nameZkctl: cells[nameZkctl]}}}},
+		},
+		Znodes: costs, Connections: costs, Watches: costs, RestartZnodes: 1000000, SnapshotZnodes: 1000000,
 		Snapshot: curve{X: []float64{50, 90, 99, 99.9}, Series: []series{{Name: "zkctl, snapshots", Y: []float64{1, 2, 3, 40}}, {Name: "zkctl, no snapshot", Y: []float64{1, 2, 3, 4}}}},
 	}
-	for _, name := range []string{"disk writes per set", "wake-ups per second", "idle memory", "memory per znode", "restart time", "restart CPU", "failover"} {
+	for _, name := range []string{"wake-ups per second", "idle memory", "memory per znode", "restart time", "restart CPU"} {
 		f.set(name, nameZkctl, 12.34)
 	}
 	for _, name := range []string{"get in use", "set in use"} {
@@ -44,8 +53,11 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"\n| 3 | set | 16 × 32 | 12,346 (8.8 µs) | 999 (123 µs) |\n", "\n| 1 | set | 1 | 12,346 (8.8 µs) | – |\n", "\n| 3 | set | 16 × 32 | 0.40 / 12 | 1.0 / 250 |\n",
-		"(benchmarks/znodes.svg)", "(benchmarks/snapshot.svg)", "\n| writes of the disk sda for each set of a lone client | 12.3 | – |\n", "1,000,000 znodes", "\n| 10,000,000 | 2.5 µs | 2.5 µs |\n",
+		"\n| set | 16 × 32 | 12,346 (8.8 µs) | 999 (123 µs) | 24,691 (4.4 µs) | direct |\n", "\n| set | 1 | 12,346 (8.8 µs) | – | – |",
+		"\n| set | 16 × 32 | 12× (10 to 14); 0.07 | 50 %; 2.0 | 4 %; 28 |\n", "\n| set | 1 | – | – | – |\n",
+		"\n| set | 16 × 32 | 0.40 / 12 / 20 / 31 | 1.0 / 250 / 300 / 1,200 |", "\n| set | 16 × 32 | 2.5 / 0.012 | – / 11 |",
+		"300,000 znodes. The warm-up took 30 s for zkctl and 90 s for Apache (the limit; its rate was still rising).",
+		"(benchmarks/znodes.svg)", "(benchmarks/snapshot.svg)", "\n| wake-ups per second of an idle server | 12 | – |\n", "1,000,000 znodes", "\n| 10,000,000 | 2.5 µs | 2.5 µs |\n",
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
@@ -79,8 +91,19 @@ func TestSomePartsKeepOtherSections(t *testing.T) {
 			t.Errorf("got:\n%s\nwant:\n%s", got, want)
 		}
 	}
+	f.Tables = sample().Tables[1:]
+	_, sections := splitPage(written(f))
+	for _, s := range sections {
+		want := "Apache ZooKeeper 3.8.0:"
+		if s.Title == "New" || s.Title == "Requests to one server" {
+			want = "Apache ZooKeeper 3.9.3:"
+		}
+		if s.Title != methodTitle && (!strings.Contains(s.Text, want) || strings.Count(s.Text, "Measured on") != 1) {
+			t.Errorf("%s does not name %s once:\n%s", s.Title, want, s.Text)
+		}
+	}
 	if _, err := parse([]string{"-parts", "idle", "-docs", o.docs}, io.Discard); err == nil {
-		t.Error("one part may replace the table of three")
+		t.Error("one part may replace the table of two")
 	}
 }
 

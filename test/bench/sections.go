@@ -21,6 +21,7 @@ const (
 // addSection adds a section to the page. Its text must describe its own method.
 func (s *suite) addSection(title, text string) {
 	s.figures.Sections = append(s.figures.Sections, section{title, strings.TrimSpace(text)})
+	s.save()
 }
 
 // splitPage returns the text before the first section, and the sections.
@@ -33,19 +34,18 @@ func splitPage(page string) (head string, sections []section) {
 	return pieces[0], sections
 }
 
-// mergePage returns the old page with the sections of the fresh one. Each of these ends with origin, because the head and the
-// method of the old page stay.
+// mergePage returns the fresh page, and the sections of the old one that it lacks, in the old order. Each measured section ends
+// with origin, so it keeps its date and its version of Apache when others are measured again.
 func mergePage(old, fresh, origin string) string {
-	page, sections := splitPage(old)
-	_, measured := splitPage(fresh)
+	_, sections := splitPage(old)
+	page, measured := splitPage(fresh)
 	find := func(title string) int {
 		return slices.IndexFunc(sections, func(s section) bool { return s.Title == title })
 	}
 	for _, s := range measured {
-		if s.Title == methodTitle {
-			continue
+		if s.Title != methodTitle {
+			s.Text += "\n\n" + origin
 		}
-		s.Text += "\n\n" + origin
 		if i := find(s.Title); i >= 0 {
 			sections[i] = s
 		} else if i := find(methodTitle); i >= 0 {
@@ -72,10 +72,10 @@ func (f *figures) origin() string {
 
 // checkWholeSections returns an error if the parts would replace a section with only some of its rows.
 func checkWholeSections(chosen []string) error {
-	together := []string{"disk", "idle", "restart"}
+	together := []string{"idle", "restart"}
 	missing := slices.DeleteFunc(slices.Clone(together), func(name string) bool { return slices.Contains(chosen, name) })
 	if len(missing) > 0 && len(missing) < len(together) {
-		return errors.New("-docs: the parts disk, idle and restart write one table; add " + strings.Join(missing, " and ") + " to -parts")
+		return errors.New("-docs: the parts idle and restart write one table; add " + strings.Join(missing, " and ") + " to -parts")
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -24,18 +25,35 @@ const patience = 5 * time.Minute
 // A launcher returns the command that runs a server with a zoo.cfg.
 type launcher func(config string) *exec.Cmd
 
-// zkctl returns the launcher of the executable at path. If path is "", it builds this checkout in dir.
-func zkctl(ctx context.Context, dir, path string) (launcher, error) {
-	if path == "" {
-		path = filepath.Join(dir, "zkctl")
-		build := exec.CommandContext(ctx, "go", "build", "-o", path, "./cmd/zkctl")
-		if out, err := build.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("build zkctl (run this in the top folder of the checkout): %w\n%s", err, out)
-		}
+// executable returns path. If that is "", it builds a package of this checkout in dir.
+func executable(ctx context.Context, dir, path, pkg string) (string, error) {
+	if path != "" {
+		return exec.LookPath(path)
 	}
+	path = filepath.Join(dir, filepath.Base(pkg))
+	if out, err := exec.CommandContext(ctx, "go", "build", "-o", path, pkg).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s (run this in the top folder of the checkout): %w\n%s", pkg, err, out)
+	}
+	return path, nil
+}
+
+// zkctl returns the launcher of the executable at path.
+func zkctl(path string) launcher {
 	return func(config string) *exec.Cmd {
 		return exec.Command(path, "server", "start-foreground", "--config", config)
-	}, nil
+	}
+}
+
+// floor returns a launcher of the floor at path.
+func floor(path string, flags ...string) launcher {
+	return func(config string) *exec.Cmd { return exec.Command(path, slices.Concat(flags, []string{config})...) }
+}
+
+// floors returns the variants of the floor. The Method of the page explains their names.
+func floors(path string) []namedLauncher {
+	return []namedLauncher{
+		{nameFloor, "direct", floor(path)}, {nameFloor, "cached", floor(path, "-direct=false")}, {nameFloor, "thread", floor(path, "-thread")},
+	}
 }
 
 // errNoJava is the reason why Apache's server is not measured.
@@ -80,7 +98,8 @@ func java(version string, heapGB *int) (launcher, error) {
 
 // A group is the set of servers of one measurement.
 type group struct {
-	name      string // zkctl or Apache
+	name      string // zkctl, Apache or floor
+	variant   string // of the floor
 	dir       string
 	launch    launcher
 	addresses []string
