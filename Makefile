@@ -87,6 +87,10 @@ nemesis: test-deps ## hosts that lose power, network, disk space and the right t
 	go run ./test/datejumps -o bin/zkctl-jumps
 	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-jumps go test -timeout 0 -count=1 -v -run TestNemesis ./test/checker/... -nemesis.duration=$(DURATION) -nemesis.hosts=$(HOSTS) -nemesis.init=$(INIT)
 
+.PHONY: undo
+undo: test-deps ## delete 100,000 znodes on real hosts under load, find the delete and undo it within a minute (root)
+	go test -count=1 -v -run '^TestPlain$$/^undo$$' ./test/e2e -undo.znodes=100000
+
 migration: test-deps ## adopt, migrate, reboot and go back under load, for each layout of Apache ZooKeeper (root)
 	go test -timeout 0 -count=1 -v ./test/migration -migration.all
 

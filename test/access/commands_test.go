@@ -70,6 +70,7 @@ func commands() map[string]command {
 	}
 	table["migrate"] = command{elsewhere: "test/migration"}
 	table["znode log"] = command{elsewhere: "cmd/zkctl"} // it reads files on the hosts, to which no ACL applies
+	table["znode restore"] = command{elsewhere: "test/trees"}
 	return table
 }
 

@@ -109,6 +109,7 @@ func TestPlain(t *testing.T) {
 		scene{"keep server ids", keepIDs, true},
 		scene{"take over", adopt, true},
 		scene{"backup", backupAndRestore, true},
+		scene{"undo", undoDelete, true},
 		scene{"documentation", documented, true},
 	))
 }

@@ -81,7 +81,8 @@ func purgeAndSchedule(t *testing.T, w *world) {
 	w.bare(t)
 	// With snapCount 100, a snapshot is due after 200 transactions.
 	inv := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, schedule: "03:30"}`})
-	w.ok(t, "install", "-i", inv, "--yes")
+	history := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, keepFor: 2d, schedule: "03:30"}`})
+	w.ok(t, "install", "-i", history, "--yes")
 	w.healthy(t, inv)
 	conn, _ := w.connect(t, w.hosts())
 	write := func(path string) {
@@ -94,6 +95,12 @@ func purgeAndSchedule(t *testing.T, w *world) {
 	conn.Close()
 
 	h := w.hosts()[0]
+	w.runSchedule(t, h)
+	w.ok(t, "purge", "-i", history)
+	if n := snapshots(t, h); n <= 5 {
+		t.Errorf("%d snapshots are left in spite of keepFor", n)
+	}
+	w.ok(t, "install", "-i", inv, "--yes")
 	before := fingerprint(t, h)
 	r := w.ok(t, "purge", "-i", inv, "--dry-run")
 	says(t, r.all(), "h1", "h2", "h3", "would purge", "KiB")

@@ -9,6 +9,6 @@ func Commands() []command.Command {
 	return []command.Command{
 		command.WithPast(treeCommand(), treeDepth), command.WithPast(duCommand(), command.Subtree), findCommand(), copyCommand(), moveCommand(), diffCommand(),
 		command.WithPast(exportCommand(), command.Subtree), importCommand(),
-		editCommand(), watchCommand(), logCommand(),
+		editCommand(), watchCommand(), logCommand(), restoreCommand(),
 	}
 }

@@ -158,6 +158,9 @@ func eachCounter(ctx context.Context, c *client.Client, list []shortfall, f func
 		limited, cancel := soon(ctx)
 		err := parallel(len(group), func(i int) error {
 			stat, err := c.Stat(limited, group[i].path)
+			if errors.Is(err, client.ErrNoAuth) { // a writer may only change the ACL of a new znode
+				_, stat, err = c.ACL(limited, group[i].path)
+			}
 			if err == nil {
 				f(&group[i], nextNumber(stat))
 			} else if !errors.Is(err, client.ErrNoNode) {

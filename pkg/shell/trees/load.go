@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"strings"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
@@ -32,6 +33,9 @@ type entry struct {
 	counter int64
 	stated  bool // the file has the counter
 	live    bool // it is from a server
+	// mode and ttl are known only for znodes of the past.
+	mode client.Mode
+	ttl  time.Duration
 }
 
 // ephemeral reports whether the znode ends with a session.

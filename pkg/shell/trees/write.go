@@ -119,7 +119,7 @@ func (w *writer) ops(batch []change) []client.Op {
 		case c.from == nil && c.to.acl == nil:
 			ops = append(ops, client.CreateOp(c.path, c.to.data))
 		case c.from == nil:
-			ops = append(ops, client.CreateOp(c.path, c.to.data, client.WithACL(w.firstACL(c)...)))
+			ops = append(ops, client.CreateOp(c.path, c.to.data, client.WithACL(w.firstACL(c)...), c.to.mode, client.TTL(c.to.ttl)))
 		case c.data:
 			ops = append(ops, client.SetOp(c.path, c.to.data, c.from.stat.Version))
 		}

@@ -1,0 +1,324 @@
+package trees
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/plaintext"
+	"github.com/zkctl/zkctl/pkg/shell/command"
+)
+
+func restoreCommand() command.Command {
+	return command.Command{
+		Name: "restore", Args: "PATH", Usage: "bring back deleted znodes from an earlier time",
+		Help: "It reads the earlier state from the snapshots and logs on the hosts, or from a backup, and creates the missing " +
+			"znodes at and below PATH with their data and ACLs. The servers go on serving. znode log shows the zxid to use.\n\n" +
+			"Znodes that were written or created since then stay as they are. Ephemeral znodes, versions, zxids and times are " +
+			"not restored. After an interruption, run the command again.\n\n" + countersHelp,
+		Example: "restore /app --at 10m",
+		JSON:    []any{restored{}, restoreStep{}},
+		Options: append(command.PastOptions(),
+			command.Option{Name: "dry-run", Usage: "only show the changes"},
+			command.Option{Name: "force", Usage: "overwrite znodes that were written since then"},
+			command.Option{Name: "prune", Usage: "delete znodes that were created since then"},
+			command.Option{Name: "yes", Usage: "do not ask"},
+			countersOption,
+		),
+		MinArgs: 1, MaxArgs: 1,
+		Patient: true,
+		Run:     runRestore,
+	}
+}
+
+// maxPlans is how often a restore plans again because applications create or delete the same znodes.
+const maxPlans = 10
+
+// A restore brings a subtree of the past back.
+type restore struct {
+	s            *command.Session
+	root         string
+	force, prune bool
+	counters     counterMode
+	was          *former
+
+	made     map[string]bool // the znodes that this run has created
+	done     totals
+	finished int // ACLs of an interrupted run
+	raised   int // counters
+}
+
+// restoreStep is a line of the plan, for programs. Its change may also be finish, for the ACL of a znode that an interrupted
+// run has created, or keep.
+type restoreStep struct {
+	importStep
+	Reason string `json:"reason,omitempty"` // for keep: written, unreadable or ephemeral
+}
+
+// restored is what a restore has done, for programs.
+type restored struct {
+	Zxid string `json:"zxid"` // of the restored state
+	imported
+	Kept       []restoreStep `json:"kept"`
+	Newer      int           `json:"newer"`      // znodes that were created since, and stay
+	Ephemerals int           `json:"ephemerals"` // that existed then
+}
+
+func runRestore(ctx context.Context, s *command.Session, a command.Args) (err error) {
+	r := &restore{s: s, force: a.Has("force"), prune: a.Has("prune"), made: make(map[string]bool)}
+	if r.root, err = znodeArg(a.At(0)); err != nil {
+		return err
+	}
+	if r.counters, err = parseCounterMode(a); err != nil {
+		return err
+	}
+	switch {
+	case !a.InPast():
+		return command.Usagef("restore needs --at with a time or a zxid, or --backup; zkctl znode log -R shows when znodes were deleted")
+	case r.isSystem(r.root):
+		return command.Usagef("%s belongs to the servers; znode get --at shows a former quota, and setquota sets it", r.root)
+	}
+	if r.was, err = r.readPast(ctx, a); err != nil {
+		return err
+	}
+	p, err := r.plan(ctx)
+	if err == nil {
+		err = checkSteps(p.counters, r.counters)
+	}
+	switch {
+	case err != nil:
+		return err
+	case a.Has("dry-run"):
+		return r.printSteps(p)
+	case p.empty():
+		r.describe(s.Err, p)
+		return r.printResult(p)
+	}
+	if err := rehearseSteps(ctx, s.Client, p.counters); err != nil {
+		return err
+	}
+	r.describe(s.Err, p)
+	if !a.Has("yes") && s.Confirm != nil {
+		if err := s.Confirm(ctx, "Restore "+newPrinter(s).text(r.root)+"?"); err != nil {
+			return err
+		}
+	}
+	if err := p.verify(ctx, s.Client); err != nil {
+		return fmt.Errorf("nothing was changed: %w; run the command again", err)
+	}
+	if p, err = r.apply(ctx, p); err != nil {
+		return fmt.Errorf("%w\n%s; the same command with --at %#x continues", err, r.summary(p, r.done), r.was.zxid)
+	}
+	return r.printResult(p)
+}
+
+// apply makes the changes, and returns the last plan. If a plan only adds, it makes a new one when an application is in its
+// way: many create their missing parents by themselves.
+func (r *restore) apply(ctx context.Context, p *restorePlan) (*restorePlan, error) {
+	for n := 1; ; n++ {
+		err := r.write(ctx, p)
+		inTheWay := errors.Is(err, client.ErrNodeExists) || errors.Is(err, client.ErrNoNode)
+		if !inTheWay || n == maxPlans || p.overwrites+len(p.remove) > 0 {
+			return p, err
+		}
+		r.force, r.prune = false, false // nobody has agreed to more
+		next, err := r.plan(ctx)
+		if err != nil {
+			return p, err
+		}
+		p = next
+	}
+}
+
+func (r *restore) write(ctx context.Context, p *restorePlan) (err error) {
+	w := &writer{c: r.s.Client, seen: newProgress(r.s.Err, "restored"), counters: p.counters}
+	for _, changes := range [][]change{p.write, p.remove} {
+		for _, c := range changes {
+			if err == nil {
+				err = w.add(ctx, c)
+			}
+		}
+	}
+	if err == nil {
+		err = w.flush(ctx)
+	}
+	if err == nil {
+		err = w.raiseCounters(ctx)
+	}
+	for _, c := range p.write[:w.done.Created+w.done.Changed] {
+		r.made[c.path] = c.from == nil
+	}
+	r.done = totals{r.done.Created + w.done.Created, r.done.Changed + w.done.Changed, r.done.Deleted + w.done.Deleted}
+	if err != nil {
+		return errors.Join(err, p.closeComplete(ctx, w))
+	}
+	r.raised = len(p.counters)
+	for _, c := range p.unfinished {
+		if !r.made[c.path] {
+			r.finished++
+		}
+	}
+	return setACLs(ctx, r.s.Client, slices.Concat(w.later, p.unfinished))
+}
+
+// closeComplete sets the ACLs after an error, also when ctx has ended. Znodes that still lack children or a counter keep
+// their temporary ACLs, because the final ones could lock out the next run.
+func (p *restorePlan) closeComplete(ctx context.Context, w *writer) error {
+	needed := make(map[string]bool)
+	for _, c := range p.write[w.done.Created+w.done.Changed:] {
+		needed[path.Dir(c.path)] = true
+	}
+	for _, c := range p.counters {
+		needed[c.path] = true
+	}
+	complete := slices.DeleteFunc(slices.Clone(w.later), func(c change) bool { return c.from == nil && needed[c.path] })
+	ctx, cancel := soon(context.WithoutCancel(ctx))
+	defer cancel()
+	err := setACLs(ctx, w.c, complete)
+	if w.world && (err != nil || len(needed) > 0) {
+		err = errors.Join(err, errors.New("until the restore is finished, everybody may create children of some restored znodes and change their ACLs"))
+	}
+	return err
+}
+
+// setACLs gives znodes their ACLs, unless somebody else has set one since the plan, or has deleted the znode.
+func setACLs(ctx context.Context, c *client.Client, changes []change) error {
+	var failed error
+	for group := range slices.Chunk(changes, maxRequests) {
+		limited, cancel := soon(ctx)
+		err := parallel(len(group), func(i int) error {
+			var version int32
+			if from := group[i].from; from != nil {
+				version = from.stat.Aversion
+			}
+			_, err := c.SetACL(limited, group[i].path, group[i].to.acl, version)
+			if errors.Is(err, client.ErrNoNode) {
+				return nil
+			}
+			return err
+		})
+		if cancel(); err != nil && !errors.Is(err, client.ErrBadVersion) && !errors.Is(err, client.ErrNoAuth) {
+			return err
+		} else if failed == nil {
+			failed = err // the other znodes must get their ACLs
+		}
+	}
+	return failed
+}
+
+// steps returns the lines of a plan.
+func (p *restorePlan) steps() (steps []restoreStep) {
+	for _, c := range slices.Concat(p.write, p.remove) {
+		steps = append(steps, restoreStep{importStep: stepOf(c)})
+	}
+	for _, c := range p.counters {
+		steps = append(steps, restoreStep{importStep: importStep{Path: c.path, Change: "counter", Counter: c.counter}})
+	}
+	for _, c := range p.unfinished {
+		steps = append(steps, restoreStep{importStep: importStep{Path: c.path, Change: "finish", ACL: true}})
+	}
+	return append(steps, p.kept...)
+}
+
+// reason says why a znode is kept, or returns "".
+func (s restoreStep) reason() string {
+	return map[string]string{
+		keptWritten:    "written since then; --force overwrites",
+		keptUnreadable: "no permission to compare",
+		keptEphemeral:  "ephemeral now; nothing below is restored",
+	}[s.Reason]
+}
+
+// describe prints a plan in a few lines.
+func (r *restore) describe(w io.Writer, p *restorePlan) {
+	type kind struct{ change, reason string }
+	var kinds []kind
+	paths := make(map[kind][]string)
+	for _, s := range p.steps() {
+		k := kind{s.Change, s.reason()}
+		if paths[k] == nil {
+			kinds = append(kinds, k)
+		}
+		paths[k] = append(paths[k], s.Path)
+	}
+	verbs := map[string]string{"counter": "raise the counter of", "finish": "finish the ACL of"}
+	for _, k := range kinds {
+		list, why := paths[k], ""
+		if len(list) > 3 {
+			list = append(list[:3:3], "...")
+		}
+		if k.reason != "" {
+			why = " (" + k.reason + ")"
+		}
+		fmt.Fprintf(w, "%s %s%s: %s\n", cmp.Or(verbs[k.change], k.change), humanize.Count(len(paths[k]), "znode"), why, plaintext.Of(strings.Join(list, ", ")))
+	}
+	r.remarks(w, p)
+}
+
+// remarks prints what a restore does not do.
+func (r *restore) remarks(w io.Writer, p *restorePlan) {
+	if p.extra > 0 {
+		fmt.Fprintf(w, "keep %s (created since then; %s)\n", humanize.Count(p.extra, "znode"), pick(r.prune, "ephemeral znodes are below", "--prune deletes"))
+	}
+	if n := r.was.ephemerals; n > 0 {
+		fmt.Fprintf(w, "skip %s; only their clients can create them\n", humanize.Count(n, "ephemeral znode"))
+	}
+	if len(p.write) > 0 {
+		fmt.Fprintf(w, "versions, zxids and times cannot be restored%s\n", pick(r.was.ttls, ", and TTLs start again", ""))
+	}
+}
+
+// printSteps shows the changes without making them.
+func (r *restore) printSteps(p *restorePlan) error {
+	out := newPrinter(r.s)
+	list := array{w: out}
+	for _, step := range p.steps() {
+		if r.s.JSON {
+			if err := list.add(step); err != nil {
+				return err
+			}
+			continue
+		}
+		fmt.Fprintf(out, "%s %s%s\n", step.Change, out.text(step.Path), pick(step.Reason == "", step.note(), " ("+step.reason()+")"))
+	}
+	if r.s.JSON {
+		return errors.Join(list.end(), out.Flush())
+	}
+	r.remarks(out, p)
+	r.raised, r.finished = len(p.counters), len(p.unfinished)
+	fmt.Fprintf(out, "would be %s\n", r.summary(p, totals{Created: len(p.write) - p.overwrites, Changed: p.overwrites, Deleted: len(p.remove)}))
+	return out.Flush()
+}
+
+func (r *restore) summary(p *restorePlan, t totals) string {
+	text := fmt.Sprintf("created: %d, overwritten: %d, deleted: %d, unchanged: %d", t.Created, t.Changed, t.Deleted, p.same)
+	for _, more := range []struct {
+		what string
+		n    int
+	}{{"counters raised", r.raised}, {"ACLs finished", r.finished}, {"kept", len(p.kept) + p.extra}} {
+		if more.n > 0 {
+			text += fmt.Sprintf(", %s: %d", more.what, more.n)
+		}
+	}
+	return text
+}
+
+func (r *restore) printResult(p *restorePlan) error {
+	line := []byte(r.summary(p, r.done))
+	if r.s.JSON {
+		var err error
+		result := restored{fmt.Sprintf("%#x", r.was.zxid), imported{r.done, p.same}, append([]restoreStep{}, p.kept...), p.extra, r.was.ephemerals}
+		if line, err = marshal(result); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprintf(r.s.Out, "%s\n", line)
+	return err
+}

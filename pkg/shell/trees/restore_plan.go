@@ -1,0 +1,280 @@
+package trees
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/pkg/client"
+)
+
+// A restorePlan is what a restore changes, and what it leaves.
+type restorePlan struct {
+	importPlan
+	// unfinished are znodes that still have the ACL with which an interrupted run has created them.
+	unfinished []change
+	kept       []restoreStep // znodes that may differ, and stay as they are
+}
+
+// Why a restore leaves a znode alone.
+const (
+	keptWritten    = "written"
+	keptUnreadable = "unreadable"
+	keptEphemeral  = "ephemeral"
+)
+
+func (p *restorePlan) empty() bool {
+	return len(p.write)+len(p.remove)+len(p.counters)+len(p.unfinished) == 0
+}
+
+// A sighting is what the servers say about a znode of the past.
+type sighting struct {
+	now     *entry // nil if it is missing
+	differs bool   // its data, which is not kept
+	denied  error  // if its data or its ACL cannot be read
+	hasStat bool
+}
+
+// look reads a znode as far as the client may.
+func look(ctx context.Context, c *client.Client, was *entry) (sighting, error) {
+	s := sighting{now: &entry{path: was.path, live: true}}
+	data, stat, dataErr := c.Get(ctx, was.path)
+	list, aclStat, aclErr := c.ACL(ctx, was.path)
+	for _, err := range []error{dataErr, aclErr} {
+		switch {
+		case errors.Is(err, client.ErrNoNode):
+			return sighting{}, nil
+		case errors.Is(err, client.ErrNoAuth):
+			s.denied = err
+		case err != nil:
+			return s, err
+		}
+	}
+	if aclErr == nil {
+		s.now.stat, s.hasStat, s.now.acl = aclStat, true, list
+		if !sameACL(was.acl, list) && sameACL(withoutDigests(was.acl), list) {
+			s.now.acl, s.denied = nil, fmt.Errorf("get the digests in the ACL of %s: %w", was.path, client.ErrNoAuth)
+		}
+	}
+	if dataErr == nil {
+		s.now.stat, s.hasStat, s.differs = stat, true, string(data) != string(was.data)
+	}
+	return s, nil
+}
+
+// withoutDigests returns an ACL as servers show it to a client that may not change it.
+func withoutDigests(list []client.ACL) []client.ACL {
+	list = slices.Clone(list)
+	for i, a := range list {
+		if user, _, ok := strings.Cut(a.ID.ID, ":"); ok && a.ID.Scheme == "digest" {
+			list[i].ID.ID = user + ":x"
+		}
+	}
+	return list
+}
+
+// survey looks for the znodes of the past on the servers, level by level. It asks by name, because a restored ACL may not
+// permit to list children. The result has only the znodes that exist.
+func survey(ctx context.Context, c *client.Client, list []*entry, seen *progress) (map[string]sighting, error) {
+	found := make(map[string]sighting)
+	kids := make(map[string][]*entry)
+	for _, e := range list[1:] {
+		kids[path.Dir(e.path)] = append(kids[path.Dir(e.path)], e)
+	}
+	for queue := list[:1:1]; len(queue) > 0; {
+		n := 0
+		for size := 0; n < min(len(queue), maxRequests) && size < maxLoadBytes; n++ {
+			size += len(queue[n].data)
+		}
+		group, results := queue[:n], make([]sighting, n)
+		limited, cancel := soon(ctx)
+		err := parallel(n, func(i int) (err error) {
+			results[i], err = look(limited, c, group[i])
+			return err
+		})
+		if cancel(); err != nil {
+			return nil, err
+		}
+		seen.add(n)
+		queue = queue[n:]
+		for i, s := range results {
+			if s.now != nil {
+				found[group[i].path] = s
+				queue = append(queue, kids[group[i].path]...)
+			}
+		}
+	}
+	return found, nil
+}
+
+// plan compares the past with the servers.
+func (r *restore) plan(ctx context.Context) (*restorePlan, error) {
+	limited, cancel := soon(ctx)
+	err := r.s.Client.Sync(limited, "/")
+	if cancel(); err != nil {
+		return nil, err
+	}
+	found, err := survey(ctx, r.s.Client, r.was.entries, newProgress(r.s.Err, "compared"))
+	if err != nil {
+		return nil, err
+	}
+	p := new(restorePlan)
+	var counted []change // for the counters
+	skip := ""           // a znode below which nothing is created
+	for _, e := range r.was.entries {
+		s := found[e.path]
+		switch {
+		case skip != "" && inside(e.path, skip):
+		case s.now == nil && r.made[e.path]: // an application has consumed it
+			skip = e.path
+		case s.now == nil:
+			p.write = append(p.write, change{path: e.path, to: e})
+			counted = append(counted, p.write[len(p.write)-1])
+		case ephemeral(s.now.stat):
+			skip = e.path
+			p.keep(e.path, keptEphemeral)
+		default:
+			if err := r.planExisting(p, e, s); err != nil {
+				return nil, err
+			}
+			if s.hasStat && e.counter > 0 {
+				counted = append(counted, change{path: e.path, from: s.now, to: e})
+			}
+		}
+	}
+	p.counters = shortfalls(counted)
+	return p, r.planNewer(ctx, p, found)
+}
+
+func (p *restorePlan) keep(node, reason string) {
+	p.kept = append(p.kept, restoreStep{importStep{Path: node, Change: "keep"}, reason})
+}
+
+// planExisting decides on a znode that existed then and exists now.
+func (r *restore) planExisting(p *restorePlan, was *entry, s sighting) error {
+	c := change{path: was.path, from: s.now, to: was, data: s.differs, acl: s.now.acl != nil && !sameACL(s.now.acl, was.acl)}
+	if c.acl && isUnfinished(s.now, was) {
+		p.unfinished = append(p.unfinished, c)
+		if c.acl = false; !c.data {
+			return nil
+		}
+	}
+	switch {
+	case !inside(was.path, r.root) || r.made[was.path]: // a parent is only created
+	case r.force && s.denied != nil:
+		return fmt.Errorf("nothing was changed: --force must compare each znode: %w", s.denied)
+	case r.force && !c.none():
+		p.overwrites++
+		p.write = append(p.write, c)
+	case !c.none():
+		p.keep(was.path, keptWritten)
+	case s.denied != nil:
+		p.keep(was.path, keptUnreadable)
+	default:
+		p.same++
+	}
+	return nil
+}
+
+// isTemporary reports whether an entry of an ACL looks like the one that [writer.firstACL] adds.
+func isTemporary(a client.ACL) bool {
+	return a.Perms&^client.PermDelete == client.PermCreate|client.PermAdmin
+}
+
+// isUnfinished reports whether a writer has created a znode again, and has not set its ACL yet.
+func isUnfinished(now, was *entry) bool {
+	return now.stat.Aversion == 0 && now.stat.Czxid != was.stat.Czxid &&
+		!slices.ContainsFunc(was.acl, func(a client.ACL) bool { return !slices.Contains(now.acl, a) }) &&
+		!slices.ContainsFunc(now.acl, func(a client.ACL) bool { return !slices.Contains(was.acl, a) && !isTemporary(a) })
+}
+
+// planNewer finds the znodes that the past lacks.
+func (r *restore) planNewer(ctx context.Context, p *restorePlan, found map[string]sighting) error {
+	more := make(map[string]int32) // children that were not found
+	for node, s := range found {
+		if inside(node, r.root) {
+			more[node] += s.now.stat.NumChildren
+			if node != r.root {
+				more[path.Dir(node)]--
+			}
+		}
+	}
+	newer := false
+	for _, n := range more {
+		newer = newer || n > 0
+	}
+	if !newer {
+		return nil
+	}
+	var extra []*entry
+	var ephemerals []string
+	err := walk(ctx, r.s.Client, r.root, -1, func(z *znode) error {
+		switch {
+		case r.isSystem(z.path):
+		case z.denied != nil && r.prune:
+			return z.denied
+		case ephemeral(z.stat):
+			ephemerals = append(ephemerals, within(r.root, z.path))
+		case found[z.path].now == nil:
+			if _, old := slices.BinarySearchFunc(r.was.entries, z.path, func(e *entry, p string) int { return compare(e.path, p) }); !old {
+				extra = append(extra, &entry{path: within(r.root, z.path), stat: z.stat})
+			}
+		}
+		return nil
+	})
+	if r.prune {
+		p.remove = deletions(r.root, extra, ephemerals)
+	} else if errors.Is(err, client.ErrNoAuth) {
+		err = nil // they would only be counted
+	}
+	p.extra = len(extra) - len(p.remove)
+	return err
+}
+
+// isSystem reports whether a znode belongs to the servers.
+func (r *restore) isSystem(node string) bool {
+	return strings.HasPrefix(r.s.Client.Chroot()+node+"/", "/zookeeper/")
+}
+
+// topOf returns the highest znode that a restore of root has to create or to finish: root or one of its parents.
+func topOf(ctx context.Context, c *client.Client, root string) (string, error) {
+	ctx, cancel := soon(ctx)
+	defer cancel()
+	top := root
+	for node := path.Dir(root); node != "/"; node = path.Dir(node) {
+		list, stat, err := c.ACL(ctx, node)
+		switch {
+		case errors.Is(err, client.ErrNoNode), stat.Aversion == 0 && len(list) > 1 && slices.ContainsFunc(list, isTemporary):
+			top = node
+		case err != nil && !errors.Is(err, client.ErrNoAuth):
+			return "", err
+		}
+	}
+	return top, nil
+}
+
+// errStale means that somebody has changed a znode since the plan.
+var errStale = errors.New("has changed since the plan was made")
+
+// verify checks the znodes that the plan overwrites or deletes again. Their versions are the conditions of the writes, but
+// a znode that was deleted and created while the question was open may have the same version.
+func (p *restorePlan) verify(ctx context.Context, c *client.Client) error {
+	changes := slices.DeleteFunc(slices.Concat(p.write, p.remove), func(c change) bool { return c.from == nil })
+	for group := range slices.Chunk(changes, maxRequests) {
+		limited, cancel := soon(ctx)
+		err := parallel(len(group), func(i int) error {
+			stat, err := c.Stat(limited, group[i].path)
+			if seen := group[i].from.stat; errors.Is(err, client.ErrNoNode) || err == nil && (stat.Mzxid != seen.Mzxid || stat.Aversion != seen.Aversion) {
+				return fmt.Errorf("%s %w", group[i].path, errStale)
+			}
+			return err
+		})
+		if cancel(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+var undoZnodes = flag.Int("undo.znodes", 1000, "the size of the tree that the scene undo deletes; from 100000 on, the time is checked")
+
+// undoDelete deletes a tree while another client writes elsewhere, finds the delete, and undoes it.
+func undoDelete(t *testing.T, w *world) {
+	inv := w.installed(t)
+	var file strings.Builder
+	file.WriteString(`{"zkctlExport": 1, "znodes": [{"path":"/queue","counter":17}`)
+	for i := range *undoZnodes {
+		fmt.Fprintf(&file, ",\n"+`{"path":"/d%d/z%d","data":"%0100d","acl":["world:anyone:%s"]}`, i/1000, i, i, []string{"r", "cdrwa"}[i%2])
+	}
+	input, before := filepath.Join(w.dir, "input.json"), filepath.Join(w.dir, "before.json")
+	must(t, os.WriteFile(input, []byte(file.String()+"]}"), 0o600))
+	w.ok(t, "znode", "import", "-i", inv, input, "/undo")
+	w.ok(t, "znode", "export", "-i", inv, "/undo", before)
+	pids, wr := w.pids(t), w.startWriter(t)
+
+	start := time.Now()
+	w.ok(t, "znode", "deleteall", "-i", inv, "/undo")
+	deleted := time.Since(start)
+	log := w.ok(t, "znode", "log", "-i", inv, "-R", "/undo").all()
+	found := time.Since(start)
+	advice := regexp.MustCompile(`znode restore /undo --at (0x[0-9a-f]+)`).FindStringSubmatch(log)
+	if advice == nil {
+		t.Fatalf("the log does not say how to undo the delete:\n%.2000s", log)
+	}
+	w.ok(t, "znode", "restore", "-i", inv, "/undo", "--at", advice[1], "--yes")
+	all := time.Since(start)
+	t.Logf("%d znodes: deleteall %v, log %v, restore %v, in all %v", *undoZnodes, deleted, found-deleted, all-found, all)
+	if *undoZnodes >= 100_000 && all > time.Duration(*undoZnodes)*time.Minute/100_000 {
+		t.Errorf("%v is more than a minute for 100,000 znodes", all)
+	}
+
+	wr.progress(t)
+	wr.check(t, inv)
+	w.ok(t, "znode", "diff", "-i", inv, before, "/undo")
+	says(t, w.ok(t, "znode", "create", "-i", inv, "-s", "/undo/queue/n-").all(), "n-0000000017")
+	if after := w.pids(t); after != pids {
+		t.Errorf("servers have restarted: the processes were %s, and are %s", pids, after)
+	}
+	w.ok(t, "znode", "deleteall", "-i", inv, "/undo")
+}
