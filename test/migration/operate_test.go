@@ -41,8 +41,10 @@ func TestOperate(t *testing.T) {
 	expect(0, "logs --since 10m --grep 'ELECTION TOOK'", "h1  ", "h2  ", "h3  ")
 	expect(0, "backup --to backups", " znodes at ")
 	expect(0, "support-bundle -o bundle.tgz && tar xOzf bundle.tgz --wildcards '*/h1/zoo.cfg'", "dataDir=/var/lib/zookeeper")
-	expect(0, "znode create /undo && zkctl znode create /undo/a kept && zkctl znode deleteall /undo")
-	expect(0, "znode restore /undo -y --at $(zkctl znode log -R /undo 2>&1 | grep -o 'restore /undo --at 0x[0-9a-f]*' | cut -d' ' -f4)", "created: 2,")
+	for _, command := range []string{"create /undo", "create /undo/a kept", "deleteall /undo"} {
+		expect(0, "znode "+command)
+	}
+	expect(0, "znode restore /undo -y --at $(zkctl znode log -i hosts.yaml -R /undo 2>&1 | grep -o 'restore /undo --at 0x[0-9a-f]*' | cut -d' ' -f4)", "created: 2,")
 	expect(0, "znode get /undo/a", "kept")
 	b.MustOperate(t, "sed -i 's/keep: 30/keep: 3/' hosts.yaml") // autopurge still keeps 30
 	expect(0, "purge -o json", `"keep": 30`)

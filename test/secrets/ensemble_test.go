@@ -93,6 +93,7 @@ func ensembleRows() []row {
 		{line: "backup -i hosts.yaml --to backups", costly: true},
 		{line: "znode log -R --diff /app", costly: true},
 		{line: "znode get --at now /app", costly: true},
+		{line: "znode restore --dry-run --at now /app", costly: true},
 		{line: "restore --dry-run zk/zk1/data/version-2/snapshot.0", costly: true, status: []int{1}},
 		{line: "install --yes --diff --verbose -i changed.yaml", once: true},
 	}, rows(
