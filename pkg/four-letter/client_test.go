@@ -205,6 +205,32 @@ func TestStatus(t *testing.T) {
 	}
 }
 
+// A server may cease to serve between srvr and mntr.
+func TestStatusAsksAgain(t *testing.T) {
+	for _, tc := range []struct {
+		name   string
+		serves func(n int) bool // at the word with this number
+		state  State
+		words  int
+		whole  bool // mntr was answered
+	}{
+		{"it has ceased", func(n int) bool { return n == 1 }, NotServing, 3, true},
+		{"it serves again", func(n int) bool { return n != 2 }, Serving, 4, true},
+		{"it never agrees", func(n int) bool { return n%2 == 1 }, Serving, 2 * Rounds, false},
+	} {
+		words := 0
+		s := asker{"zk1:2181", func(word string) ([]byte, error) {
+			if words++; !tc.serves(words) {
+				return nil, ErrNotServing
+			}
+			return os.ReadFile(filepath.Join("testdata", "3.9", "leader", word+".txt"))
+		}}.figures()
+		if s.State != tc.state || words != tc.words || (s.MntrErr == nil) != tc.whole {
+			t.Errorf("%s: after %d words: %+v", tc.name, words, s)
+		}
+	}
+}
+
 func TestAllKeepsOrder(t *testing.T) {
 	servers := []string{java(t, "3.8/follower"), freeport.Address(t), java(t, "3.8/leader"), java(t, "3.8/observer")}
 	all := Client{}.All(t.Context(), servers, 2)

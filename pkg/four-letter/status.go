@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -186,7 +187,24 @@ func (s *Status) judgeExpiry() {
 	}
 }
 
+// Rounds is how often a server is asked at most, while its answers disagree on whether it serves.
+const Rounds = 3
+
+// Contradicts reports whether the status and the error of another word come from different states of the server: it
+// served for one, and did not serve or listen for the other. The caller should ask for both again.
+func (s Status) Contradicts(err error) bool {
+	return s.State == Serving && (errors.Is(err, ErrNotServing) || errors.Is(err, syscall.ECONNREFUSED))
+}
+
 func (a asker) figures() Status {
+	for round := 1; ; round++ {
+		if s := a.figuresOnce(); round == Rounds || !s.Contradicts(s.MntrErr) {
+			return s
+		}
+	}
+}
+
+func (a asker) figuresOnce() Status {
 	s := Status{Address: a.address, DataSize: Unknown, Watches: Unknown, Ephemerals: Unknown, Uptime: Unknown,
 		Followers: Unknown, SyncedFollowers: Unknown, PendingSyncs: Unknown}
 	srvr, err := a.srvrOrStat()

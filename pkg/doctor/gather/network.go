@@ -3,6 +3,7 @@ package gather
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"strconv"
 	"sync"
@@ -21,9 +22,19 @@ type Target struct {
 
 // Network asks a server for everything that it tells over its client port. Each answer may take at most timeout.
 func Network(ctx context.Context, t Target, timeout time.Duration) doctor.Server {
+	for round := 1; ; round++ {
+		if s, agree := askOnce(ctx, t, timeout); agree || round == fourletter.Rounds {
+			return s
+		}
+	}
+}
+
+// askOnce sends all words at the same time. It reports whether the answers agree on whether the server serves.
+func askOnce(ctx context.Context, t Target, timeout time.Duration) (s doctor.Server, agree bool) {
 	client := fourletter.Client{Timeout: timeout, TLS: t.TLS}
-	s := doctor.Server{Name: t.Name}
+	s.Name = t.Name
 	var conf fourletter.ConfAnswer
+	var metricsErr error
 	var wg sync.WaitGroup
 	wg.Go(func() { s.Status = client.Status(ctx, t.Address) })
 	wg.Go(func() {
@@ -37,13 +48,14 @@ func Network(ctx context.Context, t Target, timeout time.Duration) doctor.Server
 		s.Clients, s.ClientsErr = clients(answer), err
 	})
 	wg.Go(func() {
-		if answer, err := client.Ask(ctx, t.Address, fourletter.Mntr); err == nil { // else Status has the error
+		var answer []byte
+		if answer, metricsErr = client.Ask(ctx, t.Address, fourletter.Mntr); metricsErr == nil { // else Status has the error
 			s.Metrics = metrics(answer)
 		}
 	})
 	wg.Wait()
 	AddConf(&s, conf)
-	return s
+	return s, !s.Status.Contradicts(errors.Join(s.MembersErr, s.ClientsErr, metricsErr))
 }
 
 // AddConf adds the facts in an answer to conf.

@@ -103,14 +103,20 @@ type Survey struct {
 // Ask asks all targets.
 func Ask(ctx context.Context, name string, targets []cmdutil.Target, timeout time.Duration) *Survey {
 	s := &Survey{Name: name, Targets: targets, IDs: make([]int, len(targets)), Lists: make([]string, len(targets))}
-	var wg sync.WaitGroup
-	wg.Go(func() { s.askMembers(ctx, timeout) })
+	s.noList = make([]string, len(targets))
 	statuses := make([]fourletter.Status, len(targets))
 	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
-		statuses[i] = t.Client(timeout).Status(ctx, t.Address)
+		for range fourletter.Rounds { // the server may begin or cease to serve between the words
+			var confErr error
+			var wg sync.WaitGroup
+			wg.Go(func() { confErr = s.askConf(ctx, i, timeout) })
+			statuses[i] = t.Client(timeout).Status(ctx, t.Address)
+			if wg.Wait(); !statuses[i].Contradicts(confErr) {
+				break
+			}
+		}
 		statuses[i].Address = t.Title() // so that the reasons name it
 	})
-	wg.Wait()
 	s.Judge(statuses)
 	return s
 }
@@ -154,26 +160,31 @@ func (s *Survey) memberList(statuses []fourletter.Status) (newest config.Members
 	return newest, ok
 }
 
-// askMembers asks each server for its id and its member list. The inventory has the id of a
-// server that does not answer.
+// askMembers asks each server for its id and its member list.
 func (s *Survey) askMembers(ctx context.Context, timeout time.Duration) {
 	s.noList = make([]string, len(s.Targets))
-	cmdutil.Each(s.Targets, func(i int, t cmdutil.Target) {
-		if t.Server != nil {
-			s.IDs[i] = t.Server.ID
-		}
-		answer, err := t.Client(timeout).Ask(ctx, t.Address, fourletter.Conf)
-		if errors.Is(err, fourletter.ErrNotWhitelisted) {
-			s.noList[i] = "conf is not in 4lw.commands.whitelist of " + t.Name
-		}
-		if err != nil {
-			return // Status has the other errors
-		}
-		conf, _ := fourletter.ParseConf(answer)
-		if s.TakeConf(i, conf); conf.Membership == "" { // Apache ZooKeeper 3.4
-			s.noList[i] = t.Name + " does not tell its member list"
-		}
-	})
+	cmdutil.Each(s.Targets, func(i int, _ cmdutil.Target) { _ = s.askConf(ctx, i, timeout) }) // Status has the errors
+}
+
+// askConf asks one server for its id and its member list. The inventory has the id of a
+// server that does not answer.
+func (s *Survey) askConf(ctx context.Context, i int, timeout time.Duration) error {
+	t := s.Targets[i]
+	if t.Server != nil {
+		s.IDs[i] = t.Server.ID
+	}
+	answer, err := t.Client(timeout).Ask(ctx, t.Address, fourletter.Conf)
+	if errors.Is(err, fourletter.ErrNotWhitelisted) {
+		s.noList[i] = "conf is not in 4lw.commands.whitelist of " + t.Name
+	}
+	if err != nil {
+		return err
+	}
+	conf, _ := fourletter.ParseConf(answer)
+	if s.TakeConf(i, conf); conf.Membership == "" { // Apache ZooKeeper 3.4
+		s.noList[i] = t.Name + " does not tell its member list"
+	}
+	return nil
 }
 
 func (s *Survey) TakeConf(i int, conf fourletter.ConfAnswer) {

@@ -1,0 +1,63 @@
+package health
+
+import (
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/pkg/doctor/gather"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+)
+
+// beginningLeader returns the address of server 3, which does not serve yet when it gets the first of the words early.
+func beginningLeader(t *testing.T, early string) string {
+	t.Helper()
+	answers := map[string]string{
+		fourletter.Srvr: "Zookeeper version: 3.9.3\nLatency min/avg/max: 0/0.0/0\nReceived: 1\nSent: 0\nConnections: 1\nOutstanding: 0\n" +
+			"Zxid: 0x100000000\nMode: leader\nNode count: 5\n",
+		fourletter.Mntr: "zk_version\t3.9.3\nzk_server_state\tleader\n",
+		fourletter.Conf: "clientPort=2181\nserverId=3\n",
+		fourletter.Cons: "\n",
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	go func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			word := make([]byte, 4)
+			_, _ = io.ReadFull(conn, word)
+			answer, known := answers[string(word)]
+			if string(word) == early {
+				answer, early = "This ZooKeeper instance is not currently serving requests\n", ""
+			} else if !known {
+				answer = fourletter.NotWhitelistedAnswer(string(word))
+			}
+			_, _ = io.WriteString(conn, answer)
+			_ = conn.Close()
+		}
+	}()
+	return l.Addr().String()
+}
+
+// The words of one survey arrive at different moments. A server that has just begun to serve must not be shown as a
+// leader without an id, by status or by doctor.
+func TestServerBeginsToServe(t *testing.T) {
+	for _, early := range []string{fourletter.Conf, fourletter.Mntr, fourletter.Cons} {
+		s := Ask(t.Context(), "", []cmdutil.Target{{Name: "zk3", Address: beginningLeader(t, early)}}, time.Minute)
+		if m := s.Members[0]; m.Role != fourletter.ModeLeader || s.IDs[0] != 3 || m.MntrErr != nil {
+			t.Errorf("%s came too early: the survey has id %d and %+v", early, s.IDs[0], m)
+		}
+		d := gather.Network(t.Context(), gather.Target{Address: beginningLeader(t, early)}, time.Minute)
+		if d.Status.Role != fourletter.ModeLeader || d.ID != 3 || d.MembersErr != nil || d.ClientsErr != nil || d.Status.MntrErr != nil || d.Metrics == nil {
+			t.Errorf("%s came too early: doctor has %+v", early, d)
+		}
+	}
+}
