@@ -63,7 +63,7 @@ func typeLine(t *testing.T, parseOnly bool, inventory string, args ...string) (r
 	if i := slices.IndexFunc(all, func(c *cli.Command) bool { return c.Name == args[0] }); i >= 0 {
 		all = all[i : i+1] // it takes time to prepare all commands
 	}
-	app := cmdutil.NewApp(env, all)
+	app := cmdutil.NewAppFor(env, all, args)
 	for list := slices.Clone(app.Commands); parseOnly && len(list) > 0; list = append(list[1:], list[0].Subcommands...) {
 		if len(list[0].Subcommands) == 0 {
 			list[0].Action = func(c *cli.Context) error { r.parsed = c; return nil }

@@ -40,5 +40,5 @@ func run(ctx context.Context, args []string, env cmdutil.Environment) int {
 	if len(args) == 3 && args[1] == guard.Argument {
 		return guard.Main(args[2])
 	}
-	return cmdutil.Run(ctx, newApp(env), args, env)
+	return cmdutil.Run(ctx, cmdutil.NewAppFor(env, commands(env), args), args, env)
 }

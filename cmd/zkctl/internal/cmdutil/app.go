@@ -100,6 +100,16 @@ const (
 
 // NewApp returns the program with these commands.
 func NewApp(env Environment, commands []*cli.Command) *cli.App {
+	return newApp(env, commands, func(*cli.Command) bool { return true })
+}
+
+// NewAppFor returns the program for one command line. Only the commands that it names get their help, because writing
+// all of them would take a quarter of the time of a short command.
+func NewAppFor(env Environment, commands []*cli.Command, args []string) *cli.App {
+	return newApp(env, commands, func(c *cli.Command) bool { return slices.ContainsFunc(args, c.HasName) })
+}
+
+func newApp(env Environment, commands []*cli.Command, needsHelp func(*cli.Command) bool) *cli.App {
 	app := &cli.App{
 		Name:      "zkctl",
 		Usage:     "run a ZooKeeper ensemble on your own machines",
@@ -131,7 +141,7 @@ func NewApp(env Environment, commands []*cli.Command) *cli.App {
 		},
 	}
 	for _, c := range app.Commands {
-		prepare(env, app.Name+" "+c.Name, c)
+		prepare(env, app.Name+" "+c.Name, c, needsHelp)
 	}
 	app.CustomAppHelpTemplate = appHelp(app)
 	return app
@@ -139,15 +149,17 @@ func NewApp(env Environment, commands []*cli.Command) *cli.App {
 
 // prepare sets what commands do not inherit from the app: the help, completion and the handling of usage errors. It also
 // gives a dry run its default inventory.
-func prepare(env Environment, path string, c *cli.Command) {
+func prepare(env Environment, path string, c *cli.Command, needsHelp func(*cli.Command) bool) {
 	inventories := dryRunInventory(c)
 	c.OnUsageError = onUsageError
-	c.CustomHelpTemplate = commandHelp(path, c)
+	if needsHelp(c) {
+		c.CustomHelpTemplate = commandHelp(path, c)
+	}
 	if c.BashComplete == nil {
 		c.BashComplete = CompleteWords(nil)
 	}
 	for _, sub := range c.Subcommands {
-		prepare(env, path+" "+sub.Name, sub)
+		prepare(env, path+" "+sub.Name, sub, needsHelp)
 	}
 	if len(c.Subcommands) > 0 {
 		c.Action = func(ctx *cli.Context) error {
