@@ -56,7 +56,7 @@ archive() { # the tree, with the programs that install needs for Linux hosts (pk
   chmod -R u=rwX,go=rX "$tree"
   stamp "$tree"
   tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner --format=gnu -c "${tree##*/}" |
-    gzip -9n >"$DIST/${tree##*/}.tar.gz"
+    gzip -n >"$DIST/${tree##*/}.tar.gz"
 }
 
 mkdir -p "$DIST"
