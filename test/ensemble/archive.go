@@ -180,14 +180,11 @@ func JavaOf(t testing.TB, release string, properties ...string) Launcher {
 	if release != "" {
 		path = releasePath(ReleaseJars(t, release), path)
 	}
-	return func(config string) *exec.Cmd {
-		args := []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false",
-			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
-		for _, p := range properties {
-			args = append(args, "-D"+p)
-		}
-		return exec.Command("java", append(args, "-cp", path, "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)...)
+	flags := []string{"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
+	for _, p := range properties {
+		flags = append(flags, "-D"+p)
 	}
+	return apacheServer(t, path, flags...)
 }
 
 // ReleaseClassPath returns the class path with the jars of another Debian

@@ -41,12 +41,7 @@ func ClassPath(t testing.TB) string {
 // Java returns a launcher for Apache's server from Debian's packages.
 func Java(t testing.TB) Launcher {
 	t.Helper()
-	path := ClassPath(t)
-	return func(config string) *exec.Cmd {
-		return exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false",
-			"-Dorg.slf4j.simpleLogger.defaultLogLevel=info", "-cp", path,
-			"org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
-	}
+	return apacheServer(t, ClassPath(t), "-Dorg.slf4j.simpleLogger.defaultLogLevel=info")
 }
 
 // Zkctl returns a launcher for the server under test.

@@ -139,7 +139,7 @@ func debianArchive() (string, error) {
 func compile(t *testing.T, name, path, class string, others ...string) program {
 	t.Helper()
 	javac, classes := need.Program(t, "javac", javacPackages), t.TempDir()
-	args := []string{"-d", classes, "-sourcepath", classes, "-cp", path}
+	args := []string{"-J-XX:+UseSerialGC", "-J-XX:TieredStopAtLevel=1", "-d", classes, "-sourcepath", classes, "-cp", path}
 	for _, source := range append(others, class) {
 		args = append(args, "testdata/"+source+".java")
 	}

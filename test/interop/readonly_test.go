@@ -20,7 +20,7 @@ func TestReadOnlyClients(t *testing.T) {
 	})
 	t.Run("java", func(t *testing.T) {
 		javac, classes, path := need.Program(t, "javac", javacPackages), t.TempDir(), ensemble.ClassPath(t)
-		if out, err := exec.Command(javac, "-d", classes, "-cp", path, "testdata/JavaReadOnly.java").CombinedOutput(); err != nil {
+		if out, err := exec.Command(javac, "-J-XX:+UseSerialGC", "-J-XX:TieredStopAtLevel=1", "-d", classes, "-cp", path, "testdata/JavaReadOnly.java").CombinedOutput(); err != nil {
 			t.Fatalf("javac: %v\n%s", err, out)
 		}
 		program{name: "Apache's Java client", args: []string{"java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",

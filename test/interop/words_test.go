@@ -58,7 +58,7 @@ func java39(t *testing.T) ensemble.Launcher {
 	t.Helper()
 	jars := line39.jars(t)
 	return func(config string) *exec.Cmd {
-		return exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-Dzookeeper.admin.enableServer=false",
+		return exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false",
 			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", jars, "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
 	}
 }

@@ -33,7 +33,7 @@ func TestOtherClients(t *testing.T) {
 	e.WaitAll()
 	dir := t.TempDir()
 	programs := map[string]*program{
-		"curator": start(t, "java", "-cp", curatorPath(t), "testdata/Recipes.java", e.ConnectString(), dir, strconv.Itoa(rounds)),
+		"curator": start(t, "java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", curatorPath(t), "testdata/Recipes.java", e.ConnectString(), dir, strconv.Itoa(rounds)),
 		"kazoo":   start(t, kazoo(t), "testdata/recipes.py", e.ConnectString(), dir, strconv.Itoa(rounds)),
 	}
 	for name, p := range programs {

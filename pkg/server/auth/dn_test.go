@@ -122,7 +122,7 @@ func TestNamesAsJava(t *testing.T) {
 		}
 		ask("text", []byte(text), answer)
 	}
-	cmd := exec.CommandContext(t.Context(), java, "testdata/Names.java")
+	cmd := exec.CommandContext(t.Context(), java, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "testdata/Names.java")
 	cmd.Stdin = strings.NewReader(in.String())
 	out, err := cmd.Output()
 	if err != nil {

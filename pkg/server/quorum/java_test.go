@@ -89,7 +89,7 @@ func (e *ensemble) java(t *testing.T, sid zab.Sid) *javaServer {
 
 func (j *javaServer) start() {
 	j.t.Helper()
-	j.cmd = exec.Command("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=info",
+	j.cmd = exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=info",
 		"-Dzookeeper.admin.enableServer=false", "-cp", j.class, "org.apache.zookeeper.server.quorum.QuorumPeerMain", j.config)
 	log, err := os.Create(j.config + ".log")
 	if err != nil {

@@ -41,7 +41,7 @@ func startJava(t *testing.T, dir string, snapshots int) (address string, stop fu
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("java", "-Xmx256m", fmt.Sprintf("-Dzookeeper.snapCount=%d", snapshots), "-Dzookeeper.preAllocSize=64",
+	cmd := exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", fmt.Sprintf("-Dzookeeper.snapCount=%d", snapshots), "-Dzookeeper.preAllocSize=64",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", strings.Join(keepJars(jars), ":"),
 		"org.apache.zookeeper.server.quorum.QuorumPeerMain", cfg)
 	var out bytes.Buffer

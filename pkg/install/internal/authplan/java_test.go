@@ -28,7 +28,7 @@ func TestJavaReadsJAASFile(t *testing.T) {
 	if err := os.WriteFile(file, c.jaas(Version{"/etc/zk ctl/" + DirName, 1}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.CommandContext(t.Context(), java, "-D"+KeyJAAS+"="+file, "testdata/Options.java", "Server", "QuorumServer", "QuorumLearner").CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), java, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-D"+KeyJAAS+"="+file, "testdata/Options.java", "Server", "QuorumServer", "QuorumLearner").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

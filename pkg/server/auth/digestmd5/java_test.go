@@ -22,7 +22,7 @@ func startJava(t *testing.T, args ...string) *javaPeer {
 	t.Helper()
 	java := need.Program(t, "java", "default-jdk-headless")
 	need.Program(t, "javac", "default-jdk-headless")
-	cmd := exec.CommandContext(t.Context(), java, append([]string{"-Dfile.encoding=UTF-8", "testdata/Peer.java"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), java, append([]string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "testdata/Peer.java"}, args...)...)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
