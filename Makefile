@@ -19,6 +19,8 @@ export CGO_ENABLED ?= 0
 export GOFLAGS := -trimpath $(GOFLAGS)
 # Compilers and linters are faster with less garbage collection. Tests run without it.
 FAST := GOGC=400
+# All packages test the same program, which test-binary links once.
+GOTEST := ZKCTL_TEST_BINARY=$(CURDIR)/bin/test/zkctl $(FAST) go test -exec 'env -u GOGC' -vet=off -p 4
 
 .PHONY: help build package demo check test test-deps race lint e2e checker mutants nemesis migration operations operators soak findings bench fuzz golden cover clean simulate matrix
 
@@ -33,7 +35,7 @@ package: ## dist/: archives for each of SYSTEMS and ARCHS, deb and rpm for Linux
 
 .PHONY: cross
 cross: ## check that zkctl builds for macOS, for each of ARCHS
-	for arch in $(ARCHS); do GOOS=darwin GOARCH=$$arch $(FAST) go build -o /dev/null ./cmd/zkctl || exit; done
+	for arch in $(ARCHS); do GOOS=darwin GOARCH=$$arch $(FAST) go build -gcflags="all=-N -l -dwarf=false" -ldflags="-s -w" -o /dev/null ./cmd/zkctl || exit; done
 
 demo: build ## a three-server ensemble on this machine
 	bin/zkctl install -i inventory/local.yaml --yes
@@ -44,8 +46,15 @@ SLOW := /pkg/(install|install/transport|server|server/(pipeline|quorum|storage))
 check: lint ## lint and the quick tests; run it before each commit
 	go test -short -vet=off -p 4 -skip '$(REPEATING)' $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
 
-test: test-deps ## all tests; installs what they need when root, else says what it skips (with CI=true, that fails)
-	go test -count=1 -vet=off -p 4 -timeout 80m ./test/interop ./test/e2e ./... # the longest first, so that others run beside them
+test: test-deps test-binary ## all tests, the longest ones with a sample of their cases; installs what they need when root, else says what it skips (with CI=true, that fails)
+	$(GOTEST) -count=1 -timeout 80m ./test/interop ./test/e2e ./pkg/install ./test/migration ./... # the longest first, so that others run beside them
+
+.PHONY: test-all test-binary race-binary
+test-all: ## make test with the cases that its samples leave out
+	ZKCTL_TEST_ALL=1 $(MAKE) --no-print-directory test
+
+test-binary:
+	CGO_ENABLED=0 $(FAST) go build -ldflags '-s -w' -o bin/test/zkctl ./cmd/zkctl
 
 test-deps: ## what the tests need beside Go (Debian packages), when root
 	@bash test/deps.sh
@@ -53,9 +62,19 @@ test-deps: ## what the tests need beside Go (Debian packages), when root
 # These tests repeat one operation many times, on a single goroutine or with other processes. make test runs them.
 REPEATING := Interrupt(ion|ed|edRest.*)$$|^Test(Every(Crash|Operation|Step|Byte|Bit|Length).*|DiskFullAtEveryByte|Simulation|Operators|Histories.*|DataMove|GrowAndShrink|ReinstallWithNewAddresses)$$
 
-race: ## the packages, and servers under kills, under the race detector (needs a C compiler)
+# These tests compute for long on a single goroutine, or wait for Java's tools. make test runs them.
+SERIAL := ^Test(Compaction|CompactionEnds|ReplayOverFuzzySnapshot|ReplayAll|ChildrenAreSorted|Sizes|Capacity|LongBatch|MembersAfterCut)$$
+SERIAL := $(SERIAL)|^Test(JavaReadsOurFiles|ReadJavaFiles|StoresOfKeytool|EncryptedKeys|PassphraseOnlyWhenTheKeyIsWanted|WrongPassphraseGoesOnToTheNextKey)$$
+
+# The race detector finds nothing in a package whose code and tests have no sign of concurrency.
+CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
+  '^[[:space:]]*go |\.Go\b|sync\.|atomic\.|parallel\.|AfterFunc|http\.|chan ' ./pkg ./internal ./inventory ./templates)))
+
+race-binary:
 	CGO_ENABLED=1 $(FAST) go build -race -o bin/zkctl-race ./cmd/zkctl
-	CGO_ENABLED=1 go test -race -short -vet=off -p 4 -skip '$(REPEATING)' -timeout 40m ./pkg/... ./internal/... ./inventory/... ./templates/...
+
+race: race-binary test-binary ## the packages, and servers under kills, under the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(GOTEST) -race -short -skip '$(REPEATING)|$(SERIAL)' -timeout 40m $(CONCURRENT)
 	rm -f bin/race.*
 	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race go test -count=1 -timeout 10m -skip TestNemesis ./test/checker/...
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
@@ -112,10 +131,10 @@ simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS
 	go test -timeout 0 -count=1 ./test/simulation/... -simulation.seeds $(SEEDS)
 
 matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, about 90 minutes
-	go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestSessionKinds' ./test/interop -interop.matrix
+	ZKCTL_TEST_ALL=1 go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestSessionKinds' ./test/interop -interop.matrix
 
 mutants: ## break the code on purpose, one way after the other: do the tests notice?
-	go run ./test/mutants
+	ZKCTL_TEST_ALL=1 go run ./test/mutants
 
 bench: ## Go benchmarks, then docs/benchmarks.md: zkctl beside Apache ZooKeeper, about an hour on a quiet machine
 	go test -run '^$$' -bench . -benchmem ./pkg/...

@@ -17,6 +17,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // snapshot returns the modes and modification times of all files below dir, except those that running servers write.
@@ -160,7 +161,7 @@ func testUninstall(t *testing.T, dir string, inv *inventory.Inventory) {
 // An installation may be interrupted after any of its changes. The next run completes it.
 func TestInterruption(t *testing.T) {
 	cut := 0
-	for done := false; !done; cut++ {
+	for done := false; !done; cut += sample.Or(3, 1) { // TestStepsInterrupted cuts after each change, on hosts in memory
 		dir := t.TempDir()
 		inv := localInventory(t, dir, 1, freePorts(t, 3), "")
 		uninstallAtEnd(t, inv)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -296,9 +295,6 @@ func TestBinaryVersion(t *testing.T) {
 	b, err := realBinary()
 	if err != nil {
 		t.Fatal(err)
-	}
-	if os.Getenv("ZKCTL_TEST_BINARY") != "" {
-		t.Skip("another build may not have its version in the file")
 	}
 	s := session(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), nil)
 	says, err := s.hosts.machines[0].version(context.Background(), b.Path)

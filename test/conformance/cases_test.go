@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // minCases is the minimum number of cases.
@@ -27,6 +29,9 @@ func TestCases(t *testing.T) {
 	}
 	for _, target := range []string{apache39, apache38, ours} {
 		t.Run(target, func(t *testing.T) {
+			if target == apache38 && !*update { // this checks stored answers, and runs nothing of zkctl
+				sample.Omit(t)
+			}
 			if !*update { // with -update, the answers of 3.9 are needed first
 				t.Parallel()
 			}

@@ -3,6 +3,7 @@ package e2e
 import (
 	"flag"
 	"os"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -25,7 +26,12 @@ func binary(t *testing.T) string {
 	return ensemble.Binary(t)
 }
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) {
+	if runtime.GOMAXPROCS(0) < 3 { // scenes mostly wait; with two at a time, this package ends long after all others
+		_ = flag.Set("test.parallel", "3") // the command line is parsed later, and wins
+	}
+	os.Exit(ensemble.Main(m))
+}
 
 // scene is one test that runs on the hosts of a world.
 type scene struct {

@@ -45,10 +45,10 @@ func (l lineup) String() string {
 	return short(l.voters) + " observed by " + short(l.observers)
 }
 
-// sample covers the following cases: each Apache release line leads and follows
+// sampleLineups covers the following cases: each Apache release line leads and follows
 // zkctl servers, each way to lose a leader occurs in both directions, there are
 // three and five voters, and there are observers of both kinds.
-func sample() []lineup {
+func sampleLineups() []lineup {
 	how := losses()
 	there := func(to kind, l loss) []step { return []step{{to, l}, {ours, l}} }
 	return []lineup{
@@ -145,7 +145,7 @@ func leaderSteps(voters []kind, i int, each bool) []step {
 // Servers of all kinds form an ensemble, and servers of each kind lead it,
 // while clients write.
 func TestMixedEnsembles(t *testing.T) {
-	all := sample()
+	all := sampleLineups()
 	if *matrix {
 		all = wholeMatrix()
 	}
@@ -215,7 +215,7 @@ func TestMatrixIsComplete(t *testing.T) {
 	if three, five := len(multisets(3)), len(multisets(5)); three != 9 || five != 34 {
 		t.Errorf("%d mixtures of three and %d of five, want 9 and 34", three, five)
 	}
-	for name, list := range map[string][]lineup{"sample": sample(), "matrix": wholeMatrix()} {
+	for name, list := range map[string][]lineup{"sample": sampleLineups(), "matrix": wholeMatrix()} {
 		done := make(map[string]bool)
 		for _, l := range list {
 			for _, s := range l.steps {

@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/pki"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // storePassword is the password of all stores that have one.
@@ -140,6 +141,9 @@ func bothServers(t *testing.T, want string, play func(t *testing.T, java bool) s
 	t.Helper()
 	for name, java := range map[string]bool{"ours": false, "apache": true} {
 		t.Run(name, func(t *testing.T) {
+			if java { // this checks want, and runs nothing of zkctl
+				sample.Omit(t)
+			}
 			if got := play(t, java); got != want {
 				t.Errorf("got:\n%swant:\n%s", got, want)
 			}

@@ -8,6 +8,7 @@ import (
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A mistake is repeated with Apache's servers alone and with mixed line-ups.
@@ -63,7 +64,11 @@ func TestMistakes(t *testing.T) {
 
 func (m mistake) compare(t *testing.T) {
 	t.Parallel()
-	all := slices.Concat([]lineup{{apache, apache, apache}}, m.safe, m.same)
+	same := m.same[:sample.Or(min(len(m.same), 1), len(m.same))]
+	all := slices.Concat(same, m.safe)
+	if len(same) > 0 || sample.All() { // the safe ones need no comparison
+		all = slices.Insert(all, 0, lineup{apache, apache, apache})
+	}
 	notes := make([][]note, len(all))
 	t.Cleanup(func() { // runs after all mistakes
 		if t.Failed() || t.Skipped() {
@@ -88,12 +93,10 @@ func (m mistake) compare(t *testing.T) {
 func (m mistake) judge(t *testing.T, who lineup, notes, alone []note) {
 	t.Helper()
 	for i, n := range notes {
-		want := alone[i].kept
-		if slices.Contains(m.safe, who) {
-			want = written
-		}
-		if n.kept < want {
-			t.Errorf("%s keep %s, want %d; Apache's servers alone keep %d", who, n, want, alone[i].kept)
+		if slices.Contains(m.safe, who) && n.kept < written {
+			t.Errorf("%s keep %s, want all", who, n)
+		} else if slices.Contains(m.same, who) && n.kept < alone[i].kept {
+			t.Errorf("%s keep %s; Apache's servers alone keep %d", who, n, alone[i].kept)
 		}
 	}
 }

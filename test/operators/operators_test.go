@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 var (
 	first    = flag.Uint64("operators.first", 1, "the first seed")
-	seeds    = flag.Uint64("operators.seeds", 2, "number of seeds")
+	seeds    = flag.Uint64("operators.seeds", sample.Or[uint64](1, 2), "number of seeds")
 	adopted  = flag.Uint64("operators.adopted", 0, "number of further seeds that begin with Apache ZooKeeper")
 	steps    = flag.Int("operators.steps", 15, "steps of a seed")
 	parallel = flag.Int("operators.parallel", 4, "seeds that run at the same time")

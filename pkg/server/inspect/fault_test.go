@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/txn"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 func onDisk(d *faultdisk.Disk) storage.Options {
@@ -197,7 +198,7 @@ func TestEveryCrashPointOfSetAside(t *testing.T) {
 		{"acceptedEpoch empty", func() *faultdisk.Disk { d := promised(); d.Empty(accepted); return d }, false, 8},
 	} {
 		for ops, done := 0, false; !done; ops++ {
-			for seed := range uint64(6) {
+			for seed := range sample.Or[uint64](3, 6) {
 				d := c.disk()
 				d.StopAfter(ops)
 				if err := setAside(d); (err == nil) == d.Stopped() {

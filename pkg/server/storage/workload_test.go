@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A workload is a run of a server that uses everything in this package: the first snapshot, both
@@ -317,7 +318,7 @@ func stride(n int) int {
 	case testing.Short():
 		return 8*n + 1
 	}
-	return n
+	return sample.Or(2*n-1, n)
 }
 
 var everyCase = flag.Bool("storage.every", false, "try disks that are full after every single byte, and every fault of every operation")

@@ -1,0 +1,27 @@
+// Package sample chooses between the sample of a long test, which make test and CI run, and all its cases, which
+// make test-all runs. The sample is the same in every run. The test of a fixed bug always belongs to it.
+package sample
+
+import (
+	"os"
+	"testing"
+)
+
+// All reports whether tests run all their cases, because ZKCTL_TEST_ALL is set.
+func All() bool { return os.Getenv("ZKCTL_TEST_ALL") != "" }
+
+// Or returns all if tests run all their cases, and some otherwise.
+func Or[T comparable](some, all T) T {
+	if All() {
+		return all
+	}
+	return some
+}
+
+// Omit skips a case that is not in the sample.
+func Omit(t testing.TB) {
+	t.Helper()
+	if !All() {
+		t.Skip("not in the sample: run make test-all, or set ZKCTL_TEST_ALL=1")
+	}
+}
