@@ -45,7 +45,7 @@ func undoDelete(t *testing.T, w *world) {
 
 	wr.progress(t)
 	wr.check(t, inv)
-	w.ok(t, "znode", "diff", "-i", inv, before, "/undo")
+	w.ok(t, "znode", "diff", "-i", inv, "/"+before, "/undo")
 	says(t, w.ok(t, "znode", "create", "-i", inv, "-s", "/undo/queue/n-").all(), "n-0000000017")
 	if after := w.pids(t); after != pids {
 		t.Errorf("servers have restarted: the processes were %s, and are %s", pids, after)
