@@ -58,7 +58,7 @@
 //	incarnation.go two servers with one id; roster.go: the types; admission.go: the leader's part
 //	former.go     member lists that an operator changes one server at a time
 //	sync.go       how the leader brings a learner up to date; catchup.go: from its log
-//	grace.go      a longer window in the first moments of an epoch
+//	grace.go      a longer window around a change of the leader
 //	broadcast.go  LEADING: proposals, acknowledgements, commits
 //	handover.go   LEADING: another voter takes over
 //	following.go  FOLLOWING and OBSERVING: joining; apply.go: proposals and commits

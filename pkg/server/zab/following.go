@@ -43,7 +43,7 @@ const (
 
 // follow starts to follow, or observe, a leader.
 func (p *Peer) follow(leader Sid) {
-	p.following = &following{leader: leader}
+	p.following, p.recent = &following{leader: leader}, nil
 	p.enterLearner(Discovery, false)
 	if p.failedLeader == leader { // do not retry as fast as the network allows: the leader has probably not changed
 		p.following.redial = p.cfg.DialRetry

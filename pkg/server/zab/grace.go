@@ -5,28 +5,31 @@ import (
 	"slices"
 )
 
-// A new leader serves as soon as a quorum has joined. Under load its window then moves on within
-// milliseconds, and the other servers, such as the former leader, would get snapshots and lose
-// their clients. So for Config.Grace it keeps a second window, which only has a limit in bytes.
+// A server that gets a snapshot loses its clients, and under load the window covers only
+// milliseconds. The proposals that were outstanding at the end of a role may fill it, and so may
+// those of a new leader before the last servers have joined. So a peer keeps a second window,
+// Peer.recent, which only has a limit in bytes. It begins at the end of a role, and ends when the
+// peer follows another one, or has led for Config.Grace.
 
-// beginGrace starts that window when this server begins to serve as the leader.
+// beginGrace starts the second window, unless it exists.
 func (p *Peer) beginGrace() {
-	if p.cfg.Grace <= 0 {
+	if p.cfg.Grace <= 0 || p.recent != nil {
 		return
 	}
 	w := p.history.window
 	w.items, w.maxCount = slices.Clone(w.items), math.MaxInt
-	p.leading.recent, p.leading.recentUntil = &w, p.leading.ticks+p.cfg.Grace
+	p.recent = &w
 }
 
-// planSync is [history.plan] for a leader that may have the second window.
+// planSync is [history.plan] for a leader that may have the second window. That is only for
+// learners that come from an earlier epoch.
 func (p *Peer) planSync(last Zxid) syncPlan {
-	plan, lead := p.history.plan(last), p.leading
-	if plan.mode != SyncSnap || lead.recent == nil || p.history.forceSnap || last.Epoch() >= lead.epoch {
+	plan := p.history.plan(last)
+	if plan.mode != SyncSnap || p.recent == nil || p.history.forceSnap || last.Epoch() >= p.leading.epoch {
 		return plan
 	}
-	if i, found := lead.recent.search(last); found {
-		return syncPlan{mode: SyncDiff, zxid: p.history.committed, send: lead.recent.items[i+1:]}
+	if i, found := p.recent.search(last); found {
+		return syncPlan{mode: SyncDiff, zxid: p.history.committed, send: p.recent.items[i+1:]}
 	}
 	return plan
 }

@@ -31,8 +31,7 @@ type leading struct {
 
 	ticks int // since the start, for pings and quorum checks
 
-	recent      *window // see grace.go; nil outside of Config.Grace
-	recentUntil int     // the value of ticks at which it is dropped
+	graceEnd int // the value of ticks at which Peer.recent is dropped; set when established
 
 	handing *handingOver // not nil while this server hands its role to another one
 
@@ -379,6 +378,7 @@ func (p *Peer) establish() {
 	}
 	lead.stage = established
 	p.beginGrace()
+	lead.graceEnd = lead.ticks + p.cfg.Grace
 	p.vote.PeerEpoch = lead.epoch
 	p.serveBy(p.members)
 	p.takeDatabase()
@@ -407,8 +407,8 @@ func (p *Peer) serve(l *learner) {
 // quorum.
 func (p *Peer) tickLeading() {
 	lead := p.leading
-	if lead.ticks++; lead.ticks >= lead.recentUntil {
-		lead.recent = nil
+	if lead.ticks++; lead.stage == established && lead.ticks >= lead.graceEnd {
+		p.recent = nil
 	}
 	p.tickKeptOut()
 	if p.tickHandOver() {

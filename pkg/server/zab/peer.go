@@ -15,6 +15,7 @@ type Peer struct {
 	noVoteUntil uint64 // mark of the disk work that ends noVote; 0: not known yet
 	epochs      Epochs // as written, or as the driver was last asked to write them
 	history     history
+	recent      *window       // see grace.go; usually nil
 	members     *Membership   // committed
 	former      former        // member lists of zoo.cfg before the current one
 	formerLists []*Membership // those of them whose quorums still have to agree, see former.go
@@ -310,6 +311,7 @@ func (p *Peer) retire() {
 	if following != nil {
 		p.out.hangup(following.leader)
 	}
+	p.beginGrace()
 	for len(p.history.pending) > 0 {
 		p.commitNext()
 	}
@@ -344,8 +346,8 @@ func (p *Peer) log(pr Proposal) {
 // commitNext hands the oldest uncommitted proposal out to be applied.
 func (p *Peer) commitNext() Proposal {
 	pr := p.history.commitNext()
-	if p.leading != nil && p.leading.recent != nil {
-		p.leading.recent.add(pr)
+	if p.recent != nil {
+		p.recent.add(pr)
 	}
 	p.out.commit(pr)
 	return pr

@@ -78,6 +78,9 @@ func simulate(seed int64, trace func(string, ...any)) error {
 		c.WindowCount = 1 + rnd.Intn(5)
 	}
 	c.ForceSnap = seed%10 == 0
+	if seed%3 == 1 {
+		c.Grace = 20
+	}
 	s := &simulation{world: newWorld(c), rnd: rnd}
 	if c.Reconfig { // servers that may join
 		for range rnd.Intn(3) {
