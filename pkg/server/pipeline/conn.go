@@ -92,8 +92,7 @@ func (p *Pipeline) NewConn(out Output, client Client) *Conn {
 	c.delayer, _ = out.(Delayer)
 	c.sharer, _ = out.(Sharer)
 	c.progress.L = &c.mu
-	c.lease.since.Store(int64(p.clock())) // the handshake touches the session
-	c.lease.restart(p.clock())
+	c.lease.begin(p.clock())
 	c.identify(client.IDs)
 	c.stat.latency.reset()
 	c.stat.lastXid.Store(-1)

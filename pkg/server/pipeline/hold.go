@@ -187,10 +187,9 @@ func (c *Conn) enter(next *term) bool {
 	}
 	id := c.Session()
 	local := func() bool { return next.local != nil && next.local.Known(id) }
-	if !next.leading() && !local() { // the leader's timers may not have started again
-		c.p.touched.Touch(id, int32(c.sessionTimeout.Load()))
+	if !next.leading() && !local() {
+		c.resumeLease(next)
 	}
-	c.lease.restart(c.p.clock())
 	for i := range c.queue {
 		req := &c.queue[i]
 		if req.answeredHere && !local() { // an earlier write has made the session global

@@ -311,8 +311,17 @@ func TestHoldDeadline(t *testing.T) {
 		busy(c, func() { f.p.Contact(quorum.Contact{Quorum: time.Now()}) })
 		closesAfter(f, c, limit-6*time.Second)
 	})
+	keeping(t, "the new leader falls silent at once", nil, func(_ *testing.T, f *fixture, c *client) {
+		f.look()
+		time.Sleep(time.Second / 2)
+		f.follow(2)
+		busy(c, func() {})
+		time.Sleep(limit - 6*time.Second)
+		c.dropped()
+	})
 	keeping(t, "a follower in contact", nil, func(_ *testing.T, f *fixture, c *client) {
 		f.look()
+		time.Sleep(time.Second / 2)
 		f.follow(2)
 		busy(c, f.inContact)
 		closesAfter(f, c, 2*time.Second)

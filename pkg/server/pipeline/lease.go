@@ -33,8 +33,16 @@ func (p *Pipeline) Contact(c quorum.Contact) {
 
 // A lease says since when the leader's timer for a session runs, at the earliest.
 type lease struct {
-	since   atomic.Int64
-	pending atomic.Int64 // a later touch; it counts when the leader has been told of it
+	since    atomic.Int64
+	pending  atomic.Int64 // a later touch; it counts when the leader has been told of it
+	answered atomic.Int64 // when the client got its last answer
+}
+
+// begin starts the lease of a new connection, whose handshake will touch the session.
+func (l *lease) begin(now time.Duration) {
+	l.since.Store(int64(now))
+	l.answered.Store(int64(now))
+	l.restart(now)
 }
 
 // restart makes now the time of the pending touch.
@@ -46,6 +54,25 @@ func (c *Conn) renewLease() {
 		c.lease.since.Store(pending)
 		c.lease.restart(c.p.clock())
 	}
+}
+
+// resumeLease touches the session after a hold, as the handshake of a new connection would. The
+// limit of the hold stays in force until the leader is known to have been told of that.
+func (c *Conn) resumeLease(next *term) {
+	p := c.p
+	p.touched.Touch(c.Session(), int32(c.sessionTimeout.Load()))
+	now := p.clock()
+	c.lease.restart(now)
+	time.AfterFunc(c.patienceEnd(c.lease.since.Load())-now, func() {
+		if c.term.Load() == next && p.contact.touched.Load() < int64(now) {
+			c.Close()
+		}
+	})
+}
+
+// patienceEnd returns when a client gives up on a server that has been silent since a time.
+func (c *Conn) patienceEnd(since int64) time.Duration {
+	return time.Duration(since) + c.SessionTimeout()*2/3
 }
 
 // holdLimit returns until when the connection may be held after a term. Clients give up on a
@@ -66,6 +93,5 @@ func (c *Conn) holdLimit(cur *term) time.Duration {
 		since = min(since, c.lease.since.Load())
 	}
 	c.lease.since.Store(since)
-	answered := p.clock() - time.Since(time.UnixMilli(c.stat.lastResponse.Load()))
-	return min(time.Duration(since), answered) + c.SessionTimeout()*2/3
+	return c.patienceEnd(min(since, c.lease.answered.Load()))
 }

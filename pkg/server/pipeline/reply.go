@@ -104,6 +104,7 @@ func (c *Conn) send(req *request, code proto.Code, zxid int64, body func([]byte)
 		return b
 	})
 	latency := c.p.clock() - req.received
+	c.lease.answered.Store(int64(req.received + latency))
 	c.countStale(req)
 	c.p.replied(req, latency)
 	c.stat.replied(req, zxid, latency)
