@@ -38,6 +38,7 @@ func TestMain(m *testing.M) {
 //	ports NAME...               set each variable to an unused port of 127.0.0.1
 //	ensemble N [observer]       write z1.cfg to zN.cfg and hosts.yaml, and set $A1 (address of server 1), $P1 (its port) and so on, and $SERVERS; nothing is started
 //	field PATH VALUE            standard output must be JSON with this value at the path (a /regexp/ must match)
+//	capture NAME REGEXP         set a variable to the group of the first match in standard output
 //	append FILE LINE            append a line to a file
 //	write FILE LINE...          write a file with these lines
 //	lock FILE                   hold the flock of a file until the script ends
@@ -63,7 +64,7 @@ func TestScripts(t *testing.T) {
 			"exits": exits, "await": await, "field": field, "snapshots": snapshots,
 			"append": appendLine, "write": writeLines, "lock": lockFile, "installed": installed, "torn": tornLog, "flip": flipBit,
 			"create": createNodes, "has": hasNodes, "aside": newestAside, "session": keepSession,
-			"ports": setPorts, "ensemble": writeEnsemble,
+			"capture": capture, "ports": setPorts, "ensemble": writeEnsemble,
 		},
 	})
 }
@@ -228,6 +229,14 @@ func snapshots(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("snapshot.%x", i+1)), text, 0o644))
 		ts.Check(os.WriteFile(filepath.Join(dir, fmt.Sprintf("log.%x", i+1)), make([]byte, 8192), 0o644))
 	}
+}
+
+func capture(ts *testscript.TestScript, _ bool, args []string) {
+	m := regexp.MustCompile("(?m)" + args[1]).FindStringSubmatch(ts.ReadFile("stdout"))
+	if m == nil {
+		ts.Fatalf("no match for %s", args[1])
+	}
+	ts.Setenv(args[0], m[1])
 }
 
 func appendLine(ts *testscript.TestScript, _ bool, args []string) {

@@ -40,6 +40,8 @@ func TestOperate(t *testing.T) {
 	expect(0, "doctor", "no findings")
 	expect(0, "logs --since 10m --grep 'ELECTION TOOK'", "h1  ", "h2  ", "h3  ")
 	expect(0, "backup --to backups", " znodes at ")
+	expect(0, "znode create /gone value && zkctl znode delete /gone && zkctl znode log /gone | tee gone.log", "via h", "zkctl znode restore /gone --at 0x")
+	expect(0, `znode get /gone $(grep -o -e '--at 0x[0-9a-f]*' gone.log)`, "value", "state after zxid")
 	expect(0, "support-bundle -o bundle.tgz && tar xOzf bundle.tgz --wildcards '*/h1/zoo.cfg'", "dataDir=/var/lib/zookeeper")
 	for _, command := range []string{"create /undo", "create /undo/a kept", "deleteall /undo"} {
 		expect(0, "znode "+command)

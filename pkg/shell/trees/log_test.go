@@ -1,0 +1,154 @@
+package trees
+
+import (
+	"bufio"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/pkg/shell/command"
+)
+
+// A story is a list of changes, each with a zxid of its own, from 1 on.
+type story struct {
+	changes []past.Change
+	now     time.Duration
+}
+
+func (s *story) add(session past.Zxid, op past.Op, path string) *past.Change {
+	c := past.Change{Time: time.Unix(1e9, 0).Add(s.now), Zxid: past.Zxid(len(s.changes) + 1), Session: session, Op: op, Path: path}
+	if op != past.Create {
+		c.Old = &past.Znode{}
+	}
+	if op != past.Delete {
+		c.New = &past.Znode{}
+	}
+	s.changes = append(s.changes, c)
+	return &s.changes[len(s.changes)-1]
+}
+
+func (s *story) deleteAll(session past.Zxid, root string, children int) {
+	for i := range children {
+		s.add(session, past.Delete, fmt.Sprintf("%s/z%d", root, i))
+	}
+	s.add(session, past.Delete, root)
+}
+
+// printed returns the operations and paths in the table of a story, and the commands that it advises.
+func (s *story) printed(t *testing.T, table logTable, cut time.Time) (rows, advice []string) {
+	t.Helper()
+	var b strings.Builder
+	table.out, table.origin = printer{Writer: bufio.NewWriter(&b), terminal: true}, func(past.Zxid) command.Origin { return command.Origin{} }
+	for _, c := range s.changes {
+		if err := table.add(c); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := table.end(); err != nil {
+		t.Fatal(err)
+	}
+	table.deletes.advise(table.out, command.Args{Options: map[string]string{"R": ""}}, nil, cut)
+	if err := table.out.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range regexp.MustCompile(`(?m)  (create|delete|setData) +(.*?)(, in .*)?$|^    (.*)`).FindAllStringSubmatch(b.String(), -1) {
+		rows = append(rows, strings.TrimSpace(m[1]+" "+m[2]+m[4]))
+	}
+	return rows, regexp.MustCompile(`restore .*|before --since`).FindAllString(b.String(), -1)
+}
+
+func TestLogTable(t *testing.T) {
+	for name, tc := range map[string]struct {
+		tell         func(*story)
+		table        logTable
+		cut          time.Time
+		rows, advice []string
+	}{
+		"another session writes during the deletes": {
+			tell: func(s *story) {
+				s.add(2, past.SetData, "/b")
+				s.deleteAll(1, "/a/x", 30)
+				s.add(2, past.SetData, "/b")
+				s.deleteAll(1, "/a", 30)
+			},
+			rows:   []string{"setData /b (0B -> 0B, version 0)", "delete /a (62 znodes at and below it", "setData /b (0B -> 0B, version 0)"},
+			advice: []string{"restore /a --at 0x1"},
+		},
+		"two commands of one shell": {
+			tell:   func(s *story) { s.deleteAll(1, "/a", 20); s.now += 2 * time.Second; s.deleteAll(1, "/a b", 20) },
+			rows:   []string{"delete /a (21 znodes at and below it", "delete /a b (21 znodes at and below it"},
+			advice: []string{"restore /a --at 0x0", "restore '/a b' --at 0x15"},
+		},
+		"the servers pause": {
+			tell: func(s *story) {
+				s.add(1, past.Delete, "/a/x")
+				s.add(1, past.Delete, "/a/y")
+				s.now += 9 * time.Second
+				s.deleteAll(1, "/a", 20)
+			},
+			rows:   []string{"delete /a (23 znodes at and below it"},
+			advice: []string{"restore /a --at 0x0"},
+		},
+		"few deletes": {
+			tell: func(s *story) { s.deleteAll(1, "/a", 1) }, cut: time.Unix(1e9, 0),
+			rows: []string{"delete /a/z0 (0B)", "delete /a (0B)"}, advice: []string{"restore /a --at 0x0", "before --since"},
+		},
+		"ephemerals cannot be restored": {
+			tell: func(s *story) {
+				s.add(1, past.Delete, "/lock").Old.Kind = tree.Ephemeral
+				s.add(0, past.Delete, "/box").Type = proto.OpDeleteContainer
+			},
+			rows: []string{"delete /lock (0B, ephemeral)", "delete /box (0B, expired)"},
+		},
+		"steps of a counter": {
+			tell: func(s *story) {
+				for range 15 {
+					s.add(1, past.Create, "/q/"+stepName)
+					s.add(1, past.Delete, "/q/"+stepName)
+				}
+			},
+			rows: []string{"create /q (15 steps that raise counters of sequential znodes"},
+		},
+		"values": {
+			tell: func(s *story) {
+				s.add(1, past.Create, "/a\u202e").New.Data = []byte("x")
+				c := s.add(1, past.SetData, "/b")
+				c.Old.Data, c.New.Data = []byte("a\nb\n"), []byte("a\nc\n")
+				s.add(1, past.SetData, "/c").New.Data = []byte("\x1b")
+			},
+			table: logTable{diff: true},
+			rows: []string{
+				`create /a\u202e (1B)`, "+x", "setData /b (4B -> 4B, version 0)", "a", "-b", "+c",
+				"setData /c (0B -> 1B, version 0)", "0B, sha256 e3b0c44298fc -> 1B, sha256 77adfc95029e",
+			},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var s story
+			tc.tell(&s)
+			if rows, advice := s.printed(t, tc.table, tc.cut); !slices.Equal(rows, tc.rows) || !slices.Equal(advice, tc.advice) {
+				t.Errorf("got %q and %q, want %q and %q", rows, advice, tc.rows, tc.advice)
+			}
+		})
+	}
+}
+
+// The advice is the same whether the deletes are folded, listed, or printed as JSON.
+func TestLogAdvisesOnTheLargestDeletes(t *testing.T) {
+	var s story
+	for i, children := range []int{0, 2 * alignedRows, 0, 30, 0} {
+		s.deleteAll(past.Zxid(i+1), fmt.Sprint("/t", i), children)
+	}
+	want := []string{"restore /t1 --at 0x1", "restore /t3 --at 0x3eb", "restore /t4 --at 0x40a"}
+	for lines, table := range map[int]logTable{5: {}, len(s.changes): {all: true}, 0: {hidden: true}} {
+		if rows, advice := s.printed(t, table, time.Time{}); len(rows) != lines || !slices.Equal(advice, want) {
+			t.Errorf("%d lines and %q, want %d and %q", len(rows), advice, lines, want)
+		}
+	}
+}
