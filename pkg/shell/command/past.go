@@ -147,7 +147,10 @@ func Clock(t time.Time) string {
 
 // Describe names the last transaction of a state.
 func Describe(s past.State) string {
-	if s.Time.IsZero() {
+	switch {
+	case s.Zxid == 0:
+		return "zxid 0x0 (no transaction yet)"
+	case s.Time.IsZero():
 		return "zxid " + s.Zxid.String()
 	}
 	return fmt.Sprintf("zxid %v (%s)", s.Zxid, Clock(s.Time))

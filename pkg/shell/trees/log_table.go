@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/zkctl/zkctl/internal/humanize"
@@ -244,6 +243,10 @@ func (t *logTable) folded(row logRow) logLine {
 	if r.steps && r.withTop {
 		top = strings.TrimSuffix(top, "/"+stepName)
 	}
-	line[5] = fmt.Sprintf("%s (%s%s, in %v up to %v)\n", t.out.text(cmp.Or(top, "/")), what, causeText(r.cause), max(r.seen.Sub(r.began), 0).Round(time.Millisecond), r.last)
+	span := "one transaction"
+	if r.last != r.first {
+		span = fmt.Sprintf("%v up to %v", max(r.seen.Sub(r.began), 0), r.last)
+	}
+	line[5] = fmt.Sprintf("%s (%s%s, in %s)\n", t.out.text(cmp.Or(top, "/")), what, causeText(r.cause), span)
 	return line
 }
