@@ -223,7 +223,7 @@ func (u commandUnderTest) checkInventory(t *testing.T) {
 func requiredArgs(name, usage string) string {
 	if args, ok := map[string]string{
 		"4lw": "ruok", "top": "--batch", "rename": "a b", "backup": "--to .", "restore": "named.yaml", "lock": "ls /a", "elect": "who /a", "register": "/a",
-		"config set": "/a named.yaml", "config render": "--once named.yaml:out",
+		"znode diff": "/a /b", "config set": "/a named.yaml", "config render": "--once named.yaml:out",
 	}[name]; ok {
 		return args
 	}
