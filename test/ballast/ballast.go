@@ -4,12 +4,5 @@
 // the servers that tests start, and multiply large heaps.
 package ballast
 
-import "runtime"
-
-// weight counts as live heap. Nothing touches it, so it takes no memory.
-var weight []byte
-
-func init() {
-	weight = make([]byte, 24<<20)
-	runtime.KeepAlive(weight)
-}
+// Weight counts as live heap. Nothing touches it, so it takes no memory.
+var Weight = make([]byte, 24<<20)
