@@ -93,7 +93,7 @@ func (u undoable) advise(w io.Writer, a command.Args, flags []string, cut time.T
 			fmt.Fprintf(w, "\n%s has had children. To see when they were deleted, and how to undo that:\n%s\n", plaintext.Of(r.top), line("log", "-R", r.top))
 			continue
 		}
-		fmt.Fprintf(w, "\nTo bring back the %s deleted at %s:\n%s\n",
+		fmt.Fprintf(w, "\nTo bring back %s deleted at %s:\n%s\n",
 			humanize.Count(r.lasting, "znode"), command.Clock(r.began), line("restore", r.top, "--at", (r.first-1).String()))
 		if a.Has("R") && r.began.Sub(cut) < donePause {
 			fmt.Fprintln(w, "These deletes may have begun before --since. Check with an earlier point first.")
