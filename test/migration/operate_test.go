@@ -58,6 +58,7 @@ func TestOperate(t *testing.T) {
 	}
 	expect(0, "stop -y --only h1")
 	harness.Exec(t, h1, "! ps -C java -o stat= | grep -v Z")
+	b.MustOperate(t, "for i in $(seq 60); do zkctl status -i hosts.yaml; test $? = 3 && break; sleep 1; done") // h1 may have led
 	expect(3, "doctor", "server-stopped", "zkctl start -i hosts.yaml --only h1")
 	expect(1, "restart -y --only h2", "quorum")
 	expect(0, "start", "HEALTHY")
