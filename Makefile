@@ -131,7 +131,7 @@ simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS
 	go test -timeout 0 -count=1 ./test/simulation/... -simulation.seeds $(SEEDS)
 
 matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, about 90 minutes
-	ZKCTL_TEST_ALL=1 go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestSessionKinds' ./test/interop -interop.matrix
+	ZKCTL_TEST_ALL=1 go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|TestSessionKinds' ./test/interop -interop.matrix
 
 mutants: ## break the code on purpose, one way after the other: do the tests notice?
 	ZKCTL_TEST_ALL=1 go run ./test/mutants

@@ -91,6 +91,7 @@ func paths() []string {
 		"twin: of a replaced server", "twin: a copy of a running server", "twin: a copy from before a restart", "twin: refused", "twin: serves before its successor",
 		"compaction: between transactions", "compaction: during a snapshot for a learner", "compaction: during a snapshot to the disk",
 		"purge: files removed", "purge: nothing to remove", "purge: power lost during a purge", "replaced: restored",
+		"past: read", "past: not committed",
 	}
 }
 

@@ -137,6 +137,9 @@ func play(seed int64, trace func(string, ...any), reached *coverage) error {
 	if !w.over() {
 		w.linearizable()
 		w.abandoned()
+		if seed%12 == 1 {
+			w.pastIsCommitted(seed)
+		}
 		w.replacedIsWhole()
 	}
 	if len(w.faults) > 0 {
