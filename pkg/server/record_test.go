@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/events"
+	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -43,12 +44,14 @@ func TestRecordLeaders(t *testing.T) {
 		r.moved(quorum.Move{From: looking, To: follows(3, 7), Why: "cannot connect to server 2, which was elected", Idle: 2 * time.Second})
 		r.moved(quorum.Move{From: follows(3, 7), To: looking, Why: "gone"})
 		r.moved(quorum.Move{From: looking, To: leads, Why: "cannot connect to server 2, which was elected", Idle: 250 * time.Millisecond})
+		r.released(pipeline.Release{Clients: 20, Kept: 19, Took: 251 * time.Millisecond})
 		r.moved(quorum.Move{From: leads, To: looking, Why: "no quorum: server 2 not connected"})
 	})
 	want := []events.Event{
 		{Kind: events.Leader, Text: "follows server 3", Cause: "started", Leader: 3, Epoch: 7, Millis: 2000},
 		{Kind: events.NoLeader, Text: "lost the leader, server 3", Cause: "gone", Former: 3, Epoch: 7},
 		{Kind: events.Leader, Text: "leads the ensemble", Cause: "gone", Leader: 1, Former: 3, Epoch: 8, Millis: 250},
+		{Kind: events.Kept, Text: "kept 19 of 20 clients connected", Count: 19, Of: 20, Millis: 251},
 		{Kind: events.NoLeader, Text: "stopped leading", Cause: "no quorum: server 2 not connected", Former: 1, Epoch: 8},
 	}
 	for i := range list {

@@ -56,7 +56,7 @@ type reconfigurer struct {
 }
 
 // write creates one more znode. A server that changes its role or its leader
-// closes its connections, and the current request may or may not have been
+// may close its connections, and the current request may or may not have been
 // executed.
 func (r *reconfigurer) write() {
 	r.t.Helper()
@@ -75,7 +75,7 @@ func (r *reconfigurer) write() {
 }
 
 // change requests that members join and leave, and repeats the request while
-// the servers are not ready for it. A leader that hands over closes its
+// the servers are not ready for it. A leader that hands over may close its
 // connections.
 func (r *reconfigurer) change(joining, leaving []string) {
 	r.t.Helper()
