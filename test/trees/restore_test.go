@@ -37,8 +37,11 @@ func newUndoer(t *testing.T, e *ensemble.Ensemble, cfg client.Config) *undoer {
 
 func (u *undoer) Source() past.Source { return u }
 
-func (u *undoer) Hosts(context.Context) ([]past.Host, error) {
-	return []past.Host{{Name: "zk1", Serving: true, Applied: past.Zxid(u.e.Status(1).Zxid), Stream: func(ctx context.Context, request []byte, w io.Writer) error {
+func (u *undoer) Hosts(ctx context.Context) ([]past.Host, error) {
+	if err := u.c.Sync(ctx, "/"); err != nil {
+		return nil, err
+	}
+	return []past.Host{{Name: "zk1", Serving: true, Applied: past.Zxid(u.c.LastZxid()), Stream: func(ctx context.Context, request []byte, w io.Writer) error {
 		return past.Send(ctx, w, request, u.e.Dir(1)+"/zkdata", u.e.Dir(1)+"/zkdatalog")
 	}}}, nil
 }
@@ -289,7 +292,7 @@ func restoreInChroot(u *undoer) {
 
 func restoreMistakes(u *undoer) {
 	at := u.write(create("/session", "", client.Ephemeral))
-	for path, want := range map[string]string{"/never": "name an earlier point", "/session": "was ephemeral", "/zookeeper/quota": "belongs to the servers", "app": "/"} {
+	for path, want := range map[string]string{"/never": "shows when it existed", "/session": "was ephemeral", "/zookeeper/quota": "belongs to the servers", "app": "/"} {
 		if _, err := u.restore(path, at); err == nil || !strings.Contains(err.Error(), want) {
 			u.t.Errorf("%s: %v", path, err)
 		}

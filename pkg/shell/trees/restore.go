@@ -99,6 +99,7 @@ func runRestore(ctx context.Context, s *command.Session, a command.Args) (err er
 		return r.printSteps(p)
 	case p.empty():
 		r.describe(s.Err, p)
+		fmt.Fprintln(s.Err, "nothing to restore; if znodes are still missing, they were deleted before this point")
 		return r.printResult(p)
 	}
 	if err := rehearseSteps(ctx, s.Client, p.counters); err != nil {

@@ -33,7 +33,7 @@ func (r *restore) readPast(ctx context.Context, a command.Args) (*former, error)
 	}
 	switch z, ok := t.Get(r.s.Whole(r.root)); {
 	case !ok:
-		return nil, fmt.Errorf("%s: %w at %v; name an earlier point: zkctl znode log -R shows when it was deleted", r.root, client.ErrNoNode, t.Zxid)
+		return nil, fmt.Errorf("%s: %w at %v; check the path and the point: zkctl znode log -R shows when it existed", r.root, client.ErrNoNode, t.Zxid)
 	case z.Kind == tree.Ephemeral:
 		return nil, fmt.Errorf("%s was ephemeral at %v; only its client can create it", r.root, t.Zxid)
 	}

@@ -243,6 +243,9 @@ func (r *restore) isSystem(node string) bool {
 func topOf(ctx context.Context, c *client.Client, root string) (string, error) {
 	ctx, cancel := soon(ctx)
 	defer cancel()
+	if err := c.Sync(ctx, "/"); err != nil {
+		return "", err
+	}
 	top := root
 	for node := path.Dir(root); node != "/"; node = path.Dir(node) {
 		list, stat, err := c.ACL(ctx, node)
