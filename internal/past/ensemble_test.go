@@ -271,11 +271,6 @@ func (s *server) snapshot() {
 		s.roll()
 		s.writing = s.have - 1
 	default:
-		if s.history[s.writing].Zxid == s.floor { // it replaces the last sign of a gap, so the hosts may contradict each other
-			for _, v := range s.servers {
-				v.whole = false
-			}
-		}
 		s.putSnapshot(s.history[s.writing].Zxid, s.tip().Zxid, s.history[s.writing:])
 		s.saw["fuzzy snapshot"] += min(s.have-1-s.writing, 1)
 		s.writing, s.unclear = 0, true

@@ -347,3 +347,21 @@ func FuzzStream(f *testing.F) {
 		}
 	})
 }
+
+// A server has logged a proposal that changes no znode, and then got a snapshot. Its end of the epoch does not count
+// against that of a host with the whole history.
+func TestHarmlessProposal(t *testing.T) {
+	e := newEnsemble(t, 1, apache39)
+	e.commit(10)
+	whole, other := e.servers[0], e.servers[1]
+	x := txn.Txn{Header: txn.Header{Zxid: e.tip().Zxid + 1, Time: e.clock, Type: proto.OpError}, Body: &txn.Error{Code: proto.ErrNoNode}}
+	other.append(step{Header: x.Header, record: x.Encode(0)})
+	other.crash()
+	e.elect()
+	other.install(e.position(), 0)
+	e.commit(10)
+	r, err := Changes(t.Context(), HostList{other.host(), whole.host()}, "/", true, Point{}, Point{}, func(Change) error { return nil })
+	if err != nil || r.Since.Zxid != 0 || r.Until.From != whole.name {
+		t.Error(r, err)
+	}
+}

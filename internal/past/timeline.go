@@ -35,6 +35,9 @@ type join struct {
 	AtLeast int64 `json:"at_least,omitzero"`
 	// Open means that Next is not known to be a committed transaction.
 	Open bool `json:"open,omitzero"`
+	// Loose means that a snapshot follows Last. Only the digests connect them, so the epoch may have ended some
+	// transactions earlier or later that change no znode.
+	Loose bool `json:"loose,omitzero"`
 }
 
 // vote returns 1 if the join of another host confirms j, -1 if it contradicts it, and 0 if it does neither. A zxid with
@@ -45,7 +48,7 @@ func (j join) vote(o join) int {
 		return 0
 	case j.AtLeast != 0 && o.Last >= j.AtLeast:
 		return 1
-	case o.Grade == unclear && o.Last > j.Last:
+	case o.Grade == unclear && o.Last > j.Last, o.Loose && o.Last != j.Last && epoch(o.Last) == epoch(j.Last):
 		return 0
 	case j.AtLeast != 0, j.Last != o.Last && (counter(j.Last) != 0 || o.Last > j.Last):
 		return -1
@@ -259,7 +262,7 @@ func (t *timeline) joinAfter(ctx context.Context, i int) (join, error) {
 		}
 		t.grades[j.Last] = g
 	}
-	j.Grade = g
+	j.Grade, j.Loose = g, g == likely && t.runs[i+1].snapshot != nil
 	return j, nil
 }
 
