@@ -153,13 +153,18 @@ func (t *timeline) vouchForNext(ctx context.Context, p Point, i int) (joins []jo
 			return joins, nil
 		}
 	}
-	switch last := t.runs[i].last.Zxid; {
-	case !missing && (last == t.req.Newest && last != 0 || t.req.Serving && counter(t.req.Newest) == 0):
+	switch {
+	case !missing && t.req.endsWith(t.runs[i].last.Zxid):
 		return joins, nil
 	case t.req.Newest == 0:
 		return nil, t.tooLate(ctx, p)
 	}
 	return nil, fmt.Errorf("its history ends with %v, before the last committed transaction %v", Zxid(t.runs[i].last.Zxid), Zxid(t.req.Newest))
+}
+
+// endsWith reports whether no transaction is committed after the last zxid of a host.
+func (r request) endsWith(last int64) bool {
+	return last == r.Newest && last != 0 || r.Serving && counter(r.Newest) == 0
 }
 
 // tooLate returns the error for a point in the last epoch when no server serves.
