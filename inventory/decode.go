@@ -198,8 +198,10 @@ func synonym(word string) string {
 		return "ca"
 	case "type", "peertype":
 		return "role"
-	case "snapretaincount", "retain":
+	case "snapretaincount", "retain", "retention":
 		return "keep"
+	case "directory", "folder":
+		return "dir"
 	case "cluster", "ensemble":
 		return "name"
 	}

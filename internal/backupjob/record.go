@@ -51,6 +51,12 @@ func ParseRecord(text []byte) (r Record) {
 	return r
 }
 
+// Text returns the content of the file.
+func (r Record) Text() []byte {
+	text, _ := json.Marshal(r) // the times were read from JSON, or from a clock
+	return append(text, '\n')
+}
+
 // ReadRecord reads the record of the job.
 func (j Job) ReadRecord() Record {
 	text, _ := os.ReadFile(j.Record)
@@ -59,12 +65,8 @@ func (j Job) ReadRecord() Record {
 
 // WriteRecord replaces the record of the job. The caller holds the lock.
 func (j Job) WriteRecord(r Record) error {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
 	temporary := j.Record + ".new"
-	if err := os.WriteFile(temporary, append(text, '\n'), 0o644); err != nil {
+	if err := os.WriteFile(temporary, r.Text(), 0o644); err != nil {
 		return err
 	}
 	return os.Rename(temporary, j.Record)

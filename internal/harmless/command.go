@@ -12,12 +12,12 @@ const pathPattern = `(?:/|\$\{?\w+\}?/)[\w./*:@%~${}-]*`
 var (
 	// harmlessWord matches the words that need no flag before them: paths, variables, and the names of programs and commands.
 	harmlessWord = regexp.MustCompile(`^(?:[-+!@]?` + pathPattern + `|\$\{?\w+\}?|org\.apache\.zookeeper\.[\w.]+|[*\d/,-]*\*[*\d/,-]*|\d\d?|@reboot|` +
-		`zkctl|java|server|start|start-foreground|stop|restart|status|purge|export|source|\.|if|then|else|fi|exec|root|zookeeper)$`)
+		`zkctl|java|server|start|start-foreground|stop|restart|status|purge|backup|export|source|\.|if|then|else|fi|exec|root|zookeeper)$`)
 	// harmlessOption matches the options of Java and zkctl that contain no text, or only a path.
 	harmlessOption = regexp.MustCompile(`^-(?:X(?:m[snx]|ss)\d+\w?|XX:[+-]\w+|XX:\w+=(?:[\d.]+\w?|` + pathPattern + `)|Xloggc:` + pathPattern +
-		`|javaagent:` + pathPattern + `|server|ea|verbose:gc|-foreground|-quiet|-yes|-)$`)
+		`|javaagent:` + pathPattern + `|server|ea|verbose:gc|-foreground|-quiet|-scheduled|-yes|-)$`)
 	// harmlessFlag matches the flags whose values are harmless.
-	harmlessFlag = regexp.MustCompile(`^-(?:cp|classpath|jar|-config|-keep|-pid-file|-log-[a-z-]+|-data-[a-z-]+)$`)
+	harmlessFlag = regexp.MustCompile(`^-(?:cp|classpath|jar|-config|-job|-keep|-pid-file|-log-[a-z-]+|-data-[a-z-]+)$`)
 	// flagName matches what is certainly the name of a flag. After one dash, the value may follow without a space.
 	flagName = regexp.MustCompile(`^(?:--[a-z][a-z-]*|-[a-zA-Z]|-(?:src|dest)?(?:store|key)pass|-keystore|-XX:\w+|-javaagent:` + pathPattern + `)$`)
 	// harmlessProperty matches the system properties of Java that are not keys of zoo.cfg.

@@ -43,7 +43,7 @@ func backups(f Facts) []Finding {
 	}
 	for _, s := range scheduled {
 		if b := s.backup(); b.Error != "" || f.At.After(b.Deadline) {
-			found := Finding{Code: BackupFails, On: s.Name, What: backupTrouble(b), Since: b.Tried, Advice: backupAdvice, Commands: f.backupCommands(s)}
+			found := Finding{Code: BackupFails, On: s.Name, What: backupTrouble(b), Since: b.Tried, Advice: backupAdvice(b), Commands: f.backupCommands(s)}
 			if b.Error == "" {
 				found.Since = b.Deadline
 			}
@@ -53,7 +53,12 @@ func backups(f Facts) []Finding {
 	return out
 }
 
-const backupAdvice = "make a backup now, to see the reason. If that works, the timer or cron does not start it"
+func backupAdvice(b *fourletter.Backup) string {
+	if b.Error != "" || b.Busy {
+		return "remove the cause, and make a backup now; it shows more if it fails again"
+	}
+	return "make a backup now. If that works, the timer or cron does not start it"
+}
 
 func (f Facts) backupOverdue(scheduled []Server, newest, deadline time.Time) Finding {
 	what := []string{"no scheduled backup has succeeded yet"}
@@ -67,7 +72,7 @@ func (f Facts) backupOverdue(scheduled []Server, newest, deadline time.Time) Fin
 			try = s
 		}
 	}
-	return Finding{Code: BackupOverdue, What: strings.Join(what, "; "), Since: deadline, Advice: backupAdvice, Commands: f.backupCommands(try)}
+	return Finding{Code: BackupOverdue, What: strings.Join(what, "; "), Since: deadline, Advice: backupAdvice(try.backup()), Commands: f.backupCommands(try)}
 }
 
 // backupTrouble says what is wrong with backups that fail or are late.

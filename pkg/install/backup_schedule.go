@@ -70,7 +70,7 @@ func (p *planner) backup(ctx context.Context, v inventory.Server) error {
 		Ensemble: v.Ensemble, EnsembleID: p.gate.id, Server: v.Name, ID: v.ID, Config: ConfigOf(v), Record: p.backupRecord(v),
 		Cron: cron, Stagger: backupjob.Duration(b.Stagger), Dir: b.Dir, Keep: b.Keep, KeepFor: backupjob.Duration(b.KeepFor), CopyTimeout: backupjob.Duration(b.CopyTimeout),
 	}
-	if err := cmp.Or(p.backupDir(ctx, v), p.backupJob(ctx, v, job)); err != nil {
+	if err := cmp.Or(p.backupDir(ctx, v), p.moveBackupRecord(ctx, v), p.backupJob(ctx, v, job)); err != nil {
 		return err
 	}
 	return p.schedule(ctx, v, backupName(v), backupWords(v), templates.Backup{
@@ -84,17 +84,43 @@ func (p *planner) backupRecord(v inventory.Server) string {
 	return path.Join(v.Paths.LogDir, backupjob.RecordName(p.gate.id))
 }
 
+// moveBackupRecord plans the move of the record, if the installed job has it elsewhere: with other paths, or another engine.
+func (p *planner) moveBackupRecord(ctx context.Context, v inventory.Server) error {
+	text, err := hostfile.Read(ctx, p.m.host, backupJobFile(v))
+	if err != nil {
+		return err
+	}
+	was, invalid := backupjob.Parse(text)
+	to := p.backupRecord(v)
+	if invalid != nil || was.Record == to || path.Base(was.Record) != path.Base(to) { // the server's account can write the job
+		return nil
+	}
+	user, group := p.m.owner(v)
+	p.add(v.Name, "move the record of the backups to "+to, func(ctx context.Context) error {
+		text, err := hostfile.Read(ctx, p.m.host, was.Record)
+		if err == nil && text != nil {
+			err = p.m.host.WriteFile(ctx, to, backupjob.ParseRecord(text).Text(), transport.FileMeta{Mode: 0o644, Owner: user, Group: group})
+		}
+		if err != nil {
+			return err
+		}
+		return p.m.removeBackupRecord(ctx, was.Record)
+	})
+	return nil
+}
+
+func (m *machine) removeBackupRecord(ctx context.Context, record string) error {
+	return errors.Join(hostfile.Remove(ctx, m.host, record), hostfile.Remove(ctx, m.host, backupjob.LockOf(record)))
+}
+
 // handOverScript gives the directory $1, and the backups of the ensemble $2 in it, from the user $3 to the account $4.
 const handOverScript = `find -H "$1" -maxdepth 1 -user "$3" \( -path "$1" -o -type f -name "$2-*.tar.gz" \) -exec chown -h "$4" {} +`
 
-// backupDir plans the directory of the backups. One that exists may be shared, so it keeps its mode. It also keeps its owner,
-// unless it was just made by root, or belongs to the former account of the backup.
+// backupDir plans the directory of the backups. One that exists may be shared, so it keeps its mode.
 func (p *planner) backupDir(ctx context.Context, v inventory.Server) error {
 	dir := v.Backup.Dir
 	user, group := p.m.owner(v)
-	info, err1 := p.stat(ctx, dir)
-	job, err2 := p.stat(ctx, backupJobFile(v))
-	switch err := cmp.Or(err1, err2); {
+	switch info, err := p.stat(ctx, dir); {
 	case err != nil:
 		return err
 	case info == nil:
@@ -102,8 +128,7 @@ func (p *planner) backupDir(ctx context.Context, v inventory.Server) error {
 		if what := fmt.Sprintf("create directory %s (mode %04o%s)", dir, meta.Mode, ownedBy(meta)); !p.planned(what) {
 			p.add(v.Name, what, func(ctx context.Context) error { return p.m.host.MkdirAll(ctx, dir, meta) })
 		}
-	case user == "" || info.Owner == user || info.Target != "":
-	case job != nil && job.Owner == info.Owner || job == nil && p.m.isUnusedDir(ctx, dir, *info):
+	case user != "" && info.Owner != user && p.m.mayTakeBackupDir(ctx, v, *info):
 		p.add(v.Name, fmt.Sprintf("hand %s and the backups in it to %s:%s", dir, user, group), func(ctx context.Context) error {
 			return p.m.run(ctx, "/bin/sh", "-c", handOverScript, "sh", dir, v.Ensemble, info.Owner, user+":"+group)
 		})
@@ -111,9 +136,16 @@ func (p *planner) backupDir(ctx context.Context, v inventory.Server) error {
 	return nil
 }
 
-// isUnusedDir reports whether a directory is empty, and only root can write to it.
-func (m *machine) isUnusedDir(ctx context.Context, dir string, info transport.FileInfo) bool {
-	entries, err := m.host.ReadDir(ctx, dir)
+// mayTakeBackupDir reports whether the directory of the backups may get another owner: it belongs to the former account of
+// the backup, or root has made it for the first installation. Later, an empty one is likely a disk that is not mounted.
+func (m *machine) mayTakeBackupDir(ctx context.Context, v inventory.Server, info transport.FileInfo) bool {
+	switch job, err := hostfile.Stat(ctx, m.host, backupJobFile(v)); {
+	case err != nil || info.Target != "":
+		return false
+	case job != nil:
+		return job.Owner == info.Owner
+	}
+	entries, err := m.host.ReadDir(ctx, v.Backup.Dir)
 	return err == nil && info.Owner == "root" && info.Mode.Perm()&0o022 == 0 &&
 		!slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return e.Name != "lost+found" })
 }
@@ -164,7 +196,7 @@ func (p *planner) removeBackup(ctx context.Context, v inventory.Server) error {
 		var errs []error
 		for _, dir := range []string{v.Paths.LogDir, v.Apache.DataDir} {
 			if record := path.Join(dir, backupjob.RecordName(p.gate.id)); dir != "" {
-				errs = append(errs, hostfile.Remove(ctx, p.m.host, record), hostfile.Remove(ctx, p.m.host, backupjob.LockOf(record)))
+				errs = append(errs, p.m.removeBackupRecord(ctx, record))
 			}
 		}
 		if v.IsApache() {
@@ -233,7 +265,7 @@ func (i *inspector) backupSchedule(ctx context.Context, v inventory.Server) erro
 		i.find(v.Name, Fail, "choose a directory as backup.dir", "%s is a file", b.Dir)
 	case !i.m.systemd(v) && !i.cronRuns():
 		i.find(v.Name, Warn, "install and start cron", "cron's directories exist, but no cron program was found: the backup may never run")
-	case info != nil && (user == "" || info.Owner != user && !i.m.isUnusedDir(ctx, b.Dir, *info)) && i.m.run(ctx, i.m.as(v, []string{"test", "-w", b.Dir})...) != nil:
+	case info != nil && (user == "" || info.Owner != user && !i.m.mayTakeBackupDir(ctx, v, *info)) && i.m.run(ctx, i.m.as(v, []string{"test", "-w", b.Dir})...) != nil:
 		account := cmp.Or(user, i.m.facts.User)
 		i.find(v.Name, Warn, "run there as root: chown "+quote.Word(account)+" "+quote.Path(b.Dir)+"; or choose a new directory below it as backup.dir",
 			"%s cannot write to %s, so the backups would fail", account, b.Dir)

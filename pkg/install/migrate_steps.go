@@ -56,6 +56,7 @@ func (mg *migrator) forwardSteps() []step {
 		{"old server", mg.after(mg.retire(retire.Plan))},
 		{"purge schedule", mg.after((*planner).purge)},
 		{backupStep, mg.after((*planner).backup)},
+		{"systemd", mg.after((*planner).reloadSchedules)},
 		{"profile", mg.after(once((*planner).profile))},
 		{migrationStep, mg.after(func(p *planner, _ context.Context, v inventory.Server) error {
 			p.writeMigration(v, mg.servers[v.Name].record.In(migration.Migrated), "note the end of its turn")

@@ -128,9 +128,27 @@ func (p *planner) timer(ctx context.Context, v inventory.Server, unit string, jo
 	if !changes2 && strings.Contains(out, "ActiveState=active") && strings.Contains(out, "UnitFileState=enabled") {
 		return nil
 	}
-	p.add(v.Name, "systemctl enable and restart "+name, func(ctx context.Context) error {
+	p.add(v.Name, enableTimer+name, func(ctx context.Context) error {
 		return errors.Join(p.m.run(ctx, "systemctl", "daemon-reload"), p.m.run(ctx, "systemctl", "enable", name), p.m.run(ctx, "systemctl", "restart", name))
 	})
+	return nil
+}
+
+// enableTimer begins the name of the change that starts a timer. It also lets systemd read the units again.
+const enableTimer = "systemctl enable and restart "
+
+// reloadSchedules plans a daemon-reload if the service of a timer changes, and the timer does not. systemd would otherwise go
+// on running the former command, as the former account.
+func (p *planner) reloadSchedules(_ context.Context, v inventory.Server) error {
+	stale := false
+	for _, c := range p.out.Changes {
+		if c.Server == v.Name && (c.Step == "purge schedule" || c.Step == backupStep) {
+			stale = strings.HasPrefix(c.What, "write "+driver.UnitDir) || stale && !strings.HasPrefix(c.What, enableTimer)
+		}
+	}
+	if stale {
+		p.add(v.Name, reloadUnits+" for the schedules", func(ctx context.Context) error { return p.m.run(ctx, "systemctl", "daemon-reload") })
+	}
 	return nil
 }
 

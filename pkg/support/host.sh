@@ -18,8 +18,10 @@ show myid "$1/myid"
 
 if [ -d /run/systemd/system ] && [ -n "$unit" ]; then
   part service
-  systemctl cat --no-pager "$unit.service" "$unit-purge.service" "$unit-purge.timer" 2>/dev/null
-  for u in "$unit.service" "$unit-purge.service" "$unit-purge.timer"; do
+  backup=
+  [ ! -e "/etc/systemd/system/$unit-backup.timer" ] || backup="$unit-backup.service $unit-backup.timer"
+  systemctl cat --no-pager "$unit.service" "$unit-purge.service" "$unit-purge.timer" $backup 2>/dev/null
+  for u in "$unit.service" "$unit-purge.service" "$unit-purge.timer" $backup; do
     echo; echo "# state of $u"
     systemctl show -p ActiveState,SubState,Result,ExecMainStatus,ExecMainCode,NRestarts,ActiveEnterTimestamp,ActiveExitTimestamp,LastTriggerUSec,NextElapseUSecRealtime "$u" 2>/dev/null
   done

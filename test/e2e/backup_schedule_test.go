@@ -19,7 +19,7 @@ const (
 )
 
 // scheduledBackups waits until the timer or cron has made backups while one host has no power, and restores a copy on
-// hosts that have lost everything.
+// hosts that have lost everything. Without -both, each flavour has only one of the parts that do not depend on it.
 func scheduledBackups(t *testing.T, w *world) {
 	plain := w.installed(t)
 	k, pids := w.keep(t, w.hosts()), w.pids(t)
@@ -57,12 +57,17 @@ func scheduledBackups(t *testing.T, w *world) {
 	must(t, os.WriteFile(file, w.fetch(t, h, "cat $(ls "+copiesDir+"/*.tar.gz | head -n 1)"), 0o600))
 	must(t, away.Boot(t.Context()))
 	w.healthy(t, inv)
-	w.backupFindings(t, inv, h)
+	if w.flavour == testbed.Systemd || *both {
+		w.backupFindings(t, inv, h)
+	}
 
 	w.ok(t, "install", "-i", plain, "--yes", "--revert")
 	harness.ExecAll(t, w.hosts(), `! ls /etc/zkctl /etc/cron.d /etc/systemd/system /etc/systemd/system/timers.target.wants /var/log/zkctl 2>/dev/null | grep -v backup.log | grep backup`)
 	execIn(t, h, "ls "+backupDir+"/*.tar.gz")
 
+	if w.flavour == testbed.Systemd && !*both {
+		return
+	}
 	w.bare(t)
 	w.ok(t, "restore", "-i", w.installed(t), "--yes", file)
 	k.check(t, plain, w.hosts())
@@ -105,19 +110,28 @@ func (w *world) backupFindings(t *testing.T, inv string, h *testbed.Host) {
 		t.Errorf("root's run must leave one backup, which belongs to the server's account: %q", got)
 	}
 	saysNot(t, w.zkctl(t, "doctor", "-i", inv).all(), "backup-")
-	harness.ExecAll(t, w.hosts(), `sed -i 's/"good":"[0-9]*/"good":"2021/' /var/log/zkctl/backup.*.json`)
-	w.eventuallySays(t, "backup-overdue", "doctor", "-i", inv)
-	w.eventuallySays(t, "backup-overdue", "status", "-i", inv)
+	for _, command := range []string{"doctor", "status"} {
+		eventually(t, "an overdue backup", func() error { // the host that was down may still make up for its run
+			harness.ExecAll(t, w.hosts(), `sed -i 's/"good":"[0-9]*/"good":"2021/' /var/log/zkctl/backup.*.json`)
+			return w.prints(t, "backup-overdue", command, "-i", inv)
+		})
+	}
 	w.eventuallySays(t, "zk_backup_deadline_timestamp_seconds", "4lw", "mntr", "-i", inv)
 }
 
 // eventuallySays repeats a command until it prints a text. A server reads the record of the backups every five seconds.
 func (w *world) eventuallySays(t *testing.T, text string, args ...string) {
 	t.Helper()
-	eventually(t, text, func() error {
-		if out := w.zkctl(t, args...).all(); !strings.Contains(out, text) {
-			return fmt.Errorf("zkctl %s printed\n%s", args[0], out)
-		}
+	eventually(t, text, func() error { return w.prints(t, text, args...) })
+}
+
+// prints returns an error, after a second, unless a command prints a text.
+func (w *world) prints(t *testing.T, text string, args ...string) error {
+	t.Helper()
+	out := w.zkctl(t, args...).all()
+	if strings.Contains(out, text) {
 		return nil
-	})
+	}
+	time.Sleep(time.Second) // each attempt costs a process
+	return fmt.Errorf("zkctl %s printed\n%s", args[0], out)
 }

@@ -85,7 +85,7 @@ func newBackupRun(env cmdutil.Environment, file string) (*backupRun, error) {
 
 // readJob reads the job and its owner from one open file.
 func (r *backupRun) readJob() error {
-	f, err := os.Open(r.file)
+	f, err := os.OpenFile(r.file, os.O_RDONLY|syscall.O_NOFOLLOW, 0) // the server's account may own the directory
 	if errors.Is(err, fs.ErrNotExist) {
 		return &problem.Problem{Op: "backup", Err: fmt.Errorf("no backup is scheduled here: %s does not exist", r.file),
 			Do: "add a section backup to the inventory and run zkctl install, or name another file with --job; zkctl backup needs no schedule"}
@@ -188,6 +188,9 @@ func (r *backupRun) turn() (delay time.Duration) {
 // lock keeps a second backup of the server from starting. The kernel releases it with the process.
 func (r *backupRun) lock() (unlock func(), err error) {
 	f, err := os.OpenFile(backupjob.LockOf(r.job.Record), os.O_RDWR|os.O_CREATE, 0o600)
+	if errors.Is(err, fs.ErrPermission) && os.Remove(backupjob.LockOf(r.job.Record)) == nil { // it was a former account's
+		return r.lock()
+	}
 	if err != nil {
 		return nil, &problem.Problem{Op: "backup", Err: err, Do: "zkctl install creates the directory, and gives it to the server's account"}
 	}

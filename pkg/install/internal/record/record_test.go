@@ -161,7 +161,7 @@ func TestOldRevisionsAreDropped(t *testing.T) {
 // A pulled inventory must describe the same servers as the one that was applied.
 func TestRevisionMeansTheSame(t *testing.T) {
 	texts := []string{
-		"connection: local\npaths: {baseDir: 'data/{name}'}\nhosts: [{name: a, address: 127.0.0.1}]\n",
+		"connection: local\npaths: {baseDir: 'data/{name}'}\nbackup: {dir: backups}\nhosts: [{name: a, address: 127.0.0.1}]\n",
 		"ssh: {connectTimeout: 90s, sudo: false, bastions: [jo@b1:2222]}\npurge: {keepFor: 36h, randomDelay: 5m, schedule: '03:30'}\nservice: {atBoot: false}\n" +
 			"config: {skipACL: 'yes', 4lw.commands.whitelist: '*', ensembleAuthName: 'a $${b}: #c', superUser: 'null', snapCount: 010, ssl.keyStore.password: hunter2hunter2}\n" +
 			two + "- {name: zk3, address: a3, config: {ssl.keyStore.password: hunter2hunter2}}\n",

@@ -2,6 +2,7 @@ package record
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
@@ -87,6 +88,11 @@ func portable(inv *inventory.Inventory, servers []inventory.Server) inventory.In
 		out.Paths = inventory.Paths{}
 		for i := range out.Hosts {
 			out.Hosts[i].Paths = servers[i].Paths
+		}
+	}
+	for i, h := range inv.Hosts {
+		if isRelative(inventory.Paths{BaseDir: cmp.Or(h.Backup.Dir, inv.Backup.Dir)}) && servers[i].Backup.IsEnabled() {
+			out.Hosts[i].Backup.Dir = servers[i].Backup.Dir
 		}
 	}
 	return out

@@ -1,0 +1,91 @@
+package install
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+)
+
+// TestBackupSchedule follows the scheduled backup through a change, a rename and its removal, with each scheduler.
+func TestBackupSchedule(t *testing.T) {
+	for _, scheduler := range []string{"systemd", "cron.d", "crontab"} {
+		h := newFakeHost(t, "zk1", scheduler == "systemd")
+		if scheduler == "crontab" {
+			h.facts.CronDir, h.facts.Tools = false, map[string]string{"crontab": "/usr/bin/crontab", "runuser": "/sbin/runuser"}
+		}
+		apply := func(name string, b inventory.Backup) (plan Plan, state string) {
+			t.Helper()
+			inv := renamed(remoteInventory(t, ""), "zk1", name)
+			inv.Backup = b
+			s := fakeSession(t, h, inv, revert)
+			plan = mustPlan(t, s)
+			mustApply(t, s, plan)
+			if again := mustPlan(t, fakeSession(t, h, inv, nil)); !again.Empty() {
+				t.Errorf("%s: another run would %q", scheduler, lines(again))
+			}
+			for file, f := range h.files {
+				if strings.HasPrefix(file, "/etc/") {
+					state += file + "\n" + string(f.data)
+				} else if strings.Contains(string(f.data), "hunter2") {
+					t.Errorf("%s has the secret", file)
+				}
+			}
+			return plan, state + h.crontab
+		}
+		apply("zk1", inventory.Backup{})
+		h.write("5")
+
+		plan, state := apply("zk1", inventory.Backup{Dir: "/backup", Copy: "upload hunter2"})
+		if plan.restarts("zk1") || strings.Count(state, "server backup --scheduled") != 1 || h.files["/backup"].owner != "zookeeper" || h.files["/etc/zkctl/zkctl-backup-copy.sh"].mode.Perm() != 0o600 {
+			t.Errorf("%s: after %q there is\n%s", scheduler, lines(plan), state)
+		}
+		for _, c := range plan.Hosts[0].Changes {
+			if strings.Contains(c.What+c.Diff, "hunter2") {
+				t.Errorf("%s: the plan has the secret: %+v", scheduler, c)
+			}
+		}
+		h.files["/backup/a.tar.gz"] = &fakeFile{}
+
+		if _, state = apply("a", inventory.Backup{Dir: "/backup"}); strings.Count(state, "server backup --scheduled") != 1 || strings.Contains(state, "zk1-backup") || strings.Contains(state, "hunter2") {
+			t.Errorf("%s: after a rename there is\n%s", scheduler, state)
+		}
+		if _, state = apply("a", inventory.Backup{}); strings.Contains(state, "backup") {
+			t.Errorf("%s: without the section there is\n%s", scheduler, state)
+		}
+
+		apply("a", inventory.Backup{Dir: "/backup", Copy: "upload hunter2"})
+		s := fakeSession(t, h, renamed(remoteInventory(t, ""), "zk1", "a"), revert)
+		removal, err := s.PlanUninstall(t.Context(), true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustApply(t, s, removal)
+		if h.files["/backup/a.tar.gz"] == nil || h.files["/etc/zkctl"] != nil || h.crontab != "" || strings.Contains(h.state(), "Written by zkctl") {
+			t.Errorf("%s: after %q there is\n%s", scheduler, lines(removal), h.state())
+		}
+	}
+}
+
+// A migration changes the account and the directories of the scheduled jobs, but not their timers.
+func TestSchedulesAfterMigration(t *testing.T) {
+	h, inv := newFakeHost(t, "zk1", true), remoteInventory(t, "")
+	inv.Backup.Dir = "/backup"
+	s := fakeSession(t, h, inv, nil)
+	mustApply(t, s, mustPlan(t, s))
+	v := s.Servers()[0]
+	v.Paths.LogDir, v.Purge.Keep = "/var/log/other", 9
+	for name, step := range map[string]serverStep{"purge schedule": (*planner).purge, backupStep: (*planner).backup} {
+		p := &planner{m: s.hosts.machines[0], gate: s.gate, step: name}
+		v.Backup.CopyTimeout += inventory.Duration(time.Minute) // it is in the unit
+		if err := errors.Join(step(p, t.Context(), v), p.reloadSchedules(t.Context(), v)); err != nil {
+			t.Fatal(err)
+		}
+		changes := strings.Join(lines(Plan{Hosts: []HostPlan{p.out}}), "\n")
+		if !strings.HasSuffix(changes, reloadUnits+" for the schedules") || name == backupStep && !strings.Contains(changes, "move the record of the backups to /var/log/other/") {
+			t.Errorf("%s:\n%s", name, changes)
+		}
+	}
+}
