@@ -55,7 +55,10 @@ type conn struct {
 	ip     netip.Addr
 	pc     *pipeline.Conn
 
-	deadline time.Time // for reads; only for the reader
+	// Only for the reader.
+	deadline   time.Time // for reads
+	source     lendable  // nil if the connection cannot be lent to a poller
+	loneWrites int       // see lendAfter
 
 	stage    atomic.Int32     // one of the stages
 	direct   *nonblock.Writer // nil with TLS
@@ -217,6 +220,9 @@ func (c *conn) serve(ctx context.Context, r *bufio.Reader, head [4]byte) error {
 		c.deferWrites()
 		c.s.p.Metrics().BytesReceived.Add(int64(len(head) + len(buf)))
 		if err := c.pc.Request(buf); err != nil {
+			return err
+		}
+		if err := c.considerLending(r, buf, first && r.Buffered() == 0); err != nil {
 			return err
 		}
 		if len(buf) > c.s.reserveAbove {

@@ -74,6 +74,7 @@ type Server struct {
 
 	handshakes atomic.Int64 // TLS handshakes in progress
 
+	pollers      *pollers
 	output       *outputLimit
 	reserveAbove int // see [pipeline.Conn.Reserve]
 
@@ -94,7 +95,7 @@ func Listen(ctx context.Context, cfg Config, p *pipeline.Pipeline) (*Server, err
 	}
 	return &Server{
 		cfg: cfg, p: p, ln: ln, conns: make(map[*conn]struct{}), perIP: make(map[netip.Addr]int), reserveAbove: p.ReserveAbove(),
-		output: newOutputLimit(cfg.MaxQueued), opened: time.Now(),
+		output: newOutputLimit(cfg.MaxQueued), opened: time.Now(), pollers: newPollers(),
 	}, nil
 }
 

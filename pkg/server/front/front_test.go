@@ -33,6 +33,11 @@ func (memory) WriteEpochs(zab.Epochs) error { return nil }
 // start runs a client port with a standalone server that serves.
 func start(t testing.TB, change func(*Config)) (*Server, *pipeline.Pipeline) {
 	t.Helper()
+	return startWith(t, memory{}, change)
+}
+
+func startWith(t testing.TB, disk quorum.Log, change func(*Config)) (*Server, *pipeline.Pipeline) {
+	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
 	if err != nil {
@@ -46,7 +51,7 @@ func start(t testing.TB, change func(*Config)) (*Server, *pipeline.Pipeline) {
 		Self: 1, TickTime: 2 * time.Second, MinSessionTimeout: 100 * time.Millisecond, MaxSessionTimeout: time.Minute,
 		SnapCount: 1 << 30, Digests: true, Logger: log,
 	}, store, recovered)
-	standalone := quorum.NewStandalone(0, memory{}, p, nil, nil)
+	standalone := quorum.NewStandalone(0, disk, p, nil, nil)
 	cfg := Config{
 		Addr: "127.0.0.1:0", MaxFrame: 1 << 20, SilentTimeout: patience, OutstandingLimit: 1000, Logger: log,
 		IsWord: func(w string) bool { return w == "ruok" }, Word: func(string, io.Reader) []byte { return []byte("imok") },

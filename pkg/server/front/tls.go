@@ -43,7 +43,9 @@ func (s *Server) Handshakes() int64 { return s.handshakes.Load() }
 // in the connection's own goroutine, so that a slow handshake does not delay other clients.
 func (c *conn) open(ctx context.Context) (*bufio.Reader, error) {
 	t := c.s.cfg.TLS
-	r := bufio.NewReaderSize(nonblock.NewReader(c.raw), readBuffer)
+	source := nonblock.NewReader(c.raw)
+	c.source, _ = source.(lendable)
+	r := bufio.NewReaderSize(source, readBuffer)
 	if t == nil {
 		return r, nil
 	}

@@ -15,17 +15,19 @@ import (
 const maxUnnoticed = 16
 
 type reader struct {
-	conn *net.TCPConn
-	raw  syscall.RawConn
-	call func(fd uintptr) bool // made once, so that a read allocates nothing
-	b    []byte
-	n    int
-	err  error
-	busy int // reads since the last wait
+	conn      *net.TCPConn
+	raw       syscall.RawConn
+	call      func(fd uintptr) bool // made once, so that a read allocates nothing
+	b         []byte
+	n         int
+	err       error
+	busy      int              // reads since the last wait
+	once      func(fd uintptr) // like call, for reads that must not wait
+	impatient bool
 }
 
 // NewReader returns a reader that behaves like conn, deadlines included, but needs less processor time.
-// Only one goroutine may use it at a time.
+// Only one goroutine may use it at a time. For a TCP connection it has the method SetWait(bool), too.
 func NewReader(conn net.Conn) io.Reader {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
@@ -36,7 +38,7 @@ func NewReader(conn net.Conn) io.Reader {
 		return conn
 	}
 	r := &reader{conn: tcp, raw: raw}
-	r.call = r.try
+	r.call, r.once = r.try, func(fd uintptr) { r.try(fd) }
 	return r
 }
 
@@ -52,13 +54,21 @@ func (r *reader) try(fd uintptr) bool {
 	return true
 }
 
+// SetWait sets whether Read waits for bytes. If not, it ignores the deadline, and fails with EAGAIN instead.
+func (r *reader) SetWait(wait bool) { r.impatient = !wait }
+
 func (r *reader) Read(b []byte) (int, error) {
-	if r.busy++; r.busy > maxUnnoticed || len(b) == 0 {
+	if r.busy++; r.busy > maxUnnoticed && !r.impatient || len(b) == 0 {
 		r.busy = 0
 		return r.conn.Read(b)
 	}
 	r.b = b
-	err := r.raw.Read(r.call)
+	var err error
+	if r.impatient {
+		err = r.raw.Control(r.once)
+	} else {
+		err = r.raw.Read(r.call)
+	}
 	r.b = nil
 	switch {
 	case err != nil:
