@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -43,7 +44,9 @@ func (p *Pipeline) holdConns(cur *term) {
 	h := &hold{from: cur, began: time.Now()}
 	p.mu.Lock()
 	var closing []*Conn
-	for _, c := range p.conns.list() {
+	all := p.conns.list()
+	slices.SortFunc(all, func(a, b *Conn) int { return cmp.Compare(a.Session(), b.Session()) }) // so that a simulation can be repeated
+	for _, c := range all {
 		if c.SessionTimeout() > 0 {
 			h.of++
 		}
