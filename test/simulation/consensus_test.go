@@ -99,8 +99,9 @@ func (s *server) relayed(from zab.Sid, it item) {
 		v := *it.revalidate
 		v.valid = s.pipe.Revalidate(from, v.session, v.timeout)
 		s.queue(from, item{revalidate: &v})
-	case len(it.touches) > 0:
+	case it.probe != nil:
 		s.pipe.Touch(from, it.touches)
+		s.queue(from, item{probe: &quorum.Contact{Touched: it.probe.Touched, Quorum: s.lastQuorum()}})
 	}
 }
 
@@ -111,5 +112,7 @@ func (s *server) answered(it item) {
 		s.whenBased(s.pipe.Synced)
 	case it.revalidate != nil:
 		s.pipe.Revalidated(it.revalidate.session, it.revalidate.valid)
+	case it.probe != nil:
+		s.probeAnswered(*it.probe)
 	}
 }

@@ -29,8 +29,7 @@ func (c *client) reorganise() {
 		c.stepwise(&r, present)
 	}
 	c.trace("the operator asks for joining %q leaving %q members %q, of %x", r.Joining, r.Leaving, strings.ReplaceAll(r.Members, "\n", ","), r.ConfigID)
-	c.asked.reconfig = true
-	c.submit(proto.OpReconfig, r.Append(nil))
+	c.submit(&exchange{op: proto.OpReconfig, call: call{reconfig: true}}, r.Append(nil))
 }
 
 // newest returns the version of the newest committed membership, or of the one

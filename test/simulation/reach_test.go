@@ -66,10 +66,20 @@ func (c *coverage) String() string {
 // have been reached.
 func (c *coverage) report(t *testing.T) {
 	t.Logf("%d seeds reached\n%s", c.runs, c)
+	if !t.Failed() && c.runs >= fewSeeds && c.seen[keptPath] == 0 {
+		t.Errorf("in %d seeds, no connection was kept through a change of the leader", c.runs)
+	}
 	if missing := c.missing(); !t.Failed() && c.runs >= defaultSeeds && len(missing) > 0 {
 		t.Errorf("%d seeds never reached: %s", c.runs, strings.Join(missing, "; "))
 	}
 }
+
+// keptPath is reached each time a connection is served in another term than
+// before. Even fewSeeds must reach it.
+const (
+	keptPath = "kept: connection"
+	fewSeeds = 20
+)
 
 // paths lists what the seeds of a complete run must reach.
 func paths() []string {
@@ -80,6 +90,9 @@ func paths() []string {
 		"epoch: full", "epoch: later than the fifth",
 		"sync: DIFF", "sync: DIFF with transactions", "sync: TRUNC", "sync: SNAP", "sync: from the log", "disk: log truncated", "disk: snapshot installed",
 		"session: expired", "session: moved", "session: closed by its client",
+		keptPath, "kept: event from an earlier epoch", "kept: request that waited for a leader", "kept: sync under way",
+		"kept: write that the old leader proposed", "kept: write that was sent again", "kept: all, in a handover under load",
+		"lock: kept through a loss of the leader", "lock: taken from a holder that is cut off", "client: gave up a silent server",
 		"ensemble: groups", "ensemble: weight 0", "ensemble: two observers", "ensemble: one voter",
 		"reconfig: one joins", "reconfig: one leaves", "reconfig: role changes", "reconfig: port changes", "reconfig: whole list", "reconfig: groups",
 		"reconfig: committed", "reconfig: never committed", "reconfig: committed by a later leader", "reconfig: leader removed", "reconfig: leader moves",

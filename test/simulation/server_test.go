@@ -42,9 +42,11 @@ type server struct {
 	received *received
 	syncs    []pendingSync
 	applied  zab.Zxid
+	contact  contact
 
 	mu    sync.Mutex
 	inbox []func() // events from the pipeline
+	term  moment   // as the pipeline knows it
 
 	log      []zab.Proposal   // as seen by the peer
 	written  []zab.Proposal   // passed to the disk
@@ -135,9 +137,9 @@ func (s *server) start() {
 	s.pipe = pipeline.New(pipeline.Config{
 		Self: s.sid, TickTime: 4 * tick, MinSessionTimeout: 20 * tick, MaxSessionTimeout: 200 * tick,
 		SnapCount: 16, Jitter: s.rnd.Int63n, Digests: true, Logger: slog.New(slog.DiscardHandler),
-		Reconfigure: s.reconfigure(), Auth: s.auth, RequestMemory: memory,
+		Reconfigure: s.reconfigure(), Auth: s.auth, RequestMemory: memory, HoldTime: s.hold,
 	}, s.store, r)
-	s.peer, s.place, s.down = peer, zab.RoleChange{}, make(chan struct{})
+	s.peer, s.place, s.contact, s.down = peer, zab.RoleChange{}, contact{}, make(chan struct{})
 	s.pipe.SetMembership(list.Text(), list.Version)
 	s.pipe.Start(s)
 	s.files.pipe.Store(s.pipe)
@@ -337,14 +339,14 @@ func (s *server) execute(r zab.Ready) {
 
 func (s *server) enter(place zab.RoleChange) {
 	if s.place = place; place.Role == zab.Looking {
-		s.syncs = nil
+		s.syncs, s.contact = nil, contact{}
 	}
 	term := quorum.Term{RoleChange: place}
 	if place.Role == zab.Leading && place.Serving {
 		term.Next = s.peer.NextZxid()
 	}
 	s.trace("%d: %s %s, leader %d, epoch %d, serving %t", s.host, place.Role, place.Phase, place.Leader, place.Epoch, place.Serving)
-	s.whenBased(func() { s.pipe.Term(term) })
+	s.whenBased(func() { s.tell(term) })
 }
 
 func (s *server) whenBased(do func()) {
@@ -529,8 +531,8 @@ func (s *server) dispatch(out zab.Packet) {
 	}
 	s.sawSend(out)
 	it := item{packet: &out}
-	if out.Kind == zab.Ping && s.place.Role != zab.Leading {
-		it.touches = s.pipe.Touched()
+	if s.stamp(&it); out.Kind == zab.Ping && s.place.Role != zab.Leading {
+		it = s.withTouches(it)
 	}
 	if out.Kind == zab.Snap {
 		it.snapshot = &snapshot{history: upTo(s.log, out.Zxid)}

@@ -105,12 +105,14 @@ func newWorld(seed int64, trace func(string, ...any)) *world {
 		w.servers = append(w.servers, &server{world: w, sid: sid, host: sid, fd: faultdisk.New(), rnd: rand.New(rand.NewSource(seed<<8 + int64(sid)))})
 	}
 	w.duplicates, w.compacts, w.narrow = seed%3 == 0, seed%5 == 0, seed%11 == 4
+	w.hold = []time.Duration{0, 10 * tick, 25 * tick, 100 * tick, 100 * tick, 100 * tick, 100 * tick}[seed%7]
+	w.config.Grace = int(w.hold / tick)
 	var clock int64
 	for i := range 3 {
-		w.clients = append(w.clients, &client{world: w, id: i, clock: &clock})
+		w.clients = append(w.clients, &client{world: w, id: i, clock: &clock, timeout: 100 * tick, depth: 1 + i*i, recounts: i == 1})
 	}
 	if w.changes.on {
-		w.clients = append(w.clients, &client{world: w, id: 3, clock: &clock, operator: true})
+		w.clients = append(w.clients, &client{world: w, id: 3, clock: &clock, timeout: 100 * tick, depth: 1, operator: true})
 	}
 	return w
 }
@@ -134,8 +136,12 @@ func play(seed int64, trace func(string, ...any), reached *coverage) error {
 	if !w.over() {
 		w.heal()
 	}
+	if !w.over() && w.leaderStays() {
+		w.epilogue(seed)
+	}
 	if !w.over() {
 		w.linearizable()
+		w.judgeTranscripts()
 		w.abandoned()
 		if seed%12 == 1 {
 			w.pastIsCommitted(seed)
@@ -151,9 +157,10 @@ func play(seed int64, trace func(string, ...any), reached *coverage) error {
 // stop stops all goroutines.
 func (w *world) stop() {
 	for _, c := range w.clients {
-		if c.conn != nil {
-			c.conn.Close()
-		}
+		c.abandon()
+	}
+	for _, conn := range w.halfOpen {
+		conn.end()
 	}
 	for _, s := range w.machines() {
 		if s.pipe != nil {
@@ -196,6 +203,13 @@ func (w *world) ticks() {
 			s.peer.Tick()
 			s.collect()
 		}
+	}
+	for _, c := range w.clients {
+		c.keepAlive()
+	}
+	if len(w.halfOpen) > 0 && w.rnd.Intn(20) == 0 {
+		w.halfOpen[0].close()
+		w.halfOpen = w.halfOpen[1:]
 	}
 }
 
@@ -245,6 +259,8 @@ func (w *world) fail() {
 		w.advance(time.Duration(w.rnd.Intn(6000)) * time.Millisecond)
 	case k == 7 && a.peer == nil && !w.healing:
 		w.replaceDisk(a)
+	case k == 13 && w.rnd.Intn(2) == 0:
+		w.clients[w.rnd.Intn(len(w.clients))].abandon()
 	case k == 13:
 		w.clients[w.rnd.Intn(len(w.clients))].leave()
 	case k <= 15:
@@ -334,13 +350,16 @@ func (w *world) converge() {
 }
 
 // settle delivers packets and writes to the disks until nothing is left to do.
-func (w *world) settle() {
+func (w *world) settle() { w.settleUntil(w.over) }
+
+// settleUntil is like settle, but stops early when done reports true.
+func (w *world) settleUntil(done func() bool) {
 	for range 20000 {
 		for _, s := range w.machines() {
 			s.work(1 << 30)
 		}
 		moves := w.moves()
-		if len(moves) == 0 || w.over() {
+		if len(moves) == 0 || w.over() || done() {
 			return
 		}
 		moves[w.rnd.Intn(len(moves))].do()
@@ -406,7 +425,7 @@ func (w *world) linearizable() {
 	var calls []porcupine.Operation
 	for _, c := range w.clients {
 		c.listen()
-		c.finish(result{})
+		c.abandon()
 		calls = append(calls, c.calls...)
 	}
 	w.demand(checkOrder(calls))

@@ -20,23 +20,27 @@ const tick = 20 * time.Millisecond
 // world is an ensemble: its servers, the network between them, and the promises
 // that were made to clients.
 type world struct {
-	rnd        *rand.Rand
-	config     zab.Config // template; Self and the data from disk differ
-	servers    []*server
-	twins      []*server              // further machines with the ids of servers, see twins_test.go
-	mail       map[route][]zab.Packet // election messages in transit
-	links      []*link                // learner to leader, oldest first
-	cuts       map[route]bool         // blocked directions
-	clients    []*client
-	history    history
-	changes    changes
-	auth       *auth.Policy   // shared by all servers; safe for concurrent use
-	reached    map[string]int // what the run has reached
-	faults     []string       // broken promises
-	duplicates bool           // the run has twins
-	narrow     bool           // a leader has room for one outstanding proposal, and delays other writes
-	compacts   bool           // the servers compact their trees with every commit
-	healing    bool           // the faults have ended
+	rnd         *rand.Rand
+	config      zab.Config // template; Self and the data from disk differ
+	servers     []*server
+	twins       []*server              // further machines with the ids of servers, see twins_test.go
+	mail        map[route][]zab.Packet // election messages in transit
+	links       []*link                // learner to leader, oldest first
+	cuts        map[route]bool         // blocked directions
+	delays      bool                   // election messages wait in a blocked direction
+	clients     []*client
+	history     history
+	halfOpen    []*connection // given up by their clients; the servers do not know that yet
+	transcripts []*transcript // of all connections that had a session, oldest first
+	hold        time.Duration // how long servers keep connections without a leader
+	changes     changes
+	auth        *auth.Policy   // shared by all servers; safe for concurrent use
+	reached     map[string]int // what the run has reached
+	faults      []string       // broken promises
+	duplicates  bool           // the run has twins
+	narrow      bool           // a leader has room for one outstanding proposal, and delays other writes
+	compacts    bool           // the servers compact their trees with every commit
+	healing     bool           // the faults have ended
 
 	// undecided ends a run that can prove nothing more. An example is a flipped
 	// bit in the last data that a server synced: it cannot be distinguished
@@ -65,7 +69,9 @@ type item struct {
 	request    *quorum.Request
 	sync       bool
 	revalidate *revalidation
-	touches    []quorum.Touch // sent with a Ping
+	touches    []quorum.Touch  // sent with a Ping
+	probe      *quorum.Contact // likewise; the leader sends it back
+	asked      time.Time       // see [contact]
 }
 
 // snapshot is a snapshot stream and the history that it represents. ready is
@@ -124,7 +130,7 @@ func (s *server) send(p zab.Packet) {
 // post queues an election message. The message is lost if its direction is cut
 // or the receiver is down.
 func (w *world) post(r route, p zab.Packet) {
-	if w.cuts[r] || w.server(r.to).peer == nil {
+	if w.cuts[r] && !w.delays || w.server(r.to).peer == nil {
 		return
 	}
 	w.mail[r] = append(w.mail[r], p)
@@ -286,6 +292,7 @@ func (w *world) deliverUp(l *link) {
 		}
 		l.known = true
 	}
+	s.noteFollower(sidOf(l.learner), it)
 	if it.packet != nil {
 		w.step(s, *it.packet)
 	}
@@ -305,6 +312,9 @@ func (w *world) deliverDown(l *link) {
 		s.peer.LinkDown(sidOf(l.leader))
 		s.collect()
 		return
+	}
+	if !it.asked.IsZero() {
+		s.contact.asked = it.asked
 	}
 	if it.packet != nil {
 		p := *it.packet
