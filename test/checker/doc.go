@@ -6,6 +6,9 @@
 //     set, read and deleted) must be linearizable, which porcupine judges;
 //   - no sequential name was given twice or out of order, and no lock was held
 //     by two sessions at once;
+//   - connections that servers have kept through a change of the leader got
+//     each watch event once and in order, and each of their requests took effect
+//     once and in order; there must be such connections;
 //   - all servers must have the same tree.
 //
 // TestNemesis does the same with installed servers, each on its own host, which

@@ -39,7 +39,11 @@ func allFaults(e *ensemble.Ensemble) []fault {
 			e.Resume(sid)
 		}
 	}
+	move := func(r *rand.Rand, leader int) {
+		_ = e.HandOver(leader, another(e.Len(), r, leader)) // it is refused if that server does not follow yet
+	}
 	return append(kills(e),
+		fault{"move the leader", move, func() {}},
 		fault{"pause the leader", func(_ *rand.Rand, leader int) { e.Pause(leader) }, resume},
 		fault{"pause another", func(r *rand.Rand, leader int) { e.Pause(another(e.Len(), r, leader)) }, resume},
 		fault{"isolate the leader", func(_ *rand.Rand, leader int) { e.Isolate(leader) }, e.Heal},

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -206,9 +207,9 @@ func lost(names []string, tickets []ticket) (wrong []string) {
 }
 
 func TestSequencesAndLocks(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"snapCount": "1000"}})
+	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"snapCount": "1000", "clientHoldTime": "2000"}})
 	on := processes{e}
-	prepare(t, on, "/numbers", "/lock", "/guarded")
+	prepare(t, on, "/numbers", "/lock", "/guarded", sharedPath)
 	r := random(t)
 	var l log
 	ctx, stop := context.WithCancel(t.Context())
@@ -222,7 +223,17 @@ func TestSequencesAndLocks(t *testing.T) {
 			clients.Go(func() { work(ctx, c, &l) })
 		}
 	}
+	var kept atomic.Int64
+	for _, address := range on.Addrs() {
+		clients.Go(func() { runStreams(ctx, on, address, &l, &kept) })
+	}
 	disturb(t, on, r, allFaults(e), *flags.duration)
+	// A short run may have had no fault that lets servers keep their connections.
+	ensemble.Eventually(t, "connections to be kept through a change of the leader", func() bool {
+		e.MoveLeader(e.Follower())
+		return kept.Load() >= int64(e.Len())
+	})
+	t.Logf("connections were kept %d times", kept.Load())
 	// A session that was lost early can hold the lock until now.
 	ensemble.Eventually(t, "a write under the lock", func() bool {
 		l.mu.Lock()

@@ -1,0 +1,35 @@
+package ensemble
+
+import (
+	"fmt"
+	"os/exec"
+	"strconv"
+)
+
+// HandOver asks the leader from to make another server the leader, as zkctl
+// leader move does. It does not wait for the new leader.
+func (e *Ensemble) HandOver(from, to int) error {
+	e.t.Helper()
+	out, err := exec.Command(Binary(e.t), "server", "hand-over", "--to", strconv.Itoa(to), e.servers[from-1].config()).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("hand over from %d to %d: %w: %s", from, to, err, out)
+	}
+	return nil
+}
+
+// MoveLeader makes a server the leader, and waits until all servers serve. It
+// tries again if that server was too slow to take over.
+func (e *Ensemble) MoveLeader(to int) {
+	e.t.Helper()
+	Eventually(e.t, fmt.Sprintf("server %d to take over", to), func() bool {
+		from := e.WaitLeader()
+		if from == to {
+			return true
+		}
+		if err := e.HandOver(from, to); err != nil {
+			e.t.Log(err)
+		}
+		return false
+	})
+	e.WaitAll()
+}
