@@ -9,7 +9,7 @@ func ofKept() []mutant {
 		{"watches do not fire while a server catches up", pipeline + "/apply.go", "\t\tp.fire(&res)\n", "\t\tif !holding {\n\t\t\tp.fire(&res)\n\t\t}\n", simulation, seeds},
 		{"a server without a leader writes to its clients", output, "case h.flushed:", "case !h.dropped:", simulation, seeds},
 		{"a write is sent again in the same epoch", hold, "return next.Epoch > from.Epoch && !overtaken", "return !overtaken", simulation, seeds},
-		{"a read behind a lost sync sees a later write", pipeline + "/apply.go", "p.answerLostSyncs(t)", "", simulation, seeds},
+		{"a read behind a lost sync sees a later write", hold, "c.mu.Unlock()\n\tc.advance()", "c.mu.Unlock()", simulation, seeds},
 		{"a connection is held beyond the timeout of its session", hold, "min(c.p.cfg.HoldTime, c.holdLimit(cur)-c.p.clock())", "c.p.cfg.HoldTime", simulation, seeds},
 		{"a kept session need not reach its leader", lease, "c.term.Load() == next && p.contact.touched.Load() < int64(now)", "next == nil", simulation, seeds},
 	}
