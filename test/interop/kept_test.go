@@ -52,7 +52,7 @@ func startSteady(t *testing.T, p program, servers string) steadyClient {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stderr.Close()
+	defer func() { _ = stderr.Close() }()
 	cmd := exec.CommandContext(t.Context(), p.args[0], append(p.args[1:], servers)...)
 	cmd.Stderr = stderr
 	in, err := cmd.StdinPipe()

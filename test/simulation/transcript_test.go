@@ -214,7 +214,7 @@ func (l *ledger) checkAnswers(t *transcript) error {
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("%v is answered with %v at %#x, but %w", x, x.code, x.zxid, err)
+			return fmt.Errorf("%v is answered with %w at %#x, but %w", x, x.code, x.zxid, err)
 		}
 	}
 	return nil
