@@ -19,10 +19,29 @@ var (
 	firstFlag = flag.Int64("past.first", 1, "the first seed")
 )
 
+// rareSeeds have histories that few others have.
+var rareSeeds = []int64{
+	342, // a snapshot without znodes, after transactions that changed none
+	352, // a clock is set back to before a fuzzy snapshot, and then a session of release 3.4 ends
+}
+
+// seeds returns those of the flags. A run from the first seed on also has the rare ones.
+func seeds() (list []int64) {
+	for i := range *seedsFlag {
+		list = append(list, *firstFlag+i)
+	}
+	for _, seed := range rareSeeds {
+		if *firstFlag == 1 && *seedsFlag > 1 && seed > *seedsFlag {
+			list = append(list, seed)
+		}
+	}
+	return list
+}
+
 // TestRandomHistories lets three servers write a random history, and compares states and changes with a model.
 func TestRandomHistories(t *testing.T) {
 	saw := map[string]int{}
-	for seed := *firstFlag; seed < *firstFlag+*seedsFlag; seed++ {
+	for _, seed := range seeds() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			e := newEnsemble(t, seed, release(seed)%releases)
 			e.saw, e.jumps = saw, seed%4 == 0

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
 
@@ -96,7 +97,7 @@ func (t *timeline) hit(ctx context.Context, i, which int) (mark, bool, error) {
 			}
 		}
 		return r.first, true, nil
-	case i == 0 && counter(r.first.Zxid) == 0:
+	case i == 0 && p.isTime() && (r.first.Zxid == 0 || r.first.Zxid == 1<<32): // a later epoch may follow transactions
 		c, ok, err := t.contentsOf(ctx, *r.snapshot)
 		return r.first, ok && c.empty, err
 	}
@@ -197,7 +198,28 @@ func (t *timeline) usable(ctx context.Context, base file) (c contents, ok bool, 
 	}
 	c, ok, err = t.contentsOf(ctx, base)
 	c.last = max(c.last, t.req.changedUpTo(base.zxid))
+	if ok && !t.exact(base, c) {
+		var end int64
+		end, err = t.gapAfter(ctx, base)
+		c.last = max(c.last, end)
+	}
 	return c, ok, err
+}
+
+// gapAfter returns the zxid after transactions that a fuzzy snapshot may have and the logs lack, or 0. The caller
+// cannot check the snapshot for those.
+func (t *timeline) gapAfter(ctx context.Context, base file) (int64, error) {
+	next := t.nextSnapshot(base.zxid)
+	for i, _ := t.find(base.zxid); i < len(t.runs) && t.runs[i].last.Zxid < min(next, t.limit); i++ {
+		r := t.runs[i]
+		if r.logged && (time.UnixMilli(r.last.Time).Sub(base.written) >= clockSkew || i+1 == len(t.runs) && r.lost == "") {
+			break
+		}
+		if j, err := t.joinAfter(ctx, i); err != nil || j.Grade < unclear {
+			return j.Next, err
+		}
+	}
+	return 0, nil
 }
 
 // chooseBase finds the newest snapshot from which the logs lead to the points.
@@ -296,18 +318,7 @@ func (t *timeline) firstPoint(ctx context.Context, base file, goal int64) (m mar
 	if !found {
 		return m, nil, false, nil
 	}
-	m, last := t.runs[i].first, c.last
-	if !t.exact(base, c) { // it may have all changes up to the time of its file
-		last = max(last, min(t.nextSnapshot(base.zxid), t.limit))
-	}
-	_, err = t.walk(ctx, max(c.last-1, min(c.last, m.Zxid)), last, func(h txn.Header, _ []byte) error {
-		if age := base.written.Sub(time.UnixMilli(h.Time)); h.Zxid > c.last && (age <= 0 || age > longestSnapshot) {
-			return errEnough
-		}
-		m = mark{h.Zxid, h.Time}
-		return nil
-	})
-	if err != nil {
+	if m, err = t.lastChange(ctx, base, c, t.runs[i].first); err != nil || m.Zxid > t.limit {
 		return m, nil, false, err
 	}
 	joins, ok, err = t.between(ctx, base.zxid, max(m.Zxid, goal))
@@ -320,6 +331,26 @@ func (t *timeline) firstPoint(ctx context.Context, base file, goal int64) (m mar
 		return m, nil, false, nil
 	}
 	return m, append(joins, more...), err == nil, err
+}
+
+// lastChange returns the last transaction that a base may have. first begins the run with its last known change.
+func (t *timeline) lastChange(ctx context.Context, base file, c contents, first mark) (mark, error) {
+	m, last, writing := first, c.last, true
+	if !t.exact(base, c) { // it may have all changes up to the time of its file
+		last = max(last, t.nextSnapshot(base.zxid))
+	}
+	_, err := t.walk(ctx, max(c.last-1, min(c.last, m.Zxid)), last, func(h txn.Header, data []byte) error {
+		age := base.written.Sub(time.UnixMilli(h.Time))
+		if writing = writing && (h.Zxid <= c.last || h.Zxid <= t.limit && age > 0 && age <= longestSnapshot); writing {
+			m = mark{h.Zxid, h.Time}
+		} else if h.Type == proto.OpCloseSession { // the caller checks all of them, also after a clock was set back
+			if x, err := txn.Decode(data); err == nil && mayHaveClosed(base.written, x) {
+				m = mark{h.Zxid, h.Time}
+			}
+		}
+		return nil
+	})
+	return m, err
 }
 
 // exact reports whether the last change in a base is known. The end of a snapshot that came from a leader says nothing

@@ -77,6 +77,9 @@ func (p *replay) apply(x *txn.Txn) {
 // longestSnapshot is how long the writing of a snapshot is assumed to take at most.
 const longestSnapshot = 10 * time.Minute
 
+// clockSkew is how far the leader's clock is assumed to be ahead of the times of a host's files at most.
+const clockSkew = 5 * time.Second
+
 // applied reports whether the tree may have the effect of an operation already. The host has checked the zxids of all
 // znodes, so only those are left that leave none.
 func (p *replay) applied(x *txn.Txn) bool {
@@ -91,14 +94,17 @@ func (p *replay) applied(x *txn.Txn) bool {
 		n, ok := p.tree.Get(b.Path)
 		return !ok || n.AVersion() != b.Version-1
 	case *txn.CloseSession:
-		if b.HasPaths {
-			return slices.ContainsFunc(b.Paths, gone)
-		}
-		// Before release 3.6 nothing says which znodes it deleted, so only the time of the file is left.
-		before := p.head.Written.Sub(time.UnixMilli(x.Time))
-		return before > 0 && before < longestSnapshot
+		return slices.ContainsFunc(b.Paths, gone) || mayHaveClosed(p.head.Written, x)
 	}
 	return false
+}
+
+// mayHaveClosed reports whether a transaction ends a session without a list of its znodes, as before release 3.6, and a
+// snapshot may lack them already. Only the time of the file tells that.
+func mayHaveClosed(written time.Time, x *txn.Txn) bool {
+	c, ok := x.Body.(*txn.CloseSession)
+	age := written.Sub(time.UnixMilli(x.Time))
+	return ok && !c.HasPaths && age > -clockSkew && age < longestSnapshot
 }
 
 // change applies an operation and records what it changes.

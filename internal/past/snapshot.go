@@ -145,6 +145,7 @@ func (f *files) examine(ctx context.Context, snap file, withDigest bool) (c cont
 	if err := storage.VerifySnapshotOn(f, snap.path); err != nil {
 		return c, err
 	}
+	changedACL := false // that leaves no zxid
 	info, err := storage.ScanSnapshot(f, snap.path, func(r *bufio.Reader) error {
 		s := scanner{r: r}
 		if err := s.tables(io.Discard); err != nil {
@@ -155,6 +156,7 @@ func (f *files) examine(ctx context.Context, snap file, withDigest bool) (c cont
 			p := s.persisted()
 			if path != tree.ConfigPath { // a server sets it without a transaction
 				c.last = max(c.last, p.Czxid, p.Mzxid, p.Pzxid)
+				changedACL = changedACL || p.Aversion > 0
 			}
 			if withDigest {
 				c.digest += digester.Of(path, s.data[4:], p)
@@ -165,7 +167,7 @@ func (f *files) examine(ctx context.Context, snap file, withDigest bool) (c cont
 	if errors.Is(err, tree.ErrMalformed) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = fmt.Errorf("snapshot %s: %w: %w", snap.path, storage.ErrCorrupt, err)
 	}
-	c.empty, c.closed = c.last == 0, info.DigestZxid != 0
+	c.empty, c.closed = c.last == 0 && !changedACL, info.DigestZxid != 0
 	c.last = max(c.last, snap.zxid, info.DigestZxid)
 	if counter(info.LastZxid) != 0 {
 		c.last = max(c.last, info.LastZxid)
