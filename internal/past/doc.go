@@ -22,6 +22,7 @@
 // Apache ZooKeeper writes snapshots while transactions are applied, so they may have changes that are later than their
 // name. A snapshot is a base only for points after all its changes. Its end usually tells which is the last. If it does
 // not, the stream goes on after the point, and the caller checks that none of those operations was applied already.
+// If the logs lack some of them, the snapshot is no base for the points before that gap.
 //
 // # Times
 //

@@ -365,3 +365,25 @@ func TestHarmlessProposal(t *testing.T) {
 		t.Error(r, err)
 	}
 }
+
+// A follower that is cut off serves for some seconds more. It has missed the end of its epoch, and the next one has no
+// transaction yet. A follower that has missed nothing may report the old epoch too.
+func TestFollowerInOldEpoch(t *testing.T) {
+	for r := range releases {
+		for _, missed := range []int{0, 3} {
+			e := newEnsemble(t, 1, r)
+			e.commit(10)
+			follower := e.servers[0].host()
+			e.servers[0].down = true
+			e.commit(missed)
+			e.elect()
+			for _, p := range []Point{{}, {Time: time.UnixMilli(e.clock)}, AtZxid(2 << 32)} {
+				got, err := TreeAt(t.Context(), HostList{follower, e.servers[1].host()}, "/", p)
+				must(t, err)
+				if e.used(p, got.State); missed == 0 && got.From != follower.Name {
+					t.Errorf("the follower was skipped at %v: %q", p, got.Notes)
+				}
+			}
+		}
+	}
+}

@@ -154,18 +154,26 @@ func (t *timeline) vouchForNext(ctx context.Context, p Point, i int) (joins []jo
 			return joins, nil
 		}
 	}
-	switch {
-	case !missing && t.req.endsWith(t.runs[i].last.Zxid):
-		return joins, nil
-	case t.req.Newest == 0:
+	if more, ok := t.req.endsWith(t.runs[i].last.Zxid); ok && !missing {
+		return append(joins, more...), nil
+	}
+	if t.req.Newest == 0 {
 		return nil, t.tooLate(ctx, p)
 	}
 	return nil, fmt.Errorf("its history ends with %v, before the last committed transaction %v", Zxid(t.runs[i].last.Zxid), Zxid(t.req.Newest))
 }
 
-// endsWith reports whether no transaction is committed after the last zxid of a host.
-func (r request) endsWith(last int64) bool {
-	return last == r.Newest && last != 0 || r.Serving && counter(r.Newest) == 0
+// endsWith reports whether no transaction is committed after the last zxid of a host, and returns the joins that
+// other hosts must confirm.
+func (r request) endsWith(last int64) ([]join, bool) {
+	switch {
+	case last == r.Newest:
+		return nil, last != 0 || r.Serving
+	case !r.Serving || counter(r.Newest) != 0 || slices.Contains(r.Refuted, last):
+		return nil, false
+	}
+	// A follower reports the old epoch until the new one has a transaction. So does one that was cut off before its end.
+	return []join{{Last: last, Next: r.Newest, Grade: likely}}, true
 }
 
 // tooLate returns the error for a point in the last epoch when no server serves.
@@ -339,9 +347,13 @@ func (t *timeline) lastChange(ctx context.Context, base file, c contents, first 
 	if !t.exact(base, c) { // it may have all changes up to the time of its file
 		last = max(last, t.nextSnapshot(base.zxid))
 	}
+	written := base.written
+	if !c.closed && !c.empty {
+		written = written.Add(clockSkew)
+	}
 	_, err := t.walk(ctx, max(c.last-1, min(c.last, m.Zxid)), last, func(h txn.Header, data []byte) error {
-		age := base.written.Sub(time.UnixMilli(h.Time))
-		if writing = writing && (h.Zxid <= c.last || h.Zxid <= t.limit && age > 0 && age <= longestSnapshot); writing {
+		age := written.Sub(time.UnixMilli(h.Time))
+		if writing = writing && (h.Zxid <= c.last || h.Zxid <= t.limit && age > 0 && age <= longestSnapshot+clockSkew); writing {
 			m = mark{h.Zxid, h.Time}
 		} else if h.Type == proto.OpCloseSession { // the caller checks all of them, also after a clock was set back
 			if x, err := txn.Decode(data); err == nil && mayHaveClosed(base.written, x) {

@@ -90,6 +90,9 @@ func (p *replay) applied(x *txn.Txn) bool {
 	switch b := x.Body.(type) {
 	case *txn.Delete:
 		return gone(b.Path)
+	case *txn.SetData: // the host leaves out the zxid of this znode
+		n, ok := p.tree.Get(b.Path)
+		return ok && b.Path == tree.ConfigPath && n.Stat().Mzxid >= x.Zxid
 	case *txn.SetACL:
 		n, ok := p.tree.Get(b.Path)
 		return !ok || n.AVersion() != b.Version-1
