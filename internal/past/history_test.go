@@ -23,6 +23,7 @@ var (
 var rareSeeds = []int64{
 	342, // a snapshot without znodes, after transactions that changed none
 	352, // a clock is set back to before a fuzzy snapshot, and then a session of release 3.4 ends
+	928, // a fuzzy snapshot has a znode with a TTL that replaced an ephemeral, but its parent has not counted it
 }
 
 // seeds returns those of the flags. A run from the first seed on also has the rare ones.

@@ -66,9 +66,17 @@ func (p *replay) keep() {
 }
 
 func (p *replay) apply(x *txn.Txn) {
-	p.tree.Apply(x)
-	if c, ok := x.Body.(*txn.Create); ok && p.scope.relate(c.Path) == edge { // it only counts in its parent
-		h := x.Header
+	code := p.tree.Apply(x).Code
+	c, ok := x.Body.(*txn.Create)
+	if !ok {
+		return
+	}
+	h := x.Header
+	if code == proto.ErrNodeExists { // in a fuzzy snapshot; a tree then counts only a plain create in the parent
+		h.Type = proto.OpCreate
+		p.tree.Apply(&txn.Txn{Header: h, Body: c})
+	}
+	if p.scope.relate(c.Path) == edge { // it only counts in its parent
 		h.Type = proto.OpDelete
 		p.tree.Apply(&txn.Txn{Header: h, Body: &txn.Delete{Path: c.Path}})
 	}
