@@ -147,10 +147,11 @@ func onlyOwner() client.CreateOption {
 }
 
 func TestRestore(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"tickTime": "2000", "extendedTypesEnabled": "true"}})
+	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"tickTime": "2000", "extendedTypesEnabled": "true", "enforceQuota": "true"}})
 	for name, test := range map[string]func(*undoer){
 		"everything": restoreEverything, "later writes": restoreBesideLaterWrites, "counters": restoreCounters, "parents": restoreParents,
 		"open question": restoreWhileOthersWrite, "interrupted": restoreInterrupted, "chroot": restoreInChroot, "mistakes": restoreMistakes,
+		"full quota": restoreFullQuota, "lasting error": restoreAfterLastingError, "locked": restoreLocked, "unreadable": restoreBesideUnreadable,
 	} {
 		t.Run(name, func(t *testing.T) { test(newUndoer(t, e, loginOf("ann"))) })
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 
@@ -89,12 +88,12 @@ func runRestore(ctx context.Context, s *command.Session, a command.Args) (err er
 		return err
 	}
 	p, err := r.plan(ctx)
-	if err == nil {
-		err = checkSteps(p.counters, r.counters)
-	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	switch err := checkSteps(p.counters, r.counters); {
+	case err != nil:
+		return p.warnIfOpen(err)
 	case a.Has("dry-run"):
 		return r.printSteps(p)
 	case p.empty():
@@ -102,8 +101,8 @@ func runRestore(ctx context.Context, s *command.Session, a command.Args) (err er
 		fmt.Fprintln(s.Err, "nothing to restore; if znodes are still missing, they were deleted before this point")
 		return r.printResult(p)
 	}
-	if err := rehearseSteps(ctx, s.Client, p.counters); err != nil {
-		return err
+	if err := p.rehearse(ctx, s.Client); err != nil {
+		return p.warnIfOpen(err)
 	}
 	r.describe(s.Err, p)
 	if !a.Has("yes") && s.Confirm != nil {
@@ -115,7 +114,7 @@ func runRestore(ctx context.Context, s *command.Session, a command.Args) (err er
 		return fmt.Errorf("nothing was changed: %w; run the command again", err)
 	}
 	if p, err = r.apply(ctx, p); err != nil {
-		return fmt.Errorf("%w\n%s; the same command with --at %#x continues", err, r.summary(p, r.done), r.was.zxid)
+		return fmt.Errorf("%w\n%s; %sthe same command with --at %#x continues", err, r.summary(p, r.done), remedy(ctx, err), r.was.zxid)
 	}
 	return r.printResult(p)
 }
@@ -130,25 +129,27 @@ func (r *restore) apply(ctx context.Context, p *restorePlan) (*restorePlan, erro
 			return p, err
 		}
 		r.force, r.prune = false, false // nobody has agreed to more
-		next, err := r.plan(ctx)
-		if err != nil {
-			return p, err
+		next, failed := r.plan(ctx)
+		if failed != nil {
+			return p, errors.Join(err, failed)
 		}
 		p = next
 	}
 }
 
-func (r *restore) write(ctx context.Context, p *restorePlan) (err error) {
+// write carries out one plan.
+func (r *restore) write(ctx context.Context, p *restorePlan) error {
 	w := &writer{c: r.s.Client, seen: newProgress(r.s.Err, "restored"), counters: p.counters}
-	for _, changes := range [][]change{p.write, p.remove} {
-		for _, c := range changes {
-			if err == nil {
-				err = w.add(ctx, c)
-			}
+	var notPruned error
+	err := p.unlock(ctx, w.c)
+	if err == nil {
+		// Deletions come first, because they make room in a quota. One that is not permitted does not stop the rest.
+		if err = w.addAll(ctx, p.remove); errors.Is(err, client.ErrNoAuth) {
+			notPruned, err = err, nil
 		}
 	}
 	if err == nil {
-		err = w.flush(ctx)
+		err = w.addAll(ctx, p.write)
 	}
 	if err == nil {
 		err = w.raiseCounters(ctx)
@@ -158,7 +159,7 @@ func (r *restore) write(ctx context.Context, p *restorePlan) (err error) {
 	}
 	r.done = totals{r.done.Created + w.done.Created, r.done.Changed + w.done.Changed, r.done.Deleted + w.done.Deleted}
 	if err != nil {
-		return errors.Join(err, p.closeComplete(ctx, w))
+		return errors.Join(err, p.closeAfter(ctx, w, err))
 	}
 	r.raised = len(p.counters)
 	for _, c := range p.unfinished {
@@ -166,52 +167,26 @@ func (r *restore) write(ctx context.Context, p *restorePlan) (err error) {
 			r.finished++
 		}
 	}
-	return setACLs(ctx, r.s.Client, slices.Concat(w.later, p.unfinished))
+	last := slices.Concat(w.later, p.unfinished)
+	if err = setACLs(ctx, w.c, last); err != nil && slices.ContainsFunc(last, w.isOpen) {
+		err = errors.Join(err, errOpen)
+	}
+	return errors.Join(notPruned, err)
 }
 
-// closeComplete sets the ACLs after an error, also when ctx has ended. Znodes that still lack children or a counter keep
-// their temporary ACLs, because the final ones could lock out the next run.
-func (p *restorePlan) closeComplete(ctx context.Context, w *writer) error {
-	needed := make(map[string]bool)
-	for _, c := range p.write[w.done.Created+w.done.Changed:] {
-		needed[path.Dir(c.path)] = true
+// remedy says what must happen before another run can get past an error, or returns "".
+func remedy(ctx context.Context, err error) string {
+	switch {
+	case errors.Is(err, client.ErrQuotaExceeded) && strings.Contains(err.Error(), "/"+stepName):
+		return "a counter needs room for one more znode: raise the quota with setquota, or add --counters reset, which lets numbers repeat; then "
+	case errors.Is(err, client.ErrQuotaExceeded):
+		return "raise the quota with setquota; then "
+	case errors.Is(err, client.ErrNoAuth):
+		return "use a login that has the permission, or change the ACL; then "
+	case lasting(ctx, err):
+		return "remove the cause; then "
 	}
-	for _, c := range p.counters {
-		needed[c.path] = true
-	}
-	complete := slices.DeleteFunc(slices.Clone(w.later), func(c change) bool { return c.from == nil && needed[c.path] })
-	ctx, cancel := soon(context.WithoutCancel(ctx))
-	defer cancel()
-	err := setACLs(ctx, w.c, complete)
-	if w.world && (err != nil || len(needed) > 0) {
-		err = errors.Join(err, errors.New("until the restore is finished, everybody may create children of some restored znodes and change their ACLs"))
-	}
-	return err
-}
-
-// setACLs gives znodes their ACLs, unless somebody else has set one since the plan, or has deleted the znode.
-func setACLs(ctx context.Context, c *client.Client, changes []change) error {
-	var failed error
-	for group := range slices.Chunk(changes, maxRequests) {
-		limited, cancel := soon(ctx)
-		err := parallel(len(group), func(i int) error {
-			var version int32
-			if from := group[i].from; from != nil {
-				version = from.stat.Aversion
-			}
-			_, err := c.SetACL(limited, group[i].path, group[i].to.acl, version)
-			if errors.Is(err, client.ErrNoNode) {
-				return nil
-			}
-			return err
-		})
-		if cancel(); err != nil && !errors.Is(err, client.ErrBadVersion) && !errors.Is(err, client.ErrNoAuth) {
-			return err
-		} else if failed == nil {
-			failed = err // the other znodes must get their ACLs
-		}
-	}
-	return failed
+	return ""
 }
 
 // steps returns the lines of a plan.
@@ -266,7 +241,7 @@ func (r *restore) describe(w io.Writer, p *restorePlan) {
 // remarks prints what a restore does not do.
 func (r *restore) remarks(w io.Writer, p *restorePlan) {
 	if p.extra > 0 {
-		fmt.Fprintf(w, "keep %s (created since then; %s)\n", humanize.Count(p.extra, "znode"), pick(r.prune, "ephemeral znodes are below", "--prune deletes"))
+		fmt.Fprintf(w, "keep %s (created since then; %s)\n", humanize.Count(p.extra, "znode"), pick(r.prune, "ephemeral or unreadable znodes are below", "--prune deletes"))
 	}
 	if n := r.was.ephemerals; n > 0 {
 		fmt.Fprintf(w, "skip %s; only their clients can create them\n", humanize.Count(n, "ephemeral znode"))

@@ -16,6 +16,7 @@ type restorePlan struct {
 	importPlan
 	// unfinished are znodes that still have the ACL with which an interrupted run has created them.
 	unfinished []change
+	locked     []lock
 	kept       []restoreStep // znodes that may differ, and stay as they are
 }
 
@@ -61,6 +62,8 @@ func look(ctx context.Context, c *client.Client, was *entry) (sighting, error) {
 	}
 	if dataErr == nil {
 		s.now.stat, s.hasStat, s.differs = stat, true, string(data) != string(was.data)
+	} else if s.now.acl != nil && !sameACL(was.acl, list) {
+		s.differs = aclStat.Mzxid != was.stat.Mzxid // the new ACL hides the data
 	}
 	return s, nil
 }
@@ -137,16 +140,34 @@ func (r *restore) plan(ctx context.Context) (*restorePlan, error) {
 			skip = e.path
 			p.keep(e.path, keptEphemeral)
 		default:
-			if err := r.planExisting(p, e, s); err != nil {
-				return nil, err
-			}
+			r.planExisting(p, e, s)
 			if s.hasStat && e.counter > 0 {
 				counted = append(counted, change{path: e.path, from: s.now, to: e})
 			}
 		}
 	}
 	p.counters = shortfalls(counted)
-	return p, r.planNewer(ctx, p, found)
+	p.stepEarly(r.s.Client.Chroot())
+	if err := r.planNewer(ctx, p, found); err != nil {
+		return nil, err
+	}
+	p.findLocked()
+	return p, nil
+}
+
+// stepEarly raises the counters of new znodes in the transactions that create them, as far as the steps fit. A step needs
+// room for a child, which a tree that fills its quota does not have at the end.
+func (p *restorePlan) stepEarly(chroot string) {
+	steps := make(map[string]int64)
+	for _, s := range p.counters {
+		steps[s.path] = s.steps
+	}
+	for i, c := range p.write {
+		// After a step, the servers may delete a container before its children come.
+		if c.from == nil && (c.to.mode != client.Container || len(c.to.kids) == 0) {
+			p.write[i].firstSteps = min(steps[c.path], int64(max(maxTransaction-c.size(), 0)/stepSize(chroot+c.path)))
+		}
+	}
 }
 
 func (p *restorePlan) keep(node, reason string) {
@@ -154,18 +175,18 @@ func (p *restorePlan) keep(node, reason string) {
 }
 
 // planExisting decides on a znode that existed then and exists now.
-func (r *restore) planExisting(p *restorePlan, was *entry, s sighting) error {
+func (r *restore) planExisting(p *restorePlan, was *entry, s sighting) {
 	c := change{path: was.path, from: s.now, to: was, data: s.differs, acl: s.now.acl != nil && !sameACL(s.now.acl, was.acl)}
 	if c.acl && isUnfinished(s.now, was) {
 		p.unfinished = append(p.unfinished, c)
 		if c.acl = false; !c.data {
-			return nil
+			return
 		}
 	}
 	switch {
 	case !inside(was.path, r.root) || r.made[was.path]: // a parent is only created
-	case r.force && s.denied != nil:
-		return fmt.Errorf("nothing was changed: --force must compare each znode: %w", s.denied)
+	case r.force && s.denied != nil && !c.acl:
+		p.keep(was.path, keptUnreadable)
 	case r.force && !c.none():
 		p.overwrites++
 		p.write = append(p.write, c)
@@ -176,7 +197,6 @@ func (r *restore) planExisting(p *restorePlan, was *entry, s sighting) error {
 	default:
 		p.same++
 	}
-	return nil
 }
 
 // isTemporary reports whether an entry of an ACL looks like the one that [writer.firstACL] adds.
@@ -210,25 +230,29 @@ func (r *restore) planNewer(ctx context.Context, p *restorePlan, found map[strin
 		return nil
 	}
 	var extra []*entry
-	var ephemerals []string
-	err := walk(ctx, r.s.Client, r.root, -1, func(z *znode) error {
+	var stay []string // with their parents
+	listed := make(map[string]bool)
+	for _, s := range p.kept {
+		listed[s.Path] = true
+	}
+	err := walkWith(ctx, r.s.Client, r.root, -1, (*item).listOrDeny, func(z *znode) error {
+		_, old := slices.BinarySearchFunc(r.was.entries, z.path, func(e *entry, p string) int { return compare(e.path, p) })
 		switch {
 		case r.isSystem(z.path):
-		case z.denied != nil && r.prune:
-			return z.denied
 		case ephemeral(z.stat):
-			ephemerals = append(ephemerals, within(r.root, z.path))
-		case found[z.path].now == nil:
-			if _, old := slices.BinarySearchFunc(r.was.entries, z.path, func(e *entry, p string) int { return compare(e.path, p) }); !old {
-				extra = append(extra, &entry{path: within(r.root, z.path), stat: z.stat})
+			stay = append(stay, within(r.root, z.path))
+		case z.denied != nil:
+			stay = append(stay, within(r.root, z.path))
+			if !listed[z.path] && (!old || more[z.path] > 0) {
+				p.keep(z.path, keptUnreadable)
 			}
+		case !old:
+			extra = append(extra, &entry{path: within(r.root, z.path), stat: z.stat})
 		}
 		return nil
 	})
 	if r.prune {
-		p.remove = deletions(r.root, extra, ephemerals)
-	} else if errors.Is(err, client.ErrNoAuth) {
-		err = nil // they would only be counted
+		p.remove = deletions(r.root, extra, stay)
 	}
 	p.extra = len(extra) - len(p.remove)
 	return err
@@ -270,6 +294,9 @@ func (p *restorePlan) verify(ctx context.Context, c *client.Client) error {
 		limited, cancel := soon(ctx)
 		err := parallel(len(group), func(i int) error {
 			stat, err := c.Stat(limited, group[i].path)
+			if errors.Is(err, client.ErrNoAuth) { // the client may only change the ACL
+				_, stat, err = c.ACL(limited, group[i].path)
+			}
 			if seen := group[i].from.stat; errors.Is(err, client.ErrNoNode) || err == nil && (stat.Mzxid != seen.Mzxid || stat.Aversion != seen.Aversion) {
 				return fmt.Errorf("%s %w", group[i].path, errStale)
 			}

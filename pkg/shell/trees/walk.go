@@ -39,6 +39,20 @@ type item struct {
 // walk visits the znodes at and below root: parents before children, and these in the order of their names. Znodes that are
 // deleted meanwhile are left out. A depth of 1 includes only root and its children; a negative one is not limited.
 func walk(ctx context.Context, c *client.Client, root string, depth int, visit func(*znode) error) error {
+	return walkWith(ctx, c, root, depth, (*item).list, visit)
+}
+
+// listOrDeny is like list, but a znode whose stat the client may not read is no error. It is denied, and has no stat.
+func (it *item) listOrDeny(ctx context.Context, c *client.Client, depth int) error {
+	err := it.list(ctx, c, depth)
+	if errors.Is(err, client.ErrNoAuth) {
+		it.denied, err = err, nil
+	}
+	return err
+}
+
+// walkWith is [walk] with a function that reads each znode.
+func walkWith(ctx context.Context, c *client.Client, root string, depth int, list func(*item, context.Context, *client.Client, int) error, visit func(*znode) error) error {
 	if depth < 0 {
 		depth = math.MaxInt
 	}
@@ -46,7 +60,7 @@ func walk(ctx context.Context, c *client.Client, root string, depth int, visit f
 	for head != nil {
 		batch := unlisted(head)
 		group, cancel := whileArriving(ctx, c)
-		err := parallel(len(batch), func(i int) error { return batch[i].list(group, c, depth) })
+		err := parallel(len(batch), func(i int) error { return list(batch[i], group, c, depth) })
 		cancel()
 		if err != nil {
 			return err

@@ -38,6 +38,8 @@ type change struct {
 	// data and acl tell what differs if it exists before and after.
 	data, acl bool
 	steps     int64 // if it is not 0, the change only raises the counter by so much
+	// firstSteps raise the counter of a new znode in the transaction that creates it.
+	firstSteps int64
 }
 
 // changeOf compares a znode with the wanted one. Either may be nil.
@@ -54,7 +56,7 @@ func (c change) none() bool { return c.from != nil && c.to != nil && !c.data && 
 
 // size estimates how many bytes the change needs in a transaction.
 func (c change) size() int {
-	n := 64 + len(c.path)
+	n := 64 + len(c.path) + int(c.firstSteps)*stepSize(c.path)
 	if c.to != nil {
 		n += len(c.to.data)
 		for _, a := range c.to.acl {
@@ -97,14 +99,25 @@ type writer struct {
 }
 
 func (w *writer) add(ctx context.Context, c change) error {
-	if n := c.size(); w.size+n > maxTransaction || len(w.batch) == maxOps {
+	n := c.size() + 2*int(c.firstSteps)*len(w.c.Chroot())
+	if w.size+n > maxTransaction || len(w.batch) == maxOps {
 		if err := w.flush(ctx); err != nil {
 			return err
 		}
 	}
 	w.batch = append(w.batch, c)
-	w.size += c.size()
+	w.size += n
 	return nil
+}
+
+// addAll makes the changes.
+func (w *writer) addAll(ctx context.Context, changes []change) error {
+	for _, c := range changes {
+		if err := w.add(ctx, c); err != nil {
+			return err
+		}
+	}
+	return w.flush(ctx)
 }
 
 // ops returns the operations of a transaction.
@@ -120,6 +133,7 @@ func (w *writer) ops(batch []change) []client.Op {
 			ops = append(ops, client.CreateOp(c.path, c.to.data))
 		case c.from == nil:
 			ops = append(ops, client.CreateOp(c.path, c.to.data, client.WithACL(w.firstACL(c)...), c.to.mode, client.TTL(c.to.ttl)))
+			ops = stepOps(ops, c.path, c.firstSteps)
 		case c.data:
 			ops = append(ops, client.SetOp(c.path, c.to.data, c.from.stat.Version))
 		}
