@@ -13,23 +13,45 @@ type TooEarlyError struct {
 	Earliest     time.Time `json:"earliest"` // the first point after it that can be read
 	EarliestZxid Zxid      `json:"earliest_zxid"`
 	Backup       string    `json:"backup,omitempty"` // the backup with that point; "" for the files of the hosts
+	// Replaced are the times at which all data of the host were replaced, oldest first.
+	Replaced []Replacement `json:"replaced,omitempty"`
 
+	host   string
 	joins  []join   // that other hosts must confirm for the earliest point
 	damage []string // of the files of the host
 }
 
-func (e *TooEarlyError) Error() string {
+// orBackup is the remedy if the hosts cannot answer. It is worded for znode log too, which reads no backup.
+const orBackup = "commands with --at can read a backup with --backup"
+
+// EarliestTime returns Earliest as a person can type it.
+func (e *TooEarlyError) EarliestTime() string {
 	t := e.Earliest.Local() //nolint:gosmopolitan // for a person
 	if e.Asked.isTime() {
 		t = t.In(e.Asked.Time.Location())
 	}
-	earliest := t.Add(time.Second - 1).Truncate(time.Second).Format(time.RFC3339) // rounded up, so that it can be used
+	return t.Add(time.Second - 1).Truncate(time.Second).Format(time.RFC3339) // rounded up, so that it can be used
+}
+
+// Advice says where the missing history went, or how to keep more of it.
+func (e *TooEarlyError) Advice() string {
+	for _, r := range e.Replaced {
+		if e.Asked.isTime() && e.Asked.Time.Before(r.When) || !e.Asked.isTime() && e.Asked.Zxid <= r.Last {
+			when := r.When.Local().Format(time.RFC3339) //nolint:gosmopolitan // for a person
+			return fmt.Sprintf("the data were replaced at %s (%s), and the former files are in %s on %s", when, r.Why, r.Dir, e.host)
+		}
+	}
+	return "to keep more history set purge.keepFor"
+}
+
+func (e *TooEarlyError) Error() string {
+	earliest := e.EarliestTime()
 	if e.Backup != "" {
 		return fmt.Sprintf("the backup %s does not reach back to %v: the earliest possible time is %s (zxid %v); use an older backup",
 			e.Backup, e.Asked, earliest, e.EarliestZxid)
 	}
-	return fmt.Sprintf("the snapshots and logs on the hosts do not reach back to %v: the earliest possible time is %s (zxid %v); "+
-		"for an earlier state use --backup, and to keep more history set purge.keepFor", e.Asked, earliest, e.EarliestZxid)
+	return fmt.Sprintf("the snapshots and logs on the hosts do not reach back to %v: the earliest possible time is %s (zxid %v); %s; %s",
+		e.Asked, earliest, e.EarliestZxid, e.Advice(), orBackup)
 }
 
 // A TooLateError means that a point is after the last transaction that is known to be committed.
@@ -44,10 +66,10 @@ func (e *TooLateError) Error() string {
 	case e.Serving:
 		return fmt.Sprintf("%v is not committed: the last transaction is %v", e.Asked, e.LatestZxid)
 	case e.LatestZxid == 0:
-		return "no server serves, so it is unknown which transactions in the logs were committed; start the servers, or use --backup"
+		return "no server serves, so it is unknown which transactions in the logs were committed; start the servers; " + orBackup
 	}
-	return fmt.Sprintf("no server serves, so it is unknown which transactions after %v were committed; start the servers, name that zxid or an earlier point, or use --backup",
-		e.LatestZxid)
+	return fmt.Sprintf("no server serves, so it is unknown which transactions after %v were committed; start the servers, or name that zxid or an earlier point; %s",
+		e.LatestZxid, orBackup)
 }
 
 // failures collect why hosts cannot answer a question.
@@ -73,7 +95,7 @@ func (f *failures) add(host string, err error) {
 	switch {
 	case errors.As(err, &early):
 		if f.early == nil || early.EarliestZxid < f.early.EarliestZxid {
-			f.early = early
+			f.early, early.host = early, host
 		}
 		for _, damage := range early.damage {
 			f.add(host, errors.New(damage))

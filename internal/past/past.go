@@ -86,12 +86,25 @@ type Change struct {
 }
 
 // A Range says which changes were read: those after Since, up to and including Until.
-type Range struct{ Since, Until State }
+type Range struct {
+	Since, Until State
+	// Short is set by [KeptChanges] if the files begin later than was asked for.
+	Short *TooEarlyError
+}
 
 // Changes calls visit with the committed changes of a znode, and with recursive of its descendants, oldest first.
 // They are those after the time since, or from the zxid since on, up to and including until. A zero since means as far
 // back as the files reach, and a zero until means up to now. Errors are those of [TreeAt] and of visit.
 func Changes(ctx context.Context, src Source, path string, recursive bool, since, until Point, visit func(Change) error) (Range, error) {
+	return readChanges(ctx, src, path, recursive, since, until, false, visit)
+}
+
+// KeptChanges is [Changes], but if the files do not reach back to since, it reads what they have and sets Range.Short.
+func KeptChanges(ctx context.Context, src Source, path string, recursive bool, since, until Point, visit func(Change) error) (Range, error) {
+	return readChanges(ctx, src, path, recursive, since, until, true, visit)
+}
+
+func readChanges(ctx context.Context, src Source, path string, recursive bool, since, until Point, partly bool, visit func(Change) error) (Range, error) {
 	s, err := begin(ctx, src, path)
 	if err != nil {
 		return Range{}, err
@@ -104,16 +117,21 @@ func Changes(ctx context.Context, src Source, path string, recursive bool, since
 	if !since.isTime() {
 		from = AtZxid(since.Zxid - Zxid(min(counter(int64(since.Zxid)), 1)))
 	}
+	var short *TooEarlyError
 	for {
 		r, err := s.changes(ctx, shown, from, until, visit)
 		var early *TooEarlyError
 		switch {
 		case !errors.As(err, &early):
+			r.Short = short
+			return r, err
+		case !until.includes(mark{int64(early.EarliestZxid), early.Earliest.UnixMilli()}):
+			early.Asked = until
 			return r, err
 		case !since.IsZero():
-			early.Asked = since
-			return r, err
-		case r.Since.From != "" || early.EarliestZxid <= from.Zxid:
+			early.Asked, short = since, early
+		}
+		if short != nil && !partly || r.Since.From != "" || early.EarliestZxid <= from.Zxid {
 			return r, err
 		}
 		from = AtZxid(early.EarliestZxid)

@@ -39,7 +39,7 @@ func (t *timeline) plan(ctx context.Context) (*plan, error) {
 	if p.Until = p.At; t.req.Until != nil {
 		until, joins, err := t.locate(ctx, 1)
 		if errors.Is(err, errGap) {
-			return nil, t.tooEarly(ctx, max(until.Zxid, p.At.Zxid))
+			return nil, t.tooEarly(ctx, until.Zxid)
 		} else if err != nil {
 			return nil, err
 		}

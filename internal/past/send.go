@@ -43,6 +43,7 @@ func SendFrom(ctx context.Context, fsys disk.FS, w io.Writer, text []byte, dirs 
 		h := header{Error: err.Error()}
 		if !errors.As(err, &h.Late) && errors.As(err, &h.Early) {
 			h.Joins, h.Notes = h.Early.joins, h.Early.damage
+			h.Early.Replaced = replacements(fsys, dirs)
 		}
 		err = writeHeader(out, &h)
 	}

@@ -47,7 +47,7 @@ func newSurvey(ctx context.Context, src Source) (*survey, error) {
 		return nil, err
 	}
 	if len(hosts) == 0 {
-		return nil, errors.New("no host can be reached; zkctl status shows their state, and --backup reads a backup instead")
+		return nil, errors.New("no host can be reached; zkctl status shows their state, and " + orBackup)
 	}
 	s := &survey{hosts: slices.Clone(hosts), joins: map[string]answer{}}
 	for _, h := range hosts {

@@ -6,6 +6,9 @@ import "fmt"
 // differ.
 type Status int
 
+// Incomplete is the status of a command that has shown only a part of what was asked for, and has said so.
+const Incomplete Status = 3
+
 func (s Status) Error() string { return fmt.Sprintf("exit status %d", int(s)) }
 
 // A UsageError is a mistake in the command line. zkctl ends with status 2.

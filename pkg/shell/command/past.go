@@ -61,6 +61,23 @@ func (a Args) Point(option string) (past.Point, error) {
 	return p, nil
 }
 
+// Point is [Args.Point]. It tells the user that a number without a unit is a zxid, since a time may have been meant.
+func (s *Session) Point(a Args, option string) (past.Point, error) {
+	p, err := a.Point(option)
+	text := strings.TrimSpace(a.Options[option])
+	if err != nil || !p.ByZxid || p.Zxid == 0 || strings.ContainsAny(text, "xX") {
+		return p, err
+	}
+	forms := "an age is written as 10m, and a time as 14:05"
+	for _, t := range []time.Time{time.Unix(int64(p.Zxid), 0), time.UnixMilli(int64(p.Zxid))} {
+		if age := time.Since(t); age >= 0 && age < 365*24*time.Hour {
+			forms += "; for that Unix time write " + t.UTC().Format(time.RFC3339Nano)
+		}
+	}
+	fmt.Fprintf(s.Err, "--%s %s is read as the zxid %v; %s\n", option, text, p.Zxid, forms)
+	return p, nil
+}
+
 // root returns the chroot, or "".
 func (s *Session) root() string {
 	if s.Client != nil {
@@ -100,7 +117,7 @@ func (s *Session) TreeAt(ctx context.Context, a Args, path string) (*past.Tree, 
 }
 
 func (s *Session) levelsAt(ctx context.Context, a Args, path string, depth int) (*past.Tree, error) {
-	at, err := a.Point("at")
+	at, err := s.Point(a, "at")
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,8 @@ func logCommand() command.Command {
 		Help: "Reads the committed changes from the snapshots and logs on the hosts, oldest first. It needs the same access " +
 			"to the hosts as zkctl backup, and ACLs do not apply. The znode need not exist any more.\n\n" +
 			"Many deletes or creates in a row by one session are one line. After deletes, the last lines name the command " +
-			"that undoes them. The client is known if it is still connected, or if an audit log names it.",
+			"that undoes them. The client is known if it is still connected, or if an audit log names it.\n\n" +
+			"If the files do not reach back to --since, it shows the changes that they have, warns, and exits with status 3.",
 		Example: "log -R --since 2h /app",
 		JSON:    []any{logEntry{}},
 		Options: []command.Option{
@@ -30,7 +31,7 @@ func logCommand() command.Command {
 			{Name: "until", Value: "POINT", Usage: "end there (default now)", Past: true},
 		},
 		MinArgs: 1, MaxArgs: 1,
-		Patient: true,
+		Patient: true, HostsOnly: true,
 		Offline: func(command.Args) bool { return true },
 		Run:     runLog,
 	}
@@ -111,9 +112,9 @@ func logEntryOf(c past.Change, who command.Origin, withData bool) logEntry {
 }
 
 // logRange returns the values of --since and --until.
-func logRange(a command.Args) (since, until past.Point, err error) {
-	if since, err = a.Point("since"); err == nil {
-		until, err = a.Point("until")
+func logRange(s *command.Session, a command.Args) (since, until past.Point, err error) {
+	if since, err = s.Point(a, "since"); err == nil {
+		until, err = s.Point(a, "until")
 	}
 	if err == nil && (!until.Time.IsZero() && since.Time.After(until.Time) || until.ByZxid && since.Zxid > until.Zxid) {
 		err = command.Usagef("--since %s is after --until %s", a.Options["since"], a.Options["until"])
@@ -126,7 +127,7 @@ func runLog(ctx context.Context, s *command.Session, a command.Args) error {
 	if err != nil {
 		return err
 	}
-	since, until, err := logRange(a)
+	since, until, err := logRange(s, a)
 	if err != nil {
 		return err
 	}
@@ -142,7 +143,7 @@ func runLog(ctx context.Context, s *command.Session, a command.Args) error {
 	defer out.Flush()
 	table := &logTable{out: out, origin: origin, all: a.Has("all"), diff: a.Has("diff"), hidden: s.JSON}
 	list := array{w: out}
-	read, err := past.Changes(ctx, hosts, s.Whole(root), a.Has("R"), since, until, func(c past.Change) error {
+	read, err := past.KeptChanges(ctx, hosts, s.Whole(root), a.Has("R"), since, until, func(c past.Change) error {
 		c.Path = s.Own(c.Path)
 		if err := table.add(c); err != nil || !s.JSON {
 			return err
@@ -167,15 +168,31 @@ func runLog(ctx context.Context, s *command.Session, a command.Args) error {
 		advice = s.Err
 	}
 	table.deletes.advise(advice, a, s.History.Flags(), cutAt(since, read))
-	return out.Flush()
+	if err := out.Flush(); err != nil || read.Short == nil {
+		return err
+	}
+	// The earliest state is that after its zxid, so the first change that can be shown is the next one.
+	s.Warn([]string{fmt.Sprintf("the snapshots and logs on the hosts do not reach back to %v, so earlier changes are missing: "+
+		"the earliest possible time is %s (--since %v); %s", since, read.Short.EarliestTime(), read.Since.Zxid+1, read.Short.Advice())})
+	return command.Incomplete
 }
 
-// cutAt returns the time before which --since hides changes, or the zero time.
-func cutAt(since past.Point, read past.Range) time.Time {
-	if since.ByZxid {
-		return read.Since.Time
+// A cutoff is the time before which changes are not shown. It is zero if all are.
+type cutoff struct {
+	time    time.Time
+	byFiles bool // they begin there; otherwise --since does
+}
+
+func cutAt(since past.Point, read past.Range) cutoff {
+	switch {
+	case read.Since.Zxid == 0:
+		return cutoff{}
+	case since.IsZero() || read.Short != nil:
+		return cutoff{read.Since.Time, true}
+	case since.ByZxid:
+		return cutoff{time: read.Since.Time}
 	}
-	return since.Time
+	return cutoff{time: since.Time}
 }
 
 // reportRange says which part of the history was read.

@@ -84,7 +84,7 @@ func (u *undoable) consider(r *run) {
 }
 
 // advise prints the commands that undo the deletes. Changes before cut were not read.
-func (u undoable) advise(w io.Writer, a command.Args, flags []string, cut time.Time) {
+func (u undoable) advise(w io.Writer, a command.Args, flags []string, cut cutoff) {
 	line := func(words ...string) string {
 		return "  zkctl znode " + plaintext.Of(quote.Words(append(words, flags...)...))
 	}
@@ -95,7 +95,11 @@ func (u undoable) advise(w io.Writer, a command.Args, flags []string, cut time.T
 		}
 		fmt.Fprintf(w, "\nTo bring back %s deleted at %s:\n%s\n",
 			humanize.Count(r.lasting, "znode"), command.Clock(r.began), line("restore", r.top, "--at", (r.first-1).String()))
-		if a.Has("R") && r.began.Sub(cut) < donePause {
+		switch {
+		case !a.Has("R") || r.began.Sub(cut.time) >= donePause:
+		case cut.byFiles:
+			fmt.Fprintln(w, "These deletes may have begun before the oldest files. If znodes are still missing, restore them with --backup.")
+		default:
 			fmt.Fprintln(w, "These deletes may have begun before --since. Check with an earlier point first.")
 		}
 	}

@@ -41,7 +41,7 @@ func (s *story) deleteAll(session past.Zxid, root string, children int) {
 }
 
 // printed returns the operations and paths in the table of a story, and the commands that it advises.
-func (s *story) printed(t *testing.T, table logTable, cut time.Time) (rows, advice []string) {
+func (s *story) printed(t *testing.T, table logTable, cut cutoff) (rows, advice []string) {
 	t.Helper()
 	var b strings.Builder
 	table.out, table.origin = printer{Writer: bufio.NewWriter(&b), terminal: true}, func(past.Zxid) command.Origin { return command.Origin{} }
@@ -60,14 +60,14 @@ func (s *story) printed(t *testing.T, table logTable, cut time.Time) (rows, advi
 	for _, m := range regexp.MustCompile(`(?m)  (create|delete|setData) +(.*?)(, in .*)?$|^    (.*)`).FindAllStringSubmatch(b.String(), -1) {
 		rows = append(rows, strings.TrimSpace(m[1]+" "+m[2]+m[4]))
 	}
-	return rows, regexp.MustCompile(`restore .*|before --since`).FindAllString(b.String(), -1)
+	return rows, regexp.MustCompile(`restore .* --at .*|before --since|before the oldest files`).FindAllString(b.String(), -1)
 }
 
 func TestLogTable(t *testing.T) {
 	for name, tc := range map[string]struct {
 		tell         func(*story)
 		table        logTable
-		cut          time.Time
+		cut          cutoff
 		rows, advice []string
 	}{
 		"another session writes during the deletes": {
@@ -96,8 +96,12 @@ func TestLogTable(t *testing.T) {
 			advice: []string{"restore /a --at 0x0"},
 		},
 		"few deletes": {
-			tell: func(s *story) { s.deleteAll(1, "/a", 1) }, cut: time.Unix(1e9, 0),
+			tell: func(s *story) { s.deleteAll(1, "/a", 1) }, cut: cutoff{time: time.Unix(1e9, 0)},
 			rows: []string{"delete /a/z0 (0B)", "delete /a (0B)"}, advice: []string{"restore /a --at 0x0", "before --since"},
+		},
+		"deletes at the start of the files": {
+			tell: func(s *story) { s.deleteAll(1, "/a", 1) }, cut: cutoff{time.Unix(1e9, 0), true},
+			rows: []string{"delete /a/z0 (0B)", "delete /a (0B)"}, advice: []string{"restore /a --at 0x0", "before the oldest files"},
 		},
 		"ephemerals cannot be restored": {
 			tell: func(s *story) {
@@ -147,7 +151,7 @@ func TestLogAdvisesOnTheLargestDeletes(t *testing.T) {
 	}
 	want := []string{"restore /t1 --at 0x1", "restore /t3 --at 0x3eb", "restore /t4 --at 0x40a"}
 	for lines, table := range map[int]logTable{5: {}, len(s.changes): {all: true}, 0: {hidden: true}} {
-		if rows, advice := s.printed(t, table, time.Time{}); len(rows) != lines || !slices.Equal(advice, want) {
+		if rows, advice := s.printed(t, table, cutoff{}); len(rows) != lines || !slices.Equal(advice, want) {
 			t.Errorf("%d lines and %q, want %d and %q", len(rows), advice, lines, want)
 		}
 	}
