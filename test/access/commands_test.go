@@ -69,7 +69,6 @@ func commands() map[string]command {
 		table[name] = command{elsewhere: "test/e2e"}
 	}
 	table["migrate"] = command{elsewhere: "test/migration"}
-	table["znode log"] = command{elsewhere: "cmd/zkctl"} // it reads files on the hosts, to which no ACL applies
 	table["znode restore"] = command{elsewhere: "test/trees"}
 	return table
 }

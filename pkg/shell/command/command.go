@@ -24,6 +24,8 @@ type Command struct {
 	Patient bool
 	// Offline reports whether the command needs no [Session.Client] for these arguments. It may be nil.
 	Offline func(a Args) bool
+	// HostsOnly commands read only the files on the hosts, and never need a [Session.Client].
+	HostsOnly bool
 	// JSON has a value of each type that the command prints when [Session.JSON] is set. Releases only add fields to them.
 	// Without a type, zkctl znode has no -o for the command.
 	JSON []any

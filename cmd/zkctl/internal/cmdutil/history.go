@@ -11,13 +11,18 @@ import (
 )
 
 // WithHosts is [TargetFlags.Selected] for a client command that reads files on the hosts. The selection is that of an
-// inventory, or of the zoo.cfg of this host.
+// inventory, or of the zoo.cfg of this host. The targets of an inventory have no addresses, so no TLS files are needed.
 func (f *TargetFlags) WithHosts(env Environment) (Selection, error) {
 	if f.Servers.Value() != nil {
 		return Selection{}, Usagef("the history is in files on the hosts, which addresses of servers do not lead to; " +
-			"name an inventory with -i instead (zkctl adopt writes one for Apache ZooKeeper), or a backup with --backup")
+			"name an inventory with -i instead (zkctl adopt writes one for Apache ZooKeeper); commands with --at can read a backup with --backup")
 	}
-	s, err := f.Selected(env)
+	hosts := *f
+	hosts.namesOnly = true
+	s, err := hosts.Selected(env)
+	if len(f.Inventories.Value()) < len(hosts.Inventories.Value()) { // it has found the default
+		f.Inventories, f.noCommands = hosts.Inventories, hosts.noCommands
+	}
 	if err == nil && s.noCommands != nil {
 		err = &problem.Problem{Op: "connect to the hosts", Err: errors.New(defaultInventory + " belongs to another user"), Do: "read the file, and name it with -i " + defaultInventory}
 	}

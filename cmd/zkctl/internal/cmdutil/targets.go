@@ -72,6 +72,7 @@ type TargetFlags struct {
 	TLS         TLSFlags
 
 	noCommands error // why the commands for passwords in the inventory must not run; nil if they may
+	namesOnly  bool  // the servers of an inventory are not asked from here
 }
 
 func (f *TargetFlags) Flags() []cli.Flag {
@@ -105,7 +106,7 @@ func Positive(name string) func(*cli.Context, time.Duration) error {
 // Targets lists the servers, and names their ensemble when an inventory does.
 func (f *TargetFlags) Targets(env Environment) (ensemble string, targets []Target, err error) {
 	if f.Servers.Value() == nil {
-		if len(InventoryPaths(env, f.Inventories.Value())) == 0 {
+		if len(InventoryPaths(env, f.Inventories.Value())) == 0 && !f.namesOnly { // otherwise the error is "which hosts?"
 			return "", nil, Usagef("which servers? name an inventory with -i hosts.yaml or $%s, or servers with --servers host:2181,...", InventoryEnv)
 		}
 		return f.inventoryTargets(env)
@@ -188,11 +189,13 @@ func (f *TargetFlags) inventoryTargets(env Environment) (string, []Target, error
 	targets := make([]Target, len(servers))
 	for i := range servers {
 		s := &servers[i]
-		address, conf, err := f.TLS.Endpoint(s)
-		if err != nil {
+		targets[i] = Target{Name: s.Name, Server: s, Inventory: inv}
+		if f.namesOnly {
+			continue
+		}
+		if targets[i].Address, targets[i].TLS, err = f.TLS.Endpoint(s); err != nil {
 			return "", nil, err
 		}
-		targets[i] = Target{Name: s.Name, Address: address, TLS: conf, Server: s, Inventory: inv}
 	}
 	return servers[0].Ensemble, targets, nil
 }

@@ -41,6 +41,8 @@ type history struct {
 	historyFlags
 	env     cmdutil.Environment
 	clients *cmdutil.ClientFlags
+	// check refuses the flags that do not apply to the files of this host, or to an inventory. It may be nil.
+	check func(here bool) error
 
 	chosen  *cmdutil.Selection // nil until the history is used
 	session *hostrun.Session   // nil for the files on this host
@@ -70,6 +72,9 @@ func (h *history) open(ctx context.Context) error {
 		return nil
 	}
 	chosen, err := h.clients.Targets.WithHosts(h.env)
+	if err == nil && h.check != nil {
+		err = h.check(chosen.Here != nil)
+	}
 	if err == nil && chosen.Here == nil {
 		o := &hostrun.Options{Env: h.env, Inventories: h.clients.Targets.Inventories, AcceptNew: h.acceptNew, OnePassword: h.onePassword, Binary: h.binary}
 		h.session, h.hosts, err = o.OpenPast(ctx)

@@ -55,7 +55,7 @@ func (o *znodeOptions) cli() *cli.Command {
 					a.Options[option.Name] = ctx.String(option.Name)
 				}
 			}
-			return znodeError(ctx.Context, o.run(ctx.Context, a))
+			return znodeError(ctx.Context, o.run(ctx.Context, a, typedFlagsOf(ctx)))
 		},
 	}
 	if lower := strings.ToLower(c.Name); lower != c.Name {
@@ -84,6 +84,9 @@ func (o *znodeOptions) cli() *cli.Command {
 		flags = o.clients.CreatorFlags
 	}
 	out.Flags = append(out.Flags, flags()...)
+	if c.HostsOnly {
+		out.Flags = slices.DeleteFunc(out.Flags, func(f cli.Flag) bool { return f.Names()[0] == "servers" || f.Names()[0] == "auth-file" })
+	}
 	return out
 }
 
@@ -100,7 +103,7 @@ func znodeError(ctx context.Context, err error) error {
 	return cmdutil.ClientStatus(ctx, cmdutil.WithPermissionRemedy(ctx, err, cmdutil.PermissionRemedy))
 }
 
-func (o *znodeOptions) run(ctx context.Context, a command.Args) error {
+func (o *znodeOptions) run(ctx context.Context, a command.Args, typed typedFlags) error {
 	if err := shell.CheckCount(o.command, a); err != nil {
 		return err
 	}
@@ -116,14 +119,19 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args) error {
 	if err != nil {
 		return err
 	}
+	connects := o.command.Offline == nil || !o.command.Offline(a)
+	if err := typed.check(connects, o.command.HostsOnly || a.Has("at") && !a.Has("backup")); err != nil {
+		return err
+	}
 	var c *client.Client
-	if o.command.Offline == nil || !o.command.Offline(a) {
+	if connects {
 		if c, err = o.clients.Open(ctx, o.env, 0, nil); err != nil {
 			return err
 		}
 		defer func() { _ = c.Close() }() // the session would expire by itself
 	}
 	history := o.history.of(o.env, &o.clients)
+	history.check = func(here bool) error { return typed.checkHosts(connects, here) }
 	defer func() {
 		if err := history.Close(); err != nil {
 			fmt.Fprintf(o.env.Stderr, "zkctl: warning: %v\n", err)
