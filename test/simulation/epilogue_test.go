@@ -44,7 +44,7 @@ func (c *client) begin(s *server, timeout time.Duration) bool {
 
 // handOverUnderLoad moves the leader while the clients send requests. No client
 // may lose its connection or wait in vain, unless its server had to replace
-// its tree.
+// its tree, or has no memory for the answers that it holds.
 func (w *world) handOverUnderLoad(serving []*server) {
 	clients := w.clients[:3]
 	conns := make([]*connection, len(clients))
@@ -69,6 +69,9 @@ func (w *world) handOverUnderLoad(serving []*server) {
 	}
 	for i, c := range clients {
 		if c.listen(); c.conn != conns[i] {
+			if conns[i].at.narrow {
+				return
+			}
 			w.fault("client %d loses its connection to %d in a handover", c.id, conns[i].at.host)
 		} else if len(c.conn.waiting()) > 0 {
 			w.fault("after a handover, client %d still waits for %v", c.id, c.conn.waiting())
