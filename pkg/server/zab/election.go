@@ -222,6 +222,7 @@ func (p *Peer) compareMembers(in Packet) {
 	switch {
 	case in.Members == nil || !p.cfg.Reconfig:
 	case p.election != nil && in.Members.Version > p.members.Version:
+		p.witnessed = p.witnessed || in.Database != 0
 		p.adopt(in.Members)
 	case in.Role == Looking && in.Members.Version < p.members.Version:
 		p.notify(in.From, p.currentVote())

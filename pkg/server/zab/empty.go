@@ -102,6 +102,9 @@ func (p *Peer) tickFounding() {
 	if !p.isEmpty() || !p.cfg.MayFound {
 		return
 	}
+	if p.witnessed && len(p.voters()) == 1 { // the ensemble exists, and no other voter could say so
+		return
+	}
 	allEmpty := p.allVoters(func(sid Sid) bool { return sid == p.cfg.Self || e.heard[sid] == hasNone })
 	alone := p.aloneWithHistory()
 	if !allEmpty && alone == emptyVote || len(p.witnesses()) > 0 {

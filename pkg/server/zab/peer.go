@@ -12,6 +12,7 @@ import (
 type Peer struct {
 	cfg         Config
 	noVote      bool   // the history is lost, see Config.Rejoin
+	witnessed   bool   // a server with a history has sent the membership, see tickFounding
 	noVoteUntil uint64 // mark of the disk work that ends noVote; 0: not known yet
 	epochs      Epochs // as written, or as the driver was last asked to write them
 	history     history
