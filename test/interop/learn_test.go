@@ -53,6 +53,7 @@ func learn(t *testing.T, leads, learns kind) {
 	// With these settings, a leader does not send transactions from its log if
 	// they are not in memory. Apache's 3.4 always keeps 500 in memory.
 	o.Config["commitLogCount"], o.Config["snapshotSizeFactor"], o.Config["snapCount"] = "500", "-1", "1000"
+	o.Config["clientHoldTime"] = "0" // or the next leader would get the write of a failed attempt of loseTail
 	e := ensemble.Start(t, o)
 	e.RestartAll()
 	c := dial(t, e.Addr(spare))
@@ -144,7 +145,9 @@ func TestLearnerThatCannotTruncate(t *testing.T) {
 			continue
 		}
 		t.Run(fmt.Sprintf("%s leads", leads), func(t *testing.T) {
-			e := ensemble.Start(t, newKinds(t, []kind{leads, leads, ours, ours}).options(1))
+			o := newKinds(t, []kind{leads, leads, ours, ours}).options(1)
+			o.Config["clientHoldTime"] = "0" // as in learn
+			e := ensemble.Start(t, o)
 			e.RestartAll()
 			dial(t, e.Addr(spare)).create("/known", "", 0)
 			e.WaitLevel()
@@ -232,6 +235,7 @@ func writeAlone(t *testing.T, e *ensemble.Ensemble) bool {
 	if !logged() {
 		c.Close()
 		<-done
+		t.Logf("the leader's log ends at %#x, and ended at %#x before the write: %v", lastLogged(t, e, learnerSid), had, written)
 		return false
 	}
 	e.Kill(learnerSid)
