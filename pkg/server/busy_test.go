@@ -14,7 +14,7 @@ import (
 
 // TestBusy writes as a client, and expects its session and the paths in the answer. Failed writes and multis count, too.
 func TestBusy(t *testing.T) {
-	r := run(t, t.TempDir(), freePort(t), "")
+	r := run(t, t.TempDir(), freePort(t), "4lw.commands.whitelist=dump\n") // dump also allows busy
 	c := r.dial(t)
 	if _, err := c.Create("/config", []byte("12345"), 0, zk.WorldACL(zk.PermAll)); err != nil {
 		t.Fatal(err)
@@ -30,7 +30,6 @@ func TestBusy(t *testing.T) {
 	if _, err := c.Multi(&zk.CreateRequest{Path: "/config/a", Acl: zk.WorldACL(zk.PermAll)}, &zk.DeleteRequest{Path: "/config/a", Version: -1}); err != nil {
 		t.Fatal(err)
 	}
-	r.words.allowed = []string{fourletter.Dump} // is enough
 	answer, err := fourletter.Ask(t.Context(), r.address, fourletter.Busy)
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +52,8 @@ func TestBusy(t *testing.T) {
 		}
 	}
 	var b bytes.Buffer
-	if r.words.allowed = []string{fourletter.Srvr}; !strings.Contains(string(r.words.answer(fourletter.Busy, &b)), "not in the whitelist") {
+	r = run(t, t.TempDir(), freePort(t), "4lw.commands.whitelist=srvr\n")
+	if !strings.Contains(string(r.words.answer(fourletter.Busy, &b)), "not in the whitelist") {
 		t.Error("busy is answered without dump in the whitelist")
 	}
 }

@@ -243,8 +243,7 @@ func parser[T any](f func([]byte) (T, error)) func([]byte) (any, error) {
 
 // TestWordsNotListed uses the default whitelist: srvr.
 func TestWordsNotListed(t *testing.T) {
-	r := run(t, t.TempDir(), freePort(t), "")
-	r.words.allowed = []string{fourletter.Srvr}
+	r := run(t, t.TempDir(), freePort(t), "4lw.commands.whitelist=srvr\n")
 	for word, want := range map[string]bool{fourletter.Srvr: true, fourletter.Ruok: false} {
 		answer := r.words.answer(word, nil)
 		if refused := string(answer) == fourletter.NotWhitelistedAnswer(word); refused == want {
