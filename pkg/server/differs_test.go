@@ -153,6 +153,7 @@ func TestDigestMismatchAtStop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.store = store
 	s.pipeline = pipeline.New(pipeline.Config{Self: 1, TickTime: time.Second, SnapCount: 100, Digests: true, Logger: s.log}, store, r)
 	s.consensus = quorum.NewStandalone(0, &diskLog{store: store, pipeline: s.pipeline}, s.pipeline, s.log, s.metrics)
 	ctx, cancel := context.WithCancel(t.Context())
