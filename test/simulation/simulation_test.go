@@ -63,19 +63,6 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// TestRareSeeds runs seeds beyond the default ones that have found a fault.
-func TestRareSeeds(t *testing.T) {
-	for seed, what := range map[int64]string{
-		13383: "an empty server learns that it is the only voter",
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			if err := simulate(seed, nil); err != nil {
-				t.Errorf("%s (seed %d): %v", what, seed, err)
-			}
-		})
-	}
-}
-
 // TestReplay runs a seed twice and expects identical traces.
 func TestReplay(t *testing.T) {
 	for seed := range int64(5) {

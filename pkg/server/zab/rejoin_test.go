@@ -35,3 +35,20 @@ func TestVoteReturnsWithTheHistory(t *testing.T) {
 		t.Errorf("mute %t, election %+v", b.noVote, b.election)
 	}
 }
+
+// TestEmptyOnlyVoter tells an empty server that it is the only voter. It must not found a new
+// ensemble if a server with a history has said so, even if that server is silent afterwards.
+func TestEmptyOnlyVoter(t *testing.T) {
+	for database, founds := range map[uint64]bool{0: true, 7: false} {
+		b := newBench(t, 1, func(c *Config) { c.Reconfig, c.Rejoin, c.Empty, c.MayFound = true, true, true, true })
+		members := &Membership{Ensemble: Ensemble{Voters: []Sid{1}}, Version: MakeZxid(5, 1)}
+		b.step(Packet{Kind: Notification, From: 2, Role: Looking, Version: 2, Vote: emptyVote, Members: members, Database: database})
+		for range 10 * (b.cfg.InitLimit + b.cfg.FinalizeWait) {
+			b.Tick()
+			b.settle()
+		}
+		if leads := b.role.Role == Leading; leads != founds {
+			t.Errorf("told by a server with the history %d: leads=%t, want %t", database, leads, founds)
+		}
+	}
+}
