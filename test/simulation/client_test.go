@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -20,8 +19,7 @@ const keys = 3
 type client struct {
 	*world
 	id       int
-	conn     *connection   // nil if it has none
-	unsure   []*connection // earlier ones with requests that were not answered
+	conn     *connection // nil if it has none
 	session  int64
 	secret   []byte
 	timeout  time.Duration // of its sessions
@@ -111,7 +109,7 @@ func (c *client) connect(s *server) {
 	if s.peer == nil || !s.pipe.Serving() {
 		return
 	}
-	if c.recounts && c.mayRecount(s) {
+	if c.recounts {
 		c.xid = 0
 	}
 	c.trace("client %d connects to %d", c.id, s.host)
@@ -119,17 +117,6 @@ func (c *client) connect(s *server) {
 		Timeout: int32(c.timeout.Milliseconds()), SessionID: c.session, Password: c.secret, LastZxidSeen: c.seen, HasReadOnly: true,
 	})
 	s.collect()
-}
-
-// mayRecount reports whether the client may use its xids again on a server. A
-// transaction names only the session and the xid of its request. So a server
-// takes a write that another one has forwarded in this epoch, and that is still
-// under way, for a request of its own client with the same xid.
-func (c *client) mayRecount(s *server) bool {
-	now := s.now()
-	return !slices.ContainsFunc(c.unsure, func(old *connection) bool {
-		return old.session == c.session && old.ended.epoch >= now.epoch && (old.at != s || now.term != old.ended.term)
-	})
 }
 
 // listen reads the frames that have arrived.
@@ -168,9 +155,6 @@ func (c *client) disconnect() *connection {
 	c.trace("client %d has no connection", c.id)
 	for _, x := range conn.waiting() {
 		c.finish(x, result{})
-	}
-	if conn.ended = conn.at.now(); len(conn.waiting()) > 0 {
-		c.unsure = append(c.unsure, conn)
 	}
 	c.conn = nil
 	return conn

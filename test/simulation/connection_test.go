@@ -53,7 +53,6 @@ type connection struct {
 	out           *sink
 	in            chan []byte // requests that the server has not read yet
 	began, latest moment      // of the answer to the handshake, and of the newest frame
-	ended         moment      // when the client left
 	heard, spoke  time.Time
 }
 

@@ -45,6 +45,7 @@ type Conn struct {
 	queue      []request   // requests without an answer; the first one waits for its outcome
 	spareQueue []request   // an empty slice that is used again for queue
 	stalled    bool        // the queue waits for the output, and does not count as outstanding
+	resumed    resumeState // whether writes must wait for those of earlier connections
 	handshake  *handshake  // nil unless the handshake waits for the ensemble
 	closed     atomic.Bool // written with mu locked
 	paused     bool        // WaitAnswered waits, with pauseLimit
@@ -129,6 +130,7 @@ func (c *Conn) Close() {
 		h.drop()
 	}
 	c.unstall()
+	c.submitDelayed() // some clients disconnect right after they have sent closeSession
 	c.drop(func(req *request) bool { return req.outcome != nil || !req.awaitsTxn() })
 	for i := range c.queue {
 		if c.p.cfg.Audit == nil { // the audit log needs the body
@@ -331,9 +333,14 @@ func (c *Conn) write(req *request) error {
 	}
 	req.auth = c.auth
 	c.push(req)
+	delayed := !termless && c.resumed != settled
+	mustSync := delayed && c.delayLastWrite()
 	c.mu.Unlock()
-	if termless {
-		return nil // enter submits it
+	switch {
+	case mustSync:
+		return c.unlessHeld(c.submitSettlingSync(cur))
+	case termless, delayed:
+		return nil // enter or settle submits it
 	}
 	if c.willWork && !c.working {
 		c.working, c.patient = true, c.p.stats.Outstanding() <= 1
@@ -362,7 +369,7 @@ func (c *Conn) submit(cur *term, w write) error {
 		case cur.leading():
 			p.queueWrite(prepItem{write: w, conn: c})
 		case w.Op == proto.OpSync:
-			cur.syncs.push(pendingSync{conn: c, xid: w.Cxid}, func() { p.consensus.Forward(w.Request) })
+			cur.syncs.push(pendingSync{conn: c, xid: w.Cxid, settles: w.settles}, func() { p.consensus.Forward(w.Request) })
 		default:
 			p.consensus.Forward(w.Request)
 		}

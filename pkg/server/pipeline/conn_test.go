@@ -76,7 +76,7 @@ func TestSecondConnection(t *testing.T) {
 	if err := second.sendAs(1, proto.OpCreate, create("/second", 0)); err != nil {
 		t.Fatal(err)
 	}
-	f.consensus.wait(t, "the proposal", func() bool { return len(f.consensus.proposed) == 2 })
+	f.consensus.wait(t, "the sync", func() bool { return len(f.consensus.syncs) == 1 })
 	f.consensus.holding(false)
 	if r := second.next(); r.Xid != 1 || r.String() != "/second" {
 		t.Error("the second connection got the reply of the first")
@@ -230,6 +230,8 @@ func TestLearnersSyncsEndWithTheTerm(t *testing.T) {
 	}
 	c.none()
 	sync := c.send(proto.OpSync, text("/"))
+	f.p.Synced() // the one for which a resumed session waits
+	f.consensus.wait(t, "the client's sync", func() bool { return len(f.consensus.forwarded) == 3 })
 	c.none()
 	f.p.Synced()
 	if r := c.next(); r.Xid != sync {

@@ -102,10 +102,12 @@ func (c *Conn) revalidate(cur *term, id int64, timeout int32) error {
 	case cur.local != nil && cur.local.Known(id):
 		c.revalidated(cur.local.Use(id, timeout, p.monotonic(), p.cfg.Self) == nil)
 	case cur.leading():
+		c.markResumed()
 		c.revalidated(p.revalidate(cur, p.cfg.Self, id, timeout))
 	case cur.ReadOnly: // without local sessions, no server can check it
 		c.revalidated(cur.local == nil)
 	default:
+		c.markResumed()
 		return cur.do(func() { p.consensus.Revalidate(id, timeout) })
 	}
 	return nil

@@ -188,6 +188,11 @@ func (c *Conn) enter(next *term) bool {
 	if c.closed.Load() || c.p.cfg.CompatibleWith != "" && !next.leading() && slices.ContainsFunc(c.queue, unknown) {
 		return false
 	}
+	if next.Epoch > c.term.Load().Epoch {
+		c.resumed = settled
+	} else if c.resumed != settled && slices.ContainsFunc(c.queue, func(req request) bool { return req.open() }) {
+		return false // its writes would have to wait for a sync
+	}
 	id := c.Session()
 	local := func() bool { return next.local != nil && next.local.Known(id) }
 	if !next.leading() && !local() {

@@ -182,12 +182,18 @@ func (p *Pipeline) requestSync(cur *leaderTerm, it *prepItem) {
 		p.consensus.Sync(cur.epoch, it.write.from, nil)
 		return
 	}
-	s := pendingSync{conn: it.conn, xid: it.write.Cxid}
+	s := pendingSync{conn: it.conn, xid: it.write.Cxid, settles: it.write.settles}
 	p.consensus.Sync(cur.epoch, p.cfg.Self, func() { p.completeSync(s) })
 }
 
 // completeSync answers a sync after everything committed so far has been applied.
-func (p *Pipeline) completeSync(s pendingSync) { p.whenApplied(func() { s.conn.synced(s.xid) }) }
+func (p *Pipeline) completeSync(s pendingSync) {
+	if s.settles {
+		p.whenApplied(s.conn.settle)
+		return
+	}
+	p.whenApplied(func() { s.conn.synced(s.xid) })
+}
 
 // whenApplied calls f after everything committed so far has been applied. It runs like
 // Conn.applied.

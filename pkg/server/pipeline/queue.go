@@ -22,7 +22,7 @@ type request struct {
 	refusedEarly bool          // refused before it was sent to the leader
 	answeredHere bool          // this server answers it, although requests of its kind go to the leader
 	noEphemerals bool          // it must not create ephemeral znodes: its session is local and stays local
-	held         bool          // it came during a hold, and waits for its end
+	held         bool          // it waits for the end of a hold, or for the sync of a resumed session
 	auth         []proto.ID    // of a write: the identities with which it was sent
 }
 

@@ -10,8 +10,9 @@ type syncQueue struct {
 }
 
 type pendingSync struct {
-	conn *Conn
-	xid  int32
+	conn    *Conn
+	xid     int32
+	settles bool // see write
 }
 
 // push adds s and calls send before another sync can be added. The queue therefore has the
