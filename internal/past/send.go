@@ -34,8 +34,12 @@ func SendFrom(ctx context.Context, fsys disk.FS, w io.Writer, text []byte, dirs 
 	}
 	out := bufio.NewWriterSize(w, bufferSize)
 	err := send(ctx, fsys, out, r, dirs)
-	for pause := firstPause; errors.Is(err, errBehind) && pause <= lastPause && ctx.Err() == nil; pause *= 2 {
-		time.Sleep(pause)
+	for pause := firstPause; errors.Is(err, errBehind) && pause <= lastPause; pause *= 2 {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pause):
+		}
 		err = send(ctx, fsys, out, r, dirs)
 	}
 	var refused refusal
