@@ -44,7 +44,7 @@ func runDu(ctx context.Context, s *command.Session, a command.Args) error {
 		denied denials
 	)
 	seen := newProgress(s.Err, "read")
-	err = walk(ctx, s.Client, root, -1, func(z *znode) error {
+	err = walkReadable(ctx, s.Client, root, -1, func(z *znode) error {
 		seen.add(1)
 		if z.denied != nil {
 			_ = denied.add(z.denied)

@@ -157,12 +157,12 @@ func runFind(ctx context.Context, s *command.Session, a command.Args) error {
 	}
 	l := &loader{c: s.Client, data: q.content != nil, acl: q.acl != "", visit: found, denied: denied.add}
 	seen := newProgress(s.Err, "searched")
-	err = walk(ctx, s.Client, root, -1, func(z *znode) error {
+	err = walkReadable(ctx, s.Client, root, -1, func(z *znode) error {
 		seen.add(1)
 		if z.denied != nil {
 			_ = denied.add(z.denied)
 		}
-		if !q.matchesStat(z.path, z.stat) {
+		if z.noStat || !q.matchesStat(z.path, z.stat) {
 			return nil
 		}
 		return l.add(ctx, z)

@@ -67,6 +67,7 @@ type znodeJSON struct {
 	Children   int32  `json:"children"`
 	Ephemeral  string `json:"ephemeralOwner,omitempty"` // the session, as hexadecimal
 	ModifiedMS int64  `json:"modifiedMs"`
+	Denied     bool   `json:"denied,omitempty"` // only from tree; the numbers are 0 if the stat may not be read either
 }
 
 func describe(path string, s client.Stat) znodeJSON {
@@ -114,12 +115,14 @@ func runTree(ctx context.Context, s *command.Session, a command.Args) error {
 	list := array{w: out}
 	d := drawing{out: out, sizes: a.Has("s")}
 	var denied denials
-	err = walk(ctx, s.Client, root, depth, func(z *znode) error {
+	err = walkReadable(ctx, s.Client, root, depth, func(z *znode) error {
 		if z.denied != nil {
 			_ = denied.add(z.denied)
 		}
 		if s.JSON {
-			return list.add(describe(z.path, z.stat))
+			j := describe(z.path, z.stat)
+			j.Denied = z.denied != nil
+			return list.add(j)
 		}
 		return d.add(z)
 	})
@@ -171,7 +174,7 @@ func (d *drawing) notes(z *znode) string {
 	if z.stat.NumChildren > 0 {
 		notes = append(notes, strconv.Itoa(int(z.stat.NumChildren)))
 	}
-	if d.sizes {
+	if d.sizes && !z.noStat {
 		notes = append(notes, humanize.Size(int64(z.stat.DataLength)))
 	}
 	if ephemeral(z.stat) {

@@ -27,6 +27,7 @@ type znode struct {
 	kids  []string // sorted; nil if the depth was limited, or without permission
 	// denied is the error if the client may not list the children.
 	denied error
+	noStat bool // the client may not read the stat either
 }
 
 // An item is a znode that was not visited yet. Items are a list in the order of the visits.
@@ -42,11 +43,21 @@ func walk(ctx context.Context, c *client.Client, root string, depth int, visit f
 	return walkWith(ctx, c, root, depth, (*item).list, visit)
 }
 
+// walkReadable is [walk] for commands that only report. It goes on after a znode below root whose stat the client may not read.
+func walkReadable(ctx context.Context, c *client.Client, root string, depth int, visit func(*znode) error) error {
+	return walkWith(ctx, c, root, depth, (*item).listOrDeny, func(z *znode) error {
+		if z.noStat && z.depth == 0 {
+			return z.denied
+		}
+		return visit(z)
+	})
+}
+
 // listOrDeny is like list, but a znode whose stat the client may not read is no error. It is denied, and has no stat.
 func (it *item) listOrDeny(ctx context.Context, c *client.Client, depth int) error {
 	err := it.list(ctx, c, depth)
 	if errors.Is(err, client.ErrNoAuth) {
-		it.denied, err = err, nil
+		it.denied, it.noStat, err = err, true, nil
 	}
 	return err
 }
