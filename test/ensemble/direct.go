@@ -1,14 +1,12 @@
 package ensemble
 
 import (
-	byteorder "encoding/binary"
-	"encoding/hex"
 	"fmt"
-	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 )
 
@@ -17,20 +15,33 @@ import (
 // connectOne). Gates have no effect on such a connection, so it is closed when
 // they close. No new one is made, as greetings do not pass closed gates.
 
-// endDirect closes the connections that one server has made to another without
-// a relay. It needs root and ss of iproute2; without them the connections stay.
-func (e *Ensemble) endDirect(from, to int) {
-	pid := e.PID(from)
-	if pid == 0 || os.Geteuid() != 0 {
+// endDirect closes the connections that pairs of servers have made without a
+// relay, in either direction. It needs root and ss of iproute2; without them the
+// connections stay.
+func (e *Ensemble) endDirect(pairs [][2]int) {
+	if os.Geteuid() != 0 {
+		return
+	}
+	all := connections(string(e.subnet) + ".0/24")
+	for from := 1; from <= e.Len(); from++ {
+		for to := 1; to <= e.Len(); to++ {
+			if slices.Contains(pairs, [2]int{from, to}) || slices.Contains(pairs, [2]int{to, from}) {
+				endConnections(all, e.PID(from), e.subnet.host(to, to))
+			}
+		}
+	}
+}
+
+// endConnections closes those of the connections that a process has to target.
+func endConnections(all []connection, pid int, target string) {
+	if pid == 0 {
 		return
 	}
 	own := socketsOf(pid)
-	target := net.ParseIP(e.subnet.host(to, to))
-	for _, c := range connections() {
-		if own[c.inode] && c.remote.IP.Equal(target) {
+	for _, c := range all {
+		if own[c.inode] && c.remote.Addr().String() == target {
 			// An error means that the connection has ended already.
-			_ = exec.Command("ss", "-K", "src", c.local.IP.String(), "sport", "=", strconv.Itoa(c.local.Port),
-				"dst", c.remote.IP.String(), "dport", "=", strconv.Itoa(c.remote.Port)).Run()
+			_ = exec.Command("ss", "-K", "src", c.local.String(), "dst", c.remote.String()).Run()
 		}
 	}
 }
@@ -50,52 +61,36 @@ func socketsOf(pid int) map[string]bool {
 	return own
 }
 
-// A connection is a line of /proc/net/tcp or tcp6.
+// A connection is an established TCP connection.
 type connection struct {
-	local, remote *net.TCPAddr
+	local, remote netip.AddrPort
 	inode         string
 }
 
-func connections() []connection {
+// connections returns the connections to a network. It lets the kernel filter
+// them: reading /proc/net/tcp takes seconds if other tests have many sockets.
+func connections(network string) []connection {
+	text, _ := exec.Command("ss", "-Htne", "state", "established", "dst", network).Output()
 	var all []connection
-	for _, file := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			continue
-		}
-		for line := range strings.Lines(string(text)) {
-			if c, ok := parseConnection(strings.Fields(line)); ok {
-				all = append(all, c)
-			}
+	for line := range strings.Lines(string(text)) {
+		if c, ok := parseConnection(strings.Fields(line)); ok {
+			all = append(all, c)
 		}
 	}
 	return all
 }
 
-// parseConnection reads an established connection: its fields are number, local
-// and remote address, state, three fields of queues and timers, uid, timeouts
-// and inode.
+// parseConnection reads a line of ss. Its fields are two queues, the local and
+// the remote address, and details such as ino:12345.
 func parseConnection(fields []string) (connection, bool) {
-	const established = "01"
-	if len(fields) < 10 || fields[3] != established {
+	i := slices.IndexFunc(fields, func(f string) bool { return strings.HasPrefix(f, "ino:") })
+	if i < 4 {
 		return connection{}, false
 	}
-	local, ok := parseProcAddr(fields[1])
-	remote, ok2 := parseProcAddr(fields[2])
-	return connection{local, remote, fields[9]}, ok && ok2
+	local, err := netip.ParseAddrPort(fields[2])
+	remote, err2 := netip.ParseAddrPort(fields[3])
+	return connection{unmap(local), unmap(remote), strings.TrimPrefix(fields[i], "ino:")}, err == nil && err2 == nil
 }
 
-// parseProcAddr reads an address, whose 32-bit words are in the host's byte
-// order.
-func parseProcAddr(text string) (*net.TCPAddr, bool) {
-	host, port, _ := strings.Cut(text, ":")
-	b, err := hex.DecodeString(host)
-	n, err2 := strconv.ParseUint(port, 16, 16)
-	if err != nil || err2 != nil || len(b)%4 != 0 {
-		return nil, false
-	}
-	for i := 0; i < len(b); i += 4 {
-		byteorder.NativeEndian.PutUint32(b[i:], byteorder.BigEndian.Uint32(b[i:]))
-	}
-	return &net.TCPAddr{IP: net.IP(b), Port: int(n)}, true
-}
+// unmap turns ::ffff:127.0.0.1, which Java's sockets have, into 127.0.0.1.
+func unmap(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr().Unmap(), a.Port()) }

@@ -5,10 +5,13 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // TestConnections finds a connection of this process.
 func TestConnections(t *testing.T) {
+	need.Program(t, "ss", "iproute2")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -19,10 +22,10 @@ func TestConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	own := socketsOf(os.Getpid())
-	if !slices.ContainsFunc(connections(), func(x connection) bool {
+	own, all := socketsOf(os.Getpid()), connections("127.0.0.0/24")
+	if !slices.ContainsFunc(all, func(x connection) bool {
 		return own[x.inode] && x.local.String() == c.LocalAddr().String() && x.remote.String() == l.Addr().String()
 	}) {
-		t.Errorf("%s to %s is not among %d connections", c.LocalAddr(), l.Addr(), len(connections()))
+		t.Errorf("%s to %s is not among %d connections", c.LocalAddr(), l.Addr(), len(all))
 	}
 }

@@ -105,18 +105,20 @@ func (n *network) close() {
 
 // OneWay blocks everything that server from sends to server to from now on; the
 // other direction works. Connections stay open.
-func (e *Ensemble) OneWay(from, to int) {
-	e.net.gates[[2]int{from, to}].set(false)
-	e.endDirect(from, to)
-	e.endDirect(to, from)
+func (e *Ensemble) OneWay(from, to int) { e.block([2]int{from, to}) }
+
+// block closes gates at the same moment. Only then does it look for connections
+// that bypass them, which takes longer.
+func (e *Ensemble) block(directions ...[2]int) {
+	for _, d := range directions {
+		e.net.gates[d].set(false)
+	}
+	e.endDirect(directions)
 }
 
 // Cut blocks all traffic between two servers. Connections stay open, as they do
 // when a cable is unplugged.
-func (e *Ensemble) Cut(a, b int) {
-	e.OneWay(a, b)
-	e.OneWay(b, a)
-}
+func (e *Ensemble) Cut(a, b int) { e.block([2]int{a, b}, [2]int{b, a}) }
 
 // Mend reverts Cut and OneWay between two servers. Data that was held back
 // arrives now, unless the connections were Reset.
@@ -134,11 +136,13 @@ func (e *Ensemble) Partition(side []int) {
 	for _, sid := range side {
 		in[sid] = true
 	}
+	var directions [][2]int
 	e.net.pairs(len(e.servers), func(from, to int) {
 		if in[from] != in[to] {
-			e.OneWay(from, to)
+			directions = append(directions, [2]int{from, to})
 		}
 	})
+	e.block(directions...)
 }
 
 // Reset breaks all connections between two servers. They can make new ones.

@@ -212,9 +212,7 @@ func writeAlone(t *testing.T, e *ensemble.Ensemble) bool {
 	c := dial(t, e.Addr(learnerSid))
 	e.WaitLevel()
 	had := lastLogged(t, e, learnerSid)
-	for _, sid := range []int{spare, leaderSid, observerSid} {
-		e.Cut(learnerSid, sid)
-	}
+	e.Isolate(learnerSid)
 	var written error
 	done := make(chan struct{})
 	go func() {
