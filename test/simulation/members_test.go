@@ -294,6 +294,10 @@ func (s *server) adoptList(c *zab.Config, r *storage.Recovered) (config.Membersh
 		c.Next = next.Zab()
 		s.saw("members: starts with an old list")
 	}
+	if r.Empty && s.twin(s.sid) != nil && len(m.Observers) == 0 && slices.Equal(m.Voters, []zab.Sid{s.sid}) {
+		s.trace("%d starts empty, and its list has no other server that could tell it of its twin", s.sid)
+		s.undecided = true
+	}
 	if s.damaged(storage.MembersName) && !s.mute {
 		s.trace("%d starts; what told of its members is gone", s.sid)
 		s.undecided = true
