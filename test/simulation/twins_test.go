@@ -185,6 +185,9 @@ func (w *world) clone(s *server) {
 			return
 		}
 	}
+	if len(w.inForce().Voters) == 1 { // a copy of it would lead, as it has no other voter to ask
+		return
+	}
 	w.sawIf(restarts, "twin: a copy from before a restart")
 	w.sawIf(!restarts, "twin: a copy of a running server")
 	w.twins = append(w.twins, twin)
@@ -195,10 +198,8 @@ func (w *world) clone(s *server) {
 		w.undecided = true
 	case s.place != place:
 		w.fault("%d was %+v, and is %+v since its copy has started", s.sid, place, s.place)
-	case !retired && len(members.Voters) > 1:
+	case !retired:
 		w.fault("the copy of %d is not retired:\n    %s", s.sid, w.describe())
-	case !retired: // it has no other voter to ask
-		w.undecided = true
 	}
 }
 
