@@ -26,7 +26,7 @@ func TestDataDirectories(t *testing.T) {
 		sampled bool
 	}{
 		{apache34, "", "", true},
-		{apache, "", "", false}, {apache, "gz", ".gz", true}, {apache, "snappy", ".snappy", false},
+		{apache, "", "", false}, {apache, "gz", ".gz", false}, {apache, "snappy", ".snappy", false},
 		{apache39, "", "", false}, {apache39, "gz", ".gz", false}, {apache39, "snappy", ".snappy", true},
 	} {
 		if !x.sampled && !*matrix {
