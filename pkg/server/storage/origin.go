@@ -116,6 +116,8 @@ func (s *Store) readOrigin() error {
 		s.origin = backup
 		s.repairOrigin(OriginName)
 		return nil
+	case err == nil: // a damaged copy shows that the history had a number
+		return copyErr
 	}
 	return err
 }

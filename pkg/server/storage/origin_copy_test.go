@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
@@ -55,5 +57,27 @@ func TestOriginCopyOfAnotherHistory(t *testing.T) {
 	}
 	if r := start(t, o); !r.Rejoin || r.Origin != (Origin{}) {
 		t.Errorf("rejoin %t, %+v", r.Rejoin, r.Origin)
+	}
+}
+
+// TestOriginLostAndCopyDamaged checks that the server does not start. As a leader, it would give the
+// history another number, and the other servers would refuse it.
+func TestOriginLostAndCopyDamaged(t *testing.T) {
+	d := faultdisk.New()
+	o := testOptions(d)
+	s, _ := mustOpen(t, o)
+	if err := errors.Join(s.KeepOrigin(Origin{Database: 7}), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if dir := "/data/" + VersionDir + "/"; !d.Lose(dir+OriginName) || !d.Flip(dir+OriginCopyName, 3, 1) {
+		t.Fatal("there is no such file")
+	}
+	s, err := Open(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if _, err := s.Recover(t.Context()); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), OriginCopyName) {
+		t.Errorf("%v, want an error that names the damaged file", err)
 	}
 }
