@@ -102,9 +102,11 @@ func TestAllocator(t *testing.T) {
 	}
 	for seed := range int64(10) {
 		r := rand.New(rand.NewSource(seed))
-		a := newAllocator(1000, class{slots: 64}, class{slots: 20}, class{slots: 3}, class{slots: 1})
+		const pageLimit = 1500 // about 1,000 are in use at the peak; without reuse, about 3,000 would be needed
+		a := newAllocator(pageLimit, class{slots: 64}, class{slots: 20}, class{slots: 3}, class{slots: 1})
 		pages, epoch, model := table[*page]{}, uint32(1), map[ref]int{}
 		var pasts []past
+		var live []ref // the keys of model, in an order that depends only on the seed
 		for step := range 20000 {
 			if r.Intn(500) == 0 {
 				pasts = append(pasts, past{pages, maps.Clone(model)})
@@ -112,11 +114,13 @@ func TestAllocator(t *testing.T) {
 				epoch++
 			}
 			if grow := step%4000 < 2500; r.Intn(10) < 3 == grow {
-				for x := range model { // any
+				if len(live) > 0 {
+					i := r.Intn(len(live))
+					x := live[i]
+					live[i], live = live[len(live)-1], live[:len(live)-1]
 					if delete(model, x); a.put(x.page, x.slot) {
 						pages.set(epoch, x.page, nil)
 					}
-					break
 				}
 				continue
 			}
@@ -126,6 +130,7 @@ func TestAllocator(t *testing.T) {
 				t.Fatalf("seed %d step %d: slot %v of class %d is in use: %v", seed, step, slot, number, used)
 			}
 			writable(&pages, &a, slot.page, epoch)[slot.slot], model[slot] = step, step
+			live = append(live, slot)
 			if a.used() != len(model) {
 				t.Fatalf("seed %d step %d: %d slots are used, want %d", seed, step, a.used(), len(model))
 			}
