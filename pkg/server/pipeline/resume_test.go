@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
@@ -27,7 +26,6 @@ func resuming(t *testing.T, name string, test func(t *testing.T, f *fixture, c *
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Millisecond)
 		f.inContact()
 		test(t, f, c)
 	})
