@@ -85,6 +85,34 @@ func (f Facts) start(s Server) string {
 	return f.doctor(s)
 }
 
+// stop returns the command that stops a server, or "" if nothing is known that would start it. A server that failed needs it
+// before its files change, because systemd starts it again every few seconds.
+func (f Facts) stop(s Server) string {
+	switch {
+	case f.operated(s):
+		return "zkctl stop " + f.Inventory + " --only " + s.Name
+	case s.Host != nil && s.Host.Unit.Name != "":
+		return s.on("systemctl stop %s", s.Host.Unit.Name)
+	}
+	return ""
+}
+
+// setAside returns the commands that stop a server and rename its version-2 directories. The new name has the reason and the
+// time, because mv would move them into the directories of an earlier repair.
+func (f Facts) setAside(s Server, reason string) []string {
+	out := commands(f.stop(s))
+	for _, dir := range s.Host.DataDirs {
+		from := path.Join(dir, "version-2")
+		out = append(out, s.on("mv %s %s", from, from+"."+reason+f.At.UTC().Format("-20060102T150405Z")))
+	}
+	return out
+}
+
+// rejoin returns the commands with which a server of zkctl copies the data of the others. It keeps what it replaces.
+func (f Facts) rejoin(s Server) []string {
+	return commands(f.stop(s), s.on("%s server rejoin --config %s --yes", s.zkctl(), s.Host.Config.File), f.start(s))
+}
+
 // doctor returns the command that also reads the host of a server. Without an inventory, it runs there. Hosts of Apache
 // ZooKeeper have no zkctl, so there it is only the login.
 func (f Facts) doctor(s Server) string {

@@ -266,27 +266,28 @@ func portInUse(f Facts, s Server) (Finding, bool) {
 }
 
 // Messages about damaged data, of zkctl's servers and of Apache's.
-var damage = regexp.MustCompile(`(?i)can be read: |corrupt|Unable to load database on disk|CRC check failed|No snapshot found, but there are log entries|Unreasonable length`)
+var damage = regexp.MustCompile(`(?i)can be read: |corrupt|Unable to load database on disk|CRC check failed|No snapshot found, but there are log entries|Unreasonable length` +
+	`|epoch, \w+,? is (older than the last zxid|less than the current epoch)|Found .* in .*/(current|accepted)Epoch`)
 
 // dataCorrupt: the server does not start because its data are damaged.
 func dataCorrupt(f Facts, s Server) (Finding, bool) {
 	if s.Host.PID != 0 || !damage.MatchString(s.Host.Log.Failure) {
 		return Finding{}, false
 	}
-	found := Finding{Code: DataCorrupt, What: "a snapshot or log is damaged: " + brief(s.Host.Log.Failure), Since: s.since()}
-	switch {
-	case s.Host.Apache:
-		found.Advice = "while the others have a quorum, move version-2 away. The server then copies the data from the leader"
-		for _, dir := range s.Host.DataDirs {
-			found.Commands = append(found.Commands, s.on("mv %s/version-2 %s/version-2.damaged", dir, dir))
-		}
-		found.Commands = append(found.Commands, f.start(s))
-	case s.Host.MyID.Listed == nil:
+	found := Finding{Code: DataCorrupt, What: "its data are damaged: " + brief(s.Host.Log.Failure), Since: s.since()}
+	switch alone := len(s.Host.MyID.Listed) <= 1; { // then there is no server to copy from
+	case alone && s.Host.Apache:
+		found.Advice = "no other server has the data, so keep a copy of version-2. Then restore a backup, or see docs/recovery.md"
+		found.Commands = commands(s.log(), f.stop(s))
+	case alone:
 		found.Advice = "restore a backup, or see docs/recovery.md"
 		found.Commands = []string{s.on("%s snapshot verify %s", s.zkctl(), quoted(quote.Paths(s.Host.DataDirs...)))}
+	case s.Host.Apache:
+		found.Advice = "while the others have a quorum, stop the server and move version-2 away. It then copies the data from the leader"
+		found.Commands = append(f.setAside(s, "damaged"), f.start(s))
 	default:
 		found.Advice = "while the others have a quorum, let the server copy their data"
-		found.Commands = []string{s.on("%s server rejoin --config %s --yes", s.zkctl(), s.Host.Config.File), f.start(s)}
+		found.Commands = f.rejoin(s)
 	}
 	return found, true
 }

@@ -236,14 +236,6 @@ func (f Facts) remedy(c condition.Condition, s Server) []string {
 	return commands(s.log())
 }
 
-// rejoin returns the commands with which a running server copies the data of the others. It keeps what it replaces.
-func (f Facts) rejoin(s Server) []string {
-	return []string{
-		"zkctl stop " + f.Inventory + " --only " + s.Name,
-		s.on("%s server rejoin --config %s --yes", s.zkctl(), s.Host.Config.File), f.start(s),
-	}
-}
-
 // cutOff: a server runs but finds no leader, while another one leads.
 func cutOff(f Facts) []Finding {
 	e := f.judge()
@@ -294,11 +286,7 @@ func outside(f Facts) []Finding {
 			}
 			if f.managed(s) && s.Host != nil { // what it wrote alone is another history, and the others would refuse it
 				found.Advice += ". Set aside what it wrote alone. install writes the lines, and the server copies the data of the others"
-				found.Commands = []string{"zkctl stop " + f.Inventory + " --only " + s.Name}
-				for _, dir := range s.Host.DataDirs {
-					found.Commands = append(found.Commands, s.on("mv %s/version-2 %s/version-2.alone", dir, dir))
-				}
-				found.Commands = append(found.Commands, "zkctl install "+f.Inventory)
+				found.Commands = append(f.setAside(s, "alone"), "zkctl install "+f.Inventory)
 			}
 		case len(f.Servers) > 1 && s.Serves() && (s.Status.ReadOnly || s.Status.Role == fourletter.ModeReadOnly):
 			found.What = "the server is read-only, because it has no quorum"

@@ -41,7 +41,7 @@ func TestApache(t *testing.T) {
 			t.Parallel()
 			w := newApache(t, r)
 			for _, f := range faults() {
-				if f.apache && !r.hides(f.code) && (*all || f.code == doctor.DataCorrupt) {
+				if f.apache && !r.hides(f.code) && (*all || f.code == doctor.DataCorrupt && f.usual) {
 					t.Run(strings.TrimSpace(string(f.code)+" "+f.name), func(t *testing.T) { w.play(t, f) })
 				}
 			}
@@ -127,5 +127,5 @@ chown -R zookeeper:zookeeper "$1" /var/log/zookeeper; systemctl daemon-reload; s
 // removeApache ends the servers and removes their files.
 func (w *world) removeApache(t *testing.T, h *testbed.Host) {
 	t.Helper()
-	execIn(t, h, `(systemctl kill -s KILL zookeeper other; systemctl stop zookeeper other) 2>/dev/null; rm -rf /etc/zookeeper "$1" "$1".damaged /var/log/zookeeper; :`, w.data)
+	execIn(t, h, `(systemctl kill -s KILL zookeeper other; systemctl stop zookeeper other) 2>/dev/null; rm -rf /etc/zookeeper "$1" /var/log/zookeeper; :`, w.data)
 }

@@ -52,6 +52,10 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`)
 			execIn(t, s.h, `truncate -s -100 "$1"/version-2/snapshot.*`, s.data) // as after a power failure
 			s.systemctl(t, "kill", "-s", "KILL")
 		}},
+		{code: doctor.DataCorrupt, name: "an empty epoch file", apache: true, cause: func(t *testing.T, s *scene) {
+			execIn(t, s.h, `: >"$1"/version-2/currentEpoch`, s.data)
+			s.systemctl(t, "kill", "-s", "KILL")
+		}},
 		{code: doctor.DiskFull, apache: true, cause: func(t *testing.T, s *scene) {
 			must(t, s.h.FillDisk(t.Context(), "/var/lib"))
 			unit := func() string { return execIn(t, s.h, `systemctl show -p ActiveState,NRestarts "$1"`, s.unit(s.h)) }
