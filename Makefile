@@ -74,7 +74,7 @@ race-binary:
 	CGO_ENABLED=1 $(FAST) go build -race -o bin/zkctl-race ./cmd/zkctl
 
 race: race-binary test-binary ## the packages, and servers under kills, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GOTEST) -race -short -skip '$(REPEATING)|$(SERIAL)' -timeout 40m $(CONCURRENT)
+	CGO_ENABLED=1 $(GOTEST) -race -short -skip '$(REPEATING)|$(SERIAL)' -timeout 40m ./pkg/install ./pkg/install/transport $(CONCURRENT) # the longest first
 	rm -f bin/race.*
 	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race go test -count=1 -timeout 10m -skip TestNemesis ./test/checker/...
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
