@@ -54,7 +54,7 @@ func TestUseLevelsOff(t *testing.T) {
 	for round := range *rounds {
 		l.round(round)
 		leader := e.WaitLeader()
-		zkctl(t, "server", "hand-over", config(e, leader), "--to", strconv.Itoa(leader%3+1))
+		must(t, e.HandOver(leader, leader%3+1))
 		e.WaitAll()
 		l.settle()
 		line := fmt.Sprintf("round %d", round)

@@ -2,16 +2,32 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
+
+// askFor is how long a leader that stays repeats its question. A learner answers only after a sync of its log, and one
+// question waits for half a tick. Clients are served meanwhile.
+const askFor = 3 * time.Second
+
+var errNoAnswer = fmt.Errorf("%w: no successor and quorum answered in time that they support this, as servers of Apache ZooKeeper and older ones of zkctl do not", zab.ErrSuccessor)
 
 // HandOver hands the leadership to another voter, see [zab.Peer.HandOver]. It returns nil
 // when this server has stopped to lead, which may be before the other one serves. After an
 // error it still leads, unless ctx has ended. Errors: [zab.ErrNotLeader],
 // [zab.ErrSuccessor].
 func (p *Peer) HandOver(ctx context.Context, to zab.Sid, stops bool) error {
+	for began := time.Now(); ; {
+		if err := p.tryHandOver(ctx, to, stops); stops || !errors.Is(err, errNoAnswer) || time.Since(began) >= askFor {
+			return err
+		}
+	}
+}
+
+func (p *Peer) tryHandOver(ctx context.Context, to zab.Sid, stops bool) error {
 	if p.Status().Role != zab.Leading { // or Run was not called yet
 		return zab.ErrNotLeader
 	}
@@ -48,7 +64,7 @@ func (p *Peer) answerHandOver() {
 	case p.handingOver == nil || p.zab.HandingOver():
 		return
 	case p.place.Role == zab.Leading && p.place.Serving:
-		p.handingOver <- fmt.Errorf("%w: no successor and quorum answered in time that they support this, as servers of Apache ZooKeeper and older ones of zkctl do not", zab.ErrSuccessor)
+		p.handingOver <- errNoAnswer
 	default:
 		p.handingOver <- nil
 	}

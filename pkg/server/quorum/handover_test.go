@@ -39,6 +39,27 @@ func TestHandOver(t *testing.T) {
 	e.write(leader, 5, "after")
 }
 
+// A successor whose disk needs longer than one question waits still takes over.
+func TestHandOverToSlowDisk(t *testing.T) {
+	e := newEnsemble(t, 3, 0)
+	e.start(e.all()...)
+	leader := e.leader()
+	next := e.followers(leader)[0]
+	hold := make(chan struct{})
+	next.mu.Lock()
+	next.holdSync = hold
+	next.mu.Unlock()
+	leader.propose([]byte("slow"))
+	waitFor(t, "the sync begins", func() bool { return view(next.memory, func() bool { return next.held > 0 }) })
+	time.AfterFunc(2*next.cfg.TickTime, func() { close(hold) }) // the duration of the sync
+	if err := leader.peer.HandOver(t.Context(), next.self, false); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the successor leads", func() bool {
+		return view(next.memory, func() bool { return next.term.Role == zab.Leading && next.term.Serving })
+	})
+}
+
 // A leader that stops hands over to a voter, if the others are a quorum without it.
 func TestHandOverBeforeStop(t *testing.T) {
 	e := newEnsemble(t, 3, 0)
