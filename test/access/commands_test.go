@@ -22,6 +22,7 @@ import (
 // A command is run on a subtree of the ordinary user, and on one of another user.
 type command struct {
 	// args follow the name. DIR is the subtree, and TMP a directory with the files data, export.json and t.tmpl.
+	// SECONDS is 0 for those who may use it. For others, the command lasts until it prints the denial.
 	args   string
 	who    who    // appOwner stands for the owner of the subtree
 	lists  bool   // it names the ephemerals, watches or writes that the user may see, and says if it hides others
@@ -42,7 +43,7 @@ func commands() map[string]command {
 		"bench":    {args: "set --path DIR/bench --duration 1s --rate 50 --warmup 1ms --connections 1 --keys 1", who: appOwner, denial: "not authorized"},
 		"ping":     {args: "--path DIR --count 1", who: appOwner, denial: "not authorized"},
 		// It runs its command also while it cannot register.
-		"register": {args: "DIR/members -- true", who: appOwner, denial: "is not listed now"},
+		"register": {args: "DIR/members -- sleep SECONDS", who: appOwner, denial: "is not listed now"},
 
 		"znode config": {who: served},
 		"znode sync":   {args: "DIR", who: served},
@@ -139,8 +140,11 @@ func (w *world) checkCommand(t *testing.T, u user, name string, c command, owner
 	tmp := filepath.Dir(write(t, "data", "x"))
 	must(t, os.WriteFile(filepath.Join(tmp, "t.tmpl"), fmt.Appendf(nil, `{{get "%s/item"}}`, dir), 0o600))
 	must(t, os.Link(export, filepath.Join(tmp, "export.json")))
-	fill := strings.NewReplacer("DIR", dir, "TMP", tmp).Replace
-	until := ""
+	until, seconds := "", "0"
+	if !may && strings.Contains(c.args, "SECONDS") {
+		until, seconds = c.denial, "600"
+	}
+	fill := strings.NewReplacer("DIR", dir, "TMP", tmp, "SECONDS", seconds).Replace
 	if c.waits {
 		until = secretOf(owner)
 		if may {

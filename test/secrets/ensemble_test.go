@@ -75,7 +75,8 @@ func ensembleRows() []row {
 		"znode getAcl /app", "znode setAcl /app sasl:app:cdrwa", "znode getAllChildrenNumber /", "znode stat /app", "znode sync", "znode tree /", "znode du /",
 		"znode find /", "znode edit /app", "znode export /app export.json", "znode diff /app export.json", "znode import export.json /imported",
 		"znode cp -r --force /app /copy", "znode setquota -n 100 /app", "znode listquota /app", "znode delquota /app", "znode deleteall /imported", "shell whoami",
-		"lock /app/lock --acl inherit -- true", "lock ls /app/lock", "elect /app/leader -- true", "elect who /app/leader", "register /app/members -- true", "members /app/members",
+		"lock /app/lock --acl inherit -- true", "lock ls /app/lock", "elect /app/leader -- true", "elect who /app/leader",
+		"register /app/members -- true", "members /app", // true may end before /app/members exists
 		"config set /app/config template", "config render template:rendered --once", "bench get --connections 1 --keys 1 --duration 1s --rate 50 --warmup 0s",
 	), []row{
 		{line: "init --secure --file new/hosts.yaml 127.0.0.1"},
