@@ -2,6 +2,7 @@ package testbed
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -337,7 +338,8 @@ func (h *Host) ExecInput(ctx context.Context, in io.Reader, argv ...string) (str
 		return err
 	})
 	if err != nil {
-		if text := lastLines(errOut.String(), 5); text != "" {
+		// A script may have redirected its errors. Their end must come first in a report, because long reports are cut.
+		if text := cmp.Or(lastLines(errOut.String(), 5), lastLines(out.String(), 12)); text != "" {
 			err = fmt.Errorf("%w: %s", err, text)
 		}
 		return out.String(), fail(err)
