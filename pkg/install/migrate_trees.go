@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -30,23 +31,24 @@ func (tc *treeCheck) close() {
 }
 
 // compare compares the trees of the servers that serve. name is the server that was just replaced, or "".
-func (tc *treeCheck) compare(ctx context.Context, name string) (err error) {
+func (tc *treeCheck) compare(ctx context.Context, name string) error {
 	const what = "compare the trees"
 	if len(tc.hosts.servers) < 2 {
 		return nil
 	}
 	tc.events.report(Event{Phase: PhaseVerify, Host: name, Kind: Begin, What: what})
-	servers, err := tc.serving(ctx, name)
-	trees := make([]handover.Tree, len(servers))
-	for i, v := range servers {
-		if err == nil {
-			trees[i], err = tc.tree(ctx, v)
+	summary, err := handover.CompareTrees(ctx, func(ctx context.Context, failure error) ([]handover.Tree, error) {
+		if failure != nil {
+			reason, _, _ := strings.Cut(failure.Error(), "\n")
+			tc.events.report(Event{Phase: PhaseVerify, Host: name, Kind: Note, What: "trying again after: " + reason})
 		}
-	}
-	summary := ""
-	if err == nil && len(trees) > 1 {
-		summary, err = handover.CompareTrees(ctx, trees)
-	}
+		servers, err := tc.serving(ctx, name)
+		trees := make([]handover.Tree, len(servers))
+		for i := 0; i < len(servers) && err == nil; i++ {
+			trees[i], err = tc.tree(ctx, servers[i])
+		}
+		return trees, err
+	})
 	if err != nil {
 		tc.events.reportFailure(PhaseVerify, name, what, err)
 		return err

@@ -31,7 +31,10 @@ func TestMigrateDebian(t *testing.T) {
 		j.superReads("/closed")
 	}
 
-	j.migrate()
+	harness.Exec(t, j.Servers[0], dropClientsOnce)
+	if out := j.change("migrate --yes", ownServer); !strings.Contains(out, "trying again after: compare the tree of h1") {
+		t.Errorf("the comparison did not lose its session:\n%s", out)
+	}
 	flagsAreKept()
 	j.purgeKeeps(30)
 	j.reboot(ownServer)
@@ -50,6 +53,14 @@ rm -rf /etc/zookeeper`)
 	flagsAreKept()
 	j.load.Verify(t)
 }
+
+// dropClientsOnce ends the client connections of a host's new server during the first comparison of its tree, as an
+// election can. zkctl computes the checksums under nice.
+const dropClientsOnce = `install /dev/stdin /usr/local/bin/nice <<'END'
+#!/bin/sh
+case $* in *'"sum"'*) [ ! -e /etc/zkctl/zoo.cfg ] || { rm "$0"; ss -Kt state established sport = :2181 >/dev/null; } ;; esac
+exec /usr/bin/nice "$@"
+END`
 
 // dependents adds two more kinds of units to the kafka.service of the layout.
 const dependents = `unit() {
@@ -183,7 +194,8 @@ func (j *journey) adopt() {
 }
 
 // change runs a command under load. No session may expire. Afterwards all hosts must run the given server, if that is not empty.
-func (j *journey) change(command, server string) {
+// It returns the command's output.
+func (j *journey) change(command, server string) string {
 	j.t.Helper()
 	j.load.Take(j.t)
 	began := time.Now()
@@ -196,6 +208,7 @@ func (j *journey) change(command, server string) {
 	if server != "" {
 		j.runs(server)
 	}
+	return out
 }
 
 func (j *journey) migrate() {

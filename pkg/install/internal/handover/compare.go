@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/datacopy"
@@ -48,7 +46,7 @@ func (d *Difference) Unwrap() error { return ErrTreesDiffer }
 const (
 	compareLimit    = 15 * time.Minute
 	compareAttempts = 3
-	askLimit        = 30 * time.Second // for the questions to one server
+	askLimit        = 30 * time.Second // for one request
 )
 
 // CompareTrees compares the znodes of running servers while clients write.
@@ -57,9 +55,32 @@ const (
 // and all ACLs, and takes about as long as the start of a server. Then each server is asked for the znodes that changed
 // last, because its memory may lack transactions that its files have. A host without the zkctl program gets only this
 // second check.
-func CompareTrees(ctx context.Context, trees []Tree) (summary string, err error) {
+//
+// A purge or an election can spoil an attempt, so only the last one counts. Before each attempt, serving waits for the
+// servers and returns them. It gets the error of the attempt before, or nil. Fewer than two servers give no summary.
+func CompareTrees(ctx context.Context, serving func(ctx context.Context, failure error) ([]Tree, error)) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, compareLimit)
 	defer cancel()
+	var failure error
+	for range compareAttempts {
+		trees, err := serving(ctx, failure)
+		if err != nil {
+			return "", errors.Join(failure, err)
+		}
+		if len(trees) < 2 {
+			return "", failure
+		}
+		summary, err := compareOnce(ctx, trees)
+		if err == nil || ctx.Err() != nil {
+			return summary, err
+		}
+		failure = err
+	}
+	return "", failure
+}
+
+// compareOnce makes one attempt. It opens its own sessions, because an election can end those of an earlier one.
+func compareOnce(ctx context.Context, trees []Tree) (string, error) {
 	c := make(comparison, len(trees))
 	for i, t := range trees {
 		c[i] = &compared{Tree: t}
@@ -68,12 +89,7 @@ func CompareTrees(ctx context.Context, trees []Tree) (summary string, err error)
 	if err := c.each(ctx, (*compared).open); err != nil {
 		return "", err
 	}
-	// A purge or an election can spoil an attempt, so only the last one counts.
-	for attempt := 1; ; attempt++ {
-		if summary, err = c.run(ctx); err == nil || attempt == compareAttempts || ctx.Err() != nil {
-			return summary, err
-		}
-	}
+	return c.run(ctx)
 }
 
 // compared is a server during a comparison.
@@ -162,7 +178,14 @@ func (c comparison) run(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := c.each(ctx, func(s *compared, ctx context.Context) error { return s.compareMemory(ctx, zxid, reference.Recent) }); err != nil {
+	err = c.each(ctx, func(s *compared, ctx context.Context) (err error) {
+		if err = s.sync(ctx); err != nil {
+			return err
+		}
+		s.wrong, err = memory(s.client.Stat).compare(ctx, zxid, reference.Recent)
+		return s.failed(err)
+	})
+	if err != nil {
 		return "", err
 	}
 	if err := c.difference(zxid); err != nil {
@@ -237,60 +260,4 @@ func differing[V comparable](a, b map[string]V) []string {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
 	slices.Sort(keys)
 	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool { return a[key] == b[key] })
-}
-
-// compareMemory asks the server for znodes as they were at a zxid.
-func (s *compared) compareMemory(ctx context.Context, zxid int64, znodes []datacopy.Znode) error {
-	if err := s.sync(ctx); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
-	const workers = 16
-	var wrong [workers]string
-	var errs [workers]error
-	var wg sync.WaitGroup
-	for w := range workers {
-		wg.Go(func() {
-			for i := w; i < len(znodes) && wrong[w] == "" && errs[w] == nil; i += workers {
-				wrong[w], errs[w] = s.compareZnode(ctx, zxid, znodes[i])
-			}
-		})
-	}
-	wg.Wait()
-	for w := range workers {
-		if s.wrong = wrong[w]; s.wrong != "" || errs[w] != nil {
-			return s.failed(errs[w])
-		}
-	}
-	return nil
-}
-
-// compareZnode returns how a znode differs from what it was at a zxid, unless a later transaction explains that.
-func (s *compared) compareZnode(ctx context.Context, zxid int64, want datacopy.Znode) (string, error) {
-	got, err := s.client.Stat(ctx, want.Path)
-	if errors.Is(err, client.ErrNoNode) {
-		got, err = s.client.Stat(ctx, path.Dir(want.Path))
-		if err == nil && got.Pzxid <= zxid {
-			return want.Path + " is missing in the server's memory", nil
-		}
-		return "", unlessHidden(err)
-	}
-	switch {
-	case err != nil || got.Czxid > zxid:
-		return "", unlessHidden(err)
-	case got.Czxid != want.Czxid, got.Mzxid <= zxid && (got.Mzxid != want.Mzxid || got.Version != want.Version):
-		return fmt.Sprintf("%s is of 0x%x in the server's memory, not of 0x%x", want.Path, got.Mzxid, want.Mzxid), nil
-	case got.Pzxid <= zxid && got.NumChildren != want.Children:
-		return fmt.Sprintf("%s has %d children in the server's memory, not %d", want.Path, got.NumChildren, want.Children), nil
-	}
-	return "", nil
-}
-
-// unlessHidden returns nil for a znode that is gone or that its ACL hides.
-func unlessHidden(err error) error {
-	if errors.Is(err, client.ErrNoNode) || errors.Is(err, client.ErrNoAuth) {
-		return nil
-	}
-	return err
 }

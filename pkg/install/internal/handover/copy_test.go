@@ -82,9 +82,13 @@ func (b *bed) compare() error {
 	for sid := 1; sid <= b.Len(); sid++ {
 		trees = append(trees, Tree{b.copies[sid].Server, b.copies[sid].Host, func(ctx context.Context) (*client.Client, error) { return b.open(ctx, b.Addr(sid)) }})
 	}
-	summary, err := CompareTrees(b.t.Context(), trees)
+	summary, err := CompareTrees(b.t.Context(), always(trees))
 	b.t.Log(summary)
 	return err
+}
+
+func always(trees []Tree) func(context.Context, error) ([]Tree, error) {
+	return func(context.Context, error) ([]Tree, error) { return trees, nil }
 }
 
 // turn replaces a server, which is killed. between runs after Prepare.
@@ -231,7 +235,7 @@ func TestCompareTreesFindsDifferences(t *testing.T) {
 		{b.copies[1].Server, b.copies[1].Host, func(ctx context.Context) (*client.Client, error) { return b.open(ctx, b.Addr(1)) }},
 		{b.copies[2].Server, b.copies[2].Host, func(ctx context.Context) (*client.Client, error) { return b.open(ctx, other.Addr(1)) }},
 	}
-	if _, err := CompareTrees(t.Context(), trees); !errors.As(err, &d) || !slices.Equal(d.Servers, []string{"zk2"}) || !strings.Contains(d.What, "memory") {
+	if _, err := CompareTrees(t.Context(), always(trees)); !errors.As(err, &d) || !slices.Equal(d.Servers, []string{"zk2"}) || !strings.Contains(d.What, "memory") {
 		t.Errorf("with another memory: %v", err)
 	}
 }
