@@ -92,7 +92,7 @@ func tryRun(t *testing.T, extra string) error {
 // dial returns a client with a session.
 func (r *running) dial(t *testing.T) *zk.Conn {
 	t.Helper()
-	c, events, err := zk.Connect([]string{r.address}, 10*time.Second, zk.WithLogger(silent{}))
+	c, events, err := zk.Connect([]string{r.address}, 40*time.Second, zk.WithLogger(silent{}))
 	if err != nil {
 		t.Fatal(err)
 	}

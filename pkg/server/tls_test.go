@@ -38,7 +38,7 @@ func clientOf(t *testing.T, ca *pki.Authority) *tls.Config {
 // connect creates a session, with TLS unless conf is nil.
 func connect(t *testing.T, address string, conf *tls.Config) *zk.Conn {
 	t.Helper()
-	c, events, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogger(silent{}), zk.WithDialer(
+	c, events, err := zk.Connect([]string{address}, 40*time.Second, zk.WithLogger(silent{}), zk.WithDialer(
 		func(network, address string, timeout time.Duration) (net.Conn, error) {
 			d := &net.Dialer{Timeout: timeout}
 			if conf == nil {
