@@ -19,6 +19,7 @@ import (
 // connection is an SSH connection to a host. All commands and files for the host use it.
 type connection struct {
 	on     string // the host, for messages
+	tcp    *watchedConn
 	client *ssh.Client
 	gone   chan struct{} // closed with the connection
 	once   sync.Once
@@ -40,8 +41,8 @@ type connection struct {
 }
 
 // newConnection takes ownership of client and starts the keepalive requests.
-func newConnection(on string, client *ssh.Client, every, patience time.Duration) *connection {
-	c := &connection{on: on, client: client, gone: make(chan struct{}), sessions: sessions{limit: sshdSessions}}
+func newConnection(on string, tcp *watchedConn, client *ssh.Client, every, patience time.Duration) *connection {
+	c := &connection{on: on, tcp: tcp, client: client, gone: make(chan struct{}), sessions: sessions{limit: sshdSessions}}
 	go func() {
 		err := client.Wait()
 		if err == nil || errors.Is(err, io.EOF) {
@@ -65,10 +66,7 @@ func (c *connection) watch(every, patience time.Duration) {
 		case <-tick.C:
 		}
 		answered := make(chan error, 1)
-		go func() {
-			_, _, err := c.client.SendRequest("keepalive@openssh.com", true, nil)
-			answered <- err
-		}()
+		go func() { answered <- c.ping() }()
 		timer := time.NewTimer(patience)
 		select {
 		case <-c.gone:
@@ -81,6 +79,20 @@ func (c *connection) watch(every, patience time.Duration) {
 		}
 		timer.Stop()
 	}
+}
+
+// ping waits for one round trip to the host.
+func (c *connection) ping() error {
+	_, _, err := c.client.SendRequest("keepalive@openssh.com", true, nil)
+	return err
+}
+
+// broken returns an error if the connection has ended. Package ssh reports that as the normal end of all outputs.
+func (c *connection) broken() error {
+	if c.alive() && c.tcp.err() == nil {
+		return nil
+	}
+	return c.failure(net.ErrClosed)
 }
 
 // end closes the connection. Only the reason of the first call is kept.

@@ -238,7 +238,7 @@ func (d *Dialer) attempt(ctx context.Context, h *hop, open func(context.Context)
 		return nil, err
 	}
 	d.opts.Logger.DebugContext(ctx, "connected", "host", h.on, "address", h.addr(), "user", h.user, "took", time.Since(begun))
-	return newConnection(h.on, client, d.opts.KeepAlive, d.opts.Patience), nil
+	return newConnection(h.on, watched, client, d.opts.KeepAlive, d.opts.Patience), nil
 }
 
 // watchedConn records the first error of a connection.

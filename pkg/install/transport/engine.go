@@ -22,9 +22,8 @@ import (
 // mark, so that sudo cannot read it as a password, and the command cannot read a password as input.
 
 const (
-	drainIdle = 500 * time.Millisecond // how long to wait for more output after a command has ended
-	killGrace = 2 * time.Second        // between SIGTERM and SIGKILL
-	killLimit = 10 * time.Second       // limit for stopping a command
+	killGrace = 2 * time.Second  // between SIGTERM and SIGKILL
+	killLimit = 10 * time.Second // limit for stopping a command
 )
 
 // A starter starts scripts on a host.
@@ -40,6 +39,7 @@ type process struct {
 	exit           <-chan exitStatus // receives one value
 	hangup         func()            // releases the process and its pipes; idempotent
 	keep           func()            // call it if the process runs until the host is closed; may be nil
+	conn           *connection       // nil on this machine
 }
 
 // exitStatus is the exit status of a process. If it is unknown, err says why.
@@ -93,8 +93,7 @@ func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
 		}
 		return Result{}, e.problem(cmd, fmt.Errorf("stopped: %w", err), "")
 	}
-	r.drain(p)
-	res, err := e.result(cmd, r, status)
+	res, err := e.result(cmd, r, r.drain(ctx, p, status))
 	if cmd.Stdout != nil {
 		if res.Stdout = nil; err == nil && ctx.Err() != nil { // the last write failed
 			err = e.problem(cmd, context.Cause(ctx), "")
@@ -148,8 +147,7 @@ func (e *engine) stop(ctx context.Context, group string) error {
 	if err != nil {
 		return err
 	}
-	r.drain(p)
-	_, err = e.result(cmd, r, status)
+	_, err = e.result(cmd, r, r.drain(ctx, p, status))
 	return err
 }
 
@@ -370,35 +368,13 @@ func (r *running) settle(p *process) error {
 	return nil
 }
 
-// drain waits until both outputs are closed. If a daemon keeps them open, it stops when there is no more output.
-func (r *running) drain(p *process) {
-	done := make(chan struct{})
-	go func() { r.readers.Wait(); close(done) }()
-	tick := time.NewTicker(drainIdle)
-	defer tick.Stop()
-	for seen := r.seen(); ; {
-		select {
-		case <-done:
-			return
-		case <-tick.C:
-			now := r.seen()
-			if now == seen {
-				return
-			}
-			seen = now
-		}
-	}
-}
-
-func (r *running) seen() int64 { return r.stdout.total.Load() + r.stderr.total.Load() }
-
 // output collects one output of a process.
 type output struct {
 	mu    sync.Mutex
 	buf   []byte
 	clean bool         // after the mark: buf contains only output of the command
 	to    func([]byte) // receives this output instead of buf; may be nil
-	total atomic.Int64
+	steps atomic.Int64 // odd while a chunk is processed
 }
 
 // follow reads src until its end. It passes all output to find until that returns the part after the mark.
@@ -407,8 +383,9 @@ func (o *output) follow(src io.Reader, find func([]byte) []byte) {
 	for {
 		n, err := src.Read(chunk)
 		if n > 0 {
+			o.steps.Add(1)
 			o.add(chunk[:n], find)
-			o.total.Add(int64(n))
+			o.steps.Add(1)
 		}
 		if err != nil {
 			return

@@ -135,7 +135,7 @@ func (c *connection) session(ctx context.Context, want request, urgent bool) (*p
 	exit := make(chan exitStatus, 1)
 	go func() { exit <- c.follow(o.reqs) }()
 	var kept atomic.Bool
-	return &process{stdin: closeWriter{o.ch}, stdout: o.ch, stderr: o.ch.Stderr(), exit: exit,
+	return &process{stdin: closeWriter{o.ch}, stdout: o.ch, stderr: o.ch.Stderr(), exit: exit, conn: c,
 		keep: sync.OnceFunc(func() { kept.Store(true); c.sessions.keep(1) }),
 		hangup: sync.OnceFunc(func() {
 			if kept.Load() {

@@ -65,7 +65,7 @@ func startRootShell(ctx context.Context, e *engine) (*rootShell, error) {
 	select {
 	case <-r.started:
 	case status := <-p.exit:
-		r.drain(p)
+		status = r.drain(ctx, p, status)
 		p.hangup()
 		if _, err = e.result(cmd, r, status); err == nil {
 			err = e.problem(cmd, errors.New("the shell ended"), "")
@@ -158,7 +158,7 @@ func (s *rootShell) start(ctx context.Context, script string, urgent bool) (*pro
 	}
 	exit := make(chan exitStatus, 1)
 	go func() { exit <- s.wait(p, done) }()
-	return &process{stdin: p.stdin, stdout: stdout, stderr: p.stderr, exit: exit, hangup: p.hangup}, nil
+	return &process{stdin: p.stdin, stdout: stdout, stderr: p.stderr, exit: exit, hangup: p.hangup, conn: p.conn}, nil
 }
 
 // processNamed reads the id of the process that printed the name. It skips the output of the login shell.
