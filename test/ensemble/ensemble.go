@@ -162,6 +162,9 @@ func zooCfg(o Options, s subnet, srv *server) []byte {
 	if srv.sid > o.Servers {
 		keys["peerType"] = "observer"
 	}
+	if o.Config["tickTime"] == "" {
+		keys["maxSessionTimeout"] = "10000" // with 20 short ticks, clients leave a server that stalls for 3 seconds
+	}
 	maps.Copy(keys, o.Config)
 	var b strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(keys)) {

@@ -23,7 +23,7 @@ import (
 
 var duration = flag.Duration("recipes.duration", 10*time.Second, "how long the holders of a lock work under faults")
 
-// sessionTimeout is the longest one that the servers of this package allow.
+// sessionTimeout is short, because tests wait until sessions expire.
 const sessionTimeout = 20 * ensemble.TickTime
 
 // exitLost is the status of zkctl when its lock was lost.
