@@ -69,7 +69,9 @@ func TestRenderShowsOneState(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			launch := launcher(t)
 			e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"tickTime": "2000"}, Launch: func(int) ensemble.Launcher { return launch }})
-			ctx, stop := context.WithTimeout(t.Context(), 2*ensemble.Patience)
+			ctx, stop := context.WithCancel(t.Context())
+			stalled := time.AfterFunc(2*ensemble.Patience, stop) // each new state restarts it
+			defer stalled.Stop()
 			var writer sync.WaitGroup
 			defer writer.Wait()
 			defer stop()
@@ -104,7 +106,10 @@ func TestRenderShowsOneState(t *testing.T) {
 				if got := string(slices.Concat(texts...)); err != nil || got != want {
 					t.Fatalf("the files have %q, want %q", got, want)
 				}
-				states[n] = true
+				if !states[n] {
+					states[n] = true
+					stalled.Reset(2 * ensemble.Patience)
+				}
 				select {
 				case <-source.Changed():
 				case <-ctx.Done():
