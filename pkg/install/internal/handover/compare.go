@@ -62,19 +62,23 @@ func CompareTrees(ctx context.Context, serving func(ctx context.Context, failure
 	ctx, cancel := context.WithTimeout(ctx, compareLimit)
 	defer cancel()
 	var failure error
+	var before []Tree
 	for range compareAttempts {
 		trees, err := serving(ctx, failure)
 		if err != nil {
 			return "", errors.Join(failure, err)
 		}
-		if len(trees) < 2 {
+		gone := func(t Tree) bool {
+			return !slices.ContainsFunc(trees, func(now Tree) bool { return now.Server.Name == t.Server.Name })
+		}
+		if len(trees) < 2 || slices.ContainsFunc(before, gone) { // a server that is gone may be the one that differs
 			return "", failure
 		}
 		summary, err := compareOnce(ctx, trees)
 		if err == nil || ctx.Err() != nil {
 			return summary, err
 		}
-		failure = err
+		failure, before = err, trees
 	}
 	return "", failure
 }

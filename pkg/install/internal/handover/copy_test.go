@@ -77,12 +77,15 @@ func (b *bed) open(ctx context.Context, servers ...string) (*client.Client, erro
 	return client.Open(ctx, client.Config{Servers: servers})
 }
 
-func (b *bed) compare() error {
-	var trees []Tree
+func (b *bed) trees() (trees []Tree) {
 	for sid := 1; sid <= b.Len(); sid++ {
 		trees = append(trees, Tree{b.copies[sid].Server, b.copies[sid].Host, func(ctx context.Context) (*client.Client, error) { return b.open(ctx, b.Addr(sid)) }})
 	}
-	summary, err := CompareTrees(b.t.Context(), always(trees))
+	return trees
+}
+
+func (b *bed) compare() error {
+	summary, err := CompareTrees(b.t.Context(), always(b.trees()))
 	b.t.Log(summary)
 	return err
 }
@@ -227,6 +230,14 @@ func TestCompareTreesFindsDifferences(t *testing.T) {
 	var d *Difference
 	if err := b.compare(); !errors.As(err, &d) || !errors.Is(err, ErrTreesDiffer) || !slices.Equal(d.Servers, []string{"zk2"}) || !strings.Contains(d.What, "see /forged") {
 		t.Errorf("with other files: %v", err)
+	}
+
+	// The server that differs stops after the first attempt.
+	_, err := CompareTrees(t.Context(), func(_ context.Context, failure error) ([]Tree, error) {
+		return slices.DeleteFunc(b.trees(), func(tree Tree) bool { return failure != nil && tree.Server.Name == "zk2" }), nil
+	})
+	if !errors.Is(err, ErrTreesDiffer) {
+		t.Errorf("after the server stopped: %v", err)
 	}
 
 	// The files are equal, but the memory of one server has other znodes.
