@@ -47,7 +47,7 @@ check: lint ## lint and the quick tests; run it before each commit
 	go test -short -vet=off -p 4 -skip '$(REPEATING)' $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
 
 test: test-deps test-binary ## all tests, the longest ones with a sample of their cases; installs what they need when root, else says what it skips (with CI=true, that fails)
-	$(GOTEST) -count=1 -timeout 80m ./test/interop ./test/e2e ./pkg/install ./test/migration ./... # the longest first, so that others run beside them
+	ZKCTL_TEST_TIER=integration $(GOTEST) -count=1 -timeout 80m ./test/interop ./test/e2e ./pkg/install ./test/migration ./... # the longest first, so that others run beside them
 
 .PHONY: test-all test-binary race-binary
 test-all: ## make test with the cases that its samples leave out

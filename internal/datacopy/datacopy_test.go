@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/txn"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 const epoch1, epoch2 = 1 << 32, 2 << 32
@@ -377,9 +378,7 @@ func TestMyID(t *testing.T) {
 }
 
 func TestOwner(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files away")
-	}
+	need.Root(t)
 	h := newHost(t, "3.8.0", false)
 	h.r.To.User = "nobody"
 	h.log(creates(1, 1)...)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // The forms of the files that Debian and Red Hat install. The tests do not contact their hosts.
@@ -153,9 +155,10 @@ func TestRefusedRules(t *testing.T) {
 }
 
 func TestCanonicalNames(t *testing.T) {
+	need.Integration(t)
 	names, err := net.LookupAddr("127.0.0.1")
 	if err != nil {
-		t.Skipf("the loopback address has no name: %v", err)
+		t.Fatalf("the loopback address has no name: %v", err)
 	}
 	c := &Conversation{state: accepted, client: "zookeeper/" + strings.TrimSuffix(names[0], ".") + "@R"}
 	check(t, (&Peers{Canonical: true}).Admit(t.Context(), c, []string{"127.0.0.1"}))

@@ -43,6 +43,7 @@ var unpacked struct {
 // test needs them; see [need.Installed].
 func ReleaseJars(t testing.TB, release string) string {
 	t.Helper()
+	need.Integration(t)
 	unpacked.Lock()
 	defer unpacked.Unlock()
 	if unpacked.dirs == nil {
@@ -67,15 +68,15 @@ func unpackRelease(release string) (string, error) {
 	if _, err := os.Stat(filepath.Join(jars, "zookeeper.jar")); err == nil {
 		return jars, nil
 	}
-	work, err := os.MkdirTemp("", "zkctl-archive-")
+	if err := os.MkdirAll(filepath.Dir(root), 0o755); err != nil {
+		return "", err
+	}
+	work, err := os.MkdirTemp(filepath.Dir(root), "partial-") // a rename does not cross file systems
 	if err != nil {
 		return "", err
 	}
 	defer os.RemoveAll(work)
 	if err := fetchRelease(release, work); err != nil {
-		return "", err
-	}
-	if err := os.MkdirAll(filepath.Dir(root), 0o755); err != nil {
 		return "", err
 	}
 	// If another test process was faster, its directory is kept.

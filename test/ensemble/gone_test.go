@@ -13,6 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // The tests in this file take the files away from running servers.
@@ -201,11 +202,12 @@ func TestPurgeIsNoLoss(t *testing.T) {
 }
 
 func TestDiskUnmounted(t *testing.T) {
+	need.Root(t)
 	e := Start(t, Options{Idle: true})
 	dir := filepath.Join(e.Dir(1), "zkdata")
 	mount := func() error { return syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=16m") }
 	if err := mount(); err != nil {
-		t.Skipf("this user cannot mount: %v", err)
+		t.Fatalf("this user cannot mount: %v", err)
 	}
 	t.Cleanup(func() {
 		for syscall.Unmount(dir, syscall.MNT_DETACH) == nil {

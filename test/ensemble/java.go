@@ -17,7 +17,7 @@ const javaPackages = "default-jre-headless libzookeeper-java"
 const javaDir = "/usr/share/java"
 
 // ClassPath returns the class path of Apache's client and server as packaged by
-// Debian. It skips the test if they are not installed.
+// Debian. The test needs them; see [need.Installed].
 func ClassPath(t testing.TB) string {
 	t.Helper()
 	need.Program(t, "java", javaPackages)

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // Releases returns the commits of the released versions, oldest first.
@@ -13,16 +15,17 @@ func Releases() []string { return []string{"82bbaf7", "bddf668"} }
 // cache does not depend on that directory.
 const buildRelease = `set -e; cd "$(git rev-parse --show-toplevel)"
 date=$(TZ=UTC git log -1 --format=%cd --date=format-local:'%Y-%m-%d %H:%M UTC' "$1")
-git archive "$1" cmd pkg inventory templates go.mod go.sum | tar -x -C "$2"; cd "$2"
+git archive "$1" | tar -x -C "$2"; cd "$2"
 CGO_ENABLED=0 exec go build -trimpath -buildvcs=false -ldflags "-s -w -X main.commit=$1 -X 'main.date=$date'" -o zkctl ./cmd/zkctl`
 
 // Released builds the zkctl of a commit from the project's history and returns
-// its path, which is valid until the test ends. It skips the test if the history
+// its path, which is valid until the test ends. It fails the test if the history
 // does not have the commit.
 func Released(t testing.TB, commit string) string {
 	t.Helper()
+	need.Integration(t)
 	if out, err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("the history has no commit %s, which this test compiles; clone the whole repository: %v %s", commit, err, out)
+		t.Fatalf("the history has no commit %s, which this test compiles; clone the whole repository: %v %s", commit, err, out)
 	}
 	dir := t.TempDir()
 	if out, err := exec.Command("bash", "-o", "pipefail", "-c", buildRelease, "bash", commit, dir).CombinedOutput(); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 const diskSize = 6 << 20
@@ -22,9 +23,10 @@ const diskSize = 6 << 20
 // smallDisk mounts a file system of diskSize.
 func smallDisk(t *testing.T) string {
 	t.Helper()
+	need.Root(t)
 	dir := t.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", diskSize)); err != nil {
-		t.Skipf("cannot mount a file system: %v", err)
+		t.Fatalf("cannot mount a file system: %v", err)
 	}
 	t.Cleanup(func() { check(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	return dir

@@ -1,7 +1,7 @@
-// Package need checks for the programs and files that test/deps.sh installs.
+// Package need assigns tests to tiers, and checks for what test/deps.sh installs.
 //
-// A test without one of them is skipped. With CI=true it fails, so that a run cannot pass without its
-// tests. A test that needs something else, such as root or a feature of the kernel, calls t.Skip itself.
+// A test that asks for anything here belongs to the integration tier. The basic tier skips it, whatever the
+// machine has. In the other tiers, it fails if something is missing.
 package need
 
 import (
@@ -15,12 +15,9 @@ import (
 // missing.
 func Installed(t testing.TB, err error, packages string) {
 	t.Helper()
-	switch {
-	case err == nil:
-	case os.Getenv("CI") == "true":
-		t.Fatalf("%v; CI=true allows no skip: run make test-deps as root, or apt-get install %s", err, packages)
-	default:
-		t.Skipf("%v: apt-get install %s", err, packages)
+	Integration(t)
+	if err != nil {
+		t.Fatalf("%v: run make test-deps as root, or apt-get install %s", err, packages)
 	}
 }
 
@@ -51,6 +48,7 @@ func File(t testing.TB, path, packages string) string {
 // Python returns the path of Debian's Python, which must be able to import modules.
 func Python(t testing.TB, modules, packages string) string {
 	t.Helper()
+	Integration(t)
 	const python = "/usr/bin/python3"
 	if err := exec.Command(python, "-c", "import "+modules).Run(); err != nil {
 		Installed(t, fmt.Errorf("%s cannot import %s: %w", python, modules, err), packages)

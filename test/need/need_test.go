@@ -2,10 +2,9 @@ package need
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -17,42 +16,59 @@ type recorder struct {
 
 func (r *recorder) Fatalf(format string, args ...any) {
 	r.ended = "fail " + fmt.Sprintf(format, args...)
-}
-func (r *recorder) Skipf(format string, args ...any) {
-	r.ended = "skip " + fmt.Sprintf(format, args...)
+	runtime.Goexit()
 }
 
-func TestMissingFailsOnlyInCI(t *testing.T) {
-	for ci, want := range map[string]string{"": "skip", "false": "skip", "true": "fail"} {
-		t.Setenv("CI", ci)
-		for name, look := range map[string]func(testing.TB, string, string) string{"Program": Program, "File": File, "Python": Python} {
-			r := &recorder{TB: t}
-			look(r, "zkctl_absent", "its-package")
-			if !strings.HasPrefix(r.ended, want) || !strings.Contains(r.ended, "zkctl_absent") || !strings.Contains(r.ended, "install its-package") {
-				t.Errorf("CI=%s, %s: %q, want %s", ci, name, r.ended, want)
+func (r *recorder) Skip(args ...any) {
+	r.ended = "skip " + fmt.Sprint(args...)
+	runtime.Goexit()
+}
+
+type lookup func(t testing.TB, name, packages string) string
+
+func ending(t *testing.T, look lookup, name string) string {
+	r := &recorder{TB: t}
+	var wg sync.WaitGroup
+	wg.Go(func() { look(r, name, "its-package") })
+	wg.Wait()
+	return r.ended
+}
+
+func setTier(t *testing.T, tier, all string) {
+	t.Setenv("ZKCTL_TEST_TIER", tier)
+	t.Setenv("ZKCTL_TEST_ALL", all)
+}
+
+func TestBasicTierIgnoresWhatIsInstalled(t *testing.T) {
+	setTier(t, "", "")
+	for name, look := range map[string]lookup{"sh": Program, "need.go": File, "sys": Python, "zkctl_absent": Program} {
+		if got := ending(t, look, name); got != "skip "+LeftOut {
+			t.Errorf("%s: %q, want a skip", name, got)
+		}
+	}
+}
+
+func TestMissingFailsInOtherTiers(t *testing.T) {
+	for _, env := range [][2]string{{"integration", ""}, {"all", ""}, {"", "1"}} {
+		setTier(t, env[0], env[1])
+		for _, look := range []lookup{Program, File, Python} {
+			got := ending(t, look, "zkctl_absent")
+			if !strings.HasPrefix(got, "fail") || !strings.Contains(got, "zkctl_absent") || !strings.Contains(got, "install its-package") {
+				t.Errorf("%q: %q, want a failure that names the package", env, got)
 			}
 		}
-		r := &recorder{TB: t}
-		if Program(r, "sh", "dash") == "" || File(r, "need.go", "zkctl") == "" || r.ended != "" {
-			t.Errorf("CI=%s: %q, although nothing is missing", ci, r.ended)
+		if got := ending(t, Program, "sh") + ending(t, File, "need.go"); got != "" {
+			t.Errorf("%q: %q, although nothing is missing", env, got)
 		}
 	}
 }
 
-// TestDepsFailsOnlyInCI runs test/deps.sh for a user other than root, on a machine without any package.
-func TestDepsFailsOnlyInCI(t *testing.T) {
-	bash, bin := Program(t, "bash", "bash"), t.TempDir()
-	for name, script := range map[string]string{"id": "echo 1000", "dpkg-query": "exit 1", "grep": "exit 1", "apt-get": "exit 1"} {
-		if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
-			t.Fatal(err)
+func TestUnknownTier(t *testing.T) {
+	setTier(t, "integraton", "")
+	defer func() {
+		if got := fmt.Sprint(recover()); !strings.Contains(got, "integraton is unknown") {
+			t.Errorf("got %s, want a panic that names the tier", got)
 		}
-	}
-	for ci, want := range map[string]int{"": 0, "true": 1} {
-		cmd := exec.Command(bash, "../deps.sh")
-		cmd.Env = []string{"PATH=" + bin, "CI=" + ci}
-		out, err := cmd.CombinedOutput()
-		if cmd.ProcessState.ExitCode() != want || !strings.Contains(string(out), "python3-kazoo") {
-			t.Errorf("CI=%s: %v, want exit status %d\n%s", ci, err, want, out)
-		}
-	}
+	}()
+	Current()
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -30,9 +31,10 @@ const source = "../.."
 // TestPackages builds only for the system and the architecture of this machine.
 // For others, only one word of the command line differs.
 func TestPackages(t *testing.T) {
+	need.Integration(t)
 	for _, program := range []string{"make", "bash", "tar", "gzip"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
+			t.Fatal(err)
 		}
 	}
 	dist := t.TempDir()
@@ -138,7 +140,7 @@ func checkSums(t *testing.T, dist string) {
 // hosts.
 func installDeb(t *testing.T, deb string) {
 	if _, err := exec.LookPath("dpkg"); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	tb := harness.Boot(t, testbed.Options{Hosts: 3})
 	desk := tb.Host(0)

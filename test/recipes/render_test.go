@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/configfile"
 	"github.com/zkctl/zkctl/pkg/recipes"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // writeStates changes the tree as fast as it can. After transaction n, each of its ten values is n, and the names of its two
@@ -204,9 +205,10 @@ func TestRenderDuringOutage(t *testing.T) {
 
 // TestMountedFiles writes files that are mounted as in a container, also into a directory that is read-only.
 func TestMountedFiles(t *testing.T) {
+	need.Root(t)
 	t.Parallel()
 	if out, err := exec.Command("unshare", "-rm", "true").CombinedOutput(); err != nil {
-		t.Skipf("no mount namespace: %v %s", err, out)
+		t.Fatalf("no mount namespace: %v %s", err, out)
 	}
 	e := ensemble.Start(t, ensemble.Options{})
 	const script = `set -e

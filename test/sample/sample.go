@@ -3,12 +3,13 @@
 package sample
 
 import (
-	"os"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
-// All reports whether tests run all their cases, because ZKCTL_TEST_ALL is set.
-func All() bool { return os.Getenv("ZKCTL_TEST_ALL") != "" }
+// All reports whether tests run all their cases.
+func All() bool { return need.Current() == need.TierAll }
 
 // Or returns all if tests run all their cases, and some otherwise.
 func Or[T comparable](some, all T) T {
@@ -22,6 +23,6 @@ func Or[T comparable](some, all T) T {
 func Omit(t testing.TB) {
 	t.Helper()
 	if !All() {
-		t.Skip("not in the sample: run make test-all, or set ZKCTL_TEST_ALL=1")
+		t.Skip("not in the sample: run make test-all, or set ZKCTL_TEST_TIER=all")
 	}
 }

@@ -60,15 +60,15 @@ func missingPackages() (missing []string) {
 	return missing
 }
 
-// Need ends a test if this machine cannot boot hosts. Package need decides about
-// missing programs. Without root or cgroups, the test is skipped.
+// Need puts a test into the integration tier, and fails it if this machine cannot boot hosts.
 func Need(t testing.TB) {
 	t.Helper()
+	need.Integration(t)
 	if missing := missingPackages(); len(missing) > 0 {
 		need.Installed(t, errors.New("testbed: programs are missing"), strings.Join(missing, " "))
 	}
 	if err := Check(); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -226,9 +227,7 @@ func TestDiffers(t *testing.T) {
 
 // A user without sudo learns which file he may not read. It is not reported as missing.
 func TestDenied(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can run the script as another user")
-	}
+	need.Root(t)
 	for name, c := range map[string]struct {
 		dir, file os.FileMode
 		denied    string // below the directory of the test

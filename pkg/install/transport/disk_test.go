@@ -6,13 +6,16 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 func TestDiskFull(t *testing.T) {
+	need.Root(t)
 	hosts(t, func(t *testing.T, h Host) {
 		dir := t.TempDir()
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=256k"); err != nil {
-			t.Skipf("cannot mount a small tmpfs: %v", err)
+			t.Fatalf("cannot mount a small tmpfs: %v", err)
 		}
 		defer func() { must(t, syscall.Unmount(dir, 0)) }()
 		must(t, os.WriteFile(dir+"/f", []byte("old"), 0o644))

@@ -14,9 +14,7 @@ import (
 // machine, which no other process sees. The files must exist.
 func withFiles(t *testing.T, files map[string]string) []string {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("this needs root: it makes a mount namespace")
-	}
+	need.Root(t)
 	by := []string{need.Program(t, "unshare", "util-linux"), "--mount", "--propagation", "private", "/bin/sh", "-c",
 		`while [ "$1" != -- ]; do mount --bind "$1" "$2" || exit; shift 2; done; shift; exec "$@"`, "sh"}
 	dir := t.TempDir()
@@ -24,13 +22,13 @@ func withFiles(t *testing.T, files map[string]string) []string {
 		file := filepath.Join(dir, strconv.Itoa(len(by)))
 		must(t, os.WriteFile(file, []byte(content), 0o644))
 		if _, err := os.Stat(p); err != nil {
-			t.Skipf("%s is not there to be replaced", p)
+			t.Fatalf("%s is not there to be replaced", p)
 		}
 		by = append(by, file, p)
 	}
 	by = append(by, "--")
 	if out, err := exec.Command(by[0], append(by[1:], "true")...).CombinedOutput(); err != nil {
-		t.Skipf("no mount namespace can be made here: %v: %s", err, out)
+		t.Fatalf("no mount namespace can be made here: %v: %s", err, out)
 	}
 	return by
 }

@@ -75,9 +75,7 @@ func sudoHost(t *testing.T, ask Prompter, script string) (Host, *sshServer) {
 }
 
 func TestRootNeedsNoSudo(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this needs root: it logs in as root")
-	}
+	need.Root(t)
 	for _, h := range []Host{Local("here", nil), first(connected(t))} {
 		root, err := h.Root(testContext(t))
 		must(t, err)
@@ -166,9 +164,7 @@ func TestSudoPasswordChangesMeanwhile(t *testing.T) {
 // asNobody returns a host on which commands run as the user nobody.
 func asNobody(t *testing.T) Host {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("this needs root: it becomes another user")
-	}
+	need.Root(t)
 	need.Program(t, "setpriv", "util-linux")
 	h, s := connected(t)
 	installSudo(t, s, fakeSudo, "setpriv --reuid=65534 --regid=65534 --clear-groups")
@@ -203,9 +199,7 @@ func TestNoPermission(t *testing.T) {
 }
 
 func TestOwner(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this needs root: it gives files away")
-	}
+	need.Root(t)
 	hosts(t, func(t *testing.T, h Host) {
 		ctx, dir := testContext(t), t.TempDir()
 		must(t, h.WriteFile(ctx, dir+"/f", []byte("x"), FileMeta{Mode: 0o4755, Owner: "nobody", Group: "daemon"}))

@@ -47,7 +47,7 @@ func TestParseDefinition(t *testing.T) {
 func TestShellWordsLikeShell(t *testing.T) {
 	sh, err := exec.LookPath("sh")
 	if err != nil {
-		t.Skip("no sh on this host")
+		t.Fatal("no sh on this host")
 	}
 	for _, text := range []string{`a  b`, `'a b'"c d"e`, `a\ b \\ \'`, `"a\\b\"c\d"`, `'' "" a`, `a'b\c'd`, "a\tb", `"it's"`} {
 		out, err := exec.Command(sh, "-c", `printf '[%s]' `+text).Output()

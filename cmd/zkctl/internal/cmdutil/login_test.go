@@ -4,20 +4,20 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // A hosts.yaml that another user has left in a directory runs its command only if it is named.
 func TestCommandInInventoryOfAnotherUser(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give a file away")
-	}
+	need.Root(t)
 	t.Chdir(t.TempDir())
 	const text = "hosts: [{address: 127.0.0.1}]\nauth: {superUser: a, users: [{name: a, password: {command: touch ran; echo pw}}]}\n"
 	if err := os.WriteFile(defaultInventory, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Chown(defaultInventory, 1, 1); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	env := Environment{Getenv: func(string) string { return "" }}
 	var found, named ClientFlags
