@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/kerberos"
+	"github.com/zkctl/zkctl/internal/tuning"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/audit"
@@ -403,6 +404,7 @@ func (s *Server) pipelineConfig() pipeline.Config {
 		RequestThrottle: c.RequestThrottle,
 		RequestMemory:   requestMemory(c),
 		MaxTxn:          maxTxn(c),
+		Tuning:          tuning.FromEnvironment(s.log),
 		MaxBuffer:       c.JuteMaxBuffer,
 		CompatibleWith:  c.CompatibleWith,
 		Logger:          s.log, Metrics: s.metrics,
@@ -423,8 +425,8 @@ func (s *Server) frontConfig() front.Config {
 	return front.Config{
 		MaxPerIP: c.MaxClientCnxns, MaxConns: c.MaxCnxns, MaxFrame: c.JuteMaxBuffer,
 		SilentTimeout: c.SessionlessTimeout, OutstandingLimit: s.outstandingLimit(), Backlog: c.ClientPortListenBacklog,
-		KeepAlive: c.ClientTCPKeepAlive,
-		IsWord:    s.words.known, Word: s.words.answer, LongWord: s.words.longAnswer, Logger: s.log,
+		KeepAlive: c.ClientTCPKeepAlive, Tuning: tuning.FromEnvironment(s.log),
+		IsWord: s.words.known, Word: s.words.answer, LongWord: s.words.longAnswer, Logger: s.log,
 	}
 }
 

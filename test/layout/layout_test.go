@@ -193,6 +193,7 @@ func may() map[string][]string {
 		"pkg/server/auth/digestmd5": {},
 		"pkg/server/auth/jaas":      {"pkg/spelling", "pkg/textfile"},
 		"pkg/server/quorum": {
+			"pkg/server/internal/claim",
 			"pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/zab", "pkg/server/portuse",
 			"pkg/server/metrics", "pkg/server/condition", "pkg/server/auth/digestmd5", "pkg/server/config",
 			"pkg/server/workqueue", "pkg/server/nonblock", "pkg/server/periodic", "pkg/server/internal/oldmembers", "internal/kerberos",
@@ -201,11 +202,12 @@ func may() map[string][]string {
 			"pkg/server/config", "pkg/server/proto", "pkg/server/storage", "pkg/server/tree", "pkg/server/internal/oldmembers",
 		},
 		"pkg/server/pipeline": {
+			"internal/tuning", "pkg/server/internal/claim",
 			"pkg/server/config", "pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/tree", "pkg/server/watch",
 			"pkg/server/session", "pkg/server/storage", "pkg/server/zab", "pkg/server/quorum", "pkg/server/auth",
 			"pkg/server/metrics", "pkg/server/audit", "pkg/server/writers", "pkg/server/workqueue", "pkg/server/periodic",
 		},
-		"pkg/server/front":     {"pkg/server/jute", "pkg/server/nonblock", "pkg/server/pipeline", "pkg/server/portuse"},
+		"pkg/server/front":     {"internal/tuning", "pkg/server/jute", "pkg/server/nonblock", "pkg/server/pipeline", "pkg/server/portuse"},
 		"pkg/server/workqueue": {},
 		"pkg/server/nonblock":  {},
 		"pkg/server/periodic":  {},

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/nonblock"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
@@ -285,6 +286,7 @@ func (c *conn) readLarge(r *bufio.Reader, n int) ([]byte, error) {
 // while its answers wait for the client or for memory.
 func (c *conn) pause() error {
 	if limit := c.s.cfg.OutstandingLimit; limit > 0 && c.s.p.Crowded(limit) {
+		c.s.cfg.Tuning.Reach(tuning.Outstanding)
 		c.flush()
 		c.pc.Work()
 		c.pc.WaitAnswered(limit)

@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/portuse"
 )
@@ -60,6 +61,8 @@ type Config struct {
 	LongWord func(word string, more io.Reader) func(io.Writer) error
 	// Logger receives the messages for operators.
 	Logger *slog.Logger
+	// Tuning is nil except in the tests of this module.
+	Tuning *tuning.Limits
 
 	// stallLimit is how long a connection may make no progress while MaxQueued is exceeded.
 	stallLimit time.Duration
@@ -93,6 +96,8 @@ func Listen(ctx context.Context, cfg Config, p *pipeline.Pipeline) (*Server, err
 	if err != nil {
 		return nil, err
 	}
+	cfg.MaxQueued = int64(cfg.Tuning.Value(tuning.TotalOutput, int(cfg.MaxQueued)))
+	cfg.OutstandingLimit = cfg.Tuning.Value(tuning.Outstanding, cfg.OutstandingLimit)
 	return &Server{
 		cfg: cfg, p: p, ln: ln, conns: make(map[*conn]struct{}), perIP: make(map[netip.Addr]int), reserveAbove: p.ReserveAbove(),
 		output: newOutputLimit(cfg.MaxQueued), opened: time.Now(), pollers: newPollers(),

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/tuning"
 )
 
 // Unsent output is limited for each connection (softQueue, hardQueue) and for all together
@@ -63,14 +65,15 @@ func (c *conn) mustPause() bool {
 		return false
 	}
 	unsent := max(c.queued.size(), (c.queued.size()+c.sending.size())/2)
-	return c.turn != noTurn || unsent > minCounted && (unsent > softQueue || c.s.outputBytes() > c.s.output.step())
+	return c.turn != noTurn || unsent > minCounted && (unsent > c.s.cfg.Tuning.Value(tuning.Output, softQueue) || c.s.outputBytes() > c.s.output.step())
 }
 
 // outputFull reports whether the connection's own buffers are so large that even the reads that
 // were received already must wait; c.mu is locked.
 func (c *conn) outputFull() bool {
 	unsent := max(len(c.queued.buf), (len(c.queued.buf)+len(c.sending.buf))/2)
-	return unsent > crowdedSoftQueue && (unsent > softQueue || c.s.outputBytes() > c.s.output.max/2)
+	soft := c.s.cfg.Tuning.Value(tuning.Output, softQueue)
+	return unsent > soft || unsent > crowdedSoftQueue && c.s.outputBytes() > c.s.output.max/2
 }
 
 // Full implements [pipeline.Backpressure].

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/tuning"
 )
 
 // Clients that wait for the answer to each write cost a goroutine switch and a useless read for each
@@ -57,7 +59,7 @@ func (c *conn) considerLending(r *bufio.Reader, frame []byte, alone bool) error 
 		c.loneWrites = 0
 		return nil
 	}
-	if c.loneWrites++; c.loneWrites < lendAfter || c.s.p.Stats().Outstanding() < fewLent {
+	if c.loneWrites++; c.loneWrites < lendAfter || c.s.p.Stats().Outstanding() < int64(c.s.cfg.Tuning.Value(tuning.Poller, fewLent)) {
 		return nil
 	}
 	c.loneWrites = 0
@@ -143,6 +145,7 @@ func (l *loan) write() (ok bool, err error) {
 		return false, nil
 	}
 	l.active = true
+	c.s.cfg.Tuning.Reach(tuning.Poller)
 	c.s.p.Metrics().BytesReceived.Add(int64(len(b)))
 	err = c.pc.RequestInBatch(b[4:])
 	_, _ = l.r.Discard(len(b))

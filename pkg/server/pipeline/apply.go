@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -55,7 +56,8 @@ func (p *Pipeline) applyItems(items []applyItem) {
 			}
 			batch, bytes = append(batch, t), bytes+len(pr.Data)
 			p.batchStats.committed = append(p.batchStats.committed, it.committed)
-			if len(batch) == applyBatch {
+			if len(batch) == p.cfg.Tuning.Value(tuning.Batch, applyBatch) {
+				p.cfg.Tuning.Reach(tuning.Batch)
 				flush()
 				p.answers.write(true) // the clients need not wait for the rest
 				p.answers.begin()

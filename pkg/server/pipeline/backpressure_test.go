@@ -4,6 +4,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -38,7 +39,7 @@ func (s *fullSink) set(full bool) {
 // TestFullOutput: reads after a write wait for a client that does not read its answers.
 // They keep their order, and do not delay other clients.
 func TestFullOutput(t *testing.T) {
-	f := leader(t, nil)
+	f := leader(t, func(c *Config) { c.Tuning = tuning.New(map[tuning.Limit]int{tuning.PinnedReads: 2}) })
 	s := &fullSink{sink: &sink{frames: make(chan []byte, 100), closed: make(chan struct{})}}
 	c := &client{t: t, sink: s.sink, c: f.p.NewConn(s, Client{Remote: "10.1.2.3:4444", IP: "10.1.2.3"})}
 	t.Cleanup(c.c.Close)
@@ -59,8 +60,8 @@ func TestFullOutput(t *testing.T) {
 		t.Errorf("first reply to %d", r.Xid)
 	}
 	other.must(proto.OpSync, text("/"))
-	if r := other.do(proto.OpExists, watched("/a", false)); r.Err != proto.ErrNoNode {
-		t.Errorf("the second write was not applied: %v", r.Err)
+	if r := other.do(proto.OpExists, watched("/a", false)); r.Err != proto.OK {
+		t.Errorf("the second write has overtaken the reads: %v", r.Err)
 	}
 	c.none()
 	if n := f.p.Stats().Outstanding(); n != 0 {
@@ -68,7 +69,7 @@ func TestFullOutput(t *testing.T) {
 	}
 	c.send(proto.OpPing, nil)
 	s.set(false)
-	for i, want := range []proto.Code{proto.ErrNoNode, proto.ErrNoNode, proto.ErrNoNode, proto.OK, proto.ErrNoNode, proto.OK} {
+	for i, want := range []proto.Code{proto.OK, proto.OK, proto.OK, proto.OK, proto.ErrNoNode, proto.OK} {
 		xid := int32(i + 2)
 		if i == 5 { // the ping
 			xid = proto.XidPing

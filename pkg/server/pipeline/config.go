@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/audit"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -113,6 +114,8 @@ type Config struct {
 	Metrics *metrics.Metrics
 	// Logger receives the messages for operators.
 	Logger *slog.Logger
+	// Tuning is nil except in the tests of this module.
+	Tuning *tuning.Limits
 
 	// LargeRequests replaces the limit for large requests in RequestThrottle.
 	//

@@ -10,7 +10,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
-	"github.com/zkctl/zkctl/pkg/server/quorum"
 )
 
 // An Output receives a connection's frames. Its methods are safe for concurrent use and
@@ -39,25 +38,24 @@ type Conn struct {
 	sessionTimeout atomic.Int64
 	session        atomic.Int64
 
-	mu         sync.Mutex
-	auth       []proto.ID  // replaced, never changed in place
-	how        LoginFacts  // of the logins that gave auth
-	queue      []request   // requests without an answer; the first one waits for its outcome
-	spareQueue []request   // an empty slice that is used again for queue
-	stalled    bool        // the queue waits for the output, and does not count as outstanding
-	resumed    resumeState // whether writes must wait for those of earlier connections
-	handshake  *handshake  // nil unless the handshake waits for the ensemble
-	closed     atomic.Bool // written with mu locked
-	paused     bool        // WaitAnswered waits, with pauseLimit
-	pauseLimit int
-	progress   sync.Cond     // WaitAnswered must check again
-	done       chan struct{} // closed with the connection
+	mu          sync.Mutex
+	auth        []proto.ID  // replaced, never changed in place
+	how         LoginFacts  // of the logins that gave auth
+	queue       []request   // requests without an answer; the first one waits for its outcome
+	spareQueue  []request   // an empty slice that is used again for queue
+	stalled     bool        // the queue waits for the output, and does not count as outstanding
+	holdsWrites bool        // the queue has writes that are not submitted yet; see order.go
+	handshake   *handshake  // nil unless the handshake waits for the ensemble
+	closed      atomic.Bool // written with mu locked
+	paused      bool        // WaitAnswered waits, with pauseLimit
+	pauseLimit  int
+	progress    sync.Cond     // WaitAnswered must check again
+	done        chan struct{} // closed with the connection
 
 	term     atomic.Pointer[term]       // in which it is served, or was before a hold; written with mu locked
 	held     atomic.Pointer[heldOutput] // nil unless it is held; written with p.mu and mu locked
 	termless atomic.Bool                // it is held, or about to enter the next term; written with mu locked
 	skipped  atomic.Bool                // a request was dropped, so it must not continue in another term
-	moved    bool                       // the session's last transaction was not requested here; guarded by p.mu
 	lease    lease
 
 	arriving      atomic.Pointer[arrival] // the large request that is being read
@@ -130,7 +128,7 @@ func (c *Conn) Close() {
 		h.drop()
 	}
 	c.unstall()
-	c.submitDelayed() // some clients disconnect right after they have sent closeSession
+	c.submitHeld() // some clients disconnect right after they have sent closeSession
 	c.drop(func(req *request) bool { return req.outcome != nil || !req.awaitsTxn() })
 	for i := range c.queue {
 		if c.p.cfg.Audit == nil { // the audit log needs the body
@@ -323,32 +321,25 @@ func (c *Conn) write(req *request) error {
 		c.mu.Unlock()
 		return c.write(req)
 	}
+	defer c.mu.Unlock()
 	if c.closed.Load() {
-		c.mu.Unlock()
 		return errStopped
 	}
-	var frame *reusedFrame
-	if req.memory != nil {
-		frame = req.memory.frame
-	}
 	req.auth = c.auth
+	w := c.writeOf(req, req.body)
+	if req.memory != nil {
+		w.frame = req.memory.frame
+	}
 	c.push(req)
-	delayed := !termless && c.resumed != settled
-	mustSync := delayed && c.delayLastWrite()
-	c.mu.Unlock()
-	switch {
-	case mustSync:
-		return c.unlessHeld(c.submitSettlingSync(cur))
-	case termless, delayed:
-		return nil // enter or settle submits it
+	if last := len(c.queue) - 1; termless || c.holdsWrites || !c.pinReadsBefore(last) {
+		c.queue[last].held, c.holdsWrites = true, true
+		return nil
 	}
 	if c.willWork && !c.working {
 		c.working, c.patient = true, c.p.stats.Outstanding() <= 1
 		c.p.helpers.Enter(c.patient)
 	}
-	r := quorum.Request{Session: c.session.Load(), Cxid: req.Xid, Op: req.Op, Body: req.body, Auth: req.auth}
-	err := c.submit(cur, write{Request: r, noEphemerals: req.noEphemerals, ownClient: true, frame: frame})
-	return c.unlessHeld(err)
+	return c.unlessHeld(c.submit(cur, w))
 }
 
 // unlessHeld ignores the error that a term has ended if its connections are held. The next term
@@ -369,7 +360,7 @@ func (c *Conn) submit(cur *term, w write) error {
 		case cur.leading():
 			p.queueWrite(prepItem{write: w, conn: c})
 		case w.Op == proto.OpSync:
-			cur.syncs.push(pendingSync{conn: c, xid: w.Cxid, settles: w.settles}, func() { p.consensus.Forward(w.Request) })
+			cur.syncs.push(pendingSync{conn: c, xid: w.Cxid}, func() { p.consensus.Forward(w.Request) })
 		default:
 			p.consensus.Forward(w.Request)
 		}

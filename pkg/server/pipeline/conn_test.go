@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -71,13 +72,14 @@ func TestSecondConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.consensus.wait(t, "the proposal", func() bool { return len(f.consensus.proposed) == 1 })
-	second := f.reconnect(first)
+	second, done := f.resumeLater(first)
 	first.gone()
-	if err := second.sendAs(1, proto.OpCreate, create("/second", 0)); err != nil {
+	f.consensus.wait(t, "the claim", func() bool { return len(f.consensus.proposed) == 2 })
+	f.consensus.holding(false)
+	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	f.consensus.wait(t, "the sync", func() bool { return len(f.consensus.syncs) == 1 })
-	f.consensus.holding(false)
+	second.send(proto.OpCreate, create("/second", 0))
 	if r := second.next(); r.Xid != 1 || r.String() != "/second" {
 		t.Error("the second connection got the reply of the first")
 	}
@@ -210,6 +212,7 @@ func TestLearnersSyncsEndWithTheTerm(t *testing.T) {
 		f.consensus.wait(t, "the question", func() bool { return len(f.consensus.revalidated) > 0 })
 		f.consensus.revalidated = nil
 		f.p.Revalidated(id, true)
+		f.commitError(f.awaitClaim(), claim.Granted)
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}
@@ -230,8 +233,7 @@ func TestLearnersSyncsEndWithTheTerm(t *testing.T) {
 	}
 	c.none()
 	sync := c.send(proto.OpSync, text("/"))
-	f.p.Synced() // the one for which a resumed session waits
-	f.consensus.wait(t, "the client's sync", func() bool { return len(f.consensus.forwarded) == 3 })
+	f.consensus.wait(t, "the client's sync", func() bool { return len(f.consensus.forwarded) == 2 })
 	c.none()
 	f.p.Synced()
 	if r := c.next(); r.Xid != sync {

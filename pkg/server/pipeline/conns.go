@@ -107,8 +107,11 @@ func (t *connTable) applied(x *txn.Txn, res *treeResult) bool {
 	if !taken {
 		taken = c.applied(x, res)
 	}
-	c.moved = !taken
+	moved := !taken && c.SessionTimeout() > 0 && !refusedAsMoved(x, res) // see resume.go
 	if x.Type == proto.OpCloseSession {
+		c.endResume(false)
+	}
+	if moved || x.Type == proto.OpCloseSession {
 		c.Close()
 	}
 	return taken

@@ -1,8 +1,7 @@
 package pipeline
 
 import (
-	"slices"
-
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -24,17 +23,21 @@ func (c *Conn) scarce() bool { return c.delayer != nil && c.delayer.Scarce() }
 // mustWait reports whether the connection's next read must wait, for its own client or for
 // memory. The output will then call c.resume. p.mu and c.mu are locked.
 func (c *Conn) mustWait(req *request) bool {
-	if c.full() {
+	limits := c.p.cfg.Tuning
+	switch {
+	case req.pinned:
+		return false
+	case c.full():
+		limits.Reach(tuning.Output)
 		return true
-	}
-	if !c.scarce() || c.answerCost(req) <= smallAnswer {
+	case !c.scarce() || c.answerCost(req) <= limits.Value(tuning.SmallAnswer, smallAnswer):
 		return false
 	}
-	// A delayed read would see the session's later writes that are under way already.
-	urgent := slices.ContainsFunc(c.queue, func(later request) bool { return later.awaitsTxn() })
-	if !c.delayer.Delay(urgent, c.resume) {
+	limits.Reach(tuning.SmallAnswer)
+	if !c.delayer.Delay(c.holdsWrites, c.resume) { // held writes keep memory that others may wait for
 		return false
 	}
+	limits.Reach(tuning.TotalOutput)
 	c.stall()
 	return true
 }

@@ -100,14 +100,12 @@ func (c *Conn) revalidate(cur *term, id int64, timeout int32) error {
 	p := c.p
 	switch {
 	case cur.local != nil && cur.local.Known(id):
-		c.revalidated(cur.local.Use(id, timeout, p.monotonic(), p.cfg.Self) == nil)
+		c.endResume(cur.local.Use(id, timeout, p.monotonic(), p.cfg.Self) == nil)
 	case cur.leading():
-		c.markResumed()
 		c.revalidated(p.revalidate(cur, p.cfg.Self, id, timeout))
 	case cur.ReadOnly: // without local sessions, no server can check it
-		c.revalidated(cur.local == nil)
+		c.endResume(cur.local == nil)
 	default:
-		c.markResumed()
 		return cur.do(func() { p.consensus.Revalidate(id, timeout) })
 	}
 	return nil
@@ -193,8 +191,17 @@ func (c *Conn) sessionMade() {
 	}
 }
 
-// revalidated completes the handshake of a resumed session.
+// revalidated handles the leader's answer to whether a global session is alive.
 func (c *Conn) revalidated(valid bool) {
+	if valid {
+		c.claimSession()
+	} else {
+		c.endResume(false)
+	}
+}
+
+// endResume completes the handshake of a resumed session.
+func (c *Conn) endResume(valid bool) {
 	h := c.takeHandshake(false)
 	switch {
 	case h == nil:
@@ -240,5 +247,6 @@ type handshake struct {
 	req        proto.ConnectRequest
 	reply      proto.ConnectResponse
 	newSession bool
+	claim      int32      // the xid of its claim, once that is submitted
 	done       chan error // receives nil when the client is connected; buffered
 }

@@ -224,6 +224,9 @@ func newFixture(t *testing.T, cfg Config, prepare func(*tree.Tree)) *fixture {
 		if n := f.p.Stats().Outstanding(); n != 0 {
 			t.Errorf("%d requests are outstanding after the end", n)
 		}
+		if n := f.p.pinned.Load(); n != 0 {
+			t.Errorf("reads of weight %d are pinned after the end", n)
+		}
 		if err := store.Close(); err != nil {
 			t.Error(err)
 		}

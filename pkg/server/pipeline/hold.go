@@ -1,14 +1,12 @@
 package pipeline
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
-	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
 
@@ -147,15 +145,17 @@ func (c *Conn) endHold(from, next *term) bool {
 	id := c.Session()
 	_, global := c.p.tree.SessionTimeout(id)
 	local := !global && from.local != nil && (from.local.Alive(id) || next.Epoch > from.Epoch && from.local.Upgrading(id))
-	if !global && !local || c.moved || c.skipped.Load() {
+	disowned := global && next.OwnersByLink && next.Epoch == from.Epoch // only a handshake may move the session
+	if !global && !local || disowned || c.skipped.Load() {
 		return false
 	}
 	c.mu.Lock()
 	ok := !c.closed.Load() && c.outcomesKnown(from, next) && c.held.Load().flush(c.out)
 	if ok {
 		c.held.Store(nil)
+		c.holdsWrites = true
 		for i := range c.queue {
-			c.queue[i].held = false
+			c.queue[i].held = c.queue[i].open()
 		}
 	}
 	c.mu.Unlock()
@@ -188,11 +188,6 @@ func (c *Conn) enter(next *term) bool {
 	if c.closed.Load() || c.p.cfg.CompatibleWith != "" && !next.leading() && slices.ContainsFunc(c.queue, unknown) {
 		return false
 	}
-	if next.Epoch > c.term.Load().Epoch {
-		c.resumed = settled
-	} else if c.resumed != settled && slices.ContainsFunc(c.queue, func(req request) bool { return req.open() }) {
-		return false // its writes would have to wait for a sync
-	}
 	id := c.Session()
 	local := func() bool { return next.local != nil && next.local.Known(id) }
 	if !next.leading() && !local() {
@@ -202,29 +197,17 @@ func (c *Conn) enter(next *term) bool {
 		req := &c.queue[i]
 		if req.answeredHere && !local() { // an earlier write has made the session global
 			c.p.stats.queued(req, -1)
-			req.answeredHere = false
+			req.answeredHere, req.held = false, true
 			c.p.stats.queued(req, 1)
 		}
-		if req.open() && !c.submitAgain(next, req) {
+		if req.open() && next.local != nil && c.upgrade(next, req) != nil {
 			return false
 		}
 	}
 	c.term.Store(next)
 	c.termless.Store(false)
+	c.submitHeld()
 	return true
-}
-
-// submitAgain submits a queued request in the next term; c.mu is locked.
-func (c *Conn) submitAgain(next *term, req *request) bool {
-	if next.local != nil && c.upgrade(next, req) != nil {
-		return false
-	}
-	body := req.body
-	if req.memory != nil { // the preparer of the last term may have given the frame back
-		body = bytes.Clone(body)
-	}
-	r := quorum.Request{Session: c.Session(), Cxid: req.Xid, Op: req.Op, Body: body, Auth: req.auth}
-	return c.submit(next, write{Request: r, noEphemerals: req.noEphemerals, ownClient: true}) == nil
 }
 
 // answerLostSyncs completes the syncs that a client sent before the write that is applied next.

@@ -264,7 +264,7 @@ func TestHoldCloses(t *testing.T) {
 	keeping(t, "an earlier connection has a write under way", nil, func(_ *testing.T, f *fixture, c *client) {
 		f.consensus.holding(true)
 		c.send(proto.OpDelete, versioned("/a", -1))
-		next := f.reconnect(c)
+		next, _ := f.resumeLater(c)
 		f.lose()
 		next.dropped()
 	})

@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"errors"
+
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
@@ -22,6 +24,13 @@ func (p *preparer) checkSession(w *write) error {
 		}
 	}
 	return p.sessions.CheckOwner(w.Session, w.from)
+}
+
+// moved reports whether a client's write comes from a server that no longer owns the session. This is
+// checked first: the owner could take any other error for the answer to a write with the same xid.
+func (p *preparer) moved(w *write) bool {
+	fromClient := w.Op != proto.OpCreateSession && (w.ownClient || w.from != p.self)
+	return fromClient && errors.Is(p.checkSession(w), proto.ErrSessionMoved)
 }
 
 // checkCreator returns an error if the session may not create such a znode. An ephemeral

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
@@ -197,12 +198,10 @@ func TestUpgradeOnFollower(t *testing.T) {
 	default:
 	}
 	f.p.Revalidated(id, true)
+	f.commit(&txn.Txn{Header: txn.Header{ClientID: id, Cxid: xid, Zxid: 2, Type: proto.OpCreate}, Body: &txn.Create{Path: "/e", Ephemeral: true, ParentCVersion: 1}})
+	f.commitError(f.awaitClaim(), claim.Granted)
 	if err := <-done; err != nil || again.resp.SessionID != id {
 		t.Fatalf("%v, session %x", err, again.resp.SessionID)
-	}
-	f.commit(&txn.Txn{Header: txn.Header{ClientID: id, Cxid: xid, Zxid: 2, Type: proto.OpCreate}, Body: &txn.Create{Path: "/e", Ephemeral: true, ParentCVersion: 1}})
-	if err := f.p.Alive(t.Context()); err != nil {
-		t.Fatal(err)
 	}
 	again.must(proto.OpExists, watched("/e", false))
 	f.wantLocal(0)

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/tuning"
 )
 
 // smallRequest is the size in bytes up to which requests need no reservation. Larger ones
@@ -42,8 +44,9 @@ func (r *reservation) release() {
 // memory counts the bytes of all large requests, from before they are read until they are
 // answered. Requests that exceed the limit wait, first come, first served.
 type memory struct {
-	limit int64
-	used  atomic.Int64
+	limit  int64
+	tuning *tuning.Limits
+	used   atomic.Int64
 
 	// Apache's limit on the total size of large requests. A client that exceeds it is
 	// disconnected, and does not wait (ZooKeeperServer.java,
@@ -82,6 +85,7 @@ func (m *memory) take(n int64, closed <-chan struct{}) error {
 	if m.nwaiting.Load() == 0 && m.tryTake(n) {
 		return nil
 	}
+	m.tuning.Reach(tuning.RequestMemory)
 	w := &memoryWaiter{n: n, ready: make(chan struct{})}
 	m.mu.Lock()
 	m.waiting = append(m.waiting, w)

@@ -10,7 +10,8 @@
 //     Pipeline.mu. A read queues its reply before it releases the read lock. A client therefore
 //     never sees a reply that reflects a change before the watch event for that change.
 //   - A connection's requests are answered in the order in which they were received. A request
-//     that waits for its transaction delays all later requests of that connection.
+//     that waits for its transaction delays all later requests of that connection, and a write
+//     never overtakes a read: see order.go.
 //   - No lock is held while waiting for the disk or the network.
 //
 // Goroutines: one for each connection (executes reads, and submits writes), one that
@@ -43,6 +44,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
@@ -86,6 +88,8 @@ type Pipeline struct {
 	bucket     *bucket       // nil without a ConnThrottle
 	throttle   *throttle     // nil without a RequestThrottle
 	conns      connTable
+	pinned     atomic.Int64  // reads; see order.go
+	claims     atomic.Uint32 // see resume.go
 	stats      Stats
 	m          *metrics.Metrics
 
@@ -146,6 +150,8 @@ func New(cfg Config, store *storage.Store, recovered *storage.Recovered) *Pipeli
 	if p.memory.limit <= 0 {
 		p.memory.limit = defaultRequestMemory
 	}
+	p.memory.limit, p.memory.tuning = int64(cfg.Tuning.Value(tuning.RequestMemory, int(p.memory.limit))), cfg.Tuning
+	cfg.RequestThrottle.MaxRequests = cfg.Tuning.Value(tuning.Throttle, cfg.RequestThrottle.MaxRequests)
 	p.bucket = newBucket(cfg.ConnThrottle, p.monotonic)
 	p.throttle = newThrottle(cfg.RequestThrottle, p)
 	p.treeLimit.Store(math.MaxInt64)

@@ -19,7 +19,6 @@ type write struct {
 	from         zab.Sid       // the server to which the client is connected
 	ownClient    bool          // it is this server, so the client can be answered without a transaction
 	noEphemerals bool          // the write must not create ephemeral znodes
-	settles      bool          // a sync of this server, for which the writes of a resumed session wait
 	plan         *reconfigPlan // of a reconfig, else nil
 	frame        *reusedFrame  // holds Body, if it is large; may be nil
 
@@ -110,6 +109,9 @@ func codeOf(err error) proto.Code {
 }
 
 func (p *preparer) body(w *write, t *txn.Txn) (txn.Body, error) {
+	if p.moved(w) {
+		return nil, proto.ErrSessionMoved
+	}
 	if err := p.oldest.check(w); err != nil {
 		return nil, err
 	}

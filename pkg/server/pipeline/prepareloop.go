@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -99,7 +100,7 @@ const txnRoom = txn.HeaderSize + 32
 // after the one whose transaction uses up the room, in bytes.
 func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int {
 	n, start := 0, p.clock()
-	for n < len(items) && n < applyBatch && items[n].batched() {
+	for n < len(items) && n < p.cfg.Tuning.Value(tuning.Batch, applyBatch) && items[n].batched() {
 		n++
 	}
 	p.startBatch(cur.prep, items[:n])
@@ -182,16 +183,12 @@ func (p *Pipeline) requestSync(cur *leaderTerm, it *prepItem) {
 		p.consensus.Sync(cur.epoch, it.write.from, nil)
 		return
 	}
-	s := pendingSync{conn: it.conn, xid: it.write.Cxid, settles: it.write.settles}
+	s := pendingSync{conn: it.conn, xid: it.write.Cxid}
 	p.consensus.Sync(cur.epoch, p.cfg.Self, func() { p.completeSync(s) })
 }
 
 // completeSync answers a sync after everything committed so far has been applied.
 func (p *Pipeline) completeSync(s pendingSync) {
-	if s.settles {
-		p.whenApplied(s.conn.settle)
-		return
-	}
 	p.whenApplied(func() { s.conn.synced(s.xid) })
 }
 

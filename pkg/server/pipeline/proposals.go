@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -65,10 +66,11 @@ func (w *window) used(applied int64) int {
 // room returns how many bytes the leader may propose now. If there is no room, resumeWrites
 // calls the handler of writes after the next transactions have been applied.
 func (p *Pipeline) room(cur *leaderTerm) int {
-	size := int(p.memory.limit / 2)
+	size := p.cfg.Tuning.Value(tuning.Window, int(p.memory.limit/2))
 	if room := size - cur.window.used(p.applied.Load()); room > 0 {
 		return room
 	}
+	p.cfg.Tuning.Reach(tuning.Window)
 	p.windowFull.Store(true)
 	return size - cur.window.used(p.applied.Load()) // they may have been applied before the line above
 }

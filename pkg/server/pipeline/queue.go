@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -22,7 +23,8 @@ type request struct {
 	refusedEarly bool          // refused before it was sent to the leader
 	answeredHere bool          // this server answers it, although requests of its kind go to the leader
 	noEphemerals bool          // it must not create ephemeral znodes: its session is local and stays local
-	held         bool          // it waits for the end of a hold, or for the sync of a resumed session
+	held         bool          // it waits for the end of a hold, or is a write that is not submitted yet
+	pinned       bool          // it is a read that cannot wait; see order.go
 	auth         []proto.ID    // of a write: the identities with which it was sent
 }
 
@@ -138,6 +140,9 @@ func (c *Conn) synced(xid int32) { c.finish(outcome{xid: xid, sync: true}) }
 // that need not wait any longer. The outcome of a write may be known before that of an
 // earlier sync: its reply then waits for the sync.
 func (c *Conn) finish(o outcome) bool {
+	if claim.Is(o.xid) && c.claimed(&o) {
+		return true
+	}
 	c.mu.Lock()
 	i := c.find(&o)
 	if i < 0 {
@@ -174,6 +179,7 @@ func (c *Conn) refuseWrite(xid int32, code proto.Code) {
 	default:
 		c.p.stats.queued(&c.queue[i], -1)
 		c.queue[i].refused = code // it counts as a read now
+		c.pin(&c.queue[i])
 		c.p.stats.queued(&c.queue[i], 1)
 	}
 	c.mu.Unlock()
@@ -221,6 +227,9 @@ func (c *Conn) next() (request, bool) {
 		return request{}, false
 	}
 	req := c.queue[0]
+	if req.held && req.open() {
+		c.submitHeld()
+	}
 	if req.outcome == nil && (!req.reads() || req.held || c.mustWait(&c.queue[0])) {
 		return request{}, false
 	}
@@ -239,6 +248,9 @@ func (c *Conn) next() (request, bool) {
 
 // dequeued counts a request that was removed from its queue.
 func (p *Pipeline) dequeued(req *request) {
+	if req.pinned {
+		p.pinned.Add(-req.weight())
+	}
 	p.stats.queued(req, -1)
 	p.requestsDone(1)
 }

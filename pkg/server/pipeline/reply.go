@@ -1,8 +1,6 @@
 package pipeline
 
 import (
-	"slices"
-
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -13,16 +11,13 @@ type treeResult = tree.Result
 
 // replyWrite answers a write after its transaction has been applied here.
 func (c *Conn) replyWrite(req *request, t *txn.Txn, res *treeResult) {
-	code := res.Code
-	if e, ok := t.Body.(*txn.Error); ok {
-		code = e.Code
-	}
+	code := resultCode(t, res)
 	if req.noEphemerals && t.Type != proto.OpMulti {
 		code = proto.ErrEphemeralOnLocal // more precise than the leader's code
 	}
 	zxid := c.p.tree.LastZxid()
 	switch {
-	case code == proto.ErrSessionMoved || t.Type == proto.OpMulti && slices.ContainsFunc(res.Parts, movedPart):
+	case refusedAsMoved(t, res):
 		c.Close() // without an answer: the client is connected to another server
 	case t.Type == proto.OpMulti: // the header says OK even when a part failed
 		c.reply(req, proto.OK, zxid, func(b []byte) []byte { return appendMultiResult(b, res) })
@@ -35,9 +30,13 @@ func (c *Conn) replyWrite(req *request, t *txn.Txn, res *treeResult) {
 	}
 }
 
-// movedPart reports whether a part of a multi failed because another server serves the
-// session.
-func movedPart(r treeResult) bool { return r.Type == proto.OpError && r.Code == proto.ErrSessionMoved }
+// resultCode returns the code of an applied transaction.
+func resultCode(t *txn.Txn, res *treeResult) proto.Code {
+	if e, ok := t.Body.(*txn.Error); ok {
+		return e.Code
+	}
+	return res.Code
+}
 
 // replySync answers a sync with its path.
 func (c *Conn) replySync(req *request) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/auth"
+	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -144,7 +145,7 @@ func (p *Pipeline) countApplied(ts []*txn.Txn) {
 	for _, t := range ts {
 		p.m.PropagationLatency.Observe(now - t.Time)
 		bytes := p.countWrite(t.Body)
-		if t.Type != proto.OpCreateSession && t.Type != proto.OpCloseSession {
+		if t.Type != proto.OpCreateSession && t.Type != proto.OpCloseSession && !claim.Is(t.Cxid) {
 			p.writers.Session(t.ClientID, bytes)
 		}
 	}

@@ -1,65 +1,66 @@
 package pipeline
 
 import (
-	"github.com/zkctl/zkctl/pkg/server/jute"
+	"fmt"
+	"slices"
+
+	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
+	"github.com/zkctl/zkctl/pkg/server/txn"
 )
 
-// A transaction names only the session and the xid of its request, and some clients, such as
-// kazoo, restart their xids with each connection. A write that such a client left on another server
-// could be taken for a new one. So the first write of a resumed session waits for a sync. After
-// that, the earlier writes have been applied here, or the leader refuses them because the session
-// has moved. Clients that only read cause no sync.
+// A session has one owner: the server of its latest handshake. Only the leader's memory has that, so
+// a server that resumes a session submits a claim, and answers the handshake when it has applied it.
+//
+//   - Every write of an earlier connection has been applied by then, or will be refused. It cannot be
+//     taken for a new one with the same xid, although clients such as kazoo restart their xids.
+//   - The former owner sees a transaction that it has not requested, and closes its connection. That
+//     happens before it serves under another leader, which does not know the owners.
+//
+// A standalone server has nobody to tell, and waits for a sync instead.
 
-// A resumeState says whether writes of the session's earlier connections may be under way.
-type resumeState uint8
-
-const (
-	settled   resumeState = iota // none is
-	unsettled                    // some may be
-	settling                     // some may be, and the sync has been submitted
-)
-
-// markResumed is called before the handshake of a resumed global session ends.
-func (c *Conn) markResumed() {
+// claimSession submits the claim of a handshake that the leader has confirmed.
+func (c *Conn) claimSession() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.resumed = unsettled
-}
-
-// delayLastWrite makes the write at the end of the queue wait for the sync. It reports whether the
-// caller must submit that sync; c.mu is locked.
-func (c *Conn) delayLastWrite() (first bool) {
-	c.queue[len(c.queue)-1].held = true
-	first, c.resumed = c.resumed == unsettled, settling
-	return first
-}
-
-// submitSettlingSync submits the sync. The client gets no answer to it.
-func (c *Conn) submitSettlingSync(cur *term) error {
-	r := quorum.Request{Session: c.Session(), Op: proto.OpSync, Body: jute.AppendString(nil, "/")}
-	return c.submit(cur, write{Request: r, settles: true})
-}
-
-// settle is called when the sync is complete. It runs like applied.
-func (c *Conn) settle() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.submitDelayed()
-}
-
-// submitDelayed submits the writes that wait for the sync; c.mu is locked. During a hold, they wait
-// for the next term instead.
-func (c *Conn) submitDelayed() {
-	if c.resumed != settling || c.termless.Load() {
+	h := c.handshake
+	if h == nil || h.newSession || h.claim != 0 {
 		return
 	}
-	c.resumed = settled
-	for i := range c.queue {
-		if req := &c.queue[i]; req.held {
-			req.held = false
-			c.submitAgain(c.term.Load(), req) // fails only if the term has ended, which closes the connection
-		}
+	h.claim = claim.Xid(int64(c.p.cfg.Self), c.p.claims.Add(1))
+	r := quorum.Request{Session: c.Session(), Cxid: h.claim, Op: claim.Op, Body: claim.Body(), Auth: c.auth}
+	if c.p.cfg.Standalone {
+		r.Op = proto.OpSync
 	}
+	if err := c.submit(c.term.Load(), write{Request: r, ownClient: true}); err != nil {
+		c.handshake = nil
+		h.done <- err
+	}
+}
+
+// claimed completes the handshake if o is the outcome of its claim, and reports whether it is.
+func (c *Conn) claimed(o *outcome) bool {
+	c.mu.Lock()
+	own := c.handshake != nil && c.handshake.claim == o.xid
+	c.mu.Unlock()
+	if !own {
+		return false
+	}
+	code := claim.Granted
+	if !o.sync {
+		code = resultCode(o.t, o.res)
+	}
+	if code == claim.Granted || code == proto.ErrSessionExpired {
+		c.endResume(code == claim.Granted)
+	} else if h := c.takeHandshake(false); h != nil {
+		h.done <- fmt.Errorf("session %s was not resumed: %w", sessionText(c.Session()), code)
+	}
+	return true
+}
+
+// refusedAsMoved reports whether the leader has refused a write because its server does not own the session.
+func refusedAsMoved(t *txn.Txn, res *treeResult) bool {
+	moved := func(r treeResult) bool { return r.Type == proto.OpError && r.Code == proto.ErrSessionMoved }
+	return resultCode(t, res) == proto.ErrSessionMoved || t.Type == proto.OpMulti && slices.ContainsFunc(res.Parts, moved)
 }

@@ -263,9 +263,10 @@ func TestTermEndsInHandshake(t *testing.T) {
 	if err := c.c.openSession(cur, h); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-h.done; err != nil {
-		t.Errorf("refused: %v", err)
+	if err := <-h.done; !errors.Is(err, errNotServing) {
+		t.Errorf("the handshake ends with %v", err)
 	}
+	c.none()
 	if err := c.sendAs(1, proto.OpSetData, setData("/", "", -1)); !errors.Is(err, errNotServing) {
 		t.Errorf("a write of an ended term: %v", err)
 	}
@@ -307,41 +308,37 @@ func TestSessionMovedReads(t *testing.T) {
 	}
 }
 
-// TestChecksInOrder uses a session that another server serves. Errors that are detected
-// before the check of the session are answered; the others close the connection.
+// TestChecksInOrder sends writes before and after the session has moved. The owner is checked first.
 func TestChecksInOrder(t *testing.T) {
 	for _, x := range []struct {
 		name string
 		op   proto.Op
 		body []byte
-		want proto.Code // ErrSessionMoved: closed
+		want proto.Code // before the move
 	}{
 		{"flags that do not exist", proto.OpCreate, create("/a", 77), proto.ErrBadArguments},
 		{"a TTL that is not known here", proto.OpCreateTTL, createTTL("/a", 5, 1000), proto.ErrUnimplemented},
 		{"a TTL for a znode without", proto.OpCreateTTL, createTTL("/a", 0, 1000), proto.ErrBadArguments},
 		{"garbage", proto.OpSetData, []byte{1}, proto.ErrMarshalling},
-		{"a path", proto.OpCreate, create("a", 0), proto.ErrSessionMoved},
-		{"an ephemeral", proto.OpCreate, create("/a", 1), proto.ErrSessionMoved},
-		{"a znode that is not there", proto.OpDelete, versioned("/none", -1), proto.ErrSessionMoved},
+		{"a path", proto.OpCreate, create("a", 0), proto.ErrBadArguments},
+		{"an ephemeral", proto.OpCreate, create("/a", 1), proto.OK},
+		{"a znode that is not there", proto.OpDelete, versioned("/none", -1), proto.ErrNoNode},
 		{"reconfig", proto.OpReconfig, proto.ReconfigRequest{ConfigID: -1}.Append(nil), proto.ErrReconfigDisabled},
 		{"an empty multi", proto.OpMulti, multi(), proto.OK},
-		{"a multi", proto.OpMulti, multi(part(proto.OpCreate, newNode("/a"))), proto.ErrSessionMoved},
+		{"a multi", proto.OpMulti, multi(part(proto.OpCreate, newNode("/a"))), proto.OK},
 		{"a multi that fails before", proto.OpMulti, multi(part(proto.OpCreateTTL,
 			&proto.CreateRequest{Path: "/a", ACL: proto.WorldAnyone(), Flags: proto.ModePersistentTTL, TTL: 1000})), proto.OK},
 		{"a multi with a TTL's flags and no TTL", proto.OpMulti, multi(part(proto.OpCreate, ephemeral("/a", 5))), proto.ErrMarshalling},
 	} {
 		f := leader(t, nil)
 		c := f.connect()
-		f.p.Revalidate(2, c.resp.SessionID, 10000)
-		c.send(x.op, x.body)
-		if x.want == proto.ErrSessionMoved {
-			c.gone()
-			c.none()
-			continue
-		}
-		if r := c.next(); r.Err != x.want {
+		if r := c.do(x.op, x.body); r.Err != x.want {
 			t.Errorf("%s: %v, want %v", x.name, r.Err, x.want)
 		}
+		f.p.Revalidate(2, c.resp.SessionID, 10000)
+		c.send(x.op, x.body)
+		c.gone()
+		c.none()
 	}
 }
 

@@ -10,9 +10,8 @@ type syncQueue struct {
 }
 
 type pendingSync struct {
-	conn    *Conn
-	xid     int32
-	settles bool // see write
+	conn *Conn
+	xid  int32
 }
 
 // push adds s and calls send before another sync can be added. The queue therefore has the

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/workqueue"
@@ -113,6 +114,7 @@ func (t *throttle) waitForRoom(c *Conn, req *request) bool {
 		if t.p.stats.Outstanding() < int64(t.MaxRequests) {
 			return true
 		}
+		t.p.cfg.Tuning.Reach(tuning.Throttle)
 		guards.ThrottleWaits.Add(1)
 		stall.Reset(t.StallTime)
 		select {

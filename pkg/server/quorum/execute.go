@@ -106,6 +106,9 @@ func (p *Peer) enter(place zab.RoleChange) {
 	p.entered(place, now)
 	p.place, p.readOnly = place, false
 	term := Term{RoleChange: place}
+	if l := p.links[place.Leader]; l != nil {
+		term.OwnersByLink = !l.ownLeader
+	}
 	if place.Role == zab.Leading && place.Serving {
 		term.Next = p.zab.NextZxid()
 	}

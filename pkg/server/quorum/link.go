@@ -44,6 +44,8 @@ type link struct {
 	synced  bool     // NEWLEADER has been queued: the queue is limited from now on
 	pace    pace
 
+	ownLeader bool // it leads to a leader that is known to run zkctl; likewise
+
 	questions questions // likewise
 
 	sending atomic.Bool // a snapshot has been queued and is not written yet

@@ -113,6 +113,9 @@ func (p *Peer) receive(l *link, in packet, with received) {
 		p.drop(l, err)
 		return
 	}
+	if message.Kind == zab.LeaderInfo {
+		l.ownLeader = message.Sender != nil
+	}
 	message.Unable = with.unable
 	p.staged = staged
 	p.step(l, message)

@@ -94,6 +94,9 @@ type Term struct {
 	// ReadOnly lets a server that is looking for a leader serve clients that only read.
 	// Commit is not called, and there is no leader.
 	ReadOnly bool
+	// OwnersByLink means that the leader may be one of Apache ZooKeeper. For that, the owner of a
+	// session is a link, so a learner that joins again owns none.
+	OwnersByLink bool
 }
 
 // Request is a client's write or sync on its way to the leader (QuorumPacket

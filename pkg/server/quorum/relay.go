@@ -3,6 +3,7 @@ package quorum
 import (
 	"slices"
 
+	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -37,6 +38,9 @@ func (p *Peer) relayToLeader(l *link, in packet) error {
 		}
 		p.cfg.Metrics.Revalidate.Inc()
 		valid := p.place.Serving && p.machine.Revalidate(l.sid, session, timeout)
+		if valid && in.zxid != willClaim {
+			p.machine.Request(l.sid, Request{Session: session, Cxid: claim.Xid(int64(l.sid), 0), Op: claim.Op, Body: claim.Body()})
+		}
 		p.queue(l, outItem{packet: revalidatedPacket(session, valid)})
 	case typePing:
 		touches, err := parseTouches(in.data)
@@ -168,8 +172,14 @@ func (p *Peer) Forward(r Request) {
 
 // Revalidate asks the leader about a session, see [Consensus].
 func (p *Peer) Revalidate(session int64, timeout int32) {
-	p.inbox.put(func() { p.toLeader(revalidatePacket(session, timeout)) })
+	out := revalidatePacket(session, timeout)
+	out.zxid = willClaim
+	p.inbox.put(func() { p.toLeader(out) })
 }
+
+// willClaim is the zxid of a REVALIDATE whose sender submits the claim itself. The leader does that for
+// Apache's servers and earlier releases, which ignore the field.
+const willClaim = -2
 
 // toLeader queues a packet for the leader. Without a link the term is ending, and the
 // packet is dropped.

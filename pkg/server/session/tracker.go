@@ -13,7 +13,7 @@ import (
 // others of that tick (ExpiryQueue.java). It is safe for concurrent use.
 //
 // O identifies the owner, the server whose client connection uses a session: a learner, or
-// a value for the leader's own connections. The zero value means no owner.
+// a value for the leader's own connections.
 type Tracker[O comparable] struct {
 	tick int64
 
@@ -30,6 +30,7 @@ type tracked[O comparable] struct {
 	timeout    int32
 	closing    bool
 	owner      O
+	owned      bool
 	expiry     int64 // its bucket; 0 if it is in none
 	prev, next *tracked[O]
 }
@@ -71,13 +72,17 @@ func (t *Tracker[O]) Touch(id int64, timeout int32, now int64) bool {
 }
 
 // TouchBy is Touch on behalf of an owner. It also returns false if the session has another
-// owner now: the report of the former owner is outdated.
+// owner now. The session then keeps its timeout, which the former owner does not know. The touch
+// still counts, because that server has answered a client.
 func (t *Tracker[O]) TouchBy(owner O, id int64, timeout int32, now int64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	var nobody O
 	s := t.sessions[id]
-	if s == nil || s.closing || s.owner != nobody && s.owner != owner {
+	if s == nil || s.closing {
+		return false
+	}
+	if s.owned && s.owner != owner {
+		t.touch(s, s.timeout, now)
 		return false
 	}
 	t.touch(s, timeout, now)
@@ -191,7 +196,7 @@ func (t *Tracker[O]) SetOwner(id int64, owner O) error {
 	if s == nil || s.closing {
 		return proto.ErrSessionExpired
 	}
-	s.owner = owner
+	s.owner, s.owned = owner, true
 	return nil
 }
 
@@ -209,9 +214,8 @@ func (t *Tracker[O]) CheckOwner(id int64, owner O) error {
 }
 
 func (s *tracked[O]) check(owner O) error {
-	var nobody O
-	if s.owner == nobody {
-		s.owner = owner
+	if !s.owned {
+		s.owner, s.owned = owner, true
 	}
 	if s.owner != owner {
 		return proto.ErrSessionMoved
