@@ -125,35 +125,45 @@ func (s *stream) open() error {
 	if _, err := s.read(); err != nil {
 		return err
 	}
-	create := proto.CreateRequest{Path: "/stream-", ACL: proto.WorldAnyone(), Flags: proto.ModeEphemeralSequential}
 	return s.exchange(
-		request{proto.OpCreate, create.Append(nil, proto.OpCreate), func(d *jute.Decoder) error { s.own = d.String(); return d.Err() }},
+		s.createOwn(),
 		request{proto.OpAddWatch, proto.PathMode{Path: sharedPath, Mode: proto.WatchPersistent}.Append(nil), nil},
 	)
+}
+
+func (s *stream) createOwn() request {
+	create := proto.CreateRequest{Path: "/stream-", ACL: proto.WorldAnyone(), Flags: proto.ModeEphemeralSequential}
+	return request{proto.OpCreate, create.Append(nil, proto.OpCreate), func(d *jute.Decoder) error { s.own = d.String(); return d.Err() }}
+}
+
+func versionIn(d *jute.Decoder) int32 {
+	var stat proto.Stat
+	stat.Decode(d)
+	return stat.Version
 }
 
 // round sends writes, reads and a sync at once. Each read must see exactly the
 // writes before it.
 func (s *stream) round() error {
-	version := func(d *jute.Decoder) int32 {
-		var stat proto.Stat
-		stat.Decode(d)
-		return stat.Version
-	}
 	set := func(path string) []byte { return proto.SetDataRequest{Path: path, Version: -1}.Append(nil) }
-	write := request{proto.OpSetData, set(s.own), func(d *jute.Decoder) error { return s.view.sawOwn(version(d), 1) }}
-	read := request{proto.OpExists, proto.PathWatch{Path: s.own}.Append(nil), func(d *jute.Decoder) error { return s.view.sawOwn(version(d), 0) }}
-	look := request{proto.OpExists, proto.PathWatch{Path: sharedPath}.Append(nil), func(d *jute.Decoder) error { return s.view.sawShared(version(d)) }}
+	write := request{proto.OpSetData, set(s.own), func(d *jute.Decoder) error { return s.view.sawOwn(versionIn(d), 1) }}
+	read := request{proto.OpExists, proto.PathWatch{Path: s.own}.Append(nil), func(d *jute.Decoder) error { return s.view.sawOwn(versionIn(d), 0) }}
+	look := request{proto.OpExists, proto.PathWatch{Path: sharedPath}.Append(nil), func(d *jute.Decoder) error { return s.view.sawShared(versionIn(d)) }}
 	return s.exchange(write, read, request{proto.OpSetData, set(sharedPath), nil}, look, request{proto.OpSync, jute.AppendString(nil, "/"), nil}, read, write, look)
 }
 
-func (s *stream) exchange(requests ...request) error {
-	var out []byte
+func (s *stream) frames(requests []request) (out []byte) {
 	for _, r := range requests {
 		s.xid++
 		out = jute.AppendBuffer(out, append(proto.RequestHeader{Xid: s.xid, Op: r.op}.Append(nil), r.body...))
 	}
-	_, err := s.conn.Write(out)
+	return out
+}
+
+// exchange reads while it sends, because the server may wait for that.
+func (s *stream) exchange(requests ...request) (err error) {
+	conn, out := s.conn, s.frames(requests)
+	go func() { _, _ = conn.Write(out) }() // after an error, the read fails too
 	for err == nil && len(requests) > 0 {
 		var d *jute.Decoder
 		if d, err = s.read(); err != nil {

@@ -12,7 +12,9 @@ func ofKept() []mutant {
 		{"a read behind a lost sync sees a later write", hold, "c.mu.Unlock()\n\tc.advance()", "c.mu.Unlock()", simulation, seeds},
 		{"a connection is held beyond the timeout of its session", hold, "min(c.p.cfg.HoldTime, c.holdLimit(cur)-c.p.clock())", "c.p.cfg.HoldTime", simulation, seeds},
 		{"a kept session need not reach its leader", lease, "c.term.Load() == next && p.contact.touched.Load() < int64(now)", "next == nil", simulation, seeds},
-		{"a resumed session does not wait for its earlier writes", pipeline + "/resume.go", "c.resumed = unsettled", "c.resumed = settled", simulation, seeds},
+		{"a resumed session does not wait for its earlier writes", pipeline + "/handshake.go", "c.claimSession()", "c.endResume(true)", simulation, seeds},
+		{"the former owner of a session keeps its connection", pipeline + "/conns.go", "if moved || x.Type", "if moved && taken || x.Type", simulation, seeds},
+		{"a read waits although a later write is under way", pipeline + "/delay.go", "case req.pinned:", "case req.pinned && req.held:", simulation, seeds},
 		{"an empty server founds the ensemble that another has described", zab + "/empty.go", "if p.witnessed && len", "if false && len", zab, "^TestEmptyOnlyVoter$"},
 	}
 }

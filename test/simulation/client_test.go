@@ -75,7 +75,10 @@ var registers = porcupine.Model{
 // act performs the client's next step: it reads its answers, connects, or sends
 // requests.
 func (c *client) act() {
-	c.listen()
+	if c.listen(); c.leavesRequests() {
+		c.saw("client: left requests on an open connection")
+		c.abandon()
+	}
 	if c.conn == nil {
 		c.connect(c.anyMachine())
 		return
@@ -130,6 +133,8 @@ func (c *client) listen() {
 	}
 	if closed {
 		c.leave()
+	} else if c.conn.out.makeRoom() && c.healing {
+		c.listen()
 	}
 }
 
@@ -210,6 +215,7 @@ func (c *client) greeted(d *jute.Decoder, at moment) {
 	c.last = c.conn.at.sid
 	c.session, c.secret = r.SessionID, append([]byte(nil), r.Password...)
 	c.conn.session, c.conn.began, c.conn.latest = r.SessionID, at, at
+	c.conn.epoch = at.epoch
 	c.transcripts = append(c.transcripts, &c.conn.transcript)
 }
 
@@ -248,7 +254,7 @@ func (c *client) finish(x *exchange, r result) {
 }
 
 // nextTag returns the data for the next request. No other request has the same.
-func (c *client) nextTag() string { return fmt.Sprintf("%d.%d", c.id, c.sent) }
+func (c *client) nextTag() string { return fmt.Sprintf("%d.%d", c.id, c.sent) + c.padding() }
 
 // ask sends a random request. Half of the connections watch all znodes, and
 // the others set watches with their reads.

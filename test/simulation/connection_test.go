@@ -98,6 +98,9 @@ type sink struct {
 	mu     sync.Mutex
 	frames []frame
 	closed bool
+	unread int    // bytes
+	resume func() // not nil while answers wait
+	turn   bool   // the next large answer need not wait
 }
 
 // frame is what a server wrote to a client, and when.
@@ -111,13 +114,15 @@ func (s *sink) Frame(f func([]byte) []byte) {
 	defer s.mu.Unlock()
 	if !s.closed {
 		s.frames = append(s.frames, frame{f(nil), s.at.now()})
+		s.count(len(s.frames[len(s.frames)-1].data))
 	}
 }
 
 func (s *sink) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closed = true
+	s.closed, s.resume = true, nil
+	s.count(-s.unread)
 }
 
 func (s *sink) take() (frames []frame, closed bool) {
@@ -125,5 +130,6 @@ func (s *sink) take() (frames []frame, closed bool) {
 	defer s.mu.Unlock()
 	frames = s.frames
 	s.frames = nil
+	s.count(-s.unread)
 	return frames, s.closed
 }

@@ -63,6 +63,12 @@ func (w *world) handOverUnderLoad(serving []*server) {
 	w.trace("a handover under load")
 	leader.collect()
 	w.load(clients, 100)
+	for _, c := range clients {
+		for range c.depth { // each write may wait until the client has read
+			w.settle()
+			c.listen()
+		}
+	}
 	w.settle()
 	if !w.leaderStays() || leader.place.Epoch != epoch+1 || w.rebased() != rebased {
 		return

@@ -104,6 +104,8 @@ func paths() []string {
 		"twin: of a replaced server", "twin: a copy of a running server", "twin: a copy from before a restart", "twin: refused", "twin: serves before its successor",
 		"compaction: between transactions", "compaction: during a snapshot for a learner", "compaction: during a snapshot to the disk",
 		"purge: files removed", "purge: nothing to remove", "purge: power lost during a purge", "replaced: restored",
+		"limit: batch", "limit: pinned-reads", "limit: window", "limit: throttle", "limit: output", "limit: total-output", "limit: small-answer",
+		"client: left requests on an open connection",
 		"past: read", "past: not committed",
 	}
 }

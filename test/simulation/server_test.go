@@ -10,9 +10,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -43,6 +45,7 @@ type server struct {
 	syncs    []pendingSync
 	applied  zab.Zxid
 	contact  contact
+	unread   atomic.Int64 // bytes for all clients
 
 	mu    sync.Mutex
 	inbox []func() // events from the pipeline
@@ -138,6 +141,7 @@ func (s *server) start() {
 		Self: s.sid, TickTime: 4 * tick, MinSessionTimeout: 20 * tick, MaxSessionTimeout: 200 * tick,
 		SnapCount: 16, Jitter: s.rnd.Int63n, Digests: true, Logger: slog.New(slog.DiscardHandler),
 		Reconfigure: s.reconfigure(), Auth: s.auth, RequestMemory: memory, HoldTime: s.hold,
+		Tuning: s.limits, RequestThrottle: config.RequestThrottle{StallTime: time.Second},
 	}, s.store, r)
 	s.peer, s.place, s.contact, s.down = peer, zab.RoleChange{}, contact{}, make(chan struct{})
 	s.pipe.SetMembership(list.Text(), list.Version)

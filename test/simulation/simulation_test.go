@@ -107,6 +107,7 @@ func newWorld(seed int64, trace func(string, ...any)) *world {
 	w.duplicates, w.compacts, w.narrow = seed%3 == 0, seed%5 == 0, seed%11 == 4
 	w.hold = []time.Duration{0, 10 * tick, 25 * tick, 100 * tick, 100 * tick, 100 * tick, 100 * tick}[seed%7]
 	w.config.Grace = int(w.hold / tick)
+	w.chooseLimits(seed)
 	var clock int64
 	for i := range 3 {
 		w.clients = append(w.clients, &client{world: w, id: i, clock: &clock, timeout: 100 * tick, depth: 1 + i*i, recounts: i == 1})
@@ -124,6 +125,7 @@ func simulate(seed int64, trace func(string, ...any)) error { return play(seed, 
 func play(seed int64, trace func(string, ...any), reached *coverage) error {
 	w := newWorld(seed, trace)
 	defer func() { reached.add(w.reached) }()
+	defer w.sawLimits()
 	defer w.stop()
 	for _, s := range w.members() {
 		s.start()

@@ -17,6 +17,7 @@ import (
 type transcript struct {
 	client    int
 	session   int64
+	epoch     int64 // of the handshake
 	exchanges []*exchange
 	answers   int // so many exchanges have an answer
 	events    []event
@@ -141,7 +142,7 @@ func (l *ledger) add(h txn.Header, body txn.Body) {
 
 // judge checks the transcripts of all connections, oldest first.
 func (l *ledger) judge(all []*transcript) error {
-	errs := []error{l.checkOnce(all), l.checkSessionOrder(all)}
+	errs := []error{l.checkOnce(all), l.checkSessionOrder(all), l.checkAbandoned(all)}
 	for _, t := range all {
 		if err := errors.Join(l.checkAnswers(t), l.checkEvents(t)); err != nil {
 			errs = append(errs, fmt.Errorf("client %d: %w", t.client, err))
@@ -192,6 +193,21 @@ func (l *ledger) checkSessionOrder(all []*transcript) error {
 			}
 			newest[t.session] = mark{x, zxid}
 		}
+	}
+	return nil
+}
+
+// checkAbandoned checks that no later leader executes a write whose session had a new connection already.
+func (l *ledger) checkAbandoned(all []*transcript) error {
+	resumed := map[int64]int64{} // by session: the epoch of the next handshake
+	for _, t := range slices.Backward(all) {
+		for _, x := range t.waiting() {
+			done, epoch := l.byTag[x.tag], resumed[t.session]
+			if x.tag != "" && len(done) > 0 && epoch > 0 && zab.Zxid(done[0].zxid).Epoch() > epoch {
+				return fmt.Errorf("client %d has abandoned %v and resumed its session in epoch %d, but it is done at %#x", t.client, x, epoch, done[0].zxid)
+			}
+		}
+		resumed[t.session] = t.epoch
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -39,6 +40,8 @@ type world struct {
 	faults      []string       // broken promises
 	duplicates  bool           // the run has twins
 	narrow      bool           // a leader has room for one outstanding proposal, and delays other writes
+	tight       bool           // the limits are small
+	limits      *tuning.Limits // of all servers
 	compacts    bool           // the servers compact their trees with every commit
 	healing     bool           // the faults have ended
 
