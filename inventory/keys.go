@@ -54,7 +54,7 @@ bool readonlymode.enabled follower.nodelay leader.nodelay forward_learner_reques
 text java.security.auth.login.config java.security.krb5.conf letAnySaslUserDoX
 float snapshotSizeFactor connection_throttle_drop_increase connection_throttle_drop_decrease
 float connection_throttle_decrease_ratio
-bool client.portUnification clientTcpKeepAlive netty.advancedFlowControl.enabled
+bool fastFailover client.portUnification clientTcpKeepAlive netty.advancedFlowControl.enabled
 bool netty.server.earlyDropSecureConnectionHandshakes snapshot.trust.empty serializeLastProcessedZxid.enabled
 bool digest.enabled closeSessionTxn.enabled datadir.autocreate db.autocreate forceSnapshotSync quorumListenOnAllIPs
 bool standaloneEnabled reconfigEnabled localSessionsEnabled localSessionsUpgradingEnabled syncEnabled tcpKeepAlive

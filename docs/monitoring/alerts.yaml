@@ -190,6 +190,20 @@ groups:
           summary: "{{ $labels.instance }} is near its memory limit"
           description: "zkctl status says which limit it is, and what to do."
 
+      - alert: ZooKeeperDiskStalled
+        expr: condition_disk_stalled{job="zookeeper"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }}: the disk does not finish its writes"
+          description: "Check the disks of dataLogDir and dataDir. The server continues by itself when they work again."
+
+      - alert: ZooKeeperLinkUnsteady
+        expr: condition_link_unsteady{job="zookeeper"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}: a link to another server falls silent repeatedly"
+          description: "zkctl doctor names the link. Look for packet loss and a wrong MTU."
+
       - alert: ZooKeeperMemoryFull
         expr: condition_memory_full{job="zookeeper"} > 0
         labels: {severity: critical}

@@ -147,6 +147,10 @@ func conditionWhy(c condition.Code) string {
 		return "all servers have the same znodes, so they may reach their limits at the same time"
 	case condition.MemoryFull:
 		return "clients cannot create znodes, so they cannot take locks or register themselves"
+	case condition.DiskStalled:
+		return "it cannot acknowledge writes, so the ensemble tolerates one failure less"
+	case condition.LinkUnsteady:
+		return "writes through a server pause while its link to the leader is silent"
 	case condition.DigestsUnfit:
 		return "this server cannot notice if its data differs from the leader's"
 	}

@@ -2,12 +2,16 @@ package server
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
+
+// heartbeat makes followers leave a silent leader after about a second, as in etcd.
+const heartbeat = 200 * time.Millisecond
 
 // newConsensus creates a quorum.Peer, or a quorum.Standalone for a standalone server.
 func (s *Server) newConsensus(r *storage.Recovered) error {
@@ -42,6 +46,9 @@ func (s *Server) quorumConfig(r *storage.Recovered) quorum.Config {
 	}
 	if c.ClientHoldTime > 0 {
 		q.Contact, q.Grace = s.pipeline.Contact, c.ClientHoldTime
+	}
+	if c.FastFailover {
+		q.Contact, q.Heartbeat = s.pipeline.Contact, heartbeat
 	}
 	if c.ElectionPortBindRetry == 0 {
 		q.BindTries = -1 // for ever

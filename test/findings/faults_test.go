@@ -274,6 +274,7 @@ func hostFaults() []fault {
 func notCaused() map[doctor.Code]string {
 	const identity = "it needs more hosts, or disks to unmount: TestIdentity in test/e2e"
 	const memory = "it needs a full tree, and has no command to run: TestDoctorReportsMemory in test/limits"
+	const hardware = "no command repairs a disk or a network: make faults causes it"
 	const backups = "it needs an inventory with backups: scheduledBackups in test/e2e"
 	const unsteady = "it needs five elections or many thousand znodes: TestDoctorFindsUnsteady in test/ensemble"
 	return map[doctor.Code]string{
@@ -283,6 +284,8 @@ func notCaused() map[doctor.Code]string {
 		doctor.Code(condition.MemoryLow): memory, doctor.Code(condition.MemoryFull): memory,
 
 		doctor.InventoryOutdated: identity, doctor.InventoryMismatch: identity, doctor.DataMissing: identity,
+
+		doctor.Code(condition.DiskStalled): hardware, doctor.Code(condition.LinkUnsteady): hardware,
 
 		doctor.BackupOverdue: backups, doctor.BackupFails: backups,
 

@@ -105,7 +105,7 @@ func paths() []string {
 		"compaction: between transactions", "compaction: during a snapshot for a learner", "compaction: during a snapshot to the disk",
 		"purge: files removed", "purge: nothing to remove", "purge: power lost during a purge", "replaced: restored",
 		"limit: batch", "limit: pinned-reads", "limit: window", "limit: throttle", "limit: output", "limit: total-output", "limit: small-answer",
-		"client: left requests on an open connection",
+		"client: left requests on an open connection", "liveness: disk stalled", "liveness: left together",
 		"past: read", "past: not committed",
 	}
 }

@@ -62,6 +62,7 @@ type server struct {
 	empty    bool             // it never had a history
 	forgot   bool             // its file of incarnations was damaged
 	slowness slowness
+	blocked  bool // its loop gets no ticks
 
 	committedLog []zab.Proposal // what was applied when the server ended
 
@@ -138,7 +139,7 @@ func (s *server) start() {
 		memory = 2
 	}
 	s.pipe = pipeline.New(pipeline.Config{
-		Self: s.sid, TickTime: 4 * tick, MinSessionTimeout: 20 * tick, MaxSessionTimeout: 200 * tick,
+		Self: s.sid, TickTime: time.Duration(s.config.TickTime) * tick, MinSessionTimeout: 20 * tick, MaxSessionTimeout: shortSession,
 		SnapCount: 16, Jitter: s.rnd.Int63n, Digests: true, Logger: slog.New(slog.DiscardHandler),
 		Reconfigure: s.reconfigure(), Auth: s.auth, RequestMemory: memory, HoldTime: s.hold,
 		Tuning: s.limits, RequestThrottle: config.RequestThrottle{StallTime: time.Second},
@@ -345,7 +346,13 @@ func (s *server) enter(place zab.RoleChange) {
 	if s.place = place; place.Role == zab.Looking {
 		s.syncs, s.contact = nil, contact{}
 	}
-	term := quorum.Term{RoleChange: place}
+	live := s.peer.Liveness()
+	term := quorum.Term{RoleChange: place, Stalled: live.Stalled}
+	if live.Fast {
+		term.Heartbeat = time.Duration(s.config.Heartbeat) * tick
+	}
+	s.sawIf(live.Stalled, "liveness: disk stalled")
+	s.sawIf(strings.HasPrefix(s.peer.Left(), "a quorum lost"), "liveness: left together")
 	if place.Role == zab.Leading && place.Serving {
 		term.Next = s.peer.NextZxid()
 	}

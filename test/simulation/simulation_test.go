@@ -108,6 +108,7 @@ func newWorld(seed int64, trace func(string, ...any)) *world {
 	w.hold = []time.Duration{0, 10 * tick, 25 * tick, 100 * tick, 100 * tick, 100 * tick, 100 * tick}[seed%7]
 	w.config.Grace = int(w.hold / tick)
 	w.chooseLimits(seed)
+	w.config.Heartbeat = []int{0, 0, 1, 2}[seed/13%4]
 	var clock int64
 	for i := range 3 {
 		w.clients = append(w.clients, &client{world: w, id: i, clock: &clock, timeout: 100 * tick, depth: 1 + i*i, recounts: i == 1})
@@ -201,7 +202,10 @@ func (w *world) move(trouble int) {
 func (w *world) ticks() {
 	w.advance(tick)
 	for _, s := range w.machines() {
-		if s.peer != nil {
+		if s.peer != nil && !s.blocked {
+			if s.leads(s.place.Epoch) && s.config.Heartbeat > 0 {
+				s.beginContact()
+			}
 			s.peer.Tick()
 			s.collect()
 		}

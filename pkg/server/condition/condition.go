@@ -48,6 +48,10 @@ const (
 	MemoryLow Code = "memory-low"
 	// MemoryFull: this server leads, and refuses writes that add to the tree because it is at its memory limit.
 	MemoryFull Code = "memory-full"
+	// DiskStalled: the disk of this server has not finished a write for seconds.
+	DiskStalled Code = "disk-stalled"
+	// LinkUnsteady: another server has repeatedly fallen silent without a restart.
+	LinkUnsteady Code = "link-unsteady"
 )
 
 // StopDuplicate begins [Condition.Do] of a server that is KeptOut because another one has its id.
@@ -58,6 +62,7 @@ func gravities() map[Code]Gravity {
 	return map[Code]Gravity{
 		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error, CertificateInvalid: Error, MemoryFull: Error,
 		DigestsUnfit: Warning, ForeignServer: Warning, DuplicateServer: Warning, CertificateExpires: Warning, MemoryLow: Warning,
+		DiskStalled: Error, LinkUnsteady: Warning,
 	}
 }
 

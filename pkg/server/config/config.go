@@ -267,6 +267,9 @@ type Config struct {
 	// closes their connections at once, as Apache does. Key clientHoldTime, which Apache does not
 	// have. Default 2 s.
 	ClientHoldTime time.Duration
+	// FastFailover lets zkctl's servers replace a leader that is silent, or whose disk hangs, before
+	// syncLimit. Key fastFailover, which Apache does not have. Default true.
+	FastFailover bool
 
 	// CompatibleWith is a version of Apache ZooKeeper, such as 3.4.13, that must be able to read all
 	// that the server writes. Key compatibleWith, which Apache does not have. Default "": none.
@@ -321,7 +324,7 @@ func defaults() *Config {
 		PurgeRetainCount: minRetain, ClientPortListenBacklog: -1, MaxClientCnxns: 60,
 		GlobalOutstandingLimit: 1000, TickTime: 3 * time.Second, MinSessionTimeout: unset, MaxSessionTimeout: unset,
 		JuteMaxBuffer:     0xfffff,
-		StandaloneEnabled: true, LeaderServes: true, ClientHoldTime: 2 * time.Second,
+		StandaloneEnabled: true, LeaderServes: true, ClientHoldTime: 2 * time.Second, FastFailover: true,
 		CnxTimeout: 5 * time.Second, ElectionPortBindRetry: 3,
 		MinNotificationInterval: 200 * time.Millisecond, MaxNotificationInterval: time.Minute,
 

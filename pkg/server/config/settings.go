@@ -71,6 +71,7 @@ func clientSettings() []setting {
 		strictBool("localSessionsUpgradingEnabled", func(c *Config) *bool { return &c.LocalSessionsUpgradingEnabled }),
 		javaBool("readonlymode.enabled", func(c *Config) *bool { return &c.ReadOnlyModeEnabled }),
 		millis("clientHoldTime", 0, func(c *Config) *time.Duration { return &c.ClientHoldTime }),
+		strictBool("fastFailover", func(c *Config) *bool { return &c.FastFailover }),
 		number("clientPortListenBacklog", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.ClientPortListenBacklog }),
 		number("maxClientCnxns", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.MaxClientCnxns }),
 		orDefault(number("maxCnxns", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.MaxCnxns })),

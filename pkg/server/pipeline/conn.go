@@ -222,6 +222,9 @@ func (c *Conn) handle(req *request) error {
 	if !c.mayRequest() {
 		return c.unauthenticated(req)
 	}
+	if c.lacksProof(req.received) {
+		return errNoProof
+	}
 	if cur := c.term.Load(); !c.touch(req) {
 		c.skipped.Store(true)
 		return cur.do(func() {}) // the session is closing, and the connection with it, unless the term has ended
@@ -336,7 +339,7 @@ func (c *Conn) write(req *request) error {
 		return nil
 	}
 	if c.willWork && !c.working {
-		c.working, c.patient = true, c.p.stats.Outstanding() <= 1
+		c.working, c.patient = true, c.p.cfg.Standalone && c.p.stats.Outstanding() <= 1 // a quorum may not need this disk
 		c.p.helpers.Enter(c.patient)
 	}
 	return c.unlessHeld(c.submit(cur, w))

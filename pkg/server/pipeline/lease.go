@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -94,4 +95,21 @@ func (c *Conn) holdLimit(cur *term) time.Duration {
 	}
 	c.lease.since.Store(since)
 	return c.patienceEnd(min(since, c.lease.answered.Load()))
+}
+
+var errNoProof = errors.New("this server has not heard from a quorum for a third of the session timeout")
+
+// outOfContact returns the age of the last proof that a quorum hears this server, or 0 if that is recent.
+func (p *Pipeline) outOfContact(cur *term, now time.Duration) time.Duration {
+	age := now - max(time.Duration(p.contact.quorum.Load()), cur.began)
+	if cur.Heartbeat == 0 || age <= max(6*cur.Heartbeat, p.cfg.TickTime*2/3) {
+		return 0
+	}
+	return age
+}
+
+// lacksProof reports whether the client must go to another server, because its session could soon expire
+// unnoticed. It pings after a third of its timeout, so a third is left. This works even if the consensus is blocked.
+func (c *Conn) lacksProof(now time.Duration) bool {
+	return !c.termless.Load() && c.p.outOfContact(c.term.Load(), now) > c.SessionTimeout()/3
 }

@@ -120,16 +120,23 @@ func (p *Pipeline) CloseSession(id int64) error {
 // sessions expire once a tick.
 func (p *Pipeline) expiryPause() time.Duration { return max(p.cfg.TickTime/2, 10*time.Millisecond) }
 
-// expireLoop closes sessions that were silent for longer than their timeout.
+// expireLoop closes sessions that were silent for longer than their timeout. Time in which this server did
+// not run, or heard no quorum, does not count: their clients may have talked to other servers.
 func (p *Pipeline) expireLoop(cur *term) {
-	for {
+	const late = 500 * time.Millisecond
+	for last := p.clock(); ; {
 		select {
 		case <-cur.stop:
 			return
 		case <-periodic.After(p.expiryPause()):
 		}
+		now := p.clock()
+		if passed := now - last; passed > p.expiryPause()*17/16+late || p.outOfContact(cur, now) > 0 {
+			cur.sessions.Postpone(passed.Milliseconds(), now.Milliseconds())
+		}
+		last = now
 		_ = cur.do(func() { // no session expires after the term has ended
-			for _, id := range cur.sessions.Expired(p.monotonic()) {
+			for _, id := range cur.sessions.Expired(now.Milliseconds()) {
 				p.log.Info("session expired", "session", sessionText(id))
 				p.m.SessionsExpired.Inc()
 				p.closeSession(id)

@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"sync"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/session"
@@ -12,6 +13,7 @@ import (
 // expiries of a term that has ended do not affect the next one.
 type term struct {
 	quorum.Term
+	began    time.Duration // on the pipeline's clock
 	sessions *tracker      // nil unless this server leads
 	local    *localTracker // nil without local sessions
 	syncs    syncQueue     // syncs that a learner has forwarded to the leader
@@ -58,7 +60,9 @@ func (p *Pipeline) Term(t quorum.Term) {
 		p.leader.Store(int64(p.cfg.Self))
 	}
 	if !t.Serving && !t.ReadOnly {
-		p.endTerm()
+		if p.endTerm(); t.Stalled {
+			p.closeHeld("the disk of this server hangs")
+		}
 		return
 	}
 	if cur := p.term.Load(); cur != nil && cur.Term == t {
@@ -74,7 +78,7 @@ func (p *Pipeline) Term(t quorum.Term) {
 // earlier is applied. When beginTerm returns, the server is ready for requests from
 // learners: the loop of the consensus may deliver one next.
 func (p *Pipeline) beginTerm(t quorum.Term) {
-	cur := &term{Term: t, stop: make(chan struct{})}
+	cur := &term{Term: t, began: p.clock(), stop: make(chan struct{})}
 	p.touched.Drain(nil)
 	if !t.ReadOnly { // a read-only server does not know the epoch's history
 		p.setFuzzy(false)

@@ -18,6 +18,7 @@ func (p *Peer) reportConditions(now time.Time) {
 	if p.cfg.Conditions == nil {
 		return
 	}
+	p.reportLiveness()
 	since := p.counts.idleSince
 	patient := !since.IsZero() && now.Sub(since) >= p.cfg.SearchWait
 	s := p.Status()

@@ -71,6 +71,8 @@ type Config struct {
 
 	// Grace is how long a new leader keeps more than WindowCount proposals, see [zab.Config].
 	Grace time.Duration
+	// Heartbeat is that of [zab.Config]. It needs KeepRoster. With 0, only SyncLimit applies.
+	Heartbeat time.Duration
 
 	Logger  *slog.Logger     // default: none
 	Metrics *metrics.Metrics // default: discarded
@@ -79,7 +81,7 @@ type Config struct {
 	// Moved is called by the loop when this server begins or ceases to serve as a leader or
 	// learner. It must not block; nil is allowed.
 	Moved func(Move)
-	// Contact is called by the loop, about twice in a TickTime, while this server serves. It must
+	// Contact is called by the loop, at least twice in a TickTime, while this server serves. It must
 	// not block. If it is nil, a learner sends no packets to find that out.
 	Contact func(Contact)
 
@@ -212,7 +214,7 @@ func (c Config) zab() zab.Config {
 		run = max(rand.Uint64(), 1)
 	}
 	return zab.Config{
-		Run: run, Roster: c.Roster,
+		Run: run, Heartbeat: int((c.Heartbeat + c.Tick - 1) / c.Tick), Roster: c.Roster,
 		Empty: c.Empty, MayFound: c.MayFound, Alone: alone, Origin: c.Origin, Served: zabOf(c.Served), ServedNext: zabOf(c.ServedNext), NewDatabase: c.NewDatabase,
 		Self: c.Self, Ensemble: members.Ensemble,
 		Reconfig: c.Reconfig != nil, Version: members.Version, Addresses: members.Addresses, Text: members.Text, InForce: inForce, Next: next,

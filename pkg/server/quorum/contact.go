@@ -136,6 +136,7 @@ func (p *Peer) probeAnswered(l *link, answer []byte) {
 	if sent.IsZero() {
 		return
 	}
+	p.zab.RoundTrip(int(time.Since(sent) / p.cfg.Tick))
 	// A leader drops a learner that is silent for syncLimit, and counts the rest once in a tick.
 	age := p.cfg.syncTimeout() + p.cfg.TickTime
 	switch {

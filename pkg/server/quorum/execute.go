@@ -105,13 +105,7 @@ func (p *Peer) enter(place zab.RoleChange) {
 	p.reportMove(place, now)
 	p.entered(place, now)
 	p.place, p.readOnly = place, false
-	term := Term{RoleChange: place}
-	if l := p.links[place.Leader]; l != nil {
-		term.OwnersByLink = !l.ownLeader
-	}
-	if place.Role == zab.Leading && place.Serving {
-		term.Next = p.zab.NextZxid()
-	}
+	term := p.termFor(place)
 	p.log.Info("role", "role", place.Role.String(), "phase", place.Phase.String(), "leader", leaderText(place.Leader),
 		"epoch", place.Epoch, "serving", place.Serving)
 	p.whenRebased(func() {
@@ -128,7 +122,7 @@ func (p *Peer) reportMove(next zab.RoleChange, now time.Time) {
 	}
 	m := Move{From: p.place, To: next, Why: p.zab.Left()}
 	if next.Serving {
-		m.Idle = now.Sub(p.counts.idleSince)
+		m.Idle = now.Sub(p.counts.idleSince) + p.silence()
 	}
 	p.cfg.Moved(m)
 }

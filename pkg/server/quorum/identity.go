@@ -11,7 +11,12 @@ import (
 // releases do not look:
 //
 //	int "zkin" | long run | long rival | long currentEpoch | byte noVote | string address | string roster
-const identityMark = 0x7a6b696e
+//
+// A zab.Health other than 0 follows that: int "zkhb" | int flags.
+const (
+	identityMark = 0x7a6b696e
+	healthMark   = 0x7a6b6862
+)
 
 // appendIdentity appends an identity to b; nil is left out.
 func appendIdentity(b []byte, s *zab.Identity) []byte {
@@ -20,7 +25,11 @@ func appendIdentity(b []byte, s *zab.Identity) []byte {
 	}
 	b = jute.AppendLong(jute.AppendLong(jute.AppendInt(b, identityMark), int64(s.Run)), int64(s.Rival))
 	b = jute.AppendBool(jute.AppendLong(b, s.Epoch), s.NoVote)
-	return jute.AppendString(jute.AppendString(b, s.Address), s.Roster.String())
+	b = jute.AppendString(jute.AppendString(b, s.Address), s.Roster.String())
+	if s.Health != 0 {
+		b = jute.AppendInt(jute.AppendInt(b, healthMark), int32(s.Health))
+	}
+	return b
 }
 
 // identityIn reads the identity at the start of b. It returns nil if there is none.
@@ -33,6 +42,9 @@ func identityIn(b []byte) *zab.Identity {
 	var err error
 	if s.Roster, err = zab.ParseRoster(d.String()); err != nil || d.Err() != nil || s.Run == 0 {
 		return nil
+	}
+	if d.Int() == healthMark {
+		s.Health = zab.Health(d.Int())
 	}
 	return s
 }

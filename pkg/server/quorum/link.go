@@ -78,6 +78,7 @@ type timedConn struct {
 	timeout  atomic.Int64 // a time.Duration
 	moved    func()       // reports progress; set before the link's goroutines start
 	bulk     atomic.Bool  // a snapshot is being transferred
+	arrived  atomic.Bool  // bytes were read since the loop last looked
 	born     time.Time
 	last     atomic.Int64 // age when bytes of one last moved; 0 is never
 	reported atomic.Int64 // age when moved was last called; 0 is never
@@ -110,6 +111,7 @@ func (c *timedConn) Read(b []byte) (int, error) {
 		if last := c.last.Load(); errors.Is(err, os.ErrDeadlineExceeded) && last != 0 && c.age()-last < c.timeout.Load() {
 			continue
 		}
+		c.arrived.Store(n > 0)
 		c.noteProgress(n)
 		return n, err
 	}

@@ -97,6 +97,9 @@ func (p *Peer) receive(l *link, in packet, with received) {
 		discard(staged)
 		return
 	}
+	if l.conn.arrived.Load() {
+		p.noteArrivals()
+	}
 	if err := p.relay(l, in); err != nil {
 		p.drop(l, err)
 		return

@@ -183,9 +183,13 @@ func (p *Peer) advance(now time.Time) {
 		due, p.ticked = p.ahead, now
 	}
 	p.ahead = max(p.ahead-due, 1)
+	p.noteArrivals()
 	for ; due > 0 && p.failure == nil; due-- {
 		p.zab.Tick()
 		p.settle()
+	}
+	if p.place.Role == zab.Leading { // it may be a quorum by itself
+		p.reportQuorum()
 	}
 	p.offerReads(now)
 	p.reportSearch(now)

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"io"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -97,6 +98,10 @@ type Term struct {
 	// OwnersByLink means that the leader may be one of Apache ZooKeeper. For that, the owner of a
 	// session is a link, so a learner that joins again owns none.
 	OwnersByLink bool
+	// Heartbeat is how often [Config.Contact] is called while all is well; 0 if that is not certain.
+	Heartbeat time.Duration
+	// Stalled means that the disk hangs, so the server will not serve again soon.
+	Stalled bool
 }
 
 // Request is a client's write or sync on its way to the leader (QuorumPacket

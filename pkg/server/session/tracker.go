@@ -106,6 +106,17 @@ func (t *Tracker[O]) touch(s *tracked[O], timeout int32, now int64) {
 	}
 }
 
+// Postpone lets all sessions expire at least ms later, but not later than if they were touched now.
+func (t *Tracker[O]) Postpone(ms, now int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.sessions {
+		if !s.closing {
+			t.touch(s, s.timeout, min(s.expiry-1+ms-int64(s.timeout), now))
+		}
+	}
+}
+
 // roundUp returns the end of the tick that contains at. It is always later than at.
 func (t *Tracker[O]) roundUp(at int64) int64 { return (at/t.tick + 1) * t.tick }
 

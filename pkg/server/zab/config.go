@@ -78,6 +78,10 @@ type Config struct {
 	DialRetry    int // pause between attempts to reach the leader; default 5 (100 ms)
 	DialTries    int // attempts before the learner gives up on the leader; default 10
 
+	// Heartbeat enables the rules of liveness.go and stall.go between servers that have it, and is their
+	// unit of time. It needs Run. Default 0: only the limits above apply.
+	Heartbeat int
+
 	// Jitter returns a number in [0, n); it spreads the repetition of votes.
 	// Default: always 0.
 	Jitter func(n int) int
@@ -123,6 +127,7 @@ func (c Config) validate() error {
 	require(c.WindowCount > 0 && c.WindowBytes >= 0, "window of %d proposals, %d bytes: must be positive", c.WindowCount, c.WindowBytes)
 	require(c.EpochSize < maxCounter, "EpochSize %d: must be at most %d", c.EpochSize, uint32(maxCounter-1))
 	require(!c.Origin.Alone || c.Alone != nil, "Origin.Alone needs Alone, the membership of this server alone")
+	require(c.Heartbeat == 0 || c.Heartbeat > 0 && c.Run != 0, "Heartbeat %d: must be positive, and needs Run", c.Heartbeat)
 	require(c.TickTime >= 2, "TickTime %d: at least 2 ticks", c.TickTime)
 	require(c.FinalizeWait > 0 && c.NotifyMin > 0 && c.NotifyMax >= c.NotifyMin && c.DialRetry > 0 && c.DialTries > 0,
 		"FinalizeWait %d, NotifyMin %d, NotifyMax %d, DialRetry %d, DialTries %d: must be positive, NotifyMax not below NotifyMin",

@@ -61,6 +61,7 @@
 //	grace.go      a longer window around a change of the leader
 //	broadcast.go  LEADING: proposals, acknowledgements, commits
 //	handover.go   LEADING: another voter takes over
+//	liveness.go   leaving a silent leader early; stall.go: a disk that hangs
 //	following.go  FOLLOWING and OBSERVING: joining; apply.go: proposals and commits
 //
 // # Differences from Apache ZooKeeper

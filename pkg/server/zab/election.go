@@ -20,6 +20,9 @@ type election struct {
 
 	late map[Sid]Vote // votes of earlier rounds, answered since the last tick
 
+	avoids     Sid // see leaveSilent
+	avoidUntil int
+
 	finalize      int  // ticks until the proposal, which has a quorum, is final; 0: it has no quorum
 	hurried       bool // finalize only waits for the vote of lostLeader
 	waitForBetter bool // the server elected before went on looking: wait for better votes even if all agree
@@ -129,7 +132,7 @@ func (p *Peer) propose(v Vote) {
 
 func (p *Peer) announce() {
 	for _, sid := range p.voters() {
-		if sid != p.cfg.Self {
+		if sid != p.cfg.Self && !p.disk.stalled {
 			p.notify(sid, p.election.proposal)
 		}
 	}
@@ -177,6 +180,9 @@ func (p *Peer) onNotification(in Packet) error {
 		return p.refuseForeign(in)
 	}
 	if p.ids.replacedBy != nil {
+		return nil
+	}
+	if p.ignores(in) {
 		return nil
 	}
 	p.compareMembers(in)
@@ -391,7 +397,9 @@ func (p *Peer) conclude(v Vote, agree func(Sid) bool) {
 // there is no decision.
 func (p *Peer) tickElection() {
 	e := p.election
-	clear(e.late)
+	if clear(e.late); p.disk.stalled {
+		return
+	}
 	p.tickFounding()
 	if e != p.election || p.tickOpposed() {
 		return

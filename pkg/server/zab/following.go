@@ -17,6 +17,7 @@ type following struct {
 	tries  int // failed attempts to connect to the leader
 	redial int // ticks until the next one; 0: one is in progress
 	silent int // ticks since the last packet from the leader
+	suspicion
 
 	members       *Membership // received with NEWLEADER
 	database      uint64      // received with LEADERINFO, like leaderMembers
@@ -104,6 +105,9 @@ func (p *Peer) tickFollowing() {
 	}
 	if f.silent++; f.silent > limit {
 		p.lookBecause("the leader, server %d, did not answer in time", f.leader)
+		if f.stage == inService {
+			p.live.silence = f.silent
+		}
 	}
 }
 

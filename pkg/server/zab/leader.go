@@ -436,9 +436,13 @@ func (p *Peer) tickLeading() {
 	}
 	for _, l := range lead.learners {
 		if l.stage >= syncing {
-			p.send(l.sid, Packet{Kind: Ping, Zxid: max(p.history.logged, MakeZxid(lead.epoch, 0))})
+			p.ping(l)
 		}
 	}
+}
+
+func (p *Peer) ping(l *learner) {
+	p.send(l.sid, Packet{Kind: Ping, Zxid: max(p.history.logged, MakeZxid(p.leading.epoch, 0))})
 }
 
 func (p *Peer) idleLeading() int {
@@ -466,7 +470,7 @@ func (p *Peer) idleLeading() int {
 // for too long.
 func (p *Peer) tickLearner(l *learner) bool {
 	l.silent++
-	if l.unacked != 0 {
+	if l.unacked != 0 && !(p.allDisksWait() && p.beating(l.sid)) {
 		l.unackedTicks++
 	}
 	switch {

@@ -42,6 +42,8 @@ type Peer struct {
 	origin  Origin         // as written, or as the driver was last asked to write it
 	foreign map[Sid]uint64 // servers with the history of another ensemble, and its number
 	ids     incarnations
+	live    liveness
+	disk    diskWatch
 
 	// One of these is set, depending on the role.
 	election  *election
@@ -66,7 +68,7 @@ func New(c Config) (*Peer, error) {
 	p := &Peer{
 		cfg: c, epochs: c.Epochs, history: newHistory(c), place: RoleChange{Leader: None}, failedLeader: None, lostLeader: None,
 		members: &Membership{Ensemble: c.Ensemble, Version: c.Version, Addresses: c.Addresses, Text: c.Text},
-		origin:  c.Origin, foreign: map[Sid]uint64{}, lastVotes: map[Sid]Vote{},
+		origin:  c.Origin, foreign: map[Sid]uint64{}, lastVotes: map[Sid]Vote{}, live: liveness{others: map[Sid]*contact{}},
 	}
 	p.cfg.Window = nil // the history has these proposals, and drops them in time
 	p.activate(c.InForce)
@@ -112,6 +114,7 @@ func (p *Peer) Tick() {
 	default:
 		p.tickFollowing()
 	}
+	p.tickLiveness()
 }
 
 // Idle returns how many of the next calls of Tick will only count, if no other method that
@@ -122,9 +125,9 @@ func (p *Peer) Idle() int {
 	case p.election != nil:
 		return 0
 	case p.leading != nil:
-		return p.idleLeading()
+		return min(p.idleLeading(), p.idleLiveness())
 	default:
-		return p.idleFollowing()
+		return min(p.idleFollowing(), p.idleLiveness())
 	}
 }
 
@@ -139,6 +142,7 @@ func (p *Peer) Step(in Packet) error {
 	if err := p.screen(in); err != nil {
 		return p.refuseDuplicate(in, err)
 	}
+	p.noteHealth(in)
 	switch in.Kind {
 	case Notification:
 		return p.onNotification(in)
@@ -220,7 +224,10 @@ func (p *Peer) SentLog(sid Sid) {
 
 // Durable reports that the disk work of all Readys up to this mark is done.
 func (p *Peer) Durable(mark uint64) {
-	p.durable = max(p.durable, min(mark, p.out.taken))
+	if mark = min(mark, p.out.taken); mark > p.durable {
+		p.durable = mark
+		p.diskProgressed()
+	}
 	p.showNumber()
 	if p.noVote && p.noVoteUntil != 0 && p.noVoteUntil <= p.durable {
 		p.noVote = false // the leader's history is on our disk, even if that leader is gone
@@ -298,6 +305,9 @@ func (p *Peer) missing() string {
 // retire ends the current role. Everything logged counts as history from now on, so
 // transactions that are not applied yet are applied.
 func (p *Peer) retire() {
+	if p.place.Serving {
+		p.live.silence = 0
+	}
 	leading, following := p.leading, p.following
 	p.leading, p.following, p.after, p.sync = nil, nil, nil, SyncNone
 	p.enter(RoleChange{Role: Looking, Phase: Election, Leader: None})
@@ -342,6 +352,7 @@ func (p *Peer) send(to Sid, out Packet) {
 func (p *Peer) log(pr Proposal) {
 	p.history.append(pr)
 	p.out.append(pr)
+	p.disk.appended = p.out.disk
 }
 
 // commitNext hands the oldest uncommitted proposal out to be applied.

@@ -269,7 +269,7 @@ func (o *oldServer) noticed(key string, now newServer) bool {
 	return !among(key, `snapCount snapSizeLimitInKb txnLogSizeLimitInKb preAllocSize commitLogCount fsync.warningthresholdms snapshot.*
 		snapshotSizeFactor forceSnapshotSync digest.enabled closeSessionTxn.enabled datadir.autocreate db.autocreate initLimit syncLimit
 		cnxTimeout electionPortBindRetry fastleader.* quorumListenOnAllIPs standaloneEnabled clientPortListenBacklog clientTcpKeepAlive
-		globalOutstandingLimit jvm.pause.* auditlog.file 4lw.checkACL memoryLimitInMb clientHoldTime client.certReload sslQuorumReloadCertFiles`)
+		globalOutstandingLimit jvm.pause.* auditlog.file 4lw.checkACL memoryLimitInMb clientHoldTime fastFailover client.certReload sslQuorumReloadCertFiles`)
 }
 
 // harm returns how data is lost if a server starts with another value for a key, or "".

@@ -27,7 +27,7 @@ func among(key, names string) bool {
 
 // onlyZkctl reports whether no release of Apache ZooKeeper reads a key of zkctl's server.
 func onlyZkctl(key string) bool {
-	return among(key, "compatibleWith memoryLimitInMb clientHoldTime 4lw.checkACL sasl.acceptDigestLogin admin.page.enabled")
+	return among(key, "compatibleWith memoryLimitInMb clientHoldTime fastFailover 4lw.checkACL sasl.acceptDigestLogin admin.page.enabled")
 }
 
 // Reads reports whether a version of Apache ZooKeeper reads a key of zkctl's server.

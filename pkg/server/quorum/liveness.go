@@ -1,0 +1,58 @@
+package quorum
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/pkg/server/zab"
+)
+
+// noteArrivals tells zab of links on which bytes have arrived that are not processed yet. A large
+// packet is not silence.
+func (p *Peer) noteArrivals() {
+	for sid, l := range p.links {
+		if l.conn.arrived.Swap(false) {
+			p.zab.Heard(sid)
+		}
+	}
+}
+
+// termFor returns what the machine must know about a new role.
+func (p *Peer) termFor(place zab.RoleChange) Term {
+	live := p.zab.Liveness()
+	term := Term{RoleChange: place, Stalled: live.Stalled}
+	if l := p.links[place.Leader]; l != nil {
+		term.OwnersByLink = !l.ownLeader
+	}
+	if place.Role == zab.Leading && place.Serving {
+		term.Next = p.zab.NextZxid()
+	}
+	if live.Fast && p.cfg.Contact != nil {
+		term.Heartbeat = p.cfg.Heartbeat
+	}
+	return term
+}
+
+// silence returns for how long the last leader was silent before this server left it.
+func (p *Peer) silence() time.Duration { return time.Duration(p.zab.Liveness().Silence) * p.cfg.Tick }
+
+// reportLiveness sets and clears the conditions of the disk and the links.
+func (p *Peer) reportLiveness() {
+	const checkDisk = "check the disks of dataLogDir and dataDir on its host, with dmesg and iostat -x 1; the server continues by itself when they work again"
+	live, c := p.zab.Liveness(), p.cfg.Conditions
+	switch {
+	case live.Stalled:
+		c.Set(condition.DiskStalled, "the disk of this server does not finish its writes, so it leaves the work to the other servers", checkDisk)
+	case live.DiskSlow:
+		c.Set(condition.DiskStalled, "the disk of this server has not finished a write for several seconds", checkDisk)
+	default:
+		c.Clear(condition.DiskStalled)
+	}
+	if len(live.Unsteady) == 0 {
+		c.Clear(condition.LinkUnsteady)
+		return
+	}
+	c.Set(condition.LinkUnsteady, fmt.Sprintf("the link between server %d and %s has fallen silent repeatedly", p.cfg.Self, servers(live.Unsteady)),
+		"repair the network between them: look for packet loss, and for an MTU that is too large with ping -M do -s 1472; if both are fine, look for pauses of that machine")
+}

@@ -1,0 +1,278 @@
+package zab
+
+import "slices"
+
+// With [Config.Heartbeat], servers leave a silent leader long before SyncLimit, but only together.
+//
+// The leader sends a PING in each heartbeat. A follower suspects it when nothing has arrived for a
+// while, or when the leader keeps saying that it does not hear this follower. It says so to the other
+// voters, and goes on following until a quorum says the same. So one bad link causes no election.
+//
+// These rules, and those of stall.go, only begin or delay elections. Safety does not depend on them.
+
+// Durations in heartbeats.
+const (
+	suspectAfter  = 4  // the least silence that makes a follower suspect its leader
+	complainAfter = 3  // the silence of which a leader tells a follower, and for how long it must do so
+	reportLasts   = 2  // how long a report of either counts
+	meetWithin    = 8  // how long an elected leader waits for its followers to connect; they wait three times as long
+	avoidFor      = 10 // how long an election ignores a leader that was left
+	lapseAfter    = 9  // the silence that counts against a link
+	resignAfter   = 14 // the silence of a quorum that makes a leader step down
+)
+
+// Health is what a server says in its [Identity] about its contact to the others.
+type Health uint8
+
+// The flags of Health.
+const (
+	// Heartbeats means that the sender has a [Config.Heartbeat].
+	Heartbeats Health = 1 << iota
+	// Suspects means that a follower has lost contact to its leader, or a leader to the receiver.
+	Suspects
+)
+
+// liveness is what a peer knows about its contact to the others. Times are values of incarnations.now.
+type liveness struct {
+	others  map[Sid]*contact
+	caution int // ticks that false alarms add to suspectAfter
+	silence int // see Liveness
+	misses  int // elections since this server last served whose winner did not meet its followers
+}
+
+// contact is the state of another server's process.
+type contact struct {
+	run          uint64
+	beats        bool
+	suspectUntil int    // until then, it counts as having lost contact with our leader
+	lapses       [2]int // when it fell silent the last two times, the older one first; 0 is never
+}
+
+// suspicion is a follower's state.
+type suspicion struct {
+	roundTrip int // the shortest one to the leader, in ticks, plus 1; 0 if unknown
+	unheard   int // ticks for which the leader has complained
+	suspected int // ticks for which the leader was suspected
+}
+
+// Liveness describes a peer's disk and links. Durations are in ticks.
+type Liveness struct {
+	Fast     bool  // the leader and a quorum use heartbeats
+	Stalled  bool  // the disk hangs, so this server leaves the work to the others
+	DiskSlow bool  // the disk hangs, whether or not the others can do without it
+	Silence  int   // for how long the last leader was silent before this server left it for that
+	Unsteady []Sid // servers that have repeatedly fallen silent without a restart
+}
+
+// Liveness returns the current state.
+func (p *Peer) Liveness() Liveness {
+	l := Liveness{Fast: p.beating(p.place.Leader) && p.hasQuorum(p.beating), Stalled: p.disk.stalled, DiskSlow: p.diskSlow(), Silence: p.live.silence}
+	for sid, c := range p.live.others {
+		if c.lapses[0] > 0 && p.ids.now-c.lapses[0] < 12*p.cfg.SyncLimit {
+			l.Unsteady = append(l.Unsteady, sid)
+		}
+	}
+	slices.Sort(l.Unsteady)
+	return l
+}
+
+// RoundTrip reports after how many ticks the leader has answered. A distant one is suspected later.
+func (p *Peer) RoundTrip(ticks int) {
+	if f := p.following; f != nil && (f.roundTrip == 0 || ticks < f.roundTrip) {
+		f.roundTrip = ticks + 1
+	}
+}
+
+func (p *Peer) heartbeats(n int) int { return n * p.cfg.Heartbeat }
+
+// beating reports whether both this server and the given one use heartbeats.
+func (p *Peer) beating(sid Sid) bool {
+	c := p.live.others[sid]
+	return p.cfg.Heartbeat > 0 && (sid == p.cfg.Self || c != nil && c.beats)
+}
+
+func (p *Peer) health() Health {
+	if p.cfg.Heartbeat > 0 {
+		return Heartbeats
+	}
+	return 0
+}
+
+// noteHealth records what a packet says about its sender.
+func (p *Peer) noteHealth(in Packet) {
+	introduces := in.Kind == Notification || in.Kind == FollowerInfo || in.Kind == ObserverInfo || in.Kind == LeaderInfo
+	if !introduces || p.cfg.Heartbeat == 0 || !p.votes(in.From) && !p.members.IsObserver(in.From) {
+		return
+	}
+	c := p.live.others[in.From]
+	if c == nil || c.run != in.Sender.run() {
+		c = &contact{run: in.Sender.run(), beats: in.Sender != nil && in.Sender.Health&Heartbeats != 0}
+		p.live.others[in.From] = c
+	}
+	if in.Kind != Notification || !c.beats || in.Sender.NoVote || p.differs(in.Database) {
+		return
+	}
+	switch f, suspects := p.following, in.Sender.Health&Suspects != 0; {
+	case f != nil && (in.Role == Looking && in.From != f.leader || suspects && in.Vote.Leader == f.leader):
+		c.suspectUntil = p.ids.now + p.heartbeats(reportLasts)
+	case p.election != nil && suspects && !p.disk.stalled: // we have no leader either
+		p.answer(in.From, p.election.proposal)
+	}
+}
+
+func (p *Peer) suspects(sid Sid) bool {
+	c := p.live.others[sid]
+	return c != nil && c.suspectUntil > p.ids.now
+}
+
+func (p *Peer) sendSuspicion(to Sid) {
+	out := p.notification(p.vote)
+	out.Sender.Health |= Suspects
+	p.send(to, out)
+}
+
+func (p *Peer) noteLapse(sid Sid) {
+	c := p.live.others[sid]
+	c.lapses = [2]int{c.lapses[1], p.ids.now}
+}
+
+// tickSuspicion leaves a leader that a quorum suspects.
+func (p *Peer) tickSuspicion() {
+	f := p.following
+	if f.stage != inService || !p.beating(f.leader) {
+		return
+	}
+	if f.unheard++; !p.suspects(f.leader) {
+		f.unheard = 0
+	}
+	agrees := func(sid Sid) bool { return sid != f.leader && p.suspects(sid) }
+	silence, limit := f.silent, p.heartbeats(suspectAfter)+4*f.roundTrip
+	if f.unheard > p.heartbeats(complainAfter) {
+		silence = max(silence, f.unheard+p.heartbeats(complainAfter))
+	}
+	if silence <= limit || f.suspected == 0 && silence <= limit+p.live.caution && !slices.ContainsFunc(p.voters(), agrees) {
+		p.trustLeader()
+		return
+	}
+	if p.hasQuorum(func(sid Sid) bool { return sid == p.cfg.Self || agrees(sid) }) {
+		p.leaveSilent(silence)
+		return
+	}
+	if f.suspected++; (f.suspected-1)%p.cfg.Heartbeat == 0 && !p.isObserver() {
+		for _, sid := range slices.Concat(p.voters(), p.members.Observers) {
+			if sid != p.cfg.Self && sid != f.leader {
+				p.sendSuspicion(sid)
+			}
+		}
+	}
+}
+
+// trustLeader makes this server more cautious after a false alarm, and slowly less so without one.
+func (p *Peer) trustLeader() {
+	switch f := p.following; {
+	case f.suspected > 0:
+		f.suspected, p.live.caution = 0, min(2*p.live.caution+p.heartbeats(2), p.cfg.SyncLimit)
+	case p.live.caution > 0 && p.ids.now%p.heartbeats(5) == 0:
+		p.live.caution--
+	}
+}
+
+// leaveSilent begins an election without the leader. That may still answer votes, and would win with its longer log.
+func (p *Peer) leaveSilent(silence int) {
+	leader := p.following.leader
+	for _, sid := range p.members.Observers { // they get no votes
+		if sid != p.cfg.Self && !p.isObserver() {
+			p.sendSuspicion(sid)
+		}
+	}
+	p.noteLapse(leader)
+	p.lostLeader = leader
+	p.lookBecause("a quorum lost contact with the leader, server %d", leader)
+	p.live.silence = silence
+	if e := p.election; e != nil {
+		e.avoids, e.avoidUntil = leader, p.ids.now+p.heartbeats(avoidFor)
+	}
+}
+
+// ignores reports whether the election takes no notice of a notification.
+func (p *Peer) ignores(in Packet) bool {
+	e := p.election
+	return e != nil && (p.disk.stalled || e.avoidUntil > p.ids.now && in.Vote.Leader == e.avoids)
+}
+
+// tickHeartbeat sends a leader's additional PINGs and its complaints. It steps down if a quorum may have another leader by now.
+func (p *Peer) tickHeartbeat() {
+	lead := p.leading
+	if lead.stage != established {
+		return
+	}
+	beats := lead.ticks%p.cfg.Heartbeat == 0
+	for _, l := range lead.learners {
+		if !p.beating(l.sid) {
+			continue
+		}
+		if l.silent == p.heartbeats(lapseAfter) {
+			p.noteLapse(l.sid)
+		}
+		if beats && l.stage == served && lead.ticks%(p.cfg.TickTime/2) != 0 {
+			p.ping(l)
+		}
+		if beats && l.stage == served && l.silent >= p.heartbeats(complainAfter) {
+			p.sendSuspicion(l.sid)
+		}
+	}
+	if beats && p.hasQuorum(func(sid Sid) bool {
+		l := lead.learner(sid)
+		return l != nil && p.beating(sid) && l.stage == served && l.silent > p.heartbeats(resignAfter)
+	}) {
+		p.lookBecause("no quorum: the followers do not answer")
+	}
+}
+
+// meetsTooLate reports whether an election must be repeated, because its winner or its voters have failed
+// or follow another leader. The limit doubles each time, for slow networks and logins.
+func (p *Peer) meetsTooLate() bool {
+	limit := p.heartbeats(meetWithin) << min(p.live.misses, 8)
+	if lead := p.leading; lead != nil {
+		return lead.stage == proposing && lead.ticks > limit && p.allVoters(func(sid Sid) bool { return !lead.electors[sid] || p.beating(sid) })
+	}
+	f := p.following
+	return f != nil && f.stage <= registering && f.silent > 3*limit && p.beating(f.leader)
+}
+
+// tickLiveness applies the rules of this file and of stall.go.
+func (p *Peer) tickLiveness() {
+	if p.cfg.Heartbeat == 0 {
+		return
+	}
+	if p.place.Serving {
+		p.live.misses, p.disk.retreats = 0, 0
+	}
+	switch p.tickDisk(); {
+	case p.meetsTooLate():
+		p.live.misses++
+		p.lookBecause("the elected leader, server %d, did not meet a quorum", p.place.Leader)
+	case p.following != nil:
+		p.tickSuspicion()
+	case p.leading != nil:
+		p.tickHeartbeat()
+	case p.election.avoidUntil == p.ids.now:
+		p.announce()
+	}
+}
+
+// idleLiveness is the part of [Peer.Idle] for these rules. It is short, so that a pause of this process
+// is not taken for the silence of others.
+func (p *Peer) idleLiveness() int {
+	switch f := p.following; {
+	case p.cfg.Heartbeat == 0:
+		return p.cfg.InitLimit + p.cfg.SyncLimit
+	case p.disk.waited > p.cfg.Heartbeat:
+		return 0
+	case f == nil:
+		return p.cfg.Heartbeat - 1 - p.leading.ticks%p.cfg.Heartbeat
+	case p.beating(f.leader) && (f.silent > p.heartbeats(2) || p.suspects(f.leader)):
+		return 0
+	}
+	return p.heartbeats(2) - 1
+}
