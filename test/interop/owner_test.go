@@ -1,0 +1,43 @@
+package interop
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/test/ensemble"
+)
+
+// A follower joins an Apache leader a second time. A connection that reads afterwards can write, too.
+func TestWriteAfterRejoiningApache(t *testing.T) {
+	const java = 3
+	o, launchers := holding(longHold), []ensemble.Launcher{ours.launcher(t), ours.launcher(t), apache.launcher(t)}
+	o.Launch = func(sid int) ensemble.Launcher { return launchers[sid-1] }
+	e := ensemble.Start(t, o)
+	ensemble.Eventually(t, "Apache's server to lead", func() bool {
+		leader := e.WaitLeader()
+		if leader != java {
+			e.Kill(leader)
+			e.WaitLeader(leader)
+			e.Restart(leader)
+			e.WaitAll()
+		}
+		return leader == java
+	})
+	c, _, err := zk.Connect([]string{e.Addr(1)}, 40*time.Second, zk.WithLogInfo(false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	reads := func() bool { _, _, err := c.Exists("/"); return err == nil }
+	terms := func() int { return strings.Count(e.Log(1), "serving clients") }
+	ensemble.Eventually(t, "a session", reads)
+	before := terms()
+	e.Reset(1, java)
+	ensemble.Eventually(t, "server 1 to serve the client again", func() bool { return terms() > before && reads() })
+	if _, err := c.Set("/", nil, -1); err != nil {
+		t.Errorf("the first write: %v", err)
+	}
+}
