@@ -136,9 +136,9 @@ matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, ab
 mutants: ## break the code on purpose, one way after the other: do the tests notice?
 	ZKCTL_TEST_ALL=1 go run ./test/mutants
 
-bench: ## Go benchmarks, then docs/benchmarks.md: zkctl beside Apache ZooKeeper, about an hour on a quiet machine
+bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache ZooKeeper, about an hour on a quiet machine
 	go test -run '^$$' -bench . -benchmem ./pkg/...
-	go run ./test/bench -docs docs
+	go run ./test/bench -docs docs/reference
 
 fuzz: ## each fuzz target for FUZZTIME
 	@set -e; for pkg in $$(go list ./...); do \

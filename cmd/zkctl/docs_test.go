@@ -14,20 +14,26 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 )
 
-// pages returns the documentation, by file name.
+// pages returns the written documentation, by file name.
 func pages(t *testing.T) map[string]string {
 	t.Helper()
 	names, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(names) == 0 {
 		t.Fatal(names, err)
 	}
+	below, err := filepath.Glob("../../docs/*/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	out := make(map[string]string)
-	for _, name := range append(names, "../../docs/monitoring/README.md", "../../README.md") {
+	for _, name := range slices.Concat(names, below, []string{"../../README.md"}) {
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}
-		out[name] = string(text)
+		if !strings.HasPrefix(string(text), "<!-- Generated") {
+			out[name] = string(text)
+		}
 	}
 	return out
 }

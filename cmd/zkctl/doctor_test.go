@@ -11,9 +11,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/doctor"
 )
 
-// Each code of a finding has an entry in docs/findings.md, and each entry has a code.
+// Each code of a finding has an entry in docs/reference/findings.md, and each entry has a code.
 func TestFindingsAreDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/findings.md")
+	text, err := os.ReadFile("../../docs/reference/findings.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestFindingsAreDocumented(t *testing.T) {
 	}
 	slices.Sort(entries)
 	if codes := slices.Sorted(slices.Values(append(doctor.Codes(), exposure.Codes()...))); !slices.Equal(entries, codes) {
-		t.Errorf("docs/findings.md has\n%s\nand the codes are\n%s", entries, codes)
+		t.Errorf("docs/reference/findings.md has\n%s\nand the codes are\n%s", entries, codes)
 	}
 }
 

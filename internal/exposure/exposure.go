@@ -61,7 +61,7 @@ type Tree struct {
 	Cut                bool     // there are more znodes than the walk reads
 }
 
-// The codes. Each has an entry in docs/findings.md.
+// The codes. Each has an entry in docs/reference/findings.md.
 const (
 	serversOpen      doctor.Code = "servers-without-login"
 	serversPlain     doctor.Code = "servers-without-tls"

@@ -1,4 +1,4 @@
-// Package limit refuses input that is far larger than any in real use, before it fills the memory. docs/limits.md lists the limits.
+// Package limit refuses input that is far larger than any in real use, before it fills the memory. docs/reference/limits.md lists the limits.
 package limit
 
 import (

@@ -10,7 +10,7 @@ import (
 // A Code identifies a kind of finding in scripts, alerts and documents. Its name and its meaning never change.
 type Code string
 
-// The codes. Each has an entry in docs/findings.md. In addition, each [condition.Code] that a server reports is a code.
+// The codes. Each has an entry in docs/reference/findings.md. In addition, each [condition.Code] that a server reports is a code.
 const (
 	NoQuorum       Code = "no-quorum"
 	TwoLeaders     Code = "two-leaders"

@@ -1,7 +1,7 @@
 // Package doctor finds out what is wrong with an ensemble, and what to do about it.
 //
 // It has no I/O. [Diagnose] takes [Facts], which are what each server and host reported, and returns findings. Each kind
-// of finding has a stable [Code], one pure function, and an entry in docs/findings.md. The package gather reads the facts.
+// of finding has a stable [Code], one pure function, and an entry in docs/reference/findings.md. The package gather reads the facts.
 //
 //	facts.go      the facts
 //	finding.go    findings, and Diagnose with the list of checks

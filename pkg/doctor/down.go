@@ -277,10 +277,10 @@ func dataCorrupt(f Facts, s Server) (Finding, bool) {
 	found := Finding{Code: DataCorrupt, What: "its data are damaged: " + brief(s.Host.Log.Failure), Since: s.since()}
 	switch alone := len(s.Host.MyID.Listed) <= 1; { // then there is no server to copy from
 	case alone && s.Host.Apache:
-		found.Advice = "no other server has the data, so keep a copy of version-2. Then restore a backup, or see docs/recovery.md"
+		found.Advice = "no other server has the data, so keep a copy of version-2. Then restore a backup, or see docs/disasters.md"
 		found.Commands = commands(s.log(), f.stop(s))
 	case alone:
-		found.Advice = "restore a backup, or see docs/recovery.md"
+		found.Advice = "restore a backup, or see docs/disasters.md"
 		found.Commands = []string{s.on("%s snapshot verify %s", s.zkctl(), quoted(quote.Paths(s.Host.DataDirs...)))}
 	case s.Host.Apache:
 		found.Advice = "while the others have a quorum, stop the server and move version-2 away. It then copies the data from the leader"

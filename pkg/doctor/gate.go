@@ -53,7 +53,7 @@ func dataMissing(f Facts, s Server) (Finding, bool) {
 	}
 	return Finding{
 		Code: DataMissing, What: what, Commands: []string{s.on("mount -a"), "zkctl doctor " + f.Inventory},
-		Advice: "mount the disk. If the data is lost for good, see docs/recovery.md: zkctl replace copies it from the other servers, and zkctl restore needs a backup",
+		Advice: "mount the disk. If the data is lost for good, see docs/disasters.md: zkctl replace copies it from the other servers, and zkctl restore needs a backup",
 	}, true
 }
 
@@ -63,7 +63,7 @@ func otherHistory(f Facts, s Server) (Finding, bool) {
 	return Finding{Code: Code(condition.KeptOut), What: what, Advice: chooseHistory, Commands: []string{"zkctl history " + f.Inventory + " -n 5"}}, what != ""
 }
 
-const chooseHistory = "after an interrupted zkctl restore, run that again. Otherwise see docs/recovery.md, Choose a history"
+const chooseHistory = "after an interrupted zkctl restore, run that again. Otherwise see docs/disasters.md, Choose a history"
 
 // admitted removes the commands of a finding if one of them would be refused, or would undo another operator's change.
 // The others may be dangerous without it. With a refused inventory, any command may be meant for the wrong server.

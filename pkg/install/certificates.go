@@ -270,7 +270,7 @@ func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
 	if !h.usesManaged() {
 		if other := cmp.Or(h.conf.tls.Store, h.conf.tls.Clients); other != "" && h.runs {
 			return &problem.Problem{Op: "create the certificates of", On: v.Name, Err: fmt.Errorf("it uses TLS with your own certificates (%s), and clients or other servers trust only those", other),
-				Do: "first switch TLS off with your own settings (docs/security.md, TLS between the servers with files that you copy), then set tls.managed or tls.servers"}
+				Do: "first switch TLS off with your own settings (docs/security.md, TLS between the servers), then set tls.managed or tls.servers"}
 		}
 		if h.runs && v.Ports.OnlySecure() {
 			return &problem.Problem{Op: "close the port without TLS of", On: v.Name, Err: errors.New("it has no port with TLS yet, so its clients could not move"),
@@ -450,7 +450,7 @@ func (p *planner) removeCertificate(ctx context.Context, v inventory.Server) err
 	if p.usesCertificate(v) {
 		if quorum, _ := v.Config.Get("sslQuorum"); strings.EqualFold(quorum, "true") {
 			return &problem.Problem{Op: "change the certificates of", On: v.Name, Err: errors.New("the servers would refuse each other while some have certificates of zkctl and others have yours"),
-				Do: "name your certificates with tls.servers instead. Or first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers with files that you copy)"}
+				Do: "name your certificates with tls.servers instead. Or first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers)"}
 		}
 		return nil // the last stage of the plan does it
 	}

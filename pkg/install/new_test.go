@@ -169,7 +169,7 @@ func TestNewEnsemble(t *testing.T) {
 	}
 }
 
-// restore replaces a server's data with a snapshot, as described in docs/recovery.md.
+// restore replaces a server's data with a snapshot, as described in docs/backup.md.
 func (h *fakeHost) restore(t *testing.T, content string) {
 	t.Helper()
 	h.lose(t)

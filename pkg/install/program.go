@@ -99,7 +99,7 @@ func (r *replacement) check() error {
 	if r.format > max(r.next.DataFormat, 1) {
 		return &problem.Problem{Op: "install zkctl on", On: r.m.name,
 			Err: fmt.Errorf("%s cannot read the data, which a newer zkctl wrote (format %d)", r.next, r.format),
-			Do:  "use the newer version; to go back to the older one, restore a backup with it, because every version reads snapshots (docs/recovery.md, Restore a backup)"}
+			Do:  "use the newer version; to go back to the older one, restore a backup with it, because every version reads snapshots (docs/backup.md, Restore an ensemble)"}
 	}
 	if r.upload != nil && r.next.Older(r.has) && !r.mayDowngrade {
 		return &problem.Problem{Op: "replace zkctl on", On: r.m.name, Err: &DowngradeError{Installed: r.has, New: r.next},

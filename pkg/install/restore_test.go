@@ -16,7 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
-// An ensemble starts with a snapshot that was restored on two of its three servers, as described in docs/recovery.md.
+// An ensemble starts with a snapshot that was restored on two of its three servers, as described in docs/backup.md.
 func TestRestoreOnMajority(t *testing.T) {
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	inv := localInventory(t, dir, 3, ports, "")

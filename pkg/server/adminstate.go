@@ -119,7 +119,7 @@ func (a *adminServer) restore(r admin.Request) admin.Response {
 		return admin.Response{Status: http.StatusServiceUnavailable, Error: "Restore command is disabled (admin.restore.enabled)"}
 	case !alone:
 		return admin.Response{Status: http.StatusServiceUnavailable, Error: "restore is for servers that stand alone: " +
-			"in an ensemble the members would differ until the last one is restored; see docs/recovery.md, Restore an ensemble"}
+			"in an ensemble the members would differ until the last one is restored; see docs/backup.md, Restore an ensemble"}
 	case !a.restores.Allow(time.Now()):
 		s.metrics.RestoresLimited.Inc()
 		return limited(a.restores.Every)

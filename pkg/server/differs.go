@@ -187,7 +187,7 @@ func (c *stateCopy) setCondition(noLeader bool) {
 	do := "zkctl status shows when that is done; no other action is needed"
 	if noLeader {
 		text = fmt.Sprintf("%v; it has set its history aside in %s, and waits without a vote: no quorum of the other servers confirms a leader, so it is not clear whose tree is right", c.differs, c.kept)
-		do = "zkctl status; start all servers, and if others report tree-differs, too, compare them with zkctl snapshot diff and restore the right history (docs/recovery.md, Inconsistent data)"
+		do = "zkctl status; start all servers, and if others report tree-differs, too, compare them with zkctl snapshot diff and restore the right history (docs/disasters.md, Inconsistent data)"
 	}
 	c.s.conditions.Set(condition.TreeDiffers, text, do)
 }

@@ -1,11 +1,11 @@
 // Command bench compares zkctl's server with Apache ZooKeeper's on this
-// machine, and writes docs/benchmarks.md with charts.
+// machine, and writes docs/reference/benchmarks.md with charts.
 //
 //	go run ./test/bench                                    # print the figures
-//	go run ./test/bench -docs docs                         # also write the page
+//	go run ./test/bench -docs docs/reference                         # also write the page
 //	go run ./test/bench -parts table -servers 1 -duration 2s -warmup 1s -most-warmup 18s
-//	go run ./test/bench -parts failover -docs docs         # write only this section again
-//	go run ./test/bench -from bin/benchmarks.json -docs docs   # write the page again, without measuring
+//	go run ./test/bench -parts failover -docs docs/reference         # write only this section again
+//	go run ./test/bench -from bin/benchmarks.json -docs docs/reference   # write the page again, without measuring
 //
 // The servers run as processes on loopback, each with its own directory below
 // the temporary directory, and end with the command. The loads are those of

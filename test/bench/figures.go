@@ -151,7 +151,7 @@ func switches(p bench.Process) (n int64, err error) {
 //go:embed benchmarks.md.tmpl
 var pageText string
 
-// page returns docs/benchmarks.md with the sections that were measured. mergePage adds their origin.
+// page returns docs/reference/benchmarks.md with the sections that were measured. mergePage adds their origin.
 func (f *figures) page() ([]byte, error) {
 	t, err := template.New("benchmarks.md").Funcs(template.FuncMap{
 		"count":   count,

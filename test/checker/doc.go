@@ -12,7 +12,7 @@
 //   - all servers must have the same tree.
 //
 // TestNemesis does the same with installed servers, each on its own host, which
-// can lose power, network or disk space (see docs/reliability.md). It needs
+// can lose power, network or disk space (see docs/dev/testing.md). It needs
 // root.
 //
 // -checker.duration sets how long the clients work, and -checker.seed repeats a

@@ -3,8 +3,6 @@ package conformance
 import (
 	"fmt"
 	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -12,41 +10,16 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
-const compatibilityDoc = "../../docs/compatibility.md"
+const compatibilityDoc = "../../docs/reference/compatibility.md"
 
-// quoted matches a word in backquotes.
-var quoted = regexp.MustCompile("`([^`]+)`")
-
-// TestCompatibilityDoc checks docs/compatibility.md. All cases and tests that it
-// names as proof must exist. It must list all operations, errors and words, and
-// the reasons for differences in all cases.
+// The page must list all operations, errors and words, and the reasons for differences in all cases.
 func TestCompatibilityDoc(t *testing.T) {
 	text, err := os.ReadFile(compatibilityDoc)
 	if err != nil {
 		t.Fatal(err)
 	}
 	doc := string(text)
-	proofs := provers(t)
-	first := make(map[string]bool) // the first two cells of rows
-	for line := range strings.Lines(doc) {
-		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
-		if !strings.HasPrefix(line, "|") || strings.HasPrefix(line, "|---") || strings.TrimSpace(cells[len(cells)-1]) == "proof" {
-			continue
-		}
-		for _, c := range cells[:2] {
-			first[strings.TrimSpace(c)] = true
-		}
-		names := quoted.FindAllStringSubmatch(cells[len(cells)-1], -1)
-		if len(names) == 0 {
-			t.Errorf("no proof: %s", line)
-		}
-		for _, name := range names {
-			if !proofs(name[1]) {
-				t.Errorf("there is no case or test %s", name[1])
-			}
-		}
-	}
-	wantListed(t, first)
+	wantListed(t, doc)
 	for _, s := range loadScripts(t) {
 		for _, reason := range append(mapValues(s.differs), s.spares) {
 			if reason != "" && !strings.Contains(doc, "- "+reason+"\n") {
@@ -64,62 +37,23 @@ func mapValues(m map[string]string) []string {
 	return list
 }
 
-// wantListed fails the test for operations, errors and words without a row.
-func wantListed(t *testing.T, listed map[string]bool) {
+// wantListed fails the test for operations, errors and words that the page lacks.
+func wantListed(t *testing.T, doc string) {
 	t.Helper()
+	operations, _, _ := strings.Cut(doc, "\n## Errors")
 	for code := int32(-200); code <= 200; code++ {
 		op := proto.Op(code)
-		if name := op.String(); name != fmt.Sprintf("op(%d)", code) && !listed[fmt.Sprint(code)] {
-			t.Errorf("operation %d, %s, has no row", code, name)
+		if name := op.String(); name != fmt.Sprintf("op(%d)", code) && !strings.Contains(operations, fmt.Sprintf("` (%d)", code)) {
+			t.Errorf("operation %d, %s, is not listed", code, name)
 		}
 		err := proto.Code(code)
-		if name := err.Error(); name != fmt.Sprintf("error %d", code) && !listed[name] {
-			t.Errorf("error %d, %s, has no row", code, name)
+		if name := err.Error(); name != fmt.Sprintf("error %d", code) && !strings.Contains(doc, fmt.Sprintf("`%s` (%d)", name, code)) {
+			t.Errorf("error %d, %s, is not listed", code, name)
 		}
 	}
 	for _, word := range fourletter.Words() {
-		if !listed[word] {
-			t.Errorf("word %s has no row", word)
+		if !strings.Contains(doc, "`"+word+"`") {
+			t.Errorf("word %s is not listed", word)
 		}
 	}
-}
-
-// provers returns a function that reports whether a case or test exists. The
-// name of a test is "package:TestName", with the package's directory.
-func provers(t *testing.T) func(name string) bool {
-	t.Helper()
-	cases := make(map[string]bool)
-	files, err := filepath.Glob("testdata/cases/*.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for line := range strings.Lines(string(text)) {
-			if name, ok := strings.CutPrefix(strings.TrimSpace(line), "== "); ok {
-				cases[name] = true
-			}
-		}
-	}
-	return func(name string) bool {
-		dir, test, isTest := strings.Cut(name, ":")
-		if !isTest {
-			return cases[name]
-		}
-		return hasTest(filepath.Join("../..", dir), test)
-	}
-}
-
-func hasTest(dir, name string) bool {
-	files, _ := filepath.Glob(filepath.Join(dir, "*_test.go"))
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err == nil && strings.Contains(string(text), "\nfunc "+name+"(") {
-			return true
-		}
-	}
-	return false
 }

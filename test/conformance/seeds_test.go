@@ -143,7 +143,7 @@ type generator struct {
 	*rand.Rand
 	lines []string
 	open  map[string]bool
-	old   bool // omit everything in which 3.8 is known to differ, see docs/compatibility.md
+	old   bool // omit everything in which 3.8 is known to differ, see docs/reference/compatibility.md
 }
 
 func generate(seed uint64) *script { return generateFor(seed, false) }

@@ -66,7 +66,7 @@ func documented(t *testing.T, w *world) {
 	text, err := os.ReadFile(inv)
 	must(t, err)
 	must(t, os.WriteFile(inv, []byte(strings.Replace(string(text), "\nconfig:\n", "\nconfig:\n  maxClientCnxns: 100\n", 1)), 0o600))
-	lines := codeBelow(t, "docs/guide.md", "## Change an ensemble")
+	lines := codeBelow(t, "docs/change.md", "## Change a setting")
 	command, isCommand := strings.CutPrefix(lines[0], "$ ")
 	_, plan, hasPlan := strings.Cut(strings.Join(lines, "\n"), " checks passed\n")
 	if !isCommand || !hasPlan {

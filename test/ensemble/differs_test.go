@@ -298,7 +298,7 @@ func tryConnect(t *testing.T, addr string) {
 	}
 }
 
-// restoreFrom follows the steps of docs/recovery.md for trees that differ: a
+// restoreFrom follows the steps of docs/disasters.md for trees that differ: a
 // new ensemble starts from the state of one server, or from the state that this
 // server has set aside, if any.
 func restoreFrom(t *testing.T, e *Ensemble, right int) {

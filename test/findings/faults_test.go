@@ -19,7 +19,7 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// faults returns all faults, in the order of docs/findings.md.
+// faults returns all faults, in the order of docs/reference/findings.md.
 func faults() []fault {
 	return slices.Concat(downFaults(), ensembleFaults(), diskFaults(), loadFaults(), hostFaults())
 }

@@ -183,7 +183,7 @@ func addFields(at string, v any, set map[string]bool) {
 	}
 }
 
-// TestRestoreEnsemble follows the steps of docs/recovery.md to restore an
+// TestRestoreEnsemble follows the steps of docs/backup.md to restore an
 // ensemble. The snapshot is restored on a majority, and later changes are gone
 // on all servers.
 func TestRestoreEnsemble(t *testing.T) {
@@ -200,7 +200,7 @@ func TestRestoreEnsemble(t *testing.T) {
 	if _, err := c.Create("/later", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
 		t.Fatal(err)
 	}
-	if resp, text := adminAsk(t, http.MethodPost, e.Addr(1), "restore", strings.NewReader(string(snapshot))); resp.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(text), "docs/recovery.md") {
+	if resp, text := adminAsk(t, http.MethodPost, e.Addr(1), "restore", strings.NewReader(string(snapshot))); resp.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(text), "docs/backup.md") {
 		t.Fatalf("restore on a member: %d %s", resp.StatusCode, text)
 	}
 	c.Close()

@@ -13,7 +13,7 @@ import (
 )
 
 // A reconfigCase is a request to which Apache's servers and zkctl have to give
-// the same answer. The differences are listed in docs/differences.md. {1}
+// the same answer. The differences are listed in docs/reference/differences.md. {1}
 // stands for the address of server 1, M1 for its line as a participant, and O1
 // for its line as an observer.
 type reconfigCase struct {
@@ -112,7 +112,7 @@ var reconfigCases = []reconfigCase{
 
 // addressCases are the cases with different answers if servers may have several
 // addresses. The case of the same address twice is described in
-// docs/differences.md.
+// docs/reference/differences.md.
 var addressCases = []reconfigCase{
 	{"two addresses", true, "M1,M2,server.3={3}:2888:3888|{3}:12888:13888;{3}:2181", "", -1},
 	{"another server's too", false, "server.2={2}:2888:3888|{2}:12888:13888;{2}:2181", "", -1},

@@ -1,5 +1,5 @@
 // Package layout checks which packages may import which others. See
-// docs/design.md.
+// docs/dev/design.md.
 package layout
 
 import (
@@ -282,7 +282,7 @@ func TestImports(t *testing.T) {
 				t.Errorf("%s imports %s: nothing imports commands, and only tests import test", name, below)
 			case slices.Contains(common(), below) && !slices.Contains(common(), name):
 			case listed && !slices.Contains(want, below):
-				t.Errorf("%s imports %s, which the plan does not foresee: move the code, or change the plan here and in docs/design.md", name, below)
+				t.Errorf("%s imports %s, which the plan does not foresee: move the code, or change the plan here and in docs/dev/design.md", name, below)
 			}
 		}
 	}

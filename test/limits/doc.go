@@ -1,2 +1,2 @@
-// Package limits runs zkctl's commands against servers at their limits, and compares docs/limits.md with the code.
+// Package limits runs zkctl's commands against servers at their limits, and compares docs/reference/limits.md with the code.
 package limits

@@ -49,7 +49,7 @@ func states(text string, want int64) bool {
 }
 
 func TestPageHasTheConstants(t *testing.T) {
-	page, err := os.ReadFile("../../docs/limits.md")
+	page, err := os.ReadFile("../../docs/reference/limits.md")
 	check(t, err)
 	for _, tt := range []struct{ row, dir, name string }{
 		{"length of a request", "pkg/server/jute", "DefaultMaxBuffer"},

@@ -43,7 +43,7 @@ type question struct {
 	Sent               int64
 }
 
-// TestCostOfHistory prints the table of docs/limits.md. The memory on the host must not grow with the tree.
+// TestCostOfHistory prints the table of docs/reference/limits.md. The memory on the host must not grow with the tree.
 func TestCostOfHistory(t *testing.T) {
 	if *pastJob != "" {
 		answer(t, *pastJob)

@@ -31,14 +31,14 @@ func variables() []variableGroup {
 			{"ZKCTL_TLS_KEY_PASSWORD_FILE", "`--tls-key-password-file`: a file with the password of an encrypted key"},
 			{"ZKCTL_TLS_SERVER_NAME", "`--tls-server-name`: the name to expect in the server's certificate. Default: its host"},
 			{"ZKCTL_TLS_INSECURE_SKIP_VERIFY", "`--tls-insecure-skip-verify`: accept any certificate of a server"},
-			{"KRB5_CONFIG", "the `krb5.conf` for [Kerberos](../kerberos.md), also of a server, unless another one is named. Default: `/etc/krb5.conf`"},
+			{"KRB5_CONFIG", "the `krb5.conf` for [Kerberos](../security.md#kerberos), also of a server, unless another one is named. Default: `/etc/krb5.conf`"},
 			{"KRB5CCNAME", "the file with the tickets of `kinit`"},
 			{"JAVA_HOME", "set in `apache.start` by `zkctl adopt`, if Apache's server runs with a Java outside the usual places"},
 			{"CLASSPATH", "read from the process of Apache's server. `zkctl migrate --back` checks that its files still exist"},
 			{"SSH_AUTH_SOCK", "the socket of ssh-agent"},
 			{"SHELL", "runs `ProxyCommand` and `Match exec` of the SSH configuration"},
 		}},
-		{"Run a server", "Installed servers do not see the environment of your shell: see [Java system properties](../guide.md#java-system-properties).", [][2]string{
+		{"Run a server", "Installed servers do not see the environment of your shell: see [Java system properties](configuration.md#java-system-properties).", [][2]string{
 			{"ZOOCFGDIR", "the directory of `zoo.cfg`. `zkctl install` sets it and `ZOOCFG=zoo.cfg` in `/etc/profile.d/zkctl.sh`. Apache's scripts read both too, so use `service.profile: false` on a host that also has another ensemble of Apache's"},
 			{"ZOOCFG", "the configuration file. A name without a directory is in `ZOOCFGDIR`. Default: `zoo.cfg`"},
 			{"ZKCTL_ZOOCFG", "the configuration file, if neither of those is set. After `zkctl migrate` the profile sets only this one, which Apache's scripts ignore"},
@@ -46,7 +46,7 @@ func variables() []variableGroup {
 			{"SERVER_JVMFLAGS JVMFLAGS", "Java system properties, such as `-Dzookeeper.snapCount=50000`. `JVMFLAGS` overrides the other one"},
 			{"ZOO_DATADIR_AUTOCREATE_DISABLE", "any value means `datadir.autocreate=false`"},
 			{"GOGC", "as for any Go program. If it is set, the server does not adjust the garbage collector to its load"},
-			{"GOMEMLIMIT", "as for any Go program. If it is set, the server does not derive it from its [memory limits](../operations.md#memory)"},
+			{"GOMEMLIMIT", "as for any Go program. If it is set, the server does not derive it from its [memory limits](../troubleshoot.md#memory)"},
 			{"NOTIFY_SOCKET", "set by systemd. A server, `lock`, `elect` and `register` report there when they are ready"},
 			{"WATCHDOG_USEC WATCHDOG_PID", "set by systemd for a unit with `WatchdogSec`. The server then reports that it is alive"},
 		}},
@@ -63,9 +63,9 @@ func variables() []variableGroup {
 			{"SUDO_USER", "if zkctl runs as root, the user whom it names in locks and in `zkctl history`"},
 		}},
 		{"Set for your commands", "", [][2]string{
-			{"ZKCTL_LOCK_TOKEN", "for the command of `lock` and `elect`: a 64-bit number that is [greater for each later holder](../use.md#when-a-lock-is-lost)"},
+			{"ZKCTL_LOCK_TOKEN", "for the command of `lock` and `elect`: a 64-bit number that is [greater for each later holder](../scripts.md#when-a-lock-is-lost)"},
 			{"ZKCTL_LOCK_PATH", "for the same command: the path of the lock. A `zkctl lock` inside it warns if it would wait for that lock"},
-			{"ZKCTL_BACKUP_FILE", "for the command of `backup.copy` in the inventory: the path of the [new backup](../maintenance.md#copy-backups-elsewhere)"},
+			{"ZKCTL_BACKUP_FILE", "for the command of `backup.copy` in the inventory: the path of the [new backup](../backup.md#copy-backups-elsewhere)"},
 			{"NEW FILE", "for `--check` of `config render`: the new file, and the one that it will replace"},
 		}},
 		{"Internal", "zkctl sets these for its own processes. Do not set them.", [][2]string{
@@ -82,8 +82,8 @@ func variables() []variableGroup {
 func chosenByUser() []string { return []string{"inventory", "secret", "transport"} }
 
 const chosenByUserText = "- `${NAME}` and `${NAME:-default}` in an [inventory](inventory.md). `zkctl inventory pull` prints such variables in place\n" +
-	"  of [secrets](../identity.md#get-the-inventory-back).\n" +
-	"- `{env: NAME}` for a [password](../guide.md#passwords) in an inventory.\n" +
+	"  of [secrets](../change.md#get-the-inventory-back).\n" +
+	"- `{env: NAME}` for a [password](../security.md#passwords) in an inventory.\n" +
 	"- `${NAME}` in the SSH configuration, and `$NAME` in its `IdentityAgent`.\n" +
 	"- `{{env \"NAME\"}}` in a template of `zkctl config render`."
 

@@ -112,14 +112,14 @@ func TestExitStatusPage(t *testing.T) {
 		rows = append(rows, []string{strconv.Itoa(status), Escape(found.meanings[status])})
 	}
 	page := NewPage("Exit statuses", "the constants in the source, by test/manual/exit_test.go")
-	page.Block("Every command can exit with 0, 1 and 2. Only commands that [use an ensemble](../use.md), and `ping` for a login, exit with 5 or more.")
+	page.Block("Every command can exit with 0, 1 and 2. Only commands that [use an ensemble](../scripts.md), and `ping` for a login, exit with 5 or more.")
 	page.Table([]string{"status", "meaning"}, rows)
 	page.Block("## By command")
 	page.Table([]string{"command", "statuses"}, [][]string{
 		{"`status`, `leader`", "0 if the ensemble is healthy, 3 if it serves with a problem, 4 if it does not serve or has two leaders"},
-		{"`doctor`", "0 without [findings](../findings.md), 4 with a critical one, otherwise 3"},
+		{"`doctor`", "0 without [findings](findings.md), 4 with a critical one, otherwise 3"},
 		{"`install`, `plan`", "4 if the ensemble does not serve, also if there is nothing to change"},
-		{"`start`, `stop`, `restart`", "3 if a [host was unreachable](../operations.md#a-host-is-unreachable) and left out"},
+		{"`start`, `stop`, `restart`", "3 if a [host was unreachable](../troubleshoot.md#a-host-is-unreachable) and left out"},
 		{"`events`, `logs`, `history`, `ping`, `clients`, `sessions`, `watches`, `support-bundle`", "3 if the answer of a host or server is missing"},
 		{"`tls status`", "3 if a certificate must be renewed or cannot be used"},
 		{"`server status`", "4 if the server does not run or does not serve"},

@@ -15,7 +15,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 )
 
-const inventoryIntroduction = "An inventory is a YAML file. The [guide](../guide.md#inventory) has an example, and explains variables and several files.\n" +
+const inventoryIntroduction = "An inventory is a YAML file. The [install page](../install.md#inventory) has an example, and explains variables and several files.\n" +
 	"`zkctl inventory schema` prints these keys as a JSON schema, for editors."
 
 // inventoryPage writes the page from the schema.
@@ -122,7 +122,7 @@ func (p *inventoryPage) below(path string, keys *jsonschema.Schema, list bool) {
 func (p *inventoryPage) config() {
 	p.Block("## config")
 	p.Block("zkctl knows these keys of `zoo.cfg`, and checks their values. They mean the same as in Apache ZooKeeper, apart from the\n" +
-		"[differences](../differences.md). `zkctl server config --explain` shows their values and defaults on a host.")
+		"[differences](differences.md). `zkctl server config --explain` shows their values and defaults on a host.")
 	var rows [][]string
 	for key, value := range p.top.Definitions["Config"].Properties.FromOldest() {
 		rows = append(rows, []string{Code(key), p.kind(value)})

@@ -88,7 +88,7 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-// pageInMessage matches "docs/recovery.md", and a section as in "docs/recovery.md, Restore a backup".
+// pageInMessage matches "docs/backup.md", and a section as in "docs/backup.md, Restore an ensemble".
 var pageInMessage = regexp.MustCompile(`docs/[\w/-]+\.md(?:, ([A-Z][\w ]+))?`)
 
 // Messages and comments name pages and sections, too.

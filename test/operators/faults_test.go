@@ -145,7 +145,7 @@ func (w *world) cloneHost(c *cluster) {
 	w.noteNewDisk(clone, c)
 	clone.unmounted = original.unmounted
 	for _, c := range w.clusters {
-		// The copy of a single server has nobody to keep it out. docs/recovery.md says so.
+		// The copy of a single server has nobody to keep it out. docs/disasters.md says so.
 		was := c.writers[original.index]
 		alone := c.current().voters() == 1 && slices.Contains(w.members(c), original) || was.mode(w.t.Context()) == "standalone"
 		c.writers[clone.index].givenUp.Store(alone || was.givenUp.Load())

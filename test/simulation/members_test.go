@@ -598,7 +598,7 @@ func (s *server) cannotFindVoters() bool {
 	return m.Version < s.inForce().Version && !slices.ContainsFunc(m.Voters, func(sid zab.Sid) bool { return sid != s.sid && s.inForce().IsVoter(sid) })
 }
 
-// giveList follows docs/recovery.md for this case: the server is stopped and
+// giveList follows docs/disasters.md for this case: the server is stopped and
 // gets the list of a server that serves.
 func (s *server) giveList() {
 	s.trace("%d is given the list of %s", s.sid, s.inForce())

@@ -203,7 +203,7 @@ func (w *world) clone(s *server) {
 	}
 }
 
-// settleTwins does what docs/recovery.md says after the faults have ended. A
+// settleTwins does what docs/disasters.md says after the faults have ended. A
 // retired twin goes on running.
 func (w *world) settleTwins() {
 	for _, twin := range w.twins {

@@ -34,6 +34,6 @@ func (e ensemble) stop() Answer {
 		return refuse(rescueAdvice+unneeded, "the files of %s are gone: the data is only in memory", names(gone))
 	}
 	return refuse("check first whether a file system is not mounted or a directory was renamed; if zkctl status shows files-gone, "+rescueAdvice+
-		"; for other servers see docs/recovery.md, Deleted files"+unneeded,
+		"; for other servers see docs/disasters.md, Deleted files"+unneeded,
 		"%s %s clients, but %s empty: the data is only in memory", names(bare), humanize.Plural(len(bare), "serves", "serve"), humanize.Plural(len(bare), "its data directory is", "their data directories are"))
 }

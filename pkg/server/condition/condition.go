@@ -19,7 +19,7 @@ import (
 type Code string
 
 // The codes. Each has a gauge (see [Code.Metric]), an alert in docs/monitoring, and a
-// line in docs/operations.md.
+// line in docs/troubleshoot.md.
 const (
 	// TreeDiffers: the tree of this server differs from the result of the ensemble's
 	// transactions.

@@ -19,7 +19,7 @@ import (
 )
 
 // The tests in this file cover bugs of Apache ZooKeeper that no other test would detect.
-// docs/reliability.md lists all of these bugs and their tests.
+// docs/dev/design.md lists all of these bugs.
 
 // A snapshot that is stuck, because the learner does not read it, delays neither writes nor
 // reads (ZOOKEEPER-2201).

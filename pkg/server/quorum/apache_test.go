@@ -18,7 +18,7 @@ import (
 )
 
 // The tests in this file cover bugs of Apache ZooKeeper that no other test would have
-// caught. docs/reliability.md lists all such bugs.
+// caught. docs/dev/design.md lists all such bugs.
 
 // A malformed message ends its connection. The next connection of the same server works
 // normally (ZOOKEEPER-3769).

@@ -11,7 +11,7 @@ import (
 )
 
 // These tests cover bugs of Apache ZooKeeper that no other test would find.
-// docs/reliability.md lists all such bugs.
+// docs/dev/design.md lists all such bugs.
 
 // snapshot.trust.empty must not ignore the log (ZOOKEEPER-3056), and one start with it must be
 // sufficient (ZOOKEEPER-3644, 3781).

@@ -10,7 +10,7 @@ import (
 
 // The tests in this file cover bugs of Apache ZooKeeper that no transcript in testdata
 // shows. Most of them need a message order that only a leader of Apache ZooKeeper produces.
-// docs/reliability.md lists all of these bugs.
+// docs/dev/design.md lists all of these bugs.
 
 // done returns the work of all pending Readys as text. If quick is false, the disk does not
 // complete any of it.

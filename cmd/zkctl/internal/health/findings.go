@@ -94,11 +94,11 @@ func (s *Survey) writeFindings(w io.Writer, to cmdutil.Screen) error {
 }
 
 // findingsPage has an entry for each code.
-const findingsPage = "https://github.com/zkctl/zkctl/blob/main/docs/findings.md#"
+const findingsPage = "https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#"
 
 // FindingReport is one thing that is wrong.
 type FindingReport struct {
-	Code     string     `json:"code"`            // such as disk-full; the list is in docs/findings.md
+	Code     string     `json:"code"`            // such as disk-full; the list is in docs/reference/findings.md
 	Severity string     `json:"severity"`        // critical: the ensemble does not serve; error or warning
 	On       string     `json:"on"`              // the server or host; "" for the ensemble
 	What     string     `json:"what"`            // what is wrong

@@ -44,7 +44,7 @@ type EnsembleReport struct {
 // conditionReport is a condition that a server of zkctl's has set.
 type conditionReport struct {
 	Server  string `json:"server"`  // its name
-	Code    string `json:"code"`    // such as tree-differs; the list is in docs/operations.md
+	Code    string `json:"code"`    // such as tree-differs; the list is in docs/troubleshoot.md
 	Gravity string `json:"gravity"` // error, with which the verdict is not healthy, or warning
 	Text    string `json:"text"`    // one sentence
 	Do      string `json:"do"`      // the remedy; may be ""

@@ -219,7 +219,7 @@ func (in Installation) howToClear() string {
 	if in.Installed {
 		dirs = append(dirs, path.Join(in.ConfDir, "zoo.cfg"))
 	}
-	return "clear it first (docs/identity.md, Reuse a host): it has " + strings.Join(dirs, ", ")
+	return "clear it first (docs/change.md, Reuse a host): it has " + strings.Join(dirs, ", ")
 }
 
 // checkResources refuses a service name or a port of another ensemble. A default service name is qualified instead.

@@ -115,6 +115,6 @@ findings:
     advice: zkctl server status
     commands:
       - ssh 10.0.0.2 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#tree-differs
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#tree-differs
 last_election: null
 last_purge: null

@@ -121,7 +121,7 @@ findings:
     advice: zkctl server status
     commands:
       - ssh bmc-zk3 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#tree-differs
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#tree-differs
   - code: digests-unfit
     severity: warning
     on: zk1
@@ -130,6 +130,6 @@ findings:
     advice: ""
     commands:
       - ssh bmc-zk1 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#digests-unfit
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#digests-unfit
 last_election: null
 last_purge: null

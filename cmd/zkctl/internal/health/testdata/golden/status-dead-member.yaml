@@ -111,6 +111,6 @@ findings:
     advice: to see the reason, run zkctl doctor on its host
     commands:
       - ssh bmc-zk3 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#server-unreachable
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#server-unreachable
 last_election: null
 last_purge: null

@@ -108,7 +108,7 @@ findings:
     advice: delete old snapshots and logs, or use a larger disk
     commands:
       - ssh 10.0.0.3 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#disk-full
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#disk-full
   - code: disk-filling
     severity: warning
     on: 10.0.0.2:2181
@@ -117,6 +117,6 @@ findings:
     advice: delete old snapshots and logs, or use a larger disk
     commands:
       - ssh 10.0.0.2 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#disk-filling
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#disk-filling
 last_election: null
 last_purge: null

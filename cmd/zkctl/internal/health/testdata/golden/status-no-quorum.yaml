@@ -116,7 +116,7 @@ findings:
     advice: start the missing voters. The findings below say why they do not run
     commands:
       - ssh bmc-zk2 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#no-quorum
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#no-quorum
   - code: server-unreachable
     severity: error
     on: zk2
@@ -125,7 +125,7 @@ findings:
     advice: to see the reason, run zkctl doctor on its host
     commands:
       - ssh bmc-zk2 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#server-unreachable
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#server-unreachable
   - code: server-unreachable
     severity: error
     on: zk3
@@ -134,6 +134,6 @@ findings:
     advice: to see the reason, run zkctl doctor on its host
     commands:
       - ssh bmc-zk3 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#server-unreachable
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#server-unreachable
 last_election: null
 last_purge: null

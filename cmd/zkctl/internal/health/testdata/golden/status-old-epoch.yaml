@@ -109,6 +109,6 @@ findings:
     advice: if this lasts, restart it
     commands:
       - ssh bmc-zk3 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#old-epoch
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#old-epoch
 last_election: null
 last_purge: null

@@ -110,6 +110,6 @@ findings:
     why: clients of this server have moved to the others, and the ensemble survives fewer failures
     advice: if it started a moment ago, wait. Else check that the quorum and election ports are open between the servers
     commands: []
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#cut-off
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#cut-off
 last_election: null
 last_purge: null

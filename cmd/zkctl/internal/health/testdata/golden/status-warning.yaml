@@ -114,6 +114,6 @@ findings:
     advice: upgrade the leader
     commands:
       - ssh bmc-zk2 sudo /usr/local/bin/zkctl doctor
-    page: https://github.com/zkctl/zkctl/blob/main/docs/findings.md#digests-unfit
+    page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#digests-unfit
 last_election: null
 last_purge: null
