@@ -35,6 +35,9 @@ func TestAnswersNeedContact(t *testing.T) {
 			if err := f.dial().handshake(0, nil, 0); !errors.Is(err, errNotServing) {
 				t.Errorf("a handshake: %v", err)
 			}
+			if time.Sleep(2 * time.Second); f.p.Serving() {
+				t.Error("the server says that it serves")
+			}
 		})
 	}
 }

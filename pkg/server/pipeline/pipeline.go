@@ -206,8 +206,12 @@ func (p *Pipeline) fail(err error) {
 // Stats returns the counters.
 func (p *Pipeline) Stats() *Stats { return &p.stats }
 
-// Serving reports whether clients are served. It is also true for a read-only server.
-func (p *Pipeline) Serving() bool { return p.term.Load() != nil }
+// Serving reports whether clients are served. It is also true for a read-only server, and false for one
+// that has not heard from a quorum for so long that its consensus may be blocked.
+func (p *Pipeline) Serving() bool {
+	cur := p.term.Load()
+	return cur != nil && p.outOfContact(cur, p.clock()) <= 25*cur.Heartbeat
+}
 
 // ReadOnly reports whether only read-only clients are served.
 func (p *Pipeline) ReadOnly() bool {
