@@ -27,6 +27,7 @@ func Letters(perms int32) string {
 }
 
 // Parse reads scheme:id:permissions,... An id can have colons, and also commas, as in certificates' names.
+// Empty entries are left out, as in zkCli.sh.
 func Parse(text string) ([]client.ACL, error) {
 	var acl []client.ACL
 	entry := ""
@@ -55,7 +56,7 @@ func Parse(text string) ([]client.ACL, error) {
 		}
 		acl, entry = append(acl, a), ""
 	}
-	if entry != "" || len(acl) == 0 || strings.HasSuffix(text, ",") {
+	if entry != "" || len(acl) == 0 {
 		return nil, fmt.Errorf("ACL %q: write SCHEME:ID:PERMISSIONS, such as world:anyone:r", text)
 	}
 	return acl, nil

@@ -67,7 +67,10 @@ func TestParseACL(t *testing.T) {
 		"":                                 nil,
 		"world:anyone":                     nil,
 		"world:anyone:x":                   nil,
-		"world:anyone:r,":                  nil,
+		"world:anyone:r,":                  {{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}}},
+		",auth::c,,auth::r,,":              {{Perms: client.PermCreate, ID: client.ID{Scheme: "auth"}}, {Perms: client.PermRead, ID: client.ID{Scheme: "auth"}}},
+		",":                                nil,
+		"world:anyone:r,world,":            nil,
 		"digest:user:password,auth::cdrwa": nil,
 	} {
 		if got, err := parseACL(text); (err != nil) != (want == nil) || !slices.Equal(got, want) {
