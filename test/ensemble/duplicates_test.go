@@ -248,6 +248,18 @@ func TestRightfulServerGetsIn(t *testing.T) {
 // TestReplaceByAnotherID replaces a server as is usual with Apache ZooKeeper:
 // the new one has another id, and the others get the new list one at a time.
 func TestReplaceByAnotherID(t *testing.T) {
+	t.Run("with their data", func(t *testing.T) { replaceByAnotherID(t, func(*testing.T, *Ensemble, int) {}) })
+	t.Run("with new directories", func(t *testing.T) { replaceByAnotherID(t, initialize) })
+}
+
+// initialize gives a stopped server an empty database, with which it may vote.
+func initialize(t *testing.T, e *Ensemble, machine int) {
+	t.Helper()
+	wipe(t, e, machine)
+	e.check(os.WriteFile(filepath.Join(e.Dir(machine), "zkdata", "initialize"), nil, 0o644))
+}
+
+func replaceByAnotherID(t *testing.T, whileStopped func(*testing.T, *Ensemble, int)) {
 	e := machines(t, 4)
 	setMembers(t, e, members{0: 1, 1: 2, 2: 3}, 1, 2, 3)
 	startServing(t, e, 1, 2, 3)
@@ -256,10 +268,14 @@ func TestReplaceByAnotherID(t *testing.T) {
 	e.WaitAll()
 	setMembers(t, e, members{0: 1, 1: 2, 3: 4}, 1, 2, 4)
 	startServing(t, e, 4)
+	createMany(t, e.Addr(4), "added", 5)
 	for _, machine := range []int{1, 2} {
+		e.WaitLevel()
 		e.Stop(machine)
+		whileStopped(t, e, machine)
 		e.Restart(machine)
 		e.WaitAll()
+		wantAll(t, e.Addr(machine), "added", 5)
 		wantAll(t, e.Addr(machine), "n", 5)
 	}
 }

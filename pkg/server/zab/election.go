@@ -357,7 +357,7 @@ func (p *Peer) joinable(ballots map[Sid]ballot, reported ballot) bool {
 	}
 	confirmed := ballots[reported.Leader].role == Leading
 	if reported.Leader == p.cfg.Self {
-		confirmed = reported.Round == p.round && !p.noVote
+		confirmed = reported.Round == p.round && !p.noVote && p.hasFormerQuorum(agree)
 	}
 	if !confirmed || !p.electorate(ballots[reported.Leader]).HasQuorum(agree) {
 		return false

@@ -77,6 +77,14 @@ func (p *Peer) leadsBy() *Membership {
 	return p.members
 }
 
+// hasFormerQuorum reports whether this server and its followers are a quorum of each remembered list.
+// A follower that does not remember them, such as one with a new disk, elects by its own list alone.
+// To lead on its word would keep this server in discovery, and out of tickOpposed.
+func (p *Peer) hasFormerQuorum(follows func(Sid) bool) bool {
+	in := func(sid Sid) bool { return sid == p.cfg.Self || follows(sid) }
+	return !slices.ContainsFunc(p.formerLists, func(m *Membership) bool { return !m.HasQuorum(in) })
+}
+
 // mayElect reports whether a server's vote currently counts in decisions.
 func (p *Peer) mayElect(sid Sid) bool { return p.members.mayElect(sid) || p.wasVoter(sid) }
 

@@ -5,6 +5,13 @@ import "testing"
 // TestVoterUnknownToFormerList: server 4 replaces server 3, and server 2 still has the former list.
 // Server 4 would win the election, but server 2 ignores votes for it, and its vote is needed.
 func TestVoterUnknownToFormerList(t *testing.T) {
+	t.Run("with its disk", func(t *testing.T) { restartWithNewList(t, func(*node) {}) })
+	t.Run("without the former list", func(t *testing.T) {
+		restartWithNewList(t, func(n *node) { n.origin.Served = "" })
+	})
+}
+
+func restartWithNewList(t *testing.T, whileDown func(*node)) {
 	for down := range 40 { // ticks that the restart of server 1 takes
 		tr := &tracer{world: newWorld(fastConfig(4, 0))}
 		tr.lists = map[string]*Membership{}
@@ -32,6 +39,7 @@ func TestVoterUnknownToFormerList(t *testing.T) {
 			t.Fatal("the new server does not follow")
 		}
 		first.crash(0)
+		whileDown(first)
 		run(down)
 		first.start(0)
 		ticks := 0
