@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -129,6 +130,9 @@ func (g gated) Write(b []byte) (int, error) {
 	if g.see != nil {
 		g.see(b)
 	}
+	if damage := g.gate.damage.Load(); damage != nil {
+		b = (*damage)(b)
+	}
 	return g.Conn.Write(b)
 }
 
@@ -171,6 +175,8 @@ func (r *relay) close() {
 
 // A gate lets bytes pass while it is open.
 type gate struct {
+	damage atomic.Pointer[func([]byte) []byte] // changes the bytes that pass; or nil
+
 	mu     sync.Mutex
 	opened chan struct{} // closed while the gate is open
 }

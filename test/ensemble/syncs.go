@@ -56,6 +56,9 @@ func (s *syncs) watch(leader, learner int) func([]byte) {
 type syncWatch struct {
 	rest []byte
 	done bool
+
+	inBlocks bool   // zkctl's CHECKSUMS was seen
+	blocks   []byte // an incomplete one
 }
 
 // maxSyncWatch limits the bytes before that packet. Only small packets come
@@ -69,12 +72,17 @@ func (w *syncWatch) see(b []byte) string {
 	if w.done {
 		return ""
 	}
-	w.rest = append(w.rest, b...)
+	w.add(b)
 	for len(w.rest) >= 20 {
 		kind, length := be.BigEndian.Uint32(w.rest), int32(be.BigEndian.Uint32(w.rest[12:]))
 		if how, ok := map[uint32]string{13: Diff, 14: Trunc, 15: Snap}[kind]; ok {
 			w.end()
 			return how
+		}
+		if kind == 999 && !w.inBlocks {
+			b, w.rest, w.inBlocks = w.rest[20:], nil, true
+			w.add(b)
+			continue
 		}
 		length = max(length, 0)
 		if kind != 17 && kind != 10 && kind != 1001 || length > maxSyncWatch {
@@ -87,6 +95,21 @@ func (w *syncWatch) see(b []byte) string {
 		w.rest = w.rest[20+length:]
 	}
 	return ""
+}
+
+// add appends the bytes of packets to rest. A block is short n | short | n bytes | int.
+func (w *syncWatch) add(b []byte) {
+	if !w.inBlocks {
+		w.rest = append(w.rest, b...)
+		return
+	}
+	for w.blocks = append(w.blocks, b...); len(w.blocks) >= 4; {
+		end := 4 + int(be.BigEndian.Uint16(w.blocks))
+		if len(w.blocks) < end+4 {
+			return
+		}
+		w.rest, w.blocks = append(w.rest, w.blocks[4:end]...), w.blocks[end+4:]
+	}
 }
 
 func (w *syncWatch) end() { w.rest, w.done = nil, true }

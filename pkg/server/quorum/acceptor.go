@@ -144,11 +144,14 @@ func parseRegistration(first packet, err error) (learnerInfo, zab.Packet, error)
 		return learnerInfo{}, zab.Packet{}, err
 	}
 	info := learnerInfo{sid: -1, version: protocolVersion}
-	if first.data != nil {
-		if info, err = parseLearnerInfo(first.data); err != nil {
-			return learnerInfo{}, zab.Packet{}, err
-		}
+	data, sealed, err := unseal(first.sealHead(), first.data)
+	if data != nil {
+		info, err = parseLearnerInfo(data)
 	}
+	if err != nil {
+		return learnerInfo{}, zab.Packet{}, err
+	}
+	info.sealed = sealed
 	if info.version < protocolVersion {
 		return learnerInfo{}, zab.Packet{}, errOldLearner
 	}
@@ -183,6 +186,9 @@ func (p *Peer) admit(a *acceptor, conn *timedConn, in *bufio.Reader, info learne
 	l := newLink(sid, conn, in)
 	if l.old = info.old; l.old {
 		p.log.Info("the learner is of Apache ZooKeeper 3.4; operations that it cannot read are refused while it is connected", "sid", sid)
+	}
+	if info.sealed {
+		l.answerSeal()
 	}
 	p.startLink(l, first)
 }

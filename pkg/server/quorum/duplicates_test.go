@@ -77,7 +77,7 @@ func TestIdentityOnTheWire(t *testing.T) {
 		whole := appendNotification(nil, p, "version=0")
 		got, _, err := parseNotification(whole)
 		check("notification", got.Sender, got.Database, err)
-		if got, _, err := parseNotification(whole[:len(whole)-1]); err != nil || got.Sender != nil {
+		if got, _, err := parseNotification(whole[:len(whole)-sealSize-1]); err != nil || got.Sender != nil {
 			t.Errorf("an identity that is cut off: %+v, %v", got.Sender, err)
 		}
 		p.Kind = zab.FollowerInfo

@@ -31,6 +31,9 @@ type link struct {
 
 	direct  *nonblock.Writer // nil with TLS; only for whoever has set out.state
 	scratch []byte           // likewise
+	blocks  *blockWriter     // likewise; nil without checksums
+
+	checksumsSent, readsBlocks bool // only for the reader, once it runs
 
 	since                    time.Time
 	received, sent, requests atomic.Int64 // packets; requests are of clients
@@ -267,7 +270,7 @@ func (o *outbound) begin() (b outBatch, ok bool) {
 	size := 0
 	for i := range o.items {
 		size += packetOverhead + o.items[i].packet.dataSize()
-		if o.items[i].snapshot != nil || o.items[i].catchUp != nil || size > linkBuffer {
+		if o.items[i].snapshot != nil || o.items[i].catchUp != nil || o.items[i].packet.kind == typeChecksums || size > linkBuffer {
 			o.signal()
 			return b, false
 		}
@@ -335,7 +338,9 @@ func (l *link) flush() {
 		for i := range batch.items {
 			b = batch.items[i].packet.append(b)
 		}
-		l.scratch = b
+		if l.scratch = b; l.blocks != nil {
+			b = l.blocks.encode(b)
+		}
 		l.sent.Add(int64(len(batch.items)))
 		n, err := l.direct.Write(b)
 		if err != nil || n < len(b) { // the writer gets the same error
@@ -370,7 +375,10 @@ func (l *link) write(ctx context.Context) error {
 			continue
 		}
 		l.observe(&batch)
-		_, err := w.Write(batch.rest)
+		var err error
+		if len(batch.rest) > 0 { // it has its checksums already
+			_, err = l.conn.Write(batch.rest)
+		}
 		for _, item := range batch.items {
 			if err == nil {
 				scratch, err = l.writeItem(ctx, w, item, scratch[:0])
@@ -407,6 +415,9 @@ func (l *link) writeItem(ctx context.Context, w *bufio.Writer, item outItem, scr
 	scratch = proto.AppendIDs(scratch[:0], p.auth)
 	if _, err := w.Write(scratch); err != nil {
 		return scratch, err
+	}
+	if p.kind == typeChecksums {
+		return scratch, l.writeBlocks(w)
 	}
 	if item.snapshot == nil {
 		return scratch, nil

@@ -53,7 +53,7 @@ func (p *Peer) read(l *link, limit int) error {
 		if !wholePacket(l.in) {
 			leave()
 		}
-		in, err := readPacket(l.in, limit)
+		in, err := l.nextPacket(limit)
 		if err != nil {
 			return err
 		}

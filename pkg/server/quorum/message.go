@@ -20,6 +20,7 @@ type learnerInfo struct {
 	configVersion int64
 	database      uint64 // see appendDatabase
 	sender        *zab.Identity
+	sealed        bool // see checksum.go
 	old           bool // it has no configuration version, so the learner is of Apache ZooKeeper 3.4
 }
 
@@ -63,7 +64,9 @@ func fromZab(p zab.Packet) packet {
 		if p.Members != nil {
 			info.configVersion = int64(p.Members.Version)
 		}
-		out.data = info.append(nil)
+		if out.data = info.append(nil); p.Sender != nil {
+			out.data = seal(out.sealHead(), out.data)
+		}
 	case zab.LeaderInfo:
 		out.kind, out.data = typeLeaderInfo, appendIdentity(appendLeads(jute.AppendInt(nil, protocolVersion), p), p.Sender)
 	case zab.AckEpoch:

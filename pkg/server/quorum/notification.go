@@ -103,15 +103,20 @@ var errUnknownState = errors.New("unknown server state")
 //
 //	int state | long leader | long zxid | long electionEpoch | long peerEpoch | int version | int n | n bytes of configuration
 //
-// The data of appendDatabase and appendIdentity follows.
+// The data of appendDatabase and appendIdentity follows, and after an identity a seal.
 func appendNotification(b []byte, p zab.Packet, text string) []byte {
+	start := len(b)
 	b = jute.AppendInt(b, int32(p.Role))
 	b = jute.AppendLong(b, int64(p.Vote.Leader))
 	b = jute.AppendLong(b, int64(p.Vote.Zxid))
 	b = jute.AppendLong(b, p.Vote.Round)
 	b = jute.AppendLong(b, p.Vote.PeerEpoch)
 	b = jute.AppendInt(b, int32(p.Version))
-	return appendIdentity(appendDatabase(jute.AppendString(b, text), p.Database), p.Sender)
+	b = appendIdentity(appendDatabase(jute.AppendString(b, text), p.Database), p.Sender)
+	if p.Sender == nil {
+		return b
+	}
+	return append(b[:start], seal(nil, b[start:])...)
 }
 
 // isVote reports whether the sender of a notification is looking for a leader.
@@ -124,6 +129,9 @@ func isVote(b []byte) bool {
 // more. It returns the configuration unparsed.
 func parseNotification(b []byte) (p zab.Packet, text string, err error) {
 	const short, medium = 28, 40
+	if b, _, err = unseal(nil, b); err != nil {
+		return zab.Packet{}, "", err
+	}
 	if len(b) < medium && len(b) != short {
 		return zab.Packet{}, "", fmt.Errorf("%w: notification of %d bytes", errWire, len(b))
 	}

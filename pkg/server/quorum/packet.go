@@ -37,6 +37,7 @@ const (
 	typeLeaderInfo        packetType = 17
 	typeAckEpoch          packetType = 18
 	typeInformAndActivate packetType = 19
+	typeChecksums         packetType = 999  // only for servers that know it, see checksum.go
 	typeHandOver          packetType = 1000 // not of Apache ZooKeeper, whose learners ignore unknown packets
 	typeRecord            packetType = 1001 // only for servers that have sent a zab.Identity
 )
@@ -97,7 +98,7 @@ func readPacket(r *bufio.Reader, limit int) (packet, error) {
 // does not wait.
 func wholePacket(r *bufio.Reader) bool {
 	b, err := r.Peek(r.Buffered())
-	if err != nil || len(b) < packetOverhead {
+	if err != nil || len(b) < packetOverhead || beginsWith(b, uint32(typeChecksums)) { // link.nextPacket reads on
 		return false
 	}
 	skip := func() bool { // a length and as many bytes
