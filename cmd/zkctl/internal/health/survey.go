@@ -97,6 +97,8 @@ type Survey struct {
 	fourletter.Ensemble
 
 	engineTry []string // see JudgeEngines
+	treeTry   []string // see CompareTrees
+	treeNotes []string // likewise
 	noList    []string // by target: why it did not tell its member list; nil if they were not asked
 }
 
@@ -238,7 +240,7 @@ func (s *Survey) tryElse() []string {
 		out = append(out, "a replaced leader gives up within syncLimit. If this lasts, the servers have different member lists, and their data diverge: "+
 			"stop the clients' writes, back up both sides, and compare the lists")
 	}
-	out = append(out, s.engineTry...)
+	out = slices.Concat(out, s.engineTry, s.treeTry)
 	var remote *inventory.Server // one that did not answer here
 	for i, m := range s.Members {
 		if m.State == fourletter.NotServing && len(m.Conditions) > 0 {
@@ -300,6 +302,7 @@ func (s *Survey) notes() []string {
 	if len(blind) > 0 {
 		out = append(out, "mntr is not in 4lw.commands.whitelist of "+strings.Join(blind, ", ")+": data size and uptime are not known")
 	}
+	out = append(out, s.treeNotes...)
 	return append(out, s.memberNotes()...)
 }
 

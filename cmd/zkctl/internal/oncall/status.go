@@ -50,6 +50,7 @@ func (o *statusOptions) run(ctx context.Context) error {
 		s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
 		s.Flag = chosen.Flag
 		s.JudgeEngines()
+		s.CompareTrees(ctx, o.targets.Timeout)
 		return s
 	}
 	if o.watch > 0 {
