@@ -139,12 +139,16 @@ func empty(p *scenario) {
 
 // newEnsemble creates a new ensemble with servers 1 and 2. Server 3 comes back
 // with data of the old ensemble, which has a later epoch. Then the leader is
-// lost.
+// lost. TestSameEpochTwice in test/ensemble has equal epochs.
 func newEnsemble(p *scenario) {
 	p.start(1, 2, 3)
 	p.WaitAll()
-	p.Kill(p.WaitLeader())
-	p.WaitLeader()
+	p.KillAll()
+	for sid := 1; sid <= p.Len(); sid++ { // so far ahead that no extra election of the new ensemble gets there
+		if err := os.WriteFile(filepath.Join(p.Dir(sid), "zkdata", "version-2", "acceptedEpoch"), []byte("100"), 0o644); err != nil {
+			p.t.Fatal(err)
+		}
+	}
 	p.RestartAll()
 	p.write(p.WaitLeader(), "old")
 	p.WaitLevel()

@@ -15,6 +15,7 @@ import "slices"
 // admission is the leader's state of a learner's incarnation.
 type admission struct {
 	sender   *Identity // the last one received; nil if the learner sends none
+	nameless bool      // it sends neither an Identity nor the number of its history, see unproven.go
 	told     int64     // version of the roster that it got with LEADERINFO
 	recorded int64     // version of the roster that it has on disk
 	granted  Zxid      // a number that it has not confirmed yet; 0 if none

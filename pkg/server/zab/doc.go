@@ -56,6 +56,7 @@
 //	empty.go      servers without a history: when they vote
 //	origin.go     the ensemble that a history belongs to
 //	incarnation.go two servers with one id; roster.go: the types; admission.go: the leader's part
+//	unproven.go   learners that cannot name their history
 //	former.go     member lists that an operator changes one server at a time
 //	sync.go       how the leader brings a learner up to date; catchup.go: from its log
 //	grace.go      a longer window around a change of the leader

@@ -247,7 +247,7 @@ const movedWait = 2
 func (p *Peer) hasMoved(in Packet) bool {
 	holder, known := p.ids.roster.Servers[in.From]
 	s := in.Sender
-	return known && s != nil && s.Run != holder.Run && s.Address != holder.Address && p.members.Addresses[in.From] == holder.Address
+	return known && holder.Number != absent.Number && s != nil && s.Run != holder.Run && s.Address != holder.Address && p.members.Addresses[in.From] == holder.Address
 }
 
 // isListed reports whether a server has the address that our list has for its id.
@@ -356,7 +356,7 @@ func (p *Peer) learn(in Packet) {
 	r, changed := p.ids.roster, false
 	for sid, other := range s.Servers {
 		// A server without a vote takes an id only through the leader that admits it.
-		if other.Number > r.Servers[sid].Number && sid != self && (sid != in.From || !s.NoVote || in.Kind == Record) {
+		if other.follows(r.Servers[sid]) && sid != self && (sid != in.From || !s.NoVote || in.Kind == Record) {
 			r, changed = r.with(sid, other), true
 		}
 	}

@@ -121,7 +121,7 @@ func (p *Peer) onLearnerInfo(in Packet) error {
 	p.out.forgetLink(in.From)
 	l := &learner{sid: in.From, observer: in.Kind == ObserverInfo}
 	if p.cfg.Run != 0 {
-		l.sender = in.Sender
+		l.sender, l.nameless = in.Sender, in.Sender == nil && in.Database == 0
 	}
 	lead.add(l)
 	if lead.stage == proposing {
@@ -328,7 +328,7 @@ func (p *Peer) startSync(l *learner) {
 		p.grant(l, 0)
 		return
 	}
-	plan := p.planSync(l.last)
+	plan := p.planFor(l)
 	l.stage, l.sync = syncing, plan.mode
 	kind := map[SyncMode]Kind{SyncDiff: Diff, SyncTrunc: Trunc, SyncSnap: Snap}[plan.mode]
 	p.send(l.sid, Packet{Kind: kind, Zxid: plan.zxid, Log: plan.log})
@@ -358,7 +358,7 @@ func (p *Peer) membersToJoin() *Membership {
 // onNewLeaderAck handles a learner's confirmation that it has our history on disk. Its
 // second ACK of the same zxid answers UPTODATE and is ignored.
 func (p *Peer) onNewLeaderAck(l *learner) {
-	if l.stage != syncing {
+	if l.stage != syncing || !p.prove(l) {
 		return
 	}
 	l.stage, l.unackedTicks = synced, 0
@@ -393,6 +393,7 @@ func (p *Peer) establish() {
 			p.serve(l)
 		}
 	}
+	p.noteAbsent()
 	p.grantSelf(0)
 }
 

@@ -12,9 +12,14 @@ type Incarnation struct {
 	// Number orders the incarnations of an id: the epoch of the leader that granted it, and a
 	// counter of that leader. 0 means that none was granted.
 	Number  Zxid
-	Run     uint64 // the process that received the number, see [Config.Run]
+	Run     uint64 // the process that received the number, see [Config.Run]; 0: see unproven.go
 	Rival   uint64 // another process that claimed the id while that one ran; 0 if none
 	Address string // the quorum address in the member list of the process that received the number
+}
+
+// follows reports whether an incarnation is newer than o.
+func (in Incarnation) follows(o Incarnation) bool {
+	return in.Number > o.Number || in.Number == o.Number && in.Run == 0 && o.Run != 0
 }
 
 // A Roster holds the newest known incarnation of each id. Its map is shared and must not be
@@ -49,7 +54,7 @@ func (r Roster) with(sid Sid, in Incarnation) Roster {
 // hasNewsFor reports whether r has an incarnation that is newer than that in o.
 func (r Roster) hasNewsFor(o Roster) bool {
 	for sid, in := range r.Servers {
-		if in.Number > o.Servers[sid].Number {
+		if in.follows(o.Servers[sid]) {
 			return true
 		}
 	}
