@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/zkctl/zkctl/pkg/server/auth/jaas"
+	"github.com/zkctl/zkctl/pkg/server/internal/names"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
@@ -26,7 +27,7 @@ func (s *Server) loadQuorumSecurity() (err error) {
 	if c.ContextSupplierClass != "" {
 		return errors.New("TLS between servers: ssl.quorum.context.supplier.class names a Java class, and there is none here: name files with ssl.quorum.keyStore.* and ssl.quorum.trustStore.*")
 	}
-	if s.quorumKeys, err = tlsconf.New(tlsconf.Options{Prefix: "ssl.quorum.", TLS: c, Logger: s.log}); err != nil {
+	if s.quorumKeys, err = tlsconf.New(tlsconf.Options{Prefix: "ssl.quorum.", TLS: c, Logger: s.log, LookupAddr: names.Of}); err != nil {
 		return fmt.Errorf("TLS between servers: %w", err)
 	}
 	return nil

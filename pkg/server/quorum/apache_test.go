@@ -114,6 +114,10 @@ func TestHostNamesAreResolvedAgain(t *testing.T) {
 	for i := range 2 {
 		ip := net.ParseIP(fmt.Sprintf("%s%d", network, i+1))
 		present.Store(&ip)
+		waitFor(t, "the new address", func() bool { // the former one is used while a lookup is slow
+			all, _ := resolve(t.Context(), "zk1.example:13888")
+			return slices.Equal(all, []string{ip.String() + ":13888"})
+		})
 		open, err := listenOnAll(t.Context(), []string{"zk1.example:13888"}, false)
 		if err != nil || open[0].Addr().String() != ip.String()+":13888" {
 			t.Fatal(open, err)

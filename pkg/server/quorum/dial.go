@@ -12,31 +12,40 @@ import (
 )
 
 // dialAny tries all addresses at once and returns the first connection that succeeds, with
-// TLS if secure requires it. Names are resolved again each time.
+// TLS if secure requires it.
 func dialAny(ctx context.Context, timeout time.Duration, addresses []string, secure *TLS) (net.Conn, error) {
 	if len(addresses) == 0 {
 		return nil, errors.New("no address is known")
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	return firstConn(ctx, len(addresses), func(ctx context.Context, i int) (net.Conn, error) {
+		conn, err := dialHost(ctx, addresses[i])
+		if err != nil {
+			return nil, err
+		}
+		return secure.connect(ctx, conn, addresses[i])
+	})
+}
+
+// firstConn makes n attempts at once, and returns the first connection. It closes the others.
+func firstConn(ctx context.Context, n int, attempt func(ctx context.Context, i int) (net.Conn, error)) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	type result struct {
 		conn net.Conn
 		err  error
 	}
-	results := make(chan result, len(addresses))
-	for _, a := range addresses {
+	results := make(chan result, n)
+	for i := range n {
 		go func() {
-			d := net.Dialer{Control: dropDeadConnections}
-			conn, err := d.DialContext(ctx, "tcp", a)
-			if err == nil {
-				conn, err = secure.connect(ctx, conn, a)
-			}
+			conn, err := attempt(ctx, i)
 			results <- result{conn, err}
 		}()
 	}
 	var winner net.Conn
 	var failures []error
-	for range addresses {
+	for range n {
 		r := <-results
 		switch {
 		case r.err != nil:
@@ -63,8 +72,7 @@ func listenOn(ctx context.Context, address string, allIPs bool) (net.Listener, e
 		}
 		address = net.JoinHostPort("", port)
 	}
-	lc := net.ListenConfig{Control: dropDeadConnections}
-	l, err := lc.Listen(ctx, "tcp", address)
+	l, err := listenHost(ctx, address)
 	return l, portuse.Explain(err, address)
 }
 

@@ -73,6 +73,7 @@ func openElection(ctx context.Context, cfg Config, d *directory, inForce func() 
 	for _, l := range e.listeners {
 		e.running.Go(func() { accept(e.ctx, l, e.accepted) })
 	}
+	e.running.Go(e.keepNames)
 	return e, nil
 }
 
