@@ -86,9 +86,7 @@ func TestCompatibleWith34(t *testing.T) {
 	r.call(2, proto.OpCreate, createBody("/ephemeral", nil, ephemeralFlag))
 	r.call(3, proto.OpCreate, createBody("/last", numbered(7), 0))
 	r.call(4, proto.OpCloseSession, nil)
-	if !strings.Contains(e.Log(1), "compatibleWith is removed") {
-		t.Error("the log does not say why writes are refused")
-	}
+	ensemble.Eventually(t, "the log to say why writes are refused", func() bool { return strings.Contains(e.Log(1), "compatibleWith is removed") })
 
 	e.Kill(1)
 	k.set(1, apache34)

@@ -167,9 +167,9 @@ func TestFollowerFarBehind(t *testing.T) {
 		before := strings.Count(e.Log(behind), "installed the leader's snapshot")
 		e.Restart(behind)
 		e.WaitServing(behind)
-		if strings.Count(e.Log(behind), "installed the leader's snapshot") != before+1 {
-			t.Error("the follower did not get a snapshot")
-		}
+		ensemble.Eventually(t, "one more snapshot in the follower's log", func() bool {
+			return strings.Count(e.Log(behind), "installed the leader's snapshot") == before+1
+		})
 		late := dial(t, e.Addr(behind))
 		if _, stat := late.get(base); stat.NumChildren != 1000 {
 			t.Errorf("the follower has %d znodes below %s", stat.NumChildren, base)

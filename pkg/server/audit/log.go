@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/logqueue"
 )
 
 // maxWaiting limits the size in bytes of the events that wait for a slow disk. Further
@@ -15,6 +17,9 @@ const maxWaiting = 64 << 20
 
 // overhead is the approximate size in bytes of an event without its texts.
 const overhead = 160
+
+// kept is the context for the server's log, which must drop neither events nor the report of their loss.
+var kept = logqueue.Keep(context.Background())
 
 // A Log writes events in a goroutine of its own, so that Write never waits for the disk.
 // Its methods are safe for concurrent use.
@@ -60,7 +65,7 @@ func ToLogger(log *slog.Logger) *Log {
 		for _, e := range events {
 			var attrs []slog.Attr
 			e.pairs(func(name, value string) { attrs = append(attrs, slog.String(name, value)) })
-			log.LogAttrs(context.Background(), e.level(), "audit", attrs...)
+			log.LogAttrs(kept, e.level(), "audit", attrs...)
 		}
 		return nil
 	})
@@ -113,10 +118,10 @@ func (l *Log) run() {
 		}
 		previous := err
 		if err = l.sink(events); err != nil && previous == nil {
-			l.log.Error("cannot write the audit log: events are lost", "err", err)
+			l.log.ErrorContext(kept, "cannot write the audit log: events are lost", "err", err)
 		}
 		if lost > 0 {
-			l.log.Error("the audit log is too slow: events are lost", "events", lost)
+			l.log.ErrorContext(kept, "the audit log is too slow: events are lost", "events", lost)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/logqueue"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server"
@@ -103,17 +104,17 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	if err != nil {
 		return cmdutil.Faulty("start", err)
 	}
-	log, level, closeLog, err := o.openLog()
+	log, level, flushLog, err := o.openLog()
 	if err != nil {
 		return err
 	}
-	defer closeLog()
 	pid, err := daemon.Hold(o.pidFile)
 	if err != nil {
 		return &problem.Problem{Op: "start", Err: err, Do: "zkctl server stop --config " + quote.Word(o.config) + ", or restart"}
 	}
 	stopRescue := func() {}
 	defer func() {
+		flushLog()        // first, because zkctl server stop returns when the pid file is free
 		_ = pid.Release() // the file may be gone
 		stopRescue()      // last, because the end of that socket lets the next server start
 	}()
@@ -206,7 +207,7 @@ func watchdog(ctx context.Context, srv *server.Server, log *slog.Logger) {
 	}
 }
 
-// openLog opens the log that the flags ask for.
+// openLog opens the log that the flags ask for. The function waits for the queued messages, and closes the file.
 func (o *serverOptions) openLog() (*slog.Logger, *slog.LevelVar, func(), error) {
 	level := new(slog.LevelVar)
 	if err := o.checkLog(level); err != nil {
@@ -219,10 +220,17 @@ func (o *serverOptions) openLog() (*slog.Logger, *slog.LevelVar, func(), error) 
 		out, closeLog = f, func() { _ = f.Close() }
 	}
 	options := &slog.HandlerOptions{Level: level}
-	if o.logFormat == "json" {
-		return slog.New(slog.NewJSONHandler(out, options)), level, closeLog, nil
-	}
-	return slog.New(slog.NewTextHandler(out, options)), level, closeLog, nil
+	log, queue := logqueue.New(out, func(w io.Writer) slog.Handler {
+		if o.logFormat == "json" {
+			return slog.NewJSONHandler(w, options)
+		}
+		return slog.NewTextHandler(w, options)
+	})
+	return log, level, func() {
+		if queue.Flush() { // otherwise closing would hang too
+			closeLog()
+		}
+	}, nil
 }
 
 // checkLog checks the flags on logging and sets the level.
