@@ -175,7 +175,7 @@ func (s *Server) look(now time.Time, last bool) {
 			Text: fmt.Sprintf("%s of the transaction log %s slow, up to %s; every write waits for them", humanize.Count(n, "sync"), humanize.Plural(n, "was", "were"), worst.Round(time.Millisecond))})
 	}
 	if n, _ := r.refused.count(now, s.metrics.Guards.ConnectionsRejected.Load(), 0, last); n > 0 {
-		r.log.Add(events.Event{Kind: events.Refused, Count: n, Text: humanize.Count(n, "connection") + " refused because of a limit: maxClientCnxns, maxCnxns or the rate of new sessions"})
+		r.log.Add(events.Event{Kind: events.Refused, Count: n, Text: humanize.Count(n, "connection") + " refused because of a limit: maxClientCnxns, maxCnxns, open files or the rate of new sessions"})
 	}
 	n, _ := r.sessions.count(now, s.metrics.SessionsExpired.Load(), 0, last)
 	if n == 0 {

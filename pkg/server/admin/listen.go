@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/internal/openfiles"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/portuse"
 )
@@ -58,6 +59,7 @@ func Listen(ctx context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("HTTP port %s: %w", o.Address, portuse.Explain(err, o.Address))
 	}
+	ln = openfiles.Listener{Listener: ln}
 	if o.TLS != nil {
 		ln = secure(ln, o)
 	}

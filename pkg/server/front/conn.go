@@ -57,6 +57,7 @@ type conn struct {
 	pc     *pipeline.Conn
 
 	// Only for the reader.
+	onlyWords  bool      // there are too few file descriptors for another session
 	deadline   time.Time // for reads
 	source     lendable  // nil if the connection cannot be lent to a poller
 	loneWrites int       // see lendAfter
@@ -110,6 +111,10 @@ func (c *conn) run(ctx context.Context) {
 		if answer := c.s.cfg.Word(string(head[:]), r); answer != nil {
 			c.answerWord(r, answer)
 		}
+		return
+	}
+	if c.onlyWords {
+		c.s.refuse(c.nc, "the server needs its remaining file descriptors; raise its limit of open files (service.maxOpenFiles, ulimit -n)")
 		return
 	}
 	c.stage.Store(stageClient)

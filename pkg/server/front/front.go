@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/tuning"
+	"github.com/zkctl/zkctl/pkg/server/internal/openfiles"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/portuse"
 )
@@ -191,12 +192,21 @@ func (s *Server) admit(ctx context.Context, nc net.Conn) {
 	ip := addrOf(nc)
 	c := newConn(s, nc, ip)
 	if reason := s.register(c); reason != "" {
-		s.p.Stats().Guards.ConnectionsRejected.Add(1)
-		s.cfg.Logger.Warn("connection refused", "client", nc.RemoteAddr().String(), "why", reason)
-		_ = nc.Close()
+		s.refuse(nc, reason)
 		return
 	}
-	s.wg.Go(func() { c.run(ctx) })
+	place := openfiles.Take(nc)
+	c.onlyWords = place.Spare
+	s.wg.Go(func() {
+		defer place.Release()
+		c.run(ctx)
+	})
+}
+
+func (s *Server) refuse(nc net.Conn, reason string) {
+	s.p.Stats().Guards.ConnectionsRejected.Add(1)
+	s.cfg.Logger.Warn("connection refused", "client", nc.RemoteAddr().String(), "why", reason)
+	_ = nc.Close()
 }
 
 func (s *Server) register(c *conn) (refused string) {
