@@ -3,6 +3,7 @@ package operations
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,7 +55,7 @@ func upgradeFrom(t *testing.T, commit string) {
 		epoch = now
 	}
 	step(w, "upgrade", false)
-	w.hasIdentity(t, epoch, commit != ensemble.Releases()[0])
+	w.hasIdentity(t, epoch, commit)
 	step(w, "install", false) // today's configuration
 	step(w, "rollback", true)
 	old.ok(t, "status", "-i", inventory)
@@ -94,7 +95,7 @@ func (w *world) pull(t *testing.T) string {
 // hasIdentity checks that the hosts have the inventory, and refuse that of
 // another ensemble. An upgrade does not change the configuration, so a plan
 // restarts no server only if the release wrote the same as today's version.
-func (w *world) hasIdentity(t *testing.T, epoch int64, sameConfig bool) {
+func (w *world) hasIdentity(t *testing.T, epoch int64, commit string) {
 	t.Helper()
 	plan := func(file string) string {
 		var report struct{ Plan json.RawMessage }
@@ -107,10 +108,14 @@ func (w *world) hasIdentity(t *testing.T, epoch int64, sameConfig bool) {
 	}
 	var pulled install.Plan
 	must(t, json.Unmarshal([]byte(plan(file)), &pulled))
+	want := map[string][]string{"bddf668": {"profile"}}[commit] // it exported ZOOCFG as a path
 	for _, h := range pulled.Hosts {
-		// The releases exported ZOOCFG as a path.
-		if sameConfig && (len(h.Starts) > 0 || len(h.Changes) != 1 || h.Changes[0].Step != "profile") {
-			t.Errorf("the plan of the inventory on the hosts does not change just the profile: %+v", h)
+		var steps []string
+		for _, c := range h.Changes {
+			steps = append(steps, c.Step)
+		}
+		if commit != ensemble.Releases()[0] && (len(h.Starts) > 0 || !slices.Equal(steps, want)) {
+			t.Errorf("the plan of the inventory on the hosts does not have just the steps %q: %+v", want, h)
 		}
 	}
 

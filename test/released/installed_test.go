@@ -19,13 +19,18 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-// installedInventory describes three servers on this machine with certificates
-// of zkctl. They all connect from 127.0.0.1, which is not in their certificates.
+// installedInventory describes three servers on this machine with logins and
+// certificates of zkctl. They all connect from 127.0.0.1, which is not in their
+// certificates.
 const installedInventory = `name: released
 connection: local
 paths: {baseDir: 'DIR/{name}', binary: DIR/bin/zkctl}
 service: {manager: builtin}
 tls: {managed: true}
+auth:
+  superUser: admin
+  users: [{name: admin, password: {file: hosts-secrets/admin}}]
+  servers: {password: {file: hosts-secrets/servers}}
 ports: {client: 12181, secureClient: 12281, quorum: 12888, election: 13888}
 config:
   preAllocSize: 8
@@ -87,6 +92,10 @@ func writeInstalled(t *testing.T, version string) {
 	network := freeNetwork(t)
 	in := newInstallation(t)
 	save(t, in.file("hosts.yaml"), []byte(strings.NewReplacer("DIR", string(in), "NET", network).Replace(installedInventory)))
+	must(t, os.Mkdir(in.file("hosts-secrets"), 0o700))
+	for _, name := range []string{"admin", "servers"} {
+		must(t, os.WriteFile(in.file("hosts-secrets/"+name), []byte("only-for-tests-"+name+"\n"), 0o600))
+	}
 	in.zkctl(t, "install", "--yes")
 	c := connect(t, network)
 	furnish(t, c)
@@ -175,6 +184,7 @@ func openInstalled(t *testing.T, from string) {
 		readAll(t, connectTo(t, address(network, sid)), znodes)
 		signedBy(t, filepath.Join(from, "hosts-tls"), in.file(fmt.Sprintf("zk%d/conf/managed-tls", sid)))
 	}
+	keepsLogins(t, from, in)
 
 	zkctl(t, "znode", "create", "--servers", address(network, 1), "/after")
 	backups, err := filepath.Glob(in.file("backups/*"))
@@ -192,6 +202,23 @@ func openInstalled(t *testing.T, from string) {
 	for _, name := range exports {
 		zkctl(t, "znode", "import", "--servers", address(network, 1), "--auth-file", authFile(t), in.file(name), "/"+name)
 		imported(t, c, "/"+name, from+".json")
+	}
+}
+
+// keepsLogins checks that the servers still use the login files of the release, if it wrote any.
+func keepsLogins(t *testing.T, from string, in installation) {
+	t.Helper()
+	read := func(path string) string {
+		text, err := os.ReadFile(path)
+		must(t, err)
+		return string(text)
+	}
+	files, err := fs.Glob(os.DirFS(from), "*/conf/managed-auth/*")
+	must(t, err)
+	for _, file := range files {
+		if read(in.file(file)) != read(filepath.Join(from, file)) || !strings.Contains(read(in.file(file+"/../../zoo.cfg")), file) {
+			t.Errorf("the installation has replaced %s", file)
+		}
 	}
 }
 
