@@ -109,9 +109,13 @@ func (p *Peer) noteHealth(in Packet) {
 		c = &contact{run: in.Sender.run(), beats: in.Sender != nil && in.Sender.Health&Heartbeats != 0}
 		p.live.others[in.From] = c
 	}
-	if in.Kind != Notification || !c.beats || in.Sender.NoVote || p.differs(in.Database) {
-		return
+	if in.Kind == Notification && c.beats && !in.Sender.NoVote && !p.differs(in.Database) {
+		p.noteSuspicion(c, in)
 	}
+}
+
+// noteSuspicion records whether the sender of a notification has lost our leader.
+func (p *Peer) noteSuspicion(c *contact, in Packet) {
 	switch f, suspects := p.following, in.Sender.Health&Suspects != 0; {
 	case f != nil && (in.Role == Looking && in.From != f.leader || suspects && in.Vote.Leader == f.leader):
 		c.suspectUntil = p.ids.now + p.heartbeats(reportLasts)
