@@ -88,6 +88,11 @@ func checkCommand(app *cli.App, line string) error {
 	if end := slices.IndexFunc(words, func(w string) bool { return strings.ContainsAny(w, "|>;") }); end >= 0 {
 		words = words[:end]
 	}
+	for _, topic := range cmdutil.Topics() {
+		if slices.Equal(words, []string{"help", topic.Name}) {
+			return nil
+		}
+	}
 	commands, flags, name := app.Commands, app.Flags, "zkctl"
 	for _, word := range words {
 		i := slices.IndexFunc(commands, func(c *cli.Command) bool { return c.HasName(word) })
@@ -130,6 +135,32 @@ func TestDocumentedCommands(t *testing.T) {
 	for _, wrong := range []string{" instal -i hosts.yaml", " install --tadata", " server start --dry"} {
 		if checkCommand(app, wrong) == nil {
 			t.Errorf("zkctl%s is accepted", wrong)
+		}
+	}
+}
+
+func TestHelpGroupsAreSmall(t *testing.T) {
+	sizes := make(map[string]int)
+	for _, c := range commands(cmdutil.Environment{Getenv: func(string) string { return "" }}) {
+		if sizes[c.Category]++; sizes[c.Category] > 8 {
+			t.Errorf("with %s, the group %q has more than eight commands", c.Name, c.Category)
+		}
+	}
+}
+
+// The manual has the same table as the help, and each of its commands points to it.
+func TestWaysBack(t *testing.T) {
+	app := newApp(cmdutil.Environment{Getenv: func(string) string { return "" }})
+	page := regexp.MustCompile(`\]\(.*?\)`).ReplaceAllString(pages(t)["../../docs/change.md"], "]")
+	for _, way := range cmdutil.WaysBack() {
+		if row := fmt.Sprintf("| %s | [`%s`] | %s |", way.From, way.Command, way.Loses); !strings.Contains(page, row) {
+			t.Errorf("docs/change.md lacks the row %s", row)
+		}
+		if err := checkCommand(app, way.Command); err != nil {
+			t.Error(err)
+		}
+		if r := typeLine(t, true, "", strings.Fields(way.Command+" --help")...); !strings.Contains(r.output, "zkctl help going-back") {
+			t.Errorf("the help of %s does not point to the table:\n%s", way.Command, r.output)
 		}
 	}
 }

@@ -375,7 +375,7 @@ func serverStopped(f Facts, s Server) (Finding, bool) {
 	}
 	found := Finding{Code: ServerStopped, What: what, Since: s.since(), Advice: "start it", Commands: []string{f.start(s)}}
 	if f.operated(s) {
-		found.Advice = "start it. The history shows who stopped it with zkctl"
+		found.Advice = "start it. The change log shows who stopped it with zkctl"
 		found.Commands = append(found.Commands, "zkctl history "+f.Inventory+" -n 5")
 	}
 	return found, true

@@ -31,7 +31,7 @@ func (s *Server) reconfig(r *storage.Recovered) *quorum.Reconfig {
 	q := &quorum.Reconfig{Self: s.cfg.Self(), Seen: s.proposed, Activate: s.activate}
 	var err error
 	if q.InForce, q.Next, err = membership.NewerThan(s.cfg.Membership(), r); err != nil {
-		s.log.Warn("cannot parse the configuration in the database; using that of zoo.cfg", "znode", tree.ConfigPath, "err", err)
+		s.log.Warn("cannot parse the configuration in the tree; using that of zoo.cfg", "znode", tree.ConfigPath, "err", err)
 	}
 	return q
 }

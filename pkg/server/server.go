@@ -209,7 +209,7 @@ func (s *Server) run(ctx context.Context) error {
 	for _, w := range recovered.Warnings {
 		s.log.Warn(w)
 	}
-	s.log.Info("database loaded", "zxid", fmt.Sprintf("0x%x", recovered.LastZxid), "znodes", recovered.Tree.NodeCount(), "transactions replayed", recovered.Replayed)
+	s.log.Info("data loaded", "zxid", fmt.Sprintf("0x%x", recovered.LastZxid), "znodes", recovered.Tree.NodeCount(), "transactions replayed", recovered.Replayed)
 	if err := s.checkRecovered(recovered); err != nil {
 		return err
 	}

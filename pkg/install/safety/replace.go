@@ -13,7 +13,7 @@ func (e ensemble) replace() Answer {
 	case len(able) >= majority(len(voters)):
 		return Answer{}
 	case len(e.all) == 1:
-		return refuse("restore a backup (docs/backup.md), or run zkctl install to start with an empty database", "no other server has its data")
+		return refuse("restore a backup (docs/backup.md), or run zkctl install to start without data", "no other server has its data")
 	case len(down) == 0:
 		return refuse("run zkctl remove "+names(gone)+", add the host to the inventory again, and run zkctl install",
 			"%s cannot lead without %s, which has no vote until it has copied the data", names(able), names(gone))

@@ -47,7 +47,7 @@ func keptOut(s zab.Status) (text, do string) {
 	case s.ReplacedBy != nil:
 		return replaced(s)
 	case len(s.Foreign) > 0:
-		return fmt.Sprintf("this server has the history of another ensemble than %s (database %x, not %s), and takes no part",
+		return fmt.Sprintf("this server has the history of another ensemble than %s (history %x, not %s), and takes no part",
 			servers(slices.Sorted(maps.Keys(s.Foreign))), s.Origin.Database, databases(s.Foreign)), chooseHistory
 	case s.Role == zab.Following && s.Phase != zab.Synchronization && s.Vote.PeerEpoch < s.Epochs.Current && !s.NoVote:
 		return fmt.Sprintf("the history of this server is of epoch %d, later than epoch %d of server %d, which leads: they belong to different ensembles, and this server takes no part",
@@ -61,7 +61,7 @@ func foreignServer(s zab.Status) (text, do string) {
 	if !s.Serving || len(s.Foreign) == 0 {
 		return "", ""
 	}
-	return fmt.Sprintf("%s has the history of another ensemble (database %s, not %x) and is kept out",
+	return fmt.Sprintf("%s has the history of another ensemble (history %s, not %x) and is kept out",
 		servers(slices.Sorted(maps.Keys(s.Foreign))), databases(s.Foreign), s.Origin.Database), chooseHistory
 }
 

@@ -19,8 +19,8 @@ func TestConditions(t *testing.T) {
 	}{
 		{name: "looks for a leader"},
 		{name: "serves", s: zab.Status{RoleChange: leads}},
-		{name: "serves beside another history", s: zab.Status{RoleChange: leads, Foreign: foreign, Origin: zab.Origin{Database: 8}}, foreign: "server 3 has the history of another ensemble (database 7, not 8)"},
-		{name: "is kept out", s: zab.Status{Foreign: map[zab.Sid]uint64{2: 8, 1: 8}, Origin: zab.Origin{Database: 7}}, keptOut: "another ensemble than servers 1, 2 (database 7, not 8)"},
+		{name: "serves beside another history", s: zab.Status{RoleChange: leads, Foreign: foreign, Origin: zab.Origin{Database: 8}}, foreign: "server 3 has the history of another ensemble (history 7, not 8)"},
+		{name: "is kept out", s: zab.Status{Foreign: map[zab.Sid]uint64{2: 8, 1: 8}, Origin: zab.Origin{Database: 7}}, keptOut: "another ensemble than servers 1, 2 (history 7, not 8)"},
 		{name: "synchronizes in the new epoch", s: zab.Status{RoleChange: zab.RoleChange{Role: zab.Following, Phase: zab.Synchronization}, Vote: zab.Vote{Leader: 2, PeerEpoch: 3}, Epochs: zab.Epochs{Accepted: 4, Current: 4}}},
 		{name: "is kept out, without a number", s: zab.Status{RoleChange: zab.RoleChange{Role: zab.Following}, Vote: zab.Vote{Leader: 2, PeerEpoch: 3}, Epochs: zab.Epochs{Accepted: 5, Current: 4}}, keptOut: "epoch 4, later than epoch 3 of server 2"},
 		{name: "joins", s: zab.Status{RoleChange: zab.RoleChange{Role: zab.Following}, Vote: zab.Vote{Leader: 2, PeerEpoch: 4}, Epochs: zab.Epochs{Accepted: 4, Current: 4}}},

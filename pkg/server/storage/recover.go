@@ -176,7 +176,7 @@ func (s *Store) createDatabase(r *Recovered) error {
 	_, err := s.fs.Stat(s.initializeFile())
 	asked := err == nil
 	if err != nil && !notExist(err) {
-		return fmt.Errorf("cannot determine whether this server may create a database: %w", err)
+		return fmt.Errorf("cannot determine whether this server may begin a history: %w", err)
 	}
 	rejoins, err := s.rejoins()
 	if err != nil {
@@ -190,7 +190,7 @@ func (s *Store) createDatabase(r *Recovered) error {
 		}
 	case s.o.NoAutoCreate:
 		r.LastZxid = -1
-		r.Warnings = append(r.Warnings, "the data directory is empty and db.autocreate is false: there is no database")
+		r.Warnings = append(r.Warnings, "the data directory is empty and db.autocreate is false: this server has no history")
 		return nil
 	}
 	digest := r.Tree.Digest()

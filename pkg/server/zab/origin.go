@@ -71,7 +71,7 @@ func (p *Peer) refuseForeign(in Packet) error {
 }
 
 func (p *Peer) foreignError(in Packet) error {
-	return fmt.Errorf("%w: server %d has database %x, we have %x", ErrForeign, in.From, in.Database, p.origin.Database)
+	return fmt.Errorf("%w: server %d has history %x, we have %x", ErrForeign, in.From, in.Database, p.origin.Database)
 }
 
 // chooseDatabase returns the number for the history of a new epoch. A quorum has it on disk

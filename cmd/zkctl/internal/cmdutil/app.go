@@ -52,6 +52,10 @@ func (e ExitError) Error() string { return fmt.Sprintf("exit status %d", int(e))
 
 // Run runs the command that args name, prints its error, and returns the exit status.
 func Run(ctx context.Context, app *cli.App, args []string, env Environment) int {
+	if topic, ok := askedTopic(args); ok {
+		fmt.Fprintln(env.Stdout, Wrap(topic.Text))
+		return ExitOK
+	}
 	secret.Withhold(authEnv)
 	ctx = withUsedLogin(withInvocation(ctx, args))
 	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, helpFirst(app.Commands, args)))
@@ -89,15 +93,6 @@ func PrintError(w io.Writer, err error) {
 	}
 }
 
-// The groups of the help, in the order shown.
-const (
-	GroupSetup  = "Set up an ensemble"
-	GroupOnCall = "On call"
-	GroupUse    = "Use an ensemble"
-	GroupHost   = "On one host"
-	GroupOther  = "Other"
-)
-
 // NewApp returns the program with these commands.
 func NewApp(env Environment, commands []*cli.Command) *cli.App {
 	return newApp(env, commands, func(*cli.Command) bool { return true })
@@ -118,11 +113,7 @@ func newApp(env Environment, commands []*cli.Command, needsHelp func(*cli.Comman
 		Writer:    env.Stdout,
 		ErrWriter: env.Stderr,
 		Reader:    env.Stdin,
-		Description: "Exit statuses: 0 done and healthy, 1 the command failed, 2 the command line is " +
-			"wrong, 3 done, but not all is well, 4 the ensemble does not serve. Commands that use an ensemble: " +
-			"5 the znode does not exist, 6 no permission, 7 no server answered, 8 the lock is taken, 9 the lock was lost. " +
-			"lock, elect and register pass on the status of their command.",
-		Commands: commands,
+		Commands:  commands,
 		// Errors are printed by Run, in one place.
 		ExitErrHandler:       func(*cli.Context, error) {},
 		OnUsageError:         onUsageError,
@@ -153,6 +144,7 @@ func prepare(env Environment, path string, c *cli.Command, needsHelp func(*cli.C
 	inventories := dryRunInventory(c)
 	c.OnUsageError = onUsageError
 	if needsHelp(c) {
+		pointToWaysBack(path, c)
 		c.CustomHelpTemplate = commandHelp(path, c)
 	}
 	if c.BashComplete == nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // FlagGroupPast is the category of the flags for reading earlier states.
-const FlagGroupPast = "Flags for the history"
+const FlagGroupPast = "Flags for earlier states"
 
 // flagGroupTLS is the category of the flags for TLS, which the help shows last.
 const flagGroupTLS = "TLS flags (PEM files; or set $ZKCTL_TLS, $ZKCTL_TLS_CA and so on)"
@@ -39,7 +39,10 @@ func appHelp(app *cli.App) string {
 		}
 		fmt.Fprintf(&b, "  %-10s  %s\n", c.Name, c.Usage)
 	}
-	fmt.Fprintf(&b, "\n%s\n\n%s\n\nzkctl COMMAND --help describes a command.\n", Wrap(Conventions), Wrap(app.Description))
+	b.WriteString("\nzkctl COMMAND --help describes a command, and zkctl help TOPIC one of these:\n")
+	for _, topic := range Topics() {
+		fmt.Fprintf(&b, "  %-13s  %s\n", topic.Name, topic.Usage)
+	}
 	return b.String()
 }
 
@@ -53,10 +56,10 @@ func commandHelp(path string, c *cli.Command) string {
 	if len(c.Subcommands) > 0 {
 		b.WriteString("\nCommands:\n")
 		width := 0
-		for _, sub := range c.Subcommands {
+		for _, sub := range c.VisibleCommands() {
 			width = max(width, len(sub.Name))
 		}
-		for _, sub := range c.Subcommands {
+		for _, sub := range c.VisibleCommands() {
 			fmt.Fprintf(&b, "  %-*s  %s\n", width, sub.Name, sub.Usage)
 		}
 		fmt.Fprintf(&b, "\n%s COMMAND --help describes a command.\n", path)

@@ -137,7 +137,7 @@ const zooCfgArgs = "[zoo.cfg]"
 // ServerCommand returns zkctl server.
 func ServerCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
-		Name: "server", Category: cmdutil.GroupHost, Usage: "run, start and stop a single server, like zkServer.sh",
+		Name: "server", Usage: "run, start and stop a single server, like zkServer.sh",
 		Description: "Commands with -D take settings as a JVM does: -Dzookeeper.snapCount=50000. The " +
 			"prefix \"zookeeper.\" may be left out.",
 		Subcommands: onLinux(

@@ -39,7 +39,7 @@ type snapshotOptions struct {
 // SnapshotCommand returns zkctl snapshot.
 func SnapshotCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
-		Name: "snapshot", Category: cmdutil.GroupHost, Usage: "read, check, compare and make snapshots, also of Apache ZooKeeper",
+		Name: "snapshot", Usage: "read, check, compare and make snapshots, also of Apache ZooKeeper",
 		Subcommands: []*cli.Command{snapshotDump(env), snapshotVerify(env), snapshotDiff(env), snapshotStats(env), snapshotCreate(env)},
 	}
 }

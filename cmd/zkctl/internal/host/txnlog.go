@@ -42,7 +42,7 @@ type txnlogOptions struct {
 // TxnlogCommand returns zkctl txnlog.
 func TxnlogCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
-		Name: "txnlog", Category: cmdutil.GroupHost, Usage: "read, check and cut transaction logs, also of Apache ZooKeeper",
+		Name: "txnlog", Usage: "read, check and cut transaction logs, also of Apache ZooKeeper",
 		Subcommands: []*cli.Command{txnlogDump(env), txnlogVerify(env), txnlogStats(env), txnlogCut(env)},
 	}
 }

@@ -88,7 +88,7 @@ func CompletionCommand(env cmdutil.Environment) *cli.Command {
 		}
 	}
 	return &cli.Command{
-		Name: "completion", Category: cmdutil.GroupOther, Usage: "print a completion script for bash, zsh or fish",
+		Name: "completion", Usage: "print a completion script for bash, zsh or fish",
 		Subcommands: []*cli.Command{
 			shell("bash", bashCompletion, "source <(zkctl completion bash)"),
 			shell("zsh", zshCompletion, "source <(zkctl completion zsh)"),

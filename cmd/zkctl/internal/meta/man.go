@@ -15,7 +15,7 @@ import (
 // ManCommand returns zkctl man.
 func ManCommand(env cmdutil.Environment, newApp func(cmdutil.Environment) *cli.App) *cli.Command {
 	return &cli.Command{
-		Name: "man", Category: cmdutil.GroupOther, Usage: "write the manual pages to a directory", ArgsUsage: "DIRECTORY",
+		Name: "man", Usage: "write the manual pages to a directory", ArgsUsage: "DIRECTORY",
 		Description: "For example to ~/.local/share/man/man1, where man finds them. There is a page for zkctl and one for each of its commands.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 || c.Args().First() == "" {
@@ -41,7 +41,7 @@ func manPages(env cmdutil.Environment, app *cli.App) map[string]string {
 	top.section("SYNOPSIS")
 	top.text(app.UsageText)
 	top.section("DESCRIPTION")
-	top.text(app.Description)
+	top.text(cmdutil.Sentence(app.Usage))
 	top.section("COMMANDS")
 	group := ""
 	for _, c := range app.Commands {
@@ -63,6 +63,10 @@ func manPages(env cmdutil.Environment, app *cli.App) map[string]string {
 		page.section("SEE ALSO")
 		page.bold("zkctl(1)")
 		pages[name] = page.String()
+	}
+	for _, topic := range cmdutil.Topics() {
+		top.section(strings.ToUpper(strings.ReplaceAll(topic.Name, "-", " ")))
+		top.text(topic.Text)
 	}
 	pages["zkctl"] = top.String()
 	return pages

@@ -13,7 +13,7 @@ import (
 func VersionCommand(env cmdutil.Environment) *cli.Command {
 	var form cmdutil.Output
 	return &cli.Command{
-		Name: "version", Category: cmdutil.GroupOther, Usage: "print the version",
+		Name: "version", Usage: "print the version",
 		Flags: []cli.Flag{form.Flag()},
 		Action: func(*cli.Context) error {
 			return form.Print(env.Stdout, env.Build.Info(), func(w io.Writer) error {

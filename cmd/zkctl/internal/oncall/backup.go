@@ -51,7 +51,7 @@ func BackupCommand(env cmdutil.Environment) *cli.Command {
 	o := &backupOptions{Options: hostrun.Options{Env: env, Command: "backup"}}
 	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return f.Names()[0] == "break-lock" }) // it takes no lock
 	return &cli.Command{
-		Name: "backup", Category: cmdutil.GroupOnCall, Usage: "back up the data of the ensemble, or check backups",
+		Name: "backup", Usage: "back up the data of the ensemble, or check backups",
 		ArgsUsage: "[verify FILE... | list DIR]",
 		Description: "Writes the data of the running ensemble to one file in DIR, which zkctl restore reads. It contains " +
 			"every write that was acknowledged before the command started. The data comes from a follower if possible; " +

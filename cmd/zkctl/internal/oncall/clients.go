@@ -57,7 +57,7 @@ func ClientsCommand(env cmdutil.Environment) *cli.Command {
 	o := &clientsOptions{usageOptions: usageOptions{env: env}}
 	sorts := []string{"requests", "writes", "bytes", "outstanding", "latency", "since", "address", "server"}
 	return &cli.Command{
-		Name: "clients", Category: cmdutil.GroupOnCall, Usage: "show who is connected, from where, and who writes most",
+		Name: "clients", Usage: "show who is connected, from where, and who writes most",
 		Description: "The servers of zkctl count who writes, and where, over the last 5 minutes: --writers and --paths show that. " +
 			"Their writes and bytes are those of the whole ensemble.\n\n" + usageDescription(sorts),
 		Flags: append(o.flags(sorts),

@@ -50,7 +50,7 @@ type doctorOptions struct {
 func DoctorCommand(env cmdutil.Environment) *cli.Command {
 	o := &doctorOptions{Options: hostrun.Options{Env: env, Command: "doctor"}}
 	return &cli.Command{
-		Name: "doctor", Category: cmdutil.GroupOnCall, Usage: "find out what is wrong, and what to do about it",
+		Name: "doctor", Usage: "find out what is wrong, and what to do about it",
 		Description: "It asks the servers, and reads their hosts over SSH: logs, disks, units, files, ports, " +
 			"clocks and certificates. It changes nothing. The hosts need no zkctl, so it also " +
 			"examines Apache ZooKeeper. With --servers it only asks the servers. Without flags it uses " +

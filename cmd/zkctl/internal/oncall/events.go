@@ -70,7 +70,7 @@ func eventKinds() []string {
 func EventsCommand(env cmdutil.Environment) *cli.Command {
 	o := &eventsOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "events"}}}
 	return &cli.Command{
-		Name: "events", Category: cmdutil.GroupOnCall, Usage: "show what happened: elections, restarts, changes, slow disks",
+		Name: "events", Usage: "show what happened: elections, restarts, changes, slow disks",
 		Description: "Every zkctl server keeps a record of its starts and stops, elections, changes of the members, snapshots, purges, " +
 			"slow disks, and clients that lost their session or were refused. This command merges the records of all servers and the commands " +
 			"that changed the hosts (see zkctl history), the newest last, with times in UTC. Apache's servers have no such record.\n\n" +

@@ -35,7 +35,7 @@ type wordOptions struct {
 func WordCommand(env cmdutil.Environment) *cli.Command {
 	o := &wordOptions{env: env}
 	return &cli.Command{
-		Name: "4lw", Category: cmdutil.GroupOnCall, Usage: "send a four-letter word to servers and print the answers", ArgsUsage: "WORD",
+		Name: "4lw", Usage: "send a four-letter word to servers and print the answers", ArgsUsage: "WORD",
 		Description: "Words: " + strings.Join(sendable(), " ") + "\n\n" +
 			"With several servers, each answer follows a line \"== NAME (HOST:PORT)\". " +
 			"Exits 1 when a server did not answer.",

@@ -34,7 +34,7 @@ func HistoryCommand(env cmdutil.Environment) *cli.Command {
 		return slices.ContainsFunc([]string{"parallel", "timeout", "break-lock", "verbose"}, func(name string) bool { return slices.Contains(f.Names(), name) })
 	})
 	return &cli.Command{
-		Name: "history", Category: cmdutil.GroupOnCall, Usage: "show who changed the hosts, when and how",
+		Name: "history", Usage: "show the change log: who changed the hosts, when and how",
 		Description: "Every zkctl command that changes a host records that in changes.log, in the directory " +
 			"of the server's log. This command shows these records of all hosts, the newest last, with times in UTC.\n\n" +
 			"Exits 3 if it could not read all hosts.",

@@ -38,7 +38,7 @@ type leaderOptions struct {
 func LeaderCommand(env cmdutil.Environment) *cli.Command {
 	o := &leaderOptions{env: env, move: hostrun.Options{Env: env, Command: "leader", SkipAway: true}}
 	return &cli.Command{
-		Name: "leader", Category: cmdutil.GroupOnCall, Usage: "print the leader, or make another server the leader",
+		Name: "leader", Usage: "print the leader, or make another server the leader",
 		ArgsUsage: "[move [HOST]]",
 		Description: "Prints one line, \"NAME HOST:PORT\", or \"HOST:PORT\" with --servers. Everything else goes to standard error.\n\n" +
 			verdictStatuses + ", 1 when it serves but the leader did not answer.\n\n" +

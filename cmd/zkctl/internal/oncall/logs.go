@@ -43,7 +43,7 @@ func LogsCommand(env cmdutil.Environment) *cli.Command {
 	o := &logsOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "logs"}}}
 	flags := slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "output") })
 	return &cli.Command{
-		Name: "logs", Category: cmdutil.GroupOnCall, Usage: "show the logs of all servers, merged by time",
+		Name: "logs", Usage: "show the logs of all servers, merged by time",
 		Description: "Each line begins with the server's name. A message of several lines stays together. With systemd, the journal " +
 			"of the server's unit is included, which tells why a process ended. With engine: apache, it reads " +
 			"apache.log and the journal of apache.unit.\n\n" +

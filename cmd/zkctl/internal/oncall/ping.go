@@ -46,7 +46,7 @@ type pingOptions struct {
 func PingCommand(env cmdutil.Environment) *cli.Command {
 	o := &pingOptions{env: env}
 	return &cli.Command{
-		Name: "ping", Category: cmdutil.GroupOnCall, Usage: "write and read through each server, and show where the time goes",
+		Name: "ping", Usage: "write and read through each server, and show where the time goes",
 		Description: "Creates an ephemeral znode through each server, reads and writes it, and shows the median and slow requests. " +
 			"NETWORK is the time of an empty request. A write takes longer than a read by the time of the leader, the quorum and their disks. " +
 			"FSYNC is each server's own average for its disk.\n\n" +

@@ -100,7 +100,7 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 		path = "" // a purge needs an explicit zoo.cfg
 	}
 	return &cli.Command{
-		Name: "purge", Category: cmdutil.GroupOnCall, Usage: "delete old snapshots and transaction logs",
+		Name: "purge", Usage: "delete old snapshots and transaction logs",
 		Description: "With --config it purges on this host, as the scheduled purge does; with -i on " +
 			"every host of the inventory. Without either flag, it prefers $ZOOCFG to $ZKCTL_INVENTORY.\n\n" +
 			"It keeps the newest N valid snapshots and all logs since the oldest of them. N is " +

@@ -38,7 +38,7 @@ func RecoverCommand(env cmdutil.Environment) *cli.Command {
 	o := &recoverOptions{Options: hostrun.Options{Env: env, Command: "recover", SkipAway: true, EditsLater: true}}
 	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "only") })
 	return &cli.Command{
-		Name: "recover", Category: cmdutil.GroupOnCall, Usage: "serve again after most servers are lost for good",
+		Name: "recover", Usage: "serve again after most servers are lost for good",
 		Description: "Continues with the data of the surviving server that has the newest history. Writes that only the lost servers had are " +
 			"gone, so the command shows what it found and asks for the ensemble's name. It refuses if a quorum serves or can be started.\n\n" +
 			"Hosts that cannot be reached leave the ensemble and the inventory, and are kept out if they return. The other hosts stay, " +

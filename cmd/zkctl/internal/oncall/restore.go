@@ -44,7 +44,7 @@ type RestoreReport struct {
 func RestoreCommand(env cmdutil.Environment) *cli.Command {
 	o := &restoreOptions{Options: hostrun.Options{Env: env, Command: "restore"}}
 	return &cli.Command{
-		Name: "restore", Category: cmdutil.GroupOnCall, Usage: "replace the data of the ensemble by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
+		Name: "restore", Usage: "replace the data of the ensemble by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
 		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into the ensemble, which must be installed. It copies the file to all hosts, " +
 			"stops the servers, moves their data to other directories, and starts them with the backup. " +
 			"All clients get \"session expired\", and zxids and lock tokens continue above all earlier ones.\n\n" +

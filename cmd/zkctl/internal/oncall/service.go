@@ -54,7 +54,7 @@ func serviceCommand(env cmdutil.Environment, action install.Action, verb, usage 
 		flags = append(flags, o.RescueFlags("save the data of servers whose files are gone")...)
 	}
 	return &cli.Command{
-		Name: verb, Category: cmdutil.GroupOnCall, Usage: usage, Flags: append(flags, o.DryRunFlag()),
+		Name: verb, Usage: usage, Flags: append(flags, o.DryRunFlag()),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdutil.Usagef("%s takes no argument; name the inventory with -i, and single hosts with --only", verb)

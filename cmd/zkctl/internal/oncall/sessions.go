@@ -62,7 +62,7 @@ func SessionsCommand(env cmdutil.Environment) *cli.Command {
 	o := &sessionsOptions{usageOptions: usageOptions{env: env}}
 	sorts := []string{"ephemerals", "locks", "since", "address", "session"}
 	return &cli.Command{
-		Name: "sessions", Category: cmdutil.GroupOnCall, Usage: "show who holds which locks and ephemeral znodes",
+		Name: "sessions", Usage: "show who holds which locks and ephemeral znodes",
 		Description: "Locks of Curator, kazoo, go-zookeeper and ZooKeeper's recipes are recognized by the names of their znodes. " +
 			"--path /locks/orders shows who holds that lock and who waits for it.\n\n" +
 			killDescription + usageDescription(sorts),

@@ -27,7 +27,7 @@ const verdictStatuses = "Exits 0 when the ensemble is healthy, 3 when it serves 
 func StatusCommand(env cmdutil.Environment) *cli.Command {
 	o := &statusOptions{env: env}
 	return &cli.Command{
-		Name: "status", Category: cmdutil.GroupOnCall, Usage: "show every server, and whether the ensemble is healthy",
+		Name: "status", Usage: "show every server, and whether the ensemble is healthy",
 		Description: verdictStatuses + ". Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.",
 		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.BoolFlag{Name: "wide", Usage: "show all columns, on a narrow terminal too", Destination: &o.wide},

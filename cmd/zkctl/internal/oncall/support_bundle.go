@@ -51,7 +51,7 @@ func SupportBundleCommand(env cmdutil.Environment) *cli.Command {
 	since := o.since.flag().(*cli.StringFlag)
 	since.Usage, since.DefaultText = "`TIME` logs from TIME on, such as 2d", "24h"
 	return &cli.Command{
-		Name: "support-bundle", Category: cmdutil.GroupOnCall, Usage: "collect logs, configuration and findings in one file",
+		Name: "support-bundle", Usage: "collect logs, configuration and findings in one file",
 		Description: "For somebody who helps you: the archive has what zkctl doctor, status and events show, and of each host its configuration, " +
 			"logs, four-letter words, versions, disk space and more. README.txt in it lists the files, and what is missing. Here -o names a file, not a format. Without it, the archive is " +
 			"zkctl-support-NAME-TIME.tar.gz in the current directory.\n\n" +

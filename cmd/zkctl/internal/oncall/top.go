@@ -41,7 +41,7 @@ func TopCommand(env cmdutil.Environment) *cli.Command {
 		sorts = append(sorts, "  "+view+": "+strings.Join(top.Orders(view), ", "))
 	}
 	return &cli.Command{
-		Name: "top", Category: cmdutil.GroupOnCall, Usage: "watch servers, clients and paths live",
+		Name: "top", Usage: "watch servers, clients and paths live",
 		Description: "Shows rates, latency and lag of each server, who sends most requests, and where most writes go. " +
 			"The key ? explains the keys and the columns. Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
 			hiddenDescription + "\n\n" +

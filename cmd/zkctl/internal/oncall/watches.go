@@ -47,7 +47,7 @@ func WatchesCommand(env cmdutil.Environment) *cli.Command {
 	o := &watchesOptions{usageOptions: usageOptions{env: env}}
 	sorts := []string{"path", "session"}
 	return &cli.Command{
-		Name: "watches", Category: cmdutil.GroupOnCall, Usage: "show who watches which znodes", ArgsUsage: "[PATH]",
+		Name: "watches", Usage: "show who watches which znodes", ArgsUsage: "[PATH]",
 		Description: "Without PATH, counts the watches by path, or with --sort session by session. With PATH, names the clients " +
 			"that watch the znodes at or below it.\n\n" +
 			"The servers of zkctl count and filter their watches themselves. Those of Apache ZooKeeper send all, but none of getChildren.\n\n" +

@@ -43,7 +43,7 @@ func WebCommand(env cmdutil.Environment) *cli.Command {
 	o := &webOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "web"}}}
 	flags := slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "output") })
 	return &cli.Command{
-		Name: "web", Category: cmdutil.GroupOnCall, Usage: "open the web page of the ensemble in your browser",
+		Name: "web", Usage: "open the web page of the ensemble in your browser",
 		Description: "The AdminServer of each zkctl server has a web page: the state of the ensemble, findings, charts, clients, znodes and events. " +
 			"It answers only on its own host. This command forwards a port of this machine to it over SSH, prints the address to open, " +
 			"and runs until Ctrl-C. It takes the page of the leader, or of another server if the leader's does not answer.\n\n" +

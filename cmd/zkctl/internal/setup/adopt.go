@@ -29,7 +29,7 @@ type adoptOptions struct {
 func AdoptCommand(env cmdutil.Environment) *cli.Command {
 	o := &adoptOptions{Options: hostrun.Options{Env: env}}
 	return &cli.Command{
-		Name: "adopt", Category: cmdutil.GroupSetup, Usage: "print the inventory of a running Apache ZooKeeper", ArgsUsage: "[USER@]HOST[:PORT] ...",
+		Name: "adopt", Usage: "print the inventory of a running Apache ZooKeeper", ArgsUsage: "[USER@]HOST[:PORT] ...",
 		Description: "It finds all members from one host, reads their processes, and changes nothing. Secrets are not printed. " +
 			"Name more hosts if SSH does not reach them by their addresses in the member list. " +
 			"The login uses ~/.ssh/config, and sudo unless the user is root. localhost stands for this machine, without SSH.",

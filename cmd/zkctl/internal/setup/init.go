@@ -22,7 +22,7 @@ func InitCommand(env cmdutil.Environment) *cli.Command {
 	var file string
 	var secure bool
 	return &cli.Command{
-		Name: "init", Category: cmdutil.GroupSetup, Usage: "write a commented example inventory", ArgsUsage: "[ADDRESS ...]",
+		Name: "init", Usage: "write a commented example inventory", ArgsUsage: "[ADDRESS ...]",
 		Description: "With --secure, the ensemble has TLS, clients must log in, and the servers authenticate to each other. " +
 			"The passwords are created in a directory beside the inventory: hosts-secrets for hosts.yaml, and for standard output. " +
 			"Passwords that are there already are kept.",

@@ -49,7 +49,7 @@ const installDescription = "Hosts of another architecture need a zkctl for it: n
 func InstallCommand(env cmdutil.Environment) *cli.Command {
 	o := &installOptions{Options: hostrun.Options{Env: env, Command: "install"}}
 	return &cli.Command{
-		Name: "install", Category: cmdutil.GroupSetup, Usage: "install or update the ensemble; changes only what differs",
+		Name: "install", Usage: "install or update the ensemble; changes only what differs",
 		Description: installDescription,
 		Flags:       append(o.flags(), o.YesFlag(), o.DryRunFlag()),
 		Action: func(c *cli.Context) error {

@@ -19,7 +19,7 @@ import (
 // InventoryCommand returns zkctl inventory.
 func InventoryCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
-		Name: "inventory", Category: cmdutil.GroupSetup, Usage: "check an inventory, get it from a host, or print the schema",
+		Name: "inventory", Usage: "check an inventory, get it from a host, or print the schema",
 		Subcommands: []*cli.Command{inventoryCheck(env), inventoryPull(env), inventorySchema(env)},
 	}
 }

@@ -23,7 +23,7 @@ import (
 // TLSCommand returns zkctl tls.
 func TLSCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
-		Name: "tls", Category: cmdutil.GroupSetup, Usage: "switch TLS on, and renew its certificates",
+		Name: "tls", Usage: "switch TLS on, and renew its certificates",
 		Subcommands: []*cli.Command{tlsSwitch(env, true), tlsSwitch(env, false), tlsRotate(env), tlsStatus(env)},
 	}
 }

@@ -42,7 +42,7 @@ type MigrateReport struct {
 func MigrateCommand(env cmdutil.Environment) *cli.Command {
 	o := &migrateOptions{Options: hostrun.Options{Env: env, Command: "migrate"}}
 	return &cli.Command{
-		Name: "migrate", Category: cmdutil.GroupSetup, Usage: "replace Apache ZooKeeper's servers with zkctl's, or go back",
+		Name: "migrate", Usage: "replace Apache ZooKeeper's servers with zkctl's, or go back",
 		Description: "Takes an inventory that zkctl adopt wrote. It lists what becomes of each old setting, makes a backup, and replaces one server " +
 			"at a time, the leader last. After each server it compares the trees, and changes engine in the inventory. If a server fails, " +
 			"the old one is put back. Run the command again after an interruption. With --only, it migrates one server as a trial.\n\n" +

@@ -11,7 +11,7 @@ import (
 func PlanCommand(env cmdutil.Environment) *cli.Command {
 	o := &installOptions{Options: hostrun.Options{Env: env, Command: "plan", DryRun: true}}
 	return &cli.Command{
-		Name: "plan", Category: cmdutil.GroupSetup, Usage: "show what install would change",
+		Name: "plan", Usage: "show what install would change",
 		Description: installDescription,
 		Flags:       o.flags(),
 		Action: func(c *cli.Context) error {

@@ -33,7 +33,7 @@ func ReconfigCommand(env cmdutil.Environment) *cli.Command {
 	o := &reconfigOptions{Options: hostrun.Options{Env: env, Command: "reconfig", SkipAway: true}}
 	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "only") })
 	return &cli.Command{
-		Name: "reconfig", Category: cmdutil.GroupSetup, Usage: "change the members of a running ensemble to those of the inventory",
+		Name: "reconfig", Usage: "change the members of a running ensemble to those of the inventory",
 		Description: "The servers need reconfigEnabled. Run zkctl install first: it starts new " +
 			"servers, which follow without a vote until this command adds them. Removed " +
 			"servers keep running without a vote until you stop them.\n\n" +

@@ -16,7 +16,7 @@ func RemoveCommand(env cmdutil.Environment) *cli.Command {
 	o := newHostChange(env, "remove", "Remove %s?")
 	o.edit = inventory.RemoveHost
 	return &cli.Command{
-		Name: "remove", Category: cmdutil.GroupSetup, Usage: "remove a host from the running ensemble and from the inventory", ArgsUsage: "HOST",
+		Name: "remove", Usage: "remove a host from the running ensemble and from the inventory", ArgsUsage: "HOST",
 		Description: "The server stops, the others get a member list without it, one after another, " +
 			"and its installation is removed. Its data stays on the host. If another server " +
 			"has to take over the lead, that happens before the member lists change.\n\n" +

@@ -15,7 +15,7 @@ import (
 func RenameCommand(env cmdutil.Environment) *cli.Command {
 	o := newHostChange(env, "rename", "Rename %s?")
 	return &cli.Command{
-		Name: "rename", Category: cmdutil.GroupSetup, Usage: "give a host another name; its server keeps id and data", ArgsUsage: "OLD NEW",
+		Name: "rename", Usage: "give a host another name; its server keeps id and data", ArgsUsage: "OLD NEW",
 		Description: "The server restarts once, because its service has the name too. If its " +
 			"directories contain {name}, the data moves to the new ones.\n\n" +
 			"If the command is interrupted, run it again.",

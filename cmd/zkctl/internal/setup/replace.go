@@ -19,7 +19,7 @@ func ReplaceCommand(env cmdutil.Environment) *cli.Command {
 	}
 	address := ""
 	return &cli.Command{
-		Name: "replace", Category: cmdutil.GroupSetup, Usage: "install a server again that has lost its machine or disk", ArgsUsage: "HOST",
+		Name: "replace", Usage: "install a server again that has lost its machine or disk", ArgsUsage: "HOST",
 		Description: "The server keeps its name and id. It starts empty, and copies the data from the " +
 			"others before it votes.\n\n" +
 			"With --address, it moves to a new machine: the former one is stopped and " +

@@ -32,7 +32,7 @@ type UninstallReport struct {
 func UninstallCommand(env cmdutil.Environment) *cli.Command {
 	o := &uninstallOptions{Options: hostrun.Options{Env: env, Command: "uninstall"}}
 	return &cli.Command{
-		Name: "uninstall", Category: cmdutil.GroupSetup, Usage: "stop the servers and remove the installation, but not the data",
+		Name: "uninstall", Usage: "stop the servers and remove the installation, but not the data",
 		Flags: append(o.Flags(), o.YesFlag(),
 			&cli.BoolFlag{Name: "delete-data", Usage: "also delete the data and logs of the servers", Destination: &o.deleteData},
 			o.DiffFlag(), o.DryRunFlag()),

@@ -48,7 +48,7 @@ func RollbackCommand(env cmdutil.Environment) *cli.Command {
 
 func (o *upgradeOptions) make(usage, description string, flags ...cli.Flag) *cli.Command {
 	return &cli.Command{
-		Name: o.Command, Category: cmdutil.GroupSetup, Usage: usage, Description: description,
+		Name: o.Command, Usage: usage, Description: description,
 		Flags: append(append(o.Flags(), flags...), o.YesFlag(),
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show the plan and change nothing", Destination: &o.dryRun}),
 		Action: func(c *cli.Context) error {

@@ -47,7 +47,7 @@ type benchOptions struct {
 func BenchCommand(env cmdutil.Environment) *cli.Command {
 	o := &benchOptions{env: env}
 	return &cli.Command{
-		Name: "bench", Category: cmdutil.GroupUse, Usage: "measure the speed of an ensemble under load",
+		Name: "bench", Usage: "measure the speed of an ensemble under load",
 		ArgsUsage: "[LOAD...]",
 		Description: "This slows down the ensemble for its other clients. Do not run it on one that is in use.\n\n" +
 			"The loads run one after the other; without any, create, set, get and mix:\n" + benchLoads() +

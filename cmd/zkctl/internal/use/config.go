@@ -9,7 +9,7 @@ import (
 // ConfigCommand returns zkctl config.
 func ConfigCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
-		Name: "config", Category: cmdutil.GroupUse, Usage: "keep configuration files up to date from znodes",
+		Name: "config", Usage: "keep configuration files up to date from znodes",
 		Subcommands: []*cli.Command{configRenderCommand(env), configSetCommand(env)},
 	}
 }

@@ -26,7 +26,7 @@ type electOptions struct {
 func ElectCommand(env cmdutil.Environment) *cli.Command {
 	o := &electOptions{env: env}
 	return &cli.Command{
-		Name: "elect", Category: cmdutil.GroupUse, Usage: "run a command on one of several hosts, the leader",
+		Name: "elect", Usage: "run a command on one of several hosts, the leader",
 		ArgsUsage: "who PATH | PATH " + cmdutil.CommandUsage,
 		Description: "Start it on each host. One of them runs the command. When it fails or is cut off, another one becomes the leader and runs it, " +
 			"and the former leader has ended its command by then and waits again.\n\n" +

@@ -83,10 +83,10 @@ type lockOptions struct {
 func LockCommand(env cmdutil.Environment) *cli.Command {
 	o := &lockOptions{env: env}
 	return &cli.Command{
-		Name: "lock", Category: cmdutil.GroupUse, Usage: "run a command while holding a lock, or show who holds it",
+		Name: "lock", Usage: "run a command while holding a lock, or show who holds it",
 		ArgsUsage: "ls PATH | PATH " + cmdutil.CommandUsage,
 		Description: "Exits with the status of the command, or 128 plus the number of the signal that ended it. The own statuses are 8 if the lock is taken " +
-			"(with --try or --wait), 9 if the lock was lost and the command ended, 126 and 127 if the command cannot be run, and those of zkctl --help.\n\n" +
+			"(with --try or --wait), 9 if the lock was lost and the command ended, 126 and 127 if the command cannot be run, and those of zkctl help exit-statuses.\n\n" +
 			"The command and all its descendants get SIGTERM when no quorum has answered for two thirds of the session timeout, " +
 			"and SIGKILL before another client can get the lock. Descendants also end when the command does. " +
 			"In its environment, ZKCTL_LOCK_TOKEN is a number that is greater for each later holder.\n\n" +

@@ -46,7 +46,7 @@ type membersOptions struct {
 func MembersCommand(env cmdutil.Environment) *cli.Command {
 	o := &membersOptions{env: env}
 	return &cli.Command{
-		Name: "members", Category: cmdutil.GroupUse, Usage: "list what is registered below a znode", ArgsUsage: "PATH",
+		Name: "members", Usage: "list what is registered below a znode", ArgsUsage: "PATH",
 		Description: "Prints a line for each entry: its name, a tab and its data. A template is for Go's text/template, with the fields .Name, .Data, .Since and " +
 			".Session, for example 'server {{.Data}};'.\n\n" +
 			"With --watch, prints a line for each entry and then for each change: joined, changed or left, the name and the data. It goes on after outages of the ensemble.",

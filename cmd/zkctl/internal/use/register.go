@@ -34,7 +34,7 @@ type registerOptions struct {
 func RegisterCommand(env cmdutil.Environment) *cli.Command {
 	o := &registerOptions{env: env}
 	return &cli.Command{
-		Name: "register", Category: cmdutil.GroupUse, Usage: "list this host or service while it runs",
+		Name: "register", Usage: "list this host or service while it runs",
 		ArgsUsage: "PATH | PATH " + cmdutil.CommandUsage,
 		Description: "Keeps an ephemeral znode below PATH while the command runs, or until zkctl is ended if there is no command. " +
 			"With --check, the znode exists only while the check succeeds.\n\n" +

@@ -20,7 +20,7 @@ func ShellCommand(env cmdutil.Environment) *cli.Command {
 	f := &cmdutil.ClientFlags{}
 	keepGoing, hosts := false, &historyFlags{}
 	return &cli.Command{
-		Name: "shell", Category: cmdutil.GroupUse, Usage: "a shell for znodes, with the commands of zkCli.sh",
+		Name: "shell", Usage: "a shell for znodes, with the commands of zkCli.sh",
 		ArgsUsage: "[HOST:PORT,...] [COMMAND...]",
 		Description: "Type help for the commands. Tab completes them, their options and paths. Ctrl-C ends a command, Ctrl-D the shell.\n\n" +
 			"zkctl shell < FILE runs the commands of a file. It stops at the first that fails, and has its exit status. " +

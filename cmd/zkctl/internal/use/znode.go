@@ -31,7 +31,7 @@ type znodeOptions struct {
 // ZnodeCommand returns zkctl znode.
 func ZnodeCommand(env cmdutil.Environment) *cli.Command {
 	group := &cli.Command{
-		Name: "znode", Category: cmdutil.GroupUse, Usage: "read and change znodes, with the commands of zkCli.sh",
+		Name: "znode", Usage: "read and change znodes, with the commands of zkCli.sh",
 		Description: "Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host. zkctl shell keeps one session for many commands.\n\n" +
 			"Exit statuses: 5 if the znode does not exist, 6 without permission, 7 if no server answers.",
 	}

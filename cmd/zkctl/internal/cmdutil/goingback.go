@@ -1,0 +1,49 @@
+package cmdutil
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+)
+
+// A WayBack is a command that undoes something, and what it cannot bring back.
+type WayBack struct{ From, Command, Loses string }
+
+// WaysBack returns the table of zkctl help going-back.
+func WaysBack() []WayBack {
+	return []WayBack{
+		{"an upgrade", "rollback", "nothing"},
+		{"a migration", "migrate --back", "nothing"},
+		{"a change of the inventory", "install --revert", "that change"},
+		{"deleted or changed znodes", "znode restore", "versions, ephemerals"},
+		{"a running server's lost files", "restart --rescue", "nothing"},
+		{"one server's damaged data", "server rejoin", "nothing"},
+		{"one lost host or disk", "replace", "nothing"},
+		{"the loss of most servers", "recover", "what only they had"},
+		{"the loss of all data", "restore", "writes since backup"},
+		{"the same, with no inventory", "server restore", "writes since backup"},
+		{"a wrong restore or cut", "server replaced restore", "writes since then"},
+	}
+}
+
+func goingBack() string {
+	const row = "  %-29s  %-23s  %s\n"
+	var b strings.Builder
+	fmt.Fprintf(&b, row, "TO GO BACK FROM", "USE ZKCTL", "YOU LOSE")
+	for _, way := range WaysBack() {
+		fmt.Fprintf(&b, row, way.From, way.Command, way.Loses)
+	}
+	b.WriteString("\nIf in doubt, run zkctl doctor first. The commands of zkctl server run on a host.")
+	return b.String()
+}
+
+// pointToWaysBack adds a pointer to the table to the description of a command that is in it.
+func pointToWaysBack(path string, c *cli.Command) {
+	for _, way := range WaysBack() {
+		if len(c.Subcommands) == 0 && strings.HasPrefix("zkctl "+way.Command+" ", path+" ") {
+			c.Description = strings.TrimSpace(c.Description + "\n\nzkctl help going-back compares the ways to go back.")
+			return
+		}
+	}
+}
