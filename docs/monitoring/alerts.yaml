@@ -9,6 +9,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#a-server-is-down
           summary: "{{ $labels.instance }} does not answer"
           description: "zkctl status shows the ensemble; on the host, zkctl server status and the log say more."
 
@@ -17,6 +18,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#a-server-is-down
           summary: "no server of {{ $labels.job }} answers"
           description: "zkctl doctor says why. If the servers run, Prometheus does not reach or discover them."
 
@@ -29,6 +31,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#no-quorum
           summary: "no server of {{ $labels.job }} leads: nothing can be written"
           description: "A majority of the voters has to be up and to reach each other on the election and quorum ports."
 
@@ -37,6 +40,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#two-leaders
           summary: "{{ $value }} servers of {{ $labels.job }} lead: they are not one ensemble"
 
       - alert: ZooKeeperFollowersMissing
@@ -46,6 +50,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/troubleshoot.md#check-the-ensemble
           summary: "{{ $labels.job }}: only {{ $value }} followers that vote are in sync with the leader"
 
       - alert: ZooKeeperObserversMissing
@@ -55,12 +60,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/troubleshoot.md#check-the-ensemble
           summary: "{{ $labels.job }}: only {{ $value }} observers are in sync with the leader, fewer than in the last day"
 
       - alert: ZooKeeperElections
         expr: increase(looking_count{job="zookeeper"}[15m]) > 3
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#flapping
           summary: "{{ $labels.instance }} looked for a leader {{ $value | humanize }} times in 15 minutes"
 
       - alert: ZooKeeperSlowDisk
@@ -70,6 +77,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#slow-fsync
           summary: "{{ $labels.instance }}: a sync of the transaction log takes {{ $value | humanize }} ms on average"
           description: "Every write waits for it. Give dataLogDir a disk of its own."
 
@@ -81,6 +89,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#disk-filling
           summary: "{{ $labels.instance }}: only {{ $value | humanizePercentage }} of a data disk is free"
           description: "The server stops when its disk is full. zkctl purge deletes old snapshots and logs."
 
@@ -89,6 +98,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/troubleshoot.md#requests-are-slow
           summary: "{{ $labels.instance }}: one read in a hundred takes longer than {{ $value }} ms"
 
       - alert: ZooKeeperSlowWrites
@@ -96,6 +106,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/troubleshoot.md#requests-are-slow
           summary: "{{ $labels.instance }}: one write in a hundred takes longer than {{ $value }} ms"
 
       - alert: ZooKeeperRequestsPileUp
@@ -103,12 +114,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#requests-wait
           summary: "{{ $labels.instance }}: {{ $value }} requests wait for their answers"
 
       - alert: ZooKeeperDigestMismatch
         expr: increase(digest_mismatches_count{job="zookeeper"}[10m]) > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/disasters.md#inconsistent-data
           summary: "{{ $labels.instance }}: its tree differs from the leader's"
           description: "A server of zkctl's copies the leader's state by itself; zkctl status shows it. One of Apache's goes on with the wrong tree: while the others have a quorum stop it, move version-2 of its data directories aside and start it."
 
@@ -119,6 +132,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#tree-differs
           summary: "{{ $labels.instance }} does not serve: its tree differs from that of the ensemble"
           description: "zkctl status says whether it copies the state by itself or waits for you."
 
@@ -126,6 +140,7 @@ groups:
         expr: condition_files_gone{job="zookeeper"} > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#files-gone
           summary: "{{ $labels.instance }} has its data only in memory: its files were deleted, moved or unmounted"
           description: "Do not stop the server or reboot its host. zkctl status names the path, and zkctl restart --rescue writes the data to disk again."
 
@@ -134,6 +149,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#kept-out
           summary: "{{ $labels.instance }}: the other servers do not let it take part"
           description: "zkctl status says why, and what to do."
 
@@ -142,6 +158,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#foreign-server
           summary: "{{ $labels.instance }} keeps out a server that has the history of another ensemble"
           description: "zkctl status says which server, and how to choose between the two histories."
 
@@ -150,6 +167,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#duplicate-server
           summary: "{{ $labels.instance }} keeps out a replaced or copied server that has the id of a member"
           description: "zkctl status says at which address it runs. Stop it there."
 
@@ -158,6 +176,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#waits-for-voters
           summary: "{{ $labels.instance }} has no vote and waits for others to elect a leader"
           description: "zkctl status says which servers are needed."
 
@@ -165,6 +184,7 @@ groups:
         expr: condition_certificate_expires{job="zookeeper"} > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#certificate-expires
           summary: "A TLS certificate of {{ $labels.instance }} expires within 14 days, or has expired"
           description: "zkctl status says when. zkctl tls rotate --due renews the certificates that zkctl created."
 
@@ -172,6 +192,7 @@ groups:
         expr: condition_certificate_invalid{job="zookeeper"} > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#certificate-invalid
           summary: "A TLS certificate of {{ $labels.instance }} has expired or is not valid yet"
           description: "New connections fail, and the ensemble may not survive an election. zkctl tls rotate renews the certificates that zkctl created."
 
@@ -179,6 +200,7 @@ groups:
         expr: condition_digests_unfit{job="zookeeper"} > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#digests-unfit
           summary: "{{ $labels.instance }} cannot compare its tree: the leader's digests do not fit the leader's own tree"
           description: "Some releases of Apache ZooKeeper compute them wrongly. zkctl status says what to do."
 
@@ -187,6 +209,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#memory-low
           summary: "{{ $labels.instance }} is near its memory limit"
           description: "zkctl status says which limit it is, and what to do."
 
@@ -194,6 +217,7 @@ groups:
         expr: condition_disk_stalled{job="zookeeper"} > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#disk-stalled
           summary: "{{ $labels.instance }}: the disk does not finish its writes"
           description: "Check the disks of dataLogDir and dataDir. The server continues by itself when they work again."
 
@@ -201,6 +225,7 @@ groups:
         expr: condition_link_unsteady{job="zookeeper"} > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#link-unsteady
           summary: "{{ $labels.instance }}: a link to another server falls silent repeatedly"
           description: "zkctl doctor names the link. Look for packet loss and a wrong MTU."
 
@@ -208,6 +233,7 @@ groups:
         expr: condition_memory_full{job="zookeeper"} > 0
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#memory-full
           summary: "{{ $labels.instance }} is at its memory limit: writes that add to the tree are refused"
           description: "Reads and deletions work. Delete znodes, or raise memoryLimitInMb. zkctl status says more."
 
@@ -215,6 +241,7 @@ groups:
         expr: increase(snapshot_error_count{job="zookeeper"}[1h]) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/troubleshoot.md#the-disk-is-full
           summary: "{{ $labels.instance }}: a snapshot could not be written; the log grows until one is"
 
       - alert: ZooKeeperBackupOverdue
@@ -222,6 +249,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#backup-overdue
           summary: "no host has made its scheduled backup in time"
           description: "zkctl doctor says why, and zkctl status shows the age of the last good backup."
 
@@ -230,6 +258,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#backup-fails
           summary: "{{ $labels.instance }}: the scheduled backup or its copy has failed, or did not run"
 
       - alert: ZooKeeperConnectionsRefused
@@ -237,6 +266,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/limits.md#clients
           summary: "{{ $labels.instance }} refuses connections: maxClientCnxns, maxCnxns or connection_throttle_tokens is reached"
 
       - alert: ZooKeeperSessionsExpire
@@ -244,6 +274,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#sessions-expired
           summary: "{{ $value | humanize }} sessions a second expire: clients do not reach the ensemble in their timeouts"
 
       - alert: ZooKeeperFileDescriptors
@@ -251,10 +282,12 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#open-files-limit
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
 
       - alert: ZooKeeperQuotaExceeded
         expr: increase(quota_exceeded_error_per_namespace{job="zookeeper"}[10m]) > 0
         labels: {severity: warning}
         annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/limits.md#znodes-and-transactions
           summary: "writes below /{{ $labels.key }} are refused: its quota is used up"

@@ -110,6 +110,22 @@ func TestPagesNamedInSource(t *testing.T) {
 	}
 }
 
+func TestLinksOfAlerts(t *testing.T) {
+	text, err := os.ReadFile(root + "/docs/monitoring/alerts.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := regexp.MustCompile(`runbook_url: \S+/blob/main/(\S+)`).FindAllStringSubmatch(string(text), -1)
+	if len(found) == 0 {
+		t.Fatal("no alert has a runbook_url")
+	}
+	for _, m := range found {
+		if err := follow(root+"/README.md", m[1]); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestBrokenLinksAreFound(t *testing.T) {
 	const text = "# Who? `Me`\n\n```\n# comment\n[a](in-code)\n```\n\n`[b](in-code)` [c](https://example.org)\n" +
 		"[good](#who-me) [`wrapped`\ntext](page.md) [bad](#comment) ![image](missing.png)\n"
