@@ -57,6 +57,7 @@ func parts() []part {
 		{"disk", "disk writes for each write of a lone client", (*suite).measureDisk},
 		{"idle", "wake-ups of an idle server", (*suite).measureIdle},
 		{"failover", "time without writes, and lost connections, when the leader is killed or moved", (*suite).measureLeader},
+		{"faults", "time without writes, and lost sessions, when a server loses power, its link or its disk; needs root", (*suite).measureFaults},
 		{"restart", "CPU time of a restart, and memory after it", (*suite).measureRestart},
 		{"snapshot", "latencies while a snapshot is written", (*suite).measureSnapshot},
 		{"watches", "CPU of requests, by the number of watches", (*suite).measureWatches},

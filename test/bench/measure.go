@@ -53,8 +53,7 @@ func (s *suite) startGroups(ctx context.Context, launchers []namedLauncher, n in
 			return groups, fmt.Errorf("%s: %w", l.name, err)
 		}
 		if l.name == nameApache {
-			version := fourletter.Client{}.Status(ctx, g.addresses[0]).Version
-			s.figures.Machine.Apache = version[:strings.IndexAny(version+"-", "-, ")]
+			s.noteApache(fourletter.Client{}.Status(ctx, g.addresses[0]).Version)
 		}
 	}
 	return groups, nil
@@ -470,4 +469,9 @@ func sleep(ctx context.Context, d time.Duration) error {
 	case <-time.After(d):
 		return nil
 	}
+}
+
+// noteApache records the number in the version that a server of Apache reports.
+func (s *suite) noteApache(version string) {
+	s.figures.Machine.Apache = version[:strings.IndexAny(version+"-", "-, ")]
 }

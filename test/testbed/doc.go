@@ -38,6 +38,7 @@
 //	boot.go       from a disk image to process 1
 //	layer.go      what a host's disk hides and adds
 //	network.go    the switch, cuts; relay.go delay and loss
+//	switch.go     the network alone, for processes of this machine
 //	registry.go   what is left when a process dies
 //	thread.go     entering namespaces from Go
 package testbed

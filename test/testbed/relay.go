@@ -18,6 +18,7 @@ type Shape struct {
 	Delay  time.Duration // in one direction; a round trip takes twice as long
 	Jitter time.Duration // Delay varies by up to this much, up or down; frames stay in order
 	Loss   float64       // fraction of frames that are lost, 0..1
+	MTU    int           // larger frames are lost without notice; 0 is no limit
 }
 
 // Shape makes both directions between two nodes slow or lossy, until
@@ -157,7 +158,7 @@ func (r *relay) read() {
 		r.mu.Lock()
 		s := r.shape
 		r.mu.Unlock()
-		if rand.Float64() < s.Loss {
+		if rand.Float64() < s.Loss || s.MTU > 0 && size > s.MTU {
 			continue
 		}
 		due := time.Now().Add(s.Delay)

@@ -1,0 +1,203 @@
+package halfdead
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// timing is that of zkctl init.
+const timing = "tickTime=2000\ninitLimit=10\nsyncLimit=5\n"
+
+// patience limits each wait for a condition.
+const patience = 90 * time.Second
+
+// Options describes an ensemble.
+type Options struct {
+	Servers int
+	Launch  func(config string) *exec.Cmd // only its arguments are used
+
+	config   string // more lines for zoo.cfg
+	realDisk bool   // the servers use the machine's disk, and cannot be given a fault
+}
+
+// An Ensemble has servers on the nodes 1, 2, ... of a switch. Its clients are on node 0.
+type Ensemble struct {
+	Version string // as the servers write it
+
+	o       Options
+	dir     string
+	net     *testbed.Switch
+	servers map[int]*server
+}
+
+type server struct {
+	*process
+	dir  string // of its data and log messages
+	disk *disk
+}
+
+// path returns where this process finds a file of the server.
+func (s *server) path(name string) string {
+	if s.disk == nil {
+		return filepath.Join(s.dir, name)
+	}
+	return filepath.Join(s.disk.proc(), "root", s.dir, name)
+}
+
+// Start starts servers and waits until all serve.
+func Start(ctx context.Context, o Options) (*Ensemble, error) {
+	net, err := testbed.NewSwitch(ctx, o.Servers+1)
+	if err != nil {
+		return nil, err
+	}
+	e := &Ensemble{o: o, net: net, servers: make(map[int]*server)}
+	e.dir, err = os.MkdirTemp("", "zkctl-halfdead-")
+	for sid := 1; sid <= o.Servers && err == nil; sid++ {
+		err = e.add(sid)
+	}
+	if err == nil {
+		_, err = e.awaitLeader(ctx, 0)
+	}
+	if err != nil {
+		return nil, errors.Join(err, e.Close())
+	}
+	e.Version = e.srvr(ctx, 1).Version
+	return e, nil
+}
+
+func (e *Ensemble) add(sid int) (err error) {
+	s := &server{dir: filepath.Join(e.dir, strconv.Itoa(sid))}
+	if err = os.Mkdir(s.dir, 0o755); err == nil && !e.o.realDisk {
+		s.disk, err = newDisk(s.dir)
+	}
+	if err != nil {
+		return err
+	}
+	e.servers[sid] = s
+	config := timing + e.o.config + "dataDir=" + s.dir + "\nclientPort=2181\nmaxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=*\n"
+	for other := 1; other <= e.o.Servers; other++ {
+		config += fmt.Sprintf("server.%d=%s:2888:3888\n", other, e.net.Node(other).Addr)
+	}
+	if err := errors.Join(os.WriteFile(s.path("zoo.cfg"), []byte(config), 0o600), os.WriteFile(s.path("myid"), fmt.Appendln(nil, sid), 0o600)); err != nil {
+		return err
+	}
+	return e.run(sid)
+}
+
+func (e *Ensemble) run(sid int) error {
+	s := e.servers[sid]
+	log, err := os.OpenFile(s.path("server.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	argv := e.o.Launch(filepath.Join(s.dir, "zoo.cfg")).Args
+	if s.disk != nil {
+		argv = append([]string{"nsenter", "--mount=" + s.disk.proc() + "/ns/mnt", "--wd=.", "--"}, argv...)
+	}
+	cmd := e.net.Node(sid).Command(context.Background(), argv...)
+	cmd.Stdout, cmd.Stderr = log, log
+	s.process, err = startProcess(cmd)
+	return errors.Join(err, log.Close())
+}
+
+// Close ends the servers, and removes their disks and their network.
+func (e *Ensemble) Close() (err error) {
+	for _, s := range e.servers {
+		if s.disk != nil { // a process that waits for a frozen disk cannot end
+			err = errors.Join(err, s.disk.close())
+		}
+		if s.process != nil {
+			s.kill()
+		}
+	}
+	return errors.Join(err, e.net.Close(), os.RemoveAll(e.dir))
+}
+
+func (e *Ensemble) addr(sid int) string { return e.net.Node(sid).Addr.String() + ":2181" }
+
+func (e *Ensemble) addrs() (all []string) {
+	for sid := 1; sid <= e.o.Servers; sid++ {
+		all = append(all, e.addr(sid))
+	}
+	return all
+}
+
+// shape changes the links from and to a server.
+func (e *Ensemble) shape(ctx context.Context, sid int, from, to testbed.Shape) error {
+	return others(func(ctx context.Context, e *Ensemble, other int) error {
+		return errors.Join(e.net.Shape(ctx, sid, other, from), e.net.Shape(ctx, other, sid, to))
+	})(ctx, e, sid)
+}
+
+// srvr returns a server's answer to srvr, which is empty if it does not serve.
+func (e *Ensemble) srvr(ctx context.Context, sid int) (none fourletter.SrvrAnswer) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	conn, err := e.net.Node(0).Dial(ctx, "tcp", e.addr(sid))
+	if err != nil {
+		return none
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	fmt.Fprint(conn, fourletter.Srvr)
+	text, readErr := io.ReadAll(conn)
+	answer, err := fourletter.ParseSrvr(text)
+	if err != nil || readErr != nil {
+		return none
+	}
+	return answer
+}
+
+// A term is a leader with its epoch.
+type term struct {
+	sid   int
+	epoch uint32
+}
+
+// awaitLeader waits until all servers serve and one of them leads. It leaves out the server except.
+func (e *Ensemble) awaitLeader(ctx context.Context, except int) (leader term, err error) {
+	err = await(ctx, "a leader and its followers", func() bool {
+		leaders := 0
+		for sid := range e.servers {
+			if sid == except {
+				continue
+			}
+			switch a := e.srvr(ctx, sid); a.Mode {
+			case "":
+				return false
+			case fourletter.ModeLeader:
+				leader, leaders = term{sid, a.Zxid.Epoch()}, leaders+1
+			}
+		}
+		return leaders == 1
+	})
+	return leader, err
+}
+
+func await(ctx context.Context, what string, condition func() bool) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("waited %v for %s", patience, what))
+	defer cancel()
+	for !condition() {
+		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return context.Cause(ctx)
+}
