@@ -127,6 +127,15 @@ soak: ## changing values, sessions, watches and leaders for DURATION (1h): do me
 findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
 	go test -timeout 0 -count=1 -v ./test/findings -findings.all
 
+.PHONY: faults stability
+faults: test-deps ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
+	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -parallel 4 -run TestFaults ./test/internal/halfdead
+
+stability: DURATION := $(if $(filter file,$(origin DURATION)),20m,$(DURATION))
+stability: test-deps ## no election for DURATION (20m; root) in CASE: busy, slow-link or snapshots; without it, in each
+	$(if $(filter-out busy slow-link snapshots,$(CASE)),$(error CASE=$(CASE) is unknown: use busy, slow-link or snapshots))
+	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -run 'TestStability/$(CASE)' ./test/internal/halfdead -stability.duration=$(DURATION)
+
 simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS
 	go test -timeout 0 -count=1 ./test/simulation/... -simulation.seeds $(SEEDS)
 

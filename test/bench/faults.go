@@ -74,7 +74,8 @@ of a healthy server. Each server also has an idle client that holds a lock with 
 expires, or if the client has no connection for that long. Where the others freeze, the times count from when they continue, and sessions
 are not counted. All clients use zkctl's Go library.
 
-%d ensembles ran at once. The machine's load average over the last five minutes was %s.
+%d ensembles ran at once. The machine's load average over the last five minutes was %s. A load above the number of cores
+lengthens the pauses.
 `
 
 // faultCells returns the pause and the lost sessions for a fault, and the version of the servers.
