@@ -108,6 +108,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	defer flushLog()
 	pid, err := daemon.Hold(o.pidFile)
 	if err != nil {
 		return &problem.Problem{Op: "start", Err: err, Do: "zkctl server stop --config " + quote.Word(o.config) + ", or restart"}
