@@ -58,6 +58,7 @@ func learn(t *testing.T, leads, learns kind) {
 	e.RestartAll()
 	c := dial(t, e.Addr(spare))
 	c.create("/known", "", 0)
+	c.Close() // to resume its session would be a transaction of the next epoch
 	e.WaitLevel()
 
 	loseTail(t, e)
@@ -70,6 +71,7 @@ func learn(t *testing.T, leads, learns kind) {
 		t.Error("the learner still has what was never committed, or lacks what was")
 	}
 
+	c = dial(t, e.Addr(spare))
 	for _, sid := range []int{learnerSid, observerSid} {
 		e.Kill(sid)
 	}
@@ -149,7 +151,9 @@ func TestLearnerThatCannotTruncate(t *testing.T) {
 			o.Config["clientHoldTime"] = "0" // as in learn
 			e := ensemble.Start(t, o)
 			e.RestartAll()
-			dial(t, e.Addr(spare)).create("/known", "", 0)
+			first := dial(t, e.Addr(spare))
+			first.create("/known", "", 0)
+			first.Close() // likewise
 			e.WaitLevel()
 			loseTail(t, e)
 			e.WaitLeader(learnerSid)
