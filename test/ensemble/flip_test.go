@@ -11,7 +11,9 @@ import (
 )
 
 // patient has time limits that a busy machine does not reach, so that the leader stays.
-func patient() map[string]string { return map[string]string{"syncLimit": "100", "initLimit": "100"} }
+func patient() map[string]string {
+	return map[string]string{"syncLimit": "100", "initLimit": "100", "fastFailover": "false"}
+}
 
 // TestFlippedBit damages one bit between a follower and its leader. The link is
 // reset, and no server stores anything but what the client wrote.
