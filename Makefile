@@ -20,12 +20,18 @@ export GOFLAGS := -trimpath $(GOFLAGS)
 # Compilers and linters are faster with less garbage collection. Tests run without it.
 FAST := GOGC=400
 # All packages test the same program, which test-binary links once.
-GOTEST := ZKCTL_TEST_BINARY=$(CURDIR)/bin/test/zkctl $(FAST) go test -exec 'env -u GOGC' -vet=off -p 4
+RUNNER := ZKCTL_TEST_BINARY='$(CURDIR)/bin/test/zkctl' $(FAST) bin/test/runner
+TESTFLAGS := -exec 'env -u GOGC' -vet=off -count=1
+PKGS ?= ./...
+
+# These targets need more than Go. See test/need.
+test-integration race e2e nemesis undo migration operations operators soak findings golden: export ZKCTL_TEST_TIER := integration
+test-all matrix mutants: export ZKCTL_TEST_TIER := all
 
 .PHONY: help build package demo check test test-deps race lint e2e checker mutants nemesis migration operations operators soak findings bench fuzz golden cover clean simulate matrix
 
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## bin/zkctl, static and stamped with its version
 	$(FAST) go build -trimpath -ldflags "$(LDFLAGS)" -o bin/zkctl ./cmd/zkctl
@@ -40,29 +46,33 @@ cross: ## check that zkctl builds for macOS, for each of ARCHS
 demo: build ## a three-server ensemble on this machine
 	bin/zkctl install -i inventory/local.yaml --yes
 
-# The tests of these packages start servers or try every crash point. make test runs them.
+# The tests of these packages start servers or try every crash point. The tiers run them.
 SLOW := /pkg/(install|install/transport|server|server/(pipeline|quorum|storage))$$
 
 check: lint ## lint and the quick tests; run it before each commit
 	go test -short -vet=off -p 4 -skip '$(REPEATING)' $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
 
-test: test-deps test-binary ## all tests, the longest ones with a sample of their cases; installs what they need when root, else says what it skips (with CI=true, that fails)
-	ZKCTL_TEST_TIER=integration $(GOTEST) -count=1 -timeout 80m ./test/interop ./test/e2e ./pkg/install ./test/migration ./... # the longest first, so that others run beside them
+test: test-binary ## the tests that need only Go: no root, and nothing is installed
+	@$(RUNNER) -name test -p 6 -record $(PKGS) -- $(TESTFLAGS) -timeout 20m; status=$$?; \
+	echo "More tests, as root on Debian: make test-integration (hosts, Apache ZooKeeper, other clients), make test-all (every case; hours)."; exit $$status
 
-.PHONY: test-all test-binary race-binary
-test-all: ## make test with the cases that its samples leave out
-	ZKCTL_TEST_ALL=1 $(MAKE) --no-print-directory test
+.PHONY: test-integration test-all test-binary race-binary
+test-integration: test-deps test-binary ## what make test leaves out: hosts, Apache's servers, other clients, Kerberos, the browser (root on Debian)
+	@$(RUNNER) -name integration -rest $(PKGS) -- $(TESTFLAGS) -timeout 60m
+
+test-all: test-deps test-binary ## every case and campaign, for hours (root on Debian)
+	@$(RUNNER) -name all -p 2 $(PKGS) -- $(TESTFLAGS) -timeout 0
 
 test-binary:
-	CGO_ENABLED=0 $(FAST) go build -ldflags '-s -w' -o bin/test/zkctl ./cmd/zkctl
+	CGO_ENABLED=0 $(FAST) go build -ldflags '-s -w' -o bin/test/ ./cmd/zkctl ./test/runner
 
-test-deps: ## what the tests need beside Go (Debian packages), when root
+test-deps: ## install the Debian packages that the integration tier needs (root)
 	@bash test/deps.sh
 
-# These tests repeat one operation many times, on a single goroutine or with other processes. make test runs them.
+# These tests repeat one operation many times, on a single goroutine or with other processes. The tiers run them.
 REPEATING := Interrupt(ion|ed|edRest.*)$$|^Test(Every(Crash|Operation|Step|Byte|Bit|Length).*|DiskFullAtEveryByte|Simulation|Operators|Histories.*|DataMove|GrowAndShrink|ReinstallWithNewAddresses)$$
 
-# These tests compute for long on a single goroutine, or wait for Java's tools. make test runs them.
+# These tests compute for long on a single goroutine, or wait for Java's tools. The tiers run them.
 SERIAL := ^Test(Compaction|CompactionEnds|ReplayOverFuzzySnapshot|ReplayAll|ChildrenAreSorted|Sizes|Capacity|LongBatch|MembersAfterCut)$$
 SERIAL := $(SERIAL)|^Test(JavaReadsOurFiles|ReadJavaFiles|StoresOfKeytool|EncryptedKeys|PassphraseOnlyWhenTheKeyIsWanted|WrongPassphraseGoesOnToTheNextKey)$$
 
@@ -73,10 +83,10 @@ CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 race-binary:
 	CGO_ENABLED=1 $(FAST) go build -race -o bin/zkctl-race ./cmd/zkctl
 
-race: race-binary test-binary ## the packages, and servers under kills, under the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GOTEST) -race -short -skip '$(REPEATING)|$(SERIAL)' -timeout 40m ./pkg/install ./pkg/install/transport $(CONCURRENT) # the longest first
+race: test-deps race-binary test-binary ## the packages, and servers under kills, under the race detector (root on Debian)
+	@CGO_ENABLED=1 $(RUNNER) -name race $(CONCURRENT) -- $(TESTFLAGS) -race -short -skip '$(REPEATING)|$(SERIAL)' -timeout 40m
 	rm -f bin/race.*
-	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race go test -count=1 -timeout 10m -skip TestNemesis ./test/checker/...
+	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race bin/test/runner -name race-servers ./test/checker -- $(TESTFLAGS) -timeout 10m -skip TestNemesis
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
 
 # golangci-lint leaves out the lines that this commit had.
@@ -140,10 +150,10 @@ simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS
 	go test -timeout 0 -count=1 ./test/simulation/... -simulation.seeds $(SEEDS)
 
 matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, about 90 minutes
-	ZKCTL_TEST_ALL=1 go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|TestSessionKinds' ./test/interop -interop.matrix
+	go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|TestSessionKinds' ./test/interop -interop.matrix
 
-mutants: ## break the code on purpose, one way after the other: do the tests notice?
-	ZKCTL_TEST_ALL=1 go run ./test/mutants
+mutants: test-deps ## break the code on purpose, one way after the other: do the tests notice?
+	go run ./test/mutants
 
 bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache ZooKeeper, about an hour on a quiet machine
 	go test -run '^$$' -bench . -benchmem ./pkg/...
@@ -160,8 +170,10 @@ golden: ## rewrite the golden files and docs/reference from what the code does n
 	go test ./pkg/server/zab -rewrite
 	go test ./test/conformance -update # needs Java, and the archive for 3.9
 
-cover: ## coverage of the packages
-	go test -short -coverprofile=coverage.out ./pkg/... ./internal/... ./inventory/... ./templates/... && go tool cover -func=coverage.out | tail -1
+cover: test-binary ## statement coverage of make test, without what runs in installed or started copies of zkctl
+	rm -rf bin/cover && mkdir bin/cover
+	@$(RUNNER) -name cover $(PKGS) -- $(TESTFLAGS) -timeout 40m -coverpkg=./cmd/...,./pkg/...,./internal/...,./inventory/...,./templates/... -test.gocoverdir='$(CURDIR)/bin/cover'
+	go tool covdata textfmt -i bin/cover -o coverage.out && go tool cover -func=coverage.out | tail -1
 
 clean: ## remove what the targets made
 	rm -rf bin dist coverage.out

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // command is the package of the program under test.
@@ -55,6 +57,16 @@ func Main(m *testing.M) int {
 		_ = os.RemoveAll(buildDir.path)
 	}
 	return code
+}
+
+// IntegrationMain is [Main] for a package whose tests all belong to the
+// integration tier.
+func IntegrationMain(m *testing.M) int {
+	if need.Current() == need.TierBasic {
+		fmt.Fprintln(os.Stderr, "this package is", need.LeftOut)
+		return 0
+	}
+	return Main(m)
 }
 
 // Binary returns the path of the program under test, which is built on first

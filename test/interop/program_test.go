@@ -16,7 +16,7 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 // patience limits how long a client program may run.
 const patience = 2 * time.Minute

@@ -22,7 +22,7 @@ import (
 	"github.com/zkctl/zkctl/test/pki"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 // config describes a small run on the ensemble.
 func config(e *ensemble.Ensemble) bench.Config {

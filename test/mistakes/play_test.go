@@ -18,7 +18,7 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 // A kind is the program of a server.
 type kind string

@@ -18,7 +18,7 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 const (
 	// largest is the size of the data in the largest request that

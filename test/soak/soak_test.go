@@ -22,7 +22,7 @@ var (
 	scale    = flag.Int("soak.scale", 1, "size of a round: 1 is 200 values, 1,000 short-lived znodes and 10 sessions")
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 // A measure is something that a server uses.
 type measure struct {
