@@ -129,7 +129,8 @@ func (c *connection) alive() bool {
 func (c *connection) failure(err error) error {
 	if c.alive() {
 		var refused *ssh.OpenChannelError
-		ended := errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) ||
+		broke := c.tcp.err() // a writer can see a reset before the reader does
+		ended := broke != nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) ||
 			strings.Contains(err.Error(), "unexpected packet in response to channel open") // error of package ssh if the connection ends before the answer
 		if !ended || errors.As(err, &refused) {
 			return err
@@ -137,7 +138,10 @@ func (c *connection) failure(err error) error {
 		select { // the reason will be known soon
 		case <-c.gone:
 		case <-time.After(time.Second):
-			return err
+			if broke == nil {
+				return err
+			}
+			c.end(broke)
 		}
 	}
 	c.mu.Lock()

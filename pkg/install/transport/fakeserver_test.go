@@ -1,14 +1,14 @@
 package transport
 
 import (
-	"io"
 	"net"
-	"os/exec"
 	"sync"
 	"sync/atomic"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/zkctl/zkctl/test/sshserver"
 )
 
 // fakeServer is an SSH server in this process. It is for behavior that sshd cannot be configured to have.
@@ -53,46 +53,14 @@ func (s *fakeServer) serve(conn net.Conn, cfg *ssh.ServerConfig, exec func(ssh.C
 		return
 	}
 	s.logins.Add(1)
-	go ssh.DiscardRequests(reqs)
-	for nc := range chans {
-		ch, reqs, err := nc.Accept()
-		if err != nil {
-			return
-		}
-		go func() {
-			for req := range reqs {
-				var msg struct{ Command string }
-				ok := req.Type == "exec" && ssh.Unmarshal(req.Payload, &msg) == nil
-				_ = req.Reply(ok, nil)
-				if ok {
-					go exec(ch, msg.Command)
-				}
-			}
-		}()
-	}
+	sshserver.Serve(chans, reqs, exec)
 }
 
 func (s *fakeServer) known() string {
 	return "[" + s.host + "]:" + s.port + " " + string(ssh.MarshalAuthorizedKey(s.key.PublicKey()))
 }
 
-// runHere runs a command like sshd.
-func runHere(ch ssh.Channel, line string) {
-	defer ch.Close()
-	cmd := exec.Command("/bin/sh", "-c", line)
-	cmd.Stdout, cmd.Stderr = ch, ch.Stderr()
-	in, err := cmd.StdinPipe()
-	if err != nil || cmd.Start() != nil {
-		return
-	}
-	go func() { _, _ = io.Copy(in, ch); in.Close() }()
-	_ = cmd.Wait()
-	sendStatus(ch, cmd.ProcessState.ExitCode())
-}
-
-func sendStatus(ch ssh.Channel, code int) {
-	_, _ = ch.SendRequest("exit-status", false, ssh.Marshal(struct{ Code uint32 }{uint32(code)}))
-}
+var runHere, sendStatus = sshserver.Shell(), sshserver.SendStatus
 
 // conns is a set of connections that can be closed together.
 type conns struct {

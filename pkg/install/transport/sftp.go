@@ -30,7 +30,7 @@ func (c *connection) upload(ctx context.Context, f newFile) error {
 		return nil
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case !c.alive():
+	case c.broken() != nil:
 		return &fs.PathError{Op: "write", Path: f.path, Err: c.failure(err)}
 	}
 	c.noSFTP.Store(true)
