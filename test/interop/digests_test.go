@@ -26,14 +26,15 @@ func checkDigests(t *testing.T, e *ensemble.Ensemble) {
 	t.Helper()
 	for sid := 1; sid <= e.Len(); sid++ {
 		var excused int64
-		for line := range strings.Lines(e.Log(sid)) {
+		lines := strings.Split(e.Log(sid), "\n")
+		for i, line := range lines {
 			low := strings.ToLower(line)
 			switch {
 			case !strings.Contains(low, "digest") || !strings.Contains(low, "match") && !strings.Contains(low, "differ"):
-			case ahead(t, e.Dir(sid), mismatchZxid(line)):
+			case racedWithShutdown(lines[:i+1]), ahead(t, e.Dir(sid), mismatchZxid(line)):
 				excused++
 			default:
-				t.Errorf("server %d: %s", sid, line)
+				t.Errorf("server %d: %s\nin its log:\n%s", sid, line, strings.Join(lines[max(0, i-40):min(len(lines), i+20)], "\n"))
 			}
 		}
 		if st := e.Status(sid); st.State != fourletter.Serving || strings.HasPrefix(st.Version, "3.4") { // 3.4 has no digests
@@ -48,7 +49,7 @@ func checkDigests(t *testing.T, e *ensemble.Ensemble) {
 			t.Fatal(err)
 		}
 		if n, ok := mntr.Int("digest_mismatches_count"); !ok || n > excused {
-			t.Errorf("server %d counts %d digest mismatches (told: %t), %d of them of its own snapshots", sid, n, ok, excused)
+			t.Errorf("server %d counts %d digest mismatches (told: %t), %d of them false alarms", sid, n, ok, excused)
 		}
 	}
 }

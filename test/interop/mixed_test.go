@@ -45,7 +45,7 @@ func (k kind) launcher(t *testing.T) ensemble.Launcher {
 	case apache34:
 		start = ensemble.JavaOf(t, ensemble.Line34)
 	case apache39:
-		start = ensemble.JavaOf(t, ensemble.Line39)
+		start = ensemble.JavaOf(t, ensemble.Line39, "org.slf4j.simpleLogger.log."+commitProcessor+"=info")
 	default:
 		start = ensemble.Java(t)
 	}
