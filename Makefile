@@ -1,7 +1,9 @@
 # zkctl: `make help` lists the targets.
 SHELL    := /bin/bash
-VERSION  ?= $(shell git describe --tags --always --dirty --abbrev=12 2>/dev/null || echo dev)
 COMMIT   ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null)
+# The number is in the source. A build between releases also names its commit.
+NUMBER   := $(shell sed -n 's/^var version = "\(.*\)"$$/\1/p' cmd/zkctl/main.go)
+VERSION  ?= $(NUMBER)$(addprefix +,$(if $(filter %-dev,$(NUMBER)),$(shell git describe --always --exclude='*' --dirty=.dirty --abbrev=12 2>/dev/null)))
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 DATE     ?= $(shell date -u -d @$(SOURCE_DATE_EPOCH) +'%Y-%m-%d %H:%M UTC')
 LDFLAGS  := -s -w -X 'main.version=$(VERSION)' -X 'main.commit=$(COMMIT)' -X 'main.date=$(DATE)'
@@ -25,7 +27,7 @@ TESTFLAGS := -exec 'env -u GOGC' -vet=off -count=1
 PKGS ?= ./...
 
 # These targets need more than Go. See test/need.
-test-integration race e2e nemesis undo migration operations operators soak findings golden: export ZKCTL_TEST_TIER := integration
+test-integration race-packages race-servers checker simulate e2e nemesis undo migration operations operators soak findings golden: export ZKCTL_TEST_TIER := integration
 test-all matrix mutants: export ZKCTL_TEST_TIER := all
 
 .PHONY: help build package demo check test test-deps race lint e2e checker mutants nemesis migration operations operators soak findings bench fuzz golden cover clean simulate matrix
@@ -62,6 +64,7 @@ test-integration: test-deps test-binary ## what make test leaves out: hosts, Apa
 
 test-all: test-deps test-binary ## every case and campaign, for hours (root on Debian)
 	@$(RUNNER) -name all -p 2 $(PKGS) -- $(TESTFLAGS) -timeout 0
+	$(MAKE) --no-print-directory -k simulate checker nemesis operators soak undo mutants fuzz
 
 test-binary:
 	CGO_ENABLED=0 $(FAST) go build -ldflags '-s -w' -o bin/test/ ./cmd/zkctl ./test/runner
@@ -83,8 +86,13 @@ CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testd
 race-binary:
 	CGO_ENABLED=1 $(FAST) go build -race -o bin/zkctl-race ./cmd/zkctl
 
-race: test-deps race-binary test-binary ## the packages, and servers under kills, under the race detector (root on Debian)
+.PHONY: race-packages race-servers
+race: race-packages race-servers ## the packages, and servers under kills, under the race detector (root on Debian)
+
+race-packages: test-deps race-binary test-binary
 	@CGO_ENABLED=1 $(RUNNER) -name race $(CONCURRENT) -- $(TESTFLAGS) -race -short -skip '$(REPEATING)|$(SERIAL)' -timeout 40m
+
+race-servers: race-binary test-binary
 	rm -f bin/race.*
 	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race bin/test/runner -name race-servers ./test/checker -- $(TESTFLAGS) -timeout 10m -skip TestNemesis
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
@@ -163,6 +171,10 @@ fuzz: ## each fuzz target for FUZZTIME
 	@set -e; for pkg in $$(go list ./...); do \
 	  for f in $$(go test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "== $$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$pkg; done; done
+
+.PHONY: vulncheck
+vulncheck: ## known vulnerabilities in the code that zkctl calls (needs the network)
+	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/zkctl
 
 golden: ## rewrite the golden files and docs/reference from what the code does now; read the diff
 	go test ./templates ./cmd/zkctl $(patsubst %/testdata/golden,./%,$(wildcard cmd/zkctl/internal/*/testdata/golden)) -update

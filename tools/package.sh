@@ -12,10 +12,11 @@ umask 022
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
 
-# As packages sort their versions: 1.0~rc1 before 1.0, and 1.0+4.gabc, four
-# commits on, after it. Without any tag the time has to do.
-version=$(sed -E 's/^v//; s/-([0-9]+)-g([0-9a-f]+)/+\1.g\2/; s/-dirty$/+dirty/; s/-/~/; s/-/./g' <<<"$VERSION")
-[[ $version =~ ^[0-9]+\. ]] || version=0.0.0+$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$version
+# As packages sort their versions: 1.0~dev before 1.0~rc1 before 1.0, and builds
+# between releases by the time of their commit.
+time=$(date -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S)
+version=$(sed -E "s/^v//; s/-dev/-dev.$time/; s/-/~/; s/-/./g" <<<"$VERSION")
+[[ $version =~ ^[0-9]+\. ]] || { echo "package: VERSION=$VERSION has no number; write it like v0.4.0" >&2; exit 1; }
 
 build() { # SYSTEM ARCH: the program
   [ -e "$stage/$1-$2/zkctl" ] ||
@@ -36,6 +37,11 @@ gzip -9n "$share"/man/man1/*
 cp -R README.md LICENSE docs "$share/doc/zkctl"
 cp inventory/*.yaml "$share/doc/zkctl/inventory"
 ln -s LICENSE "$share/doc/zkctl/copyright" # where Debian looks for it
+platforms=()
+for system in linux $SYSTEMS; do # every archive has programs for Linux
+  for arch in $ARCHS; do platforms+=("$system/$arch"); done
+done
+tools/licenses.sh "$share/licenses/zkctl" "${platforms[@]}"
 
 stamp() { # TREE: the time of its files
   find "$1" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +

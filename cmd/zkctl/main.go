@@ -16,9 +16,12 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
+// version is the number of this release, or that of the next one with -dev. The Makefile reads this line.
+var version = "v0.4.0-dev"
+
 // The linker sets these variables (see the Makefile). Empty ones are filled in from
 // Go's build information.
-var version, commit, date string
+var commit, date string
 
 // stamp shows the version of this program to readers of its file: see program.Read.
 var stamp = program.Stamp{Mark: program.Mark, Version: &version, Commit: &commit, Date: &date, DataFormat: storage.Format}

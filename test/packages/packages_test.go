@@ -40,6 +40,7 @@ func TestPackages(t *testing.T) {
 	dist := t.TempDir()
 	pack(t, source, dist)
 	t.Run("sums", func(t *testing.T) { checkSums(t, dist) })
+	t.Run("licences", func(t *testing.T) { checkLicenses(t, dist) })
 	t.Run("archives for macOS", checkMacArchives)
 	t.Run("same bytes from another folder", func(t *testing.T) {
 		t.Parallel() // concurrently with the deb test, which mostly waits for its hosts
@@ -92,6 +93,7 @@ func checkMacArchives(t *testing.T) {
 		must(t, exec.Command("tar", "-C", dir, "--strip-components=1", "-xf", archive).Run())
 		want := map[string]string{"bin/zkctl": "darwin/" + arch, "libexec/zkctl/zkctl-linux-amd64": "linux/amd64", "libexec/zkctl/zkctl-linux-arm64": "linux/arm64"}
 		want["libexec/zkctl/zkctl-linux-"+runtime.GOARCH] = "\x7fELF"
+		want["share/licenses/zkctl/go/LICENSE"] = "Copyright"
 		for file, begins := range want {
 			if got := read(t, dir, file); !strings.HasPrefix(got, begins) {
 				t.Errorf("%s: %s begins with %.20q instead of %q", arch, file, got, begins)

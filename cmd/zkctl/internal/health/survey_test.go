@@ -167,6 +167,7 @@ func TestShortVersion(t *testing.T) {
 		"3.9.3-zkctl-v1.2.0-4-g0123456789ab, built on today":                            "3.9.3-zkctl-v1.2.0-4-g0123456789ab",
 		"3.9.3-zkctl-0123456789ab, built on today":                                      "3.9.3-zkctl-0123456789ab",
 		"3.9.3-zkctl-dev-0123456789ab, built on today":                                  "3.9.3-zkctl-dev-0123456789ab",
+		"3.9.3-zkctl-v0.4.0-dev-0123456789ab, built on today":                           "3.9.3-zkctl-v0.4.0-dev-0123456789ab",
 		"3.4.13": "3.4.13", "": "",
 	} {
 		if got := shortVersion(in); got != want {

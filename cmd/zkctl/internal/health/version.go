@@ -23,6 +23,9 @@ var releaseAndCommit = regexp.MustCompile(`^(v?\d+\.\d+\.\d+(?:-[a-z]+[.\d]*)?)-
 func zkctlVersion(v string) string {
 	v, _, _ = strings.Cut(v, ",")
 	_, own, _ := strings.Cut(v, zkctlMark)
+	if strings.Contains(own, "-dev-") {
+		return own
+	}
 	return releaseAndCommit.ReplaceAllString(own, "$1")
 }
 

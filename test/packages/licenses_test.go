@@ -1,0 +1,41 @@
+package packages
+
+import (
+	"debug/buildinfo"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// checkLicenses compares the files of each package with the modules that its program says it links.
+func checkLicenses(t *testing.T, dist string) {
+	dir := t.TempDir()
+	list := func(script string) string {
+		cmd := exec.Command("sh", "-c", script, dir)
+		cmd.Dir = dist
+		out, err := cmd.Output()
+		must(t, err)
+		return string(out)
+	}
+	files := map[string]string{"archive": list(`tar -C "$0" --strip-components=1 -xvf *.tar.gz`), "deb": list("dpkg-deb -c *.deb")}
+	rpm := list("cat *.rpm") // its header has the directories of its files in plain text
+	info, err := buildinfo.ReadFile(filepath.Join(dir, "bin", "zkctl"))
+	must(t, err)
+	want := []string{"go/LICENSE", `github.com/prometheus/client_golang@[^/]+/NOTICE`}
+	for _, m := range info.Deps {
+		name := m.Path + "@" + m.Version + "/"
+		want = append(want, regexp.QuoteMeta(name)+"(?i:licen[sc]e|copying)")
+		if !strings.Contains(rpm, "/licenses/zkctl/"+name+"\x00") {
+			t.Errorf("the rpm has no file of %s", name)
+		}
+	}
+	for kind, names := range files {
+		for _, file := range want {
+			if !regexp.MustCompile("share/licenses/zkctl/" + file).MatchString(names) {
+				t.Errorf("the %s lacks %s", kind, file)
+			}
+		}
+	}
+}
