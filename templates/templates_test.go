@@ -167,6 +167,7 @@ func TestRefused(t *testing.T) {
 
 // TestShellSyntax checks the syntax of the scripts with all installed shells.
 func TestShellSyntax(t *testing.T) {
+	need.Program(t, "dash", "dash")
 	for _, name := range []string{"init.sh", "profile.sh", "rc.local"} {
 		for _, shell := range [][]string{{"sh", "-n"}, {"dash", "-n"}, {"bash", "--posix", "-n"}, {"busybox", "ash", "-n"}} {
 			if _, err := exec.LookPath(shell[0]); err != nil {

@@ -1,13 +1,7 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that the tests use beside Go, when run as root;
-# otherwise says which are missing and which tests are skipped for want of them.
-# With CI=true, it fails if one is still missing.
+# Installs the Debian packages that the integration tier needs, and fails if it cannot.
+# It starts no service, and leaves none enabled that was not before.
 set -u
-give_up() {
-  [ "${CI:-}" = true ] || exit 0
-  echo "test-deps: with CI=true, no test may be skipped for a missing package" >&2
-  exit 1
-}
 packages=(
   # end to end: hosts in network namespaces with sshd, systemd and cron
   iproute2 openssh-server openssh-client sudo systemd systemd-container cron util-linux e2fsprogs iputils-ping procps
@@ -27,6 +21,8 @@ packages=(
   chromium
   # completions, and the live view in a terminal
   zsh:zsh fish:fish tmux:tmux
+  # the manual pages
+  groff:groff-base
 )
 # A name like javac:default-jdk-headless asks for a command first.
 missing=()
@@ -35,30 +31,40 @@ for p in "${packages[@]}"; do
   dpkg-query -W -f '${Status}' "$p" 2>/dev/null | grep -q 'ok installed' || missing+=("$p")
 done
 [ ${#missing[@]} -eq 0 ] && exit 0
-if ! command -v apt-get >/dev/null; then
-  echo "test-deps: not a Debian machine; tests that need one of these are skipped: ${missing[*]}" >&2
-  give_up
+if ! command -v apt-get >/dev/null || [ "$(id -u)" -ne 0 ]; then
+  echo "test-deps: these packages are missing: ${missing[*]}" >&2
+  echo "test-deps: run this target as root on Debian, or run make test, which needs none of them" >&2
+  exit 1
 fi
-if [ "$(id -u)" -ne 0 ]; then
-  echo "test-deps: not root, so these are not installed: ${missing[*]}" >&2
-  echo "test-deps: the end-to-end tests, and the tests with clients and servers that are missing, are skipped." >&2
-  echo "test-deps: to run them all: sudo apt-get install ${missing[*]}, then sudo make test" >&2
-  give_up
-fi
-# No daemon may start on this machine because of the tests.
-made=
-if [ ! -e /usr/sbin/policy-rc.d ]; then
-  printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d && chmod 755 /usr/sbin/policy-rc.d && made=1
-fi
-trap '[ -z "$made" ] || rm -f /usr/sbin/policy-rc.d' EXIT
+
+enabled() { # the links that start services at boot
+  find /etc/systemd/system/*.{wants,requires} /etc/rc[2-5S].d/S* -type l 2>/dev/null | sort
+}
+
+policy=/usr/sbin/policy-rc.d
+before=$(enabled)
+log=$(mktemp)
+restore() {
+  local link
+  comm -13 <(echo "$before") <(enabled) | while read -r link; do
+    case $link in # as update-rc.d and systemctl disable a service; upgrades of the package keep that
+    /etc/rc*) mv "$link" "${link/.d\/S/.d/K}" ;;
+    *) rm "$link" ;;
+    esac
+  done
+  rm -f "$policy" "$log"
+  [ ! -e "$policy.test-deps" ] || mv "$policy.test-deps" "$policy"
+}
+[ ! -e "$policy" ] || mv -n "$policy" "$policy.test-deps" || exit
+trap restore EXIT
+printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod 755 "$policy" || exit # forbids the first start
+
 echo "test-deps: installing ${missing[*]}"
 export DEBIAN_FRONTEND=noninteractive
-log=$(mktemp)
 apt=(apt-get -q -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300)
 # The update fails if any source fails, also one that has none of these packages.
 if ! { "${apt[@]}" update; "${apt[@]}" install -y --no-install-recommends "${missing[@]}"; } >"$log" 2>&1 </dev/null; then
-  tail -n 20 "$log" >&2
-  echo "test-deps: apt-get failed (all of it: $log); tests that need what is missing are skipped" >&2
-  give_up
+  tail -n 40 "$log" >&2
+  echo "test-deps: apt-get failed; correct the error above and run make test-deps again" >&2
+  exit 1
 fi
-rm -f "$log"

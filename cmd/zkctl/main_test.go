@@ -23,6 +23,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // TestMain makes the test binary usable as zkctl in the scripts.
@@ -54,9 +55,19 @@ func TestMain(m *testing.M) {
 //	snapshots DIR N             create snapshot.1 to snapshot.N, each with a log, from the server's snapshot.0
 //
 // Servers that still run at the end of a script are stopped with their pid files.
-func TestScripts(t *testing.T) {
+func TestScripts(t *testing.T) { runScripts(t, "testdata/script") }
+
+// TestScriptsWithTools runs the scripts that need other programs.
+func TestScriptsWithTools(t *testing.T) {
+	for program, pkg := range map[string]string{"zsh": "zsh", "fish": "fish", "groff": "groff-base"} {
+		need.Program(t, program, pkg)
+	}
+	runScripts(t, "testdata/tools")
+}
+
+func runScripts(t *testing.T, dir string) {
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata/script",
+		Dir:                 dir,
 		UpdateScripts:       *golden.Update,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,

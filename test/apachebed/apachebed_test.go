@@ -9,10 +9,11 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-var layouts = flag.Bool("layouts", false, "run TestLayouts")
+var layouts = flag.Bool("layouts", sample.All(), "run TestLayouts")
 
 // TestLayouts starts each layout, and reboots it under load. The tests that use the layouts cover them in CI.
 func TestLayouts(t *testing.T) {

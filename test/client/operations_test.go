@@ -12,9 +12,10 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
-var all = flag.Bool("client.all", false, "also with Apache's servers 3.4 and 3.9")
+var all = flag.Bool("client.all", sample.All(), "also with Apache's servers 3.4 and 3.9")
 
 // An operation is one method of the client, on znodes below dir.
 type operation struct {

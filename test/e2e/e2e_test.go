@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 var (
 	given  = flag.String("zkctl", "", "test this zkctl `binary` instead of building one")
-	both   = flag.Bool("both", false, "run scenes both with and without systemd, even if they hardly depend on it")
+	both   = flag.Bool("both", sample.All(), "run scenes both with and without systemd, even if they hardly depend on it")
 	chatty = flag.Bool("transcript", false, "print what zkctl and the hosts said in scenes that pass, too")
 )
 

@@ -13,12 +13,13 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 var (
-	all     = flag.Bool("findings.all", false, "every fault, not only the usual selection")
-	healthy = flag.Duration("findings.healthy", 0, "examine a healthy ensemble under load for this `time`, every 30 s")
+	all     = flag.Bool("findings.all", sample.All(), "every fault, not only the usual selection")
+	healthy = flag.Duration("findings.healthy", sample.Or(0, 10*time.Minute), "examine a healthy ensemble under load for this `time`, every 30 s")
 	chatty  = flag.Bool("findings.transcript", false, "print what zkctl said about faults that pass, too")
 )
 

@@ -9,9 +9,10 @@ import (
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
-var matrix = flag.Bool("interop.matrix", false, "every mixture of servers, each way to lose a leader, instead of a sample")
+var matrix = flag.Bool("interop.matrix", sample.All(), "every mixture of servers, each way to lose a leader, instead of a sample")
 
 // A lineup describes the servers of an ensemble, and the order and way in which
 // they become leader.

@@ -22,10 +22,11 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 var (
-	fullPast = flag.Bool("limits.past", false, "measure the reading of history at 200,000 and 2 million znodes")
+	fullPast = flag.Bool("limits.past", sample.All(), "measure the reading of history at 200,000 and 2 million znodes")
 	pastJob  = flag.String("limits.past.job", "", "used by TestCostOfHistory for the process that asks")
 )
 

@@ -12,10 +12,11 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-var allLayouts = flag.Bool("migration.all", false, "migrate all layouts, and not only Debian's")
+var allLayouts = flag.Bool("migration.all", sample.All(), "migrate all layouts, and not only Debian's")
 
 // TestMigrateDebian has required SASL, JVM flags, a purge that keeps 30 snapshots, and units that depend on the server.
 func TestMigrateDebian(t *testing.T) {

@@ -15,11 +15,12 @@ import (
 
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 var (
-	all    = flag.Bool("operations.all", false, "every operation with every fault, not only the usual selection")
+	all    = flag.Bool("operations.all", sample.All(), "every operation with every fault, not only the usual selection")
 	seed   = flag.Uint64("operations.seed", 1, "chooses the moment of each fault and the host that it hits")
 	boots  = flag.String("operations.init", string(testbed.Plain), "what boots the hosts: plain (who ends a server starts it again), or systemd (it does so by itself)")
 	chatty = flag.Bool("operations.transcript", false, "print what zkctl said in cases that pass, too")

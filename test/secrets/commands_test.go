@@ -9,9 +9,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/sample"
 )
 
-var allFormats = flag.Bool("secrets.all", false, "run the commands that make a plan in every format, too")
+var allFormats = flag.Bool("secrets.all", sample.All(), "run the commands that make a plan in every format, too")
 
 // A row is a command line. It runs once for each output format of its command.
 type row struct {

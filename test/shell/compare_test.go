@@ -13,9 +13,10 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
-var everyVersion = flag.Bool("shell.all", false, "compare with zkCli.sh of versions 3.8 and 3.9, each on servers of zkctl and of Apache")
+var everyVersion = flag.Bool("shell.all", sample.All(), "compare with zkCli.sh of versions 3.8 and 3.9, each on servers of zkctl and of Apache")
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 

@@ -321,7 +321,7 @@ func stride(n int) int {
 	return sample.Or(2*n-1, n)
 }
 
-var everyCase = flag.Bool("storage.every", false, "try disks that are full after every single byte, and every fault of every operation")
+var everyCase = flag.Bool("storage.every", sample.All(), "try disks that are full after every single byte, and every fault of every operation")
 
 // TestDiskFullAtEveryByte fills the disk at each position of the written data, and at some of the
 // zeros between. After space is available again, the next start finds all acknowledged transactions.

@@ -22,9 +22,10 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
-var matrix = flag.Bool("matrix", false, "hand over ensembles and standalone servers of every release line")
+var matrix = flag.Bool("matrix", sample.All(), "hand over ensembles and standalone servers of every release line")
 
 // relays matches the addresses of the relays. Apache's servers elect slowly through them.
 var relays = regexp.MustCompile(`(?m)^(server\.(\d)=127\.\d+\.\d+)\.\d+:`)
