@@ -55,7 +55,7 @@ check: lint ## lint and the quick tests; run it before each commit
 	go test -short -vet=off -p 4 -skip '$(REPEATING)' $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
 
 test: test-binary ## the tests that need only Go: no root, and nothing is installed
-	@$(RUNNER) -name test -p 6 -record $(PKGS) -- $(TESTFLAGS) -timeout 20m; status=$$?; \
+	@$(RUNNER) -name test -p 5 -record $(PKGS) -- $(TESTFLAGS) -timeout 20m; status=$$?; \
 	echo "More tests, as root on Debian: make test-integration (hosts, Apache ZooKeeper, other clients), make test-all (every case; hours)."; exit $$status
 
 .PHONY: test-integration test-all test-binary race-binary

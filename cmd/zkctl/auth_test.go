@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 func writeFiles(t *testing.T, dir string, files map[string]string) {
@@ -23,6 +24,7 @@ func writeFiles(t *testing.T, dir string, files map[string]string) {
 
 // Local servers get no passwords in their environment, and the logins cannot be removed while ACLs need them.
 func TestLocalServerWithLogins(t *testing.T) {
+	need.Integration(t)
 	if testing.Short() {
 		t.Skip("a long test")
 	}
@@ -79,6 +81,7 @@ func TestLocalServerWithLogins(t *testing.T) {
 
 // reconfig and remove log in with SASL as the file of --auth-file says.
 func TestMembersChangeWithSASLFile(t *testing.T) {
+	need.Integration(t)
 	if testing.Short() {
 		t.Skip("a long test")
 	}

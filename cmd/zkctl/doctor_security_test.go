@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/oncall"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // open runs doctor --security, and returns the codes of its findings and its lines for the inventory.
@@ -34,6 +35,7 @@ func (r noTerminal) open(flags ...string) (codes []string, lines string) {
 
 // The lines that doctor --security prints close what it has found.
 func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
+	need.Integration(t)
 	if testing.Short() {
 		t.Skip("a long test")
 	}
@@ -80,6 +82,7 @@ func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 
 // Nothing of an ensemble from init --secure is open, and the user app can change only /app.
 func TestDoctorSecurityAfterInitSecure(t *testing.T) {
+	need.Integration(t)
 	if testing.Short() {
 		t.Skip("a long test")
 	}

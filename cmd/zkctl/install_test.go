@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/setup"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // noTerminal runs zkctl without a terminal, as in a script, with the given home directory.
@@ -84,6 +85,7 @@ func writeLocal(t *testing.T, dir, name, config string) string {
 }
 
 func TestInstallWithoutTerminal(t *testing.T) {
+	need.Integration(t)
 	r := noTerminal{t, t.TempDir()}
 	exe, inv := realZkctl(t), writeLocal(t, r.home, "local.yaml", "")
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })

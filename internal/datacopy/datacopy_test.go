@@ -226,6 +226,7 @@ func TestCopyKeepsTheSnapshot(t *testing.T) {
 }
 
 func TestEveryCrashPoint(t *testing.T) {
+	need.Integration(t)
 	txns := creates(epoch1+1, epoch1+6)
 	for n, crashed := 0, true; crashed; n++ {
 		h := newHost(t, "3.4.13", false)

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // orderedWriter creates /w1, /w2 and so on, one after another.
@@ -103,6 +104,7 @@ func mustRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 // ensemble, and into a new one. An interrupted restore leaves servers that do not serve a mixture, and is finished by the
 // next one.
 func TestBackupAndRestore(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	inv := localInventory(t, dir, 3, ports, "")
 	uninstallAtEnd(t, inv)
@@ -209,6 +211,7 @@ func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 
 // A restore can be interrupted after any step, and the next run completes it.
 func TestInterruptedRestore(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 3)
 	inv := localInventory(t, dir, 1, ports, "")
 	uninstallAtEnd(t, inv)

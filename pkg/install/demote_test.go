@@ -8,11 +8,13 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // When a voter becomes an observer, only the change of the leader may interrupt the clients. The others need its vote until
 // they have restarted, also if an earlier run was interrupted and the server has restarted since, or is down.
 func TestVoterBecomesObserver(t *testing.T) {
+	need.Integration(t)
 	if testing.Short() {
 		t.Skip("it starts several servers again and again")
 	}

@@ -9,10 +9,12 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // A standalone server grows to an ensemble of three, shrinks to one and grows again. No acknowledged data may be lost.
 func TestGrowAndShrink(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	three := localInventory(t, dir, 3, ports, "")
 	two, one := without(three, "zk3"), without(without(three, "zk3"), "zk2")
@@ -56,6 +58,7 @@ func mustBeHealthy(t *testing.T, inv *inventory.Inventory) {
 
 // This replaces one host with another. While the old server still runs and leads, that is refused.
 func TestReplaceHost(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 12)
 	four := localInventory(t, dir, 4, ports, "")
 	three := without(four, "zk4")
@@ -97,6 +100,7 @@ func TestReplaceHost(t *testing.T) {
 // An interruption before the standalone server restarts, or while it is down, must not lose its data. The next run completes
 // the change.
 func TestGrowthInterrupted(t *testing.T) {
+	need.Integration(t)
 	if testing.Short() {
 		t.Skip("it starts three servers again and again")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // writer is a client that creates znodes all the time. It reconnects to any server.
@@ -134,6 +135,7 @@ func mustChange(t *testing.T, c *HostChange, err error) {
 // This removes a follower and then the leader of an ensemble, renames a host whose directories have its name, and adds
 // the former leader again, while a client writes.
 func TestChangeHostsWhileClientWrites(t *testing.T) {
+	need.Integration(t)
 	inv := localInventory(t, t.TempDir(), 4, freePorts(t, 12), "")
 	all := inv
 	uninstallAtEnd(t, inv)
@@ -187,6 +189,7 @@ func TestChangeHostsWhileClientWrites(t *testing.T) {
 
 // With reconfigEnabled, the member list changes before the server stops, and no other server restarts.
 func TestRemoveWithReconfig(t *testing.T) {
+	need.Integration(t)
 	inv := localInventory(t, t.TempDir(), 3, freePorts(t, 9), "  reconfigEnabled: true\n  skipACL: \"yes\"\n")
 	uninstallAtEnd(t, inv)
 	install(t, inv, nil)

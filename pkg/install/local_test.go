@@ -17,6 +17,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -160,6 +161,7 @@ func testUninstall(t *testing.T, dir string, inv *inventory.Inventory) {
 
 // An installation may be interrupted after any of its changes. The next run completes it.
 func TestInterruption(t *testing.T) {
+	need.Integration(t)
 	cut := 0
 	for done := false; !done; cut += sample.Or(3, 1) { // TestStepsInterrupted cuts after each change, on hosts in memory
 		dir := t.TempDir()
@@ -234,6 +236,7 @@ func TestHalfWrittenFiles(t *testing.T) {
 
 // If a restart is interrupted after the stop, the server is down. The next run starts it with the new configuration.
 func TestInterruptedRestart(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 3)
 	inv := localInventory(t, dir, 1, ports, "")
 	uninstallAtEnd(t, inv)

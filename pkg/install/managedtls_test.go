@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // withTLS returns an inventory of three servers on this machine. Its authority is in dir/hosts-tls.
@@ -83,6 +84,7 @@ func (h keepsKeys) check(what string, text []byte) {
 // The switch to TLS and back is interrupted again and again while a client writes. Each run goes on from where the hosts
 // are.
 func TestManagedTLSInterrupted(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	plain, secure := withTLS(t, dir, ports, false), withTLS(t, dir, ports, true)
 	uninstallAtEnd(t, plain)
@@ -129,6 +131,7 @@ func TestManagedTLSInterrupted(t *testing.T) {
 // A new ensemble starts with TLS. Its certificates are renewed without a restart, a host whose directories have its name
 // can be renamed, and nothing is left after the removal.
 func TestNewEnsembleWithManagedTLS(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	inv := withTLS(t, dir, ports, true)
 	uninstallAtEnd(t, inv)

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // createZnode creates a znode through a server of the inventory.
@@ -53,6 +54,7 @@ func elsewhere(inv *inventory.Inventory, dataDir, dataLogDir string) *inventory.
 // The data moves when the inventory has other directories. Snapshots and logs may be separated or combined, and moved
 // back. A move may be interrupted at any point, and the next run completes it.
 func TestDataMove(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 3)
 	inv := localInventory(t, dir, 1, ports, "")
 	uninstallAtEnd(t, inv)
@@ -180,6 +182,7 @@ func withoutService(t *testing.T, dir string, n int, ports []int) *inventory.Inv
 
 // TestOtherPaths changes the paths of one installation in several ways, and returns to the first ones each time.
 func TestOtherPaths(t *testing.T) {
+	need.Integration(t)
 	ports := freePorts(t, 3)
 	first, second, bad := withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports)
 	second.Paths.Binary = first.Paths.Binary

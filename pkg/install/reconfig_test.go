@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // superUser returns the setting for a super user with the given password.
@@ -36,6 +37,7 @@ func without(inv *inventory.Inventory, name string) *inventory.Inventory {
 // This changes the membership of an ensemble with reconfigEnabled to that of the inventory. Servers are added and
 // removed, including the leader. A new installation afterwards has nothing to do.
 func TestReconfig(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 15)
 	settings := fmt.Sprintf("  reconfigEnabled: true\n  DigestAuthenticationProvider.superDigest: %q\n", superUser("pw"))
 	three, five := localInventory(t, dir, 3, ports, settings), localInventory(t, dir, 5, ports, settings)
@@ -155,6 +157,7 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 // TestReinstallWithNewAddresses changes the members of an ensemble, uninstalls it and installs it again with other
 // addresses and the same data. The servers must continue to use the new addresses.
 func TestReinstallWithNewAddresses(t *testing.T) {
+	need.Integration(t)
 	dir, settings := t.TempDir(), "  reconfigEnabled: true\n  skipACL: \"yes\"\n"
 	ports := freePorts(t, 18)
 	three, two := localInventory(t, dir, 3, ports, settings), localInventory(t, dir, 2, ports, settings)

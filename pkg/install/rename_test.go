@@ -7,6 +7,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // renamed returns an inventory in which a host has another name.
@@ -20,6 +21,7 @@ func renamed(inv *inventory.Inventory, name, to string) *inventory.Inventory {
 // A name that was changed in the inventory by hand is recognized by the mark in the data directory. The change can be
 // interrupted at any point. The host is in memory.
 func TestRenameByHand(t *testing.T) {
+	need.Integration(t)
 	for _, systemd := range []bool{true, false} {
 		cut := 0
 		for done := false; !done && !t.Failed(); cut++ {

@@ -14,10 +14,12 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // An ensemble starts with a snapshot that was restored on two of its three servers, as described in docs/backup.md.
 func TestRestoreOnMajority(t *testing.T) {
+	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	inv := localInventory(t, dir, 3, ports, "")
 	uninstallAtEnd(t, inv)

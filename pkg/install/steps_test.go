@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -117,6 +118,7 @@ func TestStepsFollowTheInventory(t *testing.T) {
 
 // An installation, a change and a removal may be interrupted after any step. The next run completes them.
 func TestStepsInterrupted(t *testing.T) {
+	need.Integration(t)
 	eachKind(t, func(t *testing.T, kind string, fresh func() *fakeHost) {
 		first, changed := remoteInventory(t, ""), remoteInventory(t, "  maxClientCnxns: 7\nservice: {maxOpenFiles: 5000}\n")
 		for cut := 0; ; cut++ {

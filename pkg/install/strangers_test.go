@@ -3,6 +3,8 @@ package install
 import (
 	"slices"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 func TestMovedSince(t *testing.T) {
@@ -26,6 +28,7 @@ func TestMovedSince(t *testing.T) {
 // A server gets another address in the inventory. It cannot join until the others have restarted, so that no restart may
 // wait for it.
 func TestAddressChanges(t *testing.T) {
+	need.Integration(t)
 	inv := localInventory(t, t.TempDir(), 3, freePorts(t, 9), "")
 	uninstallAtEnd(t, inv)
 	install(t, inv, nil)

@@ -14,6 +14,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/program"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // versions of the program for fakeHost, which prints the text as its version.
@@ -91,6 +92,7 @@ func TestUnfitProgram(t *testing.T) {
 // An upgrade and a rollback may be interrupted after any change. The same command completes them, and then a rollback
 // leads to the version before the upgrade, and no further.
 func TestUpgradeInterrupted(t *testing.T) {
+	need.Integration(t)
 	eachKind(t, func(t *testing.T, _ string, fresh func() *fakeHost) {
 		for cut := 0; ; cut++ {
 			h := fresh()

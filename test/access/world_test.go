@@ -16,7 +16,7 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 // A user asks the server. The JAAS file has only those that are configured.
 type user struct {

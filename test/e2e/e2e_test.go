@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	if runtime.GOMAXPROCS(0) < 3 { // scenes mostly wait; with two at a time, this package ends long after all others
 		_ = flag.Set("test.parallel", "3") // the command line is parsed later, and wins
 	}
-	os.Exit(ensemble.Main(m))
+	os.Exit(ensemble.IntegrationMain(m))
 }
 
 // scene is one test that runs on the hosts of a world.

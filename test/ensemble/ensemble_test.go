@@ -9,7 +9,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
-func TestMain(m *testing.M) { os.Exit(Main(m)) }
+func TestMain(m *testing.M) { os.Exit(IntegrationMain(m)) }
 
 func TestStandalone(t *testing.T) {
 	e := Start(t, Options{})

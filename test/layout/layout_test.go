@@ -245,7 +245,7 @@ type pkg struct {
 // packages returns the packages of the module without their tests.
 func packages(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Doc,Imports", module+"...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Doc,Imports", "../../...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 func check(t *testing.T, err error) {
@@ -62,6 +63,7 @@ func (o outcome) expect(t *testing.T, status int, texts ...string) {
 }
 
 func TestLongListOfChildren(t *testing.T) {
+	need.Integration(t)
 	const children, nameSize, batch = 1120, 60_000, 16 // more than 64 MiB
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"forceSync": "no", "maxSessionTimeout": "60000"}})
 	c := open(t, e.Addr(1))

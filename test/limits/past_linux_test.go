@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -46,6 +47,7 @@ type question struct {
 
 // TestCostOfHistory prints the table of docs/reference/limits.md. The memory on the host must not grow with the tree.
 func TestCostOfHistory(t *testing.T) {
+	need.Integration(t)
 	if *pastJob != "" {
 		answer(t, *pastJob)
 		return

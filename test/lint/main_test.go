@@ -6,9 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 func TestOnlyNewLinesCount(t *testing.T) {
+	need.Program(t, "git", "git")
 	t.Chdir(t.TempDir())
 	const history = `git init -q . && mkdir -p cmd/tool cmd/cmdutil
 printf 'func f() {\n\tshow(out, size)\n\tdb.Sync()\n}\n' >cmd/tool/main.go

@@ -21,7 +21,7 @@ import (
 	"github.com/zkctl/zkctl/test/need"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 var roundsFlag = flag.Int("recipes.rounds", 5, "how often each client gets each lock")
 

@@ -38,14 +38,16 @@ func longSuites() []suite {
 		{"test/overload", 1, true},
 		{"pkg/install", 2, false},
 		{"cmd/zkctl", 1, false},
+		{"test/simulation", 1, false},
 		{"test/checker", 1, false},
 		{"test/ensemble", 1, false},
 		{"pkg/server", 1, false},
 		{"pkg/server/quorum", 1, false},
 		{"test/recipes", 1, false},
 		{"test/trees", 1, false},
-		{"test/simulation", 1, false},
 		{"test/secrets", 1, false},
+		{"pkg/server/storage", 1, false},
+		{"test/released", 1, false},
 	}
 }
 

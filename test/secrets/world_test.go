@@ -26,7 +26,7 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 // A world is a home directory with inputs. It collects outputs, and searches them when the test ends.
 type world struct {

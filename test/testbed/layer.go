@@ -84,6 +84,21 @@ func hide(upper string, flavour Flavour) error {
 			return fmt.Errorf("hide %s: %w", path, err)
 		}
 	}
+	return enableKept(upper)
+}
+
+// enableKept lets hosts start the kept services that the machine has disabled,
+// as test/deps.sh does.
+func enableKept(upper string) error {
+	for service := range strings.FieldsSeq(keptServices) {
+		disabled, _ := filepath.Glob("/etc/rc[2-5S].d/K??" + service) // the pattern is well-formed
+		for _, path := range disabled {
+			link := filepath.Join(upper, strings.Replace(path, "/K", "/S", 1))
+			if err := errors.Join(whiteout(upper, path), os.Symlink("../init.d/"+service, link)); err != nil {
+				return fmt.Errorf("enable %s: %w", service, err)
+			}
+		}
+	}
 	return nil
 }
 

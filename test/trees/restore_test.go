@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/shell/command"
 	"github.com/zkctl/zkctl/pkg/shell/trees"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // An undoer is a user who can read the files of the server.
@@ -147,6 +148,7 @@ func onlyOwner() client.CreateOption {
 }
 
 func TestRestore(t *testing.T) {
+	need.Integration(t)
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"tickTime": "2000", "extendedTypesEnabled": "true", "enforceQuota": "true"}})
 	for name, test := range map[string]func(*undoer){
 		"everything": restoreEverything, "later writes": restoreBesideLaterWrites, "counters": restoreCounters, "parents": restoreParents,

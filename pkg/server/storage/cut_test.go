@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // history creates log.1 (1..6), log.7 (7..9) and log.a (a..c), and snapshots at 4 and 8.
@@ -115,6 +116,7 @@ func cutCheck(t *testing.T, c *script, r *Recovered) {
 }
 
 func TestEveryCrashPointOfTruncate(t *testing.T) {
+	need.Integration(t)
 	for _, to := range []int64{3, 6, 8, 11} {
 		crashPoints(t, func(c *script, s *Store, r *Recovered) error {
 			if err := history(c, s, r); err != nil {
@@ -131,6 +133,7 @@ func TestEveryCrashPointOfTruncate(t *testing.T) {
 }
 
 func TestEveryCrashPointOfInstall(t *testing.T) {
+	need.Integration(t)
 	for _, at := range []int64{5, 12, 40} {
 		crashPoints(t, func(c *script, s *Store, r *Recovered) error {
 			if err := history(c, s, r); err != nil {

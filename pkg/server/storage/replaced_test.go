@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // replacedDirs lists the directories of replaced data of a Store, oldest first.
@@ -259,6 +260,7 @@ func TestEveryCrashPointKeepsWhatIsReplaced(t *testing.T) {
 // TestEveryCrashPointOfRestore: the next start or the same call completes an interrupted restore.
 // Neither history is ever lost.
 func TestEveryCrashPointOfRestore(t *testing.T) {
+	need.Integration(t)
 	t.Parallel()
 	for _, member := range []bool{false, true} { // it was one in any case
 		for ops, done := 0, false; !done; ops++ {

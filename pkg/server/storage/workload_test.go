@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -382,6 +383,7 @@ func TestEveryCrashPoint(t *testing.T) {
 // TestEveryOperationOfRecoverFails makes each operation of a start fail that has to repair
 // something: a torn tail, or an interrupted truncation or installation.
 func TestEveryOperationOfRecoverFails(t *testing.T) {
+	need.Integration(t)
 	t.Parallel()
 	starts := 0
 	for k := 0; ; k += stride(3) {

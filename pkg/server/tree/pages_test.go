@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // used returns the number of slots that are not free.
@@ -248,6 +249,7 @@ func TestEqualHashes(t *testing.T) {
 // TestSizes stores names and data of all lengths around the limits, replaces the data, and
 // deletes everything. Snapshots are alive meanwhile.
 func TestSizes(t *testing.T) {
+	need.Integration(t)
 	lengths := []int{0, 1, 3, 4, 5, 11, 12, 13, 100, nameMax - 5, nameMax - 4, nameMax, nameMax + 1, textMax - 9, textMax - 6, textMax - 5, textMax - 4, textMax, textMax + 1, 5 * textPage}
 	s := newScript()
 	pages := func() int { return pagesOf(s.records) + pagesOf(s.extras) + pagesOf(s.texts) }

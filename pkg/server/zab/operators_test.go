@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 var operatorsFlag = flag.Int64("operators", 1000, "how many seeds of TestOperators to play; a sixth of them with -short")
@@ -25,6 +27,7 @@ type operators struct {
 // all acknowledged data, unless an operator gave it up. After all mistakes are corrected,
 // the ensemble must serve.
 func TestOperators(t *testing.T) {
+	need.Integration(t)
 	if *seedFlag != 0 {
 		if err := operate(*seedFlag, t.Logf, map[string]int{}); err != nil {
 			t.Fatal(err)
