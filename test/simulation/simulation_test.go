@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/zab"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 var (
@@ -44,6 +45,9 @@ func TestSimulation(t *testing.T) {
 	seeds := *seedsFlag
 	if testing.Short() {
 		seeds = max(seeds/20, 1)
+	}
+	if seeds == defaultSeeds {
+		need.Integration(t)
 	}
 	var reached coverage
 	t.Cleanup(func() { reached.report(t) })

@@ -4,7 +4,6 @@ package sshserver
 import (
 	"io"
 	"net"
-	"os"
 	"os/exec"
 	"strconv"
 
@@ -72,12 +71,15 @@ func pour(to io.WriteCloser, from io.Reader) {
 	_ = to.Close()
 }
 
-// Shell returns a handler that runs commands like sshd, with additions to the environment.
-func Shell(env ...string) Handler {
+// Shell returns a handler that runs commands like sshd. Options change each command before it starts.
+func Shell(options ...func(*exec.Cmd)) Handler {
 	return func(ch ssh.Channel, line string) {
 		defer func() { _ = ch.Close() }()
 		cmd := exec.Command("/bin/sh", "-c", line)
-		cmd.Stdout, cmd.Stderr, cmd.Env = ch, ch.Stderr(), append(os.Environ(), env...)
+		cmd.Stdout, cmd.Stderr = ch, ch.Stderr()
+		for _, option := range options {
+			option(cmd)
+		}
 		in, err := cmd.StdinPipe()
 		if err != nil || cmd.Start() != nil {
 			return
