@@ -16,7 +16,7 @@ func WaysBack() []WayBack {
 		{"an upgrade", "rollback", "nothing"},
 		{"a migration", "migrate --back", "nothing"},
 		{"a change of the inventory", "install --revert", "that change"},
-		{"deleted or changed znodes", "znode restore", "versions, ephemerals"},
+		{"deleted or changed znodes", "znode restore", "zxids, ephemerals"},
 		{"a running server's lost files", "restart --rescue", "nothing"},
 		{"one server's damaged data", "server rejoin", "nothing"},
 		{"one lost host or disk", "replace", "nothing"},
