@@ -27,7 +27,7 @@ TESTFLAGS := -exec 'env -u GOGC' -vet=off -count=1
 PKGS ?= ./...
 
 # These targets need more than Go. See test/need.
-test-integration race-packages race-servers checker simulate e2e nemesis undo migration operations operators soak findings golden: export ZKCTL_TEST_TIER := integration
+test-integration race-packages race-servers checker simulate e2e nemesis undo migration operations operators soak findings fuzz golden: export ZKCTL_TEST_TIER := integration
 test-all matrix mutants: export ZKCTL_TEST_TIER := all
 
 .PHONY: help build package demo check test test-deps race lint e2e checker mutants nemesis migration operations operators soak findings bench fuzz golden cover clean simulate matrix
