@@ -283,11 +283,13 @@ func (m *machine) readNumbers(ctx context.Context, in *gate.Installation) error 
 }
 
 // AsInstalled returns a server with the name that its service has on its host. That is not the inventory's default if
-// another ensemble on the host had it first. It also has the engine of its host. What cannot be read stays as it is.
+// another ensemble on the host had it first. It also has the engine of its host, and the copies of files that a migration has
+// made. What cannot be read stays as it is.
 func AsInstalled(ctx context.Context, host transport.Host, v inventory.Server) inventory.Server {
 	if apache, err := hasApache(ctx, driver.Host{Conn: host}, v); err == nil && apache != v.IsApache() {
 		v.Engine = engineOf(apache)
 	}
+	v.Config = withCopies(ctx, host, v)
 	records, _, _ := hostrecord.Read(ctx, host, hostrecord.SystemDir)
 	for _, e := range records {
 		for _, o := range e.Servers {

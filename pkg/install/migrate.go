@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/handover"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
@@ -24,7 +25,7 @@ import (
 // MigrationOptions configure [Session.PlanMigration].
 type MigrationOptions struct {
 	Back   bool     // go from zkctl's server to Apache ZooKeeper
-	Accept []string // keys of settings in which clients may see a difference
+	Accept []string // keys of settings in which clients may see a difference, and of risks that the checks name
 
 	// Backup is called before the first change if a running server is replaced. It may be nil. BackupTo tells the user where it
 	// writes.
@@ -60,6 +61,7 @@ type Leftover struct {
 	Server  string   `json:"server"`
 	Package string   `json:"package,omitempty"`
 	Paths   []string `json:"paths"`
+	Keep    []string `json:"keep,omitempty"` // data of zkctl's server below a directory of the old one
 }
 
 // A migrator has what the plan of a migration knows beyond a session.
@@ -79,6 +81,7 @@ type migrant struct {
 	record migration.Record // as it will be written
 	copies []retire.File
 	notes  []string
+	doubts []oldinstall.Doubt
 
 	settings []takeover.Setting // set by the plan
 }
@@ -118,13 +121,15 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	if err == nil && !o.Back {
 		out.Checks, err = s.checkMigrants(ctx, mg)
 	}
-	if err = errors.Join(err, FailedChecks(out.Checks), migration.CheckAccepted(settings, o.Accept...)); err != nil {
+	doubts, others := mg.doubts(s.hosts.servers)
+	out.Checks = append(out.Checks, doubts...)
+	if err = errors.Join(err, FailedChecks(out.Checks), migration.CheckAccepted(settings, others...)); err != nil {
 		return out, err
 	}
 	if o.Backup != nil && plan.restartsAny() && len(s.state.serving) > 0 { // an interrupted run may have left too few servers for a backup
 		plan.Here = append(plan.Here, Change{Step: "backup", What: "back up the data to " + o.BackupTo + ", and verify the backup", apply: o.Backup})
 	}
-	plan.Notes = append(plan.Notes, mg.notes(s.hosts.servers)...)
+	plan.Notes = slices.Concat(plan.Notes, mg.effects(s.hosts.servers), mg.notes(s.hosts.servers))
 	out.Plan = plan
 	return out, nil
 }
@@ -216,6 +221,13 @@ func (one *migrant) inspect(ctx context.Context, m *machine, v inventory.Server)
 	if one.notes, err = migration.Check(v, r.Old); err != nil {
 		return err
 	}
+	if !one.record.HasOld() { // otherwise the run that wrote the record has settled them
+		mounts, err := handover.Copy{Host: m.on(), Server: v}.Mounts(ctx)
+		if err != nil {
+			return err
+		}
+		one.doubts = migration.Doubts(v, r.Old, mounts)
+	}
 	r.Apache, r.Secrets = v.Apache, migration.Secrets(r.Old)
 	one.copies, r.Paths, err = retire.Files(ctx, m.on(), r.Old, v)
 	one.record = r
@@ -230,6 +242,45 @@ func (mg *migrator) settings(servers []inventory.Server) (all []migration.Settin
 		}
 	}
 	return all
+}
+
+// doubts returns a check for each doubt, which fails unless it is accepted, and the accepted keys that are not those of doubts.
+func (mg *migrator) doubts(servers []inventory.Server) (checks []Finding, others []string) {
+	others = slices.Clone(mg.Accept)
+	for _, v := range servers {
+		for _, d := range cmp.Or(mg.servers[v.Name], &migrant{}).doubts {
+			f := Finding{Host: v.Name, Check: "old installation", Outcome: Fail, Detail: d.What, Remedy: d.Do + "; or go on with --accept " + quote.Word(d.Key)}
+			if slices.Contains(mg.Accept, d.Key) {
+				f.Outcome, f.Detail, f.Remedy = Warn, d.What+" (accepted)", d.Do
+			}
+			checks, others = append(checks, f), slices.DeleteFunc(others, func(key string) bool { return key == d.Key })
+		}
+	}
+	return checks, others
+}
+
+// effects returns what the run does around the old servers. Each line begins with the servers for which it holds.
+func (mg *migrator) effects(servers []inventory.Server) (lines []string) {
+	names := make(map[string][]string)
+	for _, v := range servers {
+		one := mg.servers[v.Name]
+		if one == nil || !one.action.HandsOver() {
+			continue
+		}
+		own := migration.Surroundings(one.record.Old)
+		if mg.Back {
+			own = migration.ReturnWarnings(v)
+		}
+		for _, line := range own {
+			if names[line] = append(names[line], v.Name); len(names[line]) == 1 {
+				lines = append(lines, line)
+			}
+		}
+	}
+	for i, line := range lines {
+		lines[i] = strings.Join(names[line], ", ") + ": " + line
+	}
+	return lines
 }
 
 // notes returns what the operator should know about the old servers.
@@ -302,7 +353,7 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 		if err != nil {
 			return out, err
 		}
-		records[v.Name], out.Leftovers = r.In(migration.Finished), append(out.Leftovers, Leftover{Server: v.Name, Package: r.Old.Package, Paths: paths})
+		records[v.Name], out.Leftovers = r.In(migration.Finished), append(out.Leftovers, Leftover{Server: v.Name, Package: r.Old.Package, Paths: paths, Keep: migration.Enclosed(v)})
 	}
 	if len(records) == 0 && s.opts.Edit == nil {
 		return out, &problem.Problem{Op: "finish the migration", Err: errors.New("this ensemble was not migrated"), Do: "zkctl adopt and zkctl migrate begin a migration"}

@@ -42,7 +42,7 @@ func (mg *migrator) forwardSteps() []step {
 		{"directories", mg.before((*planner).directories)},
 		{migrationStep, mg.before(mg.begin)},
 		{"files", mg.before(mg.copyFiles)},
-		{certificateStep, mg.before((*planner).certificate)},
+		{certificateStep, mg.before((*planner).migrantCertificate)},
 		{authStep, mg.before((*planner).logins)},
 		{configurationStep, mg.before((*planner).standby)},
 		{"id", mg.before((*planner).id)},
@@ -170,6 +170,14 @@ func (mg *migrator) copyFiles(p *planner, ctx context.Context, v inventory.Serve
 		}
 	}
 	return nil
+}
+
+// migrantCertificate plans a certificate if zkctl installs them. Otherwise the server keeps the stores of the old one.
+func (p *planner) migrantCertificate(ctx context.Context, v inventory.Server) error {
+	if !v.TLS.ByZkctl() {
+		return nil
+	}
+	return p.certificate(ctx, v)
 }
 
 // creates reports whether the plan creates a directory.

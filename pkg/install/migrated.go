@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // This file lets all operations use what a migration has left on the hosts.
@@ -64,6 +65,14 @@ func (es *ensembleState) applyMigrations(records migration.Records) {
 			m.servers[i] = fl.servers[slices.IndexFunc(fl.servers, func(o inventory.Server) bool { return o.Name == v.Name })]
 		}
 	}
+}
+
+// withCopies returns the settings of a server with the paths that its zoo.cfg has after a migration.
+func withCopies(ctx context.Context, host transport.Host, v inventory.Server) inventory.Config {
+	if r, err := migration.Read(ctx, host, v); err == nil && !v.IsApache() {
+		return r.WithCopies(v.Config)
+	}
+	return v.Config
 }
 
 // hadApache reports whether a server belongs to an ensemble that comes from Apache ZooKeeper.

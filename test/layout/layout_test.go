@@ -122,6 +122,7 @@ func may() map[string][]string {
 			"internal/limit", "inventory", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/roll", "pkg/install/transport", "pkg/server/tlsconf",
 		},
 		"pkg/install/internal/oldinstall": {
+			"internal/kerberos", "pkg/server/auth/jaas",
 			"inventory", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/takeover", "pkg/install/transport", "pkg/server/config",
 		},
 		"pkg/install/internal/retire": {

@@ -74,6 +74,8 @@ func Host(ctx context.Context, h transport.Host, p Place) *doctor.Host {
 	}
 	if p.server != nil {
 		v := install.AsInstalled(ctx, h, *p.server)
+		p.server = new(*p.server)
+		p.server.Config = v.Config
 		if p.Unit = v.Service.Name; v.IsApache() {
 			a := v.Apache
 			p.Config, p.Log, p.Unit, p.Binary, p.purge = a.Config, a.Log, strings.TrimSuffix(a.Unit, ".service"), "", v.Service.Name+"-purge"

@@ -88,14 +88,19 @@ func (o *migrateOptions) showNext(s *hostrun.Session, report *MigrateReport) {
 // printLeftovers says what may be deleted after a migration.
 func printLeftovers(out io.Writer, leftovers []install.Leftover) {
 	if len(leftovers) > 0 {
-		fmt.Fprintln(out, "\nThe migration is finished. You may now delete Apache ZooKeeper, and its data:")
+		fmt.Fprintln(out, "\nThe migration is finished. You may now delete these parts of Apache ZooKeeper:")
 	}
 	for _, l := range leftovers {
-		if l.Package != "" {
+		if l.Package != "" && len(l.Keep) == 0 {
 			fmt.Fprintf(out, "  %s: the package %s\n", l.Server, plaintext.Of(l.Package))
 		}
 		for _, path := range l.Paths {
 			fmt.Fprintf(out, "  %s: %s\n", l.Server, plaintext.Of(quote.Path(path)))
+		}
+	}
+	for _, l := range leftovers {
+		if len(l.Keep) > 0 {
+			fmt.Fprintf(out, "Do not delete Apache's directories on %s, or purge its package: the current data is below them, in %s.\n", l.Server, plaintext.Of(hostrun.ListWords(l.Keep)))
 		}
 	}
 }

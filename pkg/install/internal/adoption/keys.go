@@ -124,11 +124,10 @@ func (list *entries) ports(m *member) {
 // newBase returns the directory for new data on the file system of old data, and whether it is on that file system.
 func newBase(in oldinstall.Installation, m oldinstall.Mount) (string, bool) {
 	const usual = "/var/lib/zkctl"
-	below := func(dir string) bool { return strings.HasPrefix(m.Point+"/", dir+"/") }
 	switch {
 	case m.Point == "":
 		return usual, true
-	case slices.ContainsFunc([]string{"/tmp", "/var/tmp", "/run", "/dev"}, below), in.Package != "" && below("/var/lib/zookeeper"):
+	case oldinstall.Volatile(m.Point), in.PackageDeletes(m.Point):
 		return usual, false // a reboot or the removal of the package would delete it
 	}
 	return path.Join(m.Point, "zkctl"), true
@@ -198,8 +197,7 @@ func (list *entries) purge(in oldinstall.Installation) {
 		keep, schedule, sources = max(keep, c.Keep), cmp.Or(schedule, c.Schedule), append(sources, source)
 	}
 	if len(sources) == 0 {
-		list.add("purge", "enabled", "false", "none was found, so the files grow without limit; true keeps 3 snapshots")
-		return
+		keep, sources = in.Snapshots, []string{"the number of snapshots now, since no cleanup was found"}
 	}
 	list.add("purge", "enabled", "true", "")
 	list.add("purge", "keep", number(max(keep, 3)), "from "+strings.Join(slices.Compact(sources), " and "))

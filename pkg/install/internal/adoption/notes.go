@@ -58,7 +58,10 @@ func (e *Ensemble) warningsOf(m *member) []string {
 		base, same := newBase(in, d)
 		warn(!same, "the data would move from the file system %s to %s, because a reboot or the removal of the package could delete it there", d.Point, base)
 	}
-	warn(strings.HasPrefix(in.DataDir, "/tmp/"), "the data is in %s, which a reboot may delete", in.DataDir)
+	warn(oldinstall.Volatile(in.DataDir), "the data is in %s, which a reboot may delete", in.DataDir)
+	for _, d := range in.Doubts {
+		warn(true, "before you migrate: %s; %s", d.What, d.Do)
+	}
 	return out
 }
 

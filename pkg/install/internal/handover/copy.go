@@ -229,3 +229,19 @@ func (c Copy) sizes(ctx context.Context, s datacopy.Side) (snapshot, logs int64,
 	}
 	return snapshot, logs, nil
 }
+
+// mountScript prints the mount point of a directory, or of the nearest one above it that exists.
+const mountScript = `d=$1; while [ ! -e "$d" ]; do d=$(dirname "$d"); done; df -P "$d" | sed -n '2s/.*% *//p'`
+
+// Mounts returns the mount points of the target's directories for snapshots and for logs.
+func (c Copy) Mounts(ctx context.Context) (points [2]string, err error) {
+	to := c.request(datacopy.Check).To
+	for i, dir := range []string{to.DataDir, to.LogDir} {
+		out, err := c.Host.Output(ctx, "/bin/sh", "-c", mountScript, "sh", dir)
+		if err != nil {
+			return points, err
+		}
+		points[i] = strings.TrimSpace(out)
+	}
+	return points, nil
+}

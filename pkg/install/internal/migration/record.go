@@ -120,7 +120,7 @@ func (rs Records) Apply(servers []inventory.Server) []inventory.Server {
 			oldest = version
 		}
 		finished = finished || r.Phase == Finished
-		out[i].Config = replaceValues(withDefaults(v.Config, r.Secrets), r.Paths)
+		out[i].Config = r.WithCopies(withDefaults(v.Config, r.Secrets))
 	}
 	if oldest != "" && !finished {
 		for i, v := range out {
@@ -128,6 +128,11 @@ func (rs Records) Apply(servers []inventory.Server) []inventory.Server {
 		}
 	}
 	return out
+}
+
+// WithCopies returns settings that name the copies of the old server's files.
+func (r Record) WithCopies(settings inventory.Config) inventory.Config {
+	return replaceValues(settings, r.Paths)
 }
 
 // WithOldPaths returns settings that name the old server's files instead of their copies.

@@ -16,18 +16,20 @@ var (
 	purgeWords  = regexp.MustCompile(`zkCleanup(\.sh)?|zookeeper-server-cleanup|PurgeTxnLog`)
 	purgeCount  = regexp.MustCompile(`\s(?:-n\s*)?(\d+)(?:["']?\s*$|["']?\s+\D|["']?\s+\d>|["']?[;&|>])`)
 	deleteWords = regexp.MustCompile(`\s-delete\b|\brm\s`)
+	deleteFrom  = regexp.MustCompile(`\btail\s+(?:-n\s*)?\+(\d+)`)
 	deleteAge   = regexp.MustCompile(`-[mc]time\s+\+(\d+)`)
 )
 
 // cleanup returns the job of a line, and whether the line or a script that it calls deletes the server's old files.
 func (i *inspection) cleanup(l Line) (Cleanup, bool) {
 	for _, step := range i.follow(l) {
+		step.Text = i.expanded(step)
 		namesData := slices.ContainsFunc(pathsIn(step.Text), i.isData)
 		if at := purgeWords.FindStringIndex(step.Text); at != nil && (namesData || i.means(step.Text)) {
 			return Cleanup{Line: l, Keep: numberIn(purgeCount, step.Text[at[1]:])}, true
 		}
 		if namesData && deleteWords.MatchString(step.Text) && (strings.Contains(step.Text, "find ") || strings.Contains(step.Text, "xargs")) {
-			return Cleanup{Line: l, Days: numberIn(deleteAge, step.Text)}, true
+			return Cleanup{Line: l, Keep: max(numberIn(deleteFrom, step.Text)-1, 0), Days: numberIn(deleteAge, step.Text)}, true
 		}
 	}
 	return Cleanup{}, false

@@ -52,6 +52,8 @@ type inspection struct {
 	java  javaCommand
 	bin   string // the directory of its scripts; "" if it is unknown
 	alone bool   // no other server of Apache ZooKeeper runs on the host
+
+	scripts map[string]*shellScript // by file
 }
 
 // running returns the servers that run.
@@ -67,6 +69,8 @@ func running(s *source) []Installation {
 	for _, i := range servers {
 		if i.alone = len(servers) == 1; i.get("root", i.pid()) != "" {
 			i.in.Manager = container()
+		} else if i.java.main == hbaseMain {
+			i.in.Manager = hbase()
 		} else {
 			i.readRunning()
 		}
@@ -210,10 +214,7 @@ func (i *inspection) mount(dir string) Mount {
 	return Mount{Point: point, Private: bits&1 == 0}
 }
 
-var (
-	fileKey = regexp.MustCompile(`^(java\.security\.(auth\.login\.config|krb5\.conf)|oraclePath|ssl\.(quorum\.)?(key|trust)Store\.(location|passwordPath))$`)
-	keytab  = regexp.MustCompile(`(?m)^[^/\n]*?\bkeyTab\s*=\s*(?:"([^"]+)"|([^\s;"]+))`)
-)
+var fileKey = regexp.MustCompile(`^(java\.security\.(auth\.login\.config|krb5\.conf)|oraclePath|ssl\.(quorum\.)?(key|trust)Store\.(location|passwordPath))$`)
 
 // readFiles lists the files that the settings name.
 func (i *inspection) readFiles() {
@@ -231,45 +232,10 @@ func (i *inspection) readFiles() {
 	for _, key := range keys {
 		file := i.abs(values[key])
 		i.in.Files = append(i.in.Files, File{key, file})
-		if key != "java.security.auth.login.config" {
-			continue
-		}
-		i.in.Principal = principalIn(i.raw("file", file), cmp.Or(i.in.Setting("sasl.serverconfig"), "Server"))
-		for _, m := range keytab.FindAllStringSubmatch(i.raw("file", file), -1) {
-			if f := (File{"keyTab", i.abs(m[1] + m[2])}); !slices.Contains(i.in.Files, f) {
-				i.in.Files = append(i.in.Files, f)
-			}
+		if key == "java.security.auth.login.config" {
+			i.readLogins(file)
 		}
 	}
-}
-
-// WithKeytabs returns a JAAS file in which each keytab that is a key of paths is replaced by its value.
-func (in Installation) WithKeytabs(jaas string, paths map[string]string) string {
-	for _, m := range slices.Backward(keytab.FindAllStringSubmatchIndex(jaas, -1)) {
-		start, end := m[4], m[5]
-		file := ""
-		if start < 0 {
-			start, end, file = m[2]-1, m[3]+1, jaas[m[2]:m[3]]
-		} else {
-			file = jaas[start:end]
-		}
-		if !path.IsAbs(file) {
-			file = cmp.Or(in.WorkDir, "/") + "/" + file
-		}
-		if to, ok := paths[path.Clean(file)]; ok {
-			jaas = jaas[:start] + `"` + to + `"` + jaas[end:]
-		}
-	}
-	return jaas
-}
-
-// principalIn returns the Kerberos principal in a section of a JAAS file, or "".
-func principalIn(text, section string) string {
-	m := regexp.MustCompile(`(?m)^\s*"?` + regexp.QuoteMeta(strings.ToValidUTF8(section, "")) + `"?\s*\{[^}]*?\bprincipal\s*=\s*"([^"]+)"`).FindStringSubmatch(text)
-	if m == nil {
-		return ""
-	}
-	return m[1]
 }
 
 // readVersion reads the version and the package of the server's jar.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -58,6 +59,12 @@ type Installation struct {
 	Package    string    `json:"package,omitempty"`   // the deb or rpm with its program
 	Principal  string    `json:"principal,omitempty"` // with which it accepts clients that use Kerberos
 	Files      []File    `json:"files,omitempty"`
+
+	// These are only set if the JAAS file needs them.
+	Home          string `json:"home,omitempty"`
+	DefaultKeytab string `json:"defaultKeytab,omitempty"`
+
+	Doubts []Doubt `json:"-"` // they are settled before a record is written
 }
 
 // A Mount is the file system of a directory. It is zero for that of /var/lib.
@@ -113,4 +120,14 @@ func (in Installation) Flag(key string) string {
 // Setting returns the value of a key in the configuration file, or else that of its system property, or "".
 func (in Installation) Setting(key string) string {
 	return cmp.Or(in.Config().Get(key), in.Flag("zookeeper."+key))
+}
+
+// Volatile reports whether a reboot or a cleanup of temporary files may delete a directory.
+func Volatile(dir string) bool {
+	return slices.ContainsFunc([]string{"/tmp/", "/var/tmp/", "/run/", "/dev/"}, func(top string) bool { return strings.HasPrefix(dir+"/", top) })
+}
+
+// PackageDeletes reports whether the removal of the server's package may delete a directory.
+func (in Installation) PackageDeletes(dir string) bool {
+	return in.Package != "" && strings.HasPrefix(dir+"/", "/var/lib/zookeeper/")
 }

@@ -13,6 +13,7 @@ import (
 const (
 	quorumMain     = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 	standaloneMain = "org.apache.zookeeper.server.ZooKeeperServerMain"
+	hbaseMain      = "org.apache.hadoop.hbase.zookeeper.HQuorumPeer"
 )
 
 // A javaCommand is the command line of a JVM.
@@ -67,7 +68,7 @@ func (c *javaCommand) option(word string) {
 
 // isServer reports whether the JVM runs a server of Apache ZooKeeper.
 func (c javaCommand) isServer() bool {
-	return (c.main == quorumMain || c.main == standaloneMain) && len(c.args) > 0
+	return (c.main == quorumMain || c.main == standaloneMain) && len(c.args) > 0 || c.main == hbaseMain
 }
 
 // javaWords splits the options in a variable or in a file. Only a file has comments and escapes.

@@ -15,6 +15,13 @@ func container() Manager {
 		Advice: "zkctl cannot operate it; install a new ensemble, and move the data with zkctl backup and zkctl restore"}
 }
 
+func hbase() Manager {
+	return Manager{Name: "HBase's HQuorumPeer", Blocks: true,
+		Advice: "set HBASE_MANAGES_ZK=false in hbase-env.sh. Write a zoo.cfg with the hbase.zookeeper.property.* values of hbase-site.xml, and a server line for each host of " +
+			"hbase.zookeeper.quorum. HBase counts ids from 0 and zkctl from 1, so in a pause of HBase: run hbase-daemon.sh stop zookeeper on each host, add 1 to each myid, " +
+			"and start Apache ZooKeeper with that file. Then run zkctl adopt again"}
+}
+
 var (
 	supervisor    = regexp.MustCompile(`(?m)^(?:\S*python\S* )?(?:\S*/)?(supervisord|runsv|s6-supervise|supervise)\s`)
 	puppetComment = regexp.MustCompile(`(?im)^\s*#.*\bpuppet\b`)

@@ -47,6 +47,7 @@ answer() {
   script) [ -f "$2" ] && [ "$(wc -c <"$2")" -lt 65536 ] && grep -qI . "$2" && cat "$2" ;;
   real) [ -e "$2" ] && readlink -f "$2" ;;
   modified) echo $(( $(date +%s) - $(stat -L -c %Y "$2" || echo 0) )) ;;
+  home) getent passwd "$2" | cut -d: -f6 ;;
   list) ls "$2/" ;;
   hidden) [ -e "$2" ] && [ ! "$2" -ef "/${2#/proc/*/root/}" ] && echo yes ;;
   mount) m=$(df -P "$2" | sed -n '2s/.*% *//p'); [ -n "$m" ] && stat -c '%a %n' "$m" ;;

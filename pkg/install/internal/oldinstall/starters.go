@@ -53,13 +53,13 @@ func (i *inspection) ownUnit() string {
 // readSurroundings reads what starts the server, what depends on it, and what cleans up after it.
 func (i *inspection) readSurroundings() {
 	in := &i.in
-	var units, seen []string
+	var files, units, seen []string
 	for _, file := range i.lines("boot", "") {
 		real := i.get("real", file)
 		if slices.Contains(seen, real) || strings.HasPrefix(path.Base(file), "zkctl-") {
 			continue
 		}
-		seen = append(seen, real)
+		files, seen = append(files, file), append(seen, real)
 		switch text := i.raw("file", file); {
 		case strings.Contains(file, "/systemd/"):
 			units = append(units, file)
@@ -87,6 +87,7 @@ func (i *inspection) readSurroundings() {
 	}
 	in.Dependents = i.dependents(units)
 	in.Manager = i.manager()
+	i.readDoubts(files)
 }
 
 // isInitScript reports whether a script in /etc/init.d starts the server.

@@ -73,7 +73,7 @@ func TestFiles(t *testing.T) {
 	dir := t.TempDir()
 	in := oldinstall.Installation{WorkDir: dir}
 	for _, f := range [][3]string{
-		{"java.security.auth.login.config", "jaas.conf", `A { keyTab="` + dir + "/a/zk.keytab\"; };\r\nB { keyTab = b/zk.keytab; };\nC { keyTab=\"/gone\"; };"},
+		{"java.security.auth.login.config", "jaas.conf", `A { K required keyTab="` + dir + "/a/zk.keytab\"; };\r\nB { K required keyTab = \"b/zk.keytab\"; };\nC { K required keyTab=\"/gone\"; };"},
 		{"keyTab", "a/zk.keytab", "a"}, {"keyTab", "b/zk.keytab", "b"}, {"ssl.keyStore.location", "s.p12", "s"},
 		{"ssl.trustStore.location", "s.p12", "s"}, {"oraclePath", "oracle", "1"},
 	} {
@@ -82,7 +82,7 @@ func TestFiles(t *testing.T) {
 	}
 	in.Files = append(in.Files, oldinstall.File{Key: "keyTab", Path: dir + "/gone"})
 	want := map[string]string{
-		"/conf/migrated/jaas.conf": "A { keyTab=\"/conf/migrated/zk.keytab\"; };\r\nB { keyTab = \"/conf/migrated/2-zk.keytab\"; };\nC { keyTab=\"/gone\"; };",
+		"/conf/migrated/jaas.conf": "A {\n  K required\n  keyTab=\"/conf/migrated/zk.keytab\";\n};\nB {\n  K required\n  keyTab=\"/conf/migrated/2-zk.keytab\";\n};\nC {\n  K required\n  keyTab=\"/gone\";\n};\n",
 		"/conf/migrated/zk.keytab": "a", "/conf/migrated/2-zk.keytab": "b", "/conf/migrated/s.p12": "s",
 	}
 	copies, paths, err := Files(t.Context(), h, in, v)

@@ -18,6 +18,9 @@ import (
 // never is a condition that does not hold. Unlike a masked unit, a unit that is skipped does not fail those that require it.
 const never = "[Unit]\nConditionPathExists=!/\n"
 
+// refuseStop lets systemctl stop and restart fail. Their success would suggest that they have reached the server.
+const refuseStop = "RefuseManualStop=yes\n"
+
 // standIn hides the unit of a package, and outlasts it. Debian's package scripts leave a unit alone that is not generated.
 const standIn = "[Unit]\nDescription=Apache ZooKeeper (replaced by zkctl)\n\n[Service]\nType=oneshot\nExecStart=/bin/true\n"
 
@@ -107,7 +110,7 @@ func (p *planner) conditions(ctx context.Context, starters []string) error {
 	dropIn(ours, "start only if "+p.config+" exists", map[state]string{guarded: "[Unit]\nConditionPathExists=" + config + "\n"})
 	why := map[state]string{guarded: "start only while " + p.config + " is missing", retired: "never start"}[p.state]
 	for _, unit := range starters {
-		dropIn(unit, why, map[state]string{guarded: "[Unit]\nConditionPathExists=!" + config + "\n", retired: never})
+		dropIn(unit, why, map[state]string{guarded: "[Unit]\nConditionPathExists=!" + config + "\n", retired: never + refuseStop})
 	}
 	if p.in.Unit != "" {
 		errs = append(errs, p.own(ctx, driver.UnitFile(p.in.Unit), "an empty unit for those that name it", map[state]string{retired: standIn}[p.state]))

@@ -53,7 +53,9 @@ config:
   #   - -Xmx96m: zkctl has no heap of a fixed size; memoryLimitInMb limits its memory
 
 purge:
-  enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots
+  enabled: true
+  keep: 3  # from the number of snapshots now, since no cleanup was found
+  schedule: daily
 
 # Clients log in with Kerberos. With this section, zkctl's own commands use your ticket of kinit, or else a
 # keytab on this machine. The servers keep their JAAS file.

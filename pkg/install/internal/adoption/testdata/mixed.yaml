@@ -53,6 +53,8 @@ config:
 
 purge:
   enabled: true
+  keep: 41  # from the number of snapshots that /etc/cron.daily/zk has left
+  schedule: daily
 
 hosts:
   - name: zk1
@@ -64,9 +66,6 @@ hosts:
       dataLogDir: /wal
     config:
       quorumListenOnAllIPs: true  # a server's own line says 0.0.0.0
-    purge:
-      keep: 41  # from the number of snapshots that /etc/cron.daily/zk has left
-      schedule: daily
   - name: zk2
     address: b.internal
     clientAddress: 10.1.0.2
@@ -90,9 +89,6 @@ hosts:
     id: 3
     apache:
       dataLogDir: /wal
-    purge:
-      keep: 41  # from the number of snapshots that /etc/cron.daily/zk has left
-      schedule: daily
   - name: zk4
     address: 192.0.2.4
     id: 4
@@ -100,9 +96,6 @@ hosts:
       dataLogDir: /wal
     config:
       quorumListenOnAllIPs: true  # a server's own line says 0.0.0.0
-    purge:
-      keep: 41  # from the number of snapshots that /etc/cron.daily/zk has left
-      schedule: daily
   - name: zk5
     address: 192.0.2.5
     id: 5
@@ -111,4 +104,4 @@ hosts:
       dataDir: /var/lib/zkctl/zkdata
       dataLogDir: /var/lib/zkctl/zkdatalog
     purge:
-      enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots
+      keep: 3  # from the number of snapshots now, since no cleanup was found

@@ -32,7 +32,9 @@ config:
   admin.enableServer: false
 
 purge:
-  enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots
+  enabled: true
+  keep: 3  # from the number of snapshots now, since no cleanup was found
+  schedule: daily
 
 hosts:
   - name: zk1

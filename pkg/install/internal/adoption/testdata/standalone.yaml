@@ -45,7 +45,9 @@ config:
   #     have
 
 purge:
-  enabled: false  # none was found, so the files grow without limit; true keeps 3 snapshots
+  enabled: true
+  keep: 3  # from the number of snapshots now, since no cleanup was found
+  schedule: daily
 
 # To let zkctl's own commands use the port with TLS, name PEM files on this machine.
 # tls: {ca: ca.pem, cert: zkctl.pem, key: zkctl.key}

@@ -1,0 +1,83 @@
+package migration
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+)
+
+// Doubts returns what the operator must resolve or accept before a server is replaced. mounts has the mount points of the new
+// directories for snapshots and for logs.
+func Doubts(v inventory.Server, old oldinstall.Installation, mounts [2]string) []oldinstall.Doubt {
+	all := slices.Clone(old.Doubts)
+	interval, _ := v.Config.Get("autopurge.purgeInterval")
+	if hours, _ := strconv.Atoi(interval); hours <= 0 && (v.Purge.Enabled == nil || !*v.Purge.Enabled) {
+		all = append(all, oldinstall.Doubt{Key: "purge", What: "nothing will purge the new server's snapshots and logs, so they will fill the disk",
+			Do: "set purge.enabled to true in the inventory"})
+	}
+	for n, d := range []struct{ key, from, to string }{
+		{"paths.dataDir", old.DataMount.Point, v.Paths.DataDir}, {"paths.dataLogDir", old.DataLogMount.Point, v.Paths.DataLogDir},
+	} {
+		if d.from == "" || d.from == mounts[n] || oldinstall.Volatile(d.from) {
+			continue
+		}
+		do := "set " + d.key + " to a new directory below " + d.from
+		if old.PackageDeletes(d.from) {
+			do += ", and never purge the old package, which deletes it"
+		}
+		all = append(all, oldinstall.Doubt{Key: "disk", What: fmt.Sprintf("the data will leave the file system %s for %s", d.from, d.to), Do: do})
+	}
+	return all
+}
+
+// Surroundings says what becomes of each unit, script and job of an old server.
+func Surroundings(old oldinstall.Installation) (lines []string) {
+	add := func(name, fate string) {
+		if line := name + " " + fate; name != "" && !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	add(old.Unit, "will start nothing, and systemctl will refuse to stop or restart it; use zkctl stop and zkctl restart")
+	add(old.InitScript, "will do nothing")
+	for _, l := range old.Starters {
+		if l.Text != "" {
+			add(l.File, "will skip the start of the old server")
+		}
+	}
+	for _, c := range old.Cleanups {
+		add(c.File, "will skip the cleanup of the old data")
+	}
+	for _, unit := range old.Dependents {
+		add(unit, "keeps running, and will start after zkctl's server")
+	}
+	return lines
+}
+
+// ReturnWarnings returns what the operator should know before a server goes back to Apache ZooKeeper.
+func ReturnWarnings(v inventory.Server) (lines []string) {
+	for _, dir := range slices.Compact([]string{v.Apache.DataDir, v.Apache.DataLogDir}) {
+		if oldinstall.Volatile(dir) {
+			lines = append(lines, "the data returns to "+dir+", which a reboot or a cleanup of temporary files may delete")
+		}
+	}
+	return lines
+}
+
+// Enclosed returns the data directories of zkctl's server that are below a directory of the old one.
+func Enclosed(v inventory.Server) (dirs []string) {
+	home := path.Dir(v.Apache.Config)
+	if name := path.Base(home); name == "conf" || name == "config" {
+		home = path.Dir(home)
+	}
+	for _, dir := range slices.Compact([]string{v.Paths.DataDir, v.Paths.DataLogDir}) {
+		if slices.ContainsFunc([]string{v.Apache.DataDir, v.Apache.DataLogDir, home}, func(old string) bool { return old != "" && strings.HasPrefix(dir, old+"/") }) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
