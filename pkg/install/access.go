@@ -137,7 +137,7 @@ func (i *inspector) files(ctx context.Context) error {
 			if info != nil {
 				uses = append(uses, "r:"+c.Value)
 				keys["r:"+c.Value] = c.Key
-			} else if !strings.HasPrefix(c.Key, "ssl.") { // the check "certificates" reports the others
+			} else if !strings.HasPrefix(c.Key, "ssl.") && !i.state.inherits(v, c.Value) { // the check "certificates" reports the others
 				i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s does not exist", c.Key, c.Value)
 			}
 		}

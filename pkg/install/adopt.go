@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -59,7 +60,12 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 			return nil, err
 		}
 		root, err := host.Root(ctx)
-		return adoptedMachine{driver.Host{Conn: root, Facts: facts}, events}, err
+		for _, refusal := range []error{transport.ErrSudoMissing, transport.ErrSudoDenied, transport.ErrSudoPassword, transport.ErrNotAnswered} {
+			if errors.Is(err, refusal) {
+				return adoptedMachine{driver.Host{Conn: host, Facts: facts}, events, err}, nil
+			}
+		}
+		return adoptedMachine{driver.Host{Conn: root, Facts: facts}, events, nil}, err
 	}}
 	for i, t := range opts.Hosts {
 		t.Name = t.Address
@@ -81,6 +87,19 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 type adoptedMachine struct {
 	host   driver.Host
 	events *eventSender
+	noRoot error // why sudo does not work; nil if it does
+}
+
+func (m adoptedMachine) Home() string {
+	if m.noRoot == nil {
+		return ""
+	}
+	return m.host.Facts.Home
+}
+
+// needsRoot reports whether the login user cannot replace a server.
+func (m adoptedMachine) needsRoot(in oldinstall.Installation) bool {
+	return in.User != m.host.Facts.User || in.Unit != "" || in.InitScript != "" || len(in.Starters)+len(in.Cleanups) > 0
 }
 
 func (m adoptedMachine) Account() (hostname, user string) {
@@ -92,6 +111,11 @@ func (m adoptedMachine) Running(ctx context.Context) ([]oldinstall.Installation,
 	end := m.events.quietly(PhaseConnect, name, "look for Apache ZooKeeper")
 	all, err := oldinstall.InspectAll(ctx, m.host)
 	end()
+	if err == nil && m.noRoot != nil {
+		if all = slices.DeleteFunc(all, m.needsRoot); len(all) == 0 {
+			return nil, m.noRoot
+		}
+	}
 	for _, in := range all {
 		if in.ConfigFile != "" {
 			m.events.report(Event{Phase: PhaseConnect, Host: name, Kind: Note, What: fmt.Sprintf("Apache ZooKeeper %s runs with %s (process %d)", in.Version, in.ConfigFile, in.PID)})

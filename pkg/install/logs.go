@@ -134,21 +134,18 @@ func zone(offset string) *time.Location {
 	return t.Location()
 }
 
-// journalScript prints the last $3 lines of the journal of unit $1 since $2. A host without systemd has none.
-const journalScript = `command -v journalctl >/dev/null || exit 0
-if [ -n "$2" ]; then journalctl -q --no-pager -o short-unix -u "$1" --since "@$2" -n "$3"; else journalctl -q --no-pager -o short-unix -u "$1" -n "$3"; fi 2>/dev/null; :`
-
-// ReadJournal returns what systemd and a server that crashed wrote to the journal, in journalctl's format short-unix.
+// ReadJournal returns what systemd and a server that crashed wrote to the journal, in journalctl's format short-unix. If the
+// server has a log file, a journal that cannot be read is empty.
 func ReadJournal(ctx context.Context, host transport.Host, name string, src LogSource, from time.Time, lines int) ([]byte, error) {
-	epoch := ""
+	args := []string{"-u", src.Unit, "-n", strconv.Itoa(lines)}
 	if !from.IsZero() {
-		epoch = strconv.FormatInt(from.Unix(), 10)
+		args = append(args, "--since", "@"+strconv.FormatInt(from.Unix(), 10))
 	}
-	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", journalScript, "sh", src.Unit, epoch, strconv.Itoa(lines)}, Reads: true})
-	if err != nil {
+	text, err := journal(ctx, host, true, args...)
+	if exit := new(transport.ExitError); err != nil && (src.File == "" || !errors.As(err, &exit)) {
 		return nil, &problem.Problem{Op: "read the journal of " + src.Unit + " on", On: name, Err: lastWords(err)}
 	}
-	return res.Stdout, nil
+	return text, nil
 }
 
 // A LogTail reads what is appended to a log file, or to the journal of a server without one.
@@ -184,19 +181,19 @@ func (l *LogTail) Journal() bool { return l.unit != "" }
 
 // nextOfJournal is Next for a journal.
 func (l *LogTail) nextOfJournal(ctx context.Context, host transport.Host, name string) ([]byte, error) {
-	argv, first := []string{"journalctl", "-q", "--no-pager", "-o", "short-unix", "--show-cursor", "-u", l.unit}, l.cursor == ""
+	argv, first := []string{"--show-cursor", "-u", l.unit}, l.cursor == ""
 	if first {
 		argv = append(argv, "-n", "1")
 	} else if l.cursor != "-" {
 		argv = append(argv, "--after-cursor", l.cursor)
 	}
-	res, err := host.Run(ctx, transport.Command{Argv: argv})
+	out, err := journal(ctx, host, false, argv...)
 	if err != nil {
 		return nil, &problem.Problem{Op: "follow the journal of " + l.unit + " on", On: name, Err: lastWords(err)}
 	}
 	var text []byte
 	l.cursor = cmp.Or(l.cursor, "-")
-	for line := range bytes.Lines(res.Stdout) {
+	for line := range bytes.Lines(out) {
 		if cursor, ok := bytes.CutPrefix(line, []byte("-- cursor: ")); ok {
 			l.cursor = string(bytes.TrimSpace(cursor))
 		} else if !first {

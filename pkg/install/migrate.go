@@ -230,6 +230,9 @@ func (one *migrant) inspect(ctx context.Context, m *machine, v inventory.Server)
 	}
 	r.Apache, r.Secrets = v.Apache, migration.Secrets(r.Old)
 	one.copies, r.Paths, err = retire.Files(ctx, m.on(), r.Old, v)
+	if r.Logins = r.Old.PortableLogins(); r.Paths[r.Logins] == "" {
+		r.Logins = ""
+	}
 	one.record = r
 	return err
 }

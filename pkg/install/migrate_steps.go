@@ -154,7 +154,11 @@ func (mg *migrator) begin(p *planner, _ context.Context, v inventory.Server) err
 
 // copyFiles plans the copies of the files that the settings name. The plan does not show their content.
 func (mg *migrator) copyFiles(p *planner, ctx context.Context, v inventory.Server) error {
-	for _, f := range mg.servers[v.Name].copies {
+	return p.writeCopies(ctx, v, mg.servers[v.Name].copies...)
+}
+
+func (p *planner) writeCopies(ctx context.Context, v inventory.Server, copies ...retire.File) error {
+	for _, f := range copies {
 		if dir := path.Dir(f.Path); dir != v.Paths.ConfDir && !p.creates(dir) {
 			if err := p.directory(ctx, v, dir, p.confMeta(v)); err != nil {
 				return err

@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/internal/retire"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -81,7 +82,7 @@ func (es *ensembleState) hadApache(v inventory.Server) bool {
 }
 
 // migrationRecord plans the record of a server that was added after a migration, or whose zoo.cfg moves.
-func (p *planner) migrationRecord(_ context.Context, v inventory.Server) error {
+func (p *planner) migrationRecord(ctx context.Context, v inventory.Server) error {
 	found := p.state.migrations
 	r, at := found.records.Of(v.Name, found.plain), found.at[v.Name]
 	switch {
@@ -90,8 +91,37 @@ func (p *planner) migrationRecord(_ context.Context, v inventory.Server) error {
 	case r.HasOld():
 		return &problem.Problem{Op: "move the zoo.cfg of", On: v.Name, Err: fmt.Errorf("the way back to Apache ZooKeeper needs it in %s", at), Do: "run zkctl migrate --finish first"}
 	}
+	if at == "" && r.Logins != "" {
+		if err := p.inheritLogins(ctx, v, r); err != nil {
+			return err
+		}
+	}
 	p.writeMigration(v, r, "keep the secret settings of Apache ZooKeeper")
 	return nil
+}
+
+// inherits reports whether an added server gets a file from a migrated one.
+func (es *ensembleState) inherits(v inventory.Server, file string) bool {
+	r := es.migrations.records.Of(v.Name, es.migrations.plain)
+	return es.migrations.at[v.Name] == "" && r.Logins != "" && r.Paths[r.Logins] == file
+}
+
+// inheritLogins plans the JAAS file of an added server, as a migrated one has it now.
+func (p *planner) inheritLogins(ctx context.Context, v inventory.Server, r migration.Record) error {
+	if !slices.ContainsFunc(v.Config, func(s inventory.Setting) bool { return s.Value == r.Paths[r.Logins] }) {
+		return nil // the inventory no longer names the file
+	}
+	found := p.state.migrations
+	from, _ := found.records.Source(found.plain)
+	file := found.records[from.Name].Paths[r.Logins]
+	data, err := hostfile.Read(ctx, p.hosts.connectedTo(from).host, file)
+	if err != nil {
+		return err
+	}
+	if data == nil {
+		return &problem.Problem{Op: "copy the JAAS file to", On: v.Name, Err: fmt.Errorf("%s on %s is gone", file, from.Name), Do: "put it back from another server"}
+	}
+	return p.writeCopies(ctx, v, retire.File{Path: r.Paths[r.Logins], Data: data, Meta: retire.Meta(p.m.on(), v)})
 }
 
 // writeMigration plans the record of a server. The plan does not show its content.

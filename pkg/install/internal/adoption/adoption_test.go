@@ -31,6 +31,8 @@ type machine struct {
 
 func (m machine) Account() (hostname, user string) { return m.name, "ops" }
 
+func (m machine) Home() string { return "" }
+
 func (m machine) Running(context.Context) (installations, error) {
 	return slices.DeleteFunc(slices.Clone(m.servers), func(in oldinstall.Installation) bool { return in.PID == 0 }), nil
 }

@@ -35,6 +35,8 @@ type Login struct {
 type Machine interface {
 	// Account returns the name of the host, and the user who logged in.
 	Account() (hostname, user string)
+	// Home returns the directory of that user if zkctl must do without root, and "" otherwise.
+	Home() string
 	Running(ctx context.Context) ([]oldinstall.Installation, error)
 	Stopped(ctx context.Context, like inventory.Apache) (oldinstall.Installation, error)
 	// Resolve is [oldinstall.Resolve].
@@ -68,6 +70,14 @@ type member struct {
 }
 
 func (m *member) runs() bool { return m.in.PID != 0 && m.assumed == nil }
+
+// home is [Machine.Home].
+func (m *member) home() string {
+	if m.site == nil {
+		return ""
+	}
+	return m.site.Home()
+}
 
 func (m *member) address() string { return m.line.Addresses[0].Host }
 

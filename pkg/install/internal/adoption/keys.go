@@ -67,7 +67,11 @@ func (e *Ensemble) keysOf(m *member) entries {
 	list.add("apache", "start", a.Start, "")
 	list.add("apache", "log", a.Log, "")
 	list.ports(m)
-	list.paths(m.in, e.shareMachines())
+	if m.home() != "" {
+		list.withoutRoot(m)
+	} else {
+		list.paths(m.in, e.shareMachines())
+	}
 	list.config(m)
 	list.purge(m.in)
 	return list
@@ -76,6 +80,9 @@ func (e *Ensemble) keysOf(m *member) entries {
 func (list *entries) login(m *member) {
 	if m.login.Local {
 		list.add("", "connection", "local", "")
+		if m.home() != "" {
+			return
+		}
 		if _, user := m.site.Account(); user != "root" {
 			list.add("ssh", "sudo", "true", "")
 		}
@@ -151,6 +158,17 @@ func (list *entries) paths(in oldinstall.Installation, shared bool) {
 	} else {
 		list.add("service", "user", "zkctl", "not the old account, which may go with its package")
 	}
+}
+
+// withoutRoot adds the keys with which the owner of a server installs below its home directory.
+func (list *entries) withoutRoot(m *member) {
+	list.add("ssh", "sudo", "false", "sudo did not work, and the account owns the server")
+	list.add("paths", "baseDir", path.Join(m.home(), "zkctl/{name}"), "")
+	list.add("paths", "binary", path.Join(m.home(), "zkctl/bin/zkctl"), "")
+	list.add("service", "manager", "builtin", "")
+	list.add("service", "profile", "false", "")
+	list.add("service", "user", m.in.User, "")
+	list.add("service", "group", m.in.Group, "")
 }
 
 // hasOwnKey reports whether a setting has a place in the inventory outside config, or is derived from the member's line.

@@ -53,6 +53,7 @@ func (e *Ensemble) warningsOf(m *member) []string {
 	warn(in.ConfigChanged, "%s was changed after the server had started; the inventory follows the file", in.ConfigFile)
 	warn(in.Version == "", "the version is unknown, so %s is assumed; correct apache.version", unknownVersion)
 	warn(in.Unit == "" && in.Start == "" && !in.Manager.Blocks, "the command that starts the server has a secret, so apache.start is not set; to let zkctl start it, set that key to a script")
+	warn(m.clientPort() == "" && in.Config().Get("secureClientPort") != "", "clients can only connect with TLS: fill in the section tls below, or status and doctor will take the servers for down")
 	warn(len(m.line.Addresses) > 1, "it has several addresses, and the inventory has only the first")
 	for _, d := range slices.Compact([]oldinstall.Mount{in.DataMount, in.DataLogMount}) {
 		base, same := newBase(in, d)

@@ -27,6 +27,9 @@ func Doubts(v inventory.Server, old oldinstall.Installation, mounts [2]string) [
 			continue
 		}
 		do := "set " + d.key + " to a new directory below " + d.from
+		if old.DataMount.Private || old.DataLogMount.Private {
+			do += " and service.user to " + old.User + ", since others may not enter it"
+		}
 		if old.PackageDeletes(d.from) {
 			do += ", and never purge the old package, which deletes it"
 		}

@@ -40,6 +40,7 @@ type Record struct {
 
 	Secrets inventory.Config  `json:"secrets,omitempty"` // settings of the old server that no inventory should have
 	Paths   map[string]string `json:"paths,omitempty"`   // file that the settings name -> its copy
+	Logins  string            `json:"logins,omitempty"`  // the key of the JAAS file in Paths, if that file also fits other hosts
 }
 
 // File returns the path of a server's record.
@@ -94,17 +95,32 @@ func (r Record) Refresh(now oldinstall.Installation) oldinstall.Installation {
 // Records has the records of an ensemble by the names of the servers.
 type Records map[string]Record
 
-// Of returns the record of a server. One that was added later gets the secrets of the first server that has any.
+// Of returns the record of a server. One that was added later gets the secrets and the JAAS file of the first server that has any.
 func (rs Records) Of(name string, servers []inventory.Server) Record {
 	if r := rs[name]; r.Phase != "" {
 		return r
 	}
+	from, ok := rs.Source(servers)
+	if !ok {
+		return Record{}
+	}
+	r := Record{Phase: Added, Secrets: rs[from.Name].Secrets}
 	for _, v := range servers {
-		if r := rs[v.Name]; len(r.Secrets) > 0 {
-			return Record{Phase: Added, Secrets: r.Secrets}
+		if file := rs[from.Name].Logins; v.Name == name && file != "" && !v.IsApache() {
+			r.Logins, r.Paths = file, map[string]string{file: path.Join(v.Paths.ConfDir, "migrated", path.Base(file))}
 		}
 	}
-	return Record{}
+	return r
+}
+
+// Source returns the server from which added ones get their secrets, and whether there is one.
+func (rs Records) Source(servers []inventory.Server) (inventory.Server, bool) {
+	for _, v := range servers {
+		if r := rs[v.Name]; len(r.Secrets) > 0 || r.Logins != "" {
+			return v, true
+		}
+	}
+	return inventory.Server{}, false
 }
 
 // Apply returns the servers of an inventory with what their hosts add: the secrets, the copies of files, and until the migration

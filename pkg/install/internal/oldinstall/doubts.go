@@ -44,6 +44,9 @@ func (i *inspection) expanded(l Line) string {
 // readDoubts goes through the files that run at boot or regularly. It finds those that a migration disables although they do
 // other work too, and those that it leaves alone although they use the server.
 func (i *inspection) readDoubts(files []string) {
+	for _, line := range commands(i.raw("crontab", "")) { // without root, its file can be neither read nor edited
+		i.checkUse(i.follow(Line{"crontab", line}))
+	}
 	for _, file := range files {
 		switch real := i.get("real", file); {
 		case strings.Contains(file, "/supervisor"), ownScript.MatchString(path.Base(real)) && strings.HasSuffix(real, ".sh"):

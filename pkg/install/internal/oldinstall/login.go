@@ -157,3 +157,16 @@ func jaasWord(word string) string {
 func jaasText(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(text) + `"`
 }
+
+// PortableLogins returns the path of the JAAS file, or "" if there is none or it has keytabs, which belong to one host.
+func (in Installation) PortableLogins() (file string) {
+	for _, f := range in.Files {
+		switch f.Key {
+		case "keyTab":
+			return ""
+		case "java.security.auth.login.config":
+			file = f.Path
+		}
+	}
+	return file
+}

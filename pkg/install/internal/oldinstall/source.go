@@ -48,6 +48,7 @@ answer() {
   real) [ -e "$2" ] && readlink -f "$2" ;;
   modified) echo $(( $(date +%s) - $(stat -L -c %Y "$2" || echo 0) )) ;;
   home) getent passwd "$2" | cut -d: -f6 ;;
+  crontab) [ "$(id -u)" = 0 ] || crontab -l ;;
   list) ls "$2/" ;;
   hidden) [ -e "$2" ] && [ ! "$2" -ef "/${2#/proc/*/root/}" ] && echo yes ;;
   mount) m=$(df -P "$2" | sed -n '2s/.*% *//p'); [ -n "$m" ] && stat -c '%a %n' "$m" ;;

@@ -25,10 +25,6 @@ type File struct {
 // that of its original. The copies are below zkctl's confDir, and only zkctl's account can read them. The JAAS file names the
 // copies of its keytabs. A file that does not exist is left out, since the old server ran without it.
 func Files(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server) (copies []File, paths map[string]string, err error) {
-	meta := transport.FileMeta{Mode: 0o600}
-	if _, group := h.Owner(v); group != "" {
-		meta = transport.FileMeta{Mode: 0o640, Group: group}
-	}
 	paths = make(map[string]string)
 	jaas := -1
 	for _, f := range in.Files {
@@ -52,10 +48,18 @@ func Files(ctx context.Context, h driver.Host, in oldinstall.Installation, v inv
 			jaas = len(copies)
 		}
 		paths[f.Path] = file
-		copies = append(copies, File{file, data, meta})
+		copies = append(copies, File{file, data, Meta(h, v)})
 	}
 	if jaas >= 0 {
 		copies[jaas].Data = []byte(in.WithKeytabs(string(copies[jaas].Data), paths))
 	}
 	return copies, paths, nil
+}
+
+// Meta returns the mode and the group of a copy.
+func Meta(h driver.Host, v inventory.Server) transport.FileMeta {
+	if _, group := h.Owner(v); group != "" {
+		return transport.FileMeta{Mode: 0o640, Group: group}
+	}
+	return transport.FileMeta{Mode: 0o600}
 }

@@ -111,7 +111,9 @@ type planner struct {
 
 func reach(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server, to state) ([]Change, error) {
 	p := &planner{goal: goal{to, markOf(in), v.ConfigFile()}, host: h, in: in, server: v}
-	if h.Facts.Systemd {
+	unprivileged := h.Facts.UID != 0 && v.Service.Manager == inventory.ManagerBuiltin && in.Unit == "" && len(in.Starters)+len(in.Cleanups) == 0
+	systemd := h.Facts.Systemd && !unprivileged
+	if systemd {
 		if err := p.units(ctx); err != nil {
 			return nil, err
 		}
@@ -119,7 +121,7 @@ func reach(ctx context.Context, h driver.Host, in oldinstall.Installation, v inv
 	if err := p.scripts(ctx); err != nil {
 		return nil, err
 	}
-	if h.Facts.Systemd {
+	if systemd {
 		if err := p.reload(ctx); err != nil {
 			return nil, err
 		}

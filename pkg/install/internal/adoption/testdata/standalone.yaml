@@ -2,6 +2,10 @@
 #
 #   zkctl status -i hosts.yaml              zkctl operates the servers as they are
 #   zkctl migrate -i hosts.yaml --dry-run   shows how it would replace them
+#
+# Warnings:
+#   - clients can only connect with TLS: fill in the section tls below, or status and doctor will take the
+#     servers for down
 
 name: zookeeper
 engine: apache
