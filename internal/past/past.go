@@ -69,6 +69,8 @@ const (
 	Delete  Op = "delete"
 	SetData Op = "setData"
 	SetACL  Op = "setACL"
+	// NotEmpty is a delete that failed because the znode had children. The log does not have its path.
+	NotEmpty Op = "notEmpty"
 )
 
 // A Change is what one transaction did to one znode. The state before the transaction is that at Zxid-1.
@@ -96,10 +98,16 @@ type Range struct {
 // They are those after the time since, or from the zxid since on, up to and including until. A zero since means as far
 // back as the files reach, and a zero until means up to now. Errors are those of [TreeAt] and of visit.
 func Changes(ctx context.Context, src Source, path string, recursive bool, since, until Point, visit func(Change) error) (Range, error) {
-	return readChanges(ctx, src, path, recursive, since, until, false, visit)
+	return readChanges(ctx, src, path, recursive, since, until, false, func(c Change) error {
+		if c.Op == NotEmpty {
+			return nil
+		}
+		return visit(c)
+	})
 }
 
 // KeptChanges is [Changes], but if the files do not reach back to since, it reads what they have and sets Range.Short.
+// It also reports each [NotEmpty], in whichever subtree.
 func KeptChanges(ctx context.Context, src Source, path string, recursive bool, since, until Point, visit func(Change) error) (Range, error) {
 	return readChanges(ctx, src, path, recursive, since, until, true, visit)
 }

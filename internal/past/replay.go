@@ -125,6 +125,10 @@ func (p *replay) change(x *txn.Txn, inMulti bool) error {
 			return err
 		}
 	}
+	if x.Type == proto.OpError {
+		p.pending = append(p.pending, Change{Time: time.UnixMilli(x.Time), Zxid: Zxid(x.Zxid), Session: Zxid(x.ClientID), Op: NotEmpty})
+		return nil
+	}
 	op, paths := p.effect(x)
 	first := len(p.pending)
 	for _, path := range paths {

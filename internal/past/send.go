@@ -126,7 +126,7 @@ type opWriter struct {
 }
 
 func (o *opWriter) transaction(h txn.Header, data []byte) error {
-	if h.Type == proto.OpError || h.Type == proto.OpCreateSession {
+	if h.Type == proto.OpCreateSession {
 		return nil
 	}
 	x, err := txn.Decode(data)
@@ -137,8 +137,9 @@ func (o *opWriter) transaction(h txn.Header, data []byte) error {
 	if !ok {
 		return o.operation(frameOp, h, x.Body)
 	}
-	if slices.ContainsFunc(multi.Parts, func(p txn.Part) bool { return p.Type == proto.OpError }) {
-		return nil
+	if i := slices.IndexFunc(multi.Parts, func(p txn.Part) bool { return p.Type == proto.OpError }); i >= 0 {
+		h.Type = proto.OpError
+		return o.operation(frameOp, h, multi.Parts[i].Body)
 	}
 	for _, part := range multi.Parts {
 		h.Type = part.Type
@@ -163,6 +164,8 @@ func (o *opWriter) operation(kind byte, h txn.Header, body txn.Body) error {
 		wanted = o.scope.relate(b.Path) >= above
 	case *txn.SetACL:
 		wanted = o.scope.relate(b.Path) >= above
+	case *txn.Error:
+		wanted = b.Code == proto.ErrNotEmpty
 	case *txn.CloseSession:
 		b.Paths = slices.DeleteFunc(b.Paths, func(path string) bool { return o.scope.relate(path) == outside })
 		wanted = !b.HasPaths || len(b.Paths) > 0

@@ -32,11 +32,11 @@ func undoDelete(t *testing.T, w *world) {
 	deleted := time.Since(start)
 	log := w.ok(t, "znode", "log", "-i", inv, "-R", "/undo").all()
 	found := time.Since(start)
-	advice := regexp.MustCompile(`znode restore /undo --at (0x[0-9a-f]+)`).FindStringSubmatch(log)
+	advice := regexp.MustCompile(`znode restore /undo --undo (\S+)`).FindStringSubmatch(log)
 	if advice == nil {
 		t.Fatalf("the log does not say how to undo the delete:\n%.2000s", log)
 	}
-	w.ok(t, "znode", "restore", "-i", inv, "/undo", "--at", advice[1], "--yes")
+	w.ok(t, "znode", "restore", "-i", inv, "/undo", "--undo", advice[1], "--yes")
 	all := time.Since(start)
 	t.Logf("%d znodes: deleteall %v, log %v, restore %v, in all %v", *undoZnodes, deleted, found-deleted, all-found, all)
 	if *undoZnodes >= 100_000 && all > time.Duration(*undoZnodes)*time.Minute/100_000 {

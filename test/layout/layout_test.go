@@ -47,7 +47,7 @@ func may() map[string][]string {
 		"pkg/client":            {"internal/kerberos", "pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
 		"pkg/clients":           {"internal/watchquery", "pkg/client", "pkg/four-letter"},
 		"pkg/shell/command":     {"internal/past", "pkg/client", "pkg/plaintext", "pkg/shell/internal/treeconn"},
-		"pkg/shell/trees":       {"internal/acl", "internal/past", "pkg/client", "pkg/plaintext", "pkg/server/proto", "pkg/server/tree", "pkg/shell/command", "pkg/textfile"},
+		"pkg/shell/trees":       {"internal/acl", "internal/past", "internal/raise", "pkg/client", "pkg/plaintext", "pkg/server/proto", "pkg/server/tree", "pkg/shell/command", "pkg/textfile"},
 		"pkg/shell":             {"internal/acl", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling", "pkg/textfile"},
 		"pkg/recipes":           {"pkg/client"},
 		"pkg/bench":             {"pkg/client", "pkg/server/jute", "pkg/server/proto"},
@@ -204,6 +204,7 @@ func may() map[string][]string {
 		},
 		"pkg/server/pipeline": {
 			"internal/tuning", "pkg/server/internal/claim",
+			"internal/raise",
 			"pkg/server/config", "pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/tree", "pkg/server/watch",
 			"pkg/server/session", "pkg/server/storage", "pkg/server/zab", "pkg/server/quorum", "pkg/server/auth",
 			"pkg/server/metrics", "pkg/server/audit", "pkg/server/writers", "pkg/server/workqueue", "pkg/server/periodic",

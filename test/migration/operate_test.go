@@ -40,13 +40,13 @@ func TestOperate(t *testing.T) {
 	expect(0, "doctor", "no findings")
 	expect(0, "logs --since 10m --grep 'ELECTION TOOK'", "h1  ", "h2  ", "h3  ")
 	expect(0, "backup --to backups", " znodes at ")
-	expect(0, "znode create /gone value && zkctl znode delete /gone && zkctl znode log /gone | tee gone.log", "via h", "zkctl znode restore /gone --at 0x")
-	expect(0, `znode get /gone $(grep -o -e '--at 0x[0-9a-f]*' gone.log)`, "value", "state after zxid")
+	expect(0, "znode create /gone value && zkctl znode delete /gone && zkctl znode log /gone | tee gone.log", "via h", "zkctl znode restore /gone --undo 0x")
+	expect(0, `znode get /gone --at $(grep -o 'after 0x[0-9a-f]*' gone.log | cut -d' ' -f2)`, "value", "state after zxid")
 	expect(0, "support-bundle -o bundle.tgz && tar xOzf bundle.tgz --wildcards '*/h1/zoo.cfg'", "dataDir=/var/lib/zookeeper")
 	for _, command := range []string{"create /undo", "create /undo/a kept", "deleteall /undo"} {
 		expect(0, "znode "+command)
 	}
-	expect(0, "znode restore /undo -y --at $(zkctl znode log -i hosts.yaml -R /undo 2>&1 | grep -o 'restore /undo --at 0x[0-9a-f]*' | cut -d' ' -f4)", "created: 2,")
+	expect(0, "znode restore /undo -y --undo $(zkctl znode log -i hosts.yaml -R /undo 2>&1 | grep -o 'restore /undo --undo [^ ]*' | cut -d' ' -f4)", "created: 2,")
 	expect(0, "znode get /undo/a", "kept")
 	b.MustOperate(t, "sed -i 's/keep: 30/keep: 3/' hosts.yaml") // autopurge still keeps 30
 	expect(0, "purge -o json", `"keep": 30`)

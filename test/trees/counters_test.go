@@ -116,10 +116,33 @@ func TestCountersGoOn(t *testing.T) {
 	}
 }
 
-// TestLargeCounter refuses a copy whose counter would take hours, before it changes anything.
+// TestLargeCounter keeps a counter whose steps would take hours.
 func TestLargeCounter(t *testing.T) {
-	const next = 2_000_000_000
 	e := ensemble.Start(t, ensemble.Options{Idle: true, Config: map[string]string{"tickTime": "2000"}})
+	e.StartWithCounter("/src", 2_000_000_000)
+	u := newUndoer(t, e, client.Config{})
+	file := filepath.Join(t.TempDir(), "src.json")
+	u.must("export", "/src", file)
+	u.create("/existing")
+	u.must("import", file, "/import")
+	u.must("cp", "-r", "/src", "/cp")
+	u.must("cp", "-r", "-force", "/src", "/existing")
+	at := u.now("/").Zxid.String()
+	u.must("mv", "/src", "/mv")
+	u.restored("warning: --counters reset lets numbers repeat", "/src", at, "counters=reset", "dry-run")
+	u.restored("created: 1,", "/src", at)
+	for _, node := range []string{"/import", "/cp", "/existing", "/mv", "/src"} {
+		if made := u.create(node+"/n-", client.Sequential); made != node+"/n-2000000000" {
+			t.Errorf("the next znode is %s", made)
+		}
+	}
+}
+
+// TestLargeCounterUnderApache refuses a copy whose counter would take hours, before it changes anything.
+func TestLargeCounterUnderApache(t *testing.T) {
+	java := ensemble.Java(t)
+	const next = 2_000_000_000
+	e := ensemble.Start(t, ensemble.Options{Idle: true, Launch: func(int) ensemble.Launcher { return java }, Config: map[string]string{"tickTime": "2000"}})
 	e.StartWithCounter("/src", next)
 	u := newUser(t, e, client.Config{})
 	file := filepath.Join(t.TempDir(), "src.json")

@@ -65,14 +65,14 @@ func restoreFullQuota(u *undoer) {
 	u.write(create("/full/new", ""))
 	u.restored("created: 1, overwritten: 0, deleted: 1", "/full", at, "prune")
 
-	// This counter is too large for the transaction that creates its znode.
+	// A znode that exists needs room for the step that raises its counter.
 	u.limit("/full", 3)
 	u.write(slices.Repeat(step, 5500)...)
 	u.limit("/full", 2)
 	_, at = u.mistake("/full")
-	anonymous.overQuota("--counters reset", "/full", at)
+	anonymous.restored("created: 2,", "/full", at, "counters=reset")
+	u.overQuota("a counter needs room", "/full", at)
 	u.isProtected("/full")
-	u.overQuota("--counters reset", "/full", at)
 	u.limit("/full", 3)
 	u.restored("counters raised: 1", "/full", at)
 }
@@ -95,9 +95,10 @@ func restoreAfterLastingError(u *undoer) {
 		return tripwire{c, "n-0000001500", tripped, cancel}, err
 	}})
 	first.ctx = ctx
-	if _, err := first.restore("/small", at); err == nil || !strings.Contains(err.Error(), "everybody may") {
+	if _, err := first.restore("/small", at); !errors.Is(err, context.Canceled) {
 		u.t.Fatalf("after an interruption: %v", err)
 	}
+	u.isProtected("/small")
 	u.overQuota("raise the quota", "/small", at)
 	u.isProtected("/small")
 	u.limit("/small", 3000)

@@ -16,8 +16,8 @@ import (
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/pkg/shell"
 	"github.com/zkctl/zkctl/pkg/shell/command"
-	"github.com/zkctl/zkctl/pkg/shell/trees"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -25,38 +25,50 @@ import (
 // An undoer is a user who can read the files of the server.
 type undoer struct {
 	*user
-	command.History // restore needs only its source
+	command.History // its other methods are not needed
 
 	e       *ensemble.Ensemble
+	sid     int          // whose files are read
 	confirm func() error // answers the question
 }
 
 func newUndoer(t *testing.T, e *ensemble.Ensemble, cfg client.Config) *undoer {
 	t.Helper()
-	return &undoer{user: newUser(t, e, cfg), e: e}
+	return &undoer{user: newUser(t, e, cfg), e: e, sid: 1}
 }
 
 func (u *undoer) Source() past.Source { return u }
+
+func (u *undoer) Flags() []string { return nil }
+
+func (u *undoer) Clients(context.Context) (func(past.Zxid) command.Origin, error) {
+	return func(past.Zxid) command.Origin { return command.Origin{} }, nil
+}
 
 func (u *undoer) Hosts(ctx context.Context) ([]past.Host, error) {
 	if err := u.c.Sync(ctx, "/"); err != nil {
 		return nil, err
 	}
 	return []past.Host{{Name: "zk1", Serving: true, Applied: past.Zxid(u.c.LastZxid()), Stream: func(ctx context.Context, request []byte, w io.Writer) error {
-		return past.Send(ctx, w, request, u.e.Dir(1)+"/zkdata", u.e.Dir(1)+"/zkdatalog")
+		return past.Send(ctx, w, request, u.e.Dir(u.sid)+"/zkdata", u.e.Dir(u.sid)+"/zkdatalog")
 	}}}, nil
 }
 
 // restore runs the command with options such as "force", and returns all that it printed.
 func (u *undoer) restore(path, at string, options ...string) (string, error) {
-	list := trees.Commands()
-	a := command.Args{Options: map[string]string{"at": at}, Rest: []string{path}}
+	return u.typed("restore", path, append(options, "at="+at)...)
+}
+
+// typed is restore for any command of zkctl znode.
+func (u *undoer) typed(name, path string, options ...string) (string, error) {
+	list := shell.Commands()
+	a := command.Args{Options: map[string]string{}, Rest: []string{path}}
 	for _, o := range options {
 		name, value, _ := strings.Cut(o, "=")
 		a.Options[name] = value
 	}
 	var out bytes.Buffer
-	err := list[slices.IndexFunc(list, func(c command.Command) bool { return c.Name == "restore" })].Run(u.ctx, &command.Session{
+	err := list[slices.IndexFunc(list, func(c command.Command) bool { return c.Name == name })].Run(u.ctx, &command.Session{
 		Client: u.c, Out: &out, Err: &out, History: u, Confirm: func(context.Context, string) error {
 			if u.confirm == nil {
 				return nil
@@ -114,7 +126,7 @@ func (u *undoer) isBack(was *past.Tree) {
 	lines := func(t *past.Tree) (list []string) {
 		for z := range t.All() {
 			if z.Kind != tree.Ephemeral {
-				list = append(list, fmt.Sprintf("%s %x nil:%t %v kind:%d ttl:%v counter:%d", z.Path, z.Data, z.Data == nil, z.ACL, z.Kind, z.TTL, z.Counter))
+				list = append(list, fmt.Sprintf("%s %x nil:%t %v kind:%d ttl:%v counter:%d version:%d", z.Path, z.Data, z.Data == nil, z.ACL, z.Kind, z.TTL, z.Counter, z.Stat.Version))
 			}
 		}
 		return append(list, "the end")
@@ -150,10 +162,13 @@ func onlyOwner() client.CreateOption {
 func TestRestore(t *testing.T) {
 	need.Integration(t)
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"tickTime": "2000", "extendedTypesEnabled": "true", "enforceQuota": "true"}})
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for name, test := range map[string]func(*undoer){
 		"everything": restoreEverything, "later writes": restoreBesideLaterWrites, "counters": restoreCounters, "parents": restoreParents,
 		"open question": restoreWhileOthersWrite, "interrupted": restoreInterrupted, "chroot": restoreInChroot, "mistakes": restoreMistakes,
 		"full quota": restoreFullQuota, "lasting error": restoreAfterLastingError, "locked": restoreLocked, "unreadable": restoreBesideUnreadable,
+		"versions": restoreVersions, "attempts": undoAttempts, "pasted": restorePasted, "edits": undoEdits, "locked out": restoreLockedOut,
+		"each step": restoreStepByStep, "raising": raiseByHand,
 	} {
 		t.Run(name, func(t *testing.T) { test(newUndoer(t, e, loginOf("ann"))) })
 	}
@@ -273,13 +288,14 @@ func restoreInterrupted(u *undoer) {
 			return tripwire{c, "n-0000001500", tripped, cancel}, err
 		}
 		operator := newUndoer(u.t, u.e, first)
-		patient := operator.ctx
 		operator.ctx = ctx
 		_, err := operator.restore(root, at)
-		if cancel(); err == nil || !strings.Contains(err.Error(), "--at "+at) || strings.Contains(err.Error(), "everybody may") != (name == "anonymous") {
+		if cancel(); err == nil || !strings.Contains(err.Error(), "--at "+at) || strings.Contains(err.Error(), "everybody may") {
 			u.t.Fatalf("%s: %v", name, err)
 		}
-		operator.ctx = patient
+		u.isProtected(top)
+		u.check(operator.c.Close())
+		operator = newUndoer(u.t, u.e, cfg)
 		operator.restored("ACLs finished", root, at)
 		u.isBack(was)
 		operator.restored("no permission to compare", root, at)

@@ -244,12 +244,17 @@ func (p *preparer) setData(r *proto.SetDataRequest, w *write, t *txn.Txn) (txn.B
 	if err := checkVersion(n.stored.Version, r.Version); err != nil {
 		return nil, err
 	}
-	now := p.changes.edit(t.Zxid, n, func(c *change) {
-		c.setData(r.Data)
-		c.stored.Version = nextVersion(c.stored.Version)
+	return p.replaceData(n, r.Path, r.Data, nextVersion(n.stored.Version), t), nil
+}
+
+// replaceData records the new data and version of n, and returns their transaction.
+func (p *preparer) replaceData(n *change, path string, data []byte, version int32, t *txn.Txn) txn.Body {
+	p.changes.edit(t.Zxid, n, func(c *change) {
+		c.setData(data)
+		c.stored.Version = version
 		c.stored.Mzxid, c.stored.Mtime = t.Zxid, t.Time
 	})
-	return &txn.SetData{Path: r.Path, Data: r.Data, Version: now.stored.Version}, nil
+	return &txn.SetData{Path: path, Data: data, Version: version}
 }
 
 func (p *preparer) setACL(r *proto.SetACLRequest, w *write, t *txn.Txn) (txn.Body, error) {
@@ -301,12 +306,13 @@ func (p *preparer) multi(w *write, t *txn.Txn) (txn.Body, error) {
 	var failed bool
 	acls := 0 // bytes; they are counted here because they could exceed the memory before the end
 	body := &txn.Multi{Parts: make([]txn.Part, 0, len(w.ops))}
-	for _, op := range w.ops {
+	parts := raiser{preparer: p, w: w}
+	for i, op := range w.ops {
 		part := txn.Part{Type: proto.OpError, Body: &txn.Error{Code: proto.ErrRuntimeInconsistency}}
 		if !failed {
 			sub := &txn.Txn{Header: t.Header}
 			sub.Type = op.Op
-			b, err := p.operation(op, w, sub)
+			b, err := parts.part(i, sub)
 			if err != nil {
 				failed = true
 				part.Body = &txn.Error{Code: codeOf(err)}

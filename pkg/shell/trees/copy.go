@@ -41,6 +41,7 @@ type transfer struct {
 	force    bool
 	parents  bool
 	counters counterMode
+	raises   bool // the leader of dst raises numbers
 	exists   bool // there is something at dst
 	// touch writes the data of existing znodes even if it is the same, so that they get a new version.
 	touch bool
@@ -54,7 +55,7 @@ type transfer struct {
 func newTransfer(s *command.Session, a command.Args) (*transfer, error) {
 	t := &transfer{s: s, depth: -1, force: a.Has("force"), parents: a.Has("p")}
 	var err error
-	if t.counters, err = parseCounterMode(a); err != nil {
+	if t.counters, err = parseCounterMode(s, a); err != nil {
 		return nil, err
 	}
 	if t.src, err = parsePlace(a.At(0)); err != nil {
@@ -185,7 +186,7 @@ func (t *transfer) copy(ctx context.Context) error {
 	if t.exists {
 		old = fromServer(ctx, t.dst.c, t.dst.path, t.depth, silent)
 	}
-	w := &writer{c: t.dst.c, seen: seen}
+	w := &writer{c: t.dst.c, seen: seen, raises: t.raises}
 	err := join(from, old, func(from, old *entry) error {
 		if from == nil {
 			return nil

@@ -10,22 +10,23 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/zkctl/zkctl/internal/raise"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
-// A znode counts the children that were ever created below it, and a sequential child gets that count as its number. No request
-// sets the counter. So a copy gets it by steps, each of which creates and deletes a child in one transaction.
+// A znode counts the children that were ever created below it, and a sequential child gets that count as its number. A leader of
+// zkctl raises the counter at once; see raise.go. Under another leader a copy gets it by steps, each of which creates and deletes a child.
 
 const (
-	stepName = ".zkctl-counter"
+	stepName = raise.Step
 	// maxSteps is the number of steps that a command makes without being asked. They add at least 100 MB to the servers' logs.
 	maxSteps = 1_000_000
 )
 
 var countersOption = command.Option{Name: "counters", Value: "MODE", Usage: "keep or reset the counters of sequential znodes"}
 
-const countersHelp = "Sequential znodes go on with their numbers. For that, a child is created and deleted once for each number " +
+const countersHelp = "Sequential znodes go on with their numbers. Unless zkctl 0.4 or later leads, a child is created and deleted once for each number " +
 	"that was used. Above a million times, nothing is changed without --counters keep or --counters reset."
 
 // counterMode is the value of countersOption, or "".
@@ -33,10 +34,16 @@ type counterMode string
 
 const keepCounters, resetCounters counterMode = "keep", "reset"
 
-func parseCounterMode(a command.Args) (counterMode, error) {
+// resetRisk is what resetCounters costs.
+const resetRisk = "--counters reset lets numbers repeat, and applications such as ClickHouse then lose new data without an error"
+
+func parseCounterMode(s *command.Session, a command.Args) (counterMode, error) {
 	mode := counterMode(a.Options[countersOption.Name])
 	if a.Has(countersOption.Name) && mode != keepCounters && mode != resetCounters {
 		return "", command.Usagef("--counters %s: keep or reset", mode)
+	}
+	if mode == resetCounters {
+		s.Warn([]string{resetRisk})
 	}
 	return mode, nil
 }
@@ -80,10 +87,12 @@ type shortfall struct {
 	counter int64 // that it needs
 	steps   int64
 	exists  bool
+	direct  bool // the leader raises it without steps
 }
 
 // checkSteps returns an error if the counters need too many steps for the mode.
 func checkSteps(list []shortfall, mode counterMode) error {
+	list = slices.DeleteFunc(slices.Clone(list), func(s shortfall) bool { return s.direct })
 	var total int64
 	for _, s := range list {
 		total += s.steps
@@ -94,7 +103,7 @@ func checkSteps(list []shortfall, mode counterMode) error {
 	most := slices.MaxFunc(list, func(a, b shortfall) int { return cmp.Compare(a.steps, b.steps) })
 	return fmt.Errorf("nothing was changed: to keep the counters of sequential znodes, %d children must be created and deleted; "+
 		"the next number of %s would have to be %d\n"+
-		"--counters keep does that anyway; --counters reset lets numbers repeat; zkctl backup and restore keep all counters of an ensemble",
+		"--counters keep does that anyway; a leader of zkctl 0.4 or later needs no such steps if you may change the ACL of the znode",
 		total, most.path, most.counter)
 }
 
@@ -110,7 +119,7 @@ func rehearseSteps(ctx context.Context, c *client.Client, list []shortfall) erro
 			_, err := c.Multi(limited, append(stepOps(nil, node, 1), client.CheckOp(childPath(node, stepName), client.AnyVersion))...)
 			if errors.Is(err, client.ErrNoAuth) {
 				return fmt.Errorf("nothing was changed: to keep its counter of sequential znodes, children of %s must be created and deleted: %w\n"+
-					"--counters reset lets numbers repeat", node, client.ErrNoAuth)
+					"use a login that may do that, such as the super user", node, client.ErrNoAuth)
 			}
 			return nil // another error is the expected one, or appears again
 		})
@@ -146,6 +155,11 @@ func (t *transfer) checkCounters(ctx context.Context) error {
 		return err
 	}
 	list = slices.DeleteFunc(list, func(s shortfall) bool { return s.steps <= 0 })
+	if len(index) > 0 {
+		if t.raises, err = findDirect(ctx, t.dst.c, list); err != nil {
+			return err
+		}
+	}
 	if err := checkSteps(list, t.counters); err != nil {
 		return err
 	}
@@ -179,13 +193,17 @@ func eachCounter(ctx context.Context, c *client.Client, list []shortfall, f func
 func stepSize(node string) int { return 2*len(node) + 128 }
 
 func stepOps(ops []client.Op, node string, steps int64) []client.Op {
-	child := childPath(node, stepName)
-	// The child never exists outside of its transaction, so the client's policy has nothing to choose or to warn of.
-	readOnly := client.WithACL(client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
 	for range steps {
-		ops = append(ops, client.CreateOp(child, nil, readOnly), client.DeleteOp(child, client.AnyVersion))
+		ops = appendStep(ops, node, childPath(node, stepName))
 	}
 	return ops
+}
+
+// appendStep appends a step whose create has the given path.
+func appendStep(ops []client.Op, node, create string) []client.Op {
+	// The child never exists outside of its transaction, so the client's policy has nothing to choose or to warn of.
+	readOnly := client.WithACL(client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
+	return append(ops, client.CreateOp(create, nil, readOnly), client.DeleteOp(childPath(node, stepName), client.AnyVersion))
 }
 
 // keepCounter notes the counter that a znode must have at the end.
@@ -202,7 +220,10 @@ func (w *writer) raiseCounters(ctx context.Context) (err error) {
 		if err := eachCounter(ctx, w.c, w.counters, func(s *shortfall, have int64) { s.steps = s.counter - have }); err != nil {
 			return err
 		}
-		if err = w.makeSteps(ctx, seen); !errors.Is(err, client.ErrMaybeWritten) || ctx.Err() != nil {
+		if err = w.raiseDirectly(ctx, w.counters); err == nil {
+			err = w.makeSteps(ctx, seen)
+		}
+		if !errors.Is(err, client.ErrMaybeWritten) || ctx.Err() != nil {
 			break
 		}
 	}

@@ -39,6 +39,7 @@ type importPlan struct {
 	write      []change
 	remove     []change
 	counters   []shortfall
+	raises     bool // the leader raises numbers
 	overwrites int
 	same       int
 	extra      int // znodes that the file lacks, and that stay
@@ -52,7 +53,7 @@ func runImport(ctx context.Context, s *command.Session, a command.Args) error {
 	if err := limit.CheckPath(root); err != nil {
 		return command.Usagef("%w", err)
 	}
-	counters, err := parseCounterMode(a)
+	counters, err := parseCounterMode(s, a)
 	if err != nil {
 		return err
 	}
@@ -76,6 +77,11 @@ func runImport(ctx context.Context, s *command.Session, a command.Args) error {
 	plan, err := planImport(ctx, s, list, root, exists, a.Has("prune"))
 	if err != nil {
 		return err
+	}
+	if slices.ContainsFunc(list, func(e *entry) bool { return e.counter > 0 }) {
+		if plan.raises, err = findDirect(ctx, s.Client, plan.counters); err != nil {
+			return err
+		}
 	}
 	if err := checkSteps(plan.counters, counters); err != nil {
 		return err
@@ -237,7 +243,7 @@ type imported struct {
 }
 
 func (p *importPlan) apply(ctx context.Context, s *command.Session) error {
-	w := &writer{c: s.Client, seen: newProgress(s.Err, "written"), counters: p.counters}
+	w := &writer{c: s.Client, seen: newProgress(s.Err, "written"), counters: p.counters, raises: p.raises}
 	var err error
 	for _, changes := range [][]change{p.write, p.remove} {
 		for _, c := range changes {

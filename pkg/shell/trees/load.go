@@ -36,6 +36,8 @@ type entry struct {
 	// mode and ttl are known only for znodes of the past.
 	mode client.Mode
 	ttl  time.Duration
+	// version is the one that a restore gives it.
+	version int32
 }
 
 // ephemeral reports whether the znode ends with a session.

@@ -18,8 +18,8 @@ func logCommand() command.Command {
 		Name: "log", Args: "PATH", Usage: "show who changed a znode or a tree, and when",
 		Help: "Reads the committed changes from the snapshots and logs on the hosts, oldest first. It needs the same access " +
 			"to the hosts as zkctl backup, and ACLs do not apply. The znode need not exist any more.\n\n" +
-			"Many deletes or creates in a row by one session are one line. After deletes, the last lines name the command " +
-			"that undoes them. The client is known if it is still connected, or if an audit log names it.\n\n" +
+			"Many deletes or creates in a row by one session are one line. The last lines name the commands " +
+			"that undo the largest deletes, and a set or setAcl. The client is known if it is still connected, or if an audit log names it.\n\n" +
 			"If the files do not reach back to --since, it shows the changes that they have, warns, and exits with status 3.",
 		Example: "log -R --since 2h /app",
 		JSON:    []any{logEntry{}},
@@ -145,7 +145,7 @@ func runLog(ctx context.Context, s *command.Session, a command.Args) error {
 	list := array{w: out}
 	read, err := past.KeptChanges(ctx, hosts, s.Whole(root), a.Has("R"), since, until, func(c past.Change) error {
 		c.Path = s.Own(c.Path)
-		if err := table.add(c); err != nil || !s.JSON {
+		if err := table.add(c); err != nil || !s.JSON || c.Op == past.NotEmpty {
 			return err
 		}
 		return list.add(logEntryOf(c, origin(c.Session), a.Has("diff")))
@@ -167,7 +167,7 @@ func runLog(ctx context.Context, s *command.Session, a command.Args) error {
 	if s.JSON {
 		advice = s.Err
 	}
-	table.deletes.advise(advice, a, s.History.Flags(), cutAt(since, read))
+	table.advise(advice, a, s.History.Flags(), cutAt(since, read))
 	if err := out.Flush(); err != nil || read.Short == nil {
 		return err
 	}

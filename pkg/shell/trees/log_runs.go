@@ -2,26 +2,24 @@ package trees
 
 import (
 	"cmp"
-	"fmt"
-	"io"
 	"path"
 	"slices"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/past"
-	"github.com/zkctl/zkctl/internal/quote"
-	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/server/tree"
-	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
 const (
 	// runPause is the longest pause within a run. After the top of its tree was deleted, it is donePause.
 	runPause  = 30 * time.Second
 	donePause = time.Second
-	// mostAdvice is for how many runs of deletes the command that undoes them is shown.
-	mostAdvice = 3
+	// retryPause is the longest pause between two attempts of a recursive delete.
+	retryPause = 10 * time.Minute
+	// keptRuns is how many runs of deletes are remembered at least.
+	keptRuns = 5000
+	// routineFrom is how often a session must go on writing after deletes for these to count as its cleanup.
+	routineFrom = 3
 )
 
 // A run is a series of creates or of deletes by one session, which changes nothing else meanwhile. Other sessions may.
@@ -36,6 +34,9 @@ type run struct {
 	lasting     int  // how many of them were not ephemeral
 	parent      bool // one of them has had children
 	ended       bool
+	batched     bool // it has used a multi
+	refused     bool // its last delete failed, because the znode had children
+	busy        bool // its session went on with other changes
 }
 
 // A runKey names the runs of which only one is open at a time.
@@ -52,7 +53,7 @@ func keyOf(c past.Change) runKey {
 // over reports whether the run cannot go on at a time.
 func (r *run) over(now time.Time) bool {
 	pause := runPause
-	if r.op == past.Delete && r.withTop {
+	if r.op == past.Delete && r.withTop && !r.refused {
 		pause = donePause
 	}
 	return r.ended || now.Sub(r.seen) > pause
@@ -66,41 +67,100 @@ func (r *run) add(c past.Change) {
 		r.top, r.withTop = path.Dir(r.top), false
 	}
 	r.count, r.last, r.seen, r.withTop = r.count+1, c.Zxid, c.Time, r.withTop || c.Path == r.top
+	r.batched, r.refused = r.batched || c.InMulti, false
 	if c.Old != nil && c.Old.Kind != tree.Ephemeral {
 		r.lasting, r.parent = r.lasting+1, r.parent || c.Old.Counter != 0
 	}
 }
 
-// undoable has the runs that have deleted most, and of equal ones the latest.
-type undoable []*run
+// unfinished reports whether the run looks like a recursive delete that has failed or was interrupted.
+func (r *run) unfinished() bool {
+	return !r.busy && (r.refused || r.batched && !r.withTop && r.count >= foldFrom)
+}
 
-func (u *undoable) consider(r *run) {
+// isFirstWrite reports whether a change sets the data of a znode in the transaction that has created it.
+func isFirstWrite(c past.Change) bool {
+	return c.Op == past.SetData && c.Old.Stat.Czxid == int64(c.Zxid)
+}
+
+// A runFinder divides changes into runs.
+type runFinder struct {
+	open       map[runKey]*run
+	deletes    []*run             // that have ended, and can be undone
+	lastDelete map[past.Zxid]*run // of them, by session
+	cleanups   map[past.Zxid]int  // the number of busy ones, by session
+}
+
+// runOf adds a change to its run. The result is nil if changes of its kind have none.
+func (f *runFinder) runOf(c past.Change) *run {
+	if f.open == nil {
+		f.open, f.lastDelete, f.cleanups = map[runKey]*run{}, map[past.Zxid]*run{}, map[past.Zxid]int{}
+	}
+	key := keyOf(c)
+	r := f.open[key]
+	switch {
+	case c.Op == past.NotEmpty:
+		if r = cmp.Or(r, f.lastDelete[c.Session]); r != nil && c.Time.Sub(r.seen) <= runPause {
+			r.refused = true
+		}
+		return nil
+	case isFirstWrite(c):
+		return r
+	case r != nil && (r.over(c.Time) || r.op != c.Op && !key.steps):
+		r.busy = !r.over(c.Time)
+		f.finish(r)
+		r = nil
+	}
+	if c.Op != past.Create && c.Op != past.Delete {
+		return nil
+	}
+	if r == nil {
+		r = &run{runKey: key}
+		f.open[key] = r
+	}
+	r.add(c)
+	return r
+}
+
+func (f *runFinder) finish(r *run) {
+	if r.ended {
+		return
+	}
+	r.ended = true
+	delete(f.open, r.runKey)
 	if r.op != past.Delete || r.lasting == 0 || r.cause != "" || r.steps {
 		return
 	}
-	*u = append(*u, r)
-	slices.SortFunc(*u, func(a, b *run) int { return cmp.Or(cmp.Compare(b.lasting, a.lasting), cmp.Compare(b.first, a.first)) })
-	*u = (*u)[:min(len(*u), mostAdvice)]
+	if r.busy {
+		f.cleanups[r.session]++
+	}
+	if len(f.deletes) == 2*keptRuns {
+		slices.SortFunc(f.deletes, func(a, b *run) int {
+			return cmp.Or(falseFirst(f.isRoutine(a), f.isRoutine(b)), falseFirst(!a.unfinished(), !b.unfinished()), b.lasting-a.lasting, cmp.Compare(b.first, a.first))
+		})
+		f.deletes = f.deletes[:keptRuns]
+		clear(f.lastDelete)
+	}
+	f.deletes, f.lastDelete[r.session] = append(f.deletes, r), r
 }
 
-// advise prints the commands that undo the deletes. Changes before cut were not read.
-func (u undoable) advise(w io.Writer, a command.Args, flags []string, cut cutoff) {
-	line := func(words ...string) string {
-		return "  zkctl znode " + plaintext.Of(quote.Words(append(words, flags...)...))
+func (f *runFinder) finishAll() {
+	for _, r := range f.open {
+		f.finish(r)
 	}
-	for _, r := range slices.SortedFunc(slices.Values(u), func(a, b *run) int { return cmp.Compare(a.first, b.first) }) {
-		if !a.Has("R") && r.parent { // the state before this delete would lack the children
-			fmt.Fprintf(w, "\n%s has had children. To see when they were deleted, and how to undo that:\n%s\n", plaintext.Of(r.top), line("log", "-R", r.top))
-			continue
-		}
-		fmt.Fprintf(w, "\nTo bring back %s deleted at %s:\n%s\n",
-			humanize.Count(r.lasting, "znode"), command.Clock(r.began), line("restore", r.top, "--at", (r.first-1).String()))
-		switch {
-		case !a.Has("R") || r.began.Sub(cut.time) >= donePause:
-		case cut.byFiles:
-			fmt.Fprintln(w, "These deletes may have begun before the oldest files. If znodes are still missing, restore them with --backup.")
-		default:
-			fmt.Fprintln(w, "These deletes may have begun before --since. Check with an earlier point first.")
-		}
+}
+
+// isRoutine reports whether a run looks like the cleanup of an application: that deletes often, and no large trees.
+func (f *runFinder) isRoutine(r *run) bool {
+	return f.cleanups[r.session] >= routineFrom && (!r.withTop || r.count < foldFrom)
+}
+
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
 	}
+	return -1
 }

@@ -31,12 +31,12 @@ type logTable struct {
 	hidden    bool // it only finds the runs
 
 	changes int
-	deletes undoable
-	open    map[runKey]*run
-	rows    []logRow // that wait
-	held    int      // about their size
-	ready   []logLine
-	widths  [5]int
+	runFinder
+	edits  editFinder
+	rows   []logRow // that wait
+	held   int      // about their size
+	ready  []logLine
+	widths [5]int
 }
 
 // A logLine has the time, the zxid, the session, the client, the operation, and the rest, which may have more lines.
@@ -52,8 +52,18 @@ type logRow struct {
 func (r logRow) size() int { return 300 + len(r.line[5]) }
 
 func (t *logTable) add(c past.Change) error {
-	t.changes++
 	r := t.runOf(c)
+	if c.Op == past.NotEmpty {
+		return nil
+	}
+	t.changes++
+	t.edits.add(c)
+	if isFirstWrite(c) && r != nil && r.count >= foldFrom && !t.all {
+		return nil
+	}
+	if c.Op == past.SetData {
+		r = nil
+	}
 	if r == nil || r.count < foldFrom || t.all {
 		row := logRow{run: r, leads: r != nil && r.count == 1}
 		if !t.hidden {
@@ -62,36 +72,6 @@ func (t *logTable) add(c past.Change) error {
 		t.rows, t.held = append(t.rows, row), t.held+row.size()
 	}
 	return t.release(func(r *run) bool { return r.over(c.Time) || t.held > maxHeld })
-}
-
-// runOf adds a change to its run. The result is nil if changes of its kind have none.
-func (t *logTable) runOf(c past.Change) *run {
-	key := keyOf(c)
-	r := t.open[key]
-	if r != nil && (r.over(c.Time) || r.op != c.Op && !key.steps) {
-		t.finish(r)
-		r = nil
-	}
-	if c.Op != past.Create && c.Op != past.Delete {
-		return nil
-	}
-	if r == nil {
-		if t.open == nil {
-			t.open = make(map[runKey]*run)
-		}
-		r = &run{runKey: key}
-		t.open[key] = r
-	}
-	r.add(c)
-	return r
-}
-
-func (t *logTable) finish(r *run) {
-	if !r.ended {
-		r.ended = true
-		delete(t.open, r.runKey)
-		t.deletes.consider(r)
-	}
 }
 
 // release passes on the rows before the first run that goes on. over says whether one has ended.
@@ -123,9 +103,7 @@ func (t *logTable) release(over func(*run) bool) error {
 
 // end prints all that waits.
 func (t *logTable) end() error {
-	for _, r := range t.open {
-		t.finish(r)
-	}
+	t.finishAll()
 	if err := t.release(func(*run) bool { return true }); err != nil {
 		return err
 	}

@@ -53,14 +53,14 @@ func (s *story) printed(t *testing.T, table logTable, cut cutoff) (rows, advice 
 	if err := table.end(); err != nil {
 		t.Fatal(err)
 	}
-	table.deletes.advise(table.out, command.Args{Options: map[string]string{"R": ""}}, nil, cut)
+	table.advise(table.out, command.Args{Options: map[string]string{"R": ""}}, nil, cut)
 	if err := table.out.Flush(); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range regexp.MustCompile(`(?m)  (create|delete|setData) +(.*?)(, in .*)?$|^    (.*)`).FindAllStringSubmatch(b.String(), -1) {
 		rows = append(rows, strings.TrimSpace(m[1]+" "+m[2]+m[4]))
 	}
-	return rows, regexp.MustCompile(`restore .* --at .*|before --since|before the oldest files`).FindAllString(b.String(), -1)
+	return rows, regexp.MustCompile(`restore .* --undo .*|before --since|before the oldest files`).FindAllString(b.String(), -1)
 }
 
 func TestLogTable(t *testing.T) {
@@ -78,12 +78,12 @@ func TestLogTable(t *testing.T) {
 				s.deleteAll(1, "/a", 30)
 			},
 			rows:   []string{"setData /b (0B -> 0B, version 0)", "delete /a (62 znodes at and below it", "setData /b (0B -> 0B, version 0)"},
-			advice: []string{"restore /a --at 0x1"},
+			advice: []string{"restore /a --undo 0x2-0x40", "restore /b --undo 0x21"},
 		},
 		"two commands of one shell": {
 			tell:   func(s *story) { s.deleteAll(1, "/a", 20); s.now += 2 * time.Second; s.deleteAll(1, "/a b", 20) },
 			rows:   []string{"delete /a (21 znodes at and below it", "delete /a b (21 znodes at and below it"},
-			advice: []string{"restore /a --at 0x0", "restore '/a b' --at 0x15"},
+			advice: []string{"restore '/a b' --undo 0x16-0x2a", "restore /a --undo 0x1-0x15"},
 		},
 		"the servers pause": {
 			tell: func(s *story) {
@@ -93,15 +93,15 @@ func TestLogTable(t *testing.T) {
 				s.deleteAll(1, "/a", 20)
 			},
 			rows:   []string{"delete /a (23 znodes at and below it"},
-			advice: []string{"restore /a --at 0x0"},
+			advice: []string{"restore /a --undo 0x1-0x17"},
 		},
 		"few deletes": {
 			tell: func(s *story) { s.deleteAll(1, "/a", 1) }, cut: cutoff{time: time.Unix(1e9, 0)},
-			rows: []string{"delete /a/z0 (0B)", "delete /a (0B)"}, advice: []string{"restore /a --at 0x0", "before --since"},
+			rows: []string{"delete /a/z0 (0B)", "delete /a (0B)"}, advice: []string{"restore /a --undo 0x1-0x2", "before --since"},
 		},
 		"deletes at the start of the files": {
 			tell: func(s *story) { s.deleteAll(1, "/a", 1) }, cut: cutoff{time.Unix(1e9, 0), true},
-			rows: []string{"delete /a/z0 (0B)", "delete /a (0B)"}, advice: []string{"restore /a --at 0x0", "before the oldest files"},
+			rows: []string{"delete /a/z0 (0B)", "delete /a (0B)"}, advice: []string{"restore /a --undo 0x1-0x2", "before the oldest files"},
 		},
 		"ephemerals cannot be restored": {
 			tell: func(s *story) {
@@ -126,7 +126,7 @@ func TestLogTable(t *testing.T) {
 				c.Old.Data, c.New.Data = []byte("a\nb\n"), []byte("a\nc\n")
 				s.add(1, past.SetData, "/c").New.Data = []byte("\x1b")
 			},
-			table: logTable{diff: true},
+			table: logTable{diff: true}, advice: []string{"restore /c --undo 0x3"},
 			rows: []string{
 				`create /a\u202e (1B)`, "+x", "setData /b (4B -> 4B, version 0)", "a", "-b", "+c",
 				"setData /c (0B -> 1B, version 0)", "0B, sha256 e3b0c44298fc -> 1B, sha256 77adfc95029e",
@@ -149,10 +149,34 @@ func TestLogAdvisesOnTheLargestDeletes(t *testing.T) {
 	for i, children := range []int{0, 2 * alignedRows, 0, 30, 0} {
 		s.deleteAll(past.Zxid(i+1), fmt.Sprint("/t", i), children)
 	}
-	want := []string{"restore /t1 --at 0x1", "restore /t3 --at 0x3eb", "restore /t4 --at 0x40a"}
+	want := []string{"restore /t1 --undo 0x2-0x3ea", "restore /t3 --undo 0x3ec-0x40a", "restore /t4 --undo 0x40b"}
 	for lines, table := range map[int]logTable{5: {}, len(s.changes): {all: true}, 0: {hidden: true}} {
 		if rows, advice := s.printed(t, table, cutoff{}); len(rows) != lines || !slices.Equal(advice, want) {
 			t.Errorf("%d lines and %q, want %d and %q", len(rows), advice, lines, want)
 		}
+	}
+}
+
+func TestLogFindsAllAttemptsAmongCleanup(t *testing.T) {
+	var s story
+	for range 4 { // 0x1 to 0x100
+		for i := range 63 {
+			s.add(1, past.Delete, fmt.Sprint("/t/log/", i)).InMulti = true
+		}
+		s.add(1, past.Create, "/t/log/new")
+	}
+	s.deleteAll(2, "/t/obsolete", 1)
+	s.add(3, past.Delete, "/t/a/x")
+	s.add(3, past.NotEmpty, "")
+	s.now += time.Minute
+	s.add(4, past.Delete, "/t/queue/consumed")
+	s.deleteAll(5, "/t/a", 1)
+	s.now += 2 * time.Second
+	s.add(1, past.Create, "/t/late")
+	s.add(5, past.NotEmpty, "")
+	s.deleteAll(6, "/t", 1)
+	want := []string{"restore /t --undo 0x103,0x106-0x107,0x10a-0x10b", "restore /t/obsolete --undo 0x101-0x102", "restore /t/queue/consumed --undo 0x105"}
+	if _, advice := s.printed(t, logTable{}, cutoff{}); !slices.Equal(advice, want) {
+		t.Errorf("got %q, want %q", advice, want)
 	}
 }

@@ -107,10 +107,14 @@ func (t *transfer) moveAtOnce(ctx context.Context) (bool, error) {
 	var steps []change
 	znodes := int64(len(moved))
 	for _, s := range shortfalls(changes) {
+		step := change{path: s.path, steps: s.steps}
+		if t.raises {
+			step.counter, s.steps = s.counter, 1
+		}
 		if znodes += s.steps; znodes > maxOps {
 			return false, nil
 		}
-		steps, total = append(steps, change{path: s.path, steps: s.steps}), total+int(s.steps)*stepSize(s.path)
+		steps, total = append(steps, step), total+int(s.steps)*stepSize(s.path)
 	}
 	if total > maxTransaction {
 		return false, nil

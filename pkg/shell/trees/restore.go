@@ -11,7 +11,6 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
-	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
@@ -19,12 +18,14 @@ func restoreCommand() command.Command {
 	return command.Command{
 		Name: "restore", Args: "PATH", Usage: "bring back deleted znodes from an earlier time",
 		Help: "It reads the earlier state from the snapshots and logs on the hosts, or from a backup, and creates the missing " +
-			"znodes at and below PATH with their data and ACLs. The servers go on serving. znode log shows the zxid to use.\n\n" +
-			"Znodes that were written or created since then stay as they are. Ephemeral znodes, versions, zxids and times are " +
+			"znodes at and below PATH with their data, ACLs and versions. The servers go on serving.\n\n" +
+			"znode log prints the command with --undo. That brings back only what one delete removed, each znode with its last value, or takes back a set or setAcl.\n\n" +
+			"Znodes that were written or created since then stay as they are. Ephemeral znodes, versions of ACLs, zxids and times are " +
 			"not restored. After an interruption, run the command again.\n\n" + countersHelp,
 		Example: "restore /app --at 10m",
 		JSON:    []any{restored{}, restoreStep{}},
 		Options: append(command.PastOptions(),
+			command.Option{Name: "undo", Value: "ZXIDS", Usage: "take back these changes, as znode log names them", Past: true},
 			command.Option{Name: "dry-run", Usage: "only show the changes"},
 			command.Option{Name: "force", Usage: "overwrite znodes that were written since then"},
 			command.Option{Name: "prune", Usage: "delete znodes that were created since then"},
@@ -47,6 +48,9 @@ type restore struct {
 	force, prune bool
 	counters     counterMode
 	was          *former
+	undo         spans // nil if a whole state is restored
+	key          *restoreKey
+	warned       []string
 
 	made     map[string]bool // the znodes that this run has created
 	done     totals
@@ -55,7 +59,7 @@ type restore struct {
 }
 
 // restoreStep is a line of the plan, for programs. Its change may also be finish, for the ACL of a znode that an interrupted
-// run has created, or keep.
+// run has created, version or keep.
 type restoreStep struct {
 	importStep
 	Reason string `json:"reason,omitempty"` // for keep: written, unreadable or ephemeral
@@ -70,19 +74,31 @@ type restored struct {
 	Ephemerals int           `json:"ephemerals"` // that existed then
 }
 
-func runRestore(ctx context.Context, s *command.Session, a command.Args) (err error) {
-	r := &restore{s: s, force: a.Has("force"), prune: a.Has("prune"), made: make(map[string]bool)}
+// parse checks the arguments.
+func (r *restore) parse(a command.Args) (err error) {
 	if r.root, err = znodeArg(a.At(0)); err != nil {
 		return err
 	}
-	if r.counters, err = parseCounterMode(a); err != nil {
+	if r.counters, err = parseCounterMode(r.s, a); err != nil {
 		return err
 	}
 	switch {
-	case !a.InPast():
-		return command.Usagef("restore needs --at with a time or a zxid, or --backup; zkctl znode log -R shows when znodes were deleted")
 	case r.isSystem(r.root):
 		return command.Usagef("%s belongs to the servers; znode get --at shows a former quota, and setquota sets it", r.root)
+	case a.Has("undo") && (a.InPast() || r.prune):
+		return command.Usagef("--undo takes back single changes, so it excludes --at, --backup and --prune")
+	case a.Has("undo"):
+		r.undo, err = parseSpans(a.Options["undo"])
+	case !a.InPast():
+		return command.Usagef("restore needs --at with a time or a zxid, --undo or --backup; zkctl znode log -R shows when znodes were deleted")
+	}
+	return err
+}
+
+func runRestore(ctx context.Context, s *command.Session, a command.Args) (err error) {
+	r := &restore{s: s, force: a.Has("force"), prune: a.Has("prune"), made: make(map[string]bool), key: &restoreKey{s: s}}
+	if err := r.parse(a); err != nil {
+		return err
 	}
 	if r.was, err = r.readPast(ctx, a); err != nil {
 		return err
@@ -95,9 +111,12 @@ func runRestore(ctx context.Context, s *command.Session, a command.Args) (err er
 	case err != nil:
 		return p.warnIfOpen(err)
 	case a.Has("dry-run"):
-		return r.printSteps(p)
+		return cmp.Or(r.printSteps(p), r.checkUndone(p))
 	case p.empty():
 		r.describe(s.Err, p)
+		if err := r.checkUndone(p); err != nil {
+			return err
+		}
 		fmt.Fprintln(s.Err, "nothing to restore; if znodes are still missing, they were deleted before this point")
 		return r.printResult(p)
 	}
@@ -114,9 +133,24 @@ func runRestore(ctx context.Context, s *command.Session, a command.Args) (err er
 		return fmt.Errorf("nothing was changed: %w; run the command again", err)
 	}
 	if p, err = r.apply(ctx, p); err != nil {
-		return fmt.Errorf("%w\n%s; %sthe same command with --at %#x continues", err, r.summary(p, r.done), remedy(ctx, err), r.was.zxid)
+		point := pick(r.undo == nil, fmt.Sprintf(" with --at %#x", r.was.zxid), "")
+		return fmt.Errorf("%w\n%s; %sthe same command%s continues", err, r.summary(p, r.done), remedy(ctx, err), point)
 	}
-	return r.printResult(p)
+	return cmp.Or(r.printResult(p), r.checkUndone(p))
+}
+
+// asSuperUser is the remedy for an ACL that locks the client out.
+const asSuperUser = "log in as the super user (auth.superUser of the inventory), or as another user with the permission"
+
+// checkUndone returns an error if the plan leaves a change that the user wants taken back.
+func (r *restore) checkUndone(p *restorePlan) error {
+	switch {
+	case len(p.barred) > 0 && (r.force || r.was.edits != nil || p.empty()):
+		return fmt.Errorf("cannot restore %s: the present ACL locks this client out: %w; %s", someOf(p.barred), client.ErrNoAuth, asSuperUser)
+	case r.was.edits != nil && len(p.kept) > 0:
+		return fmt.Errorf("%s was changed again since then; --force overwrites that too", p.kept[0].Path)
+	}
+	return nil
 }
 
 // apply makes the changes, and returns the last plan. If a plan only adds, it makes a new one when an application is in its
@@ -139,7 +173,7 @@ func (r *restore) apply(ctx context.Context, p *restorePlan) (*restorePlan, erro
 
 // write carries out one plan.
 func (r *restore) write(ctx context.Context, p *restorePlan) error {
-	w := &writer{c: r.s.Client, seen: newProgress(r.s.Err, "restored"), counters: p.counters}
+	w := &writer{c: r.s.Client, seen: newProgress(r.s.Err, "restored"), counters: p.counters, raises: p.raises, key: r.key}
 	var notPruned error
 	err := p.unlock(ctx, w.c)
 	if err == nil {
@@ -149,10 +183,16 @@ func (r *restore) write(ctx context.Context, p *restorePlan) error {
 		}
 	}
 	if err == nil {
+		err = p.protect(ctx, w)
+	}
+	if err == nil {
 		err = w.addAll(ctx, p.write)
 	}
 	if err == nil {
 		err = w.raiseCounters(ctx)
+	}
+	if err == nil {
+		err = r.raiseVersions(ctx, p)
 	}
 	for _, c := range p.write[:w.done.Created+w.done.Changed] {
 		r.made[c.path] = c.from == nil
@@ -168,7 +208,7 @@ func (r *restore) write(ctx context.Context, p *restorePlan) error {
 		}
 	}
 	last := slices.Concat(w.later, p.unfinished)
-	if err = setACLs(ctx, w.c, last); err != nil && slices.ContainsFunc(last, w.isOpen) {
+	if err = setACLs(ctx, w.c, last); err != nil && slices.ContainsFunc(last, change.leftOpen) {
 		err = errors.Join(err, errOpen)
 	}
 	return errors.Join(notPruned, err)
@@ -178,11 +218,11 @@ func (r *restore) write(ctx context.Context, p *restorePlan) error {
 func remedy(ctx context.Context, err error) string {
 	switch {
 	case errors.Is(err, client.ErrQuotaExceeded) && strings.Contains(err.Error(), "/"+stepName):
-		return "a counter needs room for one more znode: raise the quota with setquota, or add --counters reset, which lets numbers repeat; then "
+		return "a counter needs room for one more znode: raise the quota with setquota; then "
 	case errors.Is(err, client.ErrQuotaExceeded):
 		return "raise the quota with setquota; then "
 	case errors.Is(err, client.ErrNoAuth):
-		return "use a login that has the permission, or change the ACL; then "
+		return asSuperUser + "; then "
 	case lasting(ctx, err):
 		return "remove the cause; then "
 	}
@@ -196,6 +236,9 @@ func (p *restorePlan) steps() (steps []restoreStep) {
 	}
 	for _, c := range p.counters {
 		steps = append(steps, restoreStep{importStep: importStep{Path: c.path, Change: "counter", Counter: c.counter}})
+	}
+	for _, c := range p.versions {
+		steps = append(steps, restoreStep{importStep: importStep{Path: c.path, Change: "version", Bytes: len(c.to.data)}})
 	}
 	for _, c := range p.unfinished {
 		steps = append(steps, restoreStep{importStep: importStep{Path: c.path, Change: "finish", ACL: true}})
@@ -224,16 +267,13 @@ func (r *restore) describe(w io.Writer, p *restorePlan) {
 		}
 		paths[k] = append(paths[k], s.Path)
 	}
-	verbs := map[string]string{"counter": "raise the counter of", "finish": "finish the ACL of"}
+	verbs := map[string]string{"counter": "raise the counter of", "version": "raise the version of", "finish": "finish the ACL of"}
 	for _, k := range kinds {
-		list, why := paths[k], ""
-		if len(list) > 3 {
-			list = append(list[:3:3], "...")
-		}
+		why := ""
 		if k.reason != "" {
 			why = " (" + k.reason + ")"
 		}
-		fmt.Fprintf(w, "%s %s%s: %s\n", cmp.Or(verbs[k.change], k.change), humanize.Count(len(paths[k]), "znode"), why, plaintext.Of(strings.Join(list, ", ")))
+		fmt.Fprintf(w, "%s %s%s: %s\n", cmp.Or(verbs[k.change], k.change), humanize.Count(len(paths[k]), "znode"), why, someOf(paths[k]))
 	}
 	r.remarks(w, p)
 }
@@ -244,10 +284,10 @@ func (r *restore) remarks(w io.Writer, p *restorePlan) {
 		fmt.Fprintf(w, "keep %s (created since then; %s)\n", humanize.Count(p.extra, "znode"), pick(r.prune, "ephemeral or unreadable znodes are below", "--prune deletes"))
 	}
 	if n := r.was.ephemerals; n > 0 {
-		fmt.Fprintf(w, "skip %s; only their clients can create them\n", humanize.Count(n, "ephemeral znode"))
+		fmt.Fprintf(w, "skip %s; only their clients can create them, which may take a restart\n", humanize.Count(n, "ephemeral znode"))
 	}
 	if len(p.write) > 0 {
-		fmt.Fprintf(w, "versions, zxids and times cannot be restored%s\n", pick(r.was.ttls, ", and TTLs start again", ""))
+		fmt.Fprintf(w, "zxids and times cannot be restored%s\n", pick(r.was.ttls, ", and TTLs start again", ""))
 	}
 }
 

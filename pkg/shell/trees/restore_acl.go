@@ -11,6 +11,7 @@ import (
 
 var (
 	errOpen   = errors.New("until the restore is finished, everybody may create children of some restored znodes and change their ACLs")
+	errShut   = errors.New("until the restore is finished, applications cannot create children of some znodes, whose counters are still too low")
 	errClosed = errors.New("the restored znodes have their former ACLs, so the next run needs a login that these permit to create children")
 )
 
@@ -90,14 +91,11 @@ func (p *restorePlan) rehearse(ctx context.Context, c *client.Client) error {
 	return rehearseSteps(ctx, c, slices.DeleteFunc(slices.Clone(p.counters), func(s shortfall) bool { return locked[s.path] }))
 }
 
-// leftOpen reports whether an earlier run has left a znode with a temporary entry for everybody.
+// leftOpen reports whether a run of release 0.3 has left a znode with a temporary entry for everybody.
 func (c change) leftOpen() bool {
 	return c.from != nil && isUnfinished(c.from, c.to) &&
 		slices.ContainsFunc(c.from.acl, func(a client.ACL) bool { return a.ID.Scheme == "world" && !slices.Contains(c.to.acl, a) })
 }
-
-// isOpen reports whether a znode that waits for its ACL has a temporary entry for everybody.
-func (w *writer) isOpen(c change) bool { return c.from == nil && w.world || c.leftOpen() }
 
 // warnIfOpen adds to an error that an earlier run has left znodes open.
 func (p *restorePlan) warnIfOpen(err error) error {
@@ -144,15 +142,16 @@ func (p *restorePlan) closeAfter(ctx context.Context, w *writer, cause error) er
 		switch {
 		case needs[c.path] == 0, final && unlocked[c.path]:
 			closing = append(closing, c)
-		case final && w.isOpen(c):
+		case final && c.leftOpen():
 			closing, note = append(closing, c), errClosed
-		case w.isOpen(c):
+		case c.leftOpen():
 			note = errOpen
+		case note == nil && (c.closed || c.from != nil && isClosed(c.from.acl)):
+			note = errShut
 		}
 	}
 	err := setACLs(context.WithoutCancel(ctx), w.c, closing)
-	// A transaction without an answer may have created more znodes.
-	if err != nil && slices.ContainsFunc(closing, w.isOpen) || w.world && !final && len(needs) > 0 {
+	if err != nil && slices.ContainsFunc(closing, change.leftOpen) {
 		note = errOpen
 	}
 	return errors.Join(err, note)

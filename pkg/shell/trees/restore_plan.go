@@ -14,9 +14,11 @@ import (
 // A restorePlan is what a restore changes, and what it leaves.
 type restorePlan struct {
 	importPlan
+	numbers
 	// unfinished are znodes that still have the ACL with which an interrupted run has created them.
 	unfinished []change
 	locked     []lock
+	barred     []string      // znodes whose ACL has changed, and hides them from the client
 	kept       []restoreStep // znodes that may differ, and stay as they are
 }
 
@@ -28,7 +30,7 @@ const (
 )
 
 func (p *restorePlan) empty() bool {
-	return len(p.write)+len(p.remove)+len(p.counters)+len(p.unfinished) == 0
+	return len(p.write)+len(p.remove)+len(p.counters)+len(p.unfinished)+len(p.versions) == 0
 }
 
 // A sighting is what the servers say about a znode of the past.
@@ -36,6 +38,7 @@ type sighting struct {
 	now     *entry // nil if it is missing
 	differs bool   // its data, which is not kept
 	denied  error  // if its data or its ACL cannot be read
+	hidden  bool   // its data cannot be read
 	hasStat bool
 }
 
@@ -60,7 +63,7 @@ func look(ctx context.Context, c *client.Client, was *entry) (sighting, error) {
 			s.now.acl, s.denied = nil, fmt.Errorf("get the digests in the ACL of %s: %w", was.path, client.ErrNoAuth)
 		}
 	}
-	if dataErr == nil {
+	if s.hidden = dataErr != nil; !s.hidden {
 		s.now.stat, s.hasStat, s.differs = stat, true, string(data) != string(was.data)
 	} else if s.now.acl != nil && !sameACL(was.acl, list) {
 		s.differs = aclStat.Mzxid != was.stat.Mzxid // the new ACL hides the data
@@ -124,6 +127,22 @@ func (r *restore) plan(ctx context.Context) (*restorePlan, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, s := range found {
+		if s.denied == nil && !slices.ContainsFunc(s.now.acl, isKey) {
+			continue
+		}
+		if added, err := r.key.resume(ctx); err != nil {
+			return nil, err
+		} else if added {
+			return r.plan(ctx)
+		}
+		break
+	}
+	return r.planFor(ctx, found)
+}
+
+// planFor makes the plan for the znodes that exist.
+func (r *restore) planFor(ctx context.Context, found map[string]sighting) (*restorePlan, error) {
 	p := new(restorePlan)
 	var counted []change // for the counters
 	skip := ""           // a znode below which nothing is created
@@ -133,9 +152,13 @@ func (r *restore) plan(ctx context.Context) (*restorePlan, error) {
 		case skip != "" && inside(e.path, skip):
 		case s.now == nil && r.made[e.path]: // an application has consumed it
 			skip = e.path
+		case s.now == nil && r.was.edits != nil:
+			return nil, fmt.Errorf("%s: %w; zkctl znode log -R shows how to undo its deletion first", e.path, client.ErrNoNode)
 		case s.now == nil:
 			p.write = append(p.write, change{path: e.path, to: e})
 			counted = append(counted, p.write[len(p.write)-1])
+		case r.was.edits != nil:
+			r.planEdit(p, e, s)
 		case ephemeral(s.now.stat):
 			skip = e.path
 			p.keep(e.path, keptEphemeral)
@@ -146,28 +169,18 @@ func (r *restore) plan(ctx context.Context) (*restorePlan, error) {
 			}
 		}
 	}
-	p.counters = shortfalls(counted)
-	p.stepEarly(r.s.Client.Chroot())
-	if err := r.planNewer(ctx, p, found); err != nil {
+	if err := r.planNumbers(ctx, p, counted); err != nil {
 		return nil, err
+	}
+	r.warnOf(p.repeated, "these znodes were created again and have counted from 0, so sequence numbers may have been given out twice already")
+	r.warnOf(p.lowVersions, "only a leader of zkctl 0.4 or later can restore the high versions of these znodes")
+	if r.undo == nil {
+		if err := r.planNewer(ctx, p, found); err != nil {
+			return nil, err
+		}
 	}
 	p.findLocked()
 	return p, nil
-}
-
-// stepEarly raises the counters of new znodes in the transactions that create them, as far as the steps fit. A step needs
-// room for a child, which a tree that fills its quota does not have at the end.
-func (p *restorePlan) stepEarly(chroot string) {
-	steps := make(map[string]int64)
-	for _, s := range p.counters {
-		steps[s.path] = s.steps
-	}
-	for i, c := range p.write {
-		// After a step, the servers may delete a container before its children come.
-		if c.from == nil && (c.to.mode != client.Container || len(c.to.kids) == 0) {
-			p.write[i].firstSteps = min(steps[c.path], int64(max(maxTransaction-c.size(), 0)/stepSize(chroot+c.path)))
-		}
-	}
 }
 
 func (p *restorePlan) keep(node, reason string) {
@@ -177,14 +190,28 @@ func (p *restorePlan) keep(node, reason string) {
 // planExisting decides on a znode that existed then and exists now.
 func (r *restore) planExisting(p *restorePlan, was *entry, s sighting) {
 	c := change{path: was.path, from: s.now, to: was, data: s.differs, acl: s.now.acl != nil && !sameACL(s.now.acl, was.acl)}
-	if c.acl && isUnfinished(s.now, was) {
+	if c.acl && was.acl != nil && isUnfinished(s.now, was) {
 		p.unfinished = append(p.unfinished, c)
 		if c.acl = false; !c.data {
 			return
 		}
 	}
+	if was.implied || !inside(was.path, r.root) || r.made[was.path] { // a parent is only created
+		return
+	}
+	if s.denied == nil && (r.force || !c.data) && c.writtenVersion() < was.version {
+		p.versions = append(p.versions, c)
+	}
+	if s.now.acl == nil && r.was.aclChanged(was) {
+		p.barred = append(p.barred, was.path)
+	}
+	r.planOverwrite(p, c, s)
+}
+
+// planOverwrite decides whether a znode gets its former data and ACL.
+func (r *restore) planOverwrite(p *restorePlan, c change, s sighting) {
+	was := c.to
 	switch {
-	case !inside(was.path, r.root) || r.made[was.path]: // a parent is only created
 	case r.force && s.denied != nil && !c.acl:
 		p.keep(was.path, keptUnreadable)
 	case r.force && !c.none():
@@ -201,12 +228,12 @@ func (r *restore) planExisting(p *restorePlan, was *entry, s sighting) {
 
 // isTemporary reports whether an entry of an ACL looks like the one that [writer.firstACL] adds.
 func isTemporary(a client.ACL) bool {
-	return a.Perms&^client.PermDelete == client.PermCreate|client.PermAdmin
+	return a.Perms&^(client.PermDelete|client.PermWrite) == client.PermCreate|client.PermAdmin
 }
 
 // isUnfinished reports whether a writer has created a znode again, and has not set its ACL yet.
 func isUnfinished(now, was *entry) bool {
-	return now.stat.Aversion == 0 && now.stat.Czxid != was.stat.Czxid &&
+	return isClosed(now.acl) || now.stat.Aversion == 0 && now.stat.Czxid != was.stat.Czxid &&
 		!slices.ContainsFunc(was.acl, func(a client.ACL) bool { return !slices.Contains(now.acl, a) }) &&
 		!slices.ContainsFunc(now.acl, func(a client.ACL) bool { return !slices.Contains(was.acl, a) && !isTemporary(a) })
 }
@@ -264,7 +291,7 @@ func (r *restore) isSystem(node string) bool {
 }
 
 // topOf returns the highest znode that a restore of root has to create or to finish: root or one of its parents.
-func topOf(ctx context.Context, c *client.Client, root string) (string, error) {
+func topOf(ctx context.Context, c *client.Client, key *restoreKey, root string) (string, error) {
 	ctx, cancel := soon(ctx)
 	defer cancel()
 	if err := c.Sync(ctx, "/"); err != nil {
@@ -273,8 +300,13 @@ func topOf(ctx context.Context, c *client.Client, root string) (string, error) {
 	top := root
 	for node := path.Dir(root); node != "/"; node = path.Dir(node) {
 		list, stat, err := c.ACL(ctx, node)
+		if errors.Is(err, client.ErrNoAuth) {
+			if _, err = key.resume(ctx); err == nil {
+				list, stat, err = c.ACL(ctx, node)
+			}
+		}
 		switch {
-		case errors.Is(err, client.ErrNoNode), stat.Aversion == 0 && len(list) > 1 && slices.ContainsFunc(list, isTemporary):
+		case errors.Is(err, client.ErrNoNode), isClosed(list), stat.Aversion == 0 && len(list) > 1 && slices.ContainsFunc(list, isTemporary):
 			top = node
 		case err != nil && !errors.Is(err, client.ErrNoAuth):
 			return "", err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -40,6 +41,10 @@ type change struct {
 	steps     int64 // if it is not 0, the change only raises the counter by so much
 	// firstSteps raise the counter of a new znode in the transaction that creates it.
 	firstSteps int64
+	counter    int64 // that steps lead to, if the leader can raise it at once
+	// version is the one to raise the znode to, or 0. If the leader cannot do that, it takes versionSteps writes.
+	version, versionSteps int32
+	closed                bool // only the restore may create its children, until its counter is right
 }
 
 // changeOf compares a znode with the wanted one. Either may be nil.
@@ -57,6 +62,9 @@ func (c change) none() bool { return c.from != nil && c.to != nil && !c.data && 
 // size estimates how many bytes the change needs in a transaction.
 func (c change) size() int {
 	n := 64 + len(c.path) + int(c.firstSteps)*stepSize(c.path)
+	if c.version > 0 {
+		n += int(max(c.versionSteps, 1)) * (48 + len(c.path))
+	}
 	if c.to != nil {
 		n += len(c.to.data)
 		for _, a := range c.to.acl {
@@ -66,12 +74,20 @@ func (c change) size() int {
 	return n
 }
 
+// sizeBelow is size for a client with a chroot.
+func (c change) sizeBelow(chroot string) int {
+	c.path = chroot + c.path
+	return c.size()
+}
+
 // restricted reports whether a new znode gets children for which its ACL may not have a permission.
 func (c change) restricted() bool {
 	if c.from != nil || c.to == nil || c.to.acl == nil {
 		return false
 	}
-	return len(c.to.kids) > 0 && !hasIdentity(c.to.acl, "world:anyone:c") || c.to.counter > 0 && !hasIdentity(c.to.acl, "world:anyone:cd")
+	lacks := func(perms string) bool { return !hasIdentity(c.to.acl, "world:anyone:"+perms) }
+	parent, counts := len(c.to.kids) > 0, c.to.counter > 0
+	return c.closed || parent && lacks("c") || counts && lacks("cd") || parent && counts && lacks("a") || c.versionSteps > 0 && lacks("w")
 }
 
 // totals are the changes that a writer has made.
@@ -84,7 +100,7 @@ type totals struct {
 // A writer makes changes, many in one transaction.
 //
 // A znode whose ACL does not let everyone create children gets that ACL only after its children exist. Until then the client's
-// own identity has the permission in addition; a client without one has to give it to everyone.
+// own identity has the permission in addition; a client without one has to give it to everyone, unless it has a key.
 type writer struct {
 	c    *client.Client
 	done totals
@@ -95,12 +111,24 @@ type writer struct {
 	world bool     // the client has no identity
 	later []change // ACLs to set at the end; transactions cannot do that
 
-	counters []shortfall // to raise at the end
+	counters []shortfall      // to raise at the end
+	raises   bool             // the leader raises numbers
+	included map[string]int64 // see include
+	key      *restoreKey      // nil unless this is a restore
 }
 
 func (w *writer) add(ctx context.Context, c change) error {
-	n := c.size() + 2*int(c.firstSteps)*len(w.c.Chroot())
-	if w.size+n > maxTransaction || len(w.batch) == maxOps {
+	n := c.sizeBelow(w.c.Chroot())
+	if w.raises && c.from == nil && c.to.counter > 0 && c.to.acl != nil {
+		w.include(c.path, c.to.counter)
+		n += stepSize(w.c.Chroot() + c.path)
+	}
+	if parent := path.Dir(c.path); w.included[parent] > 0 && (len(w.batch) == 0 || path.Dir(w.batch[len(w.batch)-1].path) != parent) {
+		n += stepSize(w.c.Chroot() + parent)
+	}
+	// A container gets its counter with its first child, so both need room.
+	crowded := c.to != nil && c.to.awaitsChild() && (w.size > maxTransaction/2 || len(w.batch) > maxOps/2)
+	if w.size+n > maxTransaction || len(w.batch) == maxOps || crowded {
 		if err := w.flush(ctx); err != nil {
 			return err
 		}
@@ -123,17 +151,17 @@ func (w *writer) addAll(ctx context.Context, changes []change) error {
 // ops returns the operations of a transaction.
 func (w *writer) ops(batch []change) []client.Op {
 	ops := make([]client.Op, 0, len(batch))
+	raised := make(map[string]bool)
 	for _, c := range batch {
 		switch {
+		case c.counter > 0:
+			ops = raiseOps(ops, c.path, c.counter)
 		case c.steps > 0:
 			ops = stepOps(ops, c.path, c.steps)
 		case c.to == nil:
 			ops = append(ops, client.DeleteOp(c.path, c.from.stat.Version))
-		case c.from == nil && c.to.acl == nil:
-			ops = append(ops, client.CreateOp(c.path, c.to.data))
 		case c.from == nil:
-			ops = append(ops, client.CreateOp(c.path, c.to.data, client.WithACL(w.firstACL(c)...), c.to.mode, client.TTL(c.to.ttl)))
-			ops = stepOps(ops, c.path, c.firstSteps)
+			ops = w.createOps(ops, c, raised)
 		case c.data:
 			ops = append(ops, client.SetOp(c.path, c.to.data, c.from.stat.Version))
 		}
@@ -146,9 +174,15 @@ func (w *writer) firstACL(c change) []client.ACL {
 	if !c.restricted() {
 		return c.to.acl
 	}
+	if c.closed {
+		return w.key.closed(c.to.acl)
+	}
 	own := client.ACL{Perms: client.PermCreate | client.PermAdmin, ID: client.ID{Scheme: "auth"}}
 	if c.to.counter > 0 {
 		own.Perms |= client.PermDelete
+	}
+	if c.versionSteps > 0 {
+		own.Perms |= client.PermWrite
 	}
 	if w.world {
 		own.ID = client.ID{Scheme: "world", ID: "anyone"}
@@ -171,8 +205,12 @@ func (w *writer) flush(ctx context.Context) error {
 		if err == nil {
 			break
 		}
-		if errors.Is(err, client.ErrInvalidACL) && !w.world && slices.ContainsFunc(batch, change.restricted) {
-			w.world = true
+		if errors.Is(err, client.ErrInvalidACL) && !w.world && !w.key.inUse() && slices.ContainsFunc(batch, change.restricted) {
+			if w.world = w.key == nil; !w.world {
+				if err := w.key.use(ctx); err != nil {
+					return err
+				}
+			}
 			continue
 		}
 		if !errors.Is(err, client.ErrMaybeWritten) || ctx.Err() != nil {

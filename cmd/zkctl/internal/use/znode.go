@@ -120,7 +120,7 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args, typed typedFlags
 		return err
 	}
 	connects := o.command.Offline == nil || !o.command.Offline(a)
-	if err := typed.check(connects, o.command.HostsOnly || a.Has("at") && !a.Has("backup")); err != nil {
+	if err := typed.check(connects, o.command.HostsOnly || a.Has("undo") || a.Has("at") && !a.Has("backup")); err != nil {
 		return err
 	}
 	var c *client.Client
