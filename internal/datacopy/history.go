@@ -1,6 +1,7 @@
 package datacopy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -21,7 +23,9 @@ type history struct {
 	side      Side
 	snapshots []storage.NamedFile
 	logs      []storage.NamedFile
-	live      bool // the server may be writing the last log
+	record    logwalk.Record
+	skipped   []logwalk.Skipped // by load
+	live      bool              // the server may be writing the last log
 	// repeated makes walk read the logs as Apache ZooKeeper does at its start, and gets the transactions that they have
 	// more than once. A follower before 3.9.3 logs them again if it has to join its leader again (ZOOKEEPER-4394). If its
 	// log rolls meanwhile, the files overlap, and the server later skips a part of them without notice.
@@ -30,6 +34,9 @@ type history struct {
 
 func list(s Side, live bool) (h history, err error) {
 	h = history{side: s, live: live}
+	if h.record, err = storage.Recorded(disk.OS{}, s.snapshots()); err != nil { // first, because a server adds files
+		return h, err
+	}
 	if h.snapshots, _, err = storage.List(disk.OS{}, s.snapshots()); err != nil {
 		return h, err
 	}
@@ -43,90 +50,94 @@ type base struct {
 	tree *tree.Tree
 	zxid int64
 	path string // "" for the empty tree: 3.4 writes its first snapshot only after many transactions
+	// digest is the one that the tree must have. Before the zxid settled, a fuzzy snapshot may be ahead of it.
+	digest  logwalk.Digest
+	settled int64
+}
+
+func walkFiles(dir string, files []storage.NamedFile) (list []logwalk.File) {
+	for _, f := range files {
+		list = append(list, logwalk.File{Path: filepath.Join(dir, f.Name), Zxid: f.Zxid})
+	}
+	return list
 }
 
 // load reads the newest valid snapshot.
-func (h history) load(o tree.Options) (base, error) {
-	for _, f := range slices.Backward(h.snapshots) {
-		path := filepath.Join(h.side.snapshots(), f.Name)
-		t, _, err := storage.ReadSnapshotFile(path, o)
-		if !errors.Is(err, storage.ErrCorrupt) {
-			return base{t, f.Zxid, path}, err
+func (h *history) load(o tree.Options) (base, error) {
+	b, w := base{tree: tree.New(o)}, logwalk.Walk{Goal: logwalk.End}
+	err := w.Start(walkFiles(h.side.snapshots(), h.snapshots), func(f logwalk.File) error {
+		t, info, err := storage.ReadSnapshotFile(f.Path, o)
+		if err == nil {
+			b = base{tree: t, zxid: f.Zxid, path: f.Path, settled: max(info.DigestZxid, f.Zxid) + 1}
 		}
-	}
+		return err
+	})
 	// The first leaders of an ensemble may have written nothing. Only 3.4 has no snapshot even then.
 	v, _ := apache.ParseVersion(h.side.Version)
-	if len(h.logs) > 0 && h.logs[0].Zxid > 1<<32+1 && !v.Before(5, 0) {
-		return base{}, fmt.Errorf("%w: %s has no valid snapshot, and the logs start with 0x%x", storage.ErrCorrupt, h.side.snapshots(), h.logs[0].Zxid)
+	if err == nil && !w.Begun && len(h.logs) > 0 && !logwalk.IsFirst(h.logs[0].Zxid) && !v.Before(5, 0) {
+		err = fmt.Errorf("%w: %s has no valid snapshot, and the logs start with 0x%x", storage.ErrCorrupt, h.side.snapshots(), h.logs[0].Zxid)
 	}
-	return base{tree: tree.New(o)}, nil
+	h.skipped = w.Skipped
+	return b, err
 }
 
-// errEnough ends a walk without an error.
-var errEnough = errors.New("enough records")
+// replayChecked is replay, after which the tree must have the digest in the log.
+func (h history) replayChecked(ctx context.Context, b *base, to int64) error {
+	if err := replay(ctx, h, b, to); err != nil || b.digest.Zxid < b.settled {
+		return err
+	}
+	return h.record.CheckDigest(b.digest, b.tree.Digest())
+}
 
-// walk visits the transaction from, if the logs have it, and all later ones. It returns the last zxid. It fails if
-// transactions are missing.
-func (h history) walk(ctx context.Context, from int64, visit func(storage.Record, *txn.Txn) error) (last int64, err error) {
-	last = from
+// walk visits the transaction from, if the logs have it, and the later ones up to goal. It returns the last zxid. It
+// fails if transactions are missing.
+func (h history) walk(ctx context.Context, from, goal int64, visit func(storage.Record, *txn.Txn) error) (int64, error) {
+	w := logwalk.Walk{Logs: walkFiles(h.side.logs(), h.logs), Record: h.record, Goal: goal, WithBase: h.repeated == nil, Skipped: h.skipped}
+	w.From(from)
 	begun := false
-	for i := h.firstLog(from); i < len(h.logs) && err == nil; i++ {
-		path := filepath.Join(h.side.logs(), h.logs[i].Name)
-		err = h.read(path, i == len(h.logs)-1, func(rec storage.Record) error {
-			seen := rec.Zxid < last || rec.Zxid == last && begun
-			switch {
-			case seen && (h.repeated == nil || last == from):
-				return nil
-			case rec.Zxid > last && !storage.Follows(last, rec.Zxid):
-				return fmt.Errorf("%w: %s goes on with 0x%x after 0x%x", storage.ErrCorrupt, path, rec.Zxid, last)
-			}
-			x, err := txn.Decode(rec.Data)
-			if err != nil {
-				return fmt.Errorf("%w: %s: %w", storage.ErrCorrupt, path, err)
-			}
-			if seen {
-				h.repeated(x)
-				return nil
-			}
-			last, begun = rec.Zxid, true
-			if err := visit(rec, x); err != nil {
-				return err
-			}
-			return ctx.Err()
-		})
+	take := func(path string, rec storage.Record) error {
+		place, err := w.Take(rec.Zxid)
+		seen := place != logwalk.Next && (begun || rec.Zxid != from)
+		if err != nil || seen && (h.repeated == nil || w.Last == from) {
+			return err
+		}
+		x, err := txn.Decode(rec.Data)
+		if err != nil {
+			return fmt.Errorf("%w: %s: %w", storage.ErrCorrupt, path, err)
+		}
+		if seen {
+			h.repeated(x)
+			return nil
+		}
+		begun = true
+		if err := visit(rec, x); err != nil || rec.Zxid == goal {
+			return cmp.Or(err, logwalk.ErrDone)
+		}
+		return ctx.Err()
+	}
+	err := w.Run(func(i int) (int64, error) {
+		l, err := storage.OpenLog(w.Logs[i].Path)
+		if err != nil {
+			return 0, err
+		}
+		defer l.Close()
+		err = h.read(l, w.Logs[i].Path, i == len(h.logs)-1, take)
 		// A full disk damages the log of Apache ZooKeeper. It does not read that log again if the next one has all that follows.
-		if errors.Is(err, storage.ErrCorrupt) && last == from && i+1 < len(h.logs) && h.logs[i+1].Zxid == from+1 {
+		if errors.Is(err, storage.ErrCorrupt) && w.Last == from && i+1 < len(h.logs) && h.logs[i+1].Zxid == from+1 {
 			err = nil
 		}
-	}
-	if errors.Is(err, errEnough) {
-		err = nil
-	}
-	return last, err
-}
-
-// firstLog returns the index of the log with which a walk begins.
-func (h history) firstLog(from int64) (first int) {
-	for i, f := range h.logs {
-		if f.Zxid <= from || h.repeated != nil && f.Zxid == from+1 {
-			first = i
-		}
-	}
-	return first
+		return l.Offset(), err
+	})
+	return w.Last, err
 }
 
 // read visits the records of a log, up to a torn end.
-func (h history) read(path string, newest bool, visit func(storage.Record) error) error {
-	l, err := storage.OpenLog(path)
-	if err != nil {
-		return err
-	}
-	defer l.Close()
+func (h history) read(l *storage.LogReader, path string, newest bool, visit func(string, storage.Record) error) error {
 	for {
 		rec, err := l.Next()
 		switch {
 		case err == nil:
-			if err := visit(rec); err != nil {
+			if err := visit(path, rec); err != nil {
 				return err
 			}
 		case newest && h.live && (errors.Is(err, io.EOF) || errors.Is(err, storage.ErrCorrupt)):
@@ -158,13 +169,6 @@ func (h history) checkEnd(l *storage.LogReader, path string, err error) error {
 // A milestones value has the zxids of snapshots that are not used, and that the logs must therefore have. A snapshot
 // from a leader leaves a gap in the logs, and the zxids do not show a gap before a new epoch.
 type milestones map[int64]bool
-
-func (m milestones) check(s Side) error {
-	for zxid := range m {
-		return fmt.Errorf("%w: snapshot 0x%x in %s cannot be read, and the logs do not have that zxid", storage.ErrCorrupt, zxid, s.snapshots())
-	}
-	return nil
-}
 
 // again repeats work on the files of a running server, which may be purged, truncated or incomplete for a moment.
 func again(ctx context.Context, attempts int, work func() error) error {

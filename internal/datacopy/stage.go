@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -34,14 +35,17 @@ func (c copier) progressFile() string {
 	return filepath.Join(c.To.snapshots(), incomingName, "progress")
 }
 
-// check reads the source as a copy would.
+// check reads the source as a copy would, and compares the digest of its tree.
 func check(ctx context.Context, r Request) error {
 	if err := checkWhole(r.From); err != nil {
 		return err
 	}
 	return again(ctx, liveAttempts, func() error {
-		_, err := readSource(ctx, r, true, func(storage.Record) error { return nil })
-		return err
+		s, err := readSource(ctx, r, true, func(storage.Record) error { return nil })
+		if err != nil || s.flatten {
+			return err
+		}
+		return s.files.replayChecked(ctx, &s.base, s.Last)
 	})
 }
 
@@ -58,7 +62,8 @@ func checkWhole(s Side) error {
 // source is the result of reading all data.
 type source struct {
 	progress
-	base base
+	base  base
+	files history
 	// flatten means that the target cannot read the base or a transaction, but it can read the tree at the end. That
 	// tree is in base then.
 	flatten bool
@@ -74,16 +79,10 @@ func readSource(ctx context.Context, r Request, live bool, write func(storage.Re
 	if s.base, err = h.load(r.Tree); err != nil {
 		return s, err
 	}
-	skipped := milestones{}
-	for _, f := range h.snapshots {
-		if f.Zxid > s.base.zxid {
-			skipped[f.Zxid] = true
-		}
-	}
+	s.files = h
 	target, from := readerOf(r.To), s.base.zxid
 	s.flatten, s.Snapshots = target.checkTree(s.base.tree) != nil, h.snapshots
-	s.Last, err = h.walk(ctx, from, func(rec storage.Record, x *txn.Txn) error {
-		delete(skipped, rec.Zxid)
+	s.Last, err = h.walk(ctx, from, logwalk.End, func(rec storage.Record, x *txn.Txn) error {
 		s.Logged, s.Checksum, s.final = true, adler32.Checksum(rec.Data), nil
 		if !target.reads(x) {
 			s.flatten = s.flatten || rec.Zxid > from
@@ -98,15 +97,10 @@ func readSource(ctx context.Context, r Request, live bool, write func(storage.Re
 	if s.empty() && target.apache {
 		return s, refuse("start the server, wait until it serves, and run the command again", "%s has no data, and Apache ZooKeeper would vote without them", r.From.DataDir)
 	}
-	for zxid := range skipped {
-		if int32(zxid) == 0 && zxid <= s.Last { // the start of an epoch is not a transaction
-			delete(skipped, zxid)
-		}
+	if !s.flatten {
+		return s, nil
 	}
-	if err := skipped.check(r.From); err != nil || !s.flatten {
-		return s, err
-	}
-	if err := replay(ctx, h, &s.base, s.Last); err != nil {
+	if err := h.replayChecked(ctx, &s.base, s.Last); err != nil {
 		return s, err
 	}
 	return s, target.checkTree(s.base.tree)
@@ -197,7 +191,7 @@ func (c copier) extend(ctx context.Context) (int64, error) {
 		}
 	}
 	target, log, continues := readerOf(c.To), c.newLog(), !p.Logged && len(since) == 0
-	last, err := h.walk(ctx, p.Last, func(rec storage.Record, x *txn.Txn) error {
+	last, err := h.walk(ctx, p.Last, logwalk.End, func(rec storage.Record, x *txn.Txn) error {
 		delete(since, rec.Zxid)
 		if rec.Zxid == p.Last {
 			continues = adler32.Checksum(rec.Data) == p.Checksum

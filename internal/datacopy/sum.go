@@ -65,14 +65,12 @@ func replay(ctx context.Context, h history, b *base, to int64) error {
 	if b.zxid == to {
 		return nil
 	}
-	last, err := h.walk(ctx, b.zxid, func(rec storage.Record, x *txn.Txn) error {
-		if rec.Zxid > b.zxid && rec.Zxid <= to {
+	last, err := h.walk(ctx, b.zxid, to, func(rec storage.Record, x *txn.Txn) error {
+		if rec.Zxid > b.zxid {
+			b.digest.Note(x)
 			b.tree.Replay(x)
 			b.tree.SetLastZxid(rec.Zxid)
 			b.zxid, b.path = rec.Zxid, ""
-		}
-		if rec.Zxid >= to {
-			return errEnough
 		}
 		return nil
 	})
@@ -90,7 +88,7 @@ func sum(ctx context.Context, r Request) (Sums, error) {
 		if err != nil {
 			return Sums{}, errors.New(err.Error()) // it was complete before, so the server has replaced it
 		}
-		b = base{t, info.Zxid, path}
+		b = base{tree: t, zxid: info.Zxid, path: path}
 	}
 	err := again(ctx, sumAttempts, func() error {
 		h, err := list(r.From, true)

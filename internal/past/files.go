@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -31,12 +31,12 @@ type files struct {
 	disk.FS
 	snapshots, logs []file
 	open            map[string]disk.File
-	epochStarts     map[int64]int64 // see storage.EpochStarts
+	record          logwalk.Record
 }
 
 // holdFiles opens the files of data directories, or of their version-2.
 func holdFiles(fsys disk.FS, dirs []string) (*files, error) {
-	f := &files{FS: fsys, open: map[string]disk.File{}, epochStarts: map[int64]int64{}}
+	f := &files{FS: fsys, open: map[string]disk.File{}}
 	for _, dir := range dirs {
 		if st, err := fsys.Stat(filepath.Join(dir, storage.VersionDir)); err == nil && st.Dir {
 			dir = filepath.Join(dir, storage.VersionDir)
@@ -45,7 +45,9 @@ func holdFiles(fsys disk.FS, dirs []string) (*files, error) {
 			f.close()
 			return nil, err
 		}
-		maps.Copy(f.epochStarts, storage.EpochStarts(fsys, dir))
+		if record, _ := storage.Recorded(fsys, dir); record.Path != "" { // without it, the other hosts confirm where epochs ended
+			f.record = record
+		}
 	}
 	if len(f.open) == 0 {
 		return nil, fmt.Errorf("there is no snapshot and no log in %q", dirs)
@@ -153,29 +155,31 @@ func endOfLog(l *storage.LogReader, log file, end error) (lost string, err error
 
 // walk calls visit with the transactions after a zxid, up to last or to the first gap. It returns the zxid that it reached.
 func (f *files) walk(ctx context.Context, after, last int64, visit func(txn.Header, []byte) error) (int64, error) {
-	for i, log := range f.logs {
-		if after >= last {
-			break
+	w := logwalk.Walk{Logs: walkFiles(f.logs), Record: f.record, Goal: last}
+	w.From(after)
+	err := w.Run(func(i int) (int64, error) {
+		if w.Last >= last {
+			return 0, logwalk.ErrDone
 		}
-		if i+1 < len(f.logs) && f.logs[i+1].zxid <= after+1 {
-			continue
-		}
-		_, err := f.readLog(ctx, log, func(h txn.Header, data []byte) error {
-			switch {
-			case h.Zxid <= after:
-				return nil
-			case h.Zxid > last || !storage.Follows(after, h.Zxid):
-				return errEnough
+		var valid int64
+		_, err := f.readLog(ctx, f.logs[i], func(h txn.Header, data []byte) error {
+			valid += int64(len(data))
+			if place, err := w.Take(h.Zxid); place != logwalk.Next {
+				return err
 			}
-			after = h.Zxid
 			return visit(h, data)
 		})
-		if errors.Is(err, errEnough) {
-			break
-		}
-		if err != nil {
-			return after, err
-		}
+		return valid, err
+	})
+	if errors.Is(err, logwalk.ErrCorrupt) {
+		err = nil
 	}
-	return after, nil
+	return w.Last, err
+}
+
+func walkFiles(files []file) (list []logwalk.File) {
+	for _, f := range files {
+		list = append(list, logwalk.File{Path: f.path, Zxid: f.zxid})
+	}
+	return list
 }

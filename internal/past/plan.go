@@ -1,6 +1,7 @@
 package past
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -193,7 +195,7 @@ func (t *timeline) tooLate(ctx context.Context, p Point) error {
 
 // bases returns the snapshots, after the empty tree if the logs begin with that.
 func (t *timeline) bases() []file {
-	if len(t.logs) > 0 && (t.logs[0].zxid == 1 || t.logs[0].zxid == 1<<32|1) {
+	if len(t.logs) > 0 && logwalk.IsFirst(t.logs[0].zxid) {
 		return append([]file{{}}, t.snapshots...)
 	}
 	return t.snapshots
@@ -232,28 +234,30 @@ func (t *timeline) gapAfter(ctx context.Context, base file) (int64, error) {
 
 // chooseBase finds the newest snapshot from which the logs lead to the points.
 func (t *timeline) chooseBase(ctx context.Context, p *plan) (found bool, err error) {
-	for _, base := range slices.Backward(t.bases()) {
-		if base.zxid > p.At.Zxid {
-			continue
-		}
+	bases, w := t.bases(), logwalk.Walk{Goal: p.At.Zxid}
+	err = w.Start(walkFiles(bases), func(f logwalk.File) error {
+		base := bases[slices.IndexFunc(bases, func(b file) bool { return b.path == f.Path })]
 		joins, whole, err := t.between(ctx, base.zxid, p.Until.Zxid)
 		if err != nil || !whole {
-			return false, err
+			return cmp.Or(err, errGap)
 		}
 		c, ok, err := t.usable(ctx, base)
 		if err != nil {
-			return false, err
+			return err
 		}
 		if !ok || c.last > p.At.Zxid {
-			continue
+			return logwalk.Unusable(errGap)
 		}
 		p.base, p.Base, p.Written, p.last, p.Joins = base, base.zxid, base.written, p.Until.Zxid, append(p.Joins, joins...)
 		if p.Check = !t.exact(base, c) && (t.req.Checked == nil || *t.req.Checked != base.zxid); p.Check {
 			p.last = max(t.nextSnapshot(base.zxid), p.At.Zxid)
 		}
-		return true, nil
+		return nil
+	})
+	if errors.Is(err, errGap) {
+		return false, nil
 	}
-	return false, nil
+	return w.Begun, err
 }
 
 // nextSnapshot returns the zxid at which the next snapshot was begun. A server writes only one at a time, so that

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -76,19 +78,24 @@ type run struct {
 // A timeline is the history in the files of a host. It reads the logs from the newest one backwards, as far as needed.
 type timeline struct {
 	*files
-	req    request
-	points [2]Point // request.At and request.Until
-	limit  int64    // later records are ignored
-	unread int      // the logs before this one
-	logged []run
-	runs   []run // all that are known, oldest first
-	seen   map[string]contents
-	grades map[int64]grade // by join.Last
-	notes  []string
+	req     request
+	points  [2]Point // request.At and request.Until
+	limit   int64    // later records are ignored
+	unread  int      // the logs before this one
+	logged  []run
+	runs    []run // all that are known, oldest first
+	seen    map[string]contents
+	grades  map[int64]grade  // by join.Last
+	digests map[int64]uint64 // that the logs have for the zxids of snapshots; 0 means unknown
+	notes   []string
 }
 
 func newTimeline(f *files, r request) *timeline {
 	t := &timeline{files: f, req: r, limit: math.MaxInt64, unread: len(f.logs), seen: map[string]contents{}, grades: map[int64]grade{}}
+	t.digests = map[int64]uint64{}
+	for _, s := range f.snapshots {
+		t.digests[s.zxid] = 0
+	}
 	if r.Serving {
 		t.limit = r.Applied
 	}
@@ -124,6 +131,9 @@ func (t *timeline) extend(ctx context.Context) error {
 		r := &runs[len(runs)-1]
 		if r.last = m; h.Type != proto.OpError { // it has no digest, and changes nothing
 			last = data
+		}
+		if _, wanted := t.digests[h.Zxid]; wanted {
+			t.digests[h.Zxid] = digestAfter(last)
 		}
 		for i, p := range t.points {
 			if p.includes(m) {
@@ -211,7 +221,7 @@ func (t *timeline) arrange() {
 
 // fromEmpty reports whether the logs begin with the first transaction of a database. Release 3.4 has no snapshot then.
 func (t *timeline) fromEmpty() bool {
-	return t.unread == 0 && len(t.logged) > 0 && (t.logged[0].first.Zxid == 1 || t.logged[0].first.Zxid == 1<<32|1)
+	return t.unread == 0 && len(t.logged) > 0 && logwalk.IsFirst(t.logged[0].first.Zxid)
 }
 
 // insert adds a run for a zxid that no other has. Its transaction happened before the next one, and before latest.
@@ -239,7 +249,14 @@ func (t *timeline) contentsOf(ctx context.Context, snap file) (c contents, ok bo
 	if seen {
 		return c, c.last >= 0, nil
 	}
-	c, err = t.examine(ctx, snap, counter(snap.zxid) == 0)
+	want := t.digests[snap.zxid]
+	c, err = t.examine(ctx, snap, want != 0 || counter(snap.zxid) == 0)
+	// A subtree has no digest. But if the snapshot is right, so is what logs without a gap make of it.
+	if err == nil && want != 0 && c.closed && c.last == snap.zxid {
+		if err = t.record.CheckDigest(logwalk.Digest{Zxid: snap.zxid, Want: &txn.Digest{Version: txn.DigestVersion, Tree: want}}, c.digest); err != nil {
+			err = fmt.Errorf("snapshot %s: %w", snap.path, err)
+		}
+	}
 	if errors.Is(err, storage.ErrCorrupt) {
 		c, err, t.notes = contents{last: -1}, nil, append(t.notes, err.Error())
 	}
@@ -268,11 +285,11 @@ func (t *timeline) joinAfter(ctx context.Context, i int) (join, error) {
 
 func (t *timeline) gradeOf(ctx context.Context, a, b run) (grade, error) {
 	last, next := a.last.Zxid, b.first.Zxid
-	recorded, hasRecord := t.epochStarts[next|1]
+	recorded, hasRecord := t.record.EpochStarts[next|1]
 	switch {
 	case b.logged && next == last+1:
 		return proved, nil
-	case b.logged && !storage.Follows(last, next), !b.logged && counter(next) != 0:
+	case b.logged && !logwalk.Follows(last, next), !b.logged && counter(next) != 0:
 		return broken, nil
 	case hasRecord && recorded == last:
 		return proved, nil

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -24,8 +25,8 @@ import (
 // vote until it has copied a leader's history.
 
 // checkTree compares the recovered tree with the digest of the last transaction. If they
-// differ, a member of an ensemble does not use the tree. A standalone server does, with a
-// warning, as no other server has the state. fuzzy means that the tree may be newer than
+// differ, a member of an ensemble does not use the tree. A standalone server does not start,
+// unless its snapshot has no digest and proves nothing. fuzzy means that the tree may be newer than
 // its zxid: Apache servers write and send such snapshots, and later transactions correct
 // them.
 func (s *Server) checkTree(r *storage.Recovered) (fuzzy bool, err error) {
@@ -52,6 +53,10 @@ func (s *Server) checkTree(r *storage.Recovered) (fuzzy bool, err error) {
 	d := &pipeline.DigestMismatchError{Zxid: last.Zxid, Type: last.Type, Have: have, Want: last.Digest.Tree, Leader: zab.None}
 	if s.cfg.Distributed() {
 		return false, d
+	}
+	if in.HasDigest {
+		return false, fmt.Errorf("%w: %s; zkctl txnlog verify %s shows the first difference; restore a backup, or set digest.enabled=false to serve this tree",
+			storage.ErrCorrupt, d.Error(), quote.Paths(s.dirs()...))
 	}
 	s.conditions.Set(condition.TreeDiffers, d.Error()+"; the server uses this tree, as no other server has the state",
 		"zkctl txnlog verify "+quote.Paths(s.dirs()...)+" shows the first difference; then restore a backup, or correct the data")
@@ -142,7 +147,7 @@ func (s *Server) termBegan(t quorum.Term) {
 // wrongDigestsName is a file in version-2. It contains the sid of a leader whose digests
 // did not match the state that it had sent, and the epoch. After a restart, they still do
 // not match.
-const wrongDigestsName = "zkctl.unfit"
+const wrongDigestsName = logwalk.UnfitName
 
 func (s *Server) wrongDigestsPath() string {
 	return filepath.Join(s.cfg.DataDir, storage.VersionDir, wrongDigestsName)

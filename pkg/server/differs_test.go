@@ -61,18 +61,21 @@ func (r *running) differs() string {
 }
 
 // TestDigestMismatchStandalone: no other server has the state. The server
-// stops. After a restart with a tree that differs, it serves and sets a
-// condition.
+// stops. It starts with a tree that differs only if digests are switched off.
 func TestDigestMismatchStandalone(t *testing.T) {
-	r := run(t, dirWithWrongDigest(t), freePort(t), "")
-	s := fourletter.Client{}.Status(t.Context(), r.address)
-	if s.State != fourletter.Serving || len(s.Conditions) != 1 || !strings.Contains(s.Conditions[0].Text, "after transaction 0x1 ") || !strings.Contains(s.Conditions[0].Do, "zkctl txnlog verify "+r.cfg.DataDir) {
-		t.Errorf("%+v", s)
+	dir := dirWithWrongDigest(t)
+	err := tryRun(t, "admin.enableServer=false\ndataDir="+dir+"\n")
+	if !errors.Is(err, storage.ErrCorrupt) || !strings.Contains(err.Error(), "after transaction 0x1 ") || !strings.Contains(err.Error(), "zkctl txnlog verify "+dir) {
+		t.Errorf("the start: %v", err)
 	}
-	r.pipeline.Commit([]zab.Proposal{wrongDigest(2)})
+	if r := run(t, dir, freePort(t), "digest.enabled=false\n"); !r.pipeline.Serving() {
+		t.Error("it does not serve without digests")
+	}
+	r := run(t, t.TempDir(), freePort(t), "")
+	r.pipeline.Commit([]zab.Proposal{wrongDigest(1)})
 	eventually(t, "it stops serving", func() bool { return !r.pipeline.Serving() })
 	var differs *pipeline.DigestMismatchError
-	if err := r.stop(); !errors.As(err, &differs) || differs.Zxid != 2 || !strings.Contains(err.Error(), "the next start rebuilds the tree from the disk") {
+	if err := r.stop(); !errors.As(err, &differs) || differs.Zxid != 1 || !strings.Contains(err.Error(), "the next start rebuilds the tree from the disk") {
 		t.Errorf("it ended with %v", err)
 	}
 }

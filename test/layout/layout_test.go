@@ -28,7 +28,8 @@ func may() map[string][]string {
 		"inventory":             {"internal/acl", "pkg/client", "pkg/authority", "pkg/spelling", "pkg/textfile"},
 		"internal/backupjob":    {"pkg/four-letter", "pkg/textfile"},
 		"internal/clientaddr":   {"pkg/server/config"},
-		"internal/datacopy":     {"internal/apache", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
+		"internal/datacopy":     {"internal/apache", "internal/logwalk", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
+		"internal/logwalk":      {"pkg/server/txn"},
 		"internal/epoch":        {},
 		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth/jaas", "pkg/server/config"},
 		"internal/guard":        {"pkg/recipes/process"},
@@ -59,6 +60,7 @@ func may() map[string][]string {
 		"pkg/install/safety":    {"inventory"},
 		"pkg/install/transport": {"pkg/install/problem", "pkg/textfile"},
 		"internal/past": {
+			"internal/logwalk",
 			"pkg/backup", "pkg/server/inspect", "pkg/server/jute", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn",
 		},
 		"pkg/shell/internal/treeconn": {
@@ -182,10 +184,12 @@ func may() map[string][]string {
 		"pkg/server/storage/internal/adler32": {},
 		"pkg/server/storage/disk/faultdisk":   {"pkg/server/storage/disk"},
 		"pkg/server/storage": {
+			"internal/logwalk",
 			"pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/tree", "pkg/server/storage/disk",
 			"pkg/server/storage/replaced", "pkg/server/metrics", "pkg/server/storage/internal/adler32",
 		},
 		"pkg/server/inspect": {
+			"internal/logwalk",
 			"pkg/server/proto", "pkg/server/txn", "pkg/server/tree", "pkg/server/storage", "pkg/server/storage/disk",
 			"pkg/server/storage/replaced", "internal/epoch",
 		},

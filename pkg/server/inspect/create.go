@@ -2,12 +2,13 @@ package inspect
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -20,8 +21,7 @@ type CreateOptions struct {
 	Zxid        *Zxid
 	Dir         string
 	Compression storage.Compression
-	// Live means that a server uses the files. Create then reads neither the logs that end before the snapshot, which a
-	// purge may delete, nor what follows Zxid, which the server may be writing.
+	// Live means that a server uses the files. Create then does not read what follows Zxid, which the server may be writing.
 	Live bool
 }
 
@@ -40,151 +40,104 @@ type Created struct {
 }
 
 // Create writes a snapshot of the tree at a zxid. It uses the newest valid snapshot before it and
-// the logs after that; the newest log may have a torn end. A gap, other damage or an existing file
-// is an error.
+// the logs after that; the newest log may have a torn end. A gap, other damage, a result with
+// another digest than the log has, or an existing file is an error.
 func Create(ctx context.Context, o CreateOptions) (*Created, error) {
-	b := builder{live: o.Live, scanner: newLogScanner(ctx, o.Files.Logs), goal: int64(^uint64(0) >> 1)}
-	if o.Zxid != nil {
-		b.goal = int64(*o.Zxid)
-	}
-	if err := b.loadSnapshot(o.Files.Snapshots); err != nil {
+	record, err := o.Files.recorded(disk.OS{})
+	if err != nil {
 		return nil, err
 	}
-	b.skipLogs()
-	if err := b.replay(); err != nil {
+	b := builder{live: o.Live, scanner: newLogScanner(ctx, o.Files.Logs), tree: tree.New(treeOptions())}
+	if b.Walk = (logwalk.Walk{Logs: walkFiles(o.Files.Logs), Record: record, Goal: logwalk.End}); o.Zxid != nil {
+		b.Goal = int64(*o.Zxid)
+	}
+	if err := b.Start(walkFiles(o.Files.Snapshots), b.load); err != nil {
 		return nil, err
 	}
-	if err := b.checkSkipped(); err != nil {
+	switch err := b.Run(b.replay); {
+	case err != nil:
+		return nil, err
+	case !b.Begun:
+		return nil, fmt.Errorf("%w: no whole snapshot up to that zxid, and no log", ErrNoFiles)
+	case o.Zxid != nil && b.Last != b.Goal && int32(b.Goal) != 0:
+		return nil, fmt.Errorf("snapshots and logs lead to %v, not to %v", Zxid(b.Last), *o.Zxid)
+	}
+	if err := record.CheckDigest(b.digest, b.tree.Digest()); err != nil {
 		return nil, err
 	}
-	if o.Zxid != nil && b.last != b.goal && int32(b.goal) != 0 {
-		return nil, fmt.Errorf("snapshots and logs lead to %v, not to %v", Zxid(b.last), *o.Zxid)
-	}
-	path := filepath.Join(o.Dir, storage.SnapshotFileName(b.last, o.Compression))
+	path := filepath.Join(o.Dir, storage.SnapshotFileName(b.Last, o.Compression))
 	if _, err := os.Stat(path); err == nil {
 		return nil, fmt.Errorf("%s: %w", path, os.ErrExist)
 	}
 	digest := b.tree.Digest()
 	size, err := storage.WriteSnapshotFile(path, b.tree.Snapshot(), &digest, o.Compression)
 	return &Created{
-		File: path, Zxid: Zxid(b.last), Bytes: size, Base: b.from, Replayed: b.replayed, Znodes: znodes(b.tree),
+		File: path, Zxid: Zxid(b.Last), Bytes: size, Base: b.Base.Path, Replayed: b.replayed, Znodes: znodes(b.tree),
 		Digest: fmt.Sprintf("0x%x", digest), Mismatches: b.mismatches, Findings: b.scanner.findings,
 	}, err
 }
 
 // builder builds the tree at a zxid.
 type builder struct {
+	logwalk.Walk
 	live       bool
 	scanner    *logScanner
-	goal, last int64
-	skipped    map[int64]bool // zxids of unreadable snapshots, and whether the logs have them
 	tree       *tree.Tree
-	from       string
-	started    bool // last is known
+	digest     logwalk.Digest
 	replayed   int64
 	mismatches int64
 }
 
-func (b *builder) loadSnapshot(snapshots []string) error {
-	for i := len(snapshots) - 1; i >= 0; i-- {
-		if parseFile(snapshots[i]).zxid > b.goal {
-			continue
-		}
-		t, info, err := storage.ReadSnapshotFile(snapshots[i], treeOptions())
-		if err == nil {
-			b.tree, b.last, b.from, b.started = t, info.Zxid, snapshots[i], true
-			return nil
-		}
-		if !errors.Is(err, storage.ErrCorrupt) {
-			return err
-		}
-		if b.skipped == nil {
-			b.skipped = map[int64]bool{}
-		}
-		b.skipped[parseFile(snapshots[i]).zxid] = false
-		b.scanner.add(Note, snapshots[i], 0, "skipped: "+err.Error(), "")
-	}
-	b.tree = tree.New(treeOptions())
-	return nil // record checks that the logs start at the beginning
-}
-
-// skipLogs leaves out the logs that end before the snapshot.
-func (b *builder) skipLogs() {
-	logs := b.scanner.logs
-	for b.live && b.started && len(logs) > 1 && parseFile(logs[1]).zxid <= b.last+1 {
-		logs = logs[1:]
-	}
-	b.scanner.logs = logs
-}
-
-func (b *builder) replay() error {
-	for i, path := range b.scanner.logs {
-		if b.live && b.started && b.last == b.goal {
-			return nil
-		}
-		before := len(b.scanner.findings)
-		_, _, err := b.scanner.scan(i, func(at int64, rec storage.Record) error {
-			if err := b.record(rec); err != nil {
-				return fmt.Errorf("%s at offset %d: %w", path, at, err)
-			}
-			return nil
-		})
-		if errors.Is(err, errReached) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		for _, f := range b.scanner.findings[before:] {
-			if f.Grade == Damage {
-				return fmt.Errorf("%w: %v", storage.ErrCorrupt, f)
-			}
-		}
-	}
-	if !b.started {
-		return fmt.Errorf("%w: no whole snapshot up to that zxid, and no log", ErrNoFiles)
-	}
-	return nil
-}
-
-// checkSkipped returns an error if transactions of an unreadable snapshot are missing. Without this
-// check that could go unnoticed, because a later epoch can follow any transaction.
-func (b *builder) checkSkipped() error {
-	for zxid, passed := range b.skipped {
-		if !passed && (int32(zxid) != 0 || b.last < zxid) { // counter 0 is not a transaction
-			return fmt.Errorf("%w: snapshot %v cannot be read, and the logs do not have that zxid", storage.ErrCorrupt, Zxid(zxid))
-		}
-	}
-	return nil
-}
-
-func (b *builder) record(rec storage.Record) error {
-	switch {
-	case rec.Zxid > b.goal:
-		return errReached
-	case b.started && rec.Zxid <= b.last:
-		return nil
-	case !b.started && rec.Zxid != 1 && rec.Zxid != 1<<32|1:
-		return fmt.Errorf("%w: there is no whole snapshot before %v, with which the log starts", storage.ErrCorrupt, Zxid(rec.Zxid))
-	case b.started && !storage.Follows(b.last, rec.Zxid):
-		return fmt.Errorf("%w: the log goes on with %v after %v", storage.ErrCorrupt, Zxid(rec.Zxid), Zxid(b.last))
-	}
-	x, err := txn.Decode(rec.Data)
+func (b *builder) load(f logwalk.File) error {
+	t, info, err := storage.ReadSnapshotFile(f.Path, treeOptions())
 	if err != nil {
-		return fmt.Errorf("%w: %w", storage.ErrCorrupt, err)
+		b.scanner.add(Note, f.Path, 0, "skipped: "+err.Error(), "")
+		return err
 	}
-	b.tree.Replay(x)
-	b.tree.SetLastZxid(x.Zxid)
-	b.last, b.started = x.Zxid, true
-	if _, skipped := b.skipped[x.Zxid]; skipped {
-		b.skipped[x.Zxid] = true
+	if info.HasDigest && info.DigestZxid > b.Goal {
+		return logwalk.Unusable(fmt.Errorf("%s has changes up to %v", f.Path, Zxid(info.DigestZxid)))
 	}
-	b.replayed++
-	if x.Digest != nil && x.Digest.Version == tree.DigestVersion && x.Digest.Tree != b.tree.Digest() {
-		b.mismatches++
-	}
-	if b.live && b.last == b.goal {
-		return errReached
+	if b.tree = t; info.HasDigest && info.DigestZxid == f.Zxid && f.Zxid > 0 {
+		b.digest = logwalk.Digest{Zxid: f.Zxid, Want: &txn.Digest{Version: info.DigestVersion, Tree: info.Digest}}
 	}
 	return nil
+}
+
+// enough keeps the walk from reading what a server may be writing.
+func (b *builder) enough() error {
+	if b.live && b.Begun && b.Last == b.Goal {
+		return logwalk.ErrDone
+	}
+	return nil
+}
+
+// replay applies the log with an index.
+func (b *builder) replay(i int) (int64, error) {
+	if err := b.enough(); err != nil {
+		return 0, err
+	}
+	before := len(b.scanner.findings)
+	end, _, err := b.scanner.scan(i, func(at int64, rec storage.Record) error {
+		if place, err := b.Take(rec.Zxid); place != logwalk.Next {
+			return err
+		}
+		x, err := txn.Decode(rec.Data)
+		if err != nil {
+			return fmt.Errorf("%s at offset %d: %w: %w", b.Logs[i].Path, at, storage.ErrCorrupt, err)
+		}
+		b.tree.Replay(x)
+		b.tree.SetLastZxid(x.Zxid)
+		b.digest.Note(x)
+		b.replayed++
+		if x.Digest != nil && x.Digest.Version == tree.DigestVersion && x.Digest.Tree != b.tree.Digest() {
+			b.mismatches++
+		}
+		return b.enough()
+	})
+	for _, f := range b.scanner.findings[before:] {
+		if err == nil && f.Grade == Damage {
+			err = fmt.Errorf("%w: %v", storage.ErrCorrupt, f)
+		}
+	}
+	return end, err
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
@@ -209,56 +210,42 @@ func (p *cutPlan) removeReached(fsys disk.FS) error {
 
 // chain checks whether snapshots and logs lead to a zxid.
 type chain struct {
-	fs      disk.FS
-	goal    int64
-	last    int64
-	started bool
-
+	fs       disk.FS
+	goal     int64
 	snapshot string // the first file; "" if the history begins with the log
 	base     int64  // zxid of the snapshot
 }
 
-var errReached = errors.New("reached")
-
 func (c *chain) follow(ctx context.Context, files Files) error {
-	for i := len(files.Snapshots) - 1; i >= 0 && !c.started; i-- {
-		path := files.Snapshots[i]
-		if at := parseFile(path).zxid; at <= c.goal && storage.VerifySnapshotOn(c.fs, path) == nil {
-			c.last, c.started = at, true
-			c.snapshot, c.base = path, at
-		}
+	record, _ := files.recorded(c.fs) // a cut is the last resort for damaged files
+	w := logwalk.Walk{Logs: walkFiles(files.Logs), Record: record, Goal: c.goal}
+	err := w.Start(walkFiles(files.Snapshots), func(f logwalk.File) error { return storage.VerifySnapshotOn(c.fs, f.Path) })
+	if err != nil {
+		return err
 	}
-	for _, path := range files.Logs {
-		err := eachRecordOn(ctx, c.fs, path, func(_ int64, rec storage.Record) error { return c.record(rec.Zxid) })
-		if errors.Is(err, errReached) {
-			return nil
+	c.snapshot, c.base = w.Base.Path, w.Base.Zxid
+	err = w.Run(func(i int) (int64, error) {
+		l, err := storage.OpenLogOn(c.fs, files.Logs[i])
+		if err != nil {
+			return 0, err
 		}
-		if err != nil && !errors.Is(err, storage.ErrCorrupt) { // records lost by damage are found as a gap
+		defer l.Close()
+		err = eachRecordOf(ctx, l, func(_ int64, rec storage.Record) error {
+			_, err := w.Take(rec.Zxid)
 			return err
+		})
+		if errors.As(err, new(*storage.DamageError)) { // records lost by damage are found as a gap
+			err = nil
 		}
-	}
+		return l.Offset(), err
+	})
 	switch {
-	case !c.started:
+	case err != nil:
+		return err
+	case !w.Begun:
 		return errors.New("there is no whole snapshot up to it, and no log from the start")
-	case c.last != c.goal:
-		return fmt.Errorf("snapshots and logs lead to %v only; cut there, or at an earlier zxid that zkctl txnlog dump shows", Zxid(c.last))
+	case w.Last != c.goal:
+		return fmt.Errorf("snapshots and logs lead to %v only; cut there, or at an earlier zxid that zkctl txnlog dump shows", Zxid(w.Last))
 	}
-	return nil
-}
-
-func (c *chain) record(zxid int64) error {
-	switch {
-	case c.started && c.last == c.goal:
-		return errReached
-	case !c.started && (zxid == 1 || zxid == 1<<32|1):
-		c.started = true
-	case !c.started:
-		return fmt.Errorf("there is no whole snapshot up to it, and the log starts with %v", Zxid(zxid))
-	case zxid <= c.last:
-		return nil
-	case !storage.Follows(c.last, zxid) || zxid > c.goal:
-		return fmt.Errorf("the log goes on with %v after %v", Zxid(zxid), Zxid(c.last))
-	}
-	c.last = zxid
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
@@ -145,4 +146,20 @@ func paths(list []zxidFile) []string {
 		}
 	}
 	return out
+}
+
+// recorded returns what the server has noted about the files.
+func (f Files) recorded(fsys disk.FS) (logwalk.Record, error) {
+	var dirs []string
+	for _, path := range slices.Concat(f.Snapshots, f.Logs) {
+		dirs = append(dirs, filepath.Dir(path))
+	}
+	return storage.Recorded(fsys, slices.Compact(dirs)...)
+}
+
+func walkFiles(paths []string) (list []logwalk.File) {
+	for _, path := range paths {
+		list = append(list, logwalk.File{Path: path, Zxid: parseFile(path).zxid})
+	}
+	return list
 }

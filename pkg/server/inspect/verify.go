@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -81,10 +82,11 @@ func Worst(list []Finding) Grade {
 // verifier checks a history that spans several files.
 type verifier struct {
 	*logScanner
-	files   Files
-	report  LogReport
-	started bool // there was a record
-	digest  *digestCheck
+	files    Files
+	report   LogReport
+	started  bool // there was a record
+	digest   *digestCheck
+	recorded logwalk.Record
 }
 
 // VerifyLogs reads log files completely. It checks the checksums, the contents of the records, that
@@ -93,6 +95,7 @@ type verifier struct {
 // by name need not. An error is one of the disk; problems of the files are in the report.
 func VerifyLogs(ctx context.Context, files Files, o VerifyOptions) (*LogReport, error) {
 	v := &verifier{logScanner: newLogScanner(ctx, files.Logs), files: files}
+	v.recorded, _ = files.recorded(v.fs) // the logs can be checked without it
 	if !o.NoDigests {
 		v.digest = newDigestCheck(files)
 	}
@@ -155,7 +158,7 @@ func (v *verifier) checkName(in *LogFile, at int64) {
 func (v *verifier) checkOrder(in *LogFile, at, zxid int64) {
 	sameHistory := v.files.Dir || in.Records > 0
 	switch {
-	case !v.started || !sameHistory || storage.Follows(v.last, zxid):
+	case !v.started || !sameHistory || v.recorded.Follows(v.last, zxid):
 	case zxid == v.last:
 		v.add(Note, in.File, at, fmt.Sprintf("zxid %v occurs twice", Zxid(zxid)), "")
 	case zxid < v.last:
@@ -172,7 +175,7 @@ func (v *verifier) checkOrder(in *LogFile, at, zxid int64) {
 func (v *verifier) coveredBySnapshot(zxid int64) bool {
 	for _, path := range v.files.Snapshots {
 		_, at := storage.ParseName(filepath.Base(path))
-		if (at >= zxid || storage.Follows(at, zxid)) && storage.VerifySnapshot(path) == nil {
+		if (at >= zxid || v.recorded.Follows(at, zxid)) && storage.VerifySnapshot(path) == nil {
 			return true
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/logwalk"
 )
 
 const (
@@ -76,7 +78,7 @@ func (s *Store) encode(records []Record) (int64, error) {
 		if len(r.Data) < minEntry || zxidOf(r.Data) != r.Zxid {
 			return 0, fmt.Errorf("record 0x%x: its data belongs to another transaction", r.Zxid)
 		}
-		if !follows(last, r.Zxid) {
+		if !logwalk.Follows(last, r.Zxid) {
 			return 0, fmt.Errorf("%w: 0x%x after 0x%x", ErrOutOfOrder, r.Zxid, last)
 		}
 		if s.o.MaxRecord > 0 && len(r.Data) > s.o.MaxRecord {

@@ -8,12 +8,13 @@ import (
 	"io"
 	"os"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/internal/adler32"
 )
 
 // ErrCorrupt is wrapped by every error about file contents that no server writes.
-var ErrCorrupt = errors.New("corrupt")
+var ErrCorrupt = logwalk.ErrCorrupt
 
 // Flaw is a kind of damage in a log file.
 type Flaw string

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -106,10 +108,12 @@ func byZxid(a, b NamedFile) int {
 // epochOf returns the epoch of a zxid: its high 32 bits.
 func epochOf(zxid int64) int64 { return zxid >> 32 }
 
-// follows reports whether next can directly follow last in a history: it is the next zxid of the
-// same epoch, or the first one of a later epoch.
-func follows(last, next int64) bool {
-	return next == last+1 || epochOf(next) > epochOf(last) && next&0xffffffff == 1
+// walkFiles returns the files of a directory for a walk.
+func walkFiles(dir string, files []NamedFile) (list []logwalk.File) {
+	for _, f := range files {
+		list = append(list, logwalk.File{Path: filepath.Join(dir, f.Name), Zxid: f.Zxid})
+	}
+	return list
 }
 
 func notExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

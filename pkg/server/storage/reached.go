@@ -2,10 +2,13 @@ package storage
 
 import (
 	"fmt"
+	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -80,22 +83,45 @@ func (s *Store) readReached() (r reached, found bool, err error) {
 // EpochStarts returns what a server of this package has recorded in a version-2 directory about the log files that
 // begin an epoch: for the first zxid of each, the last zxid before it. It is empty without a readable record.
 func EpochStarts(fsys disk.FS, dir string) map[int64]int64 {
-	starts := map[int64]int64{}
-	if r, _, err := (&Store{fs: fsys, snapDir: dir}).readReached(); err == nil {
-		for _, a := range r.epochStarts {
-			starts[a.log] = a.last
+	r, _ := Recorded(fsys, dir)
+	return r.EpochStarts
+}
+
+// Recorded returns what a server of this package has recorded about the files in its version-2 directories.
+func Recorded(fsys disk.FS, dirs ...string) (logwalk.Record, error) {
+	none := logwalk.Record{EpochStarts: map[int64]int64{}}
+	for _, dir := range dirs {
+		s := &Store{fs: fsys, snapDir: dir}
+		r, found, err := s.readReached()
+		if err != nil {
+			return none, err
 		}
+		if !found {
+			continue
+		}
+		if s.apacheWrote() {
+			r.last, r.log = 0, 0
+		}
+		record := r.record(s.reachedPath())
+		if f, err := fsys.OpenFile(filepath.Join(dir, logwalk.UnfitName), os.O_RDONLY, 0); err == nil {
+			_, _ = fmt.Fscan(io.NewSectionReader(f, 0, 64), new(int64), &record.Unfit) // without it, all digests count
+			return record, f.Close()
+		}
+		return record, nil
 	}
-	return starts
+	return none, nil
+}
+
+func (r reached) record(path string) logwalk.Record {
+	starts := map[int64]int64{}
+	for _, a := range r.epochStarts {
+		starts[a.log] = a.last
+	}
+	return logwalk.Record{Path: path, Last: r.last, Log: r.log, EpochStarts: starts}
 }
 
 // recoveryHint is the remedy for untrustworthy files.
-const recoveryHint = "restore a backup, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin"
-
-// missingFilesHint is the remedy for missing files.
-func (s *Store) missingFilesHint() string {
-	return fmt.Sprintf("if they were removed on purpose, remove %s; else %s", s.reachedPath(), recoveryHint)
-}
+const recoveryHint = logwalk.Remedy
 
 // writeReached makes it durable that the history up to last is on disk and, if log is not 0, a log
 // file of that name with only a header.
@@ -144,42 +170,4 @@ func (s *Store) apacheWrote() bool {
 		}
 	}
 	return false
-}
-
-// checkReached returns an error if the history ends earlier than it once did.
-func (p *replay) checkReached(logs []NamedFile) error {
-	r := p.s.reached
-	if p.last < r.last {
-		return fmt.Errorf("%w: the files in %s end with 0x%x, but 0x%x was on the disk (%s): some are missing; %s",
-			ErrCorrupt, p.s.logDir, p.last, r.last, reachedName, p.s.missingFilesHint())
-	}
-	if r.log == 0 || slices.ContainsFunc(logs, func(f NamedFile) bool { return f.Zxid > r.log && !slices.Contains(p.empty, f.Name) }) {
-		return nil // there is none, or a purge may have removed it, because there are newer ones
-	}
-	why := "is missing"
-	if slices.ContainsFunc(logs, func(f NamedFile) bool { return f.Zxid == r.log }) {
-		l, err := openLog(p.s.fs, filepath.Join(p.s.logDir, LogName(r.log)))
-		if err != nil {
-			return err
-		}
-		defer l.Close()
-		if l.off == logHeaderSize {
-			return nil
-		}
-		why = "has lost its contents"
-	}
-	return fmt.Errorf("%w: %s %s; it was created after 0x%x (%s); %s",
-		ErrCorrupt, filepath.Join(p.s.logDir, LogName(r.log)), why, r.last, reachedName, p.s.missingFilesHint())
-}
-
-// checkEpochStart returns an error if a file begins an epoch and transactions before it are
-// missing.
-func (p *replay) checkEpochStart(zxid int64, path string) error {
-	for _, a := range p.s.reached.epochStarts {
-		if a.log == zxid && a.last != p.last {
-			return fmt.Errorf("%w: transactions are missing: %s was created after 0x%x, but the files before it end with 0x%x; %s",
-				ErrCorrupt, path, a.last, p.last, p.s.missingFilesHint())
-		}
-	}
-	return nil
 }

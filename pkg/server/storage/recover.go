@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
 
@@ -86,16 +87,11 @@ func (s *Store) Recover(ctx context.Context) (*Recovered, error) {
 	}
 	r := &Recovered{Members: s.members}
 	p := &replay{s: s, r: r, ctx: ctx, window: window{count: s.o.WindowCount, bytes: s.o.WindowBytes}}
+	p.Walk = logwalk.Walk{Logs: walkFiles(s.logDir, logs), Record: s.reached.record(s.reachedPath()), Goal: logwalk.End, TrustEmpty: s.o.TrustEmpty}
 	if err := p.loadSnapshot(snaps); err != nil {
 		return nil, err
 	}
 	if err := p.replayLogs(logs); err != nil {
-		return nil, p.addSkipped(err)
-	}
-	if err := p.checkSkipped(); err != nil {
-		return nil, err
-	}
-	if err := p.checkReached(logs); err != nil {
 		return nil, err
 	}
 	if err := s.adopt(p, len(snaps) == 0 && len(logs) == 0); err != nil {
@@ -139,9 +135,9 @@ func (s *Store) adopt(p *replay, fresh bool) error {
 			return s.fail(fmt.Errorf("make %s durable: %w", dir, err))
 		}
 	}
-	s.last, s.recovered, s.sinceRoll = p.last, true, LogVolume{}
-	s.base.Store(p.snapshotZxid)
-	p.r.LastZxid, p.r.Fresh = p.last, fresh
+	s.last, s.recovered, s.sinceRoll = p.Last, true, LogVolume{}
+	s.base.Store(p.Base.Zxid)
+	p.r.LastZxid, p.r.Fresh = p.Last, fresh
 	p.r.Window = p.window.records()
 	p.checkDigest()
 	s.noteSnapshot(p.r.Snapshot)
@@ -151,7 +147,7 @@ func (s *Store) adopt(p *replay, fresh bool) error {
 	switch {
 	case fresh:
 		return s.createDatabase(p.r)
-	case !p.hasSnapshot:
+	case p.Base.Path == "":
 		s.firstSnapshot(p.r)
 	}
 	if err := s.removeInitialize(); err != nil {
@@ -241,20 +237,21 @@ func (s *Store) removeInitialize() error {
 // loadSnapshot reads the newest valid snapshot.
 func (p *replay) loadSnapshot(snaps []NamedFile) error {
 	var bad []error
-	for i := len(snaps) - 1; i >= 0; i-- {
+	err := p.Start(walkFiles(p.s.snapDir, snaps), func(f logwalk.File) error {
 		if err := p.ctx.Err(); err != nil {
 			return err
 		}
-		path := filepath.Join(p.s.snapDir, snaps[i].Name)
-		t, info, err := readSnapshot(p.s.fs, path, p.s.o.Tree)
-		if err == nil {
-			p.r.Tree, p.r.Snapshot, p.snapshotZxid, p.last = t, info, info.Zxid, info.Zxid
-			p.hasSnapshot = true
-			return nil
+		t, info, err := readSnapshot(p.s.fs, f.Path, p.s.o.Tree)
+		if err != nil {
+			bad = append(bad, err)
+			p.warn("skipped %v", err)
+			return logwalk.Unusable(err) // also after an error of the disk
 		}
-		bad = append(bad, err)
-		p.skipped = append(p.skipped, skippedSnapshot{snaps[i].Zxid, err})
-		p.warn("skipped %v", err)
+		p.r.Tree, p.r.Snapshot = t, info
+		return nil
+	})
+	if err != nil || p.Begun {
+		return err
 	}
 	if len(bad) > 0 {
 		return fmt.Errorf("no snapshot in %s can be read: %w; restore one from a backup, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin",
@@ -262,31 +259,6 @@ func (p *replay) loadSnapshot(snaps []NamedFile) error {
 	}
 	p.r.Tree = tree.New(p.s.o.Tree)
 	return nil
-}
-
-// checkSkipped returns an error if an older snapshot was used and the log after it does not contain
-// the transactions of the skipped ones. A skipped snapshot may have come from a leader, without the
-// log that leads to it. The log after it may then seem to continue the older snapshot, because a
-// later epoch can follow any transaction without a visible gap. (A snapshot with counter 0, the
-// first zxid of an epoch, stands for no transaction; an Apache leader that had proposed nothing
-// writes it.)
-func (p *replay) checkSkipped() error {
-	for _, s := range p.skipped {
-		if p.foundInLog[s.zxid] || int32(s.zxid) == 0 && p.last >= s.zxid {
-			continue
-		}
-		return fmt.Errorf("%w: a snapshot cannot be read (%w), and snapshot 0x%x with the log after it, which ends with 0x%x, does not have its zxid, so that acknowledged transactions would be lost; restore a backup, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin",
-			ErrCorrupt, s.err, p.snapshotZxid, p.last)
-	}
-	return nil
-}
-
-// addSkipped adds to an error about the log why newer snapshots could not be read.
-func (p *replay) addSkipped(err error) error {
-	for _, s := range p.skipped {
-		err = fmt.Errorf("%w; the log was needed because of this: %w", err, s.err)
-	}
-	return err
 }
 
 func (p *replay) warn(format string, args ...any) {

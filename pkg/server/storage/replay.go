@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -19,27 +19,16 @@ type replay struct {
 	r   *Recovered
 	ctx context.Context
 
-	hasSnapshot  bool
-	snapshotZxid int64 // zxid of the snapshot
-	last         int64 // zxid of the tree
-	skipped      []skippedSnapshot
-	foundInLog   map[int64]bool // zxids of skipped snapshots that the log contains
-	started      bool           // a record was applied
-	digest       *txn.Digest
-	window       window
-	recent       recent
-	batch        []*txn.Txn // checked, but not applied yet
-	batchBytes   int
+	logwalk.Walk
+	digest     logwalk.Digest
+	window     window
+	recent     recent
+	batch      []*txn.Txn // checked, but not applied yet
+	batchBytes int
 
 	tail      *tail    // of the newest file with records
 	empty     []string // newer files without records
 	shortened []tail   // files that another server shortened: their marks are beyond their ends
-}
-
-// skippedSnapshot is a snapshot that could not be read.
-type skippedSnapshot struct {
-	zxid int64
-	err  error
 }
 
 // tail is the end of the newest log file.
@@ -50,30 +39,26 @@ type tail struct {
 	cut  bool // what follows end must be removed
 }
 
-// filesFrom returns the files that can contain a record after zxid: the last file whose name is not
-// greater than zxid+1, and all later ones.
+// filesFrom returns the files that can contain a record after zxid.
 func filesFrom(logs []NamedFile, zxid int64) []NamedFile {
-	first := 0
-	for i, f := range logs {
-		if f.Zxid <= zxid+1 {
-			first = i
-		}
-	}
-	return logs[min(first, len(logs)):]
+	return logs[logwalk.FirstLog(len(logs), func(i int) int64 { return logs[i].Zxid }, zxid):]
 }
 
-func (p *replay) replayLogs(all []NamedFile) error {
-	files := filesFrom(all, p.snapshotZxid)
-	newest, err := p.newest(files)
+func (p *replay) replayLogs(logs []NamedFile) error {
+	first := p.First()
+	newest, err := p.newest(logs[first:])
 	if err != nil {
 		return err
 	}
-	for i, f := range files {
-		if err := p.replayFile(f, i == newest); err != nil {
-			return err
+	return p.Run(func(i int) (int64, error) {
+		l, err := openLog(p.s.fs, p.Logs[i].Path)
+		if err != nil {
+			return 0, err
 		}
-	}
-	return nil
+		defer l.Close()
+		err = p.replayFile(l, logs[i], i == first+newest)
+		return l.off, err
+	})
 }
 
 // newest returns the index of the newest file with records, or -1. Only this file may have a torn
@@ -94,14 +79,8 @@ func (p *replay) newest(files []NamedFile) (int, error) {
 }
 
 // replayFile replays one log file.
-func (p *replay) replayFile(f NamedFile, newest bool) error {
-	path := filepath.Join(p.s.logDir, f.Name)
-	l, err := openLog(p.s.fs, path)
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	err = p.replayRecords(l)
+func (p *replay) replayFile(l *LogReader, f NamedFile, newest bool) error {
+	err := p.replayRecords(l)
 	var d *DamageError
 	switch {
 	case errors.As(err, &d):
@@ -139,21 +118,20 @@ const (
 func (p *replay) apply() {
 	if len(p.batch) > 0 {
 		p.r.Tree.ReplayAll(p.batch)
-		p.r.Tree.SetLastZxid(p.last)
+		p.r.Tree.SetLastZxid(p.batch[len(p.batch)-1].Zxid)
 		clear(p.batch)
 		p.batch, p.batchBytes = p.batch[:0], 0
 	}
 }
 
 func (p *replay) replayRecord(rec Record, l *LogReader) error {
-	switch {
-	case rec.Zxid <= p.snapshotZxid && p.hasSnapshot:
-		return nil
-	case p.started && rec.Zxid <= p.last:
-		return p.checkRepeated(rec, l)
-	}
-	if err := p.checkNoGap(rec.Zxid, l.path); err != nil {
+	switch place, err := p.Take(rec.Zxid); {
+	case place == logwalk.Before:
 		return err
+	case place == logwalk.Repeated:
+		return p.checkRepeated(rec, l)
+	case p.Base.Path == "" && p.r.Replayed == 0:
+		p.warnOfFirst(rec.Zxid)
 	}
 	x, err := txn.Decode(rec.Data)
 	if err != nil {
@@ -161,8 +139,7 @@ func (p *replay) replayRecord(rec Record, l *LogReader) error {
 	}
 	p.noteConfig(x)
 	p.batch, p.batchBytes = append(p.batch, x), p.batchBytes+len(rec.Data)
-	p.started, p.last, p.digest = true, rec.Zxid, x.Digest
-	p.noteSkipped(rec.Zxid)
+	p.digest.Note(x)
 	p.r.Replayed++
 	p.window.add(rec)
 	p.recent.add(rec.Zxid, l.sum)
@@ -184,42 +161,13 @@ func (p *replay) noteConfig(x *txn.Txn) {
 	}
 }
 
-// noteSkipped records that the log contains the transaction of a skipped snapshot.
-func (p *replay) noteSkipped(zxid int64) {
-	if !slices.ContainsFunc(p.skipped, func(s skippedSnapshot) bool { return s.zxid == zxid }) {
-		return
-	}
-	if p.foundInLog == nil {
-		p.foundInLog = make(map[int64]bool)
-	}
-	p.foundInLog[zxid] = true
-}
-
-// checkNoGap returns an error if transactions are missing before zxid.
-func (p *replay) checkNoGap(zxid int64, path string) error {
-	if !p.hasSnapshot && !p.started {
-		return p.checkFirst(zxid, path)
-	}
-	if follows(p.last, zxid) {
-		return p.checkEpochStart(zxid, path)
-	}
-	return fmt.Errorf("%w: transactions are missing: %s goes on with 0x%x after 0x%x; restore the missing log files, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin",
-		ErrCorrupt, path, zxid, p.last)
-}
-
-// checkFirst accepts a log without a snapshot only if it starts with the first transaction of a
-// database: a young server of release 3.4 has no snapshot yet.
-func (p *replay) checkFirst(zxid int64, path string) error {
-	if zxid == 1 || zxid == 1<<32|1 {
+// warnOfFirst explains why a log is replayed without a snapshot.
+func (p *replay) warnOfFirst(zxid int64) {
+	if logwalk.IsFirst(zxid) {
 		p.warn("there is no snapshot; replaying the log from its start, 0x%x", zxid)
-		return nil
-	}
-	if p.s.o.TrustEmpty {
+	} else {
 		p.warn("there is no snapshot, and the log starts with 0x%x; replaying it, since snapshot.trust.empty is set", zxid)
-		return nil
 	}
-	return fmt.Errorf("%w: %s has no snapshot, but %s starts with 0x%x; set snapshot.trust.empty=true for one start if there never was one; else %s",
-		ErrCorrupt, p.s.snapDir, path, zxid, recoveryHint)
 }
 
 // checkRepeated accepts a repeated record only if it is identical to the first one. Servers before
@@ -229,7 +177,7 @@ func (p *replay) checkRepeated(rec Record, l *LogReader) error {
 		return nil
 	}
 	return fmt.Errorf("%w: %s goes back to 0x%x after 0x%x with a different transaction; in an ensemble, let this server copy the state from the leader: zkctl server rejoin",
-		ErrCorrupt, l.path, rec.Zxid, p.last)
+		ErrCorrupt, l.path, rec.Zxid, p.Last)
 }
 
 // endFile records the end of a file without damage.
@@ -238,7 +186,8 @@ func (p *replay) endFile(l *LogReader, f NamedFile, newest bool) error {
 		return err
 	}
 	if l.last == 0 {
-		return p.addEmpty(f)
+		p.empty = append(p.empty, f.Name)
+		return nil
 	}
 	p.empty = nil
 	if newest {
@@ -269,17 +218,6 @@ func (p *replay) checkMark(l *LogReader) error {
 	return nil
 }
 
-// addEmpty records a file that was created but has no records.
-func (p *replay) addEmpty(f NamedFile) error {
-	if f.Zxid > p.last {
-		if err := p.checkNoGap(f.Zxid, filepath.Join(p.s.logDir, f.Name)); err != nil {
-			return err
-		}
-	}
-	p.empty = append(p.empty, f.Name)
-	return nil
-}
-
 // handleDamage decides whether damage is a torn tail, which is cut, or lost data.
 func (p *replay) handleDamage(l *LogReader, d *DamageError, f NamedFile, newest bool) error {
 	if !newest && d.Flaw != FlawShort && d.Flaw != FlawMarker {
@@ -296,7 +234,8 @@ func (p *replay) handleDamage(l *LogReader, d *DamageError, f NamedFile, newest 
 		p.warn("%v; cut there: the server stopped while it wrote this, and never acknowledged it", d)
 	}
 	if l.last == 0 {
-		return p.addEmpty(f)
+		p.empty = append(p.empty, f.Name)
+		return nil
 	}
 	p.empty = nil
 	if !newest {
@@ -308,20 +247,18 @@ func (p *replay) handleDamage(l *LogReader, d *DamageError, f NamedFile, newest 
 
 func (p *replay) lossError(d *DamageError, why string) error {
 	return fmt.Errorf("%w; this is no torn end, since %s (last zxid recovered 0x%x); restore a backup, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin",
-		d, why, p.last)
+		d, why, p.Last)
 }
 
-// checkDigest compares the tree with its recorded digest, and warns if they differ.
+// checkDigest compares the tree with its recorded digest. It only warns, because the server decides whether it stops or
+// copies the leader's tree.
 func (p *replay) checkDigest() {
-	want, at := p.digest, p.last
-	if in := p.r.Snapshot; !p.started && in.HasDigest && in.DigestZxid == in.Zxid && in.Zxid > 0 {
-		want = &txn.Digest{Version: in.DigestVersion, Tree: in.Digest}
+	if in := p.r.Snapshot; p.r.Replayed == 0 && in.HasDigest && in.DigestZxid == in.Zxid && in.Zxid > 0 {
+		p.digest = logwalk.Digest{Zxid: in.Zxid, Want: &txn.Digest{Version: in.DigestVersion, Tree: in.Digest}}
 	}
-	if want == nil || want.Version != txn.DigestVersion || want.Tree == p.r.Tree.Digest() {
-		return
+	if err := p.Record.CheckDigest(p.digest, p.r.Tree.Digest()); err != nil {
+		p.warn("%v", err)
 	}
-	p.warn("the tree at 0x%x has digest 0x%x, but 0x%x was recorded: it differs from that of the server that wrote the files",
-		at, p.r.Tree.Digest(), want.Tree)
 }
 
 // window keeps the newest records within its limits.

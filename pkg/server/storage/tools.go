@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -20,7 +21,7 @@ const IntentName = intentName
 
 // Follows reports whether next can directly follow last in a history: it is the next zxid of the
 // same epoch, or the first one of a later epoch.
-func Follows(last, next int64) bool { return follows(last, next) }
+func Follows(last, next int64) bool { return logwalk.Follows(last, next) }
 
 // CheckTorn checks whether damage that Next found in the newest log file of a directory is a torn
 // tail, which [Store.Recover] cuts. It returns "" if it is, and otherwise the reason why not.

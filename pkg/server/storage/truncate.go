@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/zkctl/zkctl/internal/logwalk"
 )
 
 // ErrSuperseded is returned by WriteSnapshot if a Truncate or Install made its tree obsolete.
@@ -176,7 +178,7 @@ func (c *chain) record(zxid int64) error {
 		return fmt.Errorf("there is no valid snapshot up to it, and the log starts with 0x%x", zxid)
 	case zxid <= c.last:
 		return nil
-	case zxid > c.zxid || !follows(c.last, zxid):
+	case zxid > c.zxid || !logwalk.Follows(c.last, zxid):
 		return fmt.Errorf("the log goes on with 0x%x after 0x%x", zxid, c.last)
 	}
 	c.last = zxid
