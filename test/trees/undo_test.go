@@ -226,8 +226,12 @@ func TestApacheFollowsRestore(t *testing.T) {
 			java, config := ensemble.JavaOf(t, line), map[string]string{"tickTime": "2000"}
 			e := ensemble.Start(t, ensemble.Options{Servers: 3, Idle: true, Patience: 10 * time.Second, Config: config,
 				Launch: func(sid int) ensemble.Launcher { return map[int]ensemble.Launcher{1: java}[sid] }})
-			e.Restart(2)
-			e.Restart(3)
+			for _, sid := range []int{2, 3} { // they elect a leader before the third one starts
+				if err := os.WriteFile(e.Dir(sid)+"/zkdata/initialize", nil, 0o600); err != nil {
+					t.Fatal(err)
+				}
+				e.Restart(sid)
+			}
 			leader := e.WaitLeader()
 			e.Restart(1)
 			e.WaitAll()

@@ -25,6 +25,7 @@ type deletion struct {
 	znodes      int
 	began, seen time.Time
 	final       *run
+	session     past.Zxid // of its first run
 	routine     bool
 }
 
@@ -33,8 +34,8 @@ func (d *deletion) continues(r *run) bool {
 	if r.last >= d.spans[0].first || !inside(r.top, d.top) && (!d.final.unfinished() || !inside(d.top, r.top)) {
 		return false
 	}
-	// A pause after the first leaf looks like the end of a command.
-	paused := r.session == d.final.session && r.count == 1 && !r.busy && d.began.Sub(r.seen) <= runPause
+	// A pause after a complete subtree looks like the end of a command.
+	paused := r.session == d.session && !r.busy && d.began.Sub(r.seen) <= runPause
 	return r.unfinished() || paused
 }
 
@@ -53,7 +54,7 @@ func (f *runFinder) deletions() []*deletion {
 			recent = slices.Insert(recent, 0, d)
 		}
 		d.spans, d.znodes, d.began = slices.Insert(d.spans, 0, span{r.first, r.last}), d.znodes+r.lasting, r.began
-		if inside(d.top, r.top) {
+		if d.session = r.session; inside(d.top, r.top) {
 			d.top = r.top
 		}
 	}

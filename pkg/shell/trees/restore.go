@@ -217,7 +217,7 @@ func (r *restore) write(ctx context.Context, p *restorePlan) error {
 // remedy says what must happen before another run can get past an error, or returns "".
 func remedy(ctx context.Context, err error) string {
 	switch {
-	case errors.Is(err, client.ErrQuotaExceeded) && strings.Contains(err.Error(), "/"+stepName):
+	case errors.Is(err, client.ErrQuotaExceeded) && strings.Contains(err.Error(), "/.zkctl-"): // a step, or a path of package raise
 		return "a counter needs room for one more znode: raise the quota with setquota; then "
 	case errors.Is(err, client.ErrQuotaExceeded):
 		return "raise the quota with setquota; then "
