@@ -83,6 +83,9 @@ func parseTime(s string, now time.Time, zone *time.Location) (time.Time, error) 
 	if age, err := humanize.ParseDuration(strings.ToLower(strings.TrimSuffix(s, " AGO"))); err == nil {
 		return now.Add(-age.Abs()), nil
 	}
+	if t, ok := humanize.ParseTime(s, now.In(zone)); ok {
+		return t, nil
+	}
 	if rest, ok := strings.CutSuffix(s, " UTC"); ok {
 		s, zone = rest, time.UTC
 	}
@@ -93,11 +96,6 @@ func parseTime(s string, now time.Time, zone *time.Location) (time.Time, error) 
 		for _, layout := range []string{"2006-01-02T" + clock, "2006-01-02 " + clock} {
 			if wall, err := time.Parse(layout, s); err == nil {
 				return only(wall, occurrences(wall, zone), now, zone)
-			}
-			for _, offset := range []string{"Z07:00", "Z0700", " Z07:00", " Z0700"} {
-				if t, err := time.Parse(layout+offset, s); err == nil {
-					return t, nil
-				}
 			}
 		}
 	}

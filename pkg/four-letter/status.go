@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/reach"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
@@ -83,6 +84,8 @@ type Status struct {
 	Counters []Counter
 	// Backup is the state of the scheduled backups on its host; nil if there are none, or it does not report them.
 	Backup *Backup
+	// UndoSince is the time of its oldest snapshot; zero if it does not report that.
+	UndoSince time.Time
 	// EnviErr is the error of envi; otherwise nil.
 	EnviErr error
 
@@ -167,6 +170,8 @@ func (s *Status) takeEnvi(a EnviAnswer) {
 			s.Counters = append(s.Counters, c)
 		} else if b, ok := parseBackup(p.Key, p.Value); ok {
 			s.Backup = &b
+		} else if p.Key == reach.Key {
+			s.UndoSince, _ = time.Parse(time.RFC3339, p.Value) // it stays unknown
 		}
 	}
 	s.judgeExpiry()

@@ -96,6 +96,7 @@ type Server struct {
 	record     recorder
 	space      []*diskSpace
 	backup     atomic.Pointer[fourletter.Backup]
+	undoSince  atomic.Pointer[time.Time]
 	memory     *memoryWatch
 
 	replays    kerberos.Replays // of all ports
@@ -302,6 +303,7 @@ func (s *Server) serve(outer context.Context) error {
 	run("pauses", s.watchPauses)
 	run("events", s.watchEvents)
 	go s.watchBackups(ctx)
+	go s.watchReach(ctx, s.cfg.DataDir)
 	for _, d := range s.space {
 		go d.watch(ctx) // not waited for, because the disk may hang
 	}

@@ -13,9 +13,11 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zkctl/zkctl/internal/reach"
 	"github.com/zkctl/zkctl/internal/watchquery"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -310,6 +312,9 @@ func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	}
 	for _, e := range w.s.record.log.Told() {
 		add(e.Key, e.Value)
+	}
+	if since := w.s.undoSince.Load(); since != nil && !since.IsZero() {
+		add(reach.Key, since.Format(time.RFC3339))
 	}
 	if b := w.s.backup.Load(); b != nil {
 		add(b.Pair())

@@ -188,7 +188,7 @@ func (p *page) client(key string) {
 
 // held adds what a session has.
 func (p *page) held(a *sessionAnswer) {
-	p.title("At " + a.at.Format("15:04:05") + " (Enter asks again)")
+	p.title("At " + humanize.Zoned(a.at, "15:04:05") + " (Enter asks again)")
 	if a.whyHidden != "" {
 		p.add("hidden", "there may be more; %s", a.whyHidden)
 	}

@@ -61,7 +61,7 @@ func (m *model) refresh(now time.Time) {
 // head is the first line: the ensemble, its verdict and leader, and the time.
 func (m *model) head(width int) line {
 	left := m.verdict()
-	right, look := m.at.Format(time.TimeOnly), toneNone
+	right, look := humanize.Zoned(m.at, time.TimeOnly), toneNone
 	every := " every " + strings.Replace(m.Interval.String(), "m0s", "m", 1)
 	switch {
 	case !m.paused.IsZero():
@@ -363,7 +363,7 @@ func (m *model) page(width int, now time.Time) []string {
 	if width <= 0 {
 		width = 1 << 20
 	}
-	lines := []line{append(line{{m.at.Format(time.DateTime) + "  ", toneNone}}, m.verdict()...)}
+	lines := []line{append(line{{humanize.Time(m.at) + "  ", toneNone}}, m.verdict()...)}
 	for _, f := range m.findings {
 		lines = append(lines, m.findingText(f, width)...)
 	}

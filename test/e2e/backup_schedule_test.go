@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +58,8 @@ func scheduledBackups(t *testing.T, w *world) {
 	must(t, os.WriteFile(file, w.fetch(t, h, "cat $(ls "+copiesDir+"/*.tar.gz | head -n 1)"), 0o600))
 	must(t, away.Boot(t.Context()))
 	w.healthy(t, inv)
+	listed := regexp.MustCompile(`\S+:/\S+\.tar\.gz`).FindString(w.ok(t, "backup", "list", "-i", inv).all())
+	says(t, w.ok(t, "backup", "verify", "-i", inv, listed).all(), "valid")
 	if w.flavour == testbed.Systemd || *both {
 		w.backupFindings(t, inv, h)
 	}

@@ -44,7 +44,7 @@ func may() map[string][]string {
 		"internal/userfile":     {},
 		"internal/watchquery":   {},
 		"templates":             {},
-		"pkg/four-letter":       {"pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
+		"pkg/four-letter":       {"internal/reach", "pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
 		"pkg/client":            {"internal/kerberos", "pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
 		"pkg/clients":           {"internal/watchquery", "pkg/client", "pkg/four-letter"},
 		"pkg/shell/command":     {"internal/past", "pkg/client", "pkg/plaintext", "pkg/shell/internal/treeconn"},

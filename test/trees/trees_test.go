@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 	"github.com/zkctl/zkctl/pkg/shell/trees"
@@ -535,7 +536,7 @@ func (u *user) watch(probe func(i int) error, words ...string) *watching {
 func (w *watching) next(want string) {
 	w.t.Helper()
 	for w.lines.Scan() {
-		got := w.lines.Text()[len(time.DateTime)+1:]
+		got := w.lines.Text()[len(humanize.Time(time.Now()))+1:]
 		if !strings.Contains(got, "probe") {
 			if got != want {
 				w.t.Errorf("got %q, want %q", got, want)

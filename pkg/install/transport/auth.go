@@ -16,6 +16,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
+
+	"github.com/zkctl/zkctl/internal/humanize"
 )
 
 // maxAsk is the default of NumberOfPasswordPrompts: how often the user is asked for a password or passphrase.
@@ -168,9 +170,9 @@ func (l *login) doubt(file string, cert *ssh.Certificate) {
 	now := uint64(time.Now().Unix())
 	switch {
 	case cert.ValidBefore != ssh.CertTimeInfinity && now >= cert.ValidBefore:
-		l.note("%s: the certificate expired at %s", file, time.Unix(int64(cert.ValidBefore), 0).Format(time.DateTime))
+		l.note("%s: the certificate expired at %s", file, humanize.Time(time.Unix(int64(cert.ValidBefore), 0)))
 	case now < cert.ValidAfter:
-		l.note("%s: the certificate is not valid before %s", file, time.Unix(int64(cert.ValidAfter), 0).Format(time.DateTime))
+		l.note("%s: the certificate is not valid before %s", file, humanize.Time(time.Unix(int64(cert.ValidAfter), 0)))
 	case len(cert.ValidPrincipals) > 0 && !slices.Contains(cert.ValidPrincipals, l.hop.user):
 		l.note("%s: the certificate is for %s", file, strings.Join(cert.ValidPrincipals, ", "))
 	}

@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -165,7 +166,7 @@ const ExpirySoon = 14 * 24 * time.Hour
 
 func (k *Keys) tell(what string, s *state) {
 	cert := s.cert.Leaf
-	args := []any{"keys", k.opts.Prefix + "*", "certificate", describe(cert), "expires", cert.NotAfter.UTC().Format(time.DateTime)}
+	args := []any{"keys", k.opts.Prefix + "*", "certificate", describe(cert), "expires", humanize.Time(cert.NotAfter.UTC())}
 	switch left := time.Until(cert.NotAfter); {
 	case left < 0:
 		k.opts.Logger.Warn(what+", with a certificate that has expired: others will reject it", args...)

@@ -1,12 +1,14 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -42,7 +44,7 @@ type Earlier struct {
 func PastOptions() []Option {
 	return []Option{
 		{Name: "at", Value: "POINT", Usage: "state at 10m (ago), 14:05, a date or a zxid", Past: true},
-		{Name: "backup", Value: "FILE", Usage: "state in this file of zkctl backup", Past: true},
+		{Name: "backup", Value: "FILE", Usage: "state in this backup, which may be HOST:FILE", Past: true},
 	}
 }
 
@@ -128,6 +130,12 @@ func (s *Session) levelsAt(ctx context.Context, a Args, path string, depth int) 
 	case file == "":
 		err = Usagef("--backup: name a file of zkctl backup")
 	default:
+		if hosts, ok := s.History.(fetcher); ok {
+			var remove func()
+			if file, remove, err = hosts.FetchBackup(ctx, file); err == nil {
+				defer remove()
+			}
+		}
 		src = past.Backup(file)
 	}
 	if err != nil {
@@ -137,6 +145,7 @@ func (s *Session) levelsAt(ctx context.Context, a Args, path string, depth int) 
 	if err != nil {
 		return nil, err
 	}
+	t.From = cmp.Or(a.Options["backup"], t.From)
 	s.Warn(t.Notes)
 	asked := ""
 	if !at.Time.IsZero() {
@@ -154,12 +163,12 @@ func (s *Session) Warn(notes []string) {
 }
 
 // Clock formats a time with the zone of this machine. --at accepts the text.
-func Clock(t time.Time) string {
-	local := t.Local() //nolint:gosmopolitan // for a person
-	if name, _ := local.Zone(); name == "UTC" {
-		return local.Format("2006-01-02 15:04:05.999 UTC")
-	}
-	return local.Format("2006-01-02 15:04:05.999 -07:00")
+func Clock(t time.Time) string { return humanize.Zoned(t.Local(), time.DateTime+".999") }
+
+// A fetcher is a [History] that can read backups on the hosts.
+type fetcher interface {
+	// FetchBackup returns a file on this machine for a name, which may be HOST:FILE.
+	FetchBackup(ctx context.Context, name string) (file string, remove func(), err error)
 }
 
 // Describe names the last transaction of a state.

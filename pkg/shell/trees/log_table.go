@@ -141,7 +141,7 @@ func (t *logTable) lineOf(c past.Change) logLine {
 	if t.diff && c.Op != past.SetACL {
 		rest += t.valueDiff(c)
 	}
-	return logLine{c.Time.Local().Format("2006-01-02 15:04:05.000"), c.Zxid.String(), session, who, string(c.Op), rest} //nolint:gosmopolitan // for a person
+	return logLine{humanize.Zoned(c.Time.Local(), "2006-01-02 15:04:05.000"), c.Zxid.String(), session, who, string(c.Op), rest} //nolint:gosmopolitan // for a person
 }
 
 func clientText(o command.Origin) string {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -199,7 +200,7 @@ func (w *watcher) print(ctx context.Context, e client.Event) error {
 		fmt.Fprintf(out, "%s\n", b)
 		return out.Flush()
 	}
-	fmt.Fprintf(out, "%s %s %s", line.Time.Format(time.DateTime), line.Event, out.text(e.Path))
+	fmt.Fprintf(out, "%s %s %s", humanize.Time(line.Time), line.Event, out.text(e.Path))
 	if data != nil {
 		fmt.Fprintf(out, ": %s", plaintext.Of(string(data))) // without newlines
 	}

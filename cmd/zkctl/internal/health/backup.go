@@ -35,7 +35,7 @@ func (s *Survey) writeLastBackup(w io.Writer) {
 	}
 	switch last := s.lastBackup(); {
 	case last != nil:
-		fmt.Fprintf(w, "  last backup: %s: %s\n", ago(last.Time), cmdutil.Printable(cmdutil.OneLine(strings.TrimSuffix(last.Server+": "+last.File, ": "))))
+		fmt.Fprintf(w, "  last backup: %s: %s\n", ago(last.Time), cmdutil.Printable(cmdutil.OneLine(strings.TrimSuffix(last.Server+":"+last.File, ":"))))
 	case reported:
 		fmt.Fprintln(w, "  last backup: none yet")
 	case slices.ContainsFunc(s.Targets, func(t cmdutil.Target) bool { return t.Server != nil && t.Server.Backup.IsEnabled() }):

@@ -39,6 +39,7 @@ type EnsembleReport struct {
 	LastPurge    *TimelineEntry `json:"last_purge"`    // likewise
 
 	LastBackup *backupReport `json:"last_backup,omitempty"` // the newest scheduled one; absent if no server reports one
+	UndoSince  time.Time     `json:"undo_since,omitzero"`   // of the oldest snapshot; absent likewise
 }
 
 // conditionReport is a condition that a server of zkctl's has set.
@@ -327,7 +328,7 @@ func (s *Survey) Report() EnsembleReport {
 		r.Servers[i] = s.Server(i)
 	}
 	r.LastElection, r.LastPurge, _ = s.lastEvents()
-	r.LastBackup = s.lastBackup()
+	r.LastBackup, r.UndoSince = s.lastBackup(), s.undoSince()
 	if s.Leader >= 0 {
 		r.Leader = &r.Servers[s.Leader].Name
 	}
@@ -423,6 +424,7 @@ func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
 	}
 	s.writeLast(w)
 	s.writeLastBackup(w)
+	WriteUndoReach(w, "  ", s.undoSince())
 	return s.writeFindings(w, to)
 }
 

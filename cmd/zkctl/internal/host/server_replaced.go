@@ -86,7 +86,7 @@ func writeReplaced(w io.Writer, to cmdutil.Screen, list []inspect.Replaced, dirs
 		if r.Error != "" {
 			why, tone = r.Error, cmdutil.ToneWarn
 		}
-		t.Add(tone, r.Name, r.When.Local().Format("2006-01-02 15:04:05"), r.After.String(), r.Last.String(), humanize.Size(r.Bytes), why)
+		t.Add(tone, r.Name, humanize.Time(r.When.Local()), r.After.String(), r.Last.String(), humanize.Size(r.Bytes), why)
 	}
 	_, err := t.Write(w, to)
 	return err

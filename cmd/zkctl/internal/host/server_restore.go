@@ -14,6 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/backup"
@@ -27,6 +28,7 @@ import (
 // serverRestoreOptions are the flags of `zkctl server restore`.
 type serverRestoreOptions struct {
 	serverOptions
+	hosts   hostrun.Options // for HOST:FILE
 	history uint64
 	epoch   int64
 	expire  bool
@@ -43,10 +45,10 @@ type ServerRestored struct {
 }
 
 func serverRestore(env cmdutil.Environment) *cli.Command {
-	o := &serverRestoreOptions{serverOptions: serverOptions{env: env}}
+	o := &serverRestoreOptions{serverOptions: serverOptions{env: env}, hosts: hostrun.Options{Env: env}}
 	return &cli.Command{
 		Name: "restore", Usage: "replace the data of this server by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
-		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into this stopped server. It moves the present data to another directory, " +
+		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into this stopped server. With -i, it may be HOST:FILE. It moves the present data to another directory, " +
 			"from which zkctl server replaced restores them. Zxids continue above all earlier ones. After an interruption, run the command again.\n\n" +
 			"zkctl restore does this for a whole ensemble. For an ensemble without an inventory, stop all servers, " +
 			"choose a number that was never used for this, and run the command with the same --history on each server. " +
@@ -54,6 +56,7 @@ func serverRestore(env cmdutil.Environment) *cli.Command {
 			"of this one: see zkctl server force-new-ensemble.",
 		Flags: append(o.configFlags(),
 			&cli.Uint64Flag{Name: "history", Usage: "`NUMBER` of the restored history, for all servers", Destination: &o.history},
+			cmdutil.WithoutDefaultInventory([]cli.Flag{cmdutil.InventoryFlag(&o.hosts.Inventories)})[0],
 			epochFlag(&o.epoch),
 			&cli.BoolFlag{Name: "expire-sessions", Usage: "also end the sessions in the backup", Destination: &o.expire},
 			cmdutil.YesFlag("confirm that the present data are replaced", &o.yes),
@@ -77,13 +80,21 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	if !o.yes {
 		return cmdutil.Usagef("server restore puts %s in place of all data in %s, and sets those aside: confirm with --yes", c.Args().First(), strings.Join(dataDirs(cfg), " and "))
 	}
+	if c.IsSet("inventory") && !hostrun.IsOnHost(c.Args().First()) {
+		return cmdutil.Usagef("server restore: -i is only for a backup that is named as HOST:FILE; zkctl restore restores a whole ensemble")
+	}
+	file, remove, err := o.hosts.FetchBackup(c.Context, c.Args().First())
+	if err != nil {
+		return err
+	}
+	defer remove()
 	fail := func(err error, do string) error { return &problem.Problem{Op: "server restore", Err: err, Do: do} }
 	release, err := datadir.HoldPurges(c.Context, cfg.DataDir)
 	if err != nil {
 		return fail(err, "wait for the purge to end")
 	}
 	defer release()
-	r, err := o.restore(c.Context, cfg, c.Args().First())
+	r, err := o.restore(c.Context, cfg, file)
 	if own := chownLikeDataDir(dataDirs(cfg)); err == nil {
 		err = own
 	}

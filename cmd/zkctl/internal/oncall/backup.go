@@ -52,12 +52,12 @@ func BackupCommand(env cmdutil.Environment) *cli.Command {
 	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return f.Names()[0] == "break-lock" }) // it takes no lock
 	return &cli.Command{
 		Name: "backup", Usage: "back up the data of the ensemble, or check backups",
-		ArgsUsage: "[verify FILE... | list DIR]",
+		ArgsUsage: "[verify FILE... | list [DIR]]",
 		Description: "Writes the data of the running ensemble to one file in DIR, which zkctl restore reads. It contains " +
 			"every write that was acknowledged before the command started. The data comes from a follower if possible; " +
 			"with --only, from the host named there. The servers may be those of Apache ZooKeeper.\n\n" +
 			"--keep then deletes the oldest backups of the same ensemble in DIR, but no scheduled ones. The section backup of the inventory schedules backups on the hosts.\n\n" +
-			"verify loads backups and checks their checksums, every znode and the digest. list shows the backups in a directory.",
+			"verify loads backups and checks their checksums, every znode and the digest. list shows the backups in a directory, or with -i the scheduled ones on the hosts. Commands read those as HOST:FILE.",
 		Flags: append(cmdutil.WithoutDefaultInventory(flags),
 			&cli.StringFlag{Name: "to", Usage: "`DIR` directory for the backup; it must exist", Destination: &o.to, TakesFile: true},
 			&cli.IntFlag{Name: "keep", Usage: "`N` keep N backups of the ensemble in DIR", Destination: &o.keep, Action: func(_ *cli.Context, n int) error {
@@ -82,8 +82,12 @@ func (o *backupOptions) run(c *cli.Context) error {
 	if words[0] != "verify" && !cmdutil.IsList(words[0]) {
 		return cmdutil.Usagef("backup: %q is neither verify nor list; the directory for a backup is named with --to", words[0])
 	}
+	flags := []string{"o", "output", "q", "quiet"}
+	if len(words) == 1 || words[0] == "verify" && slices.ContainsFunc(words, hostrun.IsOnHost) {
+		flags = append(flags, "i", "inventory", "accept-new-host-keys", "same-password")
+	}
 	for _, name := range c.LocalFlagNames() {
-		if !slices.Contains([]string{"o", "output", "q", "quiet"}, name) {
+		if !slices.Contains(flags, name) {
 			return cmdutil.Usagef("backup %s takes no flag --%s", words[0], name)
 		}
 	}
@@ -93,9 +97,19 @@ func (o *backupOptions) run(c *cli.Context) error {
 	case words[0] == "verify":
 		return cmdutil.Usagef("backup verify: name backup files")
 	case len(words) == 2:
-		return o.list(words[1])
+		list, err := backup.List(words[1])
+		if err != nil {
+			return &problem.Problem{Op: "backup list", Err: err}
+		}
+		return o.list(list, words[1])
+	case len(words) == 1 && len(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())) > 0:
+		list, err := o.ListBackups(c.Context)
+		if err != nil && len(list) == 0 {
+			return err
+		}
+		return errors.Join(o.list(list, "backup.dir of the hosts"), err)
 	}
-	return cmdutil.Usagef("backup %s: name one directory", words[0])
+	return cmdutil.Usagef("backup %s: name one directory, or an inventory with -i", words[0])
 }
 
 func (o *backupOptions) create(ctx context.Context) error {
@@ -170,7 +184,13 @@ func unidentified(dir, ensemble string) int {
 func (o *backupOptions) verifyFiles(ctx context.Context, files []string) error {
 	out, errs := make([]VerifiedBackup, len(files)), make([]error, len(files))
 	for i, file := range files {
-		m, err := backup.Verify(ctx, file)
+		local, remove, err := o.FetchBackup(ctx, file)
+		if err != nil {
+			out[i], errs[i] = VerifiedBackup{File: file, Error: err.Error()}, err
+			continue
+		}
+		m, err := backup.Verify(ctx, local)
+		remove()
 		out[i] = VerifiedBackup{File: file, Manifest: &m}
 		if err != nil {
 			out[i] = VerifiedBackup{File: file, Error: err.Error()}
@@ -196,11 +216,7 @@ func (o *backupOptions) verifyFiles(ctx context.Context, files []string) error {
 	return errors.Join(errs...)
 }
 
-func (o *backupOptions) list(dir string) error {
-	list, err := backup.List(dir)
-	if err != nil {
-		return &problem.Problem{Op: "backup list", Err: err}
-	}
+func (o *backupOptions) list(list []backup.Entry, dir string) error {
 	return o.Output.Print(o.Env.Stdout, list, func(w io.Writer) error {
 		if len(list) == 0 {
 			_, err := fmt.Fprintf(w, "no backup in %s\n", dir)
@@ -209,10 +225,10 @@ func (o *backupOptions) list(dir string) error {
 		t := &cmdutil.Table{Columns: []cmdutil.Column{{Title: "TIME"}, {Title: "ENSEMBLE"}, {Title: "ZXID"}, {Title: "ZNODES", Right: true}, {Title: "SIZE", Right: true}, {Title: "FILE"}}}
 		for _, e := range list {
 			if e.Error != "" {
-				t.Add(cmdutil.ToneBad, "damaged", "", "", "", humanize.Size(e.Size), filepath.Base(e.File))
+				t.Add(cmdutil.ToneBad, "damaged", "", "", "", humanize.Size(e.Size), strings.TrimPrefix(e.File, filepath.Clean(dir)+"/"))
 				continue
 			}
-			t.Add(cmdutil.ToneNone, e.Time.Local().Format("2006-01-02 15:04:05"), e.Ensemble, e.Zxid.String(), strconv.Itoa(e.Znodes), humanize.Size(e.Size), strings.TrimPrefix(e.File, dir+"/"))
+			t.Add(cmdutil.ToneNone, humanize.Time(e.Time.Local()), e.Ensemble, e.Zxid.String(), strconv.Itoa(e.Znodes), humanize.Size(e.Size), strings.TrimPrefix(e.File, dir+"/"))
 		}
 		_, err := t.Write(w, o.Env.Screen())
 		return err

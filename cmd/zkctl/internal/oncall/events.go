@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -270,6 +271,6 @@ func writeEntry(w io.Writer, to cmdutil.Screen, e health.TimelineEntry, own bool
 	}
 	tones := map[string]cmdutil.Tone{health.KindElection: cmdutil.ToneLead, string(events.NoLeader): cmdutil.ToneBad, string(events.Condition): cmdutil.ToneWarn, string(events.SlowSync): cmdutil.ToneWarn,
 		string(events.Sessions): cmdutil.ToneWarn, string(events.Refused): cmdutil.ToneWarn, string(events.Lost): cmdutil.ToneWarn}
-	_, err := fmt.Fprintln(w, to.Paint(tones[e.Kind], fmt.Sprintf("%s  %-16s  %s", e.Time.UTC().Format("2006-01-02 15:04:05"), e.Kind, cmdutil.Printable(cmdutil.OneLine(text)))))
+	_, err := fmt.Fprintln(w, to.Paint(tones[e.Kind], fmt.Sprintf("%s  %-16s  %s", humanize.Time(e.Time.UTC()), e.Kind, cmdutil.Printable(cmdutil.OneLine(text)))))
 	return err
 }

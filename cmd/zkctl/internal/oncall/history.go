@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 )
@@ -163,7 +164,7 @@ func writeHistory(w io.Writer, to cmdutil.Screen, entries []install.HistoryEntry
 
 func writeRun(w io.Writer, to cmdutil.Screen, run []install.HistoryEntry) {
 	first := run[0]
-	fmt.Fprintln(w, to.Paint(cmdutil.ToneLead, fmt.Sprintf("%s  %s@%s  %s", first.Time.Format("2006-01-02 15:04:05"), first.User, first.From, first.Command)))
+	fmt.Fprintln(w, to.Paint(cmdutil.ToneLead, fmt.Sprintf("%s  %s@%s  %s", humanize.Time(first.Time), first.User, first.From, first.Command)))
 	var open []string // servers without an end of the run
 	for _, e := range run {
 		line, tone := e.Change, cmdutil.ToneNone
@@ -182,7 +183,7 @@ func writeRun(w io.Writer, to cmdutil.Screen, run []install.HistoryEntry) {
 		case install.HistoryFailed, install.HistoryInterrupted:
 			line, tone = fmt.Sprintf("%s: %s: %s", line, strings.ToUpper(e.Result), cmdutil.OneLine(e.Error)), cmdutil.ToneBad
 		}
-		fmt.Fprintln(w, to.Paint(tone, fmt.Sprintf("  %s  %s: %s", e.Time.Format(time.TimeOnly), e.Host, line)))
+		fmt.Fprintln(w, to.Paint(tone, fmt.Sprintf("  %s  %s: %s", humanize.Zoned(e.Time, time.TimeOnly), e.Host, line)))
 	}
 	if len(open) > 0 {
 		fmt.Fprintln(w, to.Paint(cmdutil.ToneWarn, "  no end is recorded on "+strings.Join(open, ", ")+": zkctl still runs, was killed or lost the connection"))

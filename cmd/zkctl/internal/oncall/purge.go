@@ -15,9 +15,11 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/reach"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -44,6 +46,8 @@ type PurgeReport struct {
 	Nothing string       `json:"nothing"` // why no snapshot and no log goes; "" when one does
 
 	Replaced []purgedHistory `json:"replaced"` // the replaced data next to version-2, the oldest first
+
+	UndoSince time.Time `json:"undo_since,omitzero"` // of the oldest snapshot that stays
 }
 
 // purgedHistory is replaced data, as zkctl server replaced lists them.
@@ -250,6 +254,9 @@ func (r *PurgeReport) run(ctx context.Context, job purge.Job) error {
 	for _, b := range plan.Broken {
 		r.Broken = append(r.Broken, purged(b.File, b.Err.Error()))
 	}
+	if len(plan.Keep) > 0 && plan.Keep[0].Kind == purge.Snapshot {
+		r.UndoSince = reach.Since(plan.Keep[0].Path)
+	}
 	r.replaced(plan, result)
 	return err
 }
@@ -321,6 +328,9 @@ func (r *PurgeReport) write(w io.Writer, to cmdutil.Screen) error {
 		if _, err := t.Write(w, to); err != nil {
 			return err
 		}
+	}
+	if r.DryRun {
+		health.WriteUndoReach(w, "after this purge, ", r.UndoSince)
 	}
 	_, err := fmt.Fprintln(w, r.summary())
 	return err

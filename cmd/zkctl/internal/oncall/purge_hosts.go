@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
@@ -193,5 +194,10 @@ func writeHostPurges(w io.Writer, to cmdutil.Screen, results []HostPurge) error 
 		t.Add(tone, r.Name, result, strconv.Itoa(len(p.Removed)), humanize.Size(p.Bytes+freed), strconv.Itoa(len(p.Skipped)), strconv.Itoa(len(p.Broken)), p.DataDir)
 	}
 	_, err := t.Write(w, to)
+	for _, r := range results {
+		if r.Purge != nil && r.Purge.DryRun {
+			health.WriteUndoReach(w, "after the purge of "+r.Name+", ", r.Purge.UndoSince)
+		}
+	}
 	return err
 }

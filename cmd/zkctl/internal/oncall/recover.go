@@ -7,12 +7,12 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -167,7 +167,7 @@ func (o *recoverOptions) describe(r *install.Recovery) {
 			has = fmt.Sprintf("has data up to %s in epoch %d", v.Zxid, v.Epoch)
 		}
 		if !v.LastWrite.IsZero() {
-			has += ", last write " + v.LastWrite.Local().Format(time.DateTime)
+			has += ", last write " + humanize.Time(v.LastWrite.Local())
 		}
 		if v.Damage != "" {
 			has = "has damaged data (" + v.Damage + ")"

@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/epoch"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -45,7 +45,7 @@ func RestoreCommand(env cmdutil.Environment) *cli.Command {
 	o := &restoreOptions{Options: hostrun.Options{Env: env, Command: "restore"}}
 	return &cli.Command{
 		Name: "restore", Usage: "replace the data of the ensemble by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
-		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into the ensemble, which must be installed. It copies the file to all hosts, " +
+		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into the ensemble, which must be installed. HOST:FILE is a file on one of its hosts. It copies the file to all hosts, " +
 			"stops the servers, moves their data to other directories, and starts them with the backup. " +
 			"All clients get \"session expired\", and zxids and lock tokens continue above all earlier ones.\n\n" +
 			"After an interruption, run the command again. A host that cannot be reached keeps its old data and is not " +
@@ -73,6 +73,11 @@ func (o *restoreOptions) run(ctx context.Context, file string) error {
 		}
 		o.Binary = exe
 	}
+	file, removeCopy, err := o.FetchBackup(ctx, file)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	defer removeCopy()
 	given := file
 	file, remove, err := datadir.AsBackup(ctx, file)
 	if err != nil {
@@ -149,7 +154,7 @@ func (o *restoreOptions) describe(r *RestoreReport, held install.Held) {
 		}
 		fmt.Fprintln(o.Env.Stdout, o.Env.Screen().Paint(cmdutil.ToneWarn, plaintext.Of(text)))
 	}
-	fmt.Fprintf(o.Env.Stdout, "backup   %s of %s: %d znodes at %v\n", r.Backup.Ensemble, r.Backup.Time.Local().Format(time.DateTime), r.Backup.Znodes, r.Backup.Zxid)
+	fmt.Fprintf(o.Env.Stdout, "backup   %s of %s: %d znodes at %v\n", r.Backup.Ensemble, humanize.Time(r.Backup.Time.Local()), r.Backup.Znodes, r.Backup.Zxid)
 	present := fmt.Sprintf("data at %v", inspect.Zxid(held.Zxid))
 	switch {
 	case held.Znodes != 0:

@@ -86,7 +86,7 @@ func (o *statusOptions) draw(s *health.Survey, at time.Time, first bool) error {
 			return err
 		}
 	default:
-		fmt.Fprintf(&buf, "%s, every %v, Ctrl-C ends\n\n", at.Format(time.DateTime), &o.watch)
+		fmt.Fprintf(&buf, "%s, every %v, Ctrl-C ends\n\n", humanize.Time(at), &o.watch)
 		if err := s.Write(&buf, to); err != nil {
 			return err
 		}

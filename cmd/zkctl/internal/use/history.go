@@ -142,3 +142,14 @@ func (h *history) Clients(ctx context.Context) (func(past.Zxid) command.Origin, 
 		return command.Origin{Address: c.Address, Login: c.Login, Server: servers[byte(uint64(session)>>56)]} // its first byte is the id
 	}, nil
 }
+
+// FetchBackup returns a file on this machine for the value of --backup.
+func (h *history) FetchBackup(ctx context.Context, name string) (file string, remove func(), err error) {
+	if hostrun.IsOnHost(name) {
+		if _, err := h.clients.Targets.WithHosts(h.env); err != nil { // it finds the default inventory
+			return "", nil, err
+		}
+	}
+	o := &hostrun.Options{Env: h.env, Inventories: h.clients.Targets.Inventories, AcceptNew: h.acceptNew, OnePassword: h.onePassword}
+	return o.FetchBackup(ctx, name)
+}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/shell"
@@ -120,7 +121,7 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args, typed typedFlags
 		return err
 	}
 	connects := o.command.Offline == nil || !o.command.Offline(a)
-	if err := typed.check(connects, o.command.HostsOnly || a.Has("undo") || a.Has("at") && !a.Has("backup")); err != nil {
+	if err := typed.check(connects, o.readsHosts(a)); err != nil {
 		return err
 	}
 	var c *client.Client
@@ -167,6 +168,11 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args, typed typedFlags
 		}
 	}
 	return nil
+}
+
+// readsHosts reports whether the command reads files on the hosts.
+func (o *znodeOptions) readsHosts(a command.Args) bool {
+	return o.command.HostsOnly || a.Has("undo") || a.Has("at") && !a.Has("backup") || hostrun.IsOnHost(a.Options["backup"])
 }
 
 func isTerminal(w io.Writer) bool {

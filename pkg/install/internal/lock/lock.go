@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
@@ -54,7 +55,7 @@ func (n note) describe(active string) string {
 	if n.Since.IsZero() {
 		return "its lock does not name the owner" + active
 	}
-	text := fmt.Sprintf("%s@%s, process %d, since %s%s", n.User, n.Host, n.PID, n.Since.Local().Format(time.DateTime), active)
+	text := fmt.Sprintf("%s@%s, process %d, since %s%s", n.User, n.Host, n.PID, humanize.Time(n.Since.Local()), active)
 	if n.Command != "" {
 		text += ", runs " + n.Command
 	}

@@ -228,5 +228,5 @@ func (s Survivor) end() string {
 	if s.LastWrite.IsZero() {
 		return fmt.Sprintf("%#x", s.Zxid)
 	}
-	return fmt.Sprintf("%#x (%s)", s.Zxid, s.LastWrite.Local().Format(time.DateTime))
+	return fmt.Sprintf("%#x (%s)", s.Zxid, humanize.Time(s.LastWrite.Local()))
 }

@@ -1,0 +1,118 @@
+package hostrun
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/backup"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// IsOnHost reports whether the name of a backup has the form HOST:FILE. A file on this machine wins.
+func IsOnHost(name string) bool {
+	host, _, found := strings.Cut(name, ":/")
+	_, missing := os.Lstat(name)
+	return found && missing != nil && host != "" && !strings.Contains(host, "/")
+}
+
+// eachHost calls read for the server with a name, or with "" for all of them at the same time. It only reads, so an
+// outdated inventory will do.
+func (o *Options) eachHost(ctx context.Context, name string, read func(context.Context, inventory.Server, transport.Host) error) error {
+	inv, servers, err := cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections("backup")...)
+	if err != nil {
+		return err
+	}
+	index := func(name string) int {
+		return slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Name == name })
+	}
+	if name != "" && index(name) < 0 {
+		return cmdutil.Usagef("the inventory has no host %q; zkctl backup list -i INVENTORY shows the backups on its hosts", name)
+	}
+	console := cmdutil.NewConsole(o.Env, cmdutil.OutputTable)
+	defer console.Close()
+	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
+	defer func() { _ = dialer.Close() }() // nothing was written
+	opts := install.Options{Inventory: inv, Owner: Owner(), Revert: true, Connect: install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect}
+	errs := make([]error, len(servers))
+	err = install.EachServer(ctx, opts, func(ctx context.Context, v inventory.Server, host transport.Host, err error) {
+		if name != "" && v.Name != name {
+			return
+		}
+		if err == nil {
+			err = read(ctx, v, host)
+		}
+		errs[index(v.Name)] = err
+	})
+	return errors.Join(err, errors.Join(errs...))
+}
+
+// FetchBackup returns a file on this machine for the name of a backup. For HOST:FILE, that is a copy, which remove deletes.
+func (o *Options) FetchBackup(ctx context.Context, name string) (file string, remove func(), err error) {
+	if !IsOnHost(name) {
+		return name, func() {}, nil
+	}
+	dir, err := os.MkdirTemp("", "zkctl-backup-")
+	if err != nil {
+		return "", nil, err
+	}
+	server, there, _ := strings.Cut(name, ":/")
+	file, remove = filepath.Join(dir, path.Base(there)), func() { _ = os.RemoveAll(dir) } // it is only a copy
+	err = o.eachHost(ctx, server, func(ctx context.Context, _ inventory.Server, host transport.Host) error {
+		f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		_, err = host.Run(ctx, transport.Command{Argv: []string{"cat", "/" + there}, Stdout: f})
+		if err = errors.Join(err, f.Close()); err != nil {
+			return &problem.Problem{Op: "read the backup", Err: err, Do: "zkctl backup list -i INVENTORY shows the backups on the hosts"}
+		}
+		return nil
+	})
+	if err != nil {
+		remove()
+	}
+	return file, remove, err
+}
+
+// ListBackups returns the backups in the hosts' backup.dir as HOST:FILE, oldest first. After an error it has those of
+// the other hosts.
+func (o *Options) ListBackups(ctx context.Context) ([]backup.Entry, error) {
+	var mu sync.Mutex
+	all := []backup.Entry{}
+	err := o.eachHost(ctx, "", func(ctx context.Context, v inventory.Server, host transport.Host) error {
+		if v.Backup.Dir == "" {
+			return nil
+		}
+		if _, err := host.Stat(ctx, v.Backup.Dir); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		var list []backup.Entry
+		out, err := host.Run(ctx, transport.Command{Argv: []string{v.Paths.Binary, "backup", "--output", "json", "list", v.Backup.Dir}})
+		if err == nil {
+			err = json.Unmarshal(out.Stdout, &list)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		for _, e := range list {
+			e.File = v.Name + ":" + e.File
+			all = append(all, e)
+		}
+		return err
+	})
+	slices.SortFunc(all, func(a, b backup.Entry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.File, b.File)) })
+	return all, err
+}
