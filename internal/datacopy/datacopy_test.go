@@ -327,7 +327,7 @@ func TestRefusals(t *testing.T) {
 		"would vote without them":            func(*host) {},
 		"data are incomplete":                func(h *host) { h.put(h.r.From.snapshots()+"/"+storage.RejoinName, "1") },
 		"both servers would use":             func(h *host) { h.must(os.Symlink(h.r.From.DataDir, h.r.To.DataDir)) },
-		"and the logs do not have that zxid": func(h *host) { h.log(creates(1, 2)...); h.put(h.r.From.snapshots()+"/snapshot.9", "ZKSN") },
+		"does not have its zxid": func(h *host) { h.log(creates(1, 2)...); h.put(h.r.From.snapshots()+"/snapshot.9", "ZKSN") },
 		"log.1 is damaged at offset 16":      func(h *host) { log := h.log(creates(1, 3)...); h.put(log, strings.Replace(read(log), "/1", "/x", 1)) },
 	} {
 		h := newHost(t, "3.4.13", true)

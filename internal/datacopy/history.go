@@ -92,7 +92,7 @@ func (h history) replayChecked(ctx context.Context, b *base, to int64) error {
 // walk visits the transaction from, if the logs have it, and the later ones up to goal. It returns the last zxid. It
 // fails if transactions are missing.
 func (h history) walk(ctx context.Context, from, goal int64, visit func(storage.Record, *txn.Txn) error) (int64, error) {
-	w := logwalk.Walk{Logs: walkFiles(h.side.logs(), h.logs), Record: h.record, Goal: goal, WithBase: h.repeated == nil, Skipped: h.skipped}
+	w := logwalk.Walk{Logs: walkFiles(h.side.logs(), h.logs), Record: h.record, Goal: goal, SkipEmpty: true, WithBase: h.repeated == nil, Skipped: h.skipped}
 	w.From(from)
 	begun := false
 	take := func(path string, rec storage.Record) error {

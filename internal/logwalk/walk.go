@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"path/filepath"
 	"slices"
 )
 
@@ -51,16 +52,18 @@ func FirstLog(n int, zxidOf func(int) int64, after int64) int {
 // A Walk leads from a snapshot through the logs. Call Start or From, and then Run.
 type Walk struct {
 	Logs   []File // sorted
+	LogDir string // for messages; "" means that of the logs
 	Record Record
 	// Goal is the last zxid to take, or End. With the counter 0, it stands for the start of that epoch.
 	Goal       int64
 	TrustEmpty bool // without a snapshot, the logs may begin anywhere
 	WithBase   bool // also read the log that ends with the transaction of the snapshot
-
-	Base    File      // without a path if no snapshot was loaded
-	Last    int64     // the zxid that was reached
-	Begun   bool      // there was a snapshot or a transaction
-	Skipped []Skipped // newest first
+	// SkipEmpty ignores logs without records. Apache ZooKeeper may create one before the end of the last is on disk.
+	SkipEmpty bool
+	Base      File      // without a path if no snapshot was loaded
+	Last      int64     // the zxid that was reached
+	Begun     bool      // there was a snapshot or a transaction
+	Skipped   []Skipped // newest first
 
 	reading File
 	filled  int64 // the name of the newest log with records
@@ -123,7 +126,7 @@ func (w *Walk) Run(read func(i int) (valid int64, err error)) error {
 		f := w.Logs[i]
 		w.reading = f
 		valid, err := read(i)
-		if err == nil && w.filled != f.Zxid && w.Last < f.Zxid && f.Zxid <= w.Goal {
+		if err == nil && !w.SkipEmpty && w.filled != f.Zxid && w.Last < f.Zxid && f.Zxid <= w.Goal {
 			err = w.checkNext(f.Zxid) // the name of an empty log shows a gap too
 		}
 		if errors.Is(err, ErrDone) {
@@ -177,7 +180,7 @@ func (w *Walk) checkNext(zxid int64) error {
 	case !w.Begun && (IsFirst(zxid) || w.TrustEmpty):
 		return nil
 	case !w.Begun:
-		return fmt.Errorf("%w: the data directory has no snapshot that is whole, but %s starts with 0x%x; set snapshot.trust.empty=true for one start if there never was one; else %s",
+		return fmt.Errorf("%w: the data directory has no snapshot, but %s starts with 0x%x; set snapshot.trust.empty=true for one start if there never was one; else %s",
 			ErrCorrupt, path, zxid, Remedy)
 	case !Follows(w.Last, zxid):
 		return fmt.Errorf("%w: transactions are missing: %s goes on with 0x%x after 0x%x; restore the missing log files, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin",
@@ -210,13 +213,14 @@ func (w *Walk) checkEnd(blank bool) error {
 			return r.missing(fmt.Sprintf("the files end with 0x%x, but 0x%x was on the disk: some are missing", w.Last, zxid))
 		}
 	}
+	log := filepath.Join(cmp.Or(w.LogDir, filepath.Dir(w.reading.Path)), fmt.Sprintf("log.%x", r.Log))
 	switch {
 	case r.Log == 0 || r.Log > w.Goal || w.Last == w.Goal || w.filled > r.Log: // a purge may remove it if there are newer ones
 		return nil
 	case blank:
-		return r.missing(fmt.Sprintf("log.%x has lost its contents; it was created after 0x%x", r.Log, r.Last))
+		return r.missing(fmt.Sprintf("%s has lost its contents; it was created after 0x%x", log, r.Last))
 	case !slices.ContainsFunc(w.Logs, func(f File) bool { return f.Zxid == r.Log }):
-		return r.missing(fmt.Sprintf("log.%x is missing; it was created after 0x%x", r.Log, r.Last))
+		return r.missing(fmt.Sprintf("%s is missing; it was created after 0x%x", log, r.Last))
 	}
 	return nil
 }

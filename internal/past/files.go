@@ -155,7 +155,7 @@ func endOfLog(l *storage.LogReader, log file, end error) (lost string, err error
 
 // walk calls visit with the transactions after a zxid, up to last or to the first gap. It returns the zxid that it reached.
 func (f *files) walk(ctx context.Context, after, last int64, visit func(txn.Header, []byte) error) (int64, error) {
-	w := logwalk.Walk{Logs: walkFiles(f.logs), Record: f.record, Goal: last}
+	w := logwalk.Walk{Logs: walkFiles(f.logs), Record: f.record, Goal: last, SkipEmpty: true}
 	w.From(after)
 	err := w.Run(func(i int) (int64, error) {
 		if w.Last >= last {

@@ -87,7 +87,7 @@ func (s *Store) Recover(ctx context.Context) (*Recovered, error) {
 	}
 	r := &Recovered{Members: s.members}
 	p := &replay{s: s, r: r, ctx: ctx, window: window{count: s.o.WindowCount, bytes: s.o.WindowBytes}}
-	p.Walk = logwalk.Walk{Logs: walkFiles(s.logDir, logs), Record: s.reached.record(s.reachedPath()), Goal: logwalk.End, TrustEmpty: s.o.TrustEmpty}
+	p.Walk = logwalk.Walk{LogDir: s.logDir, Logs: walkFiles(s.logDir, logs), Record: s.reached.record(s.reachedPath()), Goal: logwalk.End, TrustEmpty: s.o.TrustEmpty}
 	if err := p.loadSnapshot(snaps); err != nil {
 		return nil, err
 	}

@@ -59,7 +59,12 @@ export function clock(ms, seconds = true) {
 
 export function time(ms) {
   const p = parts(new Date(ms));
-  return `${p.year}-${p.month}-${p.day} ${p.hour}:${p.minute}:${p.second}`;
+  return `${p.year}-${p.month}-${p.day} ${p.hour}:${p.minute}:${p.second} ${zone(ms)}`;
+}
+
+function zone(ms) {
+  const ahead = offset(ms);
+  return ahead ? (ahead < 0 ? '-' : '+') + new Date(Math.abs(ahead)).toISOString().slice(11, 16) : 'UTC';
 }
 
 // offset returns the difference to UTC in ms, so that axes have marks at full hours.
