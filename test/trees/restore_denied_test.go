@@ -74,7 +74,7 @@ func restoreFullQuota(u *undoer) {
 	u.overQuota("a counter needs room", "/full", at)
 	u.isProtected("/full")
 	u.limit("/full", 3)
-	u.restored("counters raised: 1", "/full", at)
+	u.restored("counters raised: 2", "/full", at)
 }
 
 // restoreAfterLastingError meets a quota that is too small, also after a run that was interrupted.

@@ -44,8 +44,8 @@ func TestTimeline(t *testing.T) {
 			name: "the first start",
 			servers: three([]events.Event{found(1, 3, 0, 1, "started")}, []events.Event{found(1.1, 3, 0, 1, "started")},
 				[]events.Event{{Time: at(0), Kind: events.Start, Text: "started"}, found(0.9, 3, 0, 1, "started")}),
-			want: `10:00:00 start zk3: started
-10:00:00 election zk3 leads, after 300ms without a leader: the servers started
+			want: `10:00:00 UTC start zk3: started
+10:00:00 UTC election zk3 leads, after 300ms without a leader: the servers started
 `,
 		},
 		{
@@ -53,13 +53,13 @@ func TestTimeline(t *testing.T) {
 			servers: three([]events.Event{{Time: at(1), Kind: events.Start, Text: "started"}, found(2, 3, 0, 5, "started"), lost(20, 3, 5, away), found(20.3, 2, 3, 6, away)},
 				[]events.Event{{Time: at(8), Kind: events.Start, Text: "started"}, found(9, 3, 0, 5, "started"), lost(20, 3, 5, away), found(20.2, 2, 3, 6, away)},
 				[]events.Event{{Time: at(30), Kind: events.Start, Text: "started"}, found(31, 2, 0, 6, "started")}),
-			want: `10:00:01 start zk1: started
-10:00:02 follower zk1: follows zk3: started
-10:00:08 start zk2: started
-10:00:09 follower zk2: follows zk3: started
-10:00:20 election zk2 leads, after 300ms without a leader: lost the connection to the leader, zk3
-10:00:30 start zk3: started
-10:00:31 follower zk3: follows zk2: started
+			want: `10:00:01 UTC start zk1: started
+10:00:02 UTC follower zk1: follows zk3: started
+10:00:08 UTC start zk2: started
+10:00:09 UTC follower zk2: follows zk3: started
+10:00:20 UTC election zk2 leads, after 300ms without a leader: lost the connection to the leader, zk3
+10:00:30 UTC start zk3: started
+10:00:31 UTC follower zk3: follows zk2: started
 `,
 		},
 		{
@@ -67,9 +67,9 @@ func TestTimeline(t *testing.T) {
 			servers: three([]events.Event{lost(10, 2, 4, gone), found(10.3, 3, 2, 5, gone)},
 				[]events.Event{{Time: at(15), Kind: events.Start, Text: "started", Cause: "the previous run was killed or crashed"}, found(16, 3, 0, 5, "started")},
 				[]events.Event{lost(10, 2, 4, gone), found(10.2, 3, 2, 5, gone)}),
-			want: `10:00:10 election zk3 leads, after 300ms without a leader: zk2, the leader, was killed or crashed
-10:00:15 start zk2: started; the previous run was killed or crashed
-10:00:16 follower zk2: follows zk3: started
+			want: `10:00:10 UTC election zk3 leads, after 300ms without a leader: zk2, the leader, was killed or crashed
+10:00:15 UTC start zk2: started; the previous run was killed or crashed
+10:00:16 UTC follower zk2: follows zk3: started
 `,
 		},
 		{
@@ -77,8 +77,8 @@ func TestTimeline(t *testing.T) {
 			servers: three([]events.Event{lost(10, 2, 4, zab.HandedOver), found(10.3, 3, 2, 5, zab.HandedOver)},
 				[]events.Event{lost(10, 2, 4, zab.HandedOver), {Time: at(10.1), Kind: events.Stop, Text: "stopped", Cause: "terminated signal received"}},
 				[]events.Event{lost(10, 2, 4, zab.HandedOver), found(10.2, 3, 2, 5, zab.HandedOver)}),
-			want: `10:00:10 stop zk2: stopped: terminated signal received
-10:00:10 election zk3 leads, after 300ms without a leader: zk2, the leader, was stopped: terminated signal received
+			want: `10:00:10 UTC stop zk2: stopped: terminated signal received
+10:00:10 UTC election zk3 leads, after 300ms without a leader: zk2, the leader, was stopped: terminated signal received
 `,
 		},
 		{
@@ -86,38 +86,38 @@ func TestTimeline(t *testing.T) {
 			servers: three([]events.Event{lost(10, 2, 4, zab.HandedOver), found(10.3, 3, 2, 5, zab.HandedOver)},
 				[]events.Event{lost(10, 2, 4, zab.HandedOver), found(10.3, 3, 2, 5, zab.HandedOver)},
 				[]events.Event{lost(10, 2, 4, zab.HandedOver), found(10.2, 3, 2, 5, zab.HandedOver)}),
-			want: "10:00:10 election zk3 leads, after 300ms without a leader: zk2 stopped leading: it handed over\n",
+			want: "10:00:10 UTC election zk3 leads, after 300ms without a leader: zk2 stopped leading: it handed over\n",
 		},
 		{
 			name: "a leader without its followers",
 			servers: three([]events.Event{lost(12, 2, 4, "the leader, server 2, did not answer in time"), found(12.3, 3, 2, 5, "x")},
 				[]events.Event{lost(11, 2, 4, "no quorum: server 1, server 3 not connected"), found(50, 3, 2, 5, "no quorum: server 1, server 3 not connected")},
 				[]events.Event{lost(12, 2, 4, "x"), found(12.2, 3, 2, 5, "x")}),
-			want: `10:00:12 election zk3 leads, after 300ms without a leader: zk2 stopped leading: no quorum: zk1, zk3 not connected
-10:00:50 follower zk2: follows zk3: no quorum: zk1, zk3 not connected
+			want: `10:00:12 UTC election zk3 leads, after 300ms without a leader: zk2 stopped leading: no quorum: zk1, zk3 not connected
+10:00:50 UTC follower zk2: follows zk3: no quorum: zk1, zk3 not connected
 `,
 		},
 		{
 			name:    "no quorum is left",
 			servers: three([]events.Event{lost(10, 2, 4, gone)}, nil, []events.Event{lost(10.1, 2, 4, gone)}),
-			want:    "10:00:10 no-leader zk1, zk3: lost the leader, zk2: lost the connection to the leader, zk2\n",
+			want:    "10:00:10 UTC no-leader zk1, zk3: lost the leader, zk2: lost the connection to the leader, zk2\n",
 		},
 		{
 			name: "no quorum is left for the leader, which was back before the others found another",
 			servers: three([]events.Event{lost(8, 3, 3, "gone"), found(8.9, 3, 3, 4, "gone"), lost(10, 3, 4, "x")}, nil,
 				[]events.Event{found(8.5, 3, 0, 4, "started"), lost(10.1, 3, 4, "no quorum: server 2 not connected")}),
-			want: `10:00:08 election zk3 leads, after 300ms without a leader: gone
-10:00:10 no-leader zk1, zk3: lost the leader, zk3: it stopped leading: no quorum: zk2 not connected
+			want: `10:00:08 UTC election zk3 leads, after 300ms without a leader: gone
+10:00:10 UTC no-leader zk1, zk3: lost the leader, zk3: it stopped leading: no quorum: zk2 not connected
 `,
 		},
 		{
 			name: "a leader that was restarted shortly before it lost its followers; only the last events are known",
 			servers: three([]events.Event{lost(10, 3, 4, "x"), found(60, 2, 3, 5, "x")}, []events.Event{lost(10, 3, 4, "x"), found(60, 2, 3, 5, "x")},
 				[]events.Event{{Time: at(8.5), Kind: events.Stop, Text: "stopped"}, {Time: at(8.9), Kind: events.Start, Text: "started"}, lost(10, 3, 4, "no quorum")}),
-			want: `10:00:08 stop zk3: stopped
-10:00:08 start zk3: started
-10:00:10 no-leader zk3: lost the leader, zk3: it stopped leading: no quorum
-10:01:00 election zk2 leads, after 300ms without a leader: zk3 stopped leading: no quorum
+			want: `10:00:08 UTC stop zk3: stopped
+10:00:08 UTC start zk3: started
+10:00:10 UTC no-leader zk3: lost the leader, zk3: it stopped leading: no quorum
+10:01:00 UTC election zk2 leads, after 300ms without a leader: zk3 stopped leading: no quorum
 `,
 		},
 		{
@@ -126,17 +126,17 @@ func TestTimeline(t *testing.T) {
 				[]events.Event{{Time: at(10), Kind: events.Stop, Text: "stopped", Cause: "terminated signal received"}},
 				[]events.Event{lost(10, 2, 4, gone), found(10.2, 3, 2, 5, gone)}),
 			history: []install.HistoryEntry{restart(install.HistoryBegin, 8), restart(install.HistoryDone, 11), restart(install.HistoryEnd, 12)},
-			want: `10:00:08 command ann@laptop ran zkctl restart
-10:00:10 stop zk2: stopped: terminated signal received
-10:00:10 election zk3 leads, after 300ms without a leader: zk2, the leader, was stopped: terminated signal received (during "zkctl restart" of ann@laptop)
+			want: `10:00:08 UTC command ann@laptop ran zkctl restart
+10:00:10 UTC stop zk2: stopped: terminated signal received
+10:00:10 UTC election zk3 leads, after 300ms without a leader: zk2, the leader, was stopped: terminated signal received (during "zkctl restart" of ann@laptop)
 `,
 		},
 		{
 			name:    "a command that failed, and members",
 			servers: three([]events.Event{{Time: at(2), Kind: events.Members, Text: "removed server 4"}}, []events.Event{{Time: at(1), Kind: events.Members, Text: "removed server 4"}}, nil),
 			history: []install.HistoryEntry{restart(install.HistoryBegin, 8), {Time: at(9), Run: "A", Host: "zk2", Result: install.HistoryFailed, Error: "no\x1b[2Jdisk\nat all"}, restart(install.HistoryEnd, 12)},
-			want: `10:00:02 members zk1, zk2: removed server 4
-10:00:08 command ann@laptop ran zkctl restart: FAILED: no\x1b[2Jdisk; at all
+			want: `10:00:02 UTC members zk1, zk2: removed server 4
+10:00:08 UTC command ann@laptop ran zkctl restart: FAILED: no\x1b[2Jdisk; at all
 `,
 		},
 	} {
