@@ -4,6 +4,9 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha1"
+	"crypto/sha256"
+	"crypto/sha3"
+	"crypto/sha512"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -23,8 +26,8 @@ const keyUser = "zkctl-restore"
 // A restoreKey is a random login that no application has. It lets a restore write to znodes that are closed to others.
 // It is kept in a file of the user, so that the next run can finish one that was killed.
 type restoreKey struct {
-	s  *command.Session
-	id string // in ACLs; "" until the session has the login
+	s       *command.Session
+	entries []client.ACL // nil until the session has the login
 }
 
 func keyFile() (string, error) {
@@ -55,7 +58,7 @@ func storeKey(password string) (string, error) {
 	return password, errors.Join(err, f.Sync(), f.Close())
 }
 
-func (k *restoreKey) inUse() bool { return k != nil && k.id != "" }
+func (k *restoreKey) inUse() bool { return k != nil && k.entries != nil }
 
 // use adds the login to the session.
 func (k *restoreKey) use(ctx context.Context) error {
@@ -74,18 +77,29 @@ func (k *restoreKey) use(ctx context.Context) error {
 	if err := k.s.Client.AddAuth(ctx, "digest", login); err != nil {
 		return err
 	}
-	sum := sha1.Sum(login)
-	k.id = keyUser + ":" + base64.StdEncoding.EncodeToString(sum[:])
+	// Servers do not tell which digestAlg they use.
+	for _, sum := range [][]byte{new(sha1.Sum(login))[:], new(sha256.Sum256(login))[:], new(sha3.Sum256(login))[:], new(sha512.Sum512(login))[:]} {
+		id := client.ID{Scheme: "digest", ID: keyUser + ":" + base64.StdEncoding.EncodeToString(sum)}
+		k.entries = append(k.entries, client.ACL{Perms: client.PermAll, ID: id})
+	}
 	return nil
 }
 
-// resume uses the stored login, if there is one. It reports whether that is new to the session.
-func (k *restoreKey) resume(ctx context.Context) (bool, error) {
+// hasStoredKey reports whether an earlier run has needed a key.
+func hasStoredKey() bool {
 	file, unknown := keyFile()
-	if _, missing := os.Stat(file); unknown != nil || missing != nil || k.inUse() {
-		return false, nil
+	_, missing := os.Stat(file)
+	return unknown == nil && missing == nil
+}
+
+// leftToKey reports whether an earlier run may have left znodes that only its key can finish.
+func (f *former) leftToKey(found map[string]sighting) bool {
+	for _, s := range found {
+		if slices.ContainsFunc(s.now.acl, isKey) || s.denied != nil && (f.later == nil || f.later.keyed) {
+			return true
+		}
 	}
-	return true, k.use(ctx)
+	return false
 }
 
 // closed returns an ACL in which only the key may create children.
@@ -94,7 +108,7 @@ func (k *restoreKey) closed(list []client.ACL) []client.ACL {
 	for i := range list {
 		list[i].Perms &^= client.PermCreate
 	}
-	return append(list, client.ACL{Perms: client.PermAll, ID: client.ID{Scheme: "digest", ID: k.id}})
+	return append(list, k.entries...)
 }
 
 func isKey(a client.ACL) bool {

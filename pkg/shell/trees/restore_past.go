@@ -49,7 +49,7 @@ func (f *former) add(node string, z past.Znode, kids []string, mode counterMode)
 
 // readPast reads the earlier state from the hosts or the backup.
 func (r *restore) readPast(ctx context.Context, a command.Args) (*former, error) {
-	top, err := topOf(ctx, r.s.Client, r.key, r.root)
+	top, err := topOf(ctx, r.s.Client, r.root)
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +106,7 @@ func entryOf(node string, z past.Znode, kids []string, reached int32) *entry {
 type sequel struct {
 	counters map[string]int32        // the highest with which a znode was deleted; clients may have got these numbers
 	acls     map[string][]client.ACL // the last that was set
+	keyed    bool                    // an ACL has named a restoreKey
 	runs     runFinder               // at and below the root of the restore, also before the point
 }
 
@@ -129,6 +130,7 @@ func (r *restore) readSequel(ctx context.Context, top string, since past.Point, 
 		case c.Op == past.SetACL:
 			q.acls[c.Path] = c.New.ACL
 		}
+		q.keyed = q.keyed || c.New != nil && slices.ContainsFunc(c.New.ACL, isKey)
 		visit(c)
 		return nil
 	})

@@ -127,16 +127,11 @@ func (r *restore) plan(ctx context.Context) (*restorePlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range found {
-		if s.denied == nil && !slices.ContainsFunc(s.now.acl, isKey) {
-			continue
-		}
-		if added, err := r.key.resume(ctx); err != nil {
+	if !r.key.inUse() && r.was.leftToKey(found) && hasStoredKey() {
+		if err := r.key.use(ctx); err != nil {
 			return nil, err
-		} else if added {
-			return r.plan(ctx)
 		}
-		break
+		return r.plan(ctx)
 	}
 	return r.planFor(ctx, found)
 }
@@ -291,7 +286,7 @@ func (r *restore) isSystem(node string) bool {
 }
 
 // topOf returns the highest znode that a restore of root has to create or to finish: root or one of its parents.
-func topOf(ctx context.Context, c *client.Client, key *restoreKey, root string) (string, error) {
+func topOf(ctx context.Context, c *client.Client, root string) (string, error) {
 	ctx, cancel := soon(ctx)
 	defer cancel()
 	if err := c.Sync(ctx, "/"); err != nil {
@@ -300,13 +295,9 @@ func topOf(ctx context.Context, c *client.Client, key *restoreKey, root string) 
 	top := root
 	for node := path.Dir(root); node != "/"; node = path.Dir(node) {
 		list, stat, err := c.ACL(ctx, node)
-		if errors.Is(err, client.ErrNoAuth) {
-			if _, err = key.resume(ctx); err == nil {
-				list, stat, err = c.ACL(ctx, node)
-			}
-		}
 		switch {
-		case errors.Is(err, client.ErrNoNode), isClosed(list), stat.Aversion == 0 && len(list) > 1 && slices.ContainsFunc(list, isTemporary):
+		case errors.Is(err, client.ErrNoNode), isClosed(list), errors.Is(err, client.ErrNoAuth) && hasStoredKey(),
+			stat.Aversion == 0 && len(list) > 1 && slices.ContainsFunc(list, isTemporary):
 			top = node
 		case err != nil && !errors.Is(err, client.ErrNoAuth):
 			return "", err
