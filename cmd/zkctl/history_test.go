@@ -40,11 +40,11 @@ func TestHistory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const first = `2026-01-02 10:00:00  ann@laptop  zkctl restart
-  10:00:02  zk1: restart server zk1
-  10:00:20  zk2: restart server zk2: FAILED: no disk; at all
+	const first = `2026-01-02 10:00:00 UTC  ann@laptop  zkctl restart
+  10:00:02 UTC  zk1: restart server zk1
+  10:00:20 UTC  zk2: restart server zk2: FAILED: no disk; at all
 `
-	const second = `2026-01-02 11:00:00  bob@desk  zkctl install
+	const second = `2026-01-02 11:00:00 UTC  bob@desk  zkctl install
   no end is recorded on zk2: zkctl still runs, was killed or lost the connection
 `
 	for _, tc := range []struct{ flags, want string }{{"", first + second}, {" -n 1", second}, {" --only zk1", strings.Join(strings.SplitAfter(first, "\n")[:2], "")}} {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"slices"
 )
 
 // Structured reports whether the output is for programs: json or yaml.
@@ -58,7 +59,8 @@ func (s *yamlStream) print(lines []byte) (int, error) {
 		return 0, nil
 	case err != nil:
 	case s.inList:
-		err = PrintYAML(s.w, []json.RawMessage{value})
+		value = slices.Concat([]byte("["), value, []byte("]"))
+		err = PrintYAML(s.w, value)
 	default:
 		if _, err = io.WriteString(s.w, "---\n"); err == nil {
 			err = PrintYAML(s.w, value)

@@ -28,7 +28,6 @@ import (
 // serverRestoreOptions are the flags of `zkctl server restore`.
 type serverRestoreOptions struct {
 	serverOptions
-	hosts   hostrun.Options // for HOST:FILE
 	history uint64
 	epoch   int64
 	expire  bool
@@ -45,10 +44,10 @@ type ServerRestored struct {
 }
 
 func serverRestore(env cmdutil.Environment) *cli.Command {
-	o := &serverRestoreOptions{serverOptions: serverOptions{env: env}, hosts: hostrun.Options{Env: env}}
+	o := &serverRestoreOptions{serverOptions: serverOptions{env: env}}
 	return &cli.Command{
 		Name: "restore", Usage: "replace the data of this server by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
-		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into this stopped server. With -i, it may be HOST:FILE. It moves the present data to another directory, " +
+		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into this stopped server. HOST:FILE is a file on a host of $ZKCTL_INVENTORY. It moves the present data to another directory, " +
 			"from which zkctl server replaced restores them. Zxids continue above all earlier ones. After an interruption, run the command again.\n\n" +
 			"zkctl restore does this for a whole ensemble. For an ensemble without an inventory, stop all servers, " +
 			"choose a number that was never used for this, and run the command with the same --history on each server. " +
@@ -56,7 +55,6 @@ func serverRestore(env cmdutil.Environment) *cli.Command {
 			"of this one: see zkctl server force-new-ensemble.",
 		Flags: append(o.configFlags(),
 			&cli.Uint64Flag{Name: "history", Usage: "`NUMBER` of the restored history, for all servers", Destination: &o.history},
-			cmdutil.WithoutDefaultInventory([]cli.Flag{cmdutil.InventoryFlag(&o.hosts.Inventories)})[0],
 			epochFlag(&o.epoch),
 			&cli.BoolFlag{Name: "expire-sessions", Usage: "also end the sessions in the backup", Destination: &o.expire},
 			cmdutil.YesFlag("confirm that the present data are replaced", &o.yes),
@@ -80,10 +78,10 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	if !o.yes {
 		return cmdutil.Usagef("server restore puts %s in place of all data in %s, and sets those aside: confirm with --yes", c.Args().First(), strings.Join(dataDirs(cfg), " and "))
 	}
-	if c.IsSet("inventory") && !hostrun.IsOnHost(c.Args().First()) {
-		return cmdutil.Usagef("server restore: -i is only for a backup that is named as HOST:FILE; zkctl restore restores a whole ensemble")
+	if len(cmdutil.InventoryPaths(o.env, nil)) == 0 && hostrun.IsOnHost(c.Args().First()) {
+		return cmdutil.Usagef("server restore: to read %s, set $%s to the inventory with that host", c.Args().First(), cmdutil.InventoryEnv)
 	}
-	file, remove, err := o.hosts.FetchBackup(c.Context, c.Args().First())
+	file, remove, err := (&hostrun.Options{Env: o.env}).FetchBackup(c.Context, c.Args().First())
 	if err != nil {
 		return err
 	}
