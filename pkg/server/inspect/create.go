@@ -23,6 +23,8 @@ type CreateOptions struct {
 	Compression storage.Compression
 	// Live means that a server uses the files. Create then does not read what follows Zxid, which the server may be writing.
 	Live bool
+	// IgnoreDigest accepts a tree with another digest than the log has. The leader may have been the wrong one.
+	IgnoreDigest bool
 }
 
 // Created describes the snapshot that Create made.
@@ -62,8 +64,8 @@ func Create(ctx context.Context, o CreateOptions) (*Created, error) {
 	case o.Zxid != nil && b.Last != b.Goal && int32(b.Goal) != 0:
 		return nil, fmt.Errorf("snapshots and logs lead to %v, not to %v", Zxid(b.Last), *o.Zxid)
 	}
-	if err := record.CheckDigest(b.digest, b.tree.Digest()); err != nil {
-		return nil, err
+	if err := record.CheckDigest(b.digest, b.tree.Digest()); err != nil && !o.IgnoreDigest {
+		return nil, fmt.Errorf("%w; zkctl snapshot create --ignore-digest writes this tree anyway", err)
 	}
 	path := filepath.Join(o.Dir, storage.SnapshotFileName(b.Last, o.Compression))
 	if _, err := os.Stat(path); err == nil {

@@ -302,6 +302,7 @@ func snapshotCreate(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "zxid", Usage: "`ZXID` last transaction to include (default the newest)", Destination: &o.zxid},
 			&cli.StringFlag{Name: "to", Usage: "`DIR` directory to write to (required)", Required: true, Destination: &o.dir},
 			&cli.StringFlag{Name: "before", Usage: "`FILE` start from a snapshot older than FILE", Destination: &o.before, TakesFile: true},
+			&cli.BoolFlag{Name: "ignore-digest", Usage: "accept a tree that differs from the log's digest"},
 			&cli.StringFlag{Name: "from-memory", Usage: "`FILE` zoo.cfg of a server whose files are gone", Destination: &o.fromMemory, TakesFile: true},
 			&cli.StringFlag{Name: "compress", Usage: "`KIND` gz or snappy", Destination: &o.codec, Action: func(_ *cli.Context, v string) error {
 				if v != string(storage.Gzip) && v != string(storage.Snappy) {
@@ -333,7 +334,7 @@ func (o *snapshotOptions) create(c *cli.Context) error {
 		}
 		defer release()
 	}
-	opts := inspect.CreateOptions{Files: files, Dir: o.dir, Compression: storage.Compression(o.codec), Live: o.before != ""}
+	opts := inspect.CreateOptions{Files: files, Dir: o.dir, Compression: storage.Compression(o.codec), Live: o.before != "", IgnoreDigest: c.Bool("ignore-digest")}
 	if o.zxid != "" {
 		zxid, err := inspect.ParseZxid(o.zxid)
 		if err != nil {
