@@ -306,7 +306,7 @@ func restoreFrom(t *testing.T, e *Ensemble, right int) {
 	for sid := 1; sid <= e.Len(); sid++ {
 		e.Stop(sid)
 	}
-	args := []string{"snapshot", "create", "--ignore-digest", "--to", t.TempDir()}
+	args := []string{"snapshot", "create", "--to", t.TempDir(), "--ignore-digest"}
 	for _, dir := range []string{"zkdata", "zkdatalog"} {
 		from := filepath.Join(e.Dir(right), dir)
 		if aside, _ := filepath.Glob(filepath.Join(from, "damaged-*")); len(aside) > 0 {

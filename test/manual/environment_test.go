@@ -60,6 +60,7 @@ func variables() []variableGroup {
 			{"XDG_STATE_HOME", "if it is an absolute path, the logs of runs and the history of the shell are in `zkctl` below it, instead of `~/.zkctl`"},
 			{"TMPDIR", "the directory for temporary files. Default: `/tmp`"},
 			{"PATH", "where zkctl finds the commands that it runs"},
+			{"XDG_CONFIG_HOME", "`znode restore` keeps its own login in `zkctl/restore.key` there; the default is `~/.config`"},
 			{"SUDO_USER", "if zkctl runs as root, the user whom it names in locks and in `zkctl history`"},
 		}},
 		{"Set for your commands", "", [][2]string{

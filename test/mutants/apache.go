@@ -65,7 +65,7 @@ func ofFiles() []mutant {
 		{"a snapshot is not synced", storage + "/snapshot.go", "\tif err == nil {\n\t\terr = out.sync()\n\t}\n\treturn out.off", "\treturn out.off", storage, "^TestEveryCrashPointOfSnapshot$"},
 		{"a snapshot is written under its own name", storage + "/snapshot.go", "filepath.Join(s.snapDir, partialPrefix+name)", "filepath.Join(s.snapDir, name)", storage, "^TestEveryCrashPointOfSnapshot$"},
 		{"unreadable snapshots are ignored", storage + "/recover.go", "if len(bad) > 0 {", "if len(bad) < 0 {", storage, "^TestDamage$"},
-		{"a log without its beginning is accepted", storage + "/replay.go", "if p.s.o.TrustEmpty {", "if p.last == 0 {", storage, "^TestDamage$"},
+		{"a log without its beginning is accepted", "./internal/logwalk/walk.go", "|| w.TrustEmpty)", "|| w.Last == 0)", storage, "^TestDamage$"},
 		{"a start without a snapshot does not write one", storage + "/recover.go", "\t\ts.firstSnapshot(p.r)\n", "", storage, "^TestTrustEmptyIsForOneStart$"},
 		{"a purge counts invalid snapshots", purge + "/plan.go", "if err := test(f); err != nil {", "if err := test(f); err != nil && keep < 0 {", purge, "^TestLikeApache$"},
 		{"a failed sync of the log is ignored", quorum + "/disk.go", `return fmt.Errorf("sync the log: %w", err)`, "return nil", quorum, "^TestDiskOrder$"},

@@ -144,7 +144,7 @@ func (o *serverOptions) rescueAndStop(ctx context.Context, cfg *config.Config) e
 // createFromMemory is zkctl snapshot create for a server whose files are gone.
 func (o *snapshotOptions) createFromMemory(c *cli.Context) error {
 	const op = "snapshot create"
-	if c.Args().Present() || o.zxid != "" || o.before != "" || o.codec != "" {
+	if c.Args().Present() || o.zxid != "" || o.before != "" || o.codec != "" || c.Bool("ignore-digest") {
 		return cmdutil.Usagef("snapshot create --from-memory takes no directories, and only the flags --to and --output")
 	}
 	server := &serverOptions{env: o.env, config: o.fromMemory, pidFile: o.env.Getenv("ZOOPIDFILE")}
