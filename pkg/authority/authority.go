@@ -99,6 +99,9 @@ func Create(dir, ensemble string) (*Authority, error) {
 
 // fill writes the files of a new authority.
 func fill(dir, ensemble string) error {
+	if err := hideFromGit(dir); err != nil {
+		return err
+	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
@@ -163,6 +166,9 @@ func (a *Authority) issue(template *x509.Certificate, public any) ([]byte, error
 // RenewOperator replaces the key and the certificate of the operator. The certificate has no name of a host, so it is not
 // valid for a server.
 func (a *Authority) RenewOperator() error {
+	if err := hideFromGit(a.Dir); err != nil {
+		return err
+	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err

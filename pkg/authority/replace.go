@@ -157,6 +157,9 @@ func (a *Authority) add(ensemble string) error {
 	if err := os.MkdirAll(a.Dir, 0o700); err != nil {
 		return err
 	}
+	if err := hideFromGit(a.Dir); err != nil {
+		return err
+	}
 	if err := (disk.OS{}).SyncDir(filepath.Dir(a.Dir)); err != nil {
 		return err
 	}
@@ -195,7 +198,7 @@ func (a *Authority) moveNext() error {
 		return err
 	}
 	for _, f := range files {
-		if f.Name() == CertFile {
+		if f.Name() == CertFile || f.Name() == ignoreFile {
 			continue
 		}
 		if err := os.Rename(filepath.Join(dir, f.Name()), filepath.Join(a.Dir, f.Name())); err != nil {
