@@ -29,6 +29,7 @@ type Login struct {
 type ConnectionLogin struct {
 	Address string `json:"remote_socket_address"` // ip:port
 	Session int64  `json:"session_id"`
+	Secure  bool   `json:"secure,omitempty"` // it uses TLS; releases up to 0.3.0 do not tell
 	Login
 }
 

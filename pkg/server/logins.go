@@ -29,7 +29,7 @@ func (w *words) logins() fourletter.LognAnswer {
 			slices.Sort(names[scheme])
 			return strings.Join(slices.Compact(names[scheme]), ",")
 		}
-		a.Logins = append(a.Logins, fourletter.ConnectionLogin{Address: c.Remote, Session: c.Session, Login: fourletter.Login{
+		a.Logins = append(a.Logins, fourletter.ConnectionLogin{Address: c.Remote, Session: c.Session, Secure: c.Secure, Login: fourletter.Login{
 			SASL: of("sasl"), Digest: of("digest"), X509: of("x509"), TriedSASL: c.TriedSASL, PreviousPassword: c.Previous,
 		}})
 	}

@@ -103,7 +103,7 @@ func (p *Policy) Fix(acl []proto.ACL, ids []proto.ID) ([]proto.ACL, error) {
 // appendCreators appends an entry for each identity whose scheme is a creator.
 func (p *Policy) appendCreators(out []proto.ACL, perms int32, ids []proto.ID) []proto.ACL {
 	for _, id := range ids {
-		if p.schemes[id.Scheme].creator {
+		if p.schemes[id.Scheme].creator && !p.standsForUser(id, ids) {
 			out = append(out, proto.ACL{Perms: perms, ID: id})
 		}
 	}

@@ -80,3 +80,24 @@ func (p *Policy) SignIn(scheme string, data []byte, peer Peer) ([]proto.ID, erro
 	}
 	return Add(first, more...), nil
 }
+
+// standsForUser reports whether id is the digest with which a client has logged in as a SASL user. In an ACL it would keep that
+// password valid after a change.
+func (p *Policy) standsForUser(id proto.ID, ids []proto.ID) bool {
+	user, _, _ := strings.Cut(id.ID, ":")
+	return p.cfg.AcceptDigestLogin && id.Scheme == "digest" && p.schemes["sasl"].creator && slices.Contains(ids, proto.ID{Scheme: "sasl", ID: p.principal(user)})
+}
+
+// RefusedUser returns the user as whom [Policy.Login] does not accept a client because its password is wrong, or "". It returns
+// only known users, since another name may be a mistyped password.
+func (p *Policy) RefusedUser(scheme string, data []byte) string {
+	if !p.cfg.AcceptDigestLogin || scheme != "digest" {
+		return ""
+	}
+	user, _, _ := strings.Cut(string(data), ":")
+	ids, _ := p.checkPassword(data)
+	if _, known := p.password(user); !known || ids != nil {
+		return ""
+	}
+	return user
+}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/auth"
@@ -79,6 +80,7 @@ type LoginInfo struct {
 	Session int64
 	IDs     []proto.ID
 	LoginFacts
+	Secure bool // it uses TLS
 }
 
 // Logins returns the logins of all connections that have a session, in no particular order.
@@ -86,7 +88,7 @@ func (p *Pipeline) Logins() (out []LoginInfo) {
 	for _, c := range p.conns.list() {
 		if session := c.session.Load(); session != 0 {
 			c.mu.Lock()
-			out = append(out, LoginInfo{c.remote, session, c.auth, c.how})
+			out = append(out, LoginInfo{c.remote, session, c.auth, c.how, c.secure})
 			c.mu.Unlock()
 		}
 	}
@@ -122,6 +124,9 @@ func (c *Conn) authenticate(req *request) error {
 		how.Previous = how.Previous || previous
 		how.Unnamed = how.Unnamed || a.Scheme == "digest" && !bytes.Contains(a.Auth, []byte(":"))
 	})
+	if user := c.p.cfg.Auth.RefusedUser(a.Scheme, a.Auth); user != "" && !slices.ContainsFunc(c.ids(), func(id proto.ID) bool { return id.Scheme == "digest" }) {
+		c.p.log.Warn("wrong password in a digest login", "client", c.remote, "user", user) // only for the first login of a connection
+	}
 	if a.Scheme == auth.SchemeEnsemble {
 		c.p.countEnsemble(a.Auth, err)
 	}
