@@ -203,7 +203,7 @@ func (p *planner) checkStandby(_ context.Context, v inventory.Server) error {
 	text, err := p.state.zooCfg(v)
 	p.add(v.Name, "check that zkctl's server can start with these files", func(ctx context.Context) error {
 		c := candidate{v: v, config: text, program: v.Paths.Binary, newUnit: true}
-		if err := p.m.readReadiness(ctx, &c); err != nil || c.report.Fault == "" {
+		if err := p.m.readOwnReadiness(ctx, &c); err != nil || c.report.Fault == "" {
 			return err
 		}
 		return &problem.Problem{On: v.Name, Err: errors.New(c.report.Fault), Do: "correct the inventory, or the file that it names; no server was stopped"}

@@ -28,11 +28,16 @@ const usageStatus = 2
 
 // readReadiness lets the host check the files of a server, and sets c.report. Keys and passwords do not leave the host.
 func (m *machine) readReadiness(ctx context.Context, c *candidate) (err error) {
-	now := m.installed(c.v)
-	if now.IsApache() {
+	if now := m.installed(c.v); now.IsApache() {
 		c.report.Fault, err = m.apacheFault(ctx, now)
 		return err
 	}
+	return m.readOwnReadiness(ctx, c)
+}
+
+// readOwnReadiness is readReadiness for zkctl's server, even if the host still runs Apache's.
+func (m *machine) readOwnReadiness(ctx context.Context, c *candidate) error {
+	now := m.installed(c.v)
 	argv := []string{c.program, "server", "check", "-o", "json", "--config", now.ConfigFile()}
 	if c.config != nil {
 		argv = append(argv[:len(argv)-1], c.v.ConfigFile(), "--stdin")
