@@ -32,6 +32,7 @@ func TestDoctor(t *testing.T) {
 	h := w.others(w.leader(t, inv))[0]
 	says(t, w.ok(t, "doctor", "-i", inv).stdout, "no findings, 3 servers")
 	unit := "zkctl-" + h.Name
+	execIn(t, h, `for c in events logs "server status"; do env -i PATH="$PATH" "$1" $c || exit; done`, hostBinary) // as under sudo
 
 	execIn(t, h, `systemctl stop "$1"`, unit)
 	w.cure(t, inv, h, "server-stopped")

@@ -32,6 +32,19 @@ func (e Environment) ZooCfg() (path string, named bool) {
 	return path, file != "" || dir != ""
 }
 
+// OwnZooCfg is [Environment.ZooCfg] for commands that only read. If the environment names no file, as under sudo, and the
+// current directory has none, it returns that of an installation with the default paths.
+func (e Environment) OwnZooCfg() string {
+	path, named := e.ZooCfg()
+	if _, err := os.Stat(path); named || err == nil {
+		return path
+	}
+	if _, err := os.Stat(installedConfig); err != nil {
+		return path
+	}
+	return installedConfig
+}
+
 // FindClientPort sets the client port of this host's server from its line of the member list,
 // if zoo.cfg does not have it.
 func FindClientPort(cfg *config.Config) error {

@@ -304,6 +304,9 @@ func serverStatus(env cmdutil.Environment) *cli.Command {
 		Description: "Exits 0 when the server serves, 4 when it does not.",
 		Flags:       slices.Concat(o.configFlags(), o.tls.Flags(), []cli.Flag{o.waitFlag("`TIME` how long to wait for the answer", 5*time.Second)}),
 		Action: func(c *cli.Context) error {
+			if !c.IsSet("config") {
+				o.config = env.OwnZooCfg()
+			}
 			cfg, err := o.loadRunning(c)
 			if err != nil {
 				return err

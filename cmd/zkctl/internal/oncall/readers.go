@@ -35,7 +35,7 @@ func (o *readerOptions) flags() []cli.Flag {
 	flags := slices.DeleteFunc(o.Options.Flags(), func(f cli.Flag) bool {
 		return slices.ContainsFunc([]string{"parallel", "timeout", "break-lock", "verbose"}, func(name string) bool { return slices.Contains(f.Names(), name) })
 	})
-	path, _ := o.Env.ZooCfg()
+	path := o.Env.OwnZooCfg()
 	return append(flags, &cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` zoo.cfg of this host", Value: path, DefaultText: "$ZOOCFGDIR/$ZOOCFG", Destination: &o.config})
 }
 
