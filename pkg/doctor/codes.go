@@ -58,6 +58,7 @@ const (
 	InventoryMismatch Code = "inventory-mismatch"
 	DataMissing       Code = "data-missing"
 	WrongEngine       Code = "wrong-engine"
+	RunUnfinished     Code = "run-unfinished"
 )
 
 type about struct {
@@ -114,6 +115,7 @@ func catalogue() map[Code]about {
 
 		InventoryOutdated: {Warning, "zkctl install would undo these changes, and other findings may only follow from the old file"},
 		InventoryMismatch: {Error, "commands that change hosts refuse this inventory, and other findings may be about another ensemble"},
+		RunUnfinished:     {Warning, "the servers may have different settings, and TLS or logins may be only partly in force"},
 		DataMissing:       {Error, "a server must not start without the data that it had; " + downWhy},
 	}
 	for _, c := range condition.Codes() {

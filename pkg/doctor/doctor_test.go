@@ -222,6 +222,9 @@ func TestFindings(t *testing.T) {
 		"mismatch": {func(f *Facts) {
 			f.Gate = Gate{Refusal: "different ensembles", Mismatch: true, Remedy: "correct it", Pull: "zkctl inventory pull zk1"}
 		}, InventoryMismatch, "", "different ensembles", "zkctl inventory pull zk1"},
+		"unfinished": {func(f *Facts) {
+			f.Gate.Unfinished, f.Gate.InstallFinishes = "zkctl install by ann@desk (revision 2)", true
+		}, RunUnfinished, "", "ann@desk (revision 2) has not finished", "zkctl install -i hosts.yaml"},
 		"not mounted": {func(f *Facts) {
 			f.Servers[0].Status = fourletter.Status{State: fourletter.Unreachable}
 			f.Gate.Missing = map[string]string{"zk1": "/data is not mounted"}

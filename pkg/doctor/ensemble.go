@@ -73,7 +73,7 @@ func noQuorum(f Facts) []Finding {
 			found.Commands = append(found.Commands, f.start(s))
 		}
 	}
-	if f.Inventory != "" && !f.adopted() && (f.lostMajority() || len(f.names(func(s Server) bool { return s.Voter && !s.reports(condition.WaitsForVoters) })) <= voters/2) {
+	if f.Inventory != "" && !f.adopted() && (f.lostMajority() || len(f.names(func(s Server) bool { return s.Voter && !s.reports(condition.WaitsForVoters) && !s.lostID() })) <= voters/2) {
 		found.Advice += ". If a majority has lost its hosts or its data for good, zkctl recover " + f.Inventory + " continues with the data that are left"
 	}
 	if len(running) > voters/2 {
@@ -204,7 +204,7 @@ func conditions(f Facts) []Finding {
 			if c.Gravity == condition.Warning {
 				severity = Warning
 			}
-			out = append(out, Finding{Code: Code(c.Code), Severity: severity, On: s.Name, What: c.Text, Advice: c.Do, Commands: f.remedy(c, s)})
+			out = append(out, Finding{Code: Code(c.Code), Severity: severity, On: s.Name, What: c.Text, Advice: f.advice(c, s), Commands: f.remedy(c, s)})
 		}
 	}
 	return out
@@ -221,6 +221,23 @@ func (s Server) lostID() bool {
 	})
 }
 
+// isOlderCopy reports whether a server is kept out although it has the member's address, as on a reverted machine.
+func isOlderCopy(c condition.Condition) bool {
+	return c.Code == condition.KeptOut && strings.HasPrefix(c.Do, condition.StopDuplicate+" if ")
+}
+
+// advice returns the server's own advice for a condition, unless the inventory allows a better one.
+func (f Facts) advice(c condition.Condition, s Server) string {
+	switch {
+	case !f.managed(s):
+	case isOlderCopy(c) && !f.replaceable(s):
+		return "keep its data while no quorum serves, and start the other servers. If most machines were reverted, continue with the newest data that are left: zkctl recover " + f.Inventory
+	case c.Code == condition.DuplicateServer:
+		return c.Do + ". To remove a host that has returned, use the inventory that still has it: zkctl uninstall --only NAME -i FILE"
+	}
+	return c.Do
+}
+
 // remedy returns the commands for a condition: the usual way out, or else what shows more.
 func (f Facts) remedy(c condition.Condition, s Server) []string {
 	switch code := c.Code; {
@@ -230,6 +247,10 @@ func (f Facts) remedy(c condition.Condition, s Server) []string {
 		return commands(f.doctor(s))
 	case code == condition.KeptOut && f.managed(s) && !s.lostID(): // which of two servers stays is the decision of the operator
 		return f.rejoin(s)
+	case isOlderCopy(c) && f.managed(s) && f.replaceable(s):
+		return f.rejoin(s)
+	case (isOlderCopy(c) || code == condition.DuplicateServer) && f.managed(s): // the advice ends with a step that the operator must decide on
+		return commands(f.doctor(s))
 	case code == condition.CertificateInvalid && f.managed(s) && strings.Contains(c.Text, "/managed-tls/"):
 		return []string{"zkctl tls rotate " + f.Inventory}
 	}
@@ -279,6 +300,11 @@ func outside(f Facts) []Finding {
 		switch {
 		case f.alone(s):
 			found.What = "the server runs standalone, and is not part of the ensemble"
+			if f.managed(s) && !f.replaceable(s) {
+				found.Advice = "keep its data, which may be the only copy. Repeat an interrupted zkctl recover or install. Else start the other servers, and look again"
+				found.Commands = commands(f.doctor(s))
+				break
+			}
 			found.Advice = "its zoo.cfg needs the server.N lines of the ensemble"
 			found.Commands = commands(f.doctor(s))
 			if s.Host != nil && s.Host.Err == nil {

@@ -22,6 +22,10 @@ type Gate struct {
 	Missing map[string]string // by server: its data is gone, and an installation would refuse to start it
 
 	OtherHistory map[string]string // by server: its data have another history than the others', and a start would be refused
+
+	Unfinished      string // the run that has begun to apply the last revision, if it has not finished
+	InstallFinishes bool   // that revision is this inventory
+	RecoversFrom    string // the server whose data an unfinished recovery continues with
 }
 
 // gate: the inventory belongs to other hosts, or lacks changes that were applied.
@@ -68,7 +72,7 @@ const chooseHistory = "after an interrupted zkctl restore, run that again. Other
 // admitted removes the commands of a finding if one of them would be refused, or would undo another operator's change.
 // The others may be dangerous without it. With a refused inventory, any command may be meant for the wrong server.
 func (f Facts) admitted(found Finding) Finding {
-	ofGate := found.Code == InventoryMismatch || found.Code == InventoryOutdated
+	ofGate := found.Code == InventoryMismatch || found.Code == InventoryOutdated || found.Code == RunUnfinished
 	if ofGate || f.Gate.Refusal == "" && !slices.ContainsFunc(found.Commands, f.refuses) {
 		return found
 	}

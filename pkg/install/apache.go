@@ -199,7 +199,7 @@ func (i *inspector) inspect(ctx context.Context) error {
 	m, all := i.m, checks()
 	own := *m
 	if own.servers = ofZkctl(m.servers); len(own.servers) == 0 {
-		all = []check{{"platform", (*inspector).platform}, {"schedule", (*inspector).schedule}}
+		all = []hostCheck{{"platform", (*inspector).platform}, {"schedule", (*inspector).schedule}}
 	} else if len(own.servers) < len(m.servers) {
 		i.m = &own
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -26,6 +27,9 @@ type authPlan struct {
 	versions map[string][]authVersion // of the chosen servers, for each stage
 
 	strangers []string // see findStrangers
+
+	passwords check.PasswordChange      // see Session.checkPasswords
+	hashes    map[check.Password]string // of these passwords
 }
 
 // wantedAuth is the section auth of the inventory, with its secrets.
@@ -71,7 +75,8 @@ func outlineOf(a inventory.Auth) (w wantedAuth) {
 }
 
 // readAuth reads the passwords of the inventory and the keytabs of the chosen servers. The error joins all that are unfit.
-func (fl *fleet) readAuth(ctx context.Context) (wantedAuth, error) {
+// Passwords on which the accounts in kept agree are taken from there.
+func (fl *fleet) readAuth(ctx context.Context, kept []authplan.User) (wantedAuth, error) {
 	a := fl.servers[0].Auth
 	w := outlineOf(a)
 	var errs []error
@@ -91,6 +96,10 @@ func (fl *fleet) readAuth(ctx context.Context) (wantedAuth, error) {
 		return password
 	}
 	for i, u := range a.Users {
+		if has, ok := check.Agreed(kept, u.Name); ok {
+			w.clients.Users[i] = has
+			continue
+		}
 		w.clients.Users[i].Password = read("password of "+u.Name, u.Password)
 		w.clients.Users[i].Previous = read("previous password of "+u.Name, u.PreviousPassword)
 	}
@@ -100,7 +109,11 @@ func (fl *fleet) readAuth(ctx context.Context) (wantedAuth, error) {
 			unfit("Kerberos between the servers", err, "give auth.kerberos.principal the form SERVICE/{address}@REALM")
 		}
 	} else if a.Servers.IsSet() {
-		w.goal.Servers.Uses = authplan.Login{User: authplan.ServerUser, Password: read("password of the servers", a.Servers.Password)}
+		has, ok := check.Agreed(kept, serversAccount)
+		if !ok {
+			has.Password = read("password of the servers", a.Servers.Password)
+		}
+		w.goal.Servers.Uses = authplan.Login{User: authplan.ServerUser, Password: has.Password}
 	}
 	w.kerberos = make(map[string]authplan.Kerberos)
 	for _, v := range fl.servers {
@@ -136,7 +149,7 @@ func (i *inspector) logins(ctx context.Context) error {
 	if i.m != i.hosts.machines[0] || !i.hosts.servers[0].Auth.IsSet() {
 		return nil
 	}
-	_, err := i.hosts.readAuth(ctx)
+	_, err := i.hosts.readAuth(ctx, nil)
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, err := range joined.Unwrap() {
 			i.find("this machine", Fail, problem.Remedy(err), "%v", errors.Unwrap(err))
@@ -165,27 +178,20 @@ func (m *machine) readLogins(ctx context.Context, conf hostConfig) (f authplan.F
 }
 
 // planAuth plans the logins of all stages, or none if neither the inventory nor the hosts have any of zkctl.
-func (es *ensembleState) planAuth(ctx context.Context) (*authPlan, error) {
+func (es *ensembleState) planAuth(ctx context.Context, how mode) (*authPlan, error) {
 	managed := slices.ContainsFunc(es.hosts.servers, func(v inventory.Server) bool {
 		return authMark(es.found[v.Name].conf.settings) != "" || es.found[v.Name].runs && es.records[v.Name].Auth != ""
 	})
 	if !managed && !es.hosts.servers[0].Auth.IsSet() {
 		return nil, nil
 	}
-	wanted, err := es.hosts.readAuth(ctx)
+	a, err := es.readAuthPlan(ctx, managed, how)
 	if err != nil {
 		return nil, err
 	}
-	a := &authPlan{wantedAuth: wanted, found: make(map[string]authplan.Found), versions: make(map[string][]authVersion)}
 	var servers []authplan.Server
 	for _, v := range es.hosts.servers {
-		h, reached := es.found[v.Name]
-		if reached && (managed || a.goal != authplan.Setup{}) { // an inventory with only ACLs leaves other logins alone
-			if a.found[v.Name], err = es.hosts.connectedTo(v).readLogins(ctx, h.conf); err != nil {
-				return nil, &problem.Problem{Op: "read the logins of", On: v.Name, Err: err}
-			}
-		}
-		f, rec := a.found[v.Name], es.records[v.Name]
+		h, f, rec := es.found[v.Name], a.found[v.Name], es.records[v.Name]
 		if err := a.checkWay(v, f, h.runs && len(es.hosts.servers) > 1); err != nil {
 			return nil, err
 		}
@@ -204,6 +210,24 @@ func (es *ensembleState) planAuth(ctx context.Context) (*authPlan, error) {
 		}
 	}
 	return a, nil
+}
+
+// readAuthPlan returns a plan with the logins that the hosts have, and those that they should have.
+func (es *ensembleState) readAuthPlan(ctx context.Context, managed bool, how mode) (a *authPlan, err error) {
+	a = &authPlan{wantedAuth: outlineOf(es.hosts.servers[0].Auth), found: make(map[string]authplan.Found), versions: make(map[string][]authVersion)}
+	for _, v := range es.hosts.servers {
+		if h, reached := es.found[v.Name]; reached && (managed || a.goal != authplan.Setup{}) { // an inventory with only ACLs leaves other logins alone
+			if a.found[v.Name], err = es.hosts.connectedTo(v).readLogins(ctx, h.conf); err != nil {
+				return nil, &problem.Problem{Op: "read the logins of", On: v.Name, Err: err}
+			}
+		}
+	}
+	var kept []authplan.User
+	if how.repairs && managed {
+		kept = a.installedAccounts()
+	}
+	a.wantedAuth, err = es.hosts.readAuth(ctx, kept)
+	return a, err
 }
 
 // checkWay refuses changes for which there are no stages. inQuorum tells that the server runs with others.
@@ -286,6 +310,9 @@ func (a *authPlan) notes() []string {
 		return nil
 	}
 	var out []string
+	for _, p := range a.passwords.Set {
+		out = append(out, "the password of "+p.User+" changes")
+	}
 	if !a.stages.Complete(a.goal) {
 		out = append(out, "the change of the logins needs all hosts, and continues when zkctl install reaches them")
 	}

@@ -117,6 +117,7 @@ func (p *planner) logins(ctx context.Context, v inventory.Server) error {
 		return err
 	}
 	p.out.Changes = append(p.out.Changes, p.loginChanges(v, ver)...)
+	p.shareNewKeys(v)
 	for _, f := range ver.files {
 		info, err := p.stat(ctx, f.Path)
 		if err != nil {
@@ -127,6 +128,20 @@ func (p *planner) logins(ctx context.Context, v inventory.Server) error {
 		}
 	}
 	return nil
+}
+
+// shareNewKeys plans to add new keys to the keytab that a server uses now, and reads at each login. The first server that
+// restarts gets tickets for the new keys of the others, so all need them before that.
+func (p *planner) shareNewKeys(v inventory.Server) {
+	const header = "\x05\x02" // the entries follow it
+	has, wanted := p.state.auth.found[v.Name], p.state.auth.kerberos[v.Name].Keytab
+	entries, ok := bytes.CutPrefix(has.Kerberos.Keytab, []byte(header))
+	if !ok || !bytes.HasPrefix(wanted, []byte(header)) || bytes.HasPrefix(has.Kerberos.Keytab, wanted) || path.Dir(has.Keytab) != authDir(v) {
+		return
+	}
+	p.add(v.Name, "add the new keys to "+has.Keytab, func(ctx context.Context) error {
+		return p.m.host.WriteFile(ctx, has.Keytab, slices.Concat(wanted, entries), p.privateMeta(v, 0o600))
+	})
 }
 
 func (p *planner) privateMeta(v inventory.Server, mode fs.FileMode) transport.FileMeta {

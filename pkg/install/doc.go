@@ -21,6 +21,7 @@
 //	changelog   changes.log, in which a host records who changed it
 //	probe       asks servers for their state, and checks that clients can connect
 //	serverid    the ids of the servers
+//	check       rules about the effect of a plan: given-up histories, passwords, outages
 //	hostchange  refusals and risks of remove, replace and rename
 //	tlsplan     the stages in which TLS between the servers is switched on and off; renewal of certificates; trust
 //	authplan    the stages in which logins are switched on, changed and switched off; their files; who is locked out

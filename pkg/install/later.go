@@ -18,7 +18,7 @@ const laterStep = "later stages"
 func (es *ensembleState) planStages(ctx context.Context, j job) (err error) {
 	es.planLevels()
 	if es.auth = nil; slices.ContainsFunc(j.steps, func(st step) bool { return st.name == authStep }) {
-		es.auth, err = es.planAuth(ctx)
+		es.auth, err = es.planAuth(ctx, j.mode)
 	}
 	return err
 }

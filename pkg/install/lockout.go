@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
@@ -45,21 +47,25 @@ func describe(all []LockedOut) []string {
 	return lines
 }
 
-// A lockoutCheck finds the clients that a change of the logins would lock out.
+// A lockoutCheck finds the clients that a change of the logins or of the ports would lock out.
 type lockoutCheck struct {
 	prober  *prober
 	changes map[string]authplan.Change // by server name
+	closing map[string]int             // see closingPorts
 }
 
 // guardClients names the clients that the plan would lock out. Unless that is allowed, it makes the plan check them again
 // right before the stage that drops a login, and before the stage that requires one.
 func (s *Session) guardClients(ctx context.Context, plan *Plan) {
-	a := s.state.auth
-	if a == nil || a.goal.Clients == authplan.Off || len(s.state.serving) == 0 || !plan.restartsAny() && len(plan.Then) == 0 {
+	if len(s.state.serving) == 0 || !plan.restartsAny() && len(plan.Then) == 0 {
 		return
 	}
+	a, closing := s.state.auth, s.state.closingPorts(*plan)
+	if a == nil || a.goal.Clients == authplan.Off {
+		a = &authPlan{}
+	}
 	last := len(a.stages) - 1
-	drops, requires := false, false
+	drops, requires := len(closing) > 0, false
 	whole, first, then := make(map[string]authplan.Change), make(map[string]authplan.Change), make(map[string]authplan.Change)
 	for name := range a.versions {
 		f := a.found[name]
@@ -74,18 +80,41 @@ func (s *Session) guardClients(ctx context.Context, plan *Plan) {
 		first[name] = authplan.Change{From: f.Clients, To: a.clients, Requires: requires && last == 0}
 		then[name] = authplan.Change{From: a.clients, To: a.clients, Requires: true}
 	}
-	found, _, err := lockoutCheck{s.prober, whole}.look(ctx)
+	found, _, err := lockoutCheck{s.prober, whole, closing}.look(ctx)
 	plan.LockedOut = found
 	plan.Notes = append(plan.Notes, lockoutNotes(found, err, s.opts.AllowLockout)...)
 	if s.opts.AllowLockout {
 		return
 	}
 	if drops || last == 0 {
-		plan.guard = lockoutCheck{s.prober, first}.refuse
+		plan.guard = lockoutCheck{s.prober, first, closing}.refuse
 	}
 	if requires && last > 0 && last <= len(plan.Then) {
-		plan.Then[last-1].guard = lockoutCheck{s.prober, then}.refuse
+		plan.Then[last-1].guard = lockoutCheck{s.prober, then, nil}.refuse
 	}
+}
+
+// closingPorts returns, by server name, the ports for clients without TLS that a plan closes.
+func (es *ensembleState) closingPorts(plan Plan) map[string]int {
+	ports := make(map[string]int)
+	for _, v := range es.hosts.servers {
+		if !v.Ports.OnlySecure() || !plan.job.has(configurationStep) || !plan.restarts(v.Name) {
+			continue
+		}
+		text, _ := es.found[v.Name].conf.settings.Get("clientPort")
+		if port, err := strconv.Atoi(text); err == nil && port > 0 {
+			ports[v.Name] = port
+		}
+	}
+	return ports
+}
+
+// present returns a server with a client port that it has before the plan.
+func (lc lockoutCheck) present(v inventory.Server) inventory.Server {
+	if port := lc.closing[v.Name]; port != 0 {
+		v.Ports = inventory.Ports{Client: port}
+	}
+	return v
 }
 
 func lockoutNotes(found []LockedOut, err error, allowed bool) (notes []string) {
@@ -107,17 +136,22 @@ func (lc lockoutCheck) look(ctx context.Context) (out []LockedOut, connected map
 	servers, statuses := lc.prober.statuses(ctx)
 	for i, v := range servers {
 		change, reached := lc.changes[v.Name]
-		if !reached || statuses[i].State != fourletter.Serving {
+		closes := lc.closing[v.Name] != 0
+		if !reached && !closes || statuses[i].State != fourletter.Serving {
 			continue
 		}
-		logins, askErr := probe.Logins(ctx, lc.prober.hosts.connectedTo(v).probed(), v)
+		logins, askErr := probe.Logins(ctx, lc.prober.hosts.connectedTo(v).probed(), lc.present(v))
 		if askErr != nil {
 			err = cmp.Or(err, fmt.Errorf("ask %s for its clients: %w", v.Name, askErr))
 		}
 		for _, c := range logins {
 			id := fourletter.SessionID(c.Session)
 			connected[id] = true
-			if why := change.LocksOut(c.Login); why != "" {
+			why := change.LocksOut(c.Login)
+			if closes && !c.Secure && c.X509 == "" {
+				why = "it does not use TLS"
+			}
+			if why != "" {
 				out = append(out, LockedOut{Server: v.Name, Address: c.Address, Session: id.String(), Login: clients.Client{Login: &c.Login}.LoginText(), Why: why})
 			}
 		}
@@ -133,7 +167,7 @@ func (lc lockoutCheck) sessions(ctx context.Context) map[fourletter.SessionID]bo
 		if statuses[i].State != fourletter.Serving {
 			continue
 		}
-		if all, err := probe.Sessions(ctx, lc.prober.hosts.connectedTo(v).probed(), v); err == nil {
+		if all, err := probe.Sessions(ctx, lc.prober.hosts.connectedTo(v).probed(), lc.present(v)); err == nil {
 			return all
 		}
 	}
@@ -171,8 +205,12 @@ func (lc lockoutCheck) refuse(ctx context.Context) error {
 	case err != nil:
 		err = &problem.Problem{Op: what, Err: err, Do: "the servers must answer the word cons (4lw.commands.whitelist); to go on without the check, run zkctl install --allow-lockout"}
 	case len(found) > 0:
-		err = &problem.Problem{Op: "change the logins", Err: errors.New("stopped, because these clients would be locked out:\n  " + strings.Join(describe(found), "\n  ")),
-			Do: "give them a login that the inventory has, and run the command again; a user's previousPassword keeps its former password valid. To lock them out, run zkctl install --allow-lockout"}
+		op, do := "change the logins", "give them a login that the inventory has, and run the command again; a user's previousPassword keeps its former password valid"
+		if len(lc.closing) > 0 {
+			op, do = "close the port without TLS", "move them to the port with TLS, with a login if one is needed, and run the command again"
+		}
+		err = &problem.Problem{Op: op, Err: errors.New("stopped, because these clients would be locked out:\n  " + strings.Join(describe(found), "\n  ")),
+			Do: do + ". To lock them out, run zkctl install --allow-lockout"}
 	default:
 		pr.events.report(Event{Phase: PhaseVerify, Kind: Done, What: "no connected client is locked out"})
 		return nil

@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
@@ -304,7 +305,11 @@ func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostSta
 
 // checkStep returns an [UnsafeError] if package safety refuses a step.
 func checkStep(servers []safety.Server, kind safety.Kind, names []string) error {
-	answer := safety.Check(servers, safety.Step{Kind: kind, Servers: names})
+	return unsafeStep(safety.Check(servers, safety.Step{Kind: kind, Servers: names}), kind, names)
+}
+
+// unsafeStep returns an [UnsafeError] if the answer refuses a step.
+func unsafeStep(answer safety.Answer, kind safety.Kind, names []string) error {
 	if answer.Safe() {
 		return nil
 	}
@@ -386,6 +391,10 @@ func (p *planner) startsEmpty(v inventory.Server) bool {
 func (es *ensembleState) checkSafety(facts []safety.Server, plan Plan, startEmpty bool) error {
 	if plan.Empty() {
 		return nil
+	}
+	hasDropped := func(server string, id int) bool { return es.records[server].Former[strconv.Itoa(id)] != "" }
+	if answer := check.GivenUp(facts, hasDropped); !answer.Safe() && slices.Contains(plan.job.asks, safety.Members) {
+		return unsafeStep(answer, safety.Members, nil)
 	}
 	names := make(map[safety.Kind][]string)
 	for _, h := range plan.Hosts {

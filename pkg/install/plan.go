@@ -154,6 +154,7 @@ type mode struct {
 	mayInterrupt bool                 // restarts may interrupt the service
 	atOnce       bool                 // the caller stops all servers that restart before it starts one
 	newDisks     []string             // servers that are to start empty, wherever their data was
+	repairs      bool                 // the servers keep their passwords, so those of the inventory are not needed
 	rotates      bool                 // the operation is a renewal of certificates
 	renewAll     bool                 // create new certificates for all servers
 	authority    authority.Step       // the step of the replacement of the certificate authority, or 0
@@ -285,7 +286,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	facts := s.facts(ctx)
 	s.state.newEnsemble(facts)
-	if err := s.state.planStages(ctx, j); err != nil {
+	if err := cmp.Or(s.state.planStages(ctx, j), s.checkPasswords(ctx)); err != nil {
 		return Plan{}, err
 	}
 	certs := s.certifier()
@@ -310,7 +311,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	if err == nil {
 		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.hosts.servers, reconfigures)), s.gate.sharingNotes(plan)...)
 		plan.Notes = slices.Concat(plan.Notes, certs.notes, s.state.auth.notes())
-		plan.Outage = outageOf(facts, plan)
+		plan.Outage = s.state.outageOf(facts, plan)
 		err = cmp.Or(s.gate.checkMounts(plan), s.state.checkSafety(facts, plan, s.opts.StartEmpty), s.state.checkQuorum(facts, plan))
 	}
 	if err == nil {

@@ -40,14 +40,14 @@ const (
 	skewWarn               = 2 * time.Second
 )
 
-// check is one check of a machine. It only reads.
-type check struct {
+// hostCheck is one check of a machine. It only reads.
+type hostCheck struct {
 	name string
 	look func(*inspector, context.Context) error
 }
 
-func checks() []check {
-	return []check{
+func checks() []hostCheck {
+	return []hostCheck{
 		{"platform", (*inspector).platform},
 		{"rights", (*inspector).rights},
 		{"service manager", (*inspector).manager},
@@ -58,6 +58,7 @@ func checks() []check {
 		{"directories", (*inspector).directories},
 		{"certificates", (*inspector).certificates},
 		{authStep, (*inspector).logins},
+		{"git", (*inspector).secretsInGit},
 		{"files", (*inspector).files},
 		{"disk", (*inspector).disk},
 		{"room to move", (*inspector).room},

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -42,8 +42,8 @@ func (es *ensembleState) checkQuorum(facts []safety.Server, plan Plan) error {
 }
 
 // outageOf returns [Plan.Outage].
-func outageOf(facts []safety.Server, plan Plan) string {
-	var stopped, started []string
+func (es *ensembleState) outageOf(facts []safety.Server, plan Plan) string {
+	var stopped, started, rolled []string
 	for _, h := range plan.Hosts {
 		stopped = append(stopped, h.stops...)
 		for _, c := range h.Changes {
@@ -55,8 +55,20 @@ func outageOf(facts []safety.Server, plan Plan) string {
 			started = append(started, st.Server)
 			if st.Restart && plan.job.atOnce {
 				stopped = append(stopped, st.Server)
+			} else if st.Restart {
+				rolled = append(rolled, st.Server)
 			}
 		}
 	}
-	return hostchange.Outage(facts, stopped, started)
+	return check.Outage(facts, es.votes(), check.Stops{Stopped: stopped, Started: started, Rolled: rolled})
+}
+
+// votes returns the groups and weights of a server that serves, or else those of the inventory.
+func (es *ensembleState) votes() check.Votes {
+	for _, v := range es.hosts.servers {
+		if conf := es.found[v.Name].conf; es.serving[v.Name] && conf.file != "" {
+			return check.VotesOf(conf.settings)
+		}
+	}
+	return check.VotesOf(es.hosts.servers[0].Config)
 }

@@ -118,7 +118,7 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 
 // mode returns the mode for the installation of the changed inventory. Any server may start empty, because the notes name
 // those without data.
-func (r *Recovery) mode() mode { return mode{newDisks: r.after.hosts.chosenNames()} }
+func (r *Recovery) mode() mode { return mode{repairs: true, newDisks: r.after.hosts.chosenNames()} }
 
 // describe fills in what is shown besides the changes.
 func (r *Recovery) describe(c recovery.Choice) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -16,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -41,6 +43,10 @@ func (r *survivorSearch) survivors(ctx context.Context, readLogs bool) ([]recove
 		all[i] = recovery.Survivor{Server: f, Recovered: f.Reached && r.gaveUpAway(f.Name)}
 		if !f.Reached {
 			all[i].Answers = r.prober.status(ctx, r.hosts.servers[i]).State != fourletter.Unreachable
+		} else if f.Runs && !f.Serves {
+			all[i].Outdated = slices.ContainsFunc(r.prober.status(ctx, r.hosts.servers[i]).Conditions, func(c condition.Condition) bool {
+				return c.Code == condition.KeptOut && strings.HasPrefix(c.Do, condition.StopDuplicate)
+			})
 		}
 	}
 	all = append(all, r.unlisted(ctx)...)

@@ -45,18 +45,18 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 	}
 	if done {
 		c.note("%s has its data and serves; to copy the data from the others again, run zkctl server rejoin on its host", name)
-		return c, c.planSame(ctx, s, after, name, mode{})
+		return c, c.planSame(ctx, s, after, name, mode{repairs: true})
 	}
 	if !moves {
 		if text := s.gate.missingMount(name); text != "" {
 			c.note("%s: %s; the server starts empty on the file system that is there", name, text)
 		}
-		return c, c.planSame(ctx, s, after, name, mode{newDisks: []string{name}})
+		return c, c.planSame(ctx, s, after, name, mode{repairs: true, newDisks: []string{name}})
 	}
 	byReconfig := slices.ContainsFunc(s.hosts.servers, reconfigures)
 	outlook := hostchange.Replace(facts, at, byReconfig)
 	c.Notes = outlook.Notes
-	others, err := c.planOthers(ctx, s, withID(after, at, serverid.AtNewAddress(s.state.claims, was, is)), mode{mayInterrupt: outlook.NoSpare})
+	others, err := c.planOthers(ctx, s, withID(after, at, serverid.AtNewAddress(s.state.claims, was, is)), mode{repairs: true, mayInterrupt: outlook.NoSpare})
 	if err == nil {
 		err = c.checkHost(ctx, s, is.Name)
 	}

@@ -164,6 +164,7 @@ func (r recorder) recordUpdates(ctx context.Context) (map[*machine]recordUpdate,
 	have, updates := make(map[*machine][]hostrecord.Ensemble), make(map[*machine]recordUpdate)
 	var revisions []hostrecord.Revision
 	var read []*machine
+	var retired []string
 	var mu sync.Mutex
 	readErr := r.hosts.each(ctx, r.hosts.reached(), func(ctx context.Context, m *machine) error {
 		records, err := r.gate.readRecords(ctx, m)
@@ -172,6 +173,7 @@ func (r recorder) recordUpdates(ctx context.Context) (map[*machine]recordUpdate,
 		}
 		mu.Lock()
 		defer mu.Unlock()
+		retired = append(retired, r.ownRecord(records).RetiredPasswords...)
 		have[m], read, revisions = records, append(read, m), hostrecord.Newest(revisions, r.ownRecord(records).Revisions)
 		return nil
 	})
@@ -180,7 +182,7 @@ func (r recorder) recordUpdates(ctx context.Context) (map[*machine]recordUpdate,
 		return nil, nil, err
 	}
 	err = r.hosts.each(ctx, read, func(ctx context.Context, m *machine) error {
-		u, err := r.recordUpdate(ctx, m, have[m], revisions)
+		u, err := r.recordUpdate(ctx, m, have[m], revisions, r.state.auth.retiredAfter(retired))
 		if err != nil {
 			return r.unlessOnlyRead(m, err)
 		}
@@ -242,11 +244,11 @@ func (es *ensembleState) describesHosts() bool {
 }
 
 // recordUpdate returns what must be written on one machine.
-func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecord.Ensemble, revisions []hostrecord.Revision) (u recordUpdate, err error) {
+func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecord.Ensemble, revisions []hostrecord.Revision, retired []string) (u recordUpdate, err error) {
 	u.idFiles = make(map[string]transport.FileMeta)
 	before := r.ownRecord(have)
 	after := before
-	after.Servers, after.Revisions = slices.Clone(before.Servers), revisions
+	after.Servers, after.Revisions, after.RetiredPasswords = slices.Clone(before.Servers), revisions, retired
 	for _, v := range r.hosts.serversOn(m) {
 		var old *hostrecord.Server
 		if i := slices.IndexFunc(after.Servers, func(o hostrecord.Server) bool {

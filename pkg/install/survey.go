@@ -4,9 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -67,6 +71,10 @@ type Verdict struct {
 	// OtherHistory says, by server, that its data have another history than those of the others, if a start would be refused
 	// for that reason.
 	OtherHistory map[string]string
+
+	Unfinished      string // the run that has begun to apply the last revision, if it has not finished
+	InstallFinishes bool   // that revision is this inventory
+	RecoversFrom    string // the server whose data an unfinished recovery continues with
 }
 
 // Judge checks an inventory against the hosts that can be reached. It changes nothing.
@@ -94,7 +102,41 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 			v.OtherHistory, err = s.otherHistories(ctx)
 		}
 	}
+	if err == nil && !errors.Is(v.Refusal, ErrMismatch) {
+		err = s.gate.findUnfinished(ctx, &v)
+	}
 	return v, err
+}
+
+// findUnfinished adds the runs that have left their marks on the hosts to a verdict.
+func (ad *admission) findUnfinished(ctx context.Context, to *Verdict) error {
+	recovers := false
+	if all := ad.identity.Revisions; len(all) > 0 && !all[len(all)-1].Done {
+		last := all[len(all)-1]
+		own, err := ad.revisionOf(ad.opts.Inventory)
+		if err != nil {
+			return err
+		}
+		same, err := hostrecord.Same(last, own)
+		if err != nil {
+			return err
+		}
+		command := strings.TrimPrefix(last.Command, "zkctl ")
+		to.Unfinished = fmt.Sprintf("%q by %s (revision %d)", last.Command, last.Author, last.Number)
+		to.InstallFinishes, recovers = same && !strings.HasPrefix(command, "migrate"), !same && strings.HasPrefix(command, "recover")
+	}
+	for _, m := range ad.hosts.reached() {
+		for _, v := range m.servers {
+			marked, err := m.anyExists(ctx, recovery.SourceMark(m.installed(v)))
+			if err != nil {
+				return err
+			}
+			if marked || recovers && len(m.own[v.Name]) > 0 && len(m.own[v.Name][0].Members) <= 1 {
+				to.RecoversFrom = v.Name
+			}
+		}
+	}
+	return nil
 }
 
 // otherHistories describes the stopped servers that package safety would not start with their data. It asks the servers only

@@ -289,6 +289,8 @@ func notCaused() map[doctor.Code]string {
 
 		doctor.BackupOverdue: backups, doctor.BackupFails: backups,
 
+		doctor.RunUnfinished: "it follows from a command, not from a fault: see TestRepairAfterHostsReturn in test/e2e",
+
 		doctor.WrongEngine: "it needs both servers on one host, and these hosts have one: TestFindings in pkg/doctor has its facts",
 
 		doctor.Code(condition.TreeDiffers):  "the server repairs itself within seconds, and only a bug or damaged memory causes it: TestWrongTreeIsReplaced in test/ensemble",

@@ -85,6 +85,7 @@ func may() map[string][]string {
 			"inventory", "templates", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/daemon",
 		},
 		"pkg/install/internal/authplan": {"inventory", "pkg/four-letter", "pkg/server/auth/jaas"},
+		"pkg/install/internal/check":    {"inventory", "pkg/install/internal/authplan", "pkg/install/safety", "pkg/server/zab"},
 		"pkg/install/internal/acltree":  {"pkg/client"},
 		"pkg/install/internal/tlsplan": {
 			"inventory", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/server/certname", "pkg/server/condition",
@@ -139,7 +140,7 @@ func may() map[string][]string {
 		},
 		"pkg/install": {
 			"pkg/install/internal/migration", "pkg/install/internal/handover", "pkg/install/internal/retire",
-			"pkg/install/internal/adoption",
+			"pkg/install/internal/adoption", "pkg/install/internal/check",
 			"pkg/install/internal/authplan", "pkg/install/internal/acltree", "internal/acl", "internal/kerberos", "internal/past", "pkg/clients",
 			"pkg/install/internal/oldinstall", "pkg/install/internal/probe", "pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
 			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",

@@ -77,7 +77,7 @@ func (c Clients) Offers(wanted Clients) bool {
 }
 
 // A Version is one set of a server's files for logins. The files of a version never change, and zoo.cfg names the version. So
-// one write of zoo.cfg switches all of them, and its former text switches them back.
+// one write of zoo.cfg switches all of them, and its former text switches them back. Only a keytab gains keys while it is in use.
 type Version struct {
 	Dir    string
 	Number int // from 1

@@ -41,6 +41,9 @@ type Ensemble struct {
 	Name      string     `json:"name"`
 	Servers   []Server   `json:"servers"`   // those on this host
 	Revisions []Revision `json:"revisions"` // the oldest first
+
+	// RetiredPasswords has the [Hash] of each password that another one has replaced, sorted.
+	RetiredPasswords []string `json:"retiredPasswords,omitempty"`
 }
 
 // Server lists what a server uses on its host.

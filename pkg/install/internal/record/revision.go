@@ -147,15 +147,21 @@ func (r *Revision) hideSecrets(mapping *yaml.Node, suffix, ensembleID string) er
 }
 
 func (r *Revision) hide(key string, node *yaml.Node, suffix, ensembleID string) error {
-	sum, err := pbkdf2.Key(sha256.New, node.Value, []byte(ensembleID+key), hashRounds, 16)
+	hash, err := Hash(ensembleID, key, node.Value)
 	if err != nil {
 		return err
 	}
 	name := variable(key) + suffix
-	r.Secrets[name] = hex.EncodeToString(sum)
+	r.Secrets[name] = hash
 	r.hashes[inventory.Setting{Key: key, Value: strings.ReplaceAll(node.Value, "$${", "${")}] = r.Secrets[name]
 	*node = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "${" + name + "}"}
 	return nil
+}
+
+// Hash returns the salted hash by which a record recognizes the secret value of a key.
+func Hash(ensembleID, key, value string) (string, error) {
+	sum, err := pbkdf2.Key(sha256.New, value, []byte(ensembleID+key), hashRounds, 16)
+	return hex.EncodeToString(sum), err
 }
 
 // variable returns the name of the environment variable for a key of zoo.cfg.

@@ -26,6 +26,7 @@ type Survivor struct {
 	Answers   bool      // its server answers on the client port
 	Recovered bool      // it has given up all hosts that cannot be reached, as after an interrupted recovery
 	Chosen    bool      // an interrupted recovery has it as its source
+	Outdated  bool      // it takes no part, because the others have known a newer data directory with its id
 }
 
 // DiffersFrom reports whether two servers are known to have data of different histories.
@@ -137,7 +138,7 @@ func needsRecovery(all []Survivor) error {
 			continue
 		}
 		with := namesOf(all, func(o Survivor) bool {
-			return o.usable() && slices.Contains(s.Members, o.ID) && (o.History == s.History || o.History == 0 || s.History == 0)
+			return o.usable() && !o.Outdated && slices.Contains(s.Members, o.ID) && (o.History == s.History || o.History == 0 || s.History == 0)
 		})
 		if len(with) > len(s.Members)/2 {
 			start := "zkctl start"

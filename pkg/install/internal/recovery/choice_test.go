@@ -117,3 +117,17 @@ func TestRecoveryNotes(t *testing.T) {
 		}
 	}
 }
+
+// Servers on reverted machines have data, but form no quorum.
+func TestOutdatedServersAreNoQuorum(t *testing.T) {
+	for outdated := range 4 {
+		var all []Survivor
+		for i, name := range []string{"a", "b", "c"} {
+			all = append(all, Survivor{Outdated: i < outdated,
+				Server: safety.Server{Name: name, ID: i + 1, Reached: true, Data: safety.Held, Zxid: int64(i), Members: []int{1, 2, 3}}})
+		}
+		if c, err := Choose(all, ""); (err == nil && c.Source.Name == "c") != (outdated >= 2) {
+			t.Errorf("with %d outdated servers: source %q, %v", outdated, c.Source.Name, err)
+		}
+	}
+}

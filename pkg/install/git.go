@@ -1,0 +1,42 @@
+package install
+
+import (
+	"context"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/authority"
+)
+
+// secretsInGit warns of secret files on this machine that git tracks, or would add.
+func (i *inspector) secretsInGit(ctx context.Context) error {
+	if i.m != i.hosts.machines[0] { // it is the same for all machines
+		return nil
+	}
+	for _, file := range secretFiles(i.hosts.servers) {
+		list := exec.CommandContext(ctx, "git", "--literal-pathspecs", "-c", "core.fsmonitor=", "-C", filepath.Dir(file),
+			"ls-files", "--cached", "--others", "--exclude-standard", "--", filepath.Base(file))
+		if out, err := list.Output(); err == nil && len(out) > 0 { // it fails without git, and outside of a work tree
+			i.find("this machine", Warn, "add it to .gitignore; if it was committed unencrypted, replace the secret", "git does not ignore the secret %s", file)
+		}
+	}
+	return nil
+}
+
+// secretFiles returns the files with passwords and private keys that an inventory names on this machine.
+func secretFiles(servers []inventory.Server) []string {
+	var files []string
+	for _, v := range servers {
+		files = append(files, v.Auth.Servers.Password.File, v.Auth.Kerberos.Keytab, v.Auth.Login.Keytab, v.TLS.Key)
+		for _, u := range v.Auth.Users {
+			files = append(files, u.Password.File, u.PreviousPassword.File)
+		}
+		if v.TLS.IsManaged() {
+			files = append(files, filepath.Join(v.TLS.AuthorityDir(), authority.KeyFile), filepath.Join(v.TLS.AuthorityDir(), authority.OperatorFile))
+		}
+	}
+	slices.Sort(files)
+	return slices.DeleteFunc(slices.Compact(files), func(file string) bool { return file == "" })
+}

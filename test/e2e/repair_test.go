@@ -1,0 +1,230 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/kdc"
+	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
+)
+
+// A desk is an ensemble on this machine whose inventory a test rewrites.
+type desk struct {
+	t         *testing.T
+	try       func(args ...string) string // runs zkctl, whatever its exit status
+	exits     func(code int, args ...string) string
+	dir, file string
+	ports     [][]int // of each server: client, quorum, election, secure client, and one on which nothing listens
+}
+
+func newDesk(t *testing.T, servers int) *desk {
+	need.Integration(t)
+	user := newLocalUser(t)
+	d := &desk{t: t, dir: user.home, file: filepath.Join(t.TempDir(), "hosts.yaml")}
+	d.exits = func(code int, args ...string) string { t.Helper(); return user.exits(t, code, args...).all() }
+	d.try = func(args ...string) string {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, filepath.Join(d.dir, "bin/zkctl"), args...)
+		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + d.dir}
+		out, _ := cmd.CombinedOutput() // the caller judges the output
+		return string(out)
+	}
+	for i := range servers {
+		d.ports = append(d.ports, freeport.Many(t, 5))
+		t.Cleanup(func() { d.try("server", "stop", "--config", d.path(i+1, "conf/zoo.cfg")) })
+	}
+	return d
+}
+
+func (d *desk) path(id int, name string) string {
+	return filepath.Join(d.dir, fmt.Sprint("zk", id), name)
+}
+
+// write writes the inventory with more keys. The hosts whose ids are in away cannot be reached.
+func (d *desk) write(keys, away string) {
+	text := "name: desk\nconnection: local\npaths: {baseDir: '" + d.dir + "/{name}', binary: " + d.dir + "/bin/zkctl}\npurge: {enabled: false}\n" +
+		"config:\n  preAllocSize: 64\n  admin.enableServer: false\n" + keys + "\nhosts:\n"
+	for i, p := range d.ports {
+		ports, more := fmt.Sprint("client: ", p[0]), ""
+		if strings.Contains(keys, "secureOnly") {
+			ports = fmt.Sprint("secureClient: ", p[3])
+		} else if strings.Contains(keys, "tls:") {
+			ports += fmt.Sprint(", secureClient: ", p[3])
+		}
+		if strings.Contains(away, fmt.Sprint(i+1)) {
+			more = fmt.Sprintf(", connection: ssh, ssh: {user: nobody, port: %d}", p[4])
+		}
+		text += fmt.Sprintf("  - {name: zk%d, id: %[1]d, address: 127.0.0.1, ports: {%s, quorum: %d, election: %d}%s}\n", i+1, ports, p[1], p[2], more)
+	}
+	must(d.t, os.WriteFile(d.file, []byte(text), 0o600))
+}
+
+// run runs a command with the inventory.
+func (d *desk) run(code int, line string) string {
+	d.t.Helper()
+	return d.exits(code, append(strings.Fields(line), "-i", d.file)...)
+}
+
+// server runs a command of zkctl server for some servers.
+func (d *desk) server(line string, ids ...int) {
+	d.t.Helper()
+	for _, id := range ids {
+		d.exits(0, append(strings.Fields("server "+line), "--config", d.path(id, "conf/zoo.cfg"))...)
+	}
+}
+
+// await repeats a command until it prints a text.
+func (d *desk) await(line, text string) {
+	d.t.Helper()
+	eventually(d.t, text, func() error {
+		if out := d.try(append(strings.Fields(line), "-i", d.file)...); !strings.Contains(out, text) {
+			return fmt.Errorf("zkctl %s prints:\n%s", line, out)
+		}
+		return nil
+	})
+}
+
+const deskLogins = "auth: {superUser: admin, users: [{name: admin, password: {file: admin}}, {name: app, password: {file: app}}]}"
+
+// An operator without the applications' passwords recovers. The lost hosts return, and join only without their old data.
+func TestRepairAfterHostsReturn(t *testing.T) {
+	d := newDesk(t, 3)
+	d.write(deskLogins, "")
+	writePasswords(t, d.file, "1", "admin", "app")
+	d.run(0, "install --yes")
+	d.run(0, "znode create /before x")
+	d.server("stop", 2, 3)
+	d.write(deskLogins, "23")
+	must(t, os.Remove(filepath.Join(filepath.Dir(d.file), "app")))
+	must(t, os.WriteFile(d.path(1, "zkdata/.zkctl.source"), nil, 0o644)) // as an interrupted recovery leaves it
+	d.await("doctor", "zkctl recover has not finished")
+	d.run(0, "recover --yes")
+	d.run(0, "znode create /after x")
+
+	d.server("start", 2, 3)
+	d.write(deskLogins, "")
+	writePasswords(t, d.file, "1", "app")
+	const stop, rejoin = "stop --revert --only zk2 --only zk3", "rejoin --force --yes"
+	says(t, d.run(1, "install --yes --revert"), "were given up", stop, rejoin)
+	d.run(0, stop+" --yes")
+	d.server(rejoin, 2, 3)
+	d.run(0, "install --yes --revert")
+	for _, p := range d.ports {
+		says(t, d.exits(0, "znode", "ls", "/", "--servers", fmt.Sprint("127.0.0.1:", p[0])), "before", "after")
+	}
+}
+
+func TestRepairRevertedMachines(t *testing.T) {
+	sample.Omit(t)
+	d := newDesk(t, 3)
+	d.write("", "")
+	d.run(0, "install --yes")
+	d.run(0, "znode create /a kept")
+	inEach := func(id int, script string) {
+		must(t, exec.Command("sh", "-ec", `cd "$0"; `+script, d.path(id, "")).Run())
+	}
+	for id := 1; id <= 3; id++ {
+		d.server("stop", id)
+		inEach(id, "mkdir copy; cp -a zkdata zkdatalog copy")
+		d.run(0, "start")
+	}
+	d.server("stop", 1, 2, 3)
+	for id := 1; id <= 3; id++ {
+		inEach(id, "rm -r zkdata zkdatalog; mv copy/* .")
+	}
+	d.server("start", 3, 2, 1)
+	for _, text := range []string{"zk1: kept-out", "zk2: kept-out", "zkctl recover"} {
+		d.await("doctor", text)
+	}
+	d.run(0, "recover --yes")
+	says(t, d.run(0, "znode get /a"), "kept")
+}
+
+func TestFormerPasswords(t *testing.T) {
+	d := newDesk(t, 1)
+	d.write(deskLogins, "")
+	writePasswords(t, d.file, "1", "admin", "app")
+	d.run(0, "install --yes")
+	asApp := func(code int, version, line string) {
+		t.Helper()
+		file := filepath.Join(t.TempDir(), "login")
+		must(t, os.WriteFile(file, []byte("digest:app:"+passwordOf("app", version)), 0o600))
+		d.exits(code, append(strings.Fields(line), "--auth-file", file, "--servers", fmt.Sprint("127.0.0.1:", d.ports[0][0]))...)
+	}
+	asApp(0, "1", "znode create /app x auth::cdrwa")
+	writePasswords(t, d.file, "2", "app")
+	says(t, d.run(0, "install --yes"), "the password of app changes")
+	asApp(0, "2", "znode set /app y")
+	asApp(6, "1", "znode set /app z")
+	d.await("logs", "user=app")
+	saysNot(t, d.run(0, "logs"), hush)
+
+	writePasswords(t, d.file, "1", "app")
+	says(t, d.run(1, "install --yes"), "a former password of app", "--revert")
+	d.run(0, "install --yes --revert")
+	says(t, d.run(0, "install"), "nothing to do")
+	asApp(0, "1", "znode set /app z")
+}
+
+func TestSecretsStayOutOfGit(t *testing.T) {
+	d := newDesk(t, 1)
+	git := func(args ...string) string {
+		out, err := exec.Command(need.Program(t, "git", "git"), append([]string{"-C", filepath.Dir(d.file)}, args...)...).Output()
+		must(t, err)
+		return string(out)
+	}
+	git("init")
+	d.write("tls: {managed: true}\n"+deskLogins, "")
+	writePasswords(t, d.file, "1", "admin", "app")
+	says(t, d.run(0, "install --yes"), "git does not ignore the secret")
+	git("add", "-A")
+	if got := git("ls-files"); got != "admin\napp\nhosts.yaml\n" {
+		t.Errorf("git has staged:\n%s", got)
+	}
+}
+
+func TestClosingThePlainPort(t *testing.T) {
+	d := newDesk(t, 1)
+	d.write("tls: {managed: true}", "")
+	d.run(0, "install --yes")
+	plain, _, err := zk.Connect([]string{fmt.Sprint("127.0.0.1:", d.ports[0][0])}, sessionTimeout, zk.WithLogger(&harness.Transcript{}))
+	must(t, err)
+	defer plain.Close()
+	eventually(t, "a read", func() error { _, _, err := plain.Get("/"); return err })
+	d.write("tls: {managed: true}\nports: {secureOnly: true}", "")
+	says(t, d.run(1, "install --yes"), "it does not use TLS", "--allow-lockout")
+	plain.Close()
+	d.run(0, "install --yes")
+}
+
+func TestStopWithWeights(t *testing.T) {
+	d := newDesk(t, 3)
+	d.write("  group.1: '1:2:3'\n  weight.3: 0", "")
+	d.run(0, "install --yes")
+	says(t, d.run(0, "stop --only zk1 --dry-run"), "does not serve after this plan")
+	saysNot(t, d.run(0, "stop --only zk3 --dry-run"), "does not serve")
+	says(t, d.run(0, "restart --dry-run"), "does not serve during the restart of zk1")
+}
+
+func TestNewKeytabs(t *testing.T) {
+	d := newDesk(t, 3)
+	k := kdc.Start(t, kdc.Options{})
+	keytab := k.Keytab("zookeeper/127.0.0.1")
+	d.write(fmt.Sprintf("auth: {servers: {kerberos: true}, kerberos: {principal: 'zookeeper/{address}@ZK.TEST', keytab: %s, config: %s}}", keytab, k.Config), "")
+	d.run(0, "install --yes")
+	k.Admin("ktadd", "-k", keytab, "zookeeper/127.0.0.1")
+	says(t, d.run(0, "install --yes"), "add the new keys")
+	says(t, d.run(0, "install"), "nothing to do")
+}
