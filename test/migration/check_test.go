@@ -9,7 +9,7 @@ import (
 
 // No old server stops for a JAAS file with which zkctl's cannot start.
 func TestCheckBeforeTheStop(t *testing.T) {
-	j := &journey{Bed: apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}), t: t}
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, ":")
 	j.login = "export ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword
 	j.adopt()
 	const pids = "pgrep -x java"
@@ -19,5 +19,4 @@ func TestCheckBeforeTheStop(t *testing.T) {
 	if err == nil || !strings.Contains(out, "jaas.conf") || j.collect(pids) != before {
 		t.Fatalf("the check did not stop the migration (%v):\n%s", err, out)
 	}
-	t.Log(out)
 }
