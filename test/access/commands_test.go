@@ -82,7 +82,8 @@ func TestEveryCommandHasARow(t *testing.T) {
 	}
 	const listed = `(?m)^  ([0-9a-z][\w-]+)  +\S`
 	var names []string
-	for _, name := range matches(listed, help()) {
+	overview, _, _ := strings.Cut(help(), "zkctl help TOPIC") // the topics are no commands
+	for _, name := range matches(listed, overview) {
 		text := help(name)
 		if _, list, ok := strings.Cut(text, "\nCommands:\n"); ok {
 			for _, below := range matches(listed, list) {
