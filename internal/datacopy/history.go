@@ -120,7 +120,7 @@ func (h history) walk(ctx context.Context, from, goal int64, visit func(storage.
 		if err != nil {
 			return 0, err
 		}
-		defer l.Close()
+		defer func() { _ = l.Close() }() // it was only read
 		err = h.read(l, w.Logs[i].Path, i == len(h.logs)-1, take)
 		// A full disk damages the log of Apache ZooKeeper. It does not read that log again if the next one has all that follows.
 		if errors.Is(err, storage.ErrCorrupt) && w.Last == from && i+1 < len(h.logs) && h.logs[i+1].Zxid == from+1 {

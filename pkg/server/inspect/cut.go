@@ -229,7 +229,7 @@ func (c *chain) follow(ctx context.Context, files Files) error {
 		if err != nil {
 			return 0, err
 		}
-		defer l.Close()
+		defer func() { _ = l.Close() }() // it was only read
 		err = eachRecordOf(ctx, l, func(_ int64, rec storage.Record) error {
 			_, err := w.Take(rec.Zxid)
 			return err

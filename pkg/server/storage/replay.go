@@ -55,7 +55,7 @@ func (p *replay) replayLogs(logs []NamedFile) error {
 		if err != nil {
 			return 0, err
 		}
-		defer l.Close()
+		defer func() { _ = l.Close() }() // it was only read
 		err = p.replayFile(l, logs[i], i == first+newest)
 		return l.off, err
 	})

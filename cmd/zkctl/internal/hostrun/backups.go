@@ -43,7 +43,7 @@ func (o *Options) eachHost(ctx context.Context, name string, read func(context.C
 		return cmdutil.Usagef("the inventory has no host %q; zkctl backup list -i INVENTORY shows the backups on its hosts", name)
 	}
 	console := cmdutil.NewConsole(o.Env, cmdutil.OutputTable)
-	defer console.Close()
+	defer func() { _ = console.Close() }()
 	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
 	defer func() { _ = dialer.Close() }() // nothing was written
 	opts := install.Options{Inventory: inv, Owner: Owner(), Revert: true, Connect: install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect}
