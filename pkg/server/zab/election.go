@@ -20,6 +20,8 @@ type election struct {
 
 	late map[Sid]Vote // votes of earlier rounds, answered since the last tick
 
+	emptyAnswers int // since the last tick, see answerEmpty
+
 	avoids     Sid // see leaveSilent
 	avoidUntil int
 
@@ -397,6 +399,7 @@ func (p *Peer) conclude(v Vote, agree func(Sid) bool) {
 // there is no decision.
 func (p *Peer) tickElection() {
 	e := p.election
+	e.emptyAnswers = 0
 	if clear(e.late); p.disk.stalled {
 		return
 	}

@@ -55,9 +55,11 @@ func (e *election) noteHistory(in Packet) {
 }
 
 // answerEmpty, on an empty server, answers each new vote of another server that is looking:
-// that server may need an answer from every voter.
+// that server may need an answer from every voter. Two servers with one id seem to change their vote
+// with each packet, so the answers in a tick are limited.
 func (p *Peer) answerEmpty(in Packet) {
-	if p.isEmpty() && in.Role == Looking && p.lastVotes[in.From] != in.Vote {
+	if p.isEmpty() && in.Role == Looking && p.lastVotes[in.From] != in.Vote && p.election.emptyAnswers < maxAnswers*len(p.voters()) {
+		p.election.emptyAnswers++
 		p.round = max(p.round, in.Vote.Round)
 		p.election.proposal.Round = p.round
 		p.notify(in.From, p.election.proposal)
