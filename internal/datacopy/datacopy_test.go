@@ -322,13 +322,13 @@ func TestRefusals(t *testing.T) {
 			h.snapshot(1, storage.Plain, []*txn.Txn{create(1, proto.OpCreateContainer, "/c")})
 			h.log(create(2, proto.OpCreateTTL, "/t"))
 		},
-		"goes on with 0x5 after 0x2":         func(h *host) { h.log(creates(1, 2)...); h.log(creates(5, 6)...) },
-		"has no valid snapshot":              func(h *host) { h.log(creates(epoch2+1, epoch2+2)...) },
-		"would vote without them":            func(*host) {},
-		"data are incomplete":                func(h *host) { h.put(h.r.From.snapshots()+"/"+storage.RejoinName, "1") },
-		"both servers would use":             func(h *host) { h.must(os.Symlink(h.r.From.DataDir, h.r.To.DataDir)) },
-		"does not have its zxid": func(h *host) { h.log(creates(1, 2)...); h.put(h.r.From.snapshots()+"/snapshot.9", "ZKSN") },
-		"log.1 is damaged at offset 16":      func(h *host) { log := h.log(creates(1, 3)...); h.put(log, strings.Replace(read(log), "/1", "/x", 1)) },
+		"goes on with 0x5 after 0x2":    func(h *host) { h.log(creates(1, 2)...); h.log(creates(5, 6)...) },
+		"has no valid snapshot":         func(h *host) { h.log(creates(epoch2+1, epoch2+2)...) },
+		"would vote without them":       func(*host) {},
+		"data are incomplete":           func(h *host) { h.put(h.r.From.snapshots()+"/"+storage.RejoinName, "1") },
+		"both servers would use":        func(h *host) { h.must(os.Symlink(h.r.From.DataDir, h.r.To.DataDir)) },
+		"does not have its zxid":        func(h *host) { h.log(creates(1, 2)...); h.put(h.r.From.snapshots()+"/snapshot.9", "ZKSN") },
+		"log.1 is damaged at offset 16": func(h *host) { log := h.log(creates(1, 3)...); h.put(log, strings.Replace(read(log), "/1", "/x", 1)) },
 	} {
 		h := newHost(t, "3.4.13", true)
 		setup(h)
