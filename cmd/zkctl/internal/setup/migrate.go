@@ -48,7 +48,7 @@ func MigrateCommand(env cmdutil.Environment) *cli.Command {
 			"the old one is put back. Run the command again after an interruption. With --only, it migrates one server as a trial.\n\n" +
 			"Until --finish, the ensemble refuses operations that the old version did not offer, so that --back stays possible.",
 		Flags: append(o.Flags(),
-			&cli.StringSliceFlag{Name: "accept", Usage: "`KEY` accept a difference or risk that the plan names; repeatable", Destination: &o.accept},
+			&cli.StringSliceFlag{Name: "accept", Usage: "`KEY` accept what the plan refuses; repeatable", Destination: &o.accept},
 			&cli.BoolFlag{Name: "back", Usage: "go back to Apache ZooKeeper", Destination: &o.back},
 			&cli.BoolFlag{Name: "finish", Usage: "give up the way back, and allow all operations", Destination: &o.finish},
 			&cli.StringFlag{Name: "backup-to", Usage: "`DIR` directory for the backup (default ~/.zkctl/backup)", Destination: &o.backupTo, TakesFile: true},
