@@ -84,7 +84,8 @@ func replace(t *testing.T, e *ensemble.Ensemble, ws *writers, movingClients map[
 	}
 	e.Restart(sid)
 	e.WaitAll()
-	st := e.Status(sid)
+	var st fourletter.Status
+	ensemble.Eventually(t, "the new server to tell its version", func() bool { st = e.Status(sid); return st.Version != "" })
 	is := strings.HasPrefix(st.Version, to.version()) && strings.Contains(st.Version, "zkctl") == (to == ours)
 	if st.Role != fourletter.ModeFollower || !is {
 		t.Errorf("server %d, of kind %s, is a %s of version %s", sid, to, st.Role, st.Version)
