@@ -246,6 +246,7 @@ func TestQuorumTLS(t *testing.T) {
 	keys := peerKeys(ring, ".p12")
 	maps.Copy(keys, saslKeys())
 	keys["java.security.auth.login.config"] = writeLogins(t, "secret", "secret")
+	keys["syncLimit"] = "50" // it also limits the handshake, which is slow in a new JVM
 	k, e := prepared(t, keys, ours, apache, ours)
 	certify(t, ring, e)
 	e.RestartAll()
