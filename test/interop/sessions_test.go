@@ -188,28 +188,15 @@ func (s *sessionScript) noteAnswer(op proto.Op, a answer) {
 	s.note("%v: %d, %s, %d bytes%s", op, a.Err, s.relative(a.Zxid), len(a.body), text)
 }
 
-// perhaps is like ask, but the server may close the connection.
-func (s *sessionScript) perhaps(r *raw, op proto.Op, body []byte) {
-	s.t.Helper()
-	s.xid++
-	r.send(s.xid, op, body)
-	frame, err := r.read()
-	if err != nil {
-		s.note("%v: closed", op)
-		return
-	}
-	d := jute.NewDecoder(frame)
-	a := answer{ReplyHeader: proto.ReplyHeader{Xid: d.Int(), Zxid: d.Long(), Err: proto.Code(d.Int())}}
-	a.body = d.Rest()
-	s.noteAnswer(op, a)
-}
-
 // moved sends requests through one server for sessions that have moved to
-// another server.
+// another server. None takes effect. Apache answers some of them, while zkctl
+// closes the former connection at once.
 func (s *sessionScript) moved(what string, from, to int) {
 	s.note("-- moved %s", what)
 	first := s.handshake("new", from, newHandshake(0, make([]byte, 16), false))
-	s.base = s.ask(first, proto.OpCreate, createBody(s.next(), nil, 0)).Zxid
+	s.ask(first, proto.OpCreate, createBody(s.next(), nil, 0))
+	closes := strings.Contains(s.word(from, fourletter.Srvr), "zkctl")
+	closes = closes && (from == s.e.WaitLeader() || strings.Contains(s.word(to, fourletter.Srvr), "zkctl"))
 	for _, request := range []struct {
 		op   proto.Op
 		body []byte
@@ -231,12 +218,21 @@ func (s *sessionScript) moved(what string, from, to int) {
 	} {
 		r := s.handshake("new", from, newHandshake(0, make([]byte, 16), false))
 		again := s.handshake("moves", to, newHandshake(r.session, r.password, false))
-		s.perhaps(r, request.op, request.body)
+		if closes {
+			r.wantClosed("after the session has moved")
+		} else {
+			r.send(1, request.op, request.body)
+			_, _ = r.read() // an answer, or the end of the connection
+		}
 		again.write(jute.AppendInt(jute.AppendInt(nil, 1<<20), int32(proto.OpCloseSession)))
 		if a := again.receive(); a.Err != proto.OK {
 			s.t.Errorf("closeSession: %v", a.Err)
 		}
 		again.wantClosed("after closeSession")
+	}
+	last := s.handshake("new", to, newHandshake(0, make([]byte, 16), false))
+	if a := s.ask(last, proto.OpExists, pathWatch("/moved", false)); a.Err != proto.ErrNoNode {
+		s.t.Errorf("a write of a former connection was executed: %v", a.Err)
 	}
 }
 
@@ -287,7 +283,8 @@ func (s *sessionScript) ephemeral(sid, other int, request func(*raw)) {
 	request(r)
 	s.ask(r, proto.OpExists, pathWatch("/zookeeper", false))
 	if r = s.handshake("then elsewhere", other, newHandshake(r.session, r.password, false)); r != nil {
-		s.ask(r, proto.OpSetData, setBody("/zookeeper", nil))
+		s.base = 0 // with zkctl, the handshake has used a zxid
+		s.base = s.ask(r, proto.OpSetData, setBody("/zookeeper", nil)).Zxid
 		s.ask(r, proto.OpCloseSession, nil)
 	}
 }
