@@ -107,7 +107,7 @@ func (t *connTable) applied(x *txn.Txn, res *treeResult) bool {
 	if !taken {
 		taken = c.applied(x, res)
 	}
-	moved := !taken && c.SessionTimeout() > 0 && !refusedAsMoved(x, res) // see resume.go
+	moved := !taken && c.SessionTimeout() > 0 && provesOwner(x, res) // see resume.go
 	if x.Type == proto.OpCloseSession {
 		c.endResume(false)
 	}

@@ -64,3 +64,18 @@ func refusedAsMoved(t *txn.Txn, res *treeResult) bool {
 	moved := func(r treeResult) bool { return r.Type == proto.OpError && r.Code == proto.ErrSessionMoved }
 	return resultCode(t, res) == proto.ErrSessionMoved || t.Type == proto.OpMulti && slices.ContainsFunc(res.Parts, moved)
 }
+
+// provesOwner reports whether a transaction shows that its request came from the owner of the session.
+// Apache's leader does not check the owner of an empty multi, or of a request that it cannot read.
+func provesOwner(t *txn.Txn, res *treeResult) bool {
+	if t.Type == proto.OpMulti { // the owner is checked for each part
+		return len(res.Parts) > 0 && followsOwnerCheck(res.Parts[0].Code)
+	}
+	code := resultCode(t, res)
+	return followsOwnerCheck(code) || claim.Is(t.Cxid) && code == claim.Granted
+}
+
+func followsOwnerCheck(code proto.Code) bool {
+	return code != proto.ErrSessionMoved && code != proto.ErrMarshalling && code != proto.ErrBadArguments &&
+		code != proto.ErrUnimplemented && code != proto.ErrEphemeralOnLocal
+}

@@ -95,8 +95,16 @@ func TestSessionOwner(t *testing.T) {
 		f.hasForwarded(t)
 	})
 	following("a write of the former owner is refused", func(_ *testing.T, f *fixture, c *client) {
-		f.commitError(quorum.Request{Session: c.resp.SessionID, Cxid: 77}, proto.ErrSessionMoved)
+		former := quorum.Request{Session: c.resp.SessionID, Cxid: 77}
+		for _, code := range []proto.Code{proto.ErrSessionMoved, proto.ErrMarshalling, proto.ErrBadArguments, proto.ErrUnimplemented} {
+			f.commitError(former, code)
+			c.must(proto.OpPing, nil)
+		}
+		f.commit(&txn.Txn{Header: txn.Header{ClientID: former.Session, Cxid: 78, Zxid: f.p.LastZxid() + 1, Type: proto.OpMulti}, Body: &txn.Multi{}})
+		f.p.drain()
 		c.must(proto.OpPing, nil)
+		f.commitError(former, proto.ErrNoNode) // only an owner gets that far
+		c.dropped()
 	})
 	following("an Apache leader is joined twice", func(_ *testing.T, f *fixture, c *client) {
 		apache := quorum.Term{RoleChange: zab.RoleChange{Role: zab.Following, Phase: zab.Broadcast, Epoch: 3, Leader: 2, Serving: true}, OwnersByLink: true}
