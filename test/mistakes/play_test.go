@@ -55,7 +55,10 @@ func newScenario(t *testing.T, who lineup) *scenario {
 	launch := map[kind]ensemble.Launcher{ours: ensemble.Zkctl(t), apache: ensemble.JavaOf(t, "")}
 	return &scenario{t: t, who: who, Ensemble: ensemble.Start(t, ensemble.Options{
 		Servers: 3, Idle: true, Direct: true, Launch: func(sid int) ensemble.Launcher { return launch[who[sid-1]] },
-		Config: map[string]string{"initLimit": "25"}, // Apache's leader waits this long for a follower that missed the election
+		Config: map[string]string{
+			"initLimit": "25", // Apache's leader waits this long for a follower that missed the election
+			"syncLimit": "50", // no server falls silent on purpose, but a new JVM may
+		},
 	})}
 }
 
