@@ -34,23 +34,23 @@ func (r *result) printFailures(w io.Writer, cut func(string) string) {
 }
 
 // excerpt shortens the output of a test. Its error can be anywhere between its progress and the logs of its
-// servers, so the first lines of each of its last messages remain.
+// servers, so both ends of each message remain: an error begins with its cause, and a log ends with it.
 func excerpt(text string) string {
-	const linesOfMessage, head, tail = 4, 15, 35
-	var lines []string
-	n := 0
+	var lines, message []string
 	for line := range strings.Lines(text) {
-		if n++; !strings.HasPrefix(line, "        ") { // package testing indents the further lines of a message
-			n = 1
+		if !strings.HasPrefix(line, "        ") || strings.Contains(line, "FAIL: ") { // package testing indents the further lines of a message
+			lines, message = append(lines, ends(message, 3, 8)...), nil
 		}
-		if n <= linesOfMessage || strings.Contains(line, "FAIL: ") {
-			lines = append(lines, fmt.Sprintf("%.400s\n", strings.TrimSuffix(line, "\n")))
-		}
+		message = append(message, fmt.Sprintf("%.400s\n", strings.TrimSuffix(line, "\n")))
 	}
-	if len(lines) > head+tail {
-		lines = slices.Replace(lines, head, len(lines)-tail, "    ...\n")
+	return strings.Join(ends(append(lines, ends(message, 3, 8)...), 20, 50), "")
+}
+
+func ends(lines []string, head, tail int) []string {
+	if len(lines) <= head+tail {
+		return lines
 	}
-	return strings.Join(lines, "")
+	return slices.Replace(lines, head, len(lines)-tail, "    ...\n")
 }
 
 // summary returns the last lines of a run.
