@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 const (
@@ -25,6 +26,7 @@ type Load struct {
 	config client.Config
 	root   string
 	stop   func()
+	pace   sample.Pace
 
 	mu      sync.Mutex
 	written []string       // the acknowledged children of root
@@ -63,11 +65,9 @@ func (b *Bed) StartLoad(t *testing.T) *Load {
 
 // session writes with one session until that or ctx ends. In the second case, the session stays open for Verify.
 func (l *Load) session(ctx context.Context, t *testing.T, writer int) {
-	tick := time.NewTicker(writeEvery)
-	defer tick.Stop()
 	c, err := client.Open(ctx, l.config)
 	if err != nil {
-		<-tick.C
+		<-l.pace.Next(writeEvery)
 		return
 	}
 	t.Cleanup(c.Leave)
@@ -81,7 +81,7 @@ func (l *Load) session(ctx context.Context, t *testing.T, writer int) {
 			l.report.Expired++
 			l.mu.Unlock()
 			return
-		case <-tick.C:
+		case <-l.pace.Next(writeEvery):
 		}
 		if !alive {
 			_, err := c.Create(ctx, l.ephemeral(id), nil, client.Ephemeral)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -127,6 +128,7 @@ func (w *world) connect(t *testing.T, hosts []*testbed.Host) (*zk.Conn, <-chan z
 // writer is a client that creates one znode after another and records which of
 // them were acknowledged.
 type writer struct {
+	pace sample.Pace
 	w    *world
 	conn *zk.Conn
 	root string
@@ -180,7 +182,7 @@ func (wr *writer) write() {
 		select {
 		case <-wr.stop:
 			return
-		default:
+		case <-wr.pace.Next(0):
 		}
 		name := fmt.Sprintf("%s/n%08d", wr.root, n)
 		_, err := wr.conn.Create(name, []byte(name), 0, zk.WorldACL(zk.PermAll))
@@ -215,6 +217,7 @@ func (wr *writer) progress(t *testing.T) {
 	t.Helper()
 	before := wr.count()
 	eventually(t, "progress of the writing client", func() error {
+		wr.pace.Hurry(time.Second)
 		if n := wr.count(); n < before+20 {
 			return fmt.Errorf("%d writes acknowledged before and %d now", before, n)
 		}

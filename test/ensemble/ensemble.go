@@ -24,7 +24,7 @@ const TickTime = 200 * time.Millisecond
 // not a statement about how fast a server should be.
 const Patience = 60 * time.Second
 
-// poll is the interval between two checks of a condition.
+// poll is the shortest interval between two checks of a condition.
 const poll = 20 * time.Millisecond
 
 // A Launcher returns the command that runs a server with a zoo.cfg in the
@@ -270,7 +270,7 @@ func (e *Ensemble) Leader() int {
 	var leader int
 	var newest fourletter.Zxid
 	for _, s := range e.servers {
-		st := s.status()
+		st := s.role()
 		if st.State != fourletter.Serving || st.Role != fourletter.ModeLeader && st.Role != fourletter.ModeStandalone {
 			continue
 		}
@@ -296,7 +296,7 @@ func (e *Ensemble) WaitLeader(not ...int) int {
 func (e *Ensemble) WaitServing(sid int) {
 	e.t.Helper()
 	Eventually(e.t, fmt.Sprintf("server %d to serve", sid), func() bool {
-		return e.servers[sid-1].status().State == fourletter.Serving
+		return e.servers[sid-1].role().State == fourletter.Serving
 	})
 }
 
@@ -315,14 +315,11 @@ func (e *Ensemble) WaitAll() {
 // Eventually waits until the condition holds, for at most [Patience].
 func Eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	tick := time.NewTicker(poll)
-	defer tick.Stop()
-	deadline := time.Now().Add(Patience)
-	for !condition() {
-		if time.Now().After(deadline) {
+	for began := time.Now(); !condition(); {
+		if time.Since(began) > Patience {
 			t.Fatalf("waited %v for %s", Patience, what)
 		}
-		<-tick.C
+		<-time.After(min(poll+time.Since(began)/10, 5*poll)) // checks must not starve a server that starts
 	}
 }
 
@@ -331,7 +328,7 @@ func Eventually(t testing.TB, what string, condition func() bool) {
 func (e *Ensemble) Follower() int {
 	e.t.Helper()
 	for _, s := range e.servers[:e.voters] {
-		if st := s.status(); st.Role == fourletter.ModeFollower {
+		if st := s.role(); st.Role == fourletter.ModeFollower {
 			return s.sid
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -49,6 +50,7 @@ func newMixture(t *testing.T, voters, observers []kind) *mixture {
 	m := &mixture{t: t, k: newKinds(t, slices.Concat(voters, observers)), movingClients: make(map[int]*movingClient)}
 	m.e = m.k.startRelayed(t, len(observers))
 	m.ws = startWriters(t, m.e)
+	m.ws.pace.Hurry(time.Hour) // writes must arrive during each synchronization
 	for sid := 1; sid <= m.e.Len(); sid++ {
 		m.movingClients[sid] = newMovingClient(t, m.e, sid)
 	}

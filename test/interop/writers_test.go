@@ -14,6 +14,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A roundRobin is a HostProvider that cycles through all servers, starting with
@@ -48,6 +49,7 @@ const writePause = 10 * time.Millisecond
 // during a write, they find out whether the write succeeded.
 type writers struct {
 	all   []*writer
+	pace  sample.Pace
 	count atomic.Int64 // number of acknowledged writes
 	rest  sync.RWMutex // read-locked during each write
 	stop  chan struct{}
@@ -103,15 +105,13 @@ func dialRoundRobin(t *testing.T, r *roundRobin, w *wire) *goClient {
 }
 
 func (ws *writers) run(w *writer) {
-	tick := time.NewTicker(writePause)
-	defer tick.Stop()
 	for n := 0; w.fault == nil; n++ {
 		select {
 		case <-ws.stop:
 			return
 		case <-ws.gone:
 			return
-		case <-tick.C:
+		case <-ws.pace.Next(writePause):
 			ws.rest.RLock()
 			w.fault = w.write(n)
 			ws.rest.RUnlock()
@@ -177,7 +177,10 @@ func (w *writer) do(what string, done error, write func() error) error {
 func (ws *writers) wait(t *testing.T, more int64) {
 	t.Helper()
 	goal := ws.count.Load() + more
-	ensemble.Eventually(t, fmt.Sprint(more, " writes"), func() bool { return ws.count.Load() >= goal })
+	ensemble.Eventually(t, fmt.Sprint(more, " writes"), func() bool {
+		ws.pace.Hurry(time.Second)
+		return ws.count.Load() >= goal
+	})
 }
 
 // hold prevents the writers from connecting, or allows it again.

@@ -13,6 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -41,6 +42,7 @@ type write struct {
 
 // writer is a client that creates one znode after the other.
 type writer struct {
+	pace sample.Pace
 	conn *zk.Conn
 	stop context.CancelFunc
 	done chan struct{}
@@ -84,7 +86,7 @@ func (wr *writer) run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(pause):
+		case <-wr.pace.Next(pause):
 		}
 	}
 }
@@ -105,6 +107,7 @@ func (wr *writer) progress(t *testing.T) {
 	t.Helper()
 	before := wr.count()
 	eventually(t, "progress of the writing client", func() error {
+		wr.pace.Hurry(time.Second)
 		if n := wr.count(); n < before+20 {
 			return fmt.Errorf("%d writes acknowledged before and %d now", before, n)
 		}

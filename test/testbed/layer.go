@@ -39,7 +39,7 @@ func hiddenPaths() []string {
 		"/etc/profile.d", "/etc/environment", "/etc/resolv.conf", "/etc/machine-id", "/etc/fstab",
 		"/etc/sudoers.d", "/etc/ssh", "/etc/systemd/system", "/etc/rc.local", "/etc/zookeeper",
 		"/etc/cron.d/*", "/etc/cron.hourly/*", "/etc/cron.daily/*", "/etc/cron.weekly/*", "/etc/cron.monthly/*",
-		"/var/log", "/var/tmp", "/var/cache", "/var/backups", "/var/mail", "/var/spool/cron",
+		"/var/log", "/var/tmp", "/var/cache", "/var/backups", "/var/mail", "/var/spool/cron", "/var/lib/apt/lists/*_*",
 	}
 }
 
