@@ -218,6 +218,8 @@ func (t *timeline) end(s ServerRecord, lost events.Event, next time.Time) string
 		switch {
 		case e.Kind == events.Stop && e.Time.Before(next.Add(electionTime)):
 			return fmt.Sprintf("%s, the leader, was stopped: %s", s.Name, e.Cause)
+		case e.Kind == events.NoLeader && strings.HasPrefix(lost.Cause, "a quorum lost contact"): // it only noticed that they had left
+			return ""
 		case e.Kind == events.NoLeader && e.Epoch == lost.Epoch:
 			left = fmt.Sprintf("%s stopped leading: %s", s.Name, e.Cause)
 			if e.Cause != zab.HandedOver { // a server that is stopped hands over first

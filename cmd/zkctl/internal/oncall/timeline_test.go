@@ -89,6 +89,12 @@ func TestTimeline(t *testing.T) {
 			want: "10:00:10 UTC election zk3 leads, after 300ms without a leader: zk2 stopped leading: it handed over\n",
 		},
 		{
+			name: "a leader that was frozen",
+			servers: three(nil, []events.Event{lost(20, 2, 4, "no quorum"), found(50, 3, 2, 5, "no quorum")},
+				[]events.Event{lost(12, 2, 4, "a quorum lost contact with the leader"), found(12.2, 3, 2, 5, "a quorum lost contact with the leader")}),
+			want: "10:00:12 UTC election zk3 leads, after 300ms without a leader: a quorum lost contact with the leader\n10:00:50 UTC follower zk2: follows zk3: no quorum\n",
+		},
+		{
 			name: "a leader without its followers",
 			servers: three([]events.Event{lost(12, 2, 4, "the leader, server 2, did not answer in time"), found(12.3, 3, 2, 5, "x")},
 				[]events.Event{lost(11, 2, 4, "no quorum: server 1, server 3 not connected"), found(50, 3, 2, 5, "no quorum: server 1, server 3 not connected")},
