@@ -44,6 +44,8 @@ func partialFaults() []partialFault {
 			cut(true, true)(w, s)
 			s.blocked = true
 		}},
+		{"loses what it sends", 2 * time.Second, true, func(w *world, s *server) { w.loses = func(from, _ *server) bool { return from == s } }},
+		{"loses what it receives", 2 * time.Second, true, func(w *world, s *server) { w.loses = func(_, to *server) bool { return to == s } }},
 		{"has a disk that hangs", 2 * time.Second, true, func(_ *world, s *server) { s.slowness.stuck = true }},
 		{"has a disk that hangs, and loses its links", 4 * time.Second, true, func(w *world, s *server) {
 			s.slowness.stuck = true
@@ -124,7 +126,7 @@ func (w *world) survive(fault partialFault, ofLeader bool) {
 	if deposed := ofLeader && fault.deposes; deposed && after.Leader == victim.sid || !deposed && after.Epoch != before.Epoch {
 		w.fault("server %d led epoch %d, and %d leads epoch %d", before.Leader, before.Epoch, after.Leader, after.Epoch)
 	}
-	victim.blocked = false
+	victim.blocked, w.loses = false, nil
 	if w.endFaults(); !w.runUntil(w.together) {
 		w.fault("no recovery")
 	}
@@ -136,6 +138,7 @@ func (w *world) keepWriting(victim *server, duration, pause time.Duration) {
 	began := time.Now()
 	wrote, last := slices.Repeat([]time.Time{began}, len(w.clients)), make([]*exchange, len(w.clients))
 	for time.Since(began) < duration && !w.over() {
+		w.reportLoss()
 		w.promptly()
 		for i, c := range w.clients {
 			if last[i] != nil && last[i].succeeded() {
@@ -166,4 +169,34 @@ func (c *client) checkNotExpired() (err error) {
 		})
 	}
 	return err
+}
+
+// reportLoss tells servers what their kernels would measure. The packets still arrive, as with TCP.
+func (w *world) reportLoss() {
+	for _, from := range w.servers {
+		for _, to := range w.servers {
+			if w.loses != nil && w.loses(from, to) && (from.place.Leader == to.sid || to.place.Leader == from.sid) {
+				from.peer.Lossy(to.sid)
+			}
+		}
+	}
+}
+
+// TestLossOnAllLinks: another leader does not help, so the servers try only one.
+func TestLossOnAllLinks(t *testing.T) {
+	for seed := range int64(6) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newHealthyWorld(seed, 3+2*int(seed%2))
+			defer w.stop()
+			w.runUntil(w.together)
+			before := w.servers[0].place.Epoch
+			w.loses = func(_, _ *server) bool { return true }
+			for began := time.Now(); time.Since(began) < 2*faultTime && !w.over(); w.promptly() {
+				w.reportLoss()
+			}
+			if after := w.servers[0].place.Epoch; after != before+1 || !w.together() || len(w.faults) > 0 {
+				t.Errorf("seed %d: epoch %d after %d: %v\n%s", seed, after, before, w.faults, w.describe())
+			}
+		})
+	}
 }

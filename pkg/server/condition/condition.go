@@ -50,7 +50,7 @@ const (
 	MemoryFull Code = "memory-full"
 	// DiskStalled: the disk of this server has not finished a write for seconds.
 	DiskStalled Code = "disk-stalled"
-	// LinkUnsteady: another server has repeatedly fallen silent without a restart.
+	// LinkUnsteady: another server has repeatedly fallen silent without a restart, or the link to it loses packets.
 	LinkUnsteady Code = "link-unsteady"
 )
 

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/internal/tcploss"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/nonblock"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -46,6 +47,8 @@ type link struct {
 	syncing zab.Kind // how the learner is being brought up to date: Diff, Snap, or 0
 	synced  bool     // NEWLEADER has been queued: the queue is limited from now on
 	pace    pace
+	loss    tcploss.Meter
+	sampled time.Time // when loss took its last sample
 
 	ownLeader bool // it leads to a leader that is known to run zkctl; likewise
 

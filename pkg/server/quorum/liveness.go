@@ -18,6 +18,18 @@ func (p *Peer) noteArrivals() {
 	}
 }
 
+// noteLoss tells zab of links that lose many of our packets.
+func (p *Peer) noteLoss(now time.Time) {
+	for sid, l := range p.links {
+		if p.cfg.Heartbeat == 0 || now.Sub(l.sampled) < p.cfg.Heartbeat/2 {
+			continue
+		}
+		if l.sampled = now; l.loss.Lossy(socketOf(l.conn.Conn)) {
+			p.zab.Lossy(sid)
+		}
+	}
+}
+
 // termFor returns what the machine must know about a new role.
 func (p *Peer) termFor(place zab.RoleChange) Term {
 	live := p.zab.Liveness()
@@ -53,6 +65,6 @@ func (p *Peer) reportLiveness() {
 		c.Clear(condition.LinkUnsteady)
 		return
 	}
-	c.Set(condition.LinkUnsteady, fmt.Sprintf("the link between server %d and %s has fallen silent repeatedly", p.cfg.Self, servers(live.Unsteady)),
+	c.Set(condition.LinkUnsteady, fmt.Sprintf("the link between server %d and %s has fallen silent repeatedly, or loses many packets", p.cfg.Self, servers(live.Unsteady)),
 		"repair the network between them: look for packet loss, and for an MTU that is too large with ping -M do -s 1472; if both are fine, look for pauses of that machine")
 }

@@ -184,6 +184,7 @@ func (p *Peer) advance(now time.Time) {
 	}
 	p.ahead = max(p.ahead-due, 1)
 	p.noteArrivals()
+	p.noteLoss(now)
 	for ; due > 0 && p.failure == nil; due-- {
 		p.zab.Tick()
 		p.settle()

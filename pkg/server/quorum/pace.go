@@ -41,14 +41,23 @@ func (p *pace) flushed() { p.written, p.delayed = p.queued, 0 }
 
 // isNear reports whether a connection has a short round trip. One without a socket has.
 func isNear(conn net.Conn) bool {
+	c := socketOf(conn)
+	if c == nil {
+		return true
+	}
+	shortest, known := shortestRoundTrip(c)
+	return known && shortest <= nearRoundTrip
+}
+
+// socketOf returns the socket below a connection, or nil.
+func socketOf(conn net.Conn) *net.TCPConn {
 	switch c := conn.(type) {
 	case secureConn:
-		return isNear(c.NetConn())
+		return socketOf(c.NetConn())
 	case *peeked:
-		return isNear(c.Conn)
+		return socketOf(c.Conn)
 	case *net.TCPConn:
-		shortest, known := shortestRoundTrip(c)
-		return known && shortest <= nearRoundTrip
+		return c
 	}
-	return true
+	return nil
 }

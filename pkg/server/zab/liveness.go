@@ -7,6 +7,7 @@ import "slices"
 // The leader sends a PING in each heartbeat. A follower suspects it when nothing has arrived for a
 // while, or when the leader keeps saying that it does not hear this follower. It says so to the other
 // voters, and goes on following until a quorum says the same. So one bad link causes no election.
+// A link that loses many packets counts as silent, because TCP stalls on it for seconds, but not for all followers at once.
 //
 // These rules, and those of stall.go, only begin or delay elections. Safety does not depend on them.
 
@@ -18,6 +19,7 @@ const (
 	meetWithin    = 8  // how long an elected leader waits for its followers to connect; they wait three times as long
 	avoidFor      = 10 // how long an election ignores a leader that was left
 	lapseAfter    = 9  // the silence that counts against a link
+	lossLasts     = 15 // how long a report of lost packets counts; the next one may be late
 	resignAfter   = 14 // the silence of a quorum that makes a leader step down
 )
 
@@ -30,14 +32,17 @@ const (
 	Heartbeats Health = 1 << iota
 	// Suspects means that a follower has lost contact to its leader, or a leader to the receiver.
 	Suspects
+	// losesPackets means that many packets from a leader to the receiver are lost.
+	losesPackets
 )
 
 // liveness is what a peer knows about its contact to the others. Times are values of incarnations.now.
 type liveness struct {
-	others  map[Sid]*contact
-	caution int // ticks that false alarms add to suspectAfter
-	silence int // see Liveness
-	misses  int // elections since this server last served whose winner did not meet its followers
+	others         map[Sid]*contact
+	caution        int // ticks that false alarms add to suspectAfter
+	silence        int // see Liveness
+	bearsLossUntil int // until then, lost packets are no reason to leave another leader: all links may lose them
+	misses         int // elections since this server last served whose winner did not meet its followers
 }
 
 // contact is the state of another server's process.
@@ -45,6 +50,7 @@ type contact struct {
 	run          uint64
 	beats        bool
 	suspectUntil int    // until then, it counts as having lost contact with our leader
+	lossyUntil   int    // until then, our link with it counts as losing packets
 	lapses       [2]int // when it fell silent the last two times, the older one first; 0 is never
 }
 
@@ -61,14 +67,14 @@ type Liveness struct {
 	Stalled  bool  // the disk hangs, so this server leaves the work to the others
 	DiskSlow bool  // the disk hangs, whether or not the others can do without it
 	Silence  int   // for how long the last leader was silent before this server left it for that
-	Unsteady []Sid // servers that have repeatedly fallen silent without a restart
+	Unsteady []Sid // servers that have repeatedly fallen silent without a restart, or whose link loses packets
 }
 
 // Liveness returns the current state.
 func (p *Peer) Liveness() Liveness {
 	l := Liveness{Fast: p.beating(p.place.Leader) && p.hasQuorum(p.beating), Stalled: p.disk.stalled, DiskSlow: p.diskSlow(), Silence: p.live.silence}
 	for sid, c := range p.live.others {
-		if c.lapses[0] > 0 && p.ids.now-c.lapses[0] < 12*p.cfg.SyncLimit {
+		if p.lossy(sid) || c.lapses[0] > 0 && p.ids.now-c.lapses[0] < 12*p.cfg.SyncLimit {
 			l.Unsteady = append(l.Unsteady, sid)
 		}
 	}
@@ -81,6 +87,18 @@ func (p *Peer) RoundTrip(ticks int) {
 	if f := p.following; f != nil && (f.roundTrip == 0 || ticks < f.roundTrip) {
 		f.roundTrip = ticks + 1
 	}
+}
+
+// Lossy reports that the link to a server loses many packets. The caller repeats it while that lasts.
+func (p *Peer) Lossy(sid Sid) {
+	if c := p.live.others[sid]; c != nil {
+		c.lossyUntil = p.ids.now + p.heartbeats(lossLasts)
+	}
+}
+
+func (p *Peer) lossy(sid Sid) bool {
+	c := p.live.others[sid]
+	return c != nil && c.lossyUntil > p.ids.now
 }
 
 func (p *Peer) heartbeats(n int) int { return n * p.cfg.Heartbeat }
@@ -117,6 +135,8 @@ func (p *Peer) noteHealth(in Packet) {
 // noteSuspicion records whether the sender of a notification has lost our leader.
 func (p *Peer) noteSuspicion(c *contact, in Packet) {
 	switch f, suspects := p.following, in.Sender.Health&Suspects != 0; {
+	case f != nil && in.From == f.leader && in.Sender.Health&losesPackets != 0:
+		p.Lossy(f.leader)
 	case f != nil && (in.Role == Looking && in.From != f.leader || suspects && in.Vote.Leader == f.leader):
 		c.suspectUntil = p.ids.now + p.heartbeats(reportLasts)
 	case p.election != nil && suspects && !p.disk.stalled: // we have no leader either
@@ -129,9 +149,9 @@ func (p *Peer) suspects(sid Sid) bool {
 	return c != nil && c.suspectUntil > p.ids.now
 }
 
-func (p *Peer) sendSuspicion(to Sid) {
+func (p *Peer) sendHealth(to Sid, h Health) {
 	out := p.notification(p.vote)
-	out.Sender.Health |= Suspects
+	out.Sender.Health |= h
 	p.send(to, out)
 }
 
@@ -154,7 +174,8 @@ func (p *Peer) tickSuspicion() {
 	if f.unheard > p.heartbeats(complainAfter) {
 		silence = max(silence, f.unheard+p.heartbeats(complainAfter))
 	}
-	if silence <= limit || f.suspected == 0 && silence <= limit+p.live.caution && !slices.ContainsFunc(p.voters(), agrees) {
+	heard := silence <= limit || f.suspected == 0 && silence <= limit+p.live.caution && !slices.ContainsFunc(p.voters(), agrees)
+	if heard && (!p.lossy(f.leader) || p.live.bearsLossUntil > p.ids.now) {
 		p.trustLeader()
 		return
 	}
@@ -165,7 +186,7 @@ func (p *Peer) tickSuspicion() {
 	if f.suspected++; (f.suspected-1)%p.cfg.Heartbeat == 0 && !p.isObserver() {
 		for _, sid := range slices.Concat(p.voters(), p.members.Observers) {
 			if sid != p.cfg.Self && sid != f.leader {
-				p.sendSuspicion(sid)
+				p.sendHealth(sid, Suspects)
 			}
 		}
 	}
@@ -186,12 +207,17 @@ func (p *Peer) leaveSilent(silence int) {
 	leader := p.following.leader
 	for _, sid := range p.members.Observers { // they get no votes
 		if sid != p.cfg.Self && !p.isObserver() {
-			p.sendSuspicion(sid)
+			p.sendHealth(sid, Suspects)
 		}
 	}
 	p.noteLapse(leader)
 	p.lostLeader = leader
-	p.lookBecause("a quorum lost contact with the leader, server %d", leader)
+	why := "a quorum lost contact with the leader, server %d"
+	if p.lossy(leader) {
+		why, p.live.bearsLossUntil = why+", whose link loses packets", p.ids.now+60*p.cfg.SyncLimit
+		p.noteLapse(leader) // two of them name the link
+	}
+	p.lookBecause(why, leader)
 	p.live.silence = silence
 	if e := p.election; e != nil {
 		e.avoids, e.avoidUntil = leader, p.ids.now+p.heartbeats(avoidFor)
@@ -222,7 +248,10 @@ func (p *Peer) tickHeartbeat() {
 			p.ping(l)
 		}
 		if beats && l.stage == served && l.silent >= p.heartbeats(complainAfter) {
-			p.sendSuspicion(l.sid)
+			p.sendHealth(l.sid, Suspects)
+		}
+		if beats && l.stage == served && p.lossy(l.sid) {
+			p.sendHealth(l.sid, losesPackets)
 		}
 	}
 	if beats && p.hasQuorum(func(sid Sid) bool {
@@ -275,7 +304,7 @@ func (p *Peer) idleLiveness() int {
 		return 0
 	case f == nil:
 		return p.cfg.Heartbeat - 1 - p.leading.ticks%p.cfg.Heartbeat
-	case p.beating(f.leader) && (f.silent > p.heartbeats(2) || p.suspects(f.leader)):
+	case p.beating(f.leader) && (f.silent > p.heartbeats(2) || p.suspects(f.leader) || p.lossy(f.leader)):
 		return 0
 	}
 	return p.heartbeats(2) - 1

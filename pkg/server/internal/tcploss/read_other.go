@@ -1,0 +1,7 @@
+//go:build !linux
+
+package tcploss
+
+import "syscall"
+
+func read(syscall.Conn) counters { return counters{} }
