@@ -80,7 +80,7 @@ lengthens the pauses.
 
 // faultCells returns the pause and the lost sessions for a fault, and the version of the servers.
 func faultCells(ctx context.Context, launch launcher, f halfdead.Fault) (cells, version string, err error) {
-	e, err := halfdead.Start(ctx, halfdead.Options{Servers: faultServers, Launch: launch})
+	e, err := halfdead.Start(ctx, f.Options(halfdead.Options{Servers: faultServers, Launch: launch}))
 	if err != nil {
 		return "", "", err
 	}

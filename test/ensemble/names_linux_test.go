@@ -7,10 +7,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"sync/atomic"
 	"testing"
 
+	"github.com/zkctl/zkctl/test/internal/nameserver"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -21,23 +21,7 @@ func nameServer(t *testing.T, e *Ensemble, at string) (silent *atomic.Bool) {
 	e.check(err)
 	t.Cleanup(func() { _ = conn.Close() })
 	silent = new(atomic.Bool)
-	go func() {
-		const name, end = 12, 12 + len("\x03zkN\x04test\x00") + 4 // RFC 1035, 4.1
-		for query := make([]byte, 512); ; {
-			_, from, err := conn.ReadFrom(query)
-			if err != nil {
-				return
-			}
-			answer := slices.Concat(query[:2], []byte{0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, query[name:end])
-			if sid := int(query[name+3] - '0'); query[end-3] == 1 { // type A
-				answer[7] = 1
-				answer = slices.Concat(answer, []byte{0xc0, name, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4}, net.ParseIP(e.subnet.host(sid, sid)).To4())
-			}
-			if !silent.Load() {
-				_, _ = conn.WriteTo(answer, from)
-			}
-		}
-	}()
+	go nameserver.Serve(conn, func(sid int) string { return e.subnet.host(sid, sid) }, silent)
 	return silent
 }
 
@@ -47,7 +31,7 @@ func TestSilentNameServers(t *testing.T) {
 	need.Root(t)
 	unshare, binary, resolv := need.Program(t, "unshare", "util-linux"), Binary(t), filepath.Join(t.TempDir(), "resolv.conf")
 	launch := func(config string) *exec.Cmd {
-		return exec.Command(unshare, "--mount", "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, resolv, binary, "server", "start-foreground", config)
+		return exec.Command(unshare, nameserver.Command(resolv, binary, "server", "start-foreground", config)[1:]...)
 	}
 	config := patient()
 	config["cnxTimeout"] = "900"

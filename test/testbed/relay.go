@@ -1,7 +1,9 @@
 package testbed
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -19,6 +21,7 @@ type Shape struct {
 	Jitter time.Duration // Delay varies by up to this much, up or down; frames stay in order
 	Loss   float64       // fraction of frames that are lost, 0..1
 	MTU    int           // larger frames are lost without notice; 0 is no limit
+	Flip   string        // one bit of this text flips in the next TCP segment that has it, and the checksum still fits
 }
 
 // Shape makes both directions between two nodes slow or lossy, until
@@ -157,6 +160,9 @@ func (r *relay) read() {
 		}
 		r.mu.Lock()
 		s := r.shape
+		if s.Flip != "" && flip(buf[:size], s.Flip) {
+			r.shape.Flip = ""
+		}
 		r.mu.Unlock()
 		if rand.Float64() < s.Loss || s.MTU > 0 && size > s.MTU {
 			continue
@@ -203,4 +209,19 @@ func (r *relay) portIndex() int {
 		return 0
 	}
 	return int(request.Uint32())
+}
+
+// flip changes one bit in the middle of text, and reports whether the frame has that text.
+func flip(frame []byte, text string) bool {
+	const checksum = 14 + 20 + 16 // after the headers of Ethernet and IPv4
+	at := bytes.Index(frame, []byte(text))
+	if at <= checksum {
+		return false
+	}
+	word := frame[(at+len(text)/2)&^1:]
+	old := binary.BigEndian.Uint16(word)
+	binary.BigEndian.PutUint16(word, old^0x800)
+	sum := uint32(^binary.BigEndian.Uint16(frame[checksum:])) + uint32(^old) + uint32(old^0x800) // RFC 1624
+	binary.BigEndian.PutUint16(frame[checksum:], ^uint16((sum-1)%0xffff+1))
+	return true
 }

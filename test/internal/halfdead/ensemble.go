@@ -9,9 +9,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/internal/nameserver"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -26,6 +28,7 @@ type Options struct {
 	Servers int
 	Launch  func(config string) *exec.Cmd // only its arguments are used
 
+	names    bool   // the members are listed by name
 	config   string // more lines for zoo.cfg
 	realDisk bool   // the servers use the machine's disk, and cannot be given a fault
 }
@@ -38,6 +41,9 @@ type Ensemble struct {
 	dir     string
 	net     *testbed.Switch
 	servers map[int]*server
+
+	nameServers []io.Closer
+	silentNames [2]atomic.Bool
 }
 
 type server struct {
@@ -86,7 +92,14 @@ func (e *Ensemble) add(sid int) (err error) {
 	e.servers[sid] = s
 	config := timing + e.o.config + "dataDir=" + s.dir + "\nclientPort=2181\nmaxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=*\n"
 	for other := 1; other <= e.o.Servers; other++ {
-		config += fmt.Sprintf("server.%d=%s:2888:3888\n", other, e.net.Node(other).Addr)
+		host := e.net.Node(other).Addr.String()
+		if e.o.names {
+			host = fmt.Sprintf("zk%d.test", other)
+		}
+		config += fmt.Sprintf("server.%d=%s:2888:3888\n", other, host)
+	}
+	if err := e.serveNames(sid); err != nil {
+		return err
 	}
 	if err := errors.Join(os.WriteFile(s.path("zoo.cfg"), []byte(config), 0o600), os.WriteFile(s.path("myid"), fmt.Appendln(nil, sid), 0o600)); err != nil {
 		return err
@@ -101,6 +114,9 @@ func (e *Ensemble) run(sid int) error {
 		return err
 	}
 	argv := e.o.Launch(filepath.Join(s.dir, "zoo.cfg")).Args
+	if e.o.names {
+		argv = nameserver.Command(s.dir+".resolv", argv...)
+	}
 	if s.disk != nil {
 		argv = append([]string{"nsenter", "--mount=" + s.disk.proc() + "/ns/mnt", "--wd=.", "--"}, argv...)
 	}
@@ -119,6 +135,9 @@ func (e *Ensemble) Close() (err error) {
 		if s.process != nil {
 			s.kill()
 		}
+	}
+	for _, conn := range e.nameServers {
+		err = errors.Join(err, conn.Close())
 	}
 	return errors.Join(err, e.net.Close(), os.RemoveAll(e.dir))
 }

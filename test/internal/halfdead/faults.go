@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -24,7 +26,15 @@ type Fault struct {
 	// Brief means that the steps also end the fault.
 	Brief bool
 
-	steps []step
+	steps  []step
+	names  bool
+	config string
+}
+
+// Options adds what an ensemble needs for the fault.
+func (f Fault) Options(o Options) Options {
+	o.names, o.config = f.names, o.config+f.config
+	return o
 }
 
 type step func(ctx context.Context, e *Ensemble, victim int) error
@@ -32,7 +42,7 @@ type step func(ctx context.Context, e *Ensemble, victim int) error
 // Faults returns all faults.
 func Faults() []Fault {
 	const stop, resume = syscall.SIGSTOP, syscall.SIGCONT
-	cut, small := testbed.Shape{Loss: 1}, testbed.Shape{MTU: 1400}
+	cut, lossy, small := testbed.Shape{Loss: 1}, testbed.Shape{Loss: 0.15}, testbed.Shape{MTU: 1400}
 	down, up := links(cut, cut), links(intact(), intact())
 	return []Fault{
 		{Name: "killed", Text: "the leader is killed", steps: []step{kill}},
@@ -44,11 +54,41 @@ func Faults() []Fault {
 		{Name: "flapping", Text: "the leader's link is down for 4 s and up for 4 s, three times", Brief: true,
 			steps: []step{down, wait(4), up, wait(4), down, wait(4), up, wait(4), down, wait(4), up}},
 		{Name: "large-packets", Text: "the leader's link drops large packets", steps: []step{links(small, small)}},
+		{Name: "lossy", Text: "the leader's link loses 15 % of what it sends", steps: []step{links(lossy, intact())}},
+		{Name: "lossy-inbound", Text: "the leader's link loses 15 % of what it receives", steps: []step{links(intact(), lossy)}},
 		{Name: "leader-disk", Text: "the leader's disk hangs", steps: []step{hangDisk}},
 		{Name: "follower-disk", Text: "a follower's disk hangs", Follower: true, steps: []step{hangDisk}},
 		{Name: "disk-and-election", Text: "the leader's disk hangs, and the others freeze for 14 s", Outage: true,
 			steps: []step{hangDisk, wait(1), others(signal(stop)), wait(14), others(signal(resume))}},
+		{Name: "name-server", Text: "the first name server is silent, and the leader restarts", names: true, Brief: true,
+			steps: []step{silence(1), kill, wait(1), restart}},
+		{Name: "no-dns", Text: "all name servers are silent, and the leader is killed", names: true, steps: []step{silence(2), kill}},
+		{Name: "bit-flip", Text: "one bit flips in a write that a follower forwards (Apache does not notice)", Follower: true, Brief: true,
+			steps: []step{links(testbed.Shape{Flip: string(make([]byte, WriteSize/4))}, intact())}},
+		{Name: "descriptors", Text: "clients use up the leader's file descriptors for 12 s", Brief: true, config: "snapCount=200\npreAllocSize=512\n",
+			steps: []step{useUpFiles}},
 	}
+}
+
+func restart(_ context.Context, e *Ensemble, victim int) error { return e.run(victim) }
+
+// useUpFiles opens as many sessions as the victim may have files, for long enough that it begins a new log.
+func useUpFiles(ctx context.Context, e *Ensemble, victim int) error {
+	const limit = 200
+	if err := unix.Prlimit(e.servers[victim].cmd.Process.Pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: limit, Max: limit}, nil); err != nil {
+		return err
+	}
+	flood, cancel := context.WithTimeout(ctx, 12*time.Second)
+	defer cancel()
+	handshake := [48]byte{3: 44, 17: 1, 31: 16} // its length, a timeout of 65 s, the password's length
+	for range limit {
+		if conn, err := e.net.Node(0).Dial(flood, "tcp", e.addr(victim)); err == nil { // the server may refuse it
+			context.AfterFunc(flood, func() { _ = conn.Close() })
+			_, _ = conn.Write(handshake[:])
+		}
+	}
+	<-flood.Done()
+	return ctx.Err()
 }
 
 func kill(_ context.Context, e *Ensemble, victim int) error { e.servers[victim].kill(); return nil }
@@ -143,11 +183,13 @@ func (e *Ensemble) Inflict(ctx context.Context, f Fault, lasts time.Duration, in
 
 func (e *Ensemble) repair(ctx context.Context, victim int) error {
 	s := e.servers[victim]
-	if err := errors.Join(e.net.Heal(ctx), s.disk.freeze(false)); err != nil {
+	if err := errors.Join(e.net.Heal(ctx), s.disk.freeze(false), silence(0)(ctx, e, victim)); err != nil {
 		return err
 	}
-	if s.killed {
+	select {
+	case <-s.ended:
 		return e.run(victim)
+	default:
+		return s.cmd.Process.Signal(syscall.SIGCONT)
 	}
-	return s.cmd.Process.Signal(syscall.SIGCONT)
 }

@@ -64,15 +64,21 @@ func ask(t *testing.T, e *Ensemble, command string) (r report) {
 type outcome struct {
 	finding string // that names the victim
 	silent  bool   // the followers have to notice the leader's silence
+	stays   bool   // the victim goes on leading
+	rejoins bool   // the victim can follow while the fault lasts
+	logged  string // by the leader
 }
 
 func TestFaults(t *testing.T) {
 	testbed.Need(t)
 	const gone, link, disk = "server-unreachable", "link-unsteady", "disk-stalled"
 	outcomes := map[string]outcome{
-		"killed": {gone, false}, "power": {gone, true}, "frozen": {gone, true}, "thawed": {"", true}, "mute": {"", true}, "deaf": {"", true},
-		"flapping": {link, true}, "large-packets": {link, true},
-		"leader-disk": {disk, false}, "follower-disk": {disk, false}, "disk-and-election": {disk, false},
+		"killed": {finding: gone}, "power": {finding: gone, silent: true}, "frozen": {finding: gone, silent: true},
+		"thawed": {silent: true}, "mute": {silent: true}, "deaf": {silent: true},
+		"flapping": {finding: link, silent: true}, "large-packets": {finding: link, silent: true},
+		"lossy": {finding: link, rejoins: true}, "lossy-inbound": {finding: link, rejoins: true},
+		"leader-disk": {finding: disk}, "follower-disk": {finding: disk}, "disk-and-election": {finding: disk},
+		"no-dns": {finding: gone}, "bit-flip": {logged: "wrong checksum"}, "descriptors": {stays: true, logged: "limit of open files"},
 	}
 	for _, f := range Faults() {
 		run := func(variant string, o Options) {
@@ -82,12 +88,12 @@ func TestFaults(t *testing.T) {
 					sample.Omit(t)
 				}
 				t.Parallel()
-				checkFault(t, start(t, o), f, outcomes[f.Name])
+				checkFault(t, start(t, f.Options(o)), f, outcomes[f.Name])
 			})
 		}
 		run("3", Options{Servers: 3})
 		run("5", Options{Servers: 5})
-		if f.Name == "power" || f.Name == "frozen" {
+		if f.Name == "power" || f.Name == "frozen" || f.Name == "lossy" {
 			run("tls", Options{Servers: 3, config: quorumTLS(t)})
 		}
 	}
@@ -109,13 +115,18 @@ func checkFault(t *testing.T, e *Ensemble, f Fault, want outcome) {
 	before := leader(0)
 	var during term
 	r, err := e.Inflict(t.Context(), f, 2*SessionTimeout, func(victim int) {
-		during = leader(victim)
+		if during = before; !want.stays {
+			during = leader(victim)
+		}
 		checkReports(t, e, f, want, victim)
 	})
 	must(t, err)
 	t.Logf("%+v", r)
 	if after := leader(0); after != during || f.Follower && during != before || !f.Outage && during.epoch > before.epoch+1 {
 		t.Errorf("needless elections: the leader was %+v before the fault, %+v during it and %+v after it", before, during, after)
+	}
+	if log, err := os.ReadFile(e.servers[before.sid].path("server.log")); !strings.Contains(string(log), want.logged) {
+		t.Errorf("the leader has not logged %q (%v)", want.logged, err)
 	}
 	if len(r.Lost) > 0 && !f.Outage {
 		t.Errorf("clients of the servers %v lost their sessions", r.Lost)
@@ -136,7 +147,7 @@ func checkReports(t *testing.T, e *Ensemble, f Fault, want outcome, victim int) 
 	var status, doctor report
 	if err := await(t.Context(), "status and doctor to report the fault "+want.finding, func() bool {
 		status, doctor = ask(t, e, "status"), ask(t, e, "doctor")
-		return names(status) && names(doctor) && (f.Brief || status.Verdict == "degraded") && (!want.silent || status.Election.Ms >= leastSilenceMs)
+		return names(status) && names(doctor) && (f.Brief || want.rejoins || status.Verdict == "degraded") && (!want.silent || status.Election.Ms >= leastSilenceMs)
 	}); err != nil {
 		t.Error(err)
 	}

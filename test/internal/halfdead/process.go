@@ -8,9 +8,8 @@ import (
 
 // A process runs in a session of its own, like a daemon, but ends with this one.
 type process struct {
-	cmd    *exec.Cmd
-	ended  chan struct{}
-	killed bool
+	cmd   *exec.Cmd
+	ended chan struct{}
 }
 
 func startProcess(cmd *exec.Cmd) (*process, error) {
@@ -32,5 +31,4 @@ func startProcess(cmd *exec.Cmd) (*process, error) {
 func (p *process) kill() {
 	_ = p.cmd.Process.Kill() // it may have ended
 	<-p.ended
-	p.killed = true
 }
