@@ -167,7 +167,8 @@ func TestRestore(t *testing.T) {
 		"everything": restoreEverything, "later writes": restoreBesideLaterWrites, "counters": restoreCounters, "parents": restoreParents,
 		"open question": restoreWhileOthersWrite, "interrupted": restoreInterrupted, "chroot": restoreInChroot, "mistakes": restoreMistakes,
 		"full quota": restoreFullQuota, "lasting error": restoreAfterLastingError, "locked": restoreLocked, "unreadable": restoreBesideUnreadable,
-		"versions": restoreVersions, "attempts": undoAttempts, "pasted": restorePasted, "edits": undoEdits, "locked out": restoreLockedOut,
+		"versions": restoreVersions, "attempts": undoAttempts, "pasted": restorePasted, "edits": undoEdits,
+		"transactions": undoTransactions, "locked out": restoreLockedOut,
 		"each step": restoreStepByStep, "raising": raiseByHand,
 	} {
 		t.Run(name, func(t *testing.T) { test(newUndoer(t, e, loginOf("ann"))) })

@@ -81,11 +81,17 @@ func restorePasted(u *undoer) {
 	log, err := u.typed("log", "/row", "R")
 	_, want := u.suggested(log, err)
 	row := regexp.MustCompile(`(?m)^(.*?)  +(0x\w+) .* delete `).FindStringSubmatch(log)
-	for _, option := range []string{"at=" + row[1], "at=" + row[2], "undo=" + row[2]} {
+	for _, option := range []string{"at=" + row[1], "at=" + row[2], "undo=" + row[2], "undo=" + want[strings.LastIndex(want, "-")+1:]} {
 		out, _ := u.typed("restore", "/row", option, "dry-run") // the whole delete may be within that millisecond
 		if _, got := u.suggested(out, nil); got != want || !strings.Contains(out, "warning: ") {
 			u.t.Errorf("--%s suggests %s, want %s", option, got, want)
 		}
+	}
+	if _, err := u.typed("restore", "/row", "undo="+want+"ffffff"); err == nil || !strings.Contains(err.Error(), "after the last transaction") {
+		u.t.Errorf("with a mistyped end: %v", err)
+	}
+	if out, err := u.typed("restore", "/row", "undo="+want, "dry-run"); err != nil || strings.Contains(out, "only a part") {
+		u.t.Errorf("the whole delete: %v\n%s", err, out)
 	}
 	u.follow(u.restore("/row", row[2]))
 	u.isBack(was)
@@ -111,6 +117,19 @@ func undoEdits(u *undoer) {
 	_, err := u.typed("restore", "/e", "undo="+mistake, "force")
 	u.check(err)
 	u.has("/e", "good")
+}
+
+// undoTransactions takes back everything that a multi has destroyed.
+func undoTransactions(u *undoer) {
+	u.write(create("/multi", ""), create("/multi/a", "a"), create("/multi/b", "b"), create("/multi/c", "c"))
+	u.write(set("/multi/a", "bad"), set("/multi/b", "bad"))
+	u.follow(u.typed("log", "/multi", "R"))
+	mistake := u.write(set("/multi/a", "worse"), set("/multi/b", "worse"), remove("/multi/b"), remove("/multi/c"))
+	_, err := u.typed("restore", "/multi", "undo="+mistake)
+	u.check(err)
+	for _, name := range []string{"a", "b", "c"} {
+		u.has("/multi/"+name, name)
+	}
 }
 
 func restoreLockedOut(u *undoer) {

@@ -25,7 +25,7 @@ type deletion struct {
 	znodes      int
 	began, seen time.Time
 	final       *run
-	session     past.Zxid // of its first run
+	sessions    []past.Zxid // of the spans
 	routine     bool
 }
 
@@ -35,7 +35,7 @@ func (d *deletion) continues(r *run) bool {
 		return false
 	}
 	// A pause after a complete subtree looks like the end of a command.
-	paused := r.session == d.session && !r.busy && d.began.Sub(r.seen) <= runPause
+	paused := r.session == d.sessions[0] && !r.busy && d.began.Sub(r.seen) <= runPause
 	return r.unfinished() || paused
 }
 
@@ -54,7 +54,7 @@ func (f *runFinder) deletions() []*deletion {
 			recent = slices.Insert(recent, 0, d)
 		}
 		d.spans, d.znodes, d.began = slices.Insert(d.spans, 0, span{r.first, r.last}), d.znodes+r.lasting, r.began
-		if d.session = r.session; inside(d.top, r.top) {
+		if d.sessions = slices.Insert(d.sessions, 0, r.session); inside(d.top, r.top) {
 			d.top = r.top
 		}
 	}
@@ -73,12 +73,18 @@ type editor struct {
 	op      past.Op
 }
 
-// A lastEdit is the last set of a session, or its last series of setAcl.
+// A lastEdit is the last series of set or of setAcl of a session.
 type lastEdit struct {
 	run
 	number int    // among those of the session
 	path   string // of its last znode
 	czxid  int64
+}
+
+// continues reports whether a change belongs to the same command: a transaction, an import or a recursive setAcl.
+func (e *lastEdit) continues(c past.Change) bool {
+	imports := c.InMulti && e.count >= foldFrom && c.Old.Stat.Mzxid < int64(e.first)
+	return c.Zxid == e.last || c.Path != e.path && c.Time.Sub(e.seen) <= donePause && (c.Op == past.SetACL || imports)
 }
 
 func (f *editFinder) add(c past.Change) {
@@ -94,7 +100,7 @@ func (f *editFinder) add(c past.Change) {
 	}
 	who := editor{c.Session, c.Op}
 	e := cmp.Or(f.last[who], &lastEdit{})
-	if c.Op == past.SetData || c.Path == e.path || c.Time.Sub(e.seen) > donePause {
+	if !e.continues(c) {
 		*e = lastEdit{number: e.number + 1}
 	}
 	e.add(c)

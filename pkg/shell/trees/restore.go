@@ -144,11 +144,11 @@ const asSuperUser = "log in as the super user (auth.superUser of the inventory),
 
 // checkUndone returns an error if the plan leaves a change that the user wants taken back.
 func (r *restore) checkUndone(p *restorePlan) error {
-	switch {
-	case len(p.barred) > 0 && (r.force || r.was.edits != nil || p.empty()):
+	switch kept := slices.IndexFunc(p.kept, func(s restoreStep) bool { return r.was.edits[s.Path] != nil }); {
+	case len(p.barred) > 0 && (r.force || len(r.was.edits) > 0 || p.empty()):
 		return fmt.Errorf("cannot restore %s: the present ACL locks this client out: %w; %s", someOf(p.barred), client.ErrNoAuth, asSuperUser)
-	case r.was.edits != nil && len(p.kept) > 0:
-		return fmt.Errorf("%s was changed again since then; --force overwrites that too", p.kept[0].Path)
+	case kept >= 0:
+		return fmt.Errorf("%s was changed again since then; --force overwrites that too", p.kept[kept].Path)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ type former struct {
 	entries    []*entry
 	ephemerals int // that were left out
 	ttls       bool
-	edits      map[string]*undoneEdit // by path, if sets are undone
+	edits      map[string]*undoneEdit // the sets that are undone, by path
 	later      *sequel                // nil if it is unknown
 }
 
@@ -106,6 +106,7 @@ func entryOf(node string, z past.Znode, kids []string, reached int32) *entry {
 type sequel struct {
 	counters map[string]int32        // the highest with which a znode was deleted; clients may have got these numbers
 	acls     map[string][]client.ACL // the last that was set
+	end      past.Zxid               // the last transaction
 	keyed    bool                    // an ACL has named a restoreKey
 	runs     runFinder               // at and below the root of the restore, also before the point
 }
@@ -134,6 +135,7 @@ func (r *restore) readSequel(ctx context.Context, top string, since past.Point, 
 		visit(c)
 		return nil
 	})
+	q.end = read.Until.Zxid
 	if q.runs.finishAll(); err == nil && read.Short != nil && read.Since.Zxid > after {
 		err = read.Short
 	}

@@ -147,12 +147,12 @@ func (r *restore) planFor(ctx context.Context, found map[string]sighting) (*rest
 		case skip != "" && inside(e.path, skip):
 		case s.now == nil && r.made[e.path]: // an application has consumed it
 			skip = e.path
-		case s.now == nil && r.was.edits != nil:
+		case s.now == nil && r.was.edits[e.path] != nil:
 			return nil, fmt.Errorf("%s: %w; zkctl znode log -R shows how to undo its deletion first", e.path, client.ErrNoNode)
 		case s.now == nil:
 			p.write = append(p.write, change{path: e.path, to: e})
 			counted = append(counted, p.write[len(p.write)-1])
-		case r.was.edits != nil:
+		case r.was.edits[e.path] != nil:
 			r.planEdit(p, e, s)
 		case ephemeral(s.now.stat):
 			skip = e.path

@@ -53,6 +53,21 @@ type undoneEdit struct {
 	data, acl     bool
 }
 
+// takenBack returns a deleted znode without the edit, which may be nil. Later writes of others stay.
+func (e *undoneEdit) takenBack(deleted *past.Znode) *past.Znode {
+	if e == nil || e.after.Stat.Czxid != deleted.Stat.Czxid {
+		return deleted
+	}
+	z := *deleted
+	if e.data && z.Stat.Mzxid == e.after.Stat.Mzxid {
+		z.Data = e.before.Data
+	}
+	if e.acl && z.Stat.Aversion == e.after.Stat.Aversion {
+		z.ACL = e.before.ACL
+	}
+	return &z
+}
+
 // A selection collects what the changes of --undo have destroyed.
 type selection struct {
 	root       string
@@ -82,7 +97,7 @@ func (u *selection) add(c past.Change) {
 		u.parents[c.Path] = lastValue(u.parents[c.Path], c.Old)
 	}
 	switch {
-	case !u.selects(c) || c.Op == past.Create:
+	case !u.selects(c) || c.Op == past.Create || isFirstWrite(c):
 	case c.Op != past.Delete:
 		e := cmp.Or(u.edits[c.Path], &undoneEdit{before: c.Old})
 		e.after, e.data, e.acl = c.New, e.data || c.Op == past.SetData, e.acl || c.Op == past.SetACL
@@ -90,7 +105,8 @@ func (u *selection) add(c past.Change) {
 	case c.Old.Kind == tree.Ephemeral:
 		u.ephemerals++
 	default:
-		u.removed[c.Path] = lastValue(u.removed[c.Path], c.Old)
+		u.removed[c.Path] = lastValue(u.removed[c.Path], u.edits[c.Path].takenBack(c.Old))
+		delete(u.edits, c.Path)
 	}
 }
 
@@ -108,31 +124,61 @@ func lastValue(earlier, later *past.Znode) *past.Znode {
 	return &z
 }
 
-// readUndone reads the znodes that the changes of --undo have deleted or, if there are none, written.
+// cuts reports whether only a part of a deletion is selected.
+func (u *selection) cuts(d *deletion) bool {
+	some, all := false, true
+	for i, part := range d.spans {
+		all = all && u.spans.has(part.first) && u.spans.has(part.last)
+		some = some || slices.ContainsFunc(u.spans, func(s span) bool {
+			return u.sessions[s.first] == d.sessions[i] && s.first <= part.last && part.first <= s.last
+		})
+	}
+	return some && !all
+}
+
+// readSelection reads the changes of --undo. If possible, it begins early enough to see the start of their delete.
+func (r *restore) readSelection(ctx context.Context, top string) (u *selection, later *sequel, err error) {
+	hosts, err := r.s.Hosts()
+	if err != nil {
+		return nil, nil, err
+	}
+	first := past.AtZxid(r.undo[0].first)
+	starts := []past.Point{first}
+	if read, err := past.Changes(ctx, hosts, top, false, first, first, func(past.Change) error { return nil }); err == nil && !read.Until.Time.IsZero() {
+		starts = []past.Point{{Time: read.Until.Time.Add(-retryPause)}, first}
+	}
+	for _, since := range starts {
+		u = &selection{root: r.root, spans: r.undo, sessions: map[past.Zxid]past.Zxid{},
+			removed: map[string]*past.Znode{}, parents: map[string]*past.Znode{}, edits: map[string]*undoneEdit{}}
+		later, err = r.readSequel(ctx, top, since, first.Zxid-1, u.add)
+		if _, seen := u.sessions[first.Zxid]; seen && err == nil {
+			break
+		}
+	}
+	return u, later, err
+}
+
+// readUndone reads the znodes that the changes of --undo have deleted or written.
 func (r *restore) readUndone(ctx context.Context, top string) (*former, error) {
-	u := &selection{root: r.root, spans: r.undo, sessions: map[past.Zxid]past.Zxid{},
-		removed: map[string]*past.Znode{}, parents: map[string]*past.Znode{}, edits: map[string]*undoneEdit{}}
-	first := r.undo[0].first
-	later, err := r.readSequel(ctx, r.s.Whole(top), past.AtZxid(first), first-1, u.add)
+	u, later, err := r.readSelection(ctx, r.s.Whole(top))
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range r.undo {
+		if s.last > later.end {
+			return nil, fmt.Errorf("%v is after the last transaction, %v; use the zxids that zkctl znode log -R prints", s.last, later.end)
+		}
 		if _, known := u.sessions[s.first]; !known || len(u.removed)+len(u.edits) == 0 {
 			return nil, fmt.Errorf("%v has not deleted or written a lasting znode at or below %s; use the path and the zxids that zkctl znode log -R prints", s.first, r.root)
 		}
 	}
-	f := &former{zxid: int64(first - 1), ephemerals: u.ephemerals, later: later}
+	f := &former{zxid: int64(r.undo[0].first - 1), ephemerals: u.ephemerals, edits: u.edits, later: later}
 	wanted := u.removed
-	if len(wanted) == 0 {
-		f.edits = u.edits
-		for node, e := range u.edits {
-			wanted[node] = e.before
-		}
+	maps.DeleteFunc(u.edits, func(node string, _ *undoneEdit) bool { return wanted[node] != nil })
+	for node, e := range u.edits {
+		wanted[node] = e.before
 	}
-	r.warnIfPartial(later, "the delete went on after these zxids", func(d *deletion) bool {
-		return r.undo.has(d.spans[0].first) && !r.undo.has(d.spans[len(d.spans)-1].last)
-	})
+	r.warnIfPartial(later, "these zxids are only a part of a delete", u.cuts)
 	maps.DeleteFunc(wanted, func(node string, _ *past.Znode) bool { return r.isSystem(node) })
 	kids := childrenUpTo(top, wanted)
 	for _, node := range slices.SortedFunc(maps.Keys(kids), compare) {
@@ -164,9 +210,6 @@ func childrenUpTo(top string, znodes map[string]*past.Znode) map[string][]string
 // planEdit takes back the selected writes of a znode, unless others have followed.
 func (r *restore) planEdit(p *restorePlan, was *entry, s sighting) {
 	e := r.was.edits[was.path]
-	if e == nil {
-		return
-	}
 	c := change{path: was.path, from: s.now, to: was, data: e.data && s.differs, acl: e.acl && !sameACL(s.now.acl, was.acl)}
 	now, then := s.now.stat, e.after.Stat
 	switch {
