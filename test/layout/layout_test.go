@@ -202,7 +202,7 @@ func may() map[string][]string {
 			"pkg/server/internal/claim", "pkg/server/internal/names",
 			"pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/zab", "pkg/server/portuse",
 			"pkg/server/metrics", "pkg/server/condition", "pkg/server/auth/digestmd5", "pkg/server/config",
-			"pkg/server/workqueue", "pkg/server/nonblock", "pkg/server/periodic", "pkg/server/internal/oldmembers", "internal/kerberos",
+			"pkg/server/workqueue", "pkg/server/nonblock", "pkg/server/periodic", "pkg/server/internal/oldmembers", "internal/kerberos", "pkg/server/internal/tcploss",
 		},
 		"pkg/server/membership": {
 			"pkg/server/config", "pkg/server/proto", "pkg/server/storage", "pkg/server/tree", "pkg/server/internal/oldmembers",
@@ -222,6 +222,7 @@ func may() map[string][]string {
 		"internal/memlimit":              {},
 		"pkg/server/internal/names":      {},
 		"pkg/server/internal/openfiles":  {},
+		"pkg/server/internal/tcploss":    {},
 		"internal/logqueue":              {},
 		"pkg/server/internal/oldmembers": {"pkg/server/config", "pkg/server/zab"},
 	}
