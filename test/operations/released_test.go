@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // TestFirstVersion upgrades an ensemble that a released version installed, goes
@@ -20,8 +21,11 @@ func TestFirstVersion(t *testing.T) {
 		t.Skip("boots hosts")
 	}
 	t.Parallel()
-	for _, commit := range ensemble.Releases() {
+	for i, commit := range ensemble.Releases() {
 		t.Run(commit, func(t *testing.T) {
+			if i > 0 && i < len(ensemble.Releases())-1 { // the sample has the first release and the last
+				sample.Omit(t)
+			}
 			t.Parallel()
 			upgradeFrom(t, commit)
 		})

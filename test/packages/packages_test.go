@@ -23,6 +23,7 @@ import (
 
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -43,6 +44,7 @@ func TestPackages(t *testing.T) {
 	t.Run("licences", func(t *testing.T) { checkLicenses(t, dist) })
 	t.Run("archives for macOS", checkMacArchives)
 	t.Run("same bytes from another folder", func(t *testing.T) {
+		sample.Omit(t)
 		t.Parallel() // concurrently with the deb test, which mostly waits for its hosts
 		elsewhere, again := filepath.Join(t.TempDir(), "elsewhere"), t.TempDir()
 		copySource(t, elsewhere)

@@ -38,6 +38,8 @@ func longSuites() []suite {
 		{"test/overload", 1, true},
 		{"pkg/install", 2, false},
 		{"cmd/zkctl", 1, false},
+		{"test/client", 1, false},
+		{"pkg/install/transport", 1, false},
 		{"test/simulation", 1, false},
 		{"test/checker", 1, false},
 		{"test/ensemble", 1, false},

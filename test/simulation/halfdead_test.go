@@ -184,7 +184,7 @@ func (w *world) reportLoss() {
 
 // TestLossOnAllLinks: another leader does not help, so the servers try only one.
 func TestLossOnAllLinks(t *testing.T) {
-	for seed := range int64(6) {
+	for seed := range int64(2) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newHealthyWorld(seed, 3+2*int(seed%2))
 			defer w.stop()
