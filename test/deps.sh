@@ -24,6 +24,7 @@ packages=(
   # the manual pages
   groff:groff-base
 )
+[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server mvn:maven) # applications
 # A name like javac:default-jdk-headless asks for a command first.
 missing=()
 for p in "${packages[@]}"; do
