@@ -48,6 +48,29 @@ func TestElectionOutlivesBadMessages(t *testing.T) {
 	}
 }
 
+// An abandoned connection whose greeting is read late does not replace a newer one.
+func TestElectionKeepsNewerConnection(t *testing.T) {
+	u := openElectionTest(t, 2)
+	old, err := net.Dial("tcp", u.members[1].ElectionAddresses()[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = old.Close() })
+	write := func(conn net.Conn, b []byte) {
+		_ = conn.SetDeadline(time.Now().Add(patience))
+		if _, err := conn.Write(b); err != nil {
+			t.Fatal(err)
+		}
+	}
+	newer := u.dial(greeting{sid: 3})
+	write(newer, jute.AppendBuffer(nil, appendNotification(nil, vote(2, 1), "")))
+	u.expectDelivered(3, 1)
+	write(old, greeting{sid: 3}.append(nil))
+	u.expectClosed(old)
+	u.election.send(vote(3, 2))
+	u.expectVote(newer, 2)
+}
+
 // nameServer answers every query for an address with the current one. While it is nil, no
 // name exists.
 func nameServer(t *testing.T) (present *atomic.Pointer[net.IP]) {

@@ -29,15 +29,21 @@ type correspondent struct {
 // electionConn is a connection of the election port.
 type electionConn struct {
 	net.Conn
-	wake chan struct{} // has a value when there may be something to send
-	done chan struct{}
-	once sync.Once
+	number uint64        // in the order in which connections were opened
+	wake   chan struct{} // has a value when there may be something to send
+	done   chan struct{}
+	once   sync.Once
 
 	identified bool // an accepted notification with a zab.Identity came over it; election.mu guards it
 }
 
-func newElectionConn(conn net.Conn) *electionConn {
-	return &electionConn{Conn: conn, wake: make(chan struct{}, 1), done: make(chan struct{})}
+func newElectionConn(conn net.Conn, number uint64) *electionConn {
+	return &electionConn{Conn: conn, number: number, wake: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+// newerThan reports whether c, which may be nil, was opened after another connection.
+func (c *electionConn) newerThan(other *electionConn) bool {
+	return c != nil && c.number > other.number
 }
 
 // wakeUp makes the writer check for something to send.

@@ -33,6 +33,7 @@ type election struct {
 	running      sync.WaitGroup
 	listeners    []net.Listener
 	unidentified unidentifiedConns
+	opened       atomic.Uint64 // counts the connections
 
 	complaints complaints
 	settled    *atomic.Bool // this server leads or has a leader
@@ -183,7 +184,7 @@ func (e *election) connect(c *correspondent, addresses []string) {
 	case err != nil:
 		e.log.Log(e.ctx, e.complaints.unreached(c.sid, err), "cannot reach server", "sid", c.sid, "addresses", addresses, "err", err)
 	case keep:
-		e.adopt(c, conn)
+		e.adopt(c, conn, e.opened.Add(1))
 	default:
 		e.knock(c.sid, conn, knock)
 		_ = conn.Close()
@@ -213,11 +214,12 @@ func (e *election) greeting() greeting {
 // accepted handles an incoming connection. It does not wait.
 func (e *election) accepted(conn net.Conn) {
 	e.unidentified.add(conn)
-	e.running.Go(func() { e.introduced(conn) })
+	number := e.opened.Add(1)
+	e.running.Go(func() { e.introduced(conn, number) })
 }
 
 // introduced reads the greeting of an incoming connection and decides whether to keep it.
-func (e *election) introduced(raw net.Conn) {
+func (e *election) introduced(raw net.Conn, number uint64) {
 	conn, g, err := e.meet(raw)
 	e.unidentified.remove(raw)
 	if err != nil {
@@ -234,7 +236,7 @@ func (e *election) introduced(raw net.Conn) {
 		return
 	}
 	if c := e.place(g); c != nil {
-		e.adopt(c, conn)
+		e.adopt(c, conn, number)
 		return
 	}
 	_ = conn.Close()
@@ -324,11 +326,11 @@ func (e *election) place(g greeting) *correspondent {
 // adopt makes conn the connection to a server, in place of an older one, and reads it until
 // it ends. If the older one is of an identified server, conn waits until its first notification
 // is accepted.
-func (e *election) adopt(c *correspondent, conn net.Conn) {
+func (e *election) adopt(c *correspondent, conn net.Conn, number uint64) {
 	_ = conn.SetDeadline(time.Time{})
-	fresh := newElectionConn(conn)
+	fresh := newElectionConn(conn, number)
 	e.mu.Lock()
-	if e.ctx.Err() != nil {
+	if e.ctx.Err() != nil || c.conn.newerThan(fresh) || c.waiting.newerThan(fresh) { // greetings are read in any order
 		e.mu.Unlock()
 		fresh.close()
 		return
