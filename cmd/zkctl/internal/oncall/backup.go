@@ -96,10 +96,11 @@ func (o *backupOptions) run(c *cli.Context) error {
 		return o.verifyFiles(c.Context, words[1:])
 	case words[0] == "verify":
 		return cmdutil.Usagef("backup verify: name backup files")
-	case len(words) == 2 && hostrun.IsOnHost(words[1]):
-		return cmdutil.Usagef("backup list: %s is no directory on this machine; zkctl backup list -i FILE lists the backups on the hosts", words[1])
 	case len(words) == 2:
 		list, err := backup.List(words[1])
+		if err != nil && hostrun.IsOnHost(words[1]) {
+			return &problem.Problem{Op: "backup list", Err: err, Do: "list the backups on the hosts with zkctl backup list -i FILE"}
+		}
 		if err != nil {
 			return &problem.Problem{Op: "backup list", Err: err}
 		}
