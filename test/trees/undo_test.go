@@ -124,7 +124,9 @@ func undoTransactions(u *undoer) {
 	u.write(create("/multi", ""), create("/multi/a", "a"), create("/multi/b", "b"), create("/multi/c", "c"))
 	u.write(set("/multi/a", "bad"), set("/multi/b", "bad"))
 	u.follow(u.typed("log", "/multi", "R"))
-	mistake := u.write(set("/multi/a", "worse"), set("/multi/b", "worse"), remove("/multi/b"), remove("/multi/c"))
+	u.write(create("/multi/owner", "", client.Ephemeral))
+	mistake := u.write(set("/multi/a", "worse"), set("/multi/b", "worse"), set("/multi/owner", "x"), remove("/multi/b"), remove("/multi/c"))
+	u.write(remove("/multi/owner"))
 	_, err := u.typed("restore", "/multi", "undo="+mistake)
 	u.check(err)
 	for _, name := range []string{"a", "b", "c"} {

@@ -96,6 +96,9 @@ func (u *selection) add(c past.Change) {
 	if c.Op == past.Delete && c.Old.Counter != 0 {
 		u.parents[c.Path] = lastValue(u.parents[c.Path], c.Old)
 	}
+	if c.Op == past.Delete && c.Old.Kind == tree.Ephemeral { // it cannot come back, so its sets cannot be undone
+		delete(u.edits, c.Path)
+	}
 	switch {
 	case !u.selects(c) || c.Op == past.Create || isFirstWrite(c):
 	case c.Op != past.Delete:
@@ -152,6 +155,9 @@ func (r *restore) readSelection(ctx context.Context, top string) (u *selection, 
 			removed: map[string]*past.Znode{}, parents: map[string]*past.Znode{}, edits: map[string]*undoneEdit{}}
 		later, err = r.readSequel(ctx, top, since, first.Zxid-1, u.add)
 		if _, seen := u.sessions[first.Zxid]; seen && err == nil {
+			if since.Time.IsZero() && len(u.removed) > 0 {
+				fmt.Fprintf(r.s.Err, "warning: the changes before %v cannot be read, so the delete may have begun earlier\n", first)
+			}
 			break
 		}
 	}
