@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -308,7 +309,46 @@ func (b *Bench) prepare(ctx context.Context) error {
 	if err := failed.Load(); err != nil {
 		return *err
 	}
-	b.prepared = ctx.Err() == nil
+	if err := b.catchUp(ctx); err != nil {
+		return err
+	}
+	b.prepared = true
+	return nil
+}
+
+// catchUp waits until the server of each connection has all earlier writes. A follower that lags would otherwise not find
+// the znodes that another connection has created.
+func (b *Bench) catchUp(ctx context.Context) error {
+	synced := make([]bool, len(b.conns)) // the mutex of a connection guards its element
+	all := make(chan struct{})
+	var answers atomic.Int64
+	l := &load{
+		send: func(c *conn, at int64) bool {
+			if synced[c.id] {
+				return false
+			}
+			start := c.begin(proto.OpSync)
+			c.out = jute.AppendString(c.out, b.root)
+			c.end(start, request{at: at, kind: service})
+			return true
+		},
+		done: func(c *conn, _ request, code proto.Code) {
+			if synced[c.id] = code != proto.ErrConnectionLoss; synced[c.id] && answers.Add(1) == int64(len(synced)) {
+				close(all)
+			}
+		},
+	}
+	b.schedule(l, Load{})
+	for _, c := range b.conns {
+		c.start(l, 1)
+	}
+	select {
+	case <-all:
+	case <-ctx.Done():
+	case <-time.After(b.cfg.Timeout): // the load reports the connections that are missing
+	}
+	l.to.Store(0)
+	b.drain()
 	return context.Cause(ctx)
 }
 
