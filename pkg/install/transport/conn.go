@@ -25,8 +25,10 @@ type connection struct {
 	once   sync.Once
 
 	sessions sessions
-	worked   atomic.Bool // the host has opened a session before
-	noSFTP   atomic.Bool // the host does not accept files over sftp
+	crowded  <-chan struct{} // closed when the host has refused a session
+	crowd    func()          // closes crowded
+	worked   atomic.Bool     // the host has opened a session before
+	noSFTP   atomic.Bool     // the host does not accept files over sftp
 	// again opens a second connection to the host. It is used to stop commands if the host allows no more sessions on
 	// this one. It is nil for bastions, on which no commands run.
 	again func(context.Context) (*connection, error)
@@ -43,6 +45,8 @@ type connection struct {
 // newConnection takes ownership of client and starts the keepalive requests.
 func newConnection(on string, tcp *watchedConn, client *ssh.Client, every, patience time.Duration) *connection {
 	c := &connection{on: on, tcp: tcp, client: client, gone: make(chan struct{}), sessions: sessions{limit: sshdSessions}}
+	crowded := make(chan struct{})
+	c.crowded, c.crowd = crowded, sync.OnceFunc(func() { close(crowded) })
 	go func() {
 		err := client.Wait()
 		if err == nil || errors.Is(err, io.EOF) {
@@ -116,14 +120,7 @@ func (c *connection) Close() error {
 	return nil
 }
 
-func (c *connection) alive() bool {
-	select {
-	case <-c.gone:
-		return false
-	default:
-		return true
-	}
-}
+func (c *connection) alive() bool { return !isClosed(c.gone) }
 
 // failure returns err, or [ErrConnectionLost] if the lost connection is the cause of err.
 func (c *connection) failure(err error) error {

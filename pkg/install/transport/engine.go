@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -53,7 +54,8 @@ type exitStatus struct {
 type engine struct {
 	host    string
 	starter starter
-	sudo    *sudo // nil to run as the login user
+	sudo    *sudo   // nil to run as the login user
+	keeper  *keeper // nil if each command has its own process
 }
 
 // run runs cmd until it ends. It stops the command if ctx ends first.
@@ -63,6 +65,9 @@ func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
 	}
 	if err := ctx.Err(); err != nil {
 		return Result{}, e.problem(cmd, err, "")
+	}
+	if res, err := e.keeper.run(ctx, e, cmd); !errors.Is(err, errOwnSession) {
+		return res, err
 	}
 	r := e.newRunning()
 	if cmd.Stdout != nil {
@@ -88,10 +93,7 @@ func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
 			stopErr = e.stop(ctx, r.group())
 		}
 		p.hangup()
-		if stopErr != nil {
-			return Result{}, e.problem(cmd, fmt.Errorf("%w; the command may still run on the host: %w", err, stopErr), "")
-		}
-		return Result{}, e.problem(cmd, fmt.Errorf("stopped: %w", err), "")
+		return Result{}, e.stopped(cmd, err, stopErr)
 	}
 	res, err := e.result(cmd, r, r.drain(ctx, p, status))
 	if cmd.Stdout != nil {
@@ -102,23 +104,38 @@ func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
 	return res, err
 }
 
+// stopped returns the error of a command whose context has ended.
+func (e *engine) stopped(cmd Command, cause, stopErr error) error {
+	if stopErr != nil {
+		return e.problem(cmd, fmt.Errorf("%w; the command may still run on the host: %w", cause, stopErr), "")
+	}
+	return e.problem(cmd, fmt.Errorf("stopped: %w", cause), "")
+}
+
+const runAgain = "run the command again; it continues where this one ended"
+
 // result converts the exit status of a command to the result of Run.
 func (e *engine) result(cmd Command, r *running, status exitStatus) (Result, error) {
 	res := Result{Stdout: r.stdout.bytes(), Stderr: r.stderr.bytes(), ExitCode: status.code}
 	switch {
 	case status.err != nil:
-		return res, e.problem(cmd, status.err, "run the command again; it continues where this one ended")
+		return res, e.problem(cmd, status.err, runAgain)
 	case !r.hasStarted() && r.dialog != nil:
 		return Result{}, r.dialog.explain(status, res)
 	case !r.hasStarted():
 		said := lastLine(slices.Concat(res.Stdout, []byte("\n"), res.Stderr))
 		return Result{}, e.problem(cmd, fmt.Errorf("the login shell did not run /bin/sh (exit status %d): %s", status.code, said),
 			"check the user's shell on the host; nologin and restricted shells do not work")
-	case status.code != 0 || status.signal != "":
-		return res, &ExitError{Host: e.host, Command: cmd.name(), Code: status.code, Signal: status.signal,
-			Stdout: res.Stdout, Stderr: res.Stderr}
 	}
-	return res, nil
+	return res, e.exitError(cmd, res, status.signal)
+}
+
+// exitError returns an [*ExitError] if a command has failed.
+func (e *engine) exitError(cmd Command, res Result, signal string) error {
+	if res.ExitCode == 0 && signal == "" {
+		return nil
+	}
+	return &ExitError{Host: e.host, Command: cmd.name(), Code: res.ExitCode, Signal: signal, Stdout: res.Stdout, Stderr: res.Stderr}
 }
 
 func (e *engine) problem(cmd Command, err error, do string) error {
@@ -197,7 +214,7 @@ func (c Command) name() string {
 
 // shell returns a command that runs a script. args are its $1, $2 and so on.
 func shell(op, script string, args ...string) Command {
-	return Command{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...), op: op}
+	return Command{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...), op: op, brief: true}
 }
 
 const searchPath = `PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin; export PATH; `
@@ -207,25 +224,25 @@ func (e *engine) script(cmd Command, mark string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `read -r a b c d g e </proc/$$/stat; printf '%%s %%s\n' %s "$g"; printf '%%s\n' %[1]s >&2; `, mark)
 	b.WriteString(`umask 022; ` + searchPath + `LC_ALL=C; LANG=C; export LC_ALL LANG; `)
-	names := make([]string, 0, len(cmd.Env))
-	for k := range cmd.Env {
-		names = append(names, k)
-	}
-	slices.Sort(names)
-	for _, k := range names {
-		fmt.Fprintf(&b, "%s=%s; export %[1]s; ", k, Quote(cmd.Env[k]))
-	}
-	if cmd.Dir != "" {
-		fmt.Fprintf(&b, "cd -- %s || exit 1; ", Quote(cmd.Dir))
-	}
-	b.WriteString("exec " + QuoteAll(cmd.Argv...))
-	script := b.String()
+	script := b.String() + cmd.line()
 	if e.sudo != nil {
 		// The option -p would replace the text of every question of PAM.
 		script = searchPath + `LC_ALL=C; SUDO_PROMPT=` + promptOf(mark) + `; export LC_ALL SUDO_PROMPT; printf %s ` + Quote(sudoBegins(mark)) +
 			` >&2; exec sudo -H -S -- /bin/sh -c ` + Quote(script)
 	}
 	return script
+}
+
+// line returns shell commands that replace the shell with the command.
+func (c Command) line() string {
+	var b strings.Builder
+	for _, k := range slices.Sorted(maps.Keys(c.Env)) {
+		fmt.Fprintf(&b, "%s=%s; export %[1]s; ", k, Quote(c.Env[k]))
+	}
+	if c.Dir != "" {
+		fmt.Fprintf(&b, "cd -- %s || exit 1; ", Quote(c.Dir))
+	}
+	return b.String() + "exec " + QuoteAll(c.Argv...)
 }
 
 func newMark() string {
@@ -329,14 +346,7 @@ func (r *running) listen(said []byte, idle bool) {
 	}
 }
 
-func (r *running) hasStarted() bool {
-	select {
-	case <-r.started:
-		return true
-	default:
-		return false
-	}
-}
+func (r *running) hasStarted() bool { return isClosed(r.started) }
 
 func (r *running) group() string {
 	if g := r.pgid.Load(); g != nil {

@@ -46,6 +46,7 @@ func (c *connection) begin(ctx context.Context, want request, urgent bool) (*pro
 		if !errors.As(err, &refused) {
 			return p, err
 		}
+		c.crowd()
 		// The host may not have processed the end of an earlier session yet. It has done so when its refusal
 		// arrives, so only a second refusal shows that the limit is reached.
 		if c.sessions.giveBack(urgent, refusals > 0) > 0 || refusals == 0 {

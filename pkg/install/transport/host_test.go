@@ -18,6 +18,7 @@ import (
 func hosts(t *testing.T, test func(t *testing.T, h Host)) {
 	t.Helper()
 	t.Run("local", func(t *testing.T) { test(t, Local("here", nil)) })
+	t.Run("kept shell", func(t *testing.T) { h, _ := withKeptShell(t); test(t, h) })
 	t.Run("ssh", func(t *testing.T) { h, _ := connected(t); test(t, h) })
 	t.Run("ssh with one session", func(t *testing.T) { h, _ := connected(t, "MaxSessions 1"); test(t, h) })
 	t.Run("ssh with sudo", func(t *testing.T) { h, s := connected(t); test(t, throughFakeSudo(t, h, s, fakeSudo)) })

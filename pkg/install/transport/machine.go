@@ -64,6 +64,9 @@ func (m *machine) Root(ctx context.Context) (Host, error) {
 	su.settled = true
 	if !kept.asked || !kept.works(ctx, m.name) {
 		kept.close()
+		if k := m.engine.keeper; k != nil {
+			e.keeper = newKeeper(k.crowded)
+		}
 	} else {
 		e = &engine{host: m.name, starter: kept}
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"sync"
@@ -37,13 +36,8 @@ var errRootShell = errors.New("the root shell that sudo started has ended")
 
 // A rootShell is a [starter] that runs scripts in a single shell of root.
 type rootShell struct {
-	user  starter
-	shell *process
-	asked bool          // sudo asked for something other than the password
-	gone  chan struct{} // closed when the shell has ended
-	ended error         // the reason; valid after gone is closed
-
-	requests *io.PipeWriter // lines for rootLoop
+	*openShell // runs rootLoop
+	user       starter
 
 	mu      sync.Mutex
 	line    []byte                     // incomplete line of the shell's output
@@ -51,47 +45,24 @@ type rootShell struct {
 }
 
 // startRootShell starts the shell with the engine's sudo.
-func startRootShell(ctx context.Context, e *engine) (*rootShell, error) {
-	cmd := shell("become root", rootLoop)
-	r := e.newRunning()
-	p, err := e.starter.start(ctx, e.script(cmd, r.mark), false)
-	if err != nil {
-		return nil, e.problem(cmd, err, "")
+func startRootShell(ctx context.Context, e *engine) (s *rootShell, err error) {
+	s = &rootShell{user: e.starter, running: make(map[string]chan exitStatus)}
+	s.openShell, err = e.openShell(ctx, shell("become root", rootLoop), s.hear)
+	return s, err
+}
+
+// ended waits for the end of the shell, and returns the reason.
+func (s *rootShell) ended() error {
+	if <-s.gone; errors.Is(s.status.err, ErrConnectionLost) {
+		return s.status.err
 	}
-	stdin, requests := io.Pipe()
-	s := &rootShell{user: e.starter, shell: p, requests: requests, gone: make(chan struct{}), running: make(map[string]chan exitStatus)}
-	r.stdout.to = s.hear
-	r.begin(ctx, p, stdin)
-	select {
-	case <-r.started:
-	case status := <-p.exit:
-		status = r.drain(ctx, p, status)
-		p.hangup()
-		if _, err = e.result(cmd, r, status); err == nil {
-			err = e.problem(cmd, errors.New("the shell ended"), "")
-		}
-		return nil, err
-	case <-ctx.Done():
-		p.hangup()
-		return nil, e.problem(cmd, context.Cause(ctx), "")
-	}
-	go func() {
-		status := <-p.exit
-		s.ended = errRootShell
-		if errors.Is(status.err, ErrConnectionLost) {
-			s.ended = status.err
-		}
-		stdin.CloseWithError(s.ended)
-		close(s.gone)
-	}()
-	s.asked = r.dialog.askedMore()
-	return s, nil
+	return errRootShell
 }
 
 // works marks the shell as permanent, and reports whether a command can run in it.
 func (s *rootShell) works(ctx context.Context, host string) bool {
-	if s.shell.keep != nil {
-		s.shell.keep()
+	if s.process.keep != nil {
+		s.process.keep()
 	}
 	ctx, cancel := context.WithTimeout(ctx, rootTrial)
 	defer cancel()
@@ -105,7 +76,7 @@ func (s *rootShell) close() {
 	case <-s.gone:
 	case <-time.After(killGrace):
 	}
-	s.shell.hangup()
+	s.process.hangup()
 }
 
 // hear processes the output of the shell.
@@ -131,7 +102,7 @@ func (s *rootShell) hear(b []byte) {
 func (s *rootShell) start(ctx context.Context, script string, urgent bool) (*process, error) {
 	select {
 	case <-s.gone:
-		return nil, s.ended
+		return nil, s.ended()
 	default:
 	}
 	name := newMark()
@@ -154,7 +125,7 @@ func (s *rootShell) start(ctx context.Context, script string, urgent bool) (*pro
 	s.mu.Unlock()
 	if _, err := fmt.Fprintf(s.requests, "%s %s %s\n", pid, name, escape(script)); err != nil {
 		p.hangup()
-		return nil, err
+		return nil, s.ended()
 	}
 	exit := make(chan exitStatus, 1)
 	go func() { exit <- s.wait(p, done) }()
@@ -184,7 +155,7 @@ func (s *rootShell) wait(p *process, done <-chan exitStatus) exitStatus {
 		}
 		return status
 	case <-s.gone:
-		return exitStatus{code: -1, err: s.ended}
+		return exitStatus{code: -1, err: s.ended()}
 	case ended := <-p.exit:
 		select {
 		case status := <-done:

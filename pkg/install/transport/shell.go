@@ -58,9 +58,11 @@ var errNoUpload = errors.New("not sent by sftp")
 // exitChecksum is the exit status of putScript if the checksum differs.
 const exitChecksum = 46
 
-func (s *shellStore) do(ctx context.Context, op, path, script string, stdin io.Reader, args ...string) ([]byte, error) {
-	cmd := shell(op+" "+path, script, args...)
-	cmd.Stdin = stdin
+func (s *shellStore) do(ctx context.Context, op, path, script string, args ...string) ([]byte, error) {
+	return s.run(ctx, op, path, shell(op+" "+path, script, args...))
+}
+
+func (s *shellStore) run(ctx context.Context, op, path string, cmd Command) ([]byte, error) {
 	res, err := s.engine.run(ctx, cmd)
 	var exit *ExitError
 	if errors.As(err, &exit) {
@@ -93,7 +95,7 @@ func errnoOf(exit *ExitError) error {
 const statFormat = `'%f %s %u %g %U %G %Y %n/'`
 
 func (s *shellStore) stat(ctx context.Context, p string) (FileInfo, error) {
-	out, err := s.do(ctx, "stat", p, `stat -c `+statFormat+` -- "$1" || exit; if [ -L "$1" ]; then readlink -- "$1"; fi`, nil, p)
+	out, err := s.do(ctx, "stat", p, `stat -c `+statFormat+` -- "$1" || exit; if [ -L "$1" ]; then readlink -- "$1"; fi`, p)
 	if err != nil {
 		return FileInfo{}, err
 	}
@@ -186,13 +188,13 @@ func ownership(meta FileMeta) string {
 }
 
 func (s *shellStore) readFile(ctx context.Context, p string) ([]byte, error) {
-	return s.do(ctx, "read", p, `exec cat -- "$1"`, nil, p)
+	return s.do(ctx, "read", p, `exec cat -- "$1"`, p)
 }
 
 func (s *shellStore) readDir(ctx context.Context, p string) ([]FileInfo, error) {
 	out, err := s.do(ctx, "read", p,
 		`cd -- "$1" 2>/dev/null || { stat -- "$1/." >/dev/null; exit 1; }; if ! [ -r . ]; then echo "Permission denied" >&2; exit 1; fi; `+
-			`find . ! -name . -prune -exec stat -c `+statFormat+` -- {} + 2>/dev/null; :`, nil, p)
+			`find . ! -name . -prune -exec stat -c `+statFormat+` -- {} + 2>/dev/null; :`, p)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +216,7 @@ func (s *shellStore) readDir(ctx context.Context, p string) ([]FileInfo, error) 
 }
 
 func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
-	out, err := s.do(ctx, "read", p, `if [ -d "$1" ]; then echo "Is a directory" >&2; exit 1; fi; exec sha256sum -- "$1"`, nil, p)
+	out, err := s.do(ctx, "read", p, `if [ -d "$1" ]; then echo "Is a directory" >&2; exit 1; fi; exec sha256sum -- "$1"`, p)
 	if err != nil {
 		return "", err
 	}
@@ -236,7 +238,7 @@ chmod -- "$4" "$t" && mv -f -T -- "$t" "$1" || exit
 trap - EXIT; sync "${d:-/}" 2>/dev/null || sync`
 
 func (s *shellStore) put(ctx context.Context, f newFile) error {
-	how, stdin := "stdin", io.Reader(nil)
+	how := "stdin"
 	if s.upload != nil {
 		switch err := s.upload(ctx, f); {
 		case err == nil:
@@ -245,16 +247,20 @@ func (s *shellStore) put(ctx context.Context, f newFile) error {
 			return err
 		}
 	}
+	cmd := shell("write "+f.path, putScript, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how, f.salt)
+	var err error
 	if how == "stdin" {
-		stdin = f.open()
+		cmd, err = cmd.withInput(f.open(), f.size)
 	}
-	_, err := s.do(ctx, "write", f.path, putScript, stdin, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how, f.salt)
+	if err == nil {
+		_, err = s.run(ctx, "write", f.path, cmd)
+	}
 	return err
 }
 
 func (s *shellStore) setMeta(ctx context.Context, p string, meta FileMeta) error {
 	_, err := s.do(ctx, "chmod", p, `if [ -L "$1" ]; then echo "is a symbolic link" >&2; exit 1; fi
-if [ -n "$3" ]; then chown -- "$3" "$1" || exit; fi; exec chmod -- "$2" "$1"`, nil, p, octal(meta.Mode), ownership(meta))
+if [ -n "$3" ]; then chown -- "$3" "$1" || exit; fi; exec chmod -- "$2" "$1"`, p, octal(meta.Mode), ownership(meta))
 	return err
 }
 
@@ -263,7 +269,7 @@ func (s *shellStore) mkdirAll(ctx context.Context, p string, meta FileMeta) erro
 if [ -e "$1" ] || [ -L "$1" ]; then echo "Not a directory" >&2; exit 1; fi
 d=${1%/*}; mkdir -p -- "${d:-/}" && (umask 077; mkdir -- "$1") || { [ -d "$1" ]; exit; }
 if [ -n "$3" ]; then chown -- "$3" "$1" || { rmdir -- "$1"; exit 1; }; fi; exec chmod -- "$2" "$1"`,
-		nil, p, octal(meta.Mode), ownership(meta))
+		p, octal(meta.Mode), ownership(meta))
 	var pathErr *fs.PathError
 	if errors.As(err, &pathErr) && pathErr.Err == syscall.EEXIST {
 		pathErr.Err = syscall.ENOTDIR // mkdir -p reports "File exists" if a parent is a file
@@ -273,22 +279,22 @@ if [ -n "$3" ]; then chown -- "$3" "$1" || { rmdir -- "$1"; exit 1; }; fi; exec 
 
 func (s *shellStore) remove(ctx context.Context, p string) error {
 	_, err := s.do(ctx, "remove", p, `if [ -d "$1" ] && ! [ -L "$1" ]; then exec rmdir -- "$1"; fi
-[ -e "$1" ] || [ -L "$1" ] || exec stat -c %n -- "$1"; exec rm -f -- "$1"`, nil, p)
+[ -e "$1" ] || [ -L "$1" ] || exec stat -c %n -- "$1"; exec rm -f -- "$1"`, p)
 	return err
 }
 
 func (s *shellStore) removeAll(ctx context.Context, p string) error {
-	_, err := s.do(ctx, "remove", p, `exec rm -rf -- "$1"`, nil, p)
+	_, err := s.do(ctx, "remove", p, `exec rm -rf -- "$1"`, p)
 	return err
 }
 
 func (s *shellStore) rename(ctx context.Context, oldPath, newPath string) error {
-	_, err := s.do(ctx, "rename", oldPath, `exec mv -f -T -- "$1" "$2"`, nil, oldPath, newPath)
+	_, err := s.do(ctx, "rename", oldPath, `exec mv -f -T -- "$1" "$2"`, oldPath, newPath)
 	return err
 }
 
 func (s *shellStore) symlink(ctx context.Context, target, p, temp string) error {
 	_, err := s.do(ctx, "symlink", p, `if [ -d "$2" ] && ! [ -L "$2" ]; then echo "Is a directory" >&2; exit 1; fi
-ln -s -- "$1" "$3" || exit; mv -f -T -- "$3" "$2" || { rm -f -- "$3"; exit 1; }`, nil, target, p, temp)
+ln -s -- "$1" "$3" || exit; mv -f -T -- "$3" "$2" || { rm -f -- "$3"; exit 1; }`, target, p, temp)
 	return err
 }
