@@ -93,12 +93,11 @@ type snapshotter struct {
 
 // sources returns the chosen servers that can provide a snapshot, the best one first.
 func (b snapshotter) sources(ctx context.Context) ([]inventory.Server, error) {
-	order := []string{fourletter.ModeFollower, fourletter.ModeObserver, fourletter.ModeLeader, fourletter.ModeStandalone}
 	rank := make(map[string]int)
 	var out []inventory.Server
 	servers, statuses := b.prober.statuses(ctx)
 	for i, v := range servers {
-		at := slices.Index(order, statuses[i].Role)
+		at := sourceRank(statuses[i], statuses)
 		if m := b.hosts.machineOf(v.Name); b.hosts.chosen(v) && m != nil && m.host != nil && at >= 0 {
 			out, rank[v.Name] = append(out, v), at
 		}
@@ -110,6 +109,17 @@ func (b snapshotter) sources(ctx context.Context) ([]inventory.Server, error) {
 	}
 	slices.SortStableFunc(out, func(a, b inventory.Server) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
 	return out, nil
+}
+
+// sourceRank returns a lower number for a better source, and -1 for a server that is none. Until the first write of an epoch,
+// Apache's followers report an earlier zxid than their leader. Nothing shows then that they have caught up, so they come last.
+func sourceRank(st fourletter.Status, all []fourletter.Status) int {
+	order := []string{fourletter.ModeFollower, fourletter.ModeObserver, fourletter.ModeLeader, fourletter.ModeStandalone}
+	at := slices.Index(order, st.Role)
+	if at >= 0 && slices.ContainsFunc(all, func(o fourletter.Status) bool { return o.Zxid > st.Zxid && uint32(o.Zxid) == 0 }) {
+		return len(order)
+	}
+	return at
 }
 
 // committed returns the last transaction that any server has applied. A server applies a transaction before it answers
@@ -345,7 +355,9 @@ func (src *source) caughtUp(ctx context.Context, zxid uint64) error {
 	defer cancel()
 	var st fourletter.Status
 	err := src.prober.until(ctx, func() bool {
-		st = src.prober.status(ctx, src.v)
+		if now := src.prober.status(ctx, src.v); ctx.Err() == nil { // keep the last complete status
+			st = now
+		}
 		return st.State == fourletter.Serving && uint64(st.Zxid) >= zxid
 	})
 	if err != nil {

@@ -79,6 +79,12 @@ systemctl restart zookeeper`)
 	j.expect(0, "plan", "nothing to do")
 }
 
+func TestServerWithoutWrites(t *testing.T) {
+	j := startSingle(t, apachebed.Options{Layout: apachebed.Tarball34}, `test -z "$(find /srv/zk -name 'log.*')"`)
+	j.zkctl("adopt h1 >hosts.yaml")
+	j.expect(0, "migrate --yes", "backup: ")
+}
+
 func TestOwnerWithoutSudo(t *testing.T) {
 	j := startSingle(t, apachebed.Options{Layout: apachebed.Tarball34}, `rm /etc/rc.local /etc/cron.d/zookeeper-cleanup
 cp -r /root/.ssh /srv/zk; chown -R zk: /srv/zk/.ssh; usermod -p '*' zk

@@ -59,7 +59,7 @@ func Create(ctx context.Context, o CreateOptions) (*Created, error) {
 	switch err := b.Run(b.replay); {
 	case err != nil:
 		return nil, err
-	case !b.Begun:
+	case !b.Begun && (!b.live || b.Goal != 0): // a server of 3.4 has no files before its first write
 		return nil, fmt.Errorf("%w: no whole snapshot up to that zxid, and no log", ErrNoFiles)
 	case o.Zxid != nil && b.Last != b.Goal && int32(b.Goal) != 0:
 		return nil, fmt.Errorf("snapshots and logs lead to %v, not to %v", Zxid(b.Last), *o.Zxid)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/datacopy"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -195,7 +196,7 @@ func (c comparison) run(ctx context.Context) (string, error) {
 	if err := c.difference(zxid); err != nil {
 		return "", err
 	}
-	summary := fmt.Sprintf("%d znodes are equal on %d servers at 0x%x", reference.Znodes, len(c), zxid)
+	summary := fmt.Sprintf("%d %s equal on %d servers at 0x%x", reference.Znodes, humanize.Plural(reference.Znodes, "znode is", "znodes are"), len(c), zxid)
 	if n := len(c) - len(readable); n > 0 {
 		summary += fmt.Sprintf("; on %d of them, only the %d that changed last were compared", n, len(reference.Recent))
 	}
