@@ -59,6 +59,7 @@ const (
 	DataMissing       Code = "data-missing"
 	WrongEngine       Code = "wrong-engine"
 	RunUnfinished     Code = "run-unfinished"
+	LoginsDiffer      Code = "logins-differ"
 )
 
 type about struct {
@@ -115,7 +116,8 @@ func catalogue() map[Code]about {
 
 		InventoryOutdated: {Warning, "zkctl install would undo these changes, and other findings may only follow from the old file"},
 		InventoryMismatch: {Error, "commands that change hosts refuse this inventory, and other findings may be about another ensemble"},
-		RunUnfinished:     {Warning, "the servers may have different settings, and TLS or logins may be only partly in force"},
+		RunUnfinished:     {Warning, "the servers may have different settings, programs or data, and TLS or logins may be only partly in force"},
+		LoginsDiffer:      {Warning, "whether a client can log in depends on the server that it connects to"},
 		DataMissing:       {Error, "a server must not start without the data that it had; " + downWhy},
 	}
 	for _, c := range condition.Codes() {

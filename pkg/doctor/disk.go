@@ -117,7 +117,7 @@ func slowSyncs(f Facts) []Finding {
 			continue
 		}
 		out = append(out, Finding{
-			Code: SlowSync, On: s.Name, What: what, Advice: "see what else uses the disk. The transaction log (dataLogDir) should have a disk of its own",
+			Code: SlowSync, On: s.Name, What: what, Advice: "see what else uses the disk. Give the transaction log (dataLogDir) a disk of its own",
 			Commands: commands(s.on("iostat -x 1 5 || vmstat 1 5")), // many hosts lack iostat
 		})
 	}

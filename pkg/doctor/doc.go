@@ -7,6 +7,7 @@
 //	finding.go    findings, and Diagnose with the list of checks
 //	codes.go      the codes, and why each matters
 //	command.go    the commands that findings suggest
+//	shows.go      whether these commands repair anything
 //	gate.go       inventories that commands refuse, and missing data; removes the commands that would be refused
 //	down.go       why a server does not run
 //	ensemble.go   quorum, leaders, member lists and what servers report about themselves

@@ -102,7 +102,7 @@ func TestFindings(t *testing.T) {
 		"zoo.cfg cannot be read": {func(f *Facts) {
 			s := stopped(f)
 			s.Host.Config.Exists, s.Host.Denied = false, "/etc/zkctl/zoo.cfg"
-		}, ServerStopped, "zk3", "zkctl-zk3 is stopped", "zkctl start -i hosts.yaml --only zk3"},
+		}, ServerStopped, "zk3", "zkctl-zk3 is stopped", "zkctl history -i hosts.yaml -n 5"},
 		"port in use": {func(f *Facts) {
 			stopped(f).Host.Ports = []Port{{Number: 8080, What: AdminPort, Holder: "x"}, {Number: 2181, What: "client", Holder: "process 7 (nc)", PID: 7}}
 		}, PortInUse, "zk3", "client port 2181 is in use by process 7 (nc)", "ssh zk3 sudo kill 7"},
@@ -113,8 +113,8 @@ func TestFindings(t *testing.T) {
 			s := stopped(f)
 			s.Host.Log.Failure, s.Host.Apache = "java.io.IOException: CRC check failed", true
 		}, DataCorrupt, "zk3", "CRC check failed", "ssh zk3 sudo systemctl stop zkctl-zk3"},
-		"killed for memory": {func(f *Facts) { stopped(f).Host.Killed = Killed{now, "Killed process 100 (zkctl)"} }, OutOfMemory, "zk3", "Killed process 100", "zkctl start -i hosts.yaml --only zk3"},
-		"oom by unit":       {func(f *Facts) { stopped(f).Host.Unit.Result = "oom-kill" }, OutOfMemory, "zk3", "no memory", "zkctl start -i hosts.yaml --only zk3"},
+		"killed for memory": {func(f *Facts) { stopped(f).Host.Killed = Killed{now, "Killed process 100 (zkctl)"} }, OutOfMemory, "zk3", "Killed process 100", "ssh zk3 sudo 'ps -eo rss,pid,args --sort=-rss | head'"},
+		"oom by unit":       {func(f *Facts) { stopped(f).Host.Unit.Result = "oom-kill" }, OutOfMemory, "zk3", "no memory", "ssh zk3 sudo 'ps -eo rss,pid,args --sort=-rss | head'"},
 		"firewall": {func(f *Facts) {
 			s := stopped(f)
 			s.Host.PID, s.Host.Ports = 100, []Port{{Number: 2181, What: "client", Own: true}}
@@ -124,8 +124,8 @@ func TestFindings(t *testing.T) {
 			s := stopped(f)
 			s.Host.Unit.State, s.Host.Unit.Result, s.Host.Log.Failure = "failed", "exit-code", "strange"
 		}, ServerFailed, "zk3", "zkctl-zk3 failed (exit-code). Its last message: strange", "ssh zk3 sudo tail -n 50 /var/log/zkctl/zookeeper.log"},
-		"killed":       {func(f *Facts) { stopped(f).Host.Log.Serves = true }, ServerFailed, "zk3", "was killed, or crashed", "zkctl start -i hosts.yaml --only zk3"},
-		"unit stopped": {func(f *Facts) { stopped(f) }, ServerStopped, "zk3", "zkctl-zk3 is stopped", "zkctl start -i hosts.yaml --only zk3"},
+		"killed":       {func(f *Facts) { stopped(f).Host.Log.Serves = true }, ServerFailed, "zk3", "was killed, or crashed", "ssh zk3 sudo tail -n 50 /var/log/zkctl/zookeeper.log"},
+		"unit stopped": {func(f *Facts) { stopped(f) }, ServerStopped, "zk3", "zkctl-zk3 is stopped", "zkctl history -i hosts.yaml -n 5"},
 		"unit stopped, Apache": {func(f *Facts) {
 			s := stopped(f)
 			s.Host.Apache, s.Host.Unit.Name, s.Host.Log.Failure = true, "zookeeper", "java.net.SocketException: Connection reset"
@@ -225,6 +225,7 @@ func TestFindings(t *testing.T) {
 		"unfinished": {func(f *Facts) {
 			f.Gate.Unfinished, f.Gate.InstallFinishes = "zkctl install by ann@desk (revision 2)", true
 		}, RunUnfinished, "", "ann@desk (revision 2) has not finished", "zkctl install -i hosts.yaml"},
+		"logins": {func(f *Facts) { f.Gate.LoginsDiffer = []string{"the password of app"} }, LoginsDiffer, "", "app", "zkctl install -i hosts.yaml"},
 		"not mounted": {func(f *Facts) {
 			f.Servers[0].Status = fourletter.Status{State: fourletter.Unreachable}
 			f.Gate.Missing = map[string]string{"zk1": "/data is not mounted"}
@@ -265,6 +266,7 @@ func TestFindings(t *testing.T) {
 			}
 			suggested = append(suggested, got.Commands...)
 			covered[got.Code] = true
+			checkEndsWithRepair(t, got)
 			if got.Why == "" || got.Advice == "" || got.Severity.rank() < 0 {
 				t.Errorf("incomplete: %+v", got)
 			}
@@ -332,6 +334,7 @@ func TestWithoutInventory(t *testing.T) {
 				t.Errorf("%+v", found)
 			}
 			for _, x := range found {
+				checkEndsWithRepair(t, x)
 				if text := x.Advice + strings.Join(x.Commands, " "); strings.Contains(text, "hosts.yaml") || strings.Contains(text, " -i ") {
 					t.Errorf("it suggests an inventory: %+v", x)
 				}

@@ -78,12 +78,12 @@ func hostDown(f Facts, s Server) (Finding, bool) {
 	if s.Host.Refused {
 		return Finding{
 			Code: ServerDown, What: fmt.Sprintf("the server does not answer, and its host cannot be examined: %v", s.Host.Err),
-			Advice: cmp.Or(s.Host.Remedy, "log in to the host, and run zkctl doctor there"), Commands: commands(s.login()),
+			Advice: cmp.Or(s.Host.Remedy, "log in to the host, and run zkctl doctor there. Remove the cause, and start the server"), Commands: commands(s.login()),
 		}, true
 	}
 	found := Finding{
 		Code: HostDown, What: fmt.Sprintf("the host cannot be reached, and its server does not answer: %v", s.Host.Err),
-		Advice: "check its power and network, then log in", Commands: commands(s.login()),
+		Advice: "check its power and network, and start the host", Commands: commands(s.login()),
 	}
 	switch { // these are no commands to run now, because the host may not be lost
 	case f.adopted():
@@ -118,6 +118,7 @@ func unknownHost(f Facts, s Server) (Finding, bool) {
 	case f.apache(s):
 		found.Advice = "log in to its host, and see if the server runs. With an inventory, zkctl doctor does this itself: zkctl init writes an example"
 	}
+	found.Advice += ". Then remove the cause, and start the server"
 	return found, true
 }
 
@@ -313,8 +314,8 @@ func outOfMemory(f Facts, s Server) (Finding, bool) {
 		return Finding{}, false
 	}
 	return Finding{
-		Code: OutOfMemory, What: what, Since: since, Advice: "start the server. See what else uses the memory of the host, and whether the unit has a limit",
-		Commands: []string{f.start(s), s.on("ps -eo rss,pid,args --sort=-rss | head")},
+		Code: OutOfMemory, What: what, Since: since, Advice: "see what else uses the memory of the host. Stop that, or raise the limit of the unit, and start the server",
+		Commands: []string{s.on("ps -eo rss,pid,args --sort=-rss | head"), f.start(s)},
 	}, true
 }
 
@@ -334,7 +335,7 @@ func notAnswering(f Facts, s Server) (Finding, bool) {
 	}
 	return Finding{
 		Code: NotAnswering, What: fmt.Sprintf("process %d runs, but does not listen on its client port", s.Host.PID),
-		Advice: "it may still read its data. Its log says what it does", Commands: commands(s.log()),
+		Advice: "it may still read its data. If its log shows no progress, restart it", Commands: commands(s.log()),
 	}, true
 }
 
@@ -354,7 +355,7 @@ func serverFailed(f Facts, s Server) (Finding, bool) {
 	if !failed && l.Failure == "" {
 		return Finding{
 			Code: ServerFailed, What: "the server was killed, or crashed without a message",
-			Advice: "start it. If this happens again, see its log and that of the kernel", Commands: commands(f.start(s), s.log()),
+			Advice: "see its log and that of the kernel, and start it", Commands: commands(s.log(), f.start(s)),
 		}, l.Serves
 	}
 	found := Finding{Code: ServerFailed, What: "the server does not run", Since: s.since(), Advice: "see its log, remove the cause, and start it", Commands: commands(s.log(), f.start(s))}
@@ -375,8 +376,8 @@ func serverStopped(f Facts, s Server) (Finding, bool) {
 	}
 	found := Finding{Code: ServerStopped, What: what, Since: s.since(), Advice: "start it", Commands: []string{f.start(s)}}
 	if f.operated(s) {
-		found.Advice = "start it. The change log shows who stopped it with zkctl"
-		found.Commands = append(found.Commands, "zkctl history "+f.Inventory+" -n 5")
+		found.Advice = "see in the change log who stopped it, and start it"
+		found.Commands = []string{"zkctl history " + f.Inventory + " -n 5", f.start(s)}
 	}
 	return found, true
 }

@@ -63,7 +63,7 @@ func noQuorum(f Facts) []Finding {
 			break
 		}
 	}
-	found.Advice = "start the missing voters. The findings below say why they do not run"
+	found.Advice = "see in the findings below why they do not run, and start the missing voters"
 	for _, s := range f.Servers {
 		switch {
 		case !isDown(s) || !s.Voter:
@@ -78,7 +78,7 @@ func noQuorum(f Facts) []Finding {
 	}
 	if len(running) > voters/2 {
 		found.Advice = "enough voters run. If a server has just stopped, the others elect a leader: look again in a few seconds. " +
-			"Else check that the quorum and election ports are open between them"
+			"Else open the quorum and election ports between them"
 		found.Commands = []string{strings.TrimSpace("zkctl doctor " + f.Network)}
 		for _, s := range f.Servers {
 			if seeks(s) {
@@ -277,7 +277,7 @@ func cutOff(f Facts) []Finding {
 		}
 		out = append(out, Finding{
 			Code: CutOff, On: s.Name, What: what,
-			Advice:   "if it started a moment ago, wait. Else check that the quorum and election ports are open between the servers",
+			Advice:   "if it started a moment ago, wait. Else open the quorum and election ports between the servers",
 			Commands: commands(s.log(), f.preflight(s)),
 		})
 	}
@@ -316,7 +316,7 @@ func outside(f Facts) []Finding {
 			}
 		case len(f.Servers) > 1 && s.Serves() && (s.Status.ReadOnly || s.Status.Role == fourletter.ModeReadOnly):
 			found.What = "the server is read-only, because it has no quorum"
-			found.Advice = "check that the quorum and election ports are open between the servers"
+			found.Advice = "open the quorum and election ports between the servers"
 			found.Commands = commands(f.preflight(s), s.log())
 		default:
 			continue

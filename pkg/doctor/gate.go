@@ -23,9 +23,11 @@ type Gate struct {
 
 	OtherHistory map[string]string // by server: its data have another history than the others', and a start would be refused
 
-	Unfinished      string // the run that has begun to apply the last revision, if it has not finished
-	InstallFinishes bool   // that revision is this inventory
+	Unfinished      string // the last run, if it has not finished
+	InstallFinishes bool   // it was applying this inventory
 	RecoversFrom    string // the server whose data an unfinished recovery continues with
+
+	LoginsDiffer []string // one text for each user whose password is not the same on all servers
 }
 
 // gate: the inventory belongs to other hosts, or lacks changes that were applied.
@@ -49,6 +51,15 @@ func gate(f Facts) []Finding {
 	return []Finding{found}
 }
 
+// logins: the servers have different passwords.
+func logins(f Facts) []Finding {
+	if len(f.Gate.LoginsDiffer) == 0 {
+		return nil
+	}
+	return []Finding{{Code: LoginsDiffer, What: strings.Join(f.Gate.LoginsDiffer, "; "),
+		Advice: "get the current secrets, and install them on all hosts", Commands: []string{"zkctl install " + f.Inventory}}}
+}
+
 // dataMissing: the server had data, and its directories are empty or missing now.
 func dataMissing(f Facts, s Server) (Finding, bool) {
 	what := f.Gate.Missing[s.Name]
@@ -56,8 +67,8 @@ func dataMissing(f Facts, s Server) (Finding, bool) {
 		return Finding{}, false
 	}
 	return Finding{
-		Code: DataMissing, What: what, Commands: []string{s.on("mount -a"), "zkctl doctor " + f.Inventory},
-		Advice: "mount the disk. If the data is lost for good, see docs/disasters.md: zkctl replace copies it from the other servers, and zkctl restore needs a backup",
+		Code: DataMissing, What: what, Commands: []string{s.on("mount -a")},
+		Advice: "mount the disk, and run zkctl doctor again. If the data is lost for good, see docs/disasters.md: zkctl replace copies it from the other servers, and zkctl restore needs a backup",
 	}, true
 }
 

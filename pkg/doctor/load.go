@@ -28,7 +28,7 @@ func lag(f Facts) []Finding {
 	}
 	for i, m := range e.Members {
 		s := f.Servers[i]
-		found := Finding{Code: Lags, On: s.Name, Advice: "check its disk, its load and its network", Commands: commands(s.on("top -b -n 1 | head -n 15"))}
+		found := Finding{Code: Lags, On: s.Name, Advice: "check its disk, its load and its network. Move other work off this host, or give it a faster disk", Commands: commands(s.on("top -b -n 1 | head -n 15"))}
 		switch {
 		case m.LagKnown && lead.Epoch() == m.Zxid.Epoch() && int64(lead)-int64(m.Zxid) >= muchLag:
 			found.What = fmt.Sprintf("it lacks %d transactions that the leader had a second earlier", lead-m.Zxid)
@@ -51,7 +51,7 @@ func requests(f Facts) []Finding {
 		if s.Serves() && s.Before != nil && min(s.Status.Outstanding, s.Before.Outstanding) >= manyRequests {
 			out = append(out, Finding{
 				Code: RequestsWait, On: s.Name, What: fmt.Sprintf("%d requests wait for their answers", s.Status.Outstanding),
-				Advice: "check the disk of the leader, and which clients send so much", Commands: []string{f.word(fourletter.Cons, s)},
+				Advice: "check the disk of the leader, and which clients send so much. Slow these down, or give the transaction log a faster disk", Commands: []string{f.word(fourletter.Cons, s)},
 			})
 		}
 	}

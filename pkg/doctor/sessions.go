@@ -60,7 +60,7 @@ func expiredSessions(f Facts) []Finding {
 	found := Finding{
 		Code: SessionsExpired, Since: worst.Time, Commands: f.events(on),
 		What:   fmt.Sprintf("%d of about %d sessions expired within a minute", worst.Count, worst.Of),
-		Advice: "unless somebody stopped these clients, the servers or the network did not answer them in time. See what happened before",
+		Advice: "unless somebody stopped these clients, the servers or the network did not answer them in time. Remove what the events show before that, or raise the clients' session timeout",
 	}
 	if waves > 1 {
 		found.What += fmt.Sprintf(". This happened %d times during the last hour", waves)
@@ -78,12 +78,12 @@ func watches(f Facts) []Finding {
 		found := Finding{
 			Code: ManyWatches, On: s.Name, Commands: []string{"zkctl watches " + f.ask(s) + " --sort session --top 10"},
 			What:   fmt.Sprintf("the clients of the server hold %d watches", s.Status.Watches),
-			Advice: "find out which clients set so many, and whether they need them",
+			Advice: "find out which clients set so many, and let them watch fewer znodes",
 		}
 		heavy := heaviest(s, func(h fourletter.HeavySession) int64 { return h.Watches })
 		if heavy.Watches >= manyWatches {
 			found.What = fmt.Sprintf("%s holds %d watches", heavy, heavy.Watches)
-			found.Advice = "find out what the client watches, and why it sets so many. A persistent recursive watch replaces many of them"
+			found.Advice = "find out what the client watches, and why it sets so many. Replace them by a persistent recursive watch"
 			found.Commands = append(found.Commands, "zkctl clients "+f.ask(s)+heavy.from())
 		} else if s.Status.Watches < manyOnServer {
 			continue

@@ -21,7 +21,7 @@ func diskSpace(f Facts) []Finding {
 			if what == "" {
 				continue
 			}
-			found := Finding{Code: DiskFilling, On: s.Name, What: what, Advice: "delete old snapshots and logs, or use a larger disk", Commands: commands(f.purge(s), f.doctor(s))}
+			found := Finding{Code: DiskFilling, On: s.Name, What: what, Advice: "delete old snapshots and logs, or use a larger disk", Commands: commands(f.doctor(s), f.purge(s))}
 			if disk.full() {
 				found.fullOf(disk)
 			}

@@ -51,7 +51,7 @@ func (p *Peer) silence() time.Duration { return time.Duration(p.zab.Liveness().S
 
 // reportLiveness sets and clears the conditions of the disk and the links.
 func (p *Peer) reportLiveness() {
-	const checkDisk = "check the disks of dataLogDir and dataDir on its host, with dmesg and iostat -x 1; the server continues by itself when they work again"
+	const checkDisk = "check the disks of dataLogDir and dataDir on its host, with dmesg and iostat -x 1; the server continues by itself when they work again, else replace the disk and run zkctl replace"
 	live, c := p.zab.Liveness(), p.cfg.Conditions
 	switch {
 	case live.Stalled:

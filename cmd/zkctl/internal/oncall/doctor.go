@@ -261,6 +261,21 @@ func writeDiagnosis(w io.Writer, to cmdutil.Screen, r DoctorReport, servers int)
 	return writeFindings(w, to, r, to.Paint(cmdutil.ToneGood, "no findings")+", "+humanize.Count(servers, "server")+" examined")
 }
 
+// writeSteps prints the advice and the commands of a finding, with the repair at the end.
+func writeSteps(w io.Writer, f doctor.Finding) {
+	if !f.OnlyShows() {
+		WriteParagraph(w, "try: ", f.Advice)
+	} else if len(f.Commands) > 0 {
+		WriteParagraph(w, "", "to see more:")
+	}
+	for _, c := range f.Commands {
+		fmt.Fprintf(w, "    %s\n", c)
+	}
+	if f.OnlyShows() {
+		WriteParagraph(w, "try: ", f.Advice)
+	}
+}
+
 // writeFindings prints a report. none is its last line if it has no findings.
 func writeFindings(w io.Writer, to cmdutil.Screen, r DoctorReport, none string) error {
 	name := "ensemble"
@@ -278,10 +293,7 @@ func writeFindings(w io.Writer, to cmdutil.Screen, r DoctorReport, none string) 
 			WriteParagraph(w, "since: ", fmt.Sprintf("%s UTC (%s ago)", f.Since.Format(time.DateTime), humanize.Age(max(r.Time.Sub(*f.Since), 0))))
 		}
 		WriteParagraph(w, "why it matters: ", f.Why)
-		WriteParagraph(w, "try: ", f.Advice)
-		for _, c := range f.Commands {
-			fmt.Fprintf(w, "    %s\n", c)
-		}
+		writeSteps(w, doctor.Finding{Advice: f.Advice, Commands: f.Commands})
 		fmt.Fprintln(w)
 	}
 	for _, note := range r.Notes {

@@ -108,7 +108,7 @@ findings:
     on: zk3
     what: 'the server does not answer: srvr 10.0.0.3:2181: dial tcp 10.0.0.3:2181: connect: connection refused'
     why: clients of this server have moved to the others, and the ensemble survives fewer failures
-    advice: to see the reason, run zkctl doctor on its host
+    advice: to see the reason, run zkctl doctor on its host. Then remove the cause, and start the server
     commands:
       - ssh bmc-zk3 sudo /usr/local/bin/zkctl doctor
     page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#server-unreachable

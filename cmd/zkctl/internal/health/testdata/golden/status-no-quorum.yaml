@@ -113,7 +113,7 @@ findings:
     on: ""
     what: 'no server serves clients: the quorum is 2 of 3 voters, and zk2, zk3 are down'
     why: no client can read or write until more than half of the voters run
-    advice: start the missing voters. The findings below say why they do not run
+    advice: see in the findings below why they do not run, and start the missing voters
     commands:
       - ssh bmc-zk2 sudo /usr/local/bin/zkctl doctor
     page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#no-quorum
@@ -122,7 +122,7 @@ findings:
     on: zk2
     what: 'the server does not answer: srvr 10.0.0.3:2181: dial tcp 10.0.0.3:2181: connect: connection refused'
     why: the ensemble does not serve until enough servers run
-    advice: to see the reason, run zkctl doctor on its host
+    advice: to see the reason, run zkctl doctor on its host. Then remove the cause, and start the server
     commands:
       - ssh bmc-zk2 sudo /usr/local/bin/zkctl doctor
     page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#server-unreachable
@@ -131,7 +131,7 @@ findings:
     on: zk3
     what: 'the server does not answer: srvr 10.0.0.3:2181: context deadline exceeded'
     why: the ensemble does not serve until enough servers run
-    advice: to see the reason, run zkctl doctor on its host
+    advice: to see the reason, run zkctl doctor on its host. Then remove the cause, and start the server
     commands:
       - ssh bmc-zk3 sudo /usr/local/bin/zkctl doctor
     page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#server-unreachable

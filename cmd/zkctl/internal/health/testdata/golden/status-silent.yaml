@@ -108,7 +108,7 @@ findings:
     on: zk3
     what: the server runs, but has no leader, while zk1 leads the others
     why: clients of this server have moved to the others, and the ensemble survives fewer failures
-    advice: if it started a moment ago, wait. Else check that the quorum and election ports are open between the servers
+    advice: if it started a moment ago, wait. Else open the quorum and election ports between the servers
     commands: []
     page: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#cut-off
 last_election: null
