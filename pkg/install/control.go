@@ -117,6 +117,9 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 	if err != nil {
 		return err
 	}
+	if p.state.found[v.Name].givenUp {
+		st = driver.Process{}
+	}
 	rec, err := p.recordAt(v, 0)
 	if err != nil {
 		return err

@@ -49,6 +49,7 @@ type hostState struct {
 	current        inventory.Server // the server with the paths that it uses on the host
 	apache         bool             // the server is Apache's, whatever the inventory says; the files and conf are its own
 	runs           bool
+	givenUp        bool   // the plan first stops it and sets its data aside; the other fields describe it after that
 	standalone     bool   // its last start was without an ensemble, even if its zoo.cfg changed since
 	restored       string // see safety.Server.Restored; only known if another server may have the same files
 }
@@ -392,8 +393,7 @@ func (es *ensembleState) checkSafety(facts []safety.Server, plan Plan, startEmpt
 	if plan.Empty() {
 		return nil
 	}
-	hasDropped := func(server string, id int) bool { return es.records[server].Former[strconv.Itoa(id)] != "" }
-	if answer := check.GivenUp(facts, hasDropped); !answer.Safe() && slices.Contains(plan.job.asks, safety.Members) {
+	if answer := check.GivenUp(facts, es.hasDropped); !answer.Safe() && slices.Contains(plan.job.asks, safety.Members) {
 		return unsafeStep(answer, safety.Members, nil)
 	}
 	names := make(map[safety.Kind][]string)

@@ -155,6 +155,7 @@ type mode struct {
 	atOnce       bool                 // the caller stops all servers that restart before it starts one
 	newDisks     []string             // servers that are to start empty, wherever their data was
 	repairs      bool                 // the servers keep their passwords, so those of the inventory are not needed
+	setsAside    bool                 // servers that return after a recovery give up their data
 	rotates      bool                 // the operation is a renewal of certificates
 	renewAll     bool                 // create new certificates for all servers
 	authority    authority.Step       // the step of the replacement of the certificate authority, or 0
@@ -197,7 +198,7 @@ func (s *Session) Plan(ctx context.Context) (Plan, error) {
 	if err := s.checkBesideApache(ctx); err != nil {
 		return Plan{}, err
 	}
-	plan, err := s.plan(ctx, s.hosts.besideApache(installation(mode{})))
+	plan, err := s.plan(ctx, s.hosts.besideApache(installation(mode{setsAside: s.opts.Revert})))
 	if slices.ContainsFunc(s.hosts.servers, inventory.Server.IsApache) {
 		plan.Notes = append(plan.Notes, "hosts with engine: apache get only zkctl and its purge; zkctl migrate replaces their servers, and applies the other settings")
 	}
@@ -285,6 +286,10 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 		}
 	}
 	facts := s.facts(ctx)
+	var givenUp []string
+	if j.setsAside {
+		givenUp = s.state.withoutGivenUp(facts)
+	}
 	s.state.newEnsemble(facts)
 	if err := cmp.Or(s.state.planStages(ctx, j), s.checkPasswords(ctx)); err != nil {
 		return Plan{}, err
@@ -310,7 +315,7 @@ func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	}
 	if err == nil {
 		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.hosts.servers, reconfigures)), s.gate.sharingNotes(plan)...)
-		plan.Notes = slices.Concat(plan.Notes, certs.notes, s.state.auth.notes())
+		plan.Notes = slices.Concat(givenUp, plan.Notes, certs.notes, s.state.auth.notes())
 		plan.Outage = s.state.outageOf(facts, plan)
 		err = cmp.Or(s.gate.checkMounts(plan), s.state.checkSafety(facts, plan, s.opts.StartEmpty), s.state.checkQuorum(facts, plan))
 	}

@@ -231,10 +231,7 @@ func (r *Recovery) setAside(p *planner, ctx context.Context, v inventory.Server)
 	if err := p.id(ctx, v); err != nil { // rejoin needs it
 		return err
 	}
-	p.add(v.Name, fmt.Sprintf("set the data of %s aside in %s", v.Name, path.Join(v.Paths.DataDir, "damaged-<time>")), func(ctx context.Context) error {
-		z := p.m.zkctl(v)
-		return z.Failed("set aside the data of", z.Command(ctx, "rejoin", "--force", "--yes", "--wait", "100ms"))
-	})
+	p.setAside(v)
 	return nil
 }
 

@@ -23,6 +23,7 @@ const configurationStep = "configuration"
 // installSteps returns the steps of an installation, in their order.
 func installSteps() []step {
 	return []step{
+		{stepSetAside, eachServer((*planner).givenUp)},
 		{"binary", (*planner).binary},
 		{"SELinux label", (*planner).label},
 		{"account", eachServer((*planner).account)},
