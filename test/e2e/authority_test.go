@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 	"github.com/zkctl/zkctl/test/pki"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // tlsWriter makes each write on a new connection with TLS, so that it notices every certificate that is refused.
@@ -144,6 +145,7 @@ func (e *localEnsemble) issueOwn(t *testing.T, ca *pki.Authority) {
 // An ensemble gets the operator's certificates, then an authority of zkctl, a second one after the loss of its key, and the
 // operator's again. A client writes with TLS all the time, and changes its files only when zkctl says so.
 func TestAuthoritiesUnderWriter(t *testing.T) {
+	sample.Omit(t)
 	t.Parallel()
 	const own = "tls: {servers: {cert: '{name}.crt', key: '{name}.key', authorities: ca.pem}}\n"
 	e := installLocally(t, "# TLS\n")

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -120,6 +121,7 @@ func (w *world) createOn(t *testing.T, hosts []*testbed.Host, path string) {
 // recoverTwoOfFive: with reconfigEnabled, the second survivor has more in its log than the first one. The recovery is killed
 // after each step. The lost hosts return, and are kept out.
 func recoverTwoOfFive(t *testing.T, w *world) {
+	sample.Omit(t)
 	h := w.hosts()
 	inv := w.installText(t, inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}}.text(h))
 	w.createOn(t, h[:1], "/first")

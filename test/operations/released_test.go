@@ -23,7 +23,7 @@ func TestFirstVersion(t *testing.T) {
 	t.Parallel()
 	for i, commit := range ensemble.Releases() {
 		t.Run(commit, func(t *testing.T) {
-			if i > 0 && i < len(ensemble.Releases())-1 { // the sample has the first release and the last
+			if i < len(ensemble.Releases())-1 { // the sample has the last release; test/released has the files of all
 				sample.Omit(t)
 			}
 			t.Parallel()
