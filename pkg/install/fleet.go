@@ -22,6 +22,7 @@ import (
 // A fleet has the servers of the inventory and their machines. It does not change once the session is open.
 type fleet struct {
 	servers  []inventory.Server // all of the inventory
+	all      []*machine         // in inventory order, including those that are away
 	machines []*machine         // machines with chosen servers, in inventory order
 	others   []*machine         // other machines, which are only read
 	away     []Unreachable      // hosts without a connection
@@ -201,9 +202,10 @@ func (fl *fleet) prefetch(ctx context.Context) (forget func()) {
 // filesOf returns the files and directories that a plan reads for a server.
 func filesOf(v inventory.Server) []string {
 	files := []string{v.Paths.ConfDir, v.ConfigFile(), recordFile(v), authDir(v), v.Paths.LogDir, datamove.NoteFile(v), migration.File(v), profileFile, driver.InitFile(v.Service.Name)}
-	files = append(files, backupJobFile(v), backupCopyFile(v))
+	files = append(files, backupJobFile(v), backupCopyFile(v), v.ManagedTLSDir())
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
+		files = append(files, path.Join(dir, "myid"), path.Join(dir, idName), path.Join(dir, "initialize"))
 	}
 	if a := v.Apache; a.IsSet() {
 		files = append(files, a.Config, path.Join(a.DataDir, "myid"), path.Join(a.DataDir, "version-2"), path.Join(a.DataLogDir, "version-2"))
@@ -211,7 +213,7 @@ func filesOf(v inventory.Server) []string {
 	if v.TLS.ByZkctl() { // but not the key
 		files = append(files, path.Join(v.ManagedTLSDir(), authority.ServerCertFile), path.Join(v.ManagedTLSDir(), authority.CertFile))
 	}
-	for _, name := range []string{"myid", idName, "initialize", "version-2/zkctl.origin", "version-2/currentEpoch"} {
+	for _, name := range []string{"version-2/zkctl.format", "version-2/zkctl.origin", "version-2/currentEpoch"} {
 		files = append(files, path.Join(v.Paths.DataDir, name))
 	}
 	for _, name := range []string{v.Service.Name, purgeName(v), backupName(v)} {

@@ -87,3 +87,16 @@ func (a *authPlan) retiredAfter(before []string) []string {
 	}
 	return slices.Compact(slices.Sorted(slices.Values(before)))
 }
+
+// differentLogins compares the passwords that zkctl has installed. It leaves out the files that it cannot read.
+func (es *ensembleState) differentLogins(ctx context.Context) []string {
+	users := make(map[string][]authplan.User)
+	for _, v := range es.hosts.servers {
+		if conf := es.found[v.Name].conf; authMark(conf.settings) != "" {
+			if f, err := es.hosts.connectedTo(v).readLogins(ctx, conf); err == nil && f.Readable {
+				users[v.Name] = accounts(f.Clients, f.Setup.Servers)
+			}
+		}
+	}
+	return check.DifferentLogins(users)
+}

@@ -55,6 +55,9 @@ type Options struct {
 	AllowLockout bool
 	// Revert goes on although the inventory is outdated: see [ErrOutdated].
 	Revert bool
+	// FollowMembers lets a routine job go on with the current members if the inventory lacks a change of them. It is called
+	// with a warning then. If it is nil, such an inventory is refused.
+	FollowMembers func(warning string)
 	// Unedited is the inventory as the user's files have it, if Inventory includes Edit. Edited is the inventory that a
 	// change of one host leads to. Both may be nil. They tell an outdated file from a change that the command itself makes.
 	Unedited, Edited *inventory.Inventory
@@ -88,18 +91,12 @@ func Open(ctx context.Context, opts Options) (*Session, error) { return open(ctx
 
 // open is Open for a session that shares the connections and the admission of parent, if that is not nil.
 func open(ctx context.Context, opts Options, parent *Session) (*Session, error) {
-	s, err := newSession(opts)
+	s, err := openAll(ctx, opts, parent)
 	if err != nil {
 		return nil, err
 	}
-	if s.parent = parent; parent != nil {
-		s.gate.id, s.gate.pass, s.gate.shared = parent.gate.id, parent.gate.pass, true
-	}
-	all := s.hosts.group()
-	if err = s.connectAll(ctx, all); err == nil {
-		err = s.hosts.withoutUnreachable(all, s.opts.SkipUnreachable)
-	}
-	if err == nil {
+	all := s.hosts.all
+	if err = s.hosts.withoutUnreachable(all, s.opts.SkipUnreachable); err == nil {
 		err = s.resolve(ctx, all)
 	}
 	if err != nil {
@@ -107,6 +104,25 @@ func open(ctx context.Context, opts Options, parent *Session) (*Session, error) 
 		return nil, err
 	}
 	s.gate.open(s.gate.pass)
+	return s, nil
+}
+
+// openAll connects to all machines. A machine that cannot be reached stays in the session, without a host.
+func openAll(ctx context.Context, opts Options, parent *Session) (*Session, error) {
+	s, err := newSession(opts)
+	if err != nil {
+		return nil, err
+	}
+	if s.parent = parent; parent != nil {
+		s.gate.id, s.gate.pass, s.gate.shared = parent.gate.id, parent.gate.pass, true
+	}
+	s.hosts.all = s.hosts.group()
+	if err := s.connectAll(ctx, s.hosts.all); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	if opts.FollowMembers != nil && parent == nil {
+		return s.followMembers(ctx)
+	}
 	return s, nil
 }
 

@@ -4,36 +4,20 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
-	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // This file has the gate for commands that work on each host alone and need no plan.
 
-// openAll connects to all machines. A machine that cannot be reached stays in the session, without a host.
-func openAll(ctx context.Context, opts Options) (*Session, error) {
-	s, err := newSession(opts)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.connectAll(ctx, s.hosts.group()); err != nil {
-		return nil, errors.Join(err, s.Close())
-	}
-	return s, nil
-}
-
 // EachServer checks the inventory against the hosts like any other operation, and then calls do for each server. The
 // servers of one machine follow each other. If there is no connection to a machine, do gets the reason instead of a
 // host.
 func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, v inventory.Server, host transport.Host, connectErr error)) (err error) {
-	s, err := openAll(ctx, opts)
+	s, err := openAll(ctx, opts, nil)
 	if err != nil {
 		return err
 	}
@@ -72,14 +56,16 @@ type Verdict struct {
 	// for that reason.
 	OtherHistory map[string]string
 
-	Unfinished      string // the run that has begun to apply the last revision, if it has not finished
-	InstallFinishes bool   // that revision is this inventory
+	Unfinished      string // the last run, if it has not finished
+	InstallFinishes bool   // it was applying this inventory
 	RecoversFrom    string // the server whose data an unfinished recovery continues with
+
+	LoginsDiffer []string // one text for each user whose password is not the same on all servers
 }
 
 // Judge checks an inventory against the hosts that can be reached. It changes nothing.
 func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
-	s, err := openAll(ctx, opts)
+	s, err := openAll(ctx, opts, nil)
 	if err != nil {
 		return v, err
 	}
@@ -100,43 +86,13 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	if v.Undone, v.Source = s.gate.undone, s.gate.identity.Source(); v.Refusal == nil {
 		if v.Missing, err = s.gate.missingData(ctx); err == nil {
 			v.OtherHistory, err = s.otherHistories(ctx)
+			v.LoginsDiffer = s.state.differentLogins(ctx)
 		}
 	}
 	if err == nil && !errors.Is(v.Refusal, ErrMismatch) {
 		err = s.gate.findUnfinished(ctx, &v)
 	}
 	return v, err
-}
-
-// findUnfinished adds the runs that have left their marks on the hosts to a verdict.
-func (ad *admission) findUnfinished(ctx context.Context, to *Verdict) error {
-	recovers := false
-	if all := ad.identity.Revisions; len(all) > 0 && !all[len(all)-1].Done {
-		last := all[len(all)-1]
-		own, err := ad.revisionOf(ad.opts.Inventory)
-		if err != nil {
-			return err
-		}
-		same, err := hostrecord.Same(last, own)
-		if err != nil {
-			return err
-		}
-		command := strings.TrimPrefix(last.Command, "zkctl ")
-		to.Unfinished = fmt.Sprintf("%q by %s (revision %d)", last.Command, last.Author, last.Number)
-		to.InstallFinishes, recovers = same && !strings.HasPrefix(command, "migrate"), !same && strings.HasPrefix(command, "recover")
-	}
-	for _, m := range ad.hosts.reached() {
-		for _, v := range m.servers {
-			marked, err := m.anyExists(ctx, recovery.SourceMark(m.installed(v)))
-			if err != nil {
-				return err
-			}
-			if marked || recovers && len(m.own[v.Name]) > 0 && len(m.own[v.Name][0].Members) <= 1 {
-				to.RecoversFrom = v.Name
-			}
-		}
-	}
-	return nil
 }
 
 // otherHistories describes the stopped servers that package safety would not start with their data. It asks the servers only

@@ -66,8 +66,9 @@ func outdatedInventory(t *testing.T, w *world) {
 		t.Errorf("the plan begins with\n%s", plan)
 	}
 	says(t, plan, "zkctl replace "+h[2].Name)
-	w.refused(t, old, "the inventory is outdated", "install -y", "start", "restart -y", "stop -y", "upgrade -y", "uninstall -y", "purge",
-		"backup --to .", "leader move -y", "tls enable -y", "reconfig -y", "remove -y "+h[0].Name, "rename -y "+h[0].Name+" other")
+	w.refused(t, old, "the inventory is outdated", "install -y", "start", "restart -y", "stop -y", "upgrade -y", "uninstall -y",
+		"leader move -y", "tls enable -y", "reconfig -y", "remove -y "+h[0].Name, "rename -y "+h[0].Name+" other")
+	says(t, w.ok(t, "purge", "-i", old).stderr, "the members of revision 2 are used")
 	w.refused(t, old, "which still runs", "install -y --revert")
 	found := w.exits(t, 3, "doctor", "-i", old).stdout
 	says(t, found, "inventory-outdated", "zkctl inventory pull root@"+h[0].Addr.String())

@@ -116,11 +116,11 @@ func TestRepairAfterHostsReturn(t *testing.T) {
 	d.server("start", 2, 3)
 	d.write(deskLogins, "")
 	writePasswords(t, d.file, "1", "app")
-	const stop, rejoin = "stop --revert --only zk2 --only zk3", "rejoin --force --yes"
-	says(t, d.run(1, "install --yes --revert"), "were given up", stop, rejoin)
-	d.run(0, stop+" --yes")
-	d.server(rejoin, 2, 3)
-	d.run(0, "install --yes --revert")
+	says(t, d.run(1, "install --yes --revert --only zk1"), "were given up", "stop --revert --only zk2 --only zk3", "rejoin --force --yes")
+	says(t, d.run(0, "install --yes --revert"), "the data of zk2 were given up", "set the data of zk3 aside")
+	if kept, err := filepath.Glob(filepath.Join(d.dir, "zk[23]/zkdata/damaged-*")); err != nil || len(kept) != 2 {
+		t.Errorf("the data that were set aside: %q, %v", kept, err)
+	}
 	for _, p := range d.ports {
 		says(t, d.exits(0, "znode", "ls", "/", "--servers", fmt.Sprint("127.0.0.1:", p[0])), "before", "after")
 	}
@@ -227,4 +227,43 @@ func TestNewKeytabs(t *testing.T) {
 	k.Admin("ktadd", "-k", keytab, "zookeeper/127.0.0.1")
 	says(t, d.run(0, "install --yes"), "add the new keys")
 	says(t, d.run(0, "install"), "nothing to do")
+}
+
+// The jobs of cron have a copy of the inventory that lacks a new member.
+func TestRoutineJobsFollowMembers(t *testing.T) {
+	d := newDesk(t, 2)
+	all := d.ports
+	inventory := func(servers int) { d.ports = all[:servers]; d.write("tls: {managed: true}", "") }
+	for servers := 1; servers <= 2; servers++ {
+		inventory(servers)
+		d.run(0, "install --yes")
+	}
+	inventory(1)
+	const warning = "warning: the inventory is outdated, so the members of revision 2 are used"
+	says(t, d.run(0, "purge"), warning, "zk2")
+	says(t, d.run(0, "backup --to "+t.TempDir()), warning)
+	says(t, d.run(0, "tls rotate --due --yes"), warning)
+	says(t, d.run(1, "install --yes"), "it would undo a change of members")
+	inventory(2)
+	says(t, d.run(0, "install"), "nothing to do")
+}
+
+func TestDoctorAfterPartialRuns(t *testing.T) {
+	d := newDesk(t, 3)
+	d.write(deskLogins, "")
+	writePasswords(t, d.file, "1", "admin", "app")
+	d.run(0, "install --yes")
+	writePasswords(t, d.file, "2", "app")
+	d.run(0, "install --yes --only zk3")
+	found := d.run(3, "doctor")
+	says(t, found, "logins-differ", "the password of app on zk1")
+	saysNot(t, found, hush)
+	d.run(0, "install --yes")
+
+	d.run(0, "restart --yes --only zk1")
+	saysNot(t, d.try("doctor", "-i", d.file), "logins-differ", "run-unfinished")
+	logs, err := filepath.Glob(d.path(1, "*/changes.log"))
+	must(t, err)
+	must(t, exec.Command("sed", append([]string{"-i", "$d"}, logs...)...).Run()) // a run that is killed writes no end
+	says(t, d.run(3, "doctor"), "run-unfinished", "zkctl restart")
 }

@@ -48,6 +48,8 @@ type Options struct {
 
 	Edit   *inventory.Edit      // install and tls: a change of the inventory that is part of the plan; nil for none
 	Edited *inventory.Inventory // remove, replace and rename: the inventory after the change
+
+	Routine bool // a job for cron, which goes on after a change of the members
 }
 
 // Flags returns the flags that all commands on hosts have.

@@ -168,6 +168,9 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 		AllowDowngrade: o.Downgrade, AllowLockout: o.Lockout, Credentials: o.SuperUser, Edit: o.Edit,
 		Revert: o.revert, Unedited: unedited, Edited: o.Edited,
 	}
+	if o.Routine {
+		opts.FollowMembers = o.Warner(s.Console)
+	}
 	if o.Binary != "" {
 		if opts.Binary, err = install.OpenBinary(o.Binary); err != nil {
 			return nil, err
@@ -183,6 +186,14 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	}
 	s.close = append(s.close, s.Session.Close)
 	return s, nil
+}
+
+// Warner returns a function that prints a warning between the lines of a console.
+func (o *Options) Warner(console *cmdutil.Console) func(string) {
+	return func(warning string) {
+		console.Say("")
+		fmt.Fprintf(o.Env.Stderr, "warning: %s\n", warning)
+	}
 }
 
 // openLog creates the log of this run. Only its owner can read it.

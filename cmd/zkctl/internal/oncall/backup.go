@@ -48,7 +48,7 @@ type VerifiedBackup struct {
 
 // BackupCommand returns zkctl backup.
 func BackupCommand(env cmdutil.Environment) *cli.Command {
-	o := &backupOptions{Options: hostrun.Options{Env: env, Command: "backup"}}
+	o := &backupOptions{Options: hostrun.Options{Env: env, Command: "backup", Routine: true}}
 	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return f.Names()[0] == "break-lock" }) // it takes no lock
 	return &cli.Command{
 		Name: "backup", Usage: "back up the data of the ensemble, or check backups",

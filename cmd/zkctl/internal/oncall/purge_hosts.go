@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
@@ -47,8 +48,9 @@ func (o *purgeOptions) onHosts(ctx context.Context) error {
 	defer dialer.Close()
 	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(false)}.Connect
 	o.run = install.NewRun(hostrun.Owner(), o.env.Build.Version, cmdutil.Invoked(ctx).String())
-	results := make([]HostPurge, len(servers))
-	opts := install.Options{Inventory: inv, Owner: hostrun.Owner(), Revert: o.revert,
+	var results []HostPurge
+	var mu sync.Mutex
+	opts := install.Options{Inventory: inv, Owner: hostrun.Owner(), Revert: o.revert, FollowMembers: h.Warner(console),
 		Connect: func(ctx context.Context, v inventory.Server, _ string) (transport.Host, error) {
 			defer console.During(install.PhaseConnect, v.Name, "connect")()
 			return connect(ctx, v, v.Name)
@@ -62,11 +64,17 @@ func (o *purgeOptions) onHosts(ctx context.Context) error {
 		if r.err != nil {
 			r.Error = new(r.err.Error())
 		}
-		results[slices.IndexFunc(servers, func(o inventory.Server) bool { return o.Name == v.Name })] = r
+		mu.Lock()
+		defer mu.Unlock()
+		results = append(results, r)
 	})
 	if err != nil {
 		return err
 	}
+	place := func(r HostPurge) uint { // members that the inventory lacks come last
+		return uint(slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Name == r.Name }))
+	}
+	slices.SortFunc(results, func(a, b HostPurge) int { return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a.Name, b.Name)) })
 	console.Say("")
 	errs := []error{o.output.Print(o.env.Stdout, results, func(w io.Writer) error { return writeHostPurges(w, o.env.Screen(), results) })}
 	for _, r := range results {

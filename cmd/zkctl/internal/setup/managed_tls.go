@@ -174,6 +174,7 @@ func tlsRotate(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
+			o.Routine = r.due
 			report := &RotateReport{}
 			return o.Run(c.Context, report, func(s *hostrun.Session) (err error) {
 				if step == 0 {

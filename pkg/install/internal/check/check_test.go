@@ -56,3 +56,16 @@ func TestWeights(t *testing.T) {
 		t.Errorf("server 1 alone must decide: %+v", votes)
 	}
 }
+
+func TestDifferentLogins(t *testing.T) {
+	app, other, ann := authplan.User{Name: "app", Password: "1"}, authplan.User{Name: "app", Password: "2"}, authplan.User{Name: "ann", Password: "1"}
+	for want, users := range map[string]map[string][]authplan.User{
+		"[]": {"a": {app, ann}, "b": {ann, app}},
+		"[the password of app on a is different or missing on c]": {"a": {app}, "b": {app}, "c": {other}},
+		"[the password of ann on b is different or missing on a]": {"a": {app}, "b": {app, ann}},
+	} {
+		if got := fmt.Sprint(DifferentLogins(users)); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}

@@ -1,8 +1,11 @@
 package check
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 )
 
@@ -47,4 +50,22 @@ func Agreed(have []authplan.User, name string) (authplan.User, bool) {
 		return authplan.User{}, false
 	}
 	return found[0], true
+}
+
+// DifferentLogins describes each user who does not have the same password on all servers. users has them by server.
+func DifferentLogins(users map[string][]authplan.User) (texts []string) {
+	servers := slices.Sorted(maps.Keys(users))
+	seen := make(map[string]bool)
+	for _, first := range servers {
+		for _, u := range users[first] {
+			others := slices.DeleteFunc(slices.Clone(servers), func(server string) bool {
+				return slices.ContainsFunc(users[server], func(o authplan.User) bool { return o.Name == u.Name && o.Password == u.Password })
+			})
+			if len(others) > 0 && !seen[u.Name] {
+				seen[u.Name] = true
+				texts = append(texts, fmt.Sprintf("the password of %s on %s is different or missing on %s", u.Name, first, humanize.List(others)))
+			}
+		}
+	}
+	return texts
 }

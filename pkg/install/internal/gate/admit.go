@@ -186,16 +186,7 @@ func (id *Identity) isMember(name string) bool {
 
 // isApplied reports whether the last revision has a server at its address.
 func (id *Identity) isApplied(v Wanted) bool {
-	if len(id.Revisions) == 0 {
-		return false
-	}
-	servers, _ := id.Revisions[len(id.Revisions)-1].Servers() // Undone reports the error
-	for _, o := range servers {
-		if addressOf(o) == addressOf(v.Server) {
-			return true
-		}
-	}
-	return false
+	return len(id.Revisions) > 0 && v.isIn(id.Revisions[len(id.Revisions)-1])
 }
 
 // number returns the id in the data of a server, or 0.
