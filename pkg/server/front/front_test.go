@@ -38,6 +38,12 @@ func start(t testing.TB, change func(*Config)) (*Server, *pipeline.Pipeline) {
 
 func startWith(t testing.TB, disk quorum.Log, change func(*Config)) (*Server, *pipeline.Pipeline) {
 	t.Helper()
+	return startWithTick(t, 2*time.Second, disk, change)
+}
+
+// startWithTick also sets the interval at which sessions expire.
+func startWithTick(t testing.TB, tick time.Duration, disk quorum.Log, change func(*Config)) (*Server, *pipeline.Pipeline) {
+	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
 	if err != nil {
@@ -48,7 +54,7 @@ func startWith(t testing.TB, disk quorum.Log, change func(*Config)) (*Server, *p
 		t.Fatal(err)
 	}
 	p := pipeline.New(pipeline.Config{
-		Self: 1, TickTime: 2 * time.Second, MinSessionTimeout: 100 * time.Millisecond, MaxSessionTimeout: time.Minute,
+		Self: 1, TickTime: tick, MinSessionTimeout: 100 * time.Millisecond, MaxSessionTimeout: time.Minute,
 		SnapCount: 1 << 30, Digests: true, Logger: log,
 	}, store, recovered)
 	standalone := quorum.NewStandalone(0, disk, p, nil, nil)
@@ -83,6 +89,26 @@ func startWith(t testing.TB, disk quorum.Log, change func(*Config)) (*Server, *p
 	})
 	eventually(t, "the server serves", p.Serving)
 	return s, p
+}
+
+// secondPort opens another port of the same server. A short timeout belongs on such a port, so
+// that it does not apply to the handshakes that must succeed.
+func secondPort(t *testing.T, first *Server, silentTimeout time.Duration) *Server {
+	t.Helper()
+	cfg := first.cfg
+	cfg.SilentTimeout = silentTimeout
+	s, err := Listen(t.Context(), cfg, first.p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- s.Serve(t.Context()) }()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	return s
 }
 
 // eventually waits until ok returns true.
@@ -283,9 +309,10 @@ func TestIncompleteRequests(t *testing.T) {
 }
 
 func TestSilentConnections(t *testing.T) {
-	s, _ := start(t, func(c *Config) { c.SilentTimeout = 20 * time.Millisecond })
-	dial(t, s).gone("nothing said")
-	c := dial(t, s)
+	s, _ := start(t, nil)
+	hasty := secondPort(t, s, 20*time.Millisecond)
+	dial(t, hasty).gone("nothing said")
+	c := dial(t, hasty)
 	c.raw([]byte{0, 0, 0, 45, 0})
 	c.gone("half a handshake")
 	session(t, s, 100).gone("nothing said for the session's timeout")

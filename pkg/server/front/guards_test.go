@@ -9,16 +9,14 @@ import (
 
 // TestClosedConnectionMetrics ends connections in all ways that are counted.
 func TestClosedConnectionMetrics(t *testing.T) {
-	s, p := start(t, func(c *Config) { c.SilentTimeout, c.MaxPerIP = 50*time.Millisecond, 1 })
+	// No session expires, which could close a silent connection before its own deadline does.
+	s, p := startWithTick(t, time.Hour, memory{}, func(c *Config) { c.MaxPerIP = 1 })
 	g := p.Stats().Guards
 	alone := func() {
 		eventually(t, "all connections are closed", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return len(s.conns) == 0 })
 	}
-	dial(t, s).gone("nothing said")
-	alone()
-	c := session(t, s, 100)
-	dial(t, s).gone("the second of an address")
-	c.gone("silence")
+	dial(t, secondPort(t, s, 50*time.Millisecond)).gone("nothing said")
+	session(t, s, 100).gone("silence")
 	alone()
 	dropped := func(n int64) {
 		eventually(t, "the closed connection is counted", func() bool { return g.ConnectionsDropped.Load() == n })
@@ -26,7 +24,9 @@ func TestClosedConnectionMetrics(t *testing.T) {
 	dial(t, s).Close()
 	dropped(1)
 	alone()
-	session(t, s, 10000).Close()
+	c := session(t, s, 10000)
+	dial(t, s).gone("the second of an address")
+	c.Close()
 	dropped(2)
 	alone()
 	c = session(t, s, 10000)
@@ -42,18 +42,8 @@ func TestClosedConnectionMetrics(t *testing.T) {
 // TestLimitsArePerPort: each port counts its own connections, as Apache's
 // factories do.
 func TestLimitsArePerPort(t *testing.T) {
-	one, p := start(t, func(c *Config) { c.MaxPerIP, c.MaxConns = 1, 1 })
-	two, err := Listen(t.Context(), one.cfg, p)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- two.Serve(t.Context()) }()
-	t.Cleanup(func() {
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
+	one, _ := start(t, func(c *Config) { c.MaxPerIP, c.MaxConns = 1, 1 })
+	two := secondPort(t, one, patience)
 	session(t, one, 10000)
 	session(t, two, 10000)
 	dial(t, two).gone("the second at one port")

@@ -107,14 +107,14 @@ func TestTLSCertificatesReachThePipeline(t *testing.T) {
 
 func TestTLSFailedHandshakes(t *testing.T) {
 	s, p, conf := secure(t, func(c *Config) {
-		c.SilentTimeout = time.Second
 		c.TLS.DetectTimeout = time.Minute // a busy machine may read the first bytes late
 	})
 	g := p.Stats().Guards
 	plain := dial(t, s)
 	plain.raw([]byte("ruok"))
 	plain.gone("no TLS")
-	silent := dial(t, s)
+	hasty := secondPort(t, s, 100*time.Millisecond)
+	silent := dial(t, hasty)
 	silent.raw([]byte{22, 3, 1})
 	silent.gone("the begin of a handshake, and no more")
 	noCert := dial(t, s)
@@ -127,7 +127,7 @@ func TestTLSFailedHandshakes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "three handshakes have failed", func() bool { return g.HandshakesFailed.Load() == 3 && s.Handshakes() == 0 })
+	eventually(t, "three handshakes have failed", func() bool { return g.HandshakesFailed.Load() == 3 && s.Handshakes() == 0 && hasty.Handshakes() == 0 })
 	eventually(t, "they count as failed authentications", func() bool { return p.Stats().AuthFailed.Load() == 3 })
 }
 
