@@ -40,6 +40,9 @@ func (c *contacts) of(s *server) Contact {
 // None of them may report a quorum for that time.
 func TestContact(t *testing.T) {
 	e := newEnsemble(t, 5, 1)
+	for _, s := range e.servers {
+		s.cfg.SyncLimit = 10 // the test waits for it
+	}
 	contacts, network := e.contacts(), e.mesh()
 	e.start(e.all()...)
 	leader := e.leader()

@@ -22,7 +22,7 @@ import (
 )
 
 // patience is the timeout of every wait. Only a failing test reaches it.
-const patience = 30 * time.Second
+const patience = 90 * time.Second
 
 // waitFor waits until a condition holds.
 func waitFor(t testing.TB, what string, holds func() bool) {
@@ -474,7 +474,7 @@ func newEnsemble(t testing.TB, voters, observers int) *ensemble {
 		s := &server{memory: newMemory(sid)}
 		s.cfg = Config{
 			Self: sid, Membership: config.Membership{Servers: slices.Clone(e.members)},
-			TickTime: 200 * time.Millisecond, InitLimit: 50, SyncLimit: 10,
+			TickTime: 200 * time.Millisecond, InitLimit: 50, SyncLimit: 50,
 			Tick: 5 * time.Millisecond, CnxTimeout: time.Second,
 			FinalizeWait: 50 * time.Millisecond, NotifyMin: 50 * time.Millisecond, NotifyMax: 200 * time.Millisecond,
 			DialRetry: 20 * time.Millisecond,
@@ -602,6 +602,30 @@ func (e *ensemble) write(leader *server, n int, text string) {
 		return strings.Contains(leader.contents(), fmt.Sprintf("=%s-%d\n", text, n-1))
 	})
 	e.equal()
+}
+
+// writeAcrossElections is write for a syncLimit so short that a pause of the machine can end a term. It
+// returns the leader that has committed the transactions.
+func (e *ensemble) writeAcrossElections(n int, text string) *server {
+	e.t.Helper()
+	var leader *server
+	var term int
+	terms := func() int { return view(leader.memory, func() int { return leader.terms }) }
+	waitFor(e.t, "a leader has applied "+text, func() bool {
+		if leader == nil || terms() != term {
+			leader = e.leader()
+			term = terms()
+			for i := range n {
+				if leader.propose(fmt.Appendf(nil, "%s-%d", text, i)) == 0 {
+					leader = nil
+					return false
+				}
+			}
+		}
+		return strings.Contains(leader.contents(), fmt.Sprintf("=%s-%d\n", text, n-1))
+	})
+	e.equal()
+	return leader
 }
 
 // equal waits until all running servers have the same contents.

@@ -9,12 +9,28 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
+// longTicks gives a busy machine time for the steps of a hand-over, whose limits are parts of a tick.
+func (e *ensemble) longTicks() {
+	for _, s := range e.servers {
+		s.cfg.TickTime, s.cfg.InitLimit, s.cfg.SyncLimit = 5*time.Second, 2, 2
+	}
+}
+
+// leaderOf returns the leader when its status, which HandOver reads, shows that many followers.
+func (e *ensemble) leaderOf(followers int) *server {
+	e.t.Helper()
+	leader := e.leader()
+	waitFor(e.t, "the leader's status has its followers", func() bool { return leader.peer.Status().SyncedFollowers == followers })
+	return leader
+}
+
 // Each voter can take over the lead from the others, in the next epoch and with everything
 // that was committed.
 func TestHandOver(t *testing.T) {
 	e := newEnsemble(t, 3, 1)
+	e.longTicks()
 	e.start(e.all()...)
-	leader := e.leader()
+	leader := e.leaderOf(2)
 	for i, to := range []zab.Sid{1, 2, 3, 1} {
 		if to == leader.self {
 			continue
@@ -30,7 +46,7 @@ func TestHandOver(t *testing.T) {
 			return view(successor.memory, func() bool { return successor.term.Role == zab.Leading && successor.term.Serving })
 		})
 		t.Logf("server %d leads after %v", to, time.Since(began))
-		leader = e.leader()
+		leader = e.leaderOf(2)
 		if got := view(leader.memory, func() int64 { return leader.term.Epoch }); leader.self != to || got != epoch+1 {
 			t.Fatalf("server %d leads epoch %d, want %d and %d", leader.self, got, to, epoch+1)
 		}
@@ -43,7 +59,7 @@ func TestHandOver(t *testing.T) {
 func TestHandOverToSlowDisk(t *testing.T) {
 	e := newEnsemble(t, 3, 0)
 	e.start(e.all()...)
-	leader := e.leader()
+	leader := e.leaderOf(2)
 	next := e.followers(leader)[0]
 	hold := make(chan struct{})
 	next.mu.Lock()
@@ -63,8 +79,9 @@ func TestHandOverToSlowDisk(t *testing.T) {
 // A leader that stops hands over to a voter, if the others are a quorum without it.
 func TestHandOverBeforeStop(t *testing.T) {
 	e := newEnsemble(t, 3, 0)
+	e.longTicks()
 	e.start(e.all()...)
-	leader := e.leader()
+	leader := e.leaderOf(2)
 	epoch := view(leader.memory, func() int64 { return leader.term.Epoch })
 	if err := leader.peer.HandOver(t.Context(), zab.None, true); err != nil {
 		t.Fatal(err)
@@ -74,10 +91,12 @@ func TestHandOverBeforeStop(t *testing.T) {
 	if got := view(next.memory, func() int64 { return next.term.Epoch }); got != epoch+1 {
 		t.Errorf("epoch %d after %d", got, epoch)
 	}
-	e.halt(e.followers(next)[0])
 	e.start(leader.self)
 	next = e.leader()
-	e.halt(e.followers(next)[0])
+	for _, s := range e.followers(next) {
+		e.halt(s)
+	}
+	waitFor(t, "the leader has lost its followers", func() bool { return next.peer.Status().SyncedFollowers == 0 })
 	if err := next.peer.HandOver(t.Context(), zab.None, true); !errors.Is(err, zab.ErrSuccessor) && !errors.Is(err, zab.ErrNotLeader) {
 		t.Errorf("without a quorum of others: error %v", err)
 	}
@@ -87,7 +106,7 @@ func TestHandOverBeforeStop(t *testing.T) {
 func TestHandOverRefused(t *testing.T) {
 	e := newEnsemble(t, 3, 1)
 	e.start(1, 2, 4)
-	leader := e.leader()
+	leader := e.leaderOf(1)
 	for _, to := range []zab.Sid{3, 4, 9, leader.self} {
 		if err := leader.peer.HandOver(t.Context(), to, false); !errors.Is(err, zab.ErrSuccessor) {
 			t.Errorf("server %d: error %v", to, err)

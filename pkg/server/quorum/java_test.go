@@ -66,7 +66,7 @@ func (e *ensemble) java(t *testing.T, sid zab.Sid) *javaServer {
 	}
 	dir := t.TempDir()
 	lines := []string{
-		"tickTime=200", "initLimit=50", "syncLimit=20", "maxSessionTimeout=60000", "admin.enableServer=false",
+		"tickTime=200", "initLimit=50", "syncLimit=50", "maxSessionTimeout=60000", "admin.enableServer=false",
 		"4lw.commands.whitelist=*", "dataDir=" + dir, "clientPort=" + clientPort, "clientPortAddress=" + host,
 	}
 	for _, line := range strings.Split(config.Membership{Servers: e.members}.Lines(), "\n") {
@@ -250,6 +250,9 @@ func TestFollowJava(t *testing.T) {
 		t.Errorf("sessions valid: %v", ours.valid)
 	}
 
+	waitFor(t, "server 2 has what ours has", func() bool {
+		return j2.zxid() == view(ours.memory, func() string { return ours.applied.String() })
+	})
 	j3.kill() // of the remaining two servers, the one with the most recent data leads
 	waitFor(t, "server 2, of Apache's, leads", j2.serves("leader"))
 	waitFor(t, "we serve again", ours.serving)

@@ -104,13 +104,14 @@ func testUncommittedProposals(t *testing.T, further bool) {
 	e.start(e.all()...)
 	old := e.leader()
 	e.write(old, 10, "kept")
-	net.between(old.self, (*proxy).cut)
+	net.between(old.self, (*proxy).freeze) // after a cut, it could step down before it proposes
 	for i := range 5 {
 		old.propose(fmt.Appendf(nil, "lost-%d", i))
 	}
 	waitFor(t, "the old leader has its proposals on disk", func() bool {
 		return view(old.memory, func() bool { return len(old.log) == 15 })
 	})
+	net.between(old.self, (*proxy).cut)
 	var leader *server
 	waitFor(t, "another leads", func() bool {
 		for _, s := range e.followers(old) {
@@ -156,8 +157,7 @@ func TestPartitions(t *testing.T) {
 			}
 			net := e.mesh()
 			e.start(e.all()...)
-			old := e.leader()
-			e.write(old, 10, "before")
+			old := e.writeAcrossElections(10, "before")
 			net.between(old.self, part)
 			waitFor(t, "the leader steps down and another leads", func() bool {
 				for _, s := range e.followers(old) {
@@ -168,7 +168,7 @@ func TestPartitions(t *testing.T) {
 				return false
 			})
 			net.between(old.self, (*proxy).heal)
-			e.write(e.leader(), 10, "after")
+			e.writeAcrossElections(10, "after")
 		})
 	}
 }

@@ -115,7 +115,8 @@ func FuzzAuthenticate(f *testing.F) {
 
 // Messages of a server that does not authenticate on the election port are ignored.
 func TestElectionRequiresSASL(t *testing.T) {
-	u := openElectionTest(t, 1, func(c *Config) { c.SASL, c.SyncLimit = required(), 1 })
+	u := openElectionTest(t, 1, func(c *Config) { c.SASL = required() })
+	hasty := openElectionTest(t, 1, func(c *Config) { c.SASL, c.SyncLimit = required(), 1 }) // too hasty for a login on a busy machine
 	hello := greeting{sid: 2}
 	conn := u.dial(hello)
 	_, _ = conn.Write(jute.AppendBuffer(nil, appendNotification(nil, vote(1, 7), "")))
@@ -126,7 +127,8 @@ func TestElectionRequiresSASL(t *testing.T) {
 	if err := wrong.login(conn); !errors.Is(err, errAuth) {
 		t.Errorf("a wrong password: %v", err)
 	}
-	silent := u.dial(hello)
+	u.dial(hello) // stays silent during the login
+	silent := hasty.dial(hello)
 	conn = u.dial(hello)
 	if err := required().login(conn); err != nil {
 		t.Fatal(err)

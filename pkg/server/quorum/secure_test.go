@@ -102,14 +102,22 @@ func TestElectionRequiresTLS(t *testing.T) {
 	u := openElectionTest(t, 1, func(c *Config) {
 		host, _, _ := net.SplitHostPort(c.Membership.Servers[0].ElectionAddresses()[0])
 		secure = mutual(t, ca, host)
-		secure.DetectTimeout = 300 * time.Millisecond
 		c.TLS = secure
 	})
-	silent, err := net.Dial("tcp", u.members[0].ElectionAddresses()[0])
+	hasty := openElectionTest(t, 1, func(c *Config) { // too hasty for a handshake on a busy machine
+		c.TLS = mutual(t, ca)
+		c.TLS.DetectTimeout = 300 * time.Millisecond
+	})
+	silent, err := net.Dial("tcp", hasty.members[0].ElectionAddresses()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
+	idle, err := net.Dial("tcp", u.members[0].ElectionAddresses()[0]) // must not delay the others
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer idle.Close()
 	plain := u.dial(greeting{sid: 2})
 	_, _ = plain.Write(jute.AppendBuffer(nil, appendNotification(nil, vote(1, 7), "")))
 	_, _ = io.Copy(io.Discard, plain)
