@@ -90,7 +90,7 @@ func TestMembersChangeWithSASLFile(t *testing.T) {
 	writeFiles(t, r.home, map[string]string{
 		"jaas.conf": `Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_admin="right"; };`, "right": "sasl:admin:right", "wrong": "sasl:admin:wrong",
 	})
-	inv := writeLocal(t, r.home, "hosts.yaml", "  tickTime: 500\n  admin.enableServer: false\n  reconfigEnabled: true\n  superUser: admin\n"+
+	inv := writeLocal(t, r.home, "hosts.yaml", "  tickTime: 500\n  fastFailover: false\n  admin.enableServer: false\n  reconfigEnabled: true\n  superUser: admin\n"+
 		"  authProvider.sasl: org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n  java.security.auth.login.config: "+r.home+"/jaas.conf\n")
 	run := func(want int, line string) string {
 		t.Helper()

@@ -41,7 +41,7 @@ func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 	}
 	t.Parallel()
 	r := noTerminal{t, t.TempDir()}
-	exe, inv := realZkctl(t), writeLocal(t, r.home, "hosts.yaml", "  tickTime: 500\n  admin.enableServer: false\n")
+	exe, inv := realZkctl(t), writeLocal(t, r.home, "hosts.yaml", "  tickTime: 500\n  fastFailover: false\n  admin.enableServer: false\n")
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data", "--revert") })
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
 	r.zkctl(cmdutil.ExitOK, "znode", "create", "-i", inv, "-p", "/app/config")

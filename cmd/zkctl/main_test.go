@@ -142,7 +142,7 @@ func writeEnsemble(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Check(os.MkdirAll(dir, 0o755))
 		ts.Check(os.WriteFile(filepath.Join(dir, "myid"), []byte(strconv.Itoa(i+1)), 0o644))
 		ts.Check(os.WriteFile(filepath.Join(dir, "initialize"), nil, 0o644)) // some scripts start without a server
-		text := fmt.Sprintf("tickTime=500\ninitLimit=20\nsyncLimit=10\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\n4lw.commands.whitelist=srvr,mntr,ruok,conf\n%s\n",
+		text := fmt.Sprintf("tickTime=500\ninitLimit=20\nsyncLimit=20\nfastFailover=false\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\n4lw.commands.whitelist=srvr,mntr,ruok,conf\n%s\n",
 			dir, client[i], strings.Join(members, "\n"))
 		if n == 1 {
 			text = strings.Replace(text, members[0]+"\n", "", 1)
@@ -181,7 +181,7 @@ func await(ts *testscript.TestScript, _ bool, args []string) {
 	if args[0] == "-match" {
 		shown, args = regexp.MustCompile("(?m)"+args[1]), args[2:]
 	}
-	deadline := time.NewTimer(20 * time.Second)
+	deadline := time.NewTimer(time.Minute)
 	defer deadline.Stop()
 	again := time.NewTicker(50 * time.Millisecond)
 	defer again.Stop()

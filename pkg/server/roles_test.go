@@ -19,7 +19,7 @@ import (
 // byRole runs two voters and an observer, and returns them by their roles.
 func byRole(t *testing.T) map[string]*running {
 	t.Helper()
-	text := "tickTime=500\ninitLimit=20\nsyncLimit=10\n"
+	text := "tickTime=500\ninitLimit=20\nsyncLimit=20\nfastFailover=false\n" // the roles must not change
 	for sid, kind := range []string{"participant", "participant", "observer"} {
 		text += fmt.Sprintf("server.%d=127.0.0.1:%d:%d:%s\n", sid+1, freePort(t), freePort(t), kind)
 	}
