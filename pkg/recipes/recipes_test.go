@@ -15,7 +15,7 @@ const patience = 30 * time.Second
 
 func session(t *testing.T) *client.Client {
 	t.Helper()
-	c, err := client.Open(t.Context(), client.Config{Servers: servers, Timeout: 2 * time.Second})
+	c, err := client.Open(t.Context(), client.Config{Servers: servers})
 	if err != nil {
 		t.Fatal(err)
 	}

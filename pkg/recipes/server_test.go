@@ -37,7 +37,8 @@ func withServer(run func() int) (int, error) {
 	servers = []string{l.Addr().String()}
 	_, port, _ := net.SplitHostPort(servers[0])
 	file := filepath.Join(dir, "zoo.cfg")
-	text := fmt.Sprintf("tickTime=100\ndataDir=%s\nclientPort=%s\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n", dir, port)
+	// Release waits only two seconds, which a busy disk can exceed.
+	text := fmt.Sprintf("tickTime=100\nmaxSessionTimeout=10000\nforceSync=no\ndataDir=%s\nclientPort=%s\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n", dir, port)
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return 0, err
 	}

@@ -140,6 +140,7 @@ func change(t *testing.T, c *client.Client, rnd *rand.Rand, tree map[string]stri
 // TestCacheFromWatches cuts the connection of a cache at any frame, and often between two events of one transaction. The
 // cache must always end equal to the tree.
 func TestCacheFromWatches(t *testing.T) {
+	t.Parallel()
 	for name, launcher := range map[string]func(testing.TB) ensemble.Launcher{
 		"zkctl":      ensemble.Zkctl,
 		"Apache 3.9": func(t testing.TB) ensemble.Launcher { return ensemble.JavaOf(t, ensemble.Line39) }, // its events have zxids

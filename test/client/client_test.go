@@ -48,7 +48,7 @@ func next(t *testing.T, w *client.Watch) client.Event {
 
 // TestSessionSurvives moves a client between servers: its ephemeral znode and its watches stay.
 func TestSessionSurvives(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Servers: 3})
+	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"fastFailover": "false", "syncLimit": "50", "forceSync": "no"}})
 	e.WaitAll()
 	ctx := patient(t)
 	other := open(t, client.Config{Servers: e.Addrs()})

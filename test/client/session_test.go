@@ -21,17 +21,20 @@ import (
 
 // TestExpiry keeps a client from its servers until they have ended its session.
 func TestExpiry(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{})
+	t.Parallel() // it mostly waits
+	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"forceSync": "no"}})
 	ctx := patient(t)
 	other := open(t, client.Config{Servers: e.Addrs()})
 	var away atomic.Bool
+	var refused atomic.Int32
 	var current atomic.Pointer[net.Conn]
 	var states []client.State
 	c := open(t, client.Config{
-		Servers: e.Addrs(), Timeout: 500 * time.Millisecond,
+		Servers: e.Addrs(), Timeout: 4 * time.Second,
 		OnState: func(s client.State) { states = append(states, s) },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			if away.Load() {
+				refused.Add(1)
 				return nil, errBroken
 			}
 			nc, err := new(net.Dialer).DialContext(ctx, network, address)
@@ -48,9 +51,10 @@ func TestExpiry(t *testing.T) {
 	}
 	away.Store(true)
 	_ = (*current.Load()).Close()
+	// At its second attempt, the client has recorded the error of the first.
+	ensemble.Eventually(t, "the client to notice", func() bool { return refused.Load() >= 2 && c.Session().State == client.Connecting })
 	short, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer cancel()
-	ensemble.Eventually(t, "the client to notice", func() bool { return c.Session().State == client.Connecting })
 	if _, err := c.Stat(short, "/"); !errors.Is(err, client.ErrNotConnected) || !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errBroken) {
 		t.Errorf("without a connection: %v", err)
 	}
@@ -103,16 +107,31 @@ func TestLargeAnswer(t *testing.T) {
 	}
 }
 
+// tryOnce returns the error of Open with a context that ends when the first attempt has failed.
+func tryOnce(t *testing.T, cfg client.Config) error {
+	t.Helper()
+	ctx, cancel := context.WithCancel(patient(t))
+	defer cancel()
+	var tried atomic.Bool
+	cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if tried.Swap(true) {
+			cancel()
+			<-ctx.Done()
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	_, err := client.Open(ctx, cfg)
+	return err
+}
+
 // TestOpenFails has no server.
 func TestOpenFails(t *testing.T) {
 	e := ensemble.Start(t, ensemble.Options{Idle: true})
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	defer cancel()
-	if _, err := client.Open(ctx, client.Config{Servers: e.Addrs()}); !errors.Is(err, client.ErrNotConnected) || !strings.Contains(err.Error(), e.Addr(1)) {
+	if err := tryOnce(t, client.Config{Servers: e.Addrs()}); !errors.Is(err, client.ErrNotConnected) || !strings.Contains(err.Error(), e.Addr(1)) {
 		t.Errorf("without a server: %v", err)
 	}
 	for _, cfg := range []client.Config{{}, {Servers: e.Addrs(), Chroot: "x"}} {
-		if _, err := client.Open(ctx, cfg); !errors.Is(err, client.ErrBadArguments) {
+		if err := tryOnce(t, cfg); !errors.Is(err, client.ErrBadArguments) {
 			t.Errorf("%+v: %v", cfg, err)
 		}
 	}
@@ -182,16 +201,14 @@ func TestTLS(t *testing.T) {
 	if _, err := c.Create(patient(t), "/tls", nil); err != nil {
 		t.Error(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if _, err := client.Open(ctx, client.Config{Servers: e.Addrs(), TLS: &tls.Config{RootCAs: ca.Pool(), ServerName: "zk2"}}); err == nil || !strings.Contains(err.Error(), "zk2") {
+	if err := tryOnce(t, client.Config{Servers: e.Addrs(), TLS: &tls.Config{RootCAs: ca.Pool(), ServerName: "zk2"}}); err == nil || !strings.Contains(err.Error(), "zk2") {
 		t.Errorf("with a certificate for another name: %v", err)
 	}
 }
 
 // TestReadOnly reads from the last of three servers, and writes when the others are back.
 func TestReadOnly(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"readonlymode.enabled": "true", "localSessionsEnabled": "true"}})
+	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"readonlymode.enabled": "true", "localSessionsEnabled": "true", "fastFailover": "false"}})
 	e.WaitAll()
 	ctx := patient(t)
 	writer := open(t, client.Config{Servers: e.Addrs()})

@@ -12,7 +12,7 @@ import (
 
 // Only the leader refuses writes. The others warn.
 func TestDoctorReportsMemory(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"memoryLimitInMb": "64", "forceSync": "no", "syncLimit": "50"}})
+	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"memoryLimitInMb": "64", "forceSync": "no", "syncLimit": "50", "fastFailover": "false"}})
 	c := open(t, e.Addr(e.Follower()))
 	var made []string
 	ensemble.Eventually(t, "a refused write", func() bool {

@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -47,7 +48,7 @@ func TestPurgeWhenDiskFills(t *testing.T) {
 		"disabled":  {settings: "autopurge.snapRetainCount=5\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, address := smallDisk(t), unused(t)
+			dir, address := smallDisk(t), freeport.Address(t)
 			_, port, _ := net.SplitHostPort(address)
 			text := "tickTime=100\nmaxSessionTimeout=60000\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\npreAllocSize=64\nsnapCount=10\n"
 			cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text+tt.settings+"dataDir="+dir+"\nclientPort="+port))

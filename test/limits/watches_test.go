@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // watchSome sets three watches with exists and one with getChildren, and returns the session.
@@ -28,18 +29,9 @@ func watchSome(t *testing.T, address string) string {
 	return fourletter.SessionID(c.Session().ID).String()
 }
 
-// unused returns an address on which nothing listens.
-func unused(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // TestWatchesWithInstalledWhitelist has the words that install allows.
 func TestWatchesWithInstalledWhitelist(t *testing.T) {
-	_, port, _ := net.SplitHostPort(unused(t))
+	_, port, _ := net.SplitHostPort(freeport.Address(t))
 	e := ensemble.Start(t, ensemble.Options{Idle: true, Config: map[string]string{
 		"4lw.commands.whitelist": "srvr, stat, mntr, ruok, conf, isro, envi, cons, dirs, wchs, dump",
 		"admin.enableServer":     "true", "admin.serverPort": port,
@@ -130,7 +122,7 @@ func cutter(t *testing.T, server, word string) string {
 
 func TestMissingAnswersAreNotEmpty(t *testing.T) {
 	e := ensemble.Start(t, ensemble.Options{})
-	at, dead := e.Addr(1), unused(t)
+	at, dead := e.Addr(1), freeport.Address(t)
 	zkctl(t, at, "watches").expect(t, 0, "no watches")
 	for _, command := range []string{"watches", "clients", "sessions"} {
 		zkctl(t, at+","+dead, command).expect(t, 3, "unknown: "+dead+" did not answer")

@@ -13,7 +13,7 @@ import (
 
 // TestFollowerLags delays a follower while the znodes of a load are created on the leader. The load must find them on both.
 func TestFollowerLags(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Servers: 3})
+	e := ensemble.Start(t, steady())
 	leader, follower := e.WaitLeader(), e.Follower()
 	cfg := config(e)
 	cfg.Client.Servers, cfg.Connections, cfg.Keys = []string{e.Addr(leader), e.Addr(follower)}, 2, 3

@@ -24,6 +24,11 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
+// steady describes three servers that keep their leader on a busy machine, and do not wait for the disk.
+func steady() ensemble.Options {
+	return ensemble.Options{Servers: 3, Config: map[string]string{"fastFailover": "false", "syncLimit": "50", "forceSync": "no"}}
+}
+
 // config describes a small run on the ensemble.
 func config(e *ensemble.Ensemble) bench.Config {
 	return bench.Config{
@@ -55,6 +60,23 @@ func checkChildren(t *testing.T, c *client.Client, path string, want ...string) 
 	}
 }
 
+// measure adds up rounds of a load, with their errors, until the server has worked in one. A stall can outlast a round.
+func measure(t *testing.T, b *bench.Bench, l bench.Load) *bench.Result {
+	t.Helper()
+	sum := new(bench.Result)
+	for end := time.Now().Add(ensemble.Patience); time.Now().Before(end); {
+		r, err := b.Run(t.Context(), l)
+		if err != nil {
+			t.Fatalf("%+v: %v", l, err)
+		}
+		sum.Add(r)
+		if sum.Latency.Count() > 0 && sum.CPU > 0 && (l.Kind != bench.Mix || sum.Reads.Count() > 0 && sum.Writes.Count() > 0) {
+			break
+		}
+	}
+	return sum
+}
+
 // TestLoads runs each load on servers of zkctl and of Apache ZooKeeper, and checks that the znodes of the run are deleted, and no
 // others.
 func TestLoads(t *testing.T) {
@@ -81,10 +103,7 @@ func TestLoads(t *testing.T) {
 				{Kind: bench.Watch, Watched: 1, Rate: 50}, {Kind: bench.Session, Rate: 50},
 			} {
 				l.Duration = 300 * time.Millisecond
-				r, err := b.Run(t.Context(), l)
-				if err != nil {
-					t.Fatalf("%+v: %v", l, err)
-				}
+				r := measure(t, b, l)
 				if r.Latency.Count() == 0 || len(r.Errors) > 0 || r.CPU <= 0 || r.Memory <= 0 || r.Latency.Max() <= 0 {
 					t.Errorf("%+v: %d answers, max %v, errors %v, CPU %v, memory %d", l, r.Latency.Count(), r.Latency.Max(), r.Errors, r.CPU, r.Memory)
 				}
@@ -104,7 +123,7 @@ func TestLoads(t *testing.T) {
 
 // TestServerDies kills a server while it gets requests. The run goes on with the others.
 func TestServerDies(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Servers: 3})
+	e := ensemble.Start(t, steady())
 	for _, kind := range []bench.Kind{bench.Create, bench.Get, bench.Watch} {
 		t.Run(string(kind), func(t *testing.T) {
 			cfg := config(e)
@@ -151,7 +170,7 @@ func TestServerDies(t *testing.T) {
 
 // TestServerHangs suspends a server, which keeps its connections open. They are replaced by others.
 func TestServerHangs(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Servers: 3})
+	e := ensemble.Start(t, steady())
 	cfg := config(e)
 	cfg.Client.Servers, cfg.Connections, cfg.Timeout = cfg.Client.Servers[:2], 50, 2*time.Second
 	b, err := bench.Open(t.Context(), cfg)

@@ -68,11 +68,11 @@ type tab struct {
 	expected []string // parts of messages that a test causes on purpose
 }
 
-// open opens the page of a server in a tab with this width.
-func (b browser) open(t *testing.T, base, hash string, width int64, dark bool) *tab {
+// open opens the page of a server in a tab with this width. The expected errors may come while it loads.
+func (b browser) open(t *testing.T, base, hash string, width int64, dark bool, expected ...string) *tab {
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(b.ctx)
-	p := &tab{t: t, ctx: ctx, base: base, cancel: cancel}
+	p := &tab{t: t, ctx: ctx, base: base, cancel: cancel, expected: expected}
 	if err := chromedp.Listen(ctx, p.see); err != nil {
 		t.Fatal(err)
 	}

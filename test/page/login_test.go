@@ -23,8 +23,7 @@ func TestEnforcedLogin(t *testing.T) {
 		},
 		Launch: func(sid int) ensemble.Launcher { return withAdminAddress(t, sid) },
 	})
-	p := b.open(t, address(e, 1), "#overview", 1280, false)
-	p.expect("Failed to load resource")
+	p := b.open(t, address(e, 1), "#overview", 1280, false, "Failed to load resource")
 	p.shows("Sign in")
 	value[string](p, "location.hash = '#clients'")
 	p.shows("this server serves only users of the scheme sasl: sign in")

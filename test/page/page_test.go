@@ -15,7 +15,8 @@ import (
 func TestPage(t *testing.T) {
 	b := startBrowser(t)
 	e := start(t)
-	url, c := address(e, e.Leader()), connect(t, e.Addr(e.Leader()))
+	leader := e.WaitLeader()
+	url, c := address(e, leader), connect(t, e.Addr(leader))
 	fill(t, c)
 
 	t.Run("overview", func(t *testing.T) {

@@ -25,7 +25,7 @@ func start(t *testing.T) *ensemble.Ensemble {
 	t.Helper()
 	return ensemble.Start(t, ensemble.Options{
 		Servers: 3, Direct: true,
-		Config: map[string]string{"tickTime": "1000", "admin.enableServer": "true", "DigestAuthenticationProvider.superDigest": superDigest},
+		Config: map[string]string{"tickTime": "1000", "fastFailover": "false", "admin.enableServer": "true", "DigestAuthenticationProvider.superDigest": superDigest},
 		Launch: func(sid int) ensemble.Launcher { return withAdminAddress(t, sid) },
 	})
 }

@@ -179,7 +179,7 @@ func TestRegistrationComesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := next("a=10.0.0.1")
-	leader := e.Leader()
+	leader := e.WaitLeader()
 	e.Kill(leader)
 	e.WaitLeader(leader)
 	e.Restart(leader)

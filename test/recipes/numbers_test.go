@@ -19,7 +19,7 @@ func TestLastSequenceNumbers(t *testing.T) {
 	for name, launcher := range map[string]func(testing.TB) ensemble.Launcher{"zkctl": ensemble.Zkctl, "Apache": ensemble.Java} {
 		t.Run(name, func(t *testing.T) {
 			launch := launcher(t)
-			e := ensemble.Start(t, ensemble.Options{Idle: true, Config: map[string]string{"tickTime": "2000"}, Launch: func(int) ensemble.Launcher { return launch }})
+			e := ensemble.Start(t, ensemble.Options{Idle: true, Config: map[string]string{"tickTime": "2000", "forceSync": "no"}, Launch: func(int) ensemble.Launcher { return launch }})
 			e.StartWithCounter("/lock", math.MaxInt32-61)
 			ctx, cancel := context.WithTimeout(t.Context(), ensemble.Patience)
 			defer cancel()

@@ -71,7 +71,7 @@ func TestOtherClients(t *testing.T) {
 	for _, p := range programs {
 		p.begin(t)
 	}
-	leader := e.Leader()
+	leader := e.WaitLeader()
 	e.Kill(leader)
 	e.WaitLeader(leader)
 	e.Restart(leader)

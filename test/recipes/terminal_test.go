@@ -43,6 +43,7 @@ func TestTerminal(t *testing.T) {
 			}
 		}
 	}
+	const prompt = `>\s*\z` // before it, an interrupted cat may still take the next line
 	enter("PS1='> '; lock() { " + ensemble.Binary(t) + " lock /tty --servers " + e.ConnectString() + " --session-timeout 120s -- \"$@\"; }; export -f lock")
 	enter("clear; lock sh -c 'echo started; cat'")
 	shows("^started$")
@@ -51,11 +52,11 @@ func TestTerminal(t *testing.T) {
 	tmux("send-keys", "C-z")
 	shows(`^\[1\]\+  Stopped`)
 	enter("fg")
-	shows("^> fg$")
+	shows("^> fg\n.") // bash names the job when the terminal echoes again
 	enter("second")
 	shows("^second\nsecond$")
 	tmux("send-keys", "C-c")
-	shows(`\^C\n?(> )?$`)
+	shows(`\^C\s*` + prompt)
 	enter("echo status $?")
 	shows("^status 130$")
 
@@ -68,6 +69,7 @@ func TestTerminal(t *testing.T) {
 			shows("^typed\ntyped$")
 		}
 		tmux("send-keys", "C-c")
+		shows(prompt)
 		enter("echo status $?")
 		shows("^status 130$")
 		if screen := tmux("capture-pane", "-p"); strings.Contains(screen, "\nwrong") {

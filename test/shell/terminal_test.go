@@ -75,6 +75,11 @@ func TestTerminal(t *testing.T) {
 	w.shows("the connection was lost; trying the other servers\n" + prompt)
 	w.Enter("get /config")
 	w.shows("get /config")
+	file := filepath.Join(w.home, ".zkctl", "shell_history")
+	ensemble.Eventually(t, "the shell to accept the line", func() bool {
+		text, _ := os.ReadFile(file)
+		return strings.HasSuffix(string(text), "get /config\n")
+	})
 	w.Press("C-c")
 	w.shows("zkctl: interrupted\n[" + server + " connecting]")
 	e.Restart(1)
@@ -94,9 +99,10 @@ func TestTerminal(t *testing.T) {
 	w.Press("Up")
 	w.shows(prompt + "deleteall /live")
 	w.Press("C-c")
+	w.shows("deleteall /live^C\n" + prompt) // between two prompts, the terminal would take Ctrl-D for itself
 	w.Press("C-d")
 	w.shows("over>")
-	history, err := os.ReadFile(filepath.Join(w.home, ".zkctl", "shell_history"))
+	history, err := os.ReadFile(file)
 	if err != nil || strings.Contains(string(history), "secret") || !strings.HasSuffix(string(history), "deleteall /live\n") {
 		t.Errorf("the history is %q, %v", history, err)
 	}

@@ -47,15 +47,14 @@ func TestUseLevelsOff(t *testing.T) {
 	}
 	e := ensemble.Start(t, ensemble.Options{Servers: 3, Direct: true, Config: map[string]string{
 		"snapCount": strconv.Itoa(100 * *scale), "syncLimit": "50", "maxSessionTimeout": "60000", "znode.container.checkIntervalMs": "1000",
+		"fastFailover": "false",
 	}})
 	l := newLoad(t, e, *scale)
 	most := make(map[string][3]int64) // of all servers, in each third of the rounds
 	start := time.Now()
 	for round := range *rounds {
 		l.round(round)
-		leader := e.WaitLeader()
-		must(t, e.HandOver(leader, leader%3+1))
-		e.WaitAll()
+		e.MoveLeader(e.WaitLeader()%3 + 1)
 		l.settle()
 		line := fmt.Sprintf("round %d", round)
 		for sid := 1; sid <= 3; sid++ {

@@ -55,7 +55,7 @@ func (w *terminal) shows(texts ...string) string {
 
 func TestTop(t *testing.T) {
 	w := open(t, 120, 40)
-	e := ensemble.Start(t, ensemble.Options{Servers: 3, Direct: true})
+	e := ensemble.Start(t, ensemble.Options{Servers: 3, Direct: true, Config: map[string]string{"fastFailover": "false"}})
 	leader := e.WaitLeader()
 	w.Enter(ensemble.Binary(t) + " top --interval 1s --servers " + e.ConnectString())
 	w.shows("HEALTHY, "+e.Addr(leader)+" leads", "no findings", "follower", "writes/s")

@@ -161,7 +161,7 @@ func onlyOwner() client.CreateOption {
 
 func TestRestore(t *testing.T) {
 	need.Integration(t)
-	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"tickTime": "2000", "extendedTypesEnabled": "true", "enforceQuota": "true"}})
+	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"tickTime": "2000", "forceSync": "no", "extendedTypesEnabled": "true", "enforceQuota": "true"}})
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for name, test := range map[string]func(*undoer){
 		"everything": restoreEverything, "later writes": restoreBesideLaterWrites, "counters": restoreCounters, "parents": restoreParents,

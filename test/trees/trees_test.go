@@ -22,6 +22,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 	"github.com/zkctl/zkctl/pkg/shell/trees"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -29,11 +30,12 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
-// start starts one server. Its ticks are long, so that sessions survive on a busy machine.
+// start starts one server. Its ticks are long, so that sessions survive on a busy machine. It does not wait for the disk,
+// because a pause of a second can divide a run of deletes in the log.
 func start(t *testing.T, launch ensemble.Launcher) *ensemble.Ensemble {
 	t.Helper()
 	return ensemble.Start(t, ensemble.Options{
-		Config: map[string]string{"tickTime": "2000"},
+		Config: map[string]string{"tickTime": "2000", "forceSync": "no"},
 		Launch: func(int) ensemble.Launcher { return launch },
 	})
 }
@@ -48,7 +50,7 @@ type user struct {
 
 func newUser(t *testing.T, e *ensemble.Ensemble, cfg client.Config) *user {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*ensemble.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*ensemble.Patience) // for a whole test
 	t.Cleanup(cancel)
 	cfg.Servers, cfg.Timeout = e.Addrs(), 30*time.Second
 	c, err := client.Open(ctx, cfg)
@@ -589,11 +591,21 @@ func TestOldServer(t *testing.T) {
 		return err
 	}, "-v", "/moved")
 	defer w.stop()
+	// The command sets a watch again after it has printed the event.
+	awaitWatches := func(n int) {
+		t.Helper()
+		ensemble.Eventually(t, "the next watch", func() bool {
+			text, err := fourletter.Ask(u.ctx, e.Addr(1), fourletter.Mntr)
+			return err == nil && strings.Contains(string(text), fmt.Sprintf("zk_watch_count\t%d\n", n))
+		})
+	}
 	u.must("cp", "/moved/00000", "/moved/copy")
 	w.next("children changed /moved")
+	awaitWatches(2)
 	u.must("mv", "/moved", "/again")
 	w.next("children changed /moved")
 	w.next("deleted /moved")
+	awaitWatches(1)
 	u.must("cp", "/again/copy", "/moved")
 	w.next("created /moved: 0")
 }

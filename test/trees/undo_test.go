@@ -244,7 +244,7 @@ func TestRestoreUnderApache(t *testing.T) {
 func TestApacheFollowsRestore(t *testing.T) {
 	for _, line := range []string{ensemble.Line34, ensemble.Line39} {
 		t.Run(line, func(t *testing.T) {
-			java, config := ensemble.JavaOf(t, line), map[string]string{"tickTime": "2000"}
+			java, config := ensemble.JavaOf(t, line), map[string]string{"tickTime": "2000", "fastFailover": "false"}
 			e := ensemble.Start(t, ensemble.Options{Servers: 3, Idle: true, Patience: 10 * time.Second, Config: config,
 				Launch: func(sid int) ensemble.Launcher { return map[int]ensemble.Launcher{1: java}[sid] }})
 			for _, sid := range []int{2, 3} { // they elect a leader before the third one starts
