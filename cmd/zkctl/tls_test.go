@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/pkg/server"
@@ -52,14 +50,6 @@ func secureServer(t *testing.T, dir string) (port int) {
 	case err := <-ended:
 		ended <- nil
 		t.Fatal(err)
-	}
-	// The port is open a moment before the server serves.
-	r, deadline := noTerminal{t, dir}, time.Now().Add(time.Minute)
-	for r.run(io.Discard, io.Discard, "server", "status", filepath.Join(dir, "zoo.cfg")) != cmdutil.ExitOK {
-		if time.Now().After(deadline) {
-			t.Fatal("the server does not serve")
-		}
-		time.Sleep(10 * time.Millisecond)
 	}
 	return port
 }

@@ -310,6 +310,11 @@ func (s *Server) serve(outer context.Context) error {
 	if s.samples != nil {
 		run("samples", s.watchSamples)
 	}
+	if s.peer == nil { // a standalone server serves when its loops have answered; a failure ends ctx
+		limited, stop := context.WithTimeout(ctx, 10*time.Second)
+		_ = s.Alive(limited)
+		stop()
+	}
 	s.reportReady()
 	select {
 	case <-ctx.Done():

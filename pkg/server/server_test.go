@@ -68,10 +68,8 @@ func run(t testing.TB, dir string, port int, extra string) *running {
 	case err := <-ended:
 		t.Fatal(err)
 	}
-	if !strings.Contains(extra, "server.") { // its ports may be open a moment before it serves
-		for deadline := time.Now().Add(patience); !s.pipeline.Serving() && time.Now().Before(deadline); {
-			time.Sleep(time.Millisecond)
-		}
+	if !strings.Contains(extra, "server.") && !s.pipeline.Serving() {
+		t.Error("the standalone server is ready, but does not serve")
 	}
 	return r
 }
