@@ -22,7 +22,6 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/client"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 	"github.com/zkctl/zkctl/pkg/shell/trees"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -591,21 +590,11 @@ func TestOldServer(t *testing.T) {
 		return err
 	}, "-v", "/moved")
 	defer w.stop()
-	// The command sets a watch again after it has printed the event.
-	awaitWatches := func(n int) {
-		t.Helper()
-		ensemble.Eventually(t, "the next watch", func() bool {
-			text, err := fourletter.Ask(u.ctx, e.Addr(1), fourletter.Mntr)
-			return err == nil && strings.Contains(string(text), fmt.Sprintf("zk_watch_count\t%d\n", n))
-		})
-	}
 	u.must("cp", "/moved/00000", "/moved/copy")
 	w.next("children changed /moved")
-	awaitWatches(2)
 	u.must("mv", "/moved", "/again")
 	w.next("children changed /moved")
 	w.next("deleted /moved")
-	awaitWatches(1)
 	u.must("cp", "/again/copy", "/moved")
 	w.next("created /moved: 0")
 }

@@ -111,6 +111,7 @@ func (w *watcher) follow(ctx context.Context) error {
 // followOnce does the same with watches that report only one change. Several changes in quick succession may be one event.
 func (w *watcher) followOnce(ctx context.Context) error {
 	var own, kids *client.Watch
+	var events []client.Event // printed when the watches are set again, so that a reaction to them is seen
 	defer func() {
 		for _, watch := range []*client.Watch{own, kids} {
 			if watch != nil {
@@ -134,7 +135,12 @@ func (w *watcher) followOnce(ctx context.Context) error {
 		if kids != nil {
 			children = kids.Events()
 		}
-		var events []client.Event
+		for _, e := range events {
+			if err := w.print(ctx, e); err != nil {
+				return err
+			}
+		}
+		events = nil
 		fromChildren := func(e client.Event) {
 			kids = nil
 			if e.Type != client.EventDeleted { // the other watch reports this, too
@@ -162,11 +168,6 @@ func (w *watcher) followOnce(ctx context.Context) error {
 				return kids.Err()
 			}
 			fromChildren(e)
-		}
-		for _, e := range events {
-			if err := w.print(ctx, e); err != nil {
-				return err
-			}
 		}
 	}
 }
