@@ -60,7 +60,7 @@ func (k *keeper) run(ctx context.Context, e *engine, cmd Command) (Result, error
 	}
 	res, err := s.run(ctx, e, cmd)
 	switch {
-	case errors.Is(err, errOwnSession):
+	case errors.Is(err, errOwnSession) && s.status.code == exitUnusable:
 	case err == nil || errors.As(err, new(*ExitError)):
 		k.idle <- s
 	default:
