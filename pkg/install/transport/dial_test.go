@@ -267,12 +267,13 @@ func TestDialErrors(t *testing.T) {
 }
 
 func TestConnectionCut(t *testing.T) {
+	t.Parallel()
 	c := newClient(t)
 	s := startSSHD(t, []ssh.PublicKey{c.key.PublicKey()})
 	for what, cut := range map[string]func(*wire){"closed": func(w *wire) { w.conns.closeAll() }, "silent": func(w *wire) { close(w.silent) }} {
 		t.Run(what, func(t *testing.T) {
 			w := startWire(t, s.addr())
-			c.opts.KeepAlive, c.opts.Patience = 20*time.Millisecond, 500*time.Millisecond
+			c.opts.KeepAlive, c.opts.Patience = 20*time.Millisecond, longStall
 			c.know(t, fmt.Sprintf("[%s]:%s %s", w.host, w.port, ssh.MarshalAuthorizedKey(s.hostKeys[ssh.KeyAlgoED25519].PublicKey())))
 			h, err := c.dial(t, Target{Name: "zk1", Address: w.host, Port: number(w.port)})
 			must(t, err)

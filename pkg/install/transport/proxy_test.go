@@ -62,6 +62,7 @@ Host zk1
 }
 
 func TestProxyCommandFails(t *testing.T) {
+	t.Parallel()
 	c := newClient(t)
 	config := filepath.Join(c.home, ".ssh", "config")
 	c.opts.ConfigFiles = []string{config}
@@ -69,17 +70,23 @@ func TestProxyCommandFails(t *testing.T) {
 		{`sh -c 'echo "An error occurred (TargetNotConnected):" >&2; echo " %h is not connected." >&2; exit 254'`, "exit status 254: An error occurred (TargetNotConnected): zk1 is not connected."},
 		{"/no/such/program %h", "/no/such/program"},
 		{"true", "it ended"},
-		{"sh -c 'echo open https://login.example >&2; exec sleep 20'", "no answer within 300ms; ProxyCommand"},
-		{"sh -c 'echo open https://login.example >&2; exec sleep 20'", "says: open https://login.example"},
+		{"sh -c 'echo open https://login.example >&2; exec sleep 20'", "no answer within 4s; ProxyCommand"},
 	} {
 		must(t, os.WriteFile(config, []byte("\nProxyCommand "+tt.command+"\n"), 0o600))
 		begun := time.Now()
-		_, err := c.dial(t, Target{Name: "zk1", Address: "zk1", ConnectTimeout: 300 * time.Millisecond})
+		target, hangs := Target{Name: "zk1", Address: "zk1"}, strings.Contains(tt.command, "sleep")
+		if hangs {
+			target.ConnectTimeout = 4 * time.Second // the command must have printed its line by then
+		}
+		_, err := c.dial(t, target)
 		var p *problem.Problem
 		if !errors.As(err, &p) || !strings.Contains(err.Error(), tt.want) || !strings.Contains(err.Error(), config+":2") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v", tt.command, err)
 		}
-		if strings.Contains(tt.want, "300ms") && !strings.Contains(problem.Remedy(err), "ssh.connectTimeout") {
+		if hangs && err != nil && !strings.Contains(err.Error(), "says: open https://login.example") {
+			t.Errorf("%s: its output is missing: %v", tt.command, err)
+		}
+		if hangs && !strings.Contains(problem.Remedy(err), "ssh.connectTimeout") {
 			t.Errorf("%s: remedy %q", tt.command, problem.Remedy(err))
 		}
 		if took := time.Since(begun); took > 15*time.Second {
