@@ -96,10 +96,10 @@ func localInventory(t *testing.T, dir string, n int, ports []int, config string)
 	return parse(t, localText(dir, n, ports, config))
 }
 
-// localText returns the text of localInventory.
+// localText returns the text of localInventory. Without fastFailover, a stall of a busy machine causes no election.
 func localText(dir string, n int, ports []int, config string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "name: test\nconnection: local\npaths: {baseDir: %q, binary: %q}\nconfig:\n  clientPortAddress: 127.0.0.1\n  preAllocSize: 64\n%shosts:\n",
+	fmt.Fprintf(&b, "name: test\nconnection: local\npaths: {baseDir: %q, binary: %q}\nconfig:\n  clientPortAddress: 127.0.0.1\n  preAllocSize: 64\n  fastFailover: false\n%shosts:\n",
 		filepath.Join(dir, "{name}"), filepath.Join(dir, "bin", "zkctl"), config)
 	for i := range n {
 		fmt.Fprintf(&b, "  - {name: zk%d, address: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}}\n", i+1, ports[3*i], ports[3*i+1], ports[3*i+2])

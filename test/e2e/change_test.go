@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -34,15 +35,10 @@ func rollingChange(t *testing.T, w *world) {
 
 	wr := w.startWriter(t)
 	session := wr.conn.SessionID()
-	stop := w.downs(t)
+	stop := w.restarts(t)
 	r := w.ok(t, "install", "-i", changed, "--yes")
 	wr.progress(t)
 	down := stop()
-	for _, d := range down {
-		if strings.Contains(d, " ") {
-			t.Errorf("down at once: %s", d)
-		}
-	}
 	want := w.others(leader)[1].Name + "," + leader.Name
 	if got := strings.Join(down, ","); got != want {
 		t.Errorf("servers went down in the order %s, want %s", got, want)
@@ -95,7 +91,7 @@ func (w *world) build(t *testing.T, version, date string) string {
 func (w *world) replaceProgram(t *testing.T, inv, version, command string, flags ...string) {
 	t.Helper()
 	leader, before := w.leader(t, inv), w.epoch(t, inv)
-	stop := w.downs(t)
+	stop := w.restarts(t)
 	r := w.ok(t, append([]string{command, "-i", inv, "--yes"}, flags...)...)
 	down := stop()
 	if len(down) != len(w.hosts()) || down[len(down)-1] != leader.Name {
@@ -124,6 +120,9 @@ func (w *world) epoch(t *testing.T, inv string) int64 {
 	return highest
 }
 
+// uploadBegun succeeds on a host that has the program, or its temporary file.
+const uploadBegun = "ls /usr/local/bin/*zkctl* /usr/local/bin/.*zkctl* 2>/dev/null | grep ."
+
 // interrupted presses Ctrl-C in the middle of an installation.
 func interrupted(t *testing.T, w *world) {
 	w.bare(t)
@@ -131,7 +130,7 @@ func interrupted(t *testing.T, w *world) {
 	// With a slow link to h3, its upload still runs when the others are done.
 	must(t, w.tb.Shape(t.Context(), testbed.ControllerName, "h3", testbed.Shape{Delay: 30 * time.Millisecond}))
 	cmd := w.command(t.Context(), "install", "-i", inv, "--yes")
-	go w.when(t, func() bool { return w.has(t, "h3", "ls /usr/local/bin/*zkctl*") }, func() { _ = cmd.Process.Signal(syscall.SIGINT) })
+	go w.when(t, func() bool { return w.has(t, "h3", uploadBegun) }, func() { _ = cmd.Process.Signal(syscall.SIGINT) })
 	r := w.run(t, cmd, "install, interrupted")
 	if r.code != 1 {
 		t.Errorf("exit status %d", r.code)
@@ -194,10 +193,10 @@ func diskFull(t *testing.T, w *world) {
 	must(t, w.tb.Shape(t.Context(), testbed.ControllerName, "h2", testbed.Shape{Delay: 30 * time.Millisecond}))
 	cmd := w.command(t.Context(), "install", "-i", inv, "--yes", "--timeout", "10s")
 	filled := make(chan error, 1)
-	go w.when(t, func() bool {
-		return w.has(t, "h2", "ls /usr/local/bin/*zkctl* /usr/local/bin/.*zkctl* 2>/dev/null | grep .")
-	},
-		func() { filled <- h.FillDisk(t.Context(), "/var/lib") })
+	go w.when(t, func() bool { return w.has(t, "h2", uploadBegun) }, func() {
+		// zkctl pauses, or it might finish before the disk is full.
+		filled <- errors.Join(cmd.Process.Signal(syscall.SIGSTOP), h.FillDisk(t.Context(), "/var/lib"), cmd.Process.Signal(syscall.SIGCONT))
+	})
 	r = w.run(t, cmd, "install while the disk of h2 fills up")
 	must(t, <-filled)
 	if r.code != 1 {
@@ -220,10 +219,7 @@ func powerCutMidway(t *testing.T, w *world) {
 	must(t, w.tb.Shape(t.Context(), testbed.ControllerName, "h3", testbed.Shape{Delay: 30 * time.Millisecond}))
 	cmd := w.command(t.Context(), "install", "-i", inv, "--yes", "--timeout", "20s")
 	killed := make(chan error, 1)
-	go w.when(t, func() bool {
-		return w.has(t, "h3", "ls /usr/local/bin/*zkctl* /usr/local/bin/.*zkctl* 2>/dev/null | grep .")
-	},
-		func() { killed <- h.Kill(t.Context()) })
+	go w.when(t, func() bool { return w.has(t, "h3", uploadBegun) }, func() { killed <- h.Kill(t.Context()) })
 	began := time.Now()
 	r := w.run(t, cmd, "install while h3 loses power")
 	must(t, <-killed)

@@ -1,7 +1,10 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -56,7 +59,7 @@ func (w *world) isolate(t *testing.T, h *testbed.Host) {
 // cutFollower cuts a follower off while a client writes, and then restores the
 // network.
 func cutFollower(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.installedWith(t, inventorySpec{fastFailover: true})
 	wr := w.startWriter(t)
 	h := w.others(w.leader(t, inv))[0]
 	w.isolate(t, h)
@@ -78,7 +81,7 @@ func cutFollower(t *testing.T, w *world) {
 // cutLeader cuts the leader off: first in both directions, then only its
 // outgoing traffic, then only its incoming traffic.
 func cutLeader(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.installedWith(t, inventorySpec{fastFailover: true})
 	wr := w.startWriter(t)
 	old := w.leader(t, inv)
 	w.isolate(t, old)
@@ -111,13 +114,13 @@ func cutLeader(t *testing.T, w *world) {
 // powerCut cuts the power of the leader's host and boots it, then does the same
 // with all hosts.
 func powerCut(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.installedWith(t, inventorySpec{fastFailover: true})
 	wr := w.startWriter(t)
 	h := w.leader(t, inv)
 	must(t, h.Kill(t.Context()))
 	w.newLeader(t, inv, h)
 	wr.progress(t)
-	w.exits(t, 3, "status", "-i", inv, "--timeout", "1s")
+	w.degraded(t, "status", inv)
 	must(t, h.Boot(t.Context()))
 	w.healthy(t, inv)
 	wr.progress(t)
@@ -187,10 +190,15 @@ func (w *world) downs(t *testing.T) (stop func() []string) {
 			default:
 			}
 			var down []string
+			var last *testbed.Host
 			for _, h := range w.hosts() {
-				if !w.listens(t, h) {
-					down = append(down, h.Name)
+				if w.listens(t, h) {
+					continue
 				}
+				if last != nil && w.listens(t, last) { // it has come back between the two looks
+					down = down[:len(down)-1]
+				}
+				down, last = append(down, h.Name), h
 			}
 			if text := strings.Join(down, " "); text != "" && (len(all) == 0 || all[len(all)-1] != text) {
 				all = append(all, text)
@@ -198,6 +206,40 @@ func (w *world) downs(t *testing.T) (stop func() []string) {
 		}
 	}()
 	return func() []string { close(end); return <-seen }
+}
+
+// restarts records which servers restart until stop is called, which returns them in their order. They must go down one
+// after another, and once each. The order is that of their processes, because downs can miss a short restart.
+func (w *world) restarts(t *testing.T) (stop func() []string) {
+	t.Helper()
+	before, downs := w.startTimes(t), w.downs(t)
+	return func() (order []string) {
+		t.Helper()
+		seen, after := downs(), w.startTimes(t)
+		for name, start := range after {
+			if start != before[name] {
+				order = append(order, name)
+			}
+		}
+		slices.SortFunc(order, func(a, b string) int { return cmp.Compare(after[a], after[b]) })
+		missed := func(name string) bool { return !slices.Contains(seen, name) }
+		if !slices.Equal(seen, slices.DeleteFunc(slices.Clone(order), missed)) {
+			t.Errorf("the servers went down as %q, and started in the order %q", seen, order)
+		}
+		return order
+	}
+}
+
+// startTimes returns when the server of each host started, in ticks of the kernel that all hosts share.
+func (w *world) startTimes(t *testing.T) map[string]int64 {
+	t.Helper()
+	times := make(map[string]int64)
+	for _, h := range w.hosts() {
+		ticks, err := strconv.ParseInt(execIn(t, h, `cut -d' ' -f22 "/proc/$(cat "$1")/stat"`, pidFile), 10, 64)
+		must(t, err)
+		times[h.Name] = ticks
+	}
+	return times
 }
 
 // listens reports whether a server accepts client connections.

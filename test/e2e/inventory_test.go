@@ -74,7 +74,7 @@ hosts: [{name: zk1, address: 127.0.0.1}]
 func TestInitSecure(t *testing.T) {
 	d := newLocalUser(t)
 	d.exits(t, 0, "init", "--secure", "-f", "hosts.yaml", "127.0.0.1,127.0.0.1,127.0.0.1")
-	here := "connection: local\npaths: {baseDir: '~/zk/{name}'}\nconfig: {admin.enableServer: false}\nhosts:\n"
+	here := "connection: local\npaths: {baseDir: '~/zk/{name}'}\nconfig: {admin.enableServer: false, fastFailover: false}\nhosts:\n"
 	ports := freeport.Many(t, 9)
 	for i := range 3 {
 		here += fmt.Sprintf("- {name: zk%d, ports: {secureClient: %d, quorum: %d, election: %d}}\n", i+1, ports[i], ports[3+i], ports[6+i])

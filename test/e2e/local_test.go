@@ -64,7 +64,7 @@ func (d *localUser) run(ctx context.Context, t *testing.T, code int, text string
 	return r
 }
 
-// demoInventory returns inventory/local.yaml with free ports.
+// demoInventory returns inventory/local.yaml with free ports. A stall of a busy machine causes no election.
 func demoInventory(t *testing.T) string {
 	t.Helper()
 	text, err := os.ReadFile("../../inventory/local.yaml")
@@ -78,6 +78,7 @@ func demoInventory(t *testing.T) string {
 	if len(ports) != 0 {
 		t.Fatalf("inventory/local.yaml has %d ports, want 12", 12-len(ports))
 	}
+	changed = regexp.MustCompile(`  clientPortAddress.*\n`).ReplaceAllString(changed, "${0}  fastFailover: false\n")
 	path := filepath.Join(t.TempDir(), "local.yaml")
 	must(t, os.WriteFile(path, []byte(changed), 0o600))
 	return path

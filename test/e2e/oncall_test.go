@@ -57,9 +57,9 @@ func (w *world) checkDegraded(t *testing.T, inv string, servers []string) {
 	t.Helper()
 	follower := w.others(w.leader(t, inv))[0]
 	must(t, follower.Unplug(t.Context()))
-	r := w.exits(t, 3, "status", "-i", inv, "--timeout", "1s")
+	r := w.degraded(t, "status", inv)
 	says(t, r.stdout, follower.Name, "unreachable")
-	w.exits(t, 3, "leader", "-i", inv, "--timeout", "1s")
+	w.degraded(t, "leader", inv)
 	must(t, w.others(follower)[1].Unplug(t.Context()))
 	eventually(t, "a minority to say so", func() error {
 		if r := w.zkctl(t, "status", "-i", inv, "--timeout", "1s"); r.code != 4 {

@@ -55,7 +55,7 @@ func (d *desk) path(id int, name string) string {
 // write writes the inventory with more keys. The hosts whose ids are in away cannot be reached.
 func (d *desk) write(keys, away string) {
 	text := "name: desk\nconnection: local\npaths: {baseDir: '" + d.dir + "/{name}', binary: " + d.dir + "/bin/zkctl}\npurge: {enabled: false}\n" +
-		"config:\n  preAllocSize: 64\n  admin.enableServer: false\n" + keys + "\nhosts:\n"
+		"config:\n  preAllocSize: 64\n  fastFailover: false\n  admin.enableServer: false\n" + keys + "\nhosts:\n"
 	for i, p := range d.ports {
 		ports, more := fmt.Sprint("client: ", p[0]), ""
 		if strings.Contains(keys, "secureOnly") {

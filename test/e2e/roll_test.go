@@ -27,7 +27,7 @@ func installLocally(t *testing.T, more string) *localEnsemble {
 	t.Helper()
 	demo, err := os.ReadFile(demoInventory(t))
 	must(t, err)
-	e := &localEnsemble{newLocalUser(t), strings.Replace(string(demo), "\nconfig:\n", "\nconfig:\n  tickTime: 500\n  preAllocSize: 64\n", 1) + more}
+	e := &localEnsemble{newLocalUser(t), strings.Replace(string(demo), "\nconfig:\n", "\nconfig:\n  tickTime: 500\n  syncLimit: 10\n  preAllocSize: 64\n", 1) + more}
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()

@@ -142,6 +142,22 @@ func (w *world) exits(t *testing.T, code int, args ...string) result {
 	return r
 }
 
+// degraded waits until a command reports a quorum beside a silent host. The time limit is short, so a server that runs may
+// miss it too.
+func (w *world) degraded(t *testing.T, command, inv string) (r result) {
+	t.Helper()
+	eventually(t, "a degraded ensemble", func() error {
+		if r = w.zkctl(t, command, "-i", inv, "--timeout", "1s"); r.code == 4 {
+			return errors.New(r.all())
+		}
+		return nil
+	})
+	if r.code != 3 {
+		t.Fatalf("zkctl %s: exit status %d, want 3\n%s", command, r.code, r.all())
+	}
+	return r
+}
+
 // says checks that a text contains all words.
 func says(t *testing.T, text string, words ...string) {
 	t.Helper()
@@ -189,6 +205,9 @@ type inventorySpec struct {
 	ssh    string   // keys of ssh, in one line; "user: root" if empty
 	config []string // further keys of config
 	extra  string   // YAML for the top level
+
+	// fastFailover is for scenes that silence a server. In the others, a stall of a busy machine must not cause an election.
+	fastFailover bool
 }
 
 func (s inventorySpec) text(hosts []*testbed.Host) string {
@@ -200,6 +219,9 @@ func (s inventorySpec) text(hosts []*testbed.Host) string {
 	// With short ticks, a server that is cut off is dropped after 5 s.
 	for _, line := range append([]string{"tickTime: 500", "initLimit: 10", "syncLimit: 10"}, s.config...) {
 		fmt.Fprintf(&b, "  %s\n", line)
+	}
+	if !s.fastFailover {
+		b.WriteString("  fastFailover: false\n")
 	}
 	fmt.Fprintf(&b, "%s\nhosts:\n", s.extra)
 	for _, h := range hosts {
@@ -233,7 +255,13 @@ func (w *world) each(t *testing.T, do func(*testbed.Host) error) {
 // inventory.
 func (w *world) installed(t *testing.T) string {
 	t.Helper()
-	inv := w.inventory(t, inventorySpec{})
+	return w.installedWith(t, inventorySpec{})
+}
+
+// installedWith is installed for another inventory.
+func (w *world) installedWith(t *testing.T, spec inventorySpec) string {
+	t.Helper()
+	inv := w.inventory(t, spec)
 	w.ok(t, "install", "-i", inv, "--yes")
 	w.healthy(t, inv)
 	return inv

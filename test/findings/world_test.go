@@ -80,7 +80,7 @@ func (w *world) others(without ...*testbed.Host) []*testbed.Host {
 func (w *world) inventory(t *testing.T, extra map[string]string) {
 	t.Helper()
 	var b strings.Builder
-	fmt.Fprintf(&b, "name: findings\nssh: {user: root, connectTimeout: 3s}\n%s\nconfig:\n", extra[""])
+	fmt.Fprintf(&b, "name: findings\nssh: {user: root}\n%s\nconfig:\n", extra[""])
 	for _, line := range []string{"tickTime: 500", "initLimit: 20", "syncLimit: 10", "snapCount: 100", extra["config"]} {
 		fmt.Fprintf(&b, "  %s\n", line)
 	}

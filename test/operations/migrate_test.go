@@ -76,7 +76,7 @@ func adoptedWorld(t *testing.T, r *rand.Rand) *world {
 	b := apachebed.Start(t, apachebed.Options{Layout: layout, Plain: plain, ByAddress: true})
 	w := &world{tb: b.Testbed, site: b.Site, program: "/root/zkctl", log: &harness.Transcript{}}
 	w.operator = harness.Operator(t, w.tb, ensemble.Binary(t), w.program)
-	text := string(w.output(t, "adopt", b.Servers[0].Addr.String())) + "\nssh: {user: root, connectTimeout: 3s}\n"
+	text := string(w.output(t, "adopt", b.Servers[0].Addr.String())) + "\nssh: {user: root}\n"
 	harness.WriteFile(t, w.operator, strings.NewReader(text), inventory, "600")
 	return w
 }

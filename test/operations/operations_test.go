@@ -66,8 +66,11 @@ type members struct {
 
 func (m members) text(w *world) string {
 	var b strings.Builder
-	b.WriteString("name: operations\nssh: {user: root, connectTimeout: 3s}\nconfig:\n")
-	config := append([]string{"tickTime: 200", "initLimit: 50", "syncLimit: 10"}, m.config...)
+	b.WriteString("name: operations\nssh: {user: root}\nconfig:\n")
+	config := append([]string{"tickTime: 200", "initLimit: 50", "syncLimit: 25"}, m.config...)
+	if w.steady {
+		config = append(config, "fastFailover: false")
+	}
 	if m.reconfig {
 		config = append(config, "reconfigEnabled: true", `skipACL: "yes"`)
 	}
@@ -117,6 +120,7 @@ func play(t *testing.T, w *world, op operation, f fault) {
 	if op.engine != "" {
 		w = adoptedWorld(t, random(f.name+op.name))
 	}
+	w.steady = f.elections == 0
 	s := &scene{world: w, operation: op}
 	t.Cleanup(func() { w.report(t) })
 	if op.engine == "" {

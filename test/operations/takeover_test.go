@@ -35,7 +35,7 @@ func (m migration) write(t *testing.T, hosts ...string) {
 	text := fmt.Sprintf(`name: migration
 connection: local
 paths: {baseDir: '%[1]s/{name}', binary: %[1]s/bin/zkctl}
-config: {tickTime: 200, initLimit: 50, syncLimit: 10, preAllocSize: 1024, admin.enableServer: false}
+config: {tickTime: 200, initLimit: 50, syncLimit: 25, preAllocSize: 1024, admin.enableServer: false}
 hosts:
 %s`, m.dir, strings.Join(hosts, ""))
 	must(t, os.WriteFile(filepath.Join(m.dir, "hosts.yaml"), []byte(text), 0o600))

@@ -36,6 +36,7 @@ type world struct {
 	operator *testbed.Host
 	program  string // zkctl on the operator's machine
 	login    string // of the clients, as USER:PASSWORD; "" for none
+	steady   bool   // no fault hits a server, and a stall of a busy machine must not count as an election
 	log      *harness.Transcript
 	site     apachebed.Site // of the servers of Apache ZooKeeper, if there are any
 }
@@ -179,7 +180,7 @@ type serverReport struct {
 
 func (w *world) status(t *testing.T) (out report) {
 	t.Helper()
-	cmd := w.tb.SSH(t.Context(), "root", w.operator, w.program, "status", "-i", inventory, "-o", "json", "--timeout", "2s")
+	cmd := w.tb.SSH(t.Context(), "root", w.operator, w.program, "status", "-i", inventory, "-o", "json")
 	text, err := cmd.Output()
 	if json.Unmarshal(text, &out) != nil {
 		t.Fatalf("zkctl status: %v\n%s", err, text)

@@ -37,6 +37,8 @@ config:
   clientPortAddress: 127.0.0.1
   preAllocSize: 64
   tickTime: 500
+  syncLimit: 20
+  fastFailover: false
   reconfigEnabled: true
   audit.enable: true
   4lw.commands.whitelist: '*'

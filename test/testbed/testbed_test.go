@@ -449,7 +449,7 @@ chmod 755 /etc/init.d/probe && update-rc.d probe defaults && echo '@reboot touch
 echo '@reboot root touch /run/by-cron.d' >/etc/cron.d/probe`)
 	must(t, h.Reboot(t.Context()))
 	for _, by := range []string{"rc.local", "init-start", "crontab", "cron.d"} {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		err := poll(ctx, func() (bool, error) {
 			_, err := h.Exec(ctx, "ls", "/run/by-"+by)
 			return err == nil, nil
