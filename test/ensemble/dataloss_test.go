@@ -100,7 +100,7 @@ func TestGrowFromOne(t *testing.T) {
 // Then zk2 gets a new disk, and zk2 and zk3 are started. They are a majority,
 // but neither of them has the writes.
 func TestEmptiedServerHasNoVote(t *testing.T) {
-	e := Start(t, Options{Servers: 3})
+	e := Start(t, Options{Servers: 3, Config: Steady(nil)})
 	createMany(t, e.Addr(1), "before", 5)
 	e.Stop(3)
 	createMany(t, e.Addr(e.WaitLeader()), "n", 50)
@@ -128,7 +128,7 @@ func TestEmptiedServerHasNoVote(t *testing.T) {
 // because of its later epoch, and the writes that the others had acknowledged
 // were lost.
 func TestOldServerIsKeptOut(t *testing.T) {
-	e := Start(t, Options{Servers: 3})
+	e := Start(t, Options{Servers: 3, Config: Steady(nil)})
 	for range 3 { // later epochs
 		e.Kill(e.WaitLeader())
 		e.WaitLeader()

@@ -60,7 +60,7 @@ func differs(s fourletter.Status) (c condition.Condition, set bool) {
 // status returns the output and the exit status of zkctl status.
 func status(t *testing.T, e *Ensemble) (string, int) {
 	t.Helper()
-	out, err := exec.Command(Binary(t), "status", "--timeout", "2s", "--servers", strings.Join(e.Addrs(), ",")).Output()
+	out, err := exec.Command(Binary(t), "status", "--timeout", "10s", "--servers", strings.Join(e.Addrs(), ",")).Output()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestWrongTreeBesideJava(t *testing.T) {
 func replaceWrongTree(t *testing.T, o Options) {
 	// This is long enough to see the server on its own before it looks for a
 	// leader.
-	o.Config = map[string]string{"tickTime": "1000", "syncLimit": "3"}
+	o.Config = map[string]string{"tickTime": "1000", "syncLimit": "3", "fastFailover": "false"}
 	e := Start(t, o)
 	leader := e.WaitLeader()
 	if o.Launch != nil && leader != 3 { // of two servers with the same history, the one with the higher sid is elected
@@ -240,7 +240,7 @@ func TestTreesThatDifferWait(t *testing.T) {
 }
 
 func waitForOperator(t *testing.T, wrong []int) {
-	e := Start(t, Options{Servers: 3, Config: map[string]string{"syncLimit": "5"}})
+	e := Start(t, Options{Servers: 3, Config: map[string]string{"syncLimit": "5", "fastFailover": "false"}})
 	c := client(t, e.Addr(e.WaitLeader()))
 	create(t, c, "/a")
 	c.Close()
@@ -251,7 +251,7 @@ func waitForOperator(t *testing.T, wrong []int) {
 	for _, sid := range wrong {
 		writeWrongTree(t, e, sid, "/a")
 	}
-	e.Restart(3) // first, so that it is elected
+	startServing(t, e, 3, 1) // without server 2, so that 3 is elected
 	e.RestartAll()
 	if leader := e.WaitLeader(); leader != 3 {
 		t.Fatalf("server %d leads", leader)

@@ -174,7 +174,7 @@ func TestReplacedServerReturns(t *testing.T) {
 // server with its id. No member notices more than a warning.
 func TestSecondServerWithAnID(t *testing.T) {
 	const second = 4
-	e := machines(t, 4)
+	e := Start(t, Options{Servers: 4, Idle: true, Direct: true, Config: Steady(nil)})
 	setMembers(t, e, members{1: 1, 2: 2, 3: 3}, 1, 2, 3)
 	startServing(t, e, 1, 2, 3)
 	createMany(t, e.Addr(1), "n", 5)

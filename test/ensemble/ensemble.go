@@ -62,6 +62,14 @@ type Options struct {
 	Joiners int
 }
 
+// Steady returns config with settings under which a server that stalls on a busy machine keeps its role.
+// It is for tests in which no server falls silent on purpose.
+func Steady(config map[string]string) map[string]string {
+	keys := map[string]string{"syncLimit": "50", "fastFailover": "false"}
+	maps.Copy(keys, config)
+	return keys
+}
+
 // An Ensemble is a set of servers that run on this machine. Its methods are
 // safe for concurrent use, but those that start, stop or signal a server must
 // not be called concurrently for the same one. Methods end the test when they
@@ -323,17 +331,15 @@ func Eventually(t testing.TB, what string, condition func() bool) {
 	}
 }
 
-// Follower returns the sid of a follower, the lowest one. Call it only while
-// all servers serve.
+// Follower waits for a follower, and returns the lowest sid of one.
 func (e *Ensemble) Follower() int {
 	e.t.Helper()
-	for _, s := range e.servers[:e.voters] {
-		if st := s.role(); st.Role == fourletter.ModeFollower {
-			return s.sid
-		}
-	}
-	e.t.Fatal("there is no follower")
-	return 0
+	var sid int
+	Eventually(e.t, "a follower", func() bool {
+		sid = 1 + slices.IndexFunc(e.servers[:e.voters], func(s *server) bool { return s.role().Role == fourletter.ModeFollower })
+		return sid != 0
+	})
+	return sid
 }
 
 // check ends the test if err is not nil.

@@ -189,6 +189,10 @@ func TestFilesGoneUnderEnsemble(t *testing.T) {
 func TestPurgeIsNoLoss(t *testing.T) {
 	e := Start(t, Options{Config: map[string]string{"snapCount": "20", "preAllocSize": "64", "tickTime": "10", "maxSessionTimeout": "20000"}})
 	stop := keepCreating(t, e, "n")
+	Eventually(t, "more snapshots than a purge keeps", func() bool {
+		files, _ := filepath.Glob(filepath.Join(e.Dir(1), "zkdata", "version-2", "snapshot.*"))
+		return len(files) > 4
+	})
 	for range 10 {
 		if out, err := exec.Command(Binary(t), "purge", "--config", filepath.Join(e.Dir(1), "zoo.cfg")).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)

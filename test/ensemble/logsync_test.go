@@ -122,9 +122,9 @@ func TestDiffFromLog(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run("factor "+c.factor+" force "+c.force, func(t *testing.T) {
-			e := Start(t, Options{Servers: 3, Config: map[string]string{
+			e := Start(t, Options{Servers: 3, Config: Steady(map[string]string{
 				"snapshotSizeFactor": c.factor, "forceSnapshotSync": c.force, "forceSync": "no",
-			}})
+			})})
 			leader, behind := e.WaitLeader(), e.Follower()
 			if got := lag(t, e, leader, behind, "/missed"); got != c.want {
 				t.Errorf("brought up to date by %s, want %s:\n%s", got, c.want, e.Log(leader))
@@ -139,7 +139,7 @@ func TestDiffFromLog(t *testing.T) {
 func TestDiffFromLogToJava(t *testing.T) {
 	java := Java(t)
 	e := Start(t, Options{
-		Servers: 3, Patience: 5 * time.Second, Config: map[string]string{"snapshotSizeFactor": "0", "forceSync": "no"},
+		Servers: 3, Patience: 5 * time.Second, Config: Steady(map[string]string{"snapshotSizeFactor": "0", "forceSync": "no"}),
 		Launch: func(sid int) Launcher {
 			if sid == 1 {
 				return java
@@ -156,6 +156,7 @@ func TestDiffFromLogToJava(t *testing.T) {
 		if got := lag(t, e, leader, behind, parent); got != Diff {
 			t.Errorf("brought up to date by %s, want %s:\n%s", got, Diff, e.Log(leader))
 		}
+		e.WaitLevel() // or Apache's server may have the longest history
 		e.Stop(leader)
 		e.Restart(leader)
 		e.WaitAll()

@@ -150,22 +150,26 @@ func (s *server) died() error {
 }
 
 // status asks the server for its status.
-func (s *server) status(without ...string) fourletter.Status {
+func (s *server) status() fourletter.Status { return s.ask(10 * time.Second) }
+
+func (s *server) ask(limit time.Duration, without ...string) fourletter.Status {
 	if !s.responsive() {
 		return fourletter.Status{Address: s.address, State: fourletter.Unreachable}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	return fourletter.StatusFrom(s.address, func(word string) ([]byte, error) {
 		if slices.Contains(without, word) {
 			return nil, fourletter.ErrNotWhitelisted
 		}
-		return fourletter.Client{}.Ask(ctx, s.address, word)
+		return fourletter.Client{Timeout: limit}.Ask(ctx, s.address, word)
 	})
 }
 
 // role returns a status with only the state, the role and the zxid. The rest is expensive for a new JVM.
-func (s *server) role() fourletter.Status { return s.status(fourletter.Mntr, fourletter.Envi) }
+func (s *server) role() fourletter.Status {
+	return s.ask(2*time.Second, fourletter.Mntr, fourletter.Envi)
+}
 
 // logTail returns the last lines of the log, at most n. It omits the lines that
 // clients and stack traces produce by the hundred.

@@ -75,7 +75,7 @@ func dataFiles(t *testing.T, e *Ensemble, sid int, pattern string) (here, aside 
 }
 
 func TestRejoinAfterCorruption(t *testing.T) {
-	e := Start(t, Options{Servers: 3})
+	e := Start(t, Options{Servers: 3, Config: Steady(nil)})
 	e.WaitAll()
 	victim := e.Follower()
 	c := client(t, e.Addr(e.WaitLeader()))
@@ -83,6 +83,8 @@ func TestRejoinAfterCorruption(t *testing.T) {
 		create(t, c, fmt.Sprintf("/n%d", i))
 	}
 	c.Close()
+	e.WaitLevel()
+
 	out, err := rejoin(t, e, victim, "--yes")
 	if err == nil || !strings.Contains(out, "runs") && !strings.Contains(out, "uses the directory") {
 		t.Fatalf("while it runs: %v\n%s", err, out)
@@ -132,7 +134,7 @@ func TestRejoinAfterCorruption(t *testing.T) {
 // write, while the other one is down. The third server lacks the write, so it
 // must not become leader with the vote of the server without history.
 func TestRejoinHasNoVote(t *testing.T) {
-	e := Start(t, Options{Servers: 3})
+	e := Start(t, Options{Servers: 3, Config: Steady(nil)})
 	e.WaitAll()
 	leader := e.WaitLeader()
 	forgetful := e.Follower()

@@ -59,7 +59,7 @@ func FuzzSyncWatch(f *testing.F) {
 // TestSyncsAreSeen: the relays see how a learner gets the transactions that it
 // missed.
 func TestSyncsAreSeen(t *testing.T) {
-	e := Start(t, Options{Servers: 3})
+	e := Start(t, Options{Servers: 3, Config: Steady(nil)})
 	leader, behind := e.WaitLeader(), e.Follower()
 	c := client(t, e.Addr(leader))
 	defer c.Close()
