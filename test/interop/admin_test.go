@@ -26,7 +26,7 @@ const adminPort = 8080
 // startWithAdmin starts an ensemble of zkctl servers with AdminServers.
 func startWithAdmin(t *testing.T, o ensemble.Options) *ensemble.Ensemble {
 	t.Helper()
-	o.Idle = true
+	o.Idle, o.Config = true, ensemble.Steady(o.Config)
 	e := ensemble.Start(t, o)
 	for sid := 1; sid <= e.Len(); sid++ {
 		f, err := os.OpenFile(filepath.Join(e.Dir(sid), "zoo.cfg"), os.O_APPEND|os.O_WRONLY, 0)
@@ -192,6 +192,7 @@ func TestRestoreEnsemble(t *testing.T) {
 	if _, err := c.Create("/kept", []byte("first"), 0, zk.WorldACL(zk.PermAll)); err != nil {
 		t.Fatal(err)
 	}
+	e.WaitLevel()
 	resp, snapshot := adminAsk(t, http.MethodGet, e.Addr(e.WaitLeader()), "snapshot?streaming=true", nil)
 	if resp.StatusCode != http.StatusOK {
 		t.Fatalf("%d: %s", resp.StatusCode, snapshot)

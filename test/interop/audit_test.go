@@ -54,7 +54,7 @@ var auditLine = regexp.MustCompile(`(INFO|ERROR) .*audit\.Slf4jAuditLogger[: -]+
 // this is logged, too.
 func audited(t *testing.T, e *ensemble.Ensemble, read func(*ensemble.Ensemble, int) string) map[string][]string {
 	t.Helper()
-	leader, follower := e.Leader(), e.Follower()
+	leader, follower := e.WaitLeader(), e.Follower()
 	askAll(t, e.Addr(follower))
 	e.WaitLevel()
 	lines := map[string][]string{}

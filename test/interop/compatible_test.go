@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/jute"
@@ -37,7 +36,7 @@ func newerWrites(t *testing.T, address string) string {
 		{proto.OpMulti, multi(proto.OpCreateContainer, container)},
 		{proto.OpMulti, multi(proto.OpCreateTTL, ttl)},
 	} {
-		r := openRaw(t, address, 4*time.Second)
+		r := openRaw(t, address, rawTimeout)
 		r.send(1, w.op, w.body)
 		fmt.Fprintf(&answers, "%v: %d\n", w.op, r.receive().Err)
 	}
@@ -62,7 +61,7 @@ func TestCompatibleWith34(t *testing.T) {
 	o.Config["compatibleWith"], o.Config["snapshot.compression.method"] = "3.4.13", "gz"
 	e := ensemble.Start(t, o)
 	e.RestartAll()
-	r := openRaw(t, e.Addr(1), 4*time.Second)
+	r := openRaw(t, e.Addr(1), rawTimeout)
 	const znodes = 150 // more than snapCount
 	for i := range int32(znodes) {
 		r.call(i+1, proto.OpCreate, createBody(fmt.Sprint("/n", i), numbered(int(i)), 0))
@@ -78,7 +77,7 @@ func TestCompatibleWith34(t *testing.T) {
 	for len(large) < jute.DefaultMaxBuffer-200 {
 		large = append(multiHeader(large, int32(proto.OpCreate), false), createBody("/s", make([]byte, 100), proto.ModePersistentSequential)...)
 	}
-	r = openRaw(t, e.Addr(1), 4*time.Second)
+	r = openRaw(t, e.Addr(1), rawTimeout)
 	r.send(1, proto.OpMulti, multiHeader(large, -1, true))
 	if a := r.receive(); a.Err != proto.ErrBadArguments {
 		t.Errorf("a long multi: %v, want %v", a.Err, proto.ErrBadArguments)
@@ -94,7 +93,7 @@ func TestCompatibleWith34(t *testing.T) {
 	if n := e.Status(1).NodeCount; n != znodes+6 { // /last, the root twice, and /zookeeper with two children
 		t.Errorf("3.4 has %d znodes, want %d", n, znodes+6)
 	}
-	sameBytes(t, "/last", dataOf(openRaw(t, e.Addr(1), 4*time.Second).call(1, proto.OpGetData, pathWatch("/last", false))), numbered(7))
+	sameBytes(t, "/last", dataOf(openRaw(t, e.Addr(1), rawTimeout).call(1, proto.OpGetData, pathWatch("/last", false))), numbered(7))
 	wantAnswersOf34(t, "3.4", e.Addr(1))
 }
 
@@ -105,7 +104,7 @@ func TestLeaderSpares34Follower(t *testing.T) {
 	e := ensemble.Start(t, k.options(0))
 	removeRelays(t, e)
 	e.RestartAll()
-	openRaw(t, e.Addr(1), 4*time.Second).call(1, proto.OpCloseSession, nil)
+	openRaw(t, e.Addr(1), rawTimeout).call(1, proto.OpCloseSession, nil)
 	e.WaitLevel()
 	e.KillAll()
 	e.Restart(2)
@@ -115,19 +114,21 @@ func TestLeaderSpares34Follower(t *testing.T) {
 	e.RestartAll()
 
 	// Until the first write, 3.4 reports a zxid of the previous epoch.
-	if now := fourletter.Evaluate([]fourletter.Status{e.Status(1), e.Status(2), e.Status(3)}, 3); now.Verdict != fourletter.Healthy {
-		t.Errorf("after the election: %v", now.Reasons)
-	}
+	ensemble.Eventually(t, "a healthy ensemble", func() bool {
+		now := fourletter.Evaluate([]fourletter.Status{e.Status(1), e.Status(2), e.Status(3)}, 3)
+		t.Logf("after the election: %v", now.Reasons)
+		return now.Verdict == fourletter.Healthy
+	})
 	wantAnswersOf34(t, "the leader", e.Addr(leader))
 	wantAnswersOf34(t, "the follower", e.Addr(5-leader))
-	r := openRaw(t, e.Addr(1), 4*time.Second)
+	r := openRaw(t, e.Addr(1), rawTimeout)
 	r.call(1, proto.OpCreate, createBody("/plain", nil, 0))
 	if strings.Contains(e.Log(1), "Exception when following") {
 		t.Error("3.4 has left the leader")
 	}
 
 	e.Kill(1)
-	r = openRaw(t, e.Addr(leader), 4*time.Second)
+	r = openRaw(t, e.Addr(leader), rawTimeout)
 	ensemble.Eventually(t, "a container without 3.4", func() bool {
 		r.send(1, proto.OpCreateContainer, createBody("/container", nil, proto.ModeContainer))
 		return r.receive().Err == proto.OK

@@ -130,6 +130,15 @@ func (c *goClient) exists(path string) bool {
 	return found
 }
 
+// stays reports whether the ephemeral znode of a closed session remains. go-zk's Close returns
+// after a second even without an answer. The wait ends before the session could expire.
+func (c *goClient) stays(path string) bool {
+	c.t.Helper()
+	began := time.Now()
+	ensemble.Eventually(c.t, path+" to go", func() bool { return !c.exists(path) || time.Since(began) > sessionTimeout/3 })
+	return c.exists(path)
+}
+
 func (c *goClient) sync() {
 	c.t.Helper()
 	must(c.Sync("/"))(c.t)
@@ -406,7 +415,7 @@ func TestGoLeaderKilled(t *testing.T) {
 	}
 	atLeader.Close()
 	atFollower.sync()
-	if atFollower.exists("/leader") {
+	if atFollower.stays("/leader") {
 		t.Error("an ephemeral outlives its closed session")
 	}
 }
@@ -434,7 +443,7 @@ func TestGoObserver(t *testing.T) {
 	goMulti(t, c)
 	c.Close()
 	other.sync()
-	if other.exists("/e") {
+	if other.stays("/e") {
 		t.Error("an ephemeral outlives its session, closed at the observer")
 	}
 	e.Kill(4)

@@ -178,6 +178,7 @@ func (c *crowd) killLeader(sids ...int) (killed int) {
 // election may take longer than the default hold time if the machine is busy.
 func holding(milliseconds string) ensemble.Options {
 	o := options(3)
+	delete(o.Config, "fastFailover")
 	o.Config["tickTime"], o.Config["initLimit"], o.Config["syncLimit"] = "2000", "10", "5"
 	if milliseconds != "" {
 		o.Config["clientHoldTime"] = milliseconds

@@ -155,7 +155,8 @@ func TestMixedEnsembles(t *testing.T) {
 }
 
 func (l lineup) play(t *testing.T) {
-	m := newMixture(t, l.voters, l.observers)
+	silence := slices.ContainsFunc(l.steps, func(s step) bool { return s.how.name == "paused" || s.how.name == "cut off" })
+	m := newMixture(t, l.voters, l.observers, silence)
 	steps := l.steps
 	if m.k.of(m.e.WaitLeader()) != ours { // the first step has to start with a zkctl leader, too
 		steps = slices.Concat([]step{{ours, losses()[0]}}, steps)
@@ -201,7 +202,7 @@ func settle(t *testing.T, e *ensemble.Ensemble, ws *writers, movingClients map[i
 	for _, r := range movingClients {
 		r.Close()
 		last.sync()
-		if last.exists(r.ephemeral) {
+		if last.stays(r.ephemeral) {
 			t.Errorf("%s outlives its session, which was closed", r.ephemeral)
 		}
 	}

@@ -119,6 +119,7 @@ func (k *kinds) any(of kind) bool {
 func (k *kinds) options(observers int) ensemble.Options {
 	o := options(len(k.kind) - observers)
 	o.Observers = observers
+	delete(o.Config, "fastFailover") // the default must work beside Apache's servers
 	o.Config["snapCount"], o.Config["extendedTypesEnabled"], o.Config["initLimit"] = "100", "true", "25"
 	o.Launch = func(sid int) ensemble.Launcher {
 		return func(config string) *exec.Cmd { return k.launch[k.of(sid)](config) }
@@ -138,11 +139,14 @@ func (k *kinds) start(t *testing.T) *ensemble.Ensemble {
 }
 
 // startRelayed starts servers that can be cut off. This many of them are
-// observers.
-func (k *kinds) startRelayed(t *testing.T, observers int) *ensemble.Ensemble {
+// observers. If silence is set, they notice a silent server soon.
+func (k *kinds) startRelayed(t *testing.T, observers int, silence bool) *ensemble.Ensemble {
 	t.Helper()
 	o := k.options(observers)
 	o.Patience = 5 * time.Second
+	if silence {
+		delete(o.Config, "syncLimit")
+	}
 	e := ensemble.Start(t, o)
 	e.RestartAll()
 	createCommonZnodes(t, dial(t, e.Addr(1)), !k.any(apache34))

@@ -45,10 +45,10 @@ type mixture struct {
 
 // newMixture starts servers of these kinds with relays between them. The
 // observers get the last sids.
-func newMixture(t *testing.T, voters, observers []kind) *mixture {
+func newMixture(t *testing.T, voters, observers []kind, silence bool) *mixture {
 	t.Helper()
 	m := &mixture{t: t, k: newKinds(t, slices.Concat(voters, observers)), movingClients: make(map[int]*movingClient)}
-	m.e = m.k.startRelayed(t, len(observers))
+	m.e = m.k.startRelayed(t, len(observers), silence)
 	m.ws = startWriters(t, m.e)
 	m.ws.pace.Hurry(time.Hour) // writes must arrive during each synchronization
 	for sid := 1; sid <= m.e.Len(); sid++ {

@@ -103,7 +103,7 @@ func tail(s string, n int) string {
 // options returns the server options for client programs. Sessions last longer
 // than the faults that the tests cause.
 func options(servers int) ensemble.Options {
-	return ensemble.Options{Servers: servers, Config: map[string]string{"maxSessionTimeout": "40000"}}
+	return ensemble.Options{Servers: servers, Config: ensemble.Steady(map[string]string{"maxSessionTimeout": "40000"})}
 }
 
 // roll returns a function that kills and restarts each server in turn. So every

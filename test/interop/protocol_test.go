@@ -81,10 +81,12 @@ func TestSessionExpires(t *testing.T) {
 		r.call(1, proto.OpCreate, createBody("/e", nil, ephemeralFlag))
 		heard := time.Now()
 		watcher.sync()
-		_, _, gone, err := watcher.ExistsW("/e")
+		there, _, gone, err := watcher.ExistsW("/e")
 		wantErr(t, "ExistsW", err, nil)
 		_ = r.conn.Close() // without closeSession
-		<-gone
+		if there {
+			<-gone
+		}
 		after := time.Since(last)
 		t.Logf("expired %v after the last request; timeout %v, tick %v", after, timeout, ensemble.TickTime)
 		if after < timeout {

@@ -42,6 +42,7 @@ func reconfigurable(t *testing.T, launch func(sid int) ensemble.Launcher) *ensem
 
 func reconfigOptions(launch func(sid int) ensemble.Launcher) ensemble.Options {
 	o := options(3)
+	delete(o.Config, "fastFailover") // the default must work while the members change
 	o.Direct, o.Joiners, o.Launch = true, 2, launch
 	o.Config["reconfigEnabled"], o.Config["skipACL"], o.Config["initLimit"] = "true", "yes", "25"
 	return o

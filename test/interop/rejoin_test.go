@@ -31,7 +31,7 @@ func TestRejoinMixed(t *testing.T) {
 func rejoinMixed(t *testing.T, leads, other kind) {
 	const victim = 1
 	k := newKinds(t, []kind{ours, other, leads})
-	e := k.startRelayed(t, 0)
+	e := k.startRelayed(t, 0, false)
 	leader := e.WaitLeader()
 	if k.of(leader) != leads || leader == victim { // the others started later
 		e.Kill(leader)

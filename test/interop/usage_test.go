@@ -230,7 +230,10 @@ func TestUsagePipelinedHandshake(t *testing.T) {
 
 // Patroni changes its session's timeout by reconnecting with another value.
 func TestUsageSessionTimeoutChanged(t *testing.T) {
-	everywhere(t, program{}, func(t *testing.T, e *ensemble.Ensemble) {
+	p := program{config: map[string]string{"forceSync": "no"}} // an fsync may take longer than these sessions last
+	everywhere(t, p, func(t *testing.T, e *ensemble.Ensemble) {
+		watcher := openRaw(t, e.Addr(1), rawTimeout)
+		watcher.call(1, proto.OpCreate, createBody("/warm", nil, 0)) // the first write of a JVM is slow
 		first := openRaw(t, e.Addr(1), time.Second)
 		first.call(1, proto.OpCreate, createBody("/leader", nil, ephemeralFlag))
 		again := dialRaw(t, e.Addr(e.Len()))
@@ -244,8 +247,7 @@ func TestUsageSessionTimeoutChanged(t *testing.T) {
 		short := openRaw(t, e.Addr(1), time.Second)
 		short.call(1, proto.OpCreate, createBody("/short", nil, ephemeralFlag))
 		short.call(2, proto.OpSync, jute.AppendString(nil, "/"))
-		watcher := openRaw(t, e.Addr(1), rawTimeout)
-		watcher.call(1, proto.OpExists, pathWatch("/short", true))
+		watcher.call(2, proto.OpExists, pathWatch("/short", true))
 		_ = short.conn.Close()
 		if frame, err := watcher.read(); err != nil || !bytes.Contains(frame, []byte("/short")) {
 			t.Fatalf("want the event of an ephemeral that goes: % x, %v", frame, err)
@@ -257,7 +259,7 @@ func TestUsageSessionTimeoutChanged(t *testing.T) {
 		if err := shorter.readHandshake(); err != nil || shorter.session != first.session || shorter.timeout != 1000 {
 			t.Fatalf("session 0x%x of 0x%x, timeout %d, %v", shorter.session, first.session, shorter.timeout, err)
 		}
-		watcher.send(2, proto.OpExists, pathWatch("/leader", true))
+		watcher.send(3, proto.OpExists, pathWatch("/leader", true))
 		if a := watcher.receive(); a.Err == proto.ErrNoNode {
 			return // the client was faster
 		}
@@ -311,7 +313,7 @@ func TestUsageLeaderRace(t *testing.T) {
 // Solr stores several megabytes in a znode, with a higher jute.maxbuffer. This
 // data has to be replicated between the servers and to survive a restart.
 func TestUsageLargeState(t *testing.T) {
-	// On a busy machine, these megabytes take longer than the usual syncLimit of 2 s.
+	// On a busy machine, these megabytes may take longer than the usual syncLimit.
 	p := program{system: []string{"jute.maxbuffer=5000000"}, config: map[string]string{"syncLimit": "100"}}
 	everywhere(t, p, func(t *testing.T, e *ensemble.Ensemble) {
 		state := bytes.Repeat([]byte("0123456789abcdef"), 250_000)

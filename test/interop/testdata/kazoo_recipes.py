@@ -108,12 +108,13 @@ def barrier(base):
 
 
 def double_barrier(base):
-    counts = []
+    counts, inside = [], threading.Barrier(2)
     b1, b2 = one.DoubleBarrier(base, 2), two.DoubleBarrier(base, 2)
 
     def through(b):
         b.enter()
         counts.append(b.participating)
+        inside.wait(PATIENCE)  # leave removes the znodes that the other client may not have seen yet
         b.leave()
 
     threads = [start(through, b1), start(through, b2)]
