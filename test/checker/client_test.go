@@ -105,13 +105,13 @@ const sessionTimeout = 2 * time.Second
 // connect opens a client that tries all servers in turn, starting with first.
 func connect(t *testing.T, c cluster, first int) *zk.Conn {
 	t.Helper()
-	return connectTo(t, c, c.Addrs(), first)
+	return connectTo(t, c, c.Addrs(), first, sessionTimeout)
 }
 
 // connectTo opens a client that uses only some of a cluster's servers.
-func connectTo(t *testing.T, on cluster, addrs []string, first int) *zk.Conn {
+func connectTo(t *testing.T, on cluster, addrs []string, first int, timeout time.Duration) *zk.Conn {
 	t.Helper()
-	c, events, err := zk.Connect(addrs, sessionTimeout, zk.WithHostProvider(&servers{addrs: addrs, next: first}),
+	c, events, err := zk.Connect(addrs, timeout, zk.WithHostProvider(&servers{addrs: addrs, next: first}),
 		zk.WithLogger(silent{}), zk.WithLogInfo(false), zk.WithDialer(on.Dial))
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +139,8 @@ var open = zk.WorldACL(zk.PermAll)
 // prepare creates persistent znodes before the clients start.
 func prepare(t *testing.T, on cluster, paths ...string) {
 	t.Helper()
-	c := connect(t, on, 0)
+	c := connectTo(t, on, on.Addrs(), 0, ensemble.Patience)
+	defer c.Close()
 	for _, path := range paths {
 		if _, err := c.Create(path, nil, 0, open); err != nil {
 			t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -139,8 +140,10 @@ func outcome(stat *zk.Stat, data []byte, err error) output {
 
 // checkRegisters lets clients use registers under faults, and checks the
 // history.
-func checkRegisters(t *testing.T, servers int, faults func(*ensemble.Ensemble) []fault, fresh func(*zk.Conn) error) {
-	e := ensemble.Start(t, ensemble.Options{Servers: servers, Config: map[string]string{"snapCount": "2000"}})
+func checkRegisters(t *testing.T, servers int, config map[string]string, faults func(*ensemble.Ensemble) []fault, fresh func(*zk.Conn) error) {
+	keys := map[string]string{"snapCount": "2000"}
+	maps.Copy(keys, config)
+	e := ensemble.Start(t, ensemble.Options{Servers: servers, Config: keys})
 	on := processes{e}
 	prepare(t, on, "/r")
 	r := random(t)
@@ -219,14 +222,14 @@ func judge(t *testing.T, history []porcupine.Operation) {
 	t.Errorf("%v: open %s", err, path)
 }
 
-func TestRegistersOnThree(t *testing.T) { checkRegisters(t, 3, allFaults, barrier) }
+func TestRegistersOnThree(t *testing.T) { checkRegisters(t, 3, nil, allFaults, barrier) }
 
-func TestRegistersOnFive(t *testing.T) { checkRegisters(t, 5, allFaults, barrier) }
+func TestRegistersOnFive(t *testing.T) { checkRegisters(t, 5, nil, allFaults, barrier) }
 
 // If leaders are killed but not cut off, a read after a sync sees the latest
 // value.
 func TestRegistersReadBehindSync(t *testing.T) {
-	checkRegisters(t, 3, kills, func(c *zk.Conn) error {
+	checkRegisters(t, 3, ensemble.Steady(nil), kills, func(c *zk.Conn) error {
 		_, err := c.Sync("/r")
 		return err
 	})

@@ -18,10 +18,11 @@ func sameTrees(t *testing.T, on cluster) {
 	t.Helper()
 	conns := make([]*zk.Conn, on.Len())
 	for i := range conns {
-		conns[i] = connectTo(t, on, on.Addrs()[i:i+1], 0)
+		conns[i] = connectTo(t, on, on.Addrs()[i:i+1], 0, ensemble.Patience)
 	}
 	var why string
 	ensemble.Eventually(t, "all trees to be read", func() bool {
+		before := on.Status(1).Zxid
 		on.WaitLevel()
 		trees := make([]map[string]string, len(conns))
 		for i, c := range conns {
@@ -31,7 +32,7 @@ func sameTrees(t *testing.T, on cluster) {
 			}
 		}
 		why = difference(trees)
-		if why != "" && !level(on) {
+		if why != "" && (!level(on) || on.Status(1).Zxid != before) {
 			return false // something changed between the two walks
 		}
 		t.Logf("%d znodes, the same on %d servers", len(trees[0]), on.Len())
