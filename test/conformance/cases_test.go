@@ -91,6 +91,7 @@ func (s *script) own(target string) bool {
 // busy machine.
 func playCase(t *testing.T, p *player, target string, s *script, want string) string {
 	t.Helper()
+	p.want = want
 	tries := 1
 	if target != ours {
 		tries = 2

@@ -24,6 +24,7 @@ const defaultTimeout = 30000
 type player struct {
 	address string
 	control *client
+	want    string // the expected transcript of the next script, if it is known
 }
 
 // newPlayer connects to a server.
@@ -378,10 +379,14 @@ func (g *caseRun) connStep(st step) error {
 	return nil
 }
 
-// read shows everything that arrives until nothing more does.
+// read shows everything that arrives until nothing more does. It waits longer if an answer is expected.
 func (g *caseRun) read(c *client) {
 	for c.connected() {
-		frame := c.next(quiet)
+		within := quiet
+		if strings.HasPrefix(g.p.want, g.out.String()+"\t") {
+			within = replyPatience
+		}
+		frame := c.next(within)
 		if frame == nil {
 			break
 		}
