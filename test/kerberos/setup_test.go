@@ -50,7 +50,7 @@ func newSite(t *testing.T, k *kdc.KDC, servers int, apache ...int) *site {
 	t.Helper()
 	o := ensemble.Options{Servers: servers, Direct: servers > 1, Idle: true, Config: map[string]string{
 		"authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider", "sessionRequireClientSASLAuth": "true",
-		"maxSessionTimeout": "60000", "syncLimit": "25",
+		"maxSessionTimeout": "60000", "syncLimit": "25", "fastFailover": "false",
 	}}
 	if servers > 1 {
 		for _, key := range []string{"enableSasl", "learnerRequireSasl", "serverRequireSasl"} {
