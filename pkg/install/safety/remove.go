@@ -13,8 +13,8 @@ func (e ensemble) remove() Answer {
 	leave := e.filter(func(s Server) bool { return s.votes() && e.chosen(s) })
 	stay := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) })
 	stuck := e.filter(func(s Server) bool { return e.chosen(s) && !s.Reached && s.Mode == "leader" })
-	able := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && (s.Serves || s.hasData()) })
-	down := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && !s.Serves && !s.hasData() })
+	able := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && e.canServe(s) })
+	down := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && !e.canServe(s) })
 	switch {
 	case len(stay) == 0 && len(e.filter(func(s Server) bool { return !e.chosen(s) })) == 0:
 		return refuse("zkctl uninstall stops the whole ensemble and keeps its data", "no server would be left")

@@ -1,13 +1,17 @@
 package safety
 
-import "github.com/zkctl/zkctl/internal/humanize"
+import (
+	"slices"
+
+	"github.com/zkctl/zkctl/internal/humanize"
+)
 
 // replace allows a server to start empty in the place of one that lost its machine or its disk. The others must be able to
 // lead without it, because an empty server copies the data before it votes.
 func (e ensemble) replace() Answer {
 	voters := e.filter(Server.votes)
-	able := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && (s.Serves || s.hasData()) })
-	down := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && !s.Serves && !s.hasData() })
+	able := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && e.canServe(s) })
+	down := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && !e.canServe(s) })
 	gone := e.filter(e.chosen)
 	switch {
 	case len(able) >= majority(len(voters)):
@@ -24,6 +28,12 @@ func (e ensemble) replace() Answer {
 	}
 	return refuse("start "+names(down)+" first"+otherwise,
 		"%d of %d voters must serve, and %s %s not", majority(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
+}
+
+// canServe reports whether a server serves, or has data with which it could join those that do.
+func (e ensemble) canServe(s Server) bool {
+	keptOut := s.History != 0 && slices.ContainsFunc(e.all, func(o Server) bool { return o.Serves && o.History != 0 && o.History != s.History })
+	return s.Serves || s.hasData() && !keptOut
 }
 
 // hasData reports whether the server is known to have a database.
