@@ -290,10 +290,11 @@ func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostSta
 	if h.Files, err = datadir.List(ctx, m.host, dirs); err != nil {
 		return h, err
 	}
-	if h.Data == safety.Held {
+	if h.Data != safety.None { // a server without a transaction also votes with its history
 		if h.history, h.standaloneData, err = datadir.Origin(ctx, m.host, path.Join(h.current.Paths.DataDir, "version-2")); err != nil {
 			return h, err
 		}
+		h.standaloneData = h.standaloneData && h.Data == safety.Held
 	}
 	info, err := hostfile.Stat(ctx, m.host, initializeFile(v))
 	if err != nil {

@@ -126,6 +126,22 @@ func TestRepairAfterHostsReturn(t *testing.T) {
 	}
 }
 
+// Hosts that were lost before the first write have no transaction, but could still outvote the recovered server.
+func TestHostsReturnWithoutWrites(t *testing.T) {
+	const keys = "tls: {managed: true}"
+	d := newDesk(t, 3)
+	d.write(keys, "")
+	d.run(0, "install --yes")
+	d.server("stop", 2, 3)
+	d.write(keys, "23")
+	d.run(0, "recover --yes")
+	d.run(0, "znode create /after kept")
+	d.server("start", 2, 3)
+	d.write(keys, "")
+	says(t, d.run(0, "install --yes --revert"), "the data of zk2 were given up", "3 of 3 servers serve")
+	says(t, d.run(0, "znode get /after"), "kept")
+}
+
 func TestRepairRevertedMachines(t *testing.T) {
 	sample.Omit(t)
 	d := newDesk(t, 3)

@@ -16,6 +16,7 @@ func TestGivenUp(t *testing.T) {
 		dropped, safe bool
 	}{
 		{"lost before a recovery", safety.Server{Data: safety.Held, History: 1, Zxid: 5}, true, false},
+		{"lost before its first write", safety.Server{Data: safety.Fresh, History: 1}, true, false},
 		{"removed, with the same history", safety.Server{Data: safety.Held, History: 2, Zxid: 5}, true, true},
 		{"set aside", safety.Server{Data: safety.None}, true, true},
 		{"newer than the server that dropped it", safety.Server{Data: safety.Held, History: 3, Zxid: 20}, true, true},

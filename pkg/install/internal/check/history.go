@@ -12,7 +12,7 @@ import (
 // Displacing returns the servers that still have the history from before a recovery, and one with the newer history, which
 // they could outvote. hasDropped reports whether a server has taken an id out of its member list.
 func Displacing(facts []safety.Server, hasDropped func(server string, id int) bool) (kept safety.Server, old []string) {
-	known := slices.DeleteFunc(slices.Clone(facts), func(f safety.Server) bool { return f.Data != safety.Held || f.History == 0 })
+	known := slices.DeleteFunc(slices.Clone(facts), func(f safety.Server) bool { return f.History == 0 })
 	for _, kept := range known {
 		for _, f := range known {
 			if f.History != kept.History && f.Zxid < kept.Zxid && hasDropped(kept.Name, f.ID) {
