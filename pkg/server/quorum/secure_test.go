@@ -117,7 +117,7 @@ func TestElectionRequiresTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer idle.Close()
+	defer func() { _ = idle.Close() }()
 	plain := u.dial(greeting{sid: 2})
 	_, _ = plain.Write(jute.AppendBuffer(nil, appendNotification(nil, vote(1, 7), "")))
 	_, _ = io.Copy(io.Discard, plain)
