@@ -78,22 +78,36 @@ func (h *sshHost) start(t *testing.T, dir string) error {
 	shell := sshserver.Shell(func(cmd *exec.Cmd) {
 		cmd.Dir, cmd.Env = h.home, []string{"HOME=" + h.home, "PATH=/usr/bin:/bin"}
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: h.owner, Setsid: true}
-		// The search for earlier installations would find the servers of other tests, so it ends at its first line.
-		if line := &cmd.Args[2]; strings.Contains(*line, "/opt/kafka/config/zookeeper.properties") {
-			*line = strings.Replace(*line, "units=", "exit 0; units=", 1)
-		}
+		cmd.Args[2] = withoutSearch(cmd.Args[2])
 	})
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			go func() {
 				if _, chans, reqs, err := ssh.NewServerConn(conn, cfg); err == nil {
-					sshserver.Serve(chans, reqs, shell)
+					sshserver.Serve(chans, reqs, func(ch ssh.Channel, line string) { shell(searchless{ch}, line) })
 				}
 			}()
 		}
 	}()
 	return errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "id_ed25519"), pem.EncodeToMemory(block), 0o600),
 		os.WriteFile(filepath.Join(dir, "known_hosts"), []byte(knownhosts.Line([]string{l.Addr().String()}, signer.PublicKey())+"\n"), 0o600))
+}
+
+// withoutSearch ends the search for earlier installations at its first line, because it would find the servers of other
+// tests. The length of the script stays the same.
+func withoutSearch(script string) string {
+	if !strings.Contains(script, "/opt/kafka/config/zookeeper.properties") {
+		return script
+	}
+	return strings.Replace(script, "units=", "exit #", 1)
+}
+
+// searchless does the same to the input of a shell, where a short script arrives in one packet.
+type searchless struct{ ssh.Channel }
+
+func (s searchless) Read(b []byte) (int, error) {
+	n, err := s.Channel.Read(b)
+	return copy(b, withoutSearch(string(b[:n]))), err
 }
 
 func (h *sshHost) inventory(t *testing.T) []byte {

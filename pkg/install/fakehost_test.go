@@ -345,6 +345,10 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		return h.ownLock(script, args)
 	case lock.DropScript:
 		delete(h.files, path.Join(args[0], args[1]))
+	case changelog.ReadScript:
+		if f := h.files[path.Join(args[0], changelog.Name)]; f != nil {
+			return f.data, 0, nil
+		}
 	case changelog.Script:
 		return h.record(args[0], args[1] == "create", cmd.Stdin)
 	case driver.LinkedScript:

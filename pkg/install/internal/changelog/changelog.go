@@ -131,14 +131,14 @@ func Append(ctx context.Context, h driver.Host, v inventory.Server, text []byte,
 	return err
 }
 
-// readScript prints the last $2 lines of changes.log and its predecessor in the directory $1.
-const readScript = `[ -d "$1" ] || exit 0
+// ReadScript prints the last $2 lines of changes.log and its predecessor in the directory $1.
+const ReadScript = `[ -d "$1" ] || exit 0
 cd -- "$1" || exit 1
 for f in changes.log.1 changes.log; do if [ -e "$f" ]; then cat "$f" || exit 1; fi; done | tail -n "$2"`
 
 // Tail returns the last lines of a server's changes.log, oldest first.
 func Tail(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]byte, error) {
-	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", readScript, "sh", v.Paths.LogDir, strconv.Itoa(last)}, Reads: true})
+	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", ReadScript, "sh", v.Paths.LogDir, strconv.Itoa(last)}, Reads: true})
 	if err != nil {
 		var exit *transport.ExitError
 		if errors.As(err, &exit) {
