@@ -84,7 +84,12 @@ func (h *sshHost) start(t *testing.T, dir string) error {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			go func() {
 				if _, chans, reqs, err := ssh.NewServerConn(conn, cfg); err == nil {
-					sshserver.Serve(chans, reqs, func(ch ssh.Channel, line string) { shell(searchless{ch}, line) })
+					sshserver.Serve(chans, reqs, func(ch ssh.Channel, line string) {
+						if strings.Contains(line, "/bin/sh -s") { // not an upload: the program has the script too
+							ch = searchless{ch}
+						}
+						shell(ch, line)
+					})
 				}
 			}()
 		}
