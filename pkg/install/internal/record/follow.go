@@ -21,10 +21,14 @@ func (r Revision) WithMembers(own *inventory.Inventory) (*inventory.Inventory, e
 		return nil, err
 	}
 	remote := slices.ContainsFunc(before, func(v inventory.Server) bool { return v.Connection != inventory.ConnectLocal })
+	var most inventory.Purge // for a new name, which may be that of a renamed host
+	for _, v := range before {
+		most.Keep, most.KeepFor = max(most.Keep, v.Purge.Keep), max(most.KeepFor, v.Purge.KeepFor)
+	}
 	out := *own
 	out.Hosts = nil
 	for i, recorded := range current.Hosts {
-		h, purge := recorded, own.Purge
+		h, purge := recorded, most
 		h.Connection, h.TLS, h.SSH = now[i].Connection, inventory.TLS{}, inventory.SSH{User: h.SSH.User, Port: h.SSH.Port}
 		at := slices.IndexFunc(before, func(v inventory.Server) bool { return v.Name == now[i].Name })
 		if at >= 0 {
