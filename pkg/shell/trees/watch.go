@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -123,22 +124,20 @@ func (w *watcher) followOnce(ctx context.Context) error {
 		var err error
 		if own == nil {
 			if _, own, err = w.c.StatW(ctx, w.path); err != nil && !errors.Is(err, client.ErrNoNode) {
-				return err
+				return cmp.Or(w.printAll(ctx, events), err)
 			}
 		}
 		var children <-chan client.Event
 		if kids == nil {
 			if _, _, kids, err = w.c.ChildrenW(ctx, w.path); err != nil && !errors.Is(err, client.ErrNoNode) {
-				return err
+				return cmp.Or(w.printAll(ctx, events), err)
 			}
 		}
 		if kids != nil {
 			children = kids.Events()
 		}
-		for _, e := range events {
-			if err := w.print(ctx, e); err != nil {
-				return err
-			}
+		if err := w.printAll(ctx, events); err != nil {
+			return err
 		}
 		events = nil
 		fromChildren := func(e client.Event) {
@@ -170,6 +169,15 @@ func (w *watcher) followOnce(ctx context.Context) error {
 			fromChildren(e)
 		}
 	}
+}
+
+func (w *watcher) printAll(ctx context.Context, events []client.Event) error {
+	for _, e := range events {
+		if err := w.print(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (w *watcher) print(ctx context.Context, e client.Event) error {
