@@ -9,6 +9,8 @@ packages=(
   # real clients and Apache ZooKeeper beside ours
   javac:default-jdk-headless zookeeper libzookeeper-java python3-kazoo python3-pure-sasl libzookeeper-mt-dev gcc:gcc libc6-dev
   libcurator-recipes-java libcurator-discovery-java
+  # Apache's releases, and applications
+  mvn:maven
   # Kerberos; the tests start a KDC of their own
   krb5-kdc krb5-admin-server krb5-user python3-kerberos
   # logins with other shells, and with one-time codes for sudo
@@ -24,7 +26,7 @@ packages=(
   # the manual pages
   groff:groff-base
 )
-[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server mvn:maven) # applications
+[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server) # applications
 # A name like javac:default-jdk-headless asks for a command first.
 missing=()
 for p in "${packages[@]}"; do

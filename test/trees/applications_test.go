@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/internal/maven"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
@@ -168,16 +169,13 @@ log.cleaner.enable=false
 
 func TestUndoUnderKafka(t *testing.T) {
 	sample.Omit(t)
-	list := filepath.Join(t.TempDir(), "classpath")
-	mvn := exec.Command(need.Program(t, "mvn", "maven"), "-q", "-B", "-f", "testdata/kafka/pom.xml", "dependency:build-classpath", "-Dmdep.outputFile="+list)
-	out, failed := mvn.CombinedOutput()
-	jars, unread := os.ReadFile(list)
-	source, unknown := filepath.Abs("testdata/kafka/Load.java")
-	if err := errors.Join(failed, unread, unknown); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	jars := maven.ClassPath(t, "org.apache.kafka:kafka_2.13:3.9.1", "org.slf4j:slf4j-simple:1.7.36")
+	source, err := filepath.Abs("testdata/kafka/Load.java")
+	if err != nil {
+		t.Fatal(err)
 	}
 	java := func(args ...string) *program {
-		return launch(t, append([]string{"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", string(jars)}, args...)...)
+		return launch(t, append([]string{"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", jars}, args...)...)
 	}
 	ids := func(p *program) []string { return regexp.MustCompile(`(?m)^id \d+;$`).FindAllString(p.output(), -1) }
 	e, address := start(t, nil), freeport.Address(t)
