@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -10,9 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // filesRead returns the files that a server reads because keys in its zoo.cfg name them.
@@ -52,17 +49,11 @@ func auditDir(v inventory.Server, others []string) string {
 
 // auditFolder creates the directory of the audit log if it is missing. An existing one is the administrator's and is
 // not changed.
-func (p *planner) auditFolder(ctx context.Context, v inventory.Server) error {
+func (p *planner) auditFolder(v inventory.Server) {
 	file := auditFile(v)
-	if file == "" || slices.Contains(append(datadir.Of(v), v.Paths.LogDir, v.Paths.ConfDir), path.Dir(file)) {
-		return nil
+	if dir := path.Dir(file); file != "" && !slices.Contains(append(datadir.Of(v), v.Paths.LogDir, v.Paths.ConfDir), dir) && !p.m.anyExists(dir) {
+		p.directory(v, dir, p.m.metaFor(v, 0o750))
 	}
-	info, err := p.stat(ctx, path.Dir(file))
-	if err != nil || info != nil {
-		return err
-	}
-	user, group := p.m.owner(v)
-	return p.directory(ctx, v, path.Dir(file), transport.FileMeta{Mode: 0o750, Owner: user, Group: group})
 }
 
 // accessScript prints those of its arguments that the current user has no permission for: "r:FILE" stands for reading a
@@ -80,60 +71,50 @@ echo tried`
 
 // auditPermission returns the permission that the server's account needs for the audit log, as an argument of
 // accessScript. It returns "" if the account needs none.
-func (i *inspector) auditPermission(ctx context.Context, v inventory.Server) (string, error) {
+func (i *inspector) auditPermission(v inventory.Server) string {
 	file := auditFile(v)
 	if file == "" || slices.Contains(append(datadir.Of(v), v.Paths.LogDir), path.Dir(file)) {
-		return "", nil // install makes the account the owner of these directories
+		return "" // install makes the account the owner of these directories
 	}
-	for dir := path.Dir(file); ; dir = path.Dir(dir) {
-		info, err := hostfile.Stat(ctx, i.m.host, dir)
-		switch {
-		case err != nil:
-			return "", err
-		case info == nil:
-		case dir == path.Dir(file):
-			return "w:" + file, nil
-		default: // install creates the directories below
-			return "x:" + dir, nil
-		}
+	dir := path.Dir(file)
+	if i.m.anyExists(dir) {
+		return "w:" + file
 	}
+	for dir != "/" && !i.m.anyExists(dir) { // install creates the directories below
+		dir = path.Dir(dir)
+	}
+	return "x:" + dir
 }
 
 // denied returns the permissions (see accessScript) that the server's account does not have, and whether the account
 // exists. If it does not, the check runs as nobody.
-func (i *inspector) denied(ctx context.Context, v inventory.Server, uses []string) (denied []string, exists bool, err error) {
-	user, group := i.m.owner(v)
-	as := v
-	if user != "" {
-		out, err := i.m.output(ctx, "/bin/sh", "-c", accountScript, "sh", user, group)
-		if err != nil {
-			return nil, false, err
-		}
-		if exists = slices.Contains(strings.Fields(out), "user"); !exists {
-			as.Service.User, as.Service.Group = "nobody", "65534"
-		}
+func (i *inspector) denied(v inventory.Server, uses []string) (denied []string, exists bool) {
+	user, _ := i.m.owner(v)
+	if exists = user == ""; !exists {
+		exists, _ = i.m.hasAccount(v)
 	}
-	out, err := i.m.output(ctx, i.m.as(as, append([]string{"/bin/sh", "-c", accessScript, "sh"}, uses...))...)
-	exists = exists || user == ""
-	out, ran := strings.CutSuffix(out, "tried\n")
-	if err == nil && !ran && exists { // without the account, nobody may be missing too
-		err = &problem.Problem{Op: "check which files " + orLogin(user) + " can read", On: v.Name, Err: errors.New("no program could be run as that account"),
-			Do: "run this on the host: su -s /bin/sh " + orLogin(user) + " -c true"}
+	if !i.m.sure() {
+		return nil, exists
 	}
-	return splitLines(out), exists, err
+	if !exists {
+		v.Service.User, v.Service.Group = "nobody", "65534"
+	}
+	out, ran := strings.CutSuffix(i.m.output(i.m.as(v, shell(accessScript, uses...))...), "tried\n")
+	if !ran && exists { // without the account, nobody may be missing too
+		i.fail(&problem.Problem{Op: "check which files " + orLogin(user) + " can read", On: v.Name, Err: errors.New("no program could be run as that account"),
+			Do: "run this on the host: su -s /bin/sh " + orLogin(user) + " -c true"})
+	}
+	return splitLines(out), exists
 }
 
 // files checks that the server's account can use the files that zoo.cfg names. The user has to copy them to the host;
 // install creates only the directory of the audit log.
-func (i *inspector) files(ctx context.Context) error {
+func (i *inspector) files() {
 	for _, v := range i.m.servers {
 		keys := make(map[string]string)
 		var uses []string
 		for _, c := range filesRead(v) {
-			info, err := hostfile.Stat(ctx, i.m.host, c.Value)
-			if err != nil {
-				return err
-			}
+			info := i.m.stat(c.Value)
 			if info != nil {
 				uses = append(uses, "r:"+c.Value)
 				keys["r:"+c.Value] = c.Key
@@ -141,10 +122,7 @@ func (i *inspector) files(ctx context.Context) error {
 				i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s does not exist", c.Key, c.Value)
 			}
 		}
-		use, err := i.auditPermission(ctx, v)
-		if err != nil {
-			return err
-		}
+		use := i.auditPermission(v)
 		if use != "" {
 			uses = append(uses, use)
 			keys[use] = "auditlog.file"
@@ -152,10 +130,7 @@ func (i *inspector) files(ctx context.Context) error {
 		if len(uses) == 0 {
 			continue
 		}
-		denied, exists, err := i.denied(ctx, v, uses)
-		if err != nil {
-			return err
-		}
+		denied, exists := i.denied(v, uses)
 		for _, use := range denied {
 			i.deny(v, keys[use], use, exists)
 		}
@@ -163,7 +138,6 @@ func (i *inspector) files(ctx context.Context) error {
 			i.pass(v.Name, "%s can use the files named in zoo.cfg", orLogin(v.Service.User))
 		}
 	}
-	return nil
 }
 
 // deny reports a file that the server's account cannot use.

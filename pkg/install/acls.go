@@ -35,28 +35,34 @@ func aclRules(a inventory.Auth) ([]acltree.Rule, error) {
 
 // acls plans the ACLs of the inventory. They concern the whole ensemble, so the first machine has them. They are set last,
 // when the clients have logged in.
-func (p *planner) acls(ctx context.Context) error {
+func (p *planner) acls() {
 	a := p.state.auth
 	if a == nil || p.m != p.hosts.machines[0] {
-		return nil
+		return
 	}
-	rules, err := aclRules(p.hosts.servers[0].Auth)
-	if err != nil || len(rules) == 0 {
-		return err
+	rules, invalid := aclRules(p.hosts.servers[0].Auth)
+	if p.fail(invalid) || len(rules) == 0 {
+		return
 	}
 	for name, setup := range a.stages[len(a.stages)-1] {
 		if _, chosen := a.versions[name]; !chosen && a.goal.Clients != authplan.Off && (setup.Clients == authplan.Off || !a.found[name].Clients.Offers(a.clients)) {
-			p.events.report(Event{Phase: PhasePlan, Host: name, Kind: Note, What: "the ACLs are set when zkctl install has given this server the logins too"})
-			return nil
+			p.note(name, "the ACLs are set when zkctl install has given this server the logins too")
+			return
 		}
 	}
-	counts := p.countACLs(ctx, rules)
+	var counts []acltree.Count // nil if they cannot be compared yet
+	if len(p.state.serving) > 0 {
+		var unknown error
+		if counts, unknown = p.prober.countACLs(rules); unknown != nil {
+			p.note("", "it is unknown how many ACLs change: "+unknown.Error())
+		}
+	}
 	for i, rule := range rules {
-		what := fmt.Sprintf("set the ACL of %s and below to %s", rule.Path, aclText(rule.ACL))
+		risk, what := RiskDisruption, fmt.Sprintf("set the ACL of %s and below to %s", rule.Path, aclText(rule.ACL))
 		switch {
 		case counts == nil:
 		case counts[i].Missing:
-			what = fmt.Sprintf("create %s with the ACL %s", rule.Path, aclText(rule.ACL))
+			risk, what = "", fmt.Sprintf("create %s with the ACL %s", rule.Path, aclText(rule.ACL))
 		case counts[i].Differ == 0:
 			continue
 		case counts[i].Partial:
@@ -65,10 +71,8 @@ func (p *planner) acls(ctx context.Context) error {
 			what += fmt.Sprintf(" (znodes that change: %d)", counts[i].Differ)
 		}
 		h := p.stage(p.state.stages())
-		h.Changes = append(h.Changes, Change{Step: p.step, What: what,
-			apply: func(ctx context.Context) error { return p.prober.setACLs(ctx, rule, rules) }})
+		h.Changes = append(h.Changes, Change{Step: p.step, What: what, Risk: risk, apply: doSetACLs(p.prober, rule, rules)})
 	}
-	return nil
 }
 
 // aclText returns an ACL without digests of passwords.
@@ -81,26 +85,6 @@ func aclText(list []client.ACL) string {
 		entries = append(entries, e.ID.Scheme+":"+e.ID.ID+":"+acl.Letters(e.Perms))
 	}
 	return strings.Join(entries, ",")
-}
-
-// countACLs compares the znodes with each rule. It returns nil if that is not possible yet.
-func (p *planner) countACLs(ctx context.Context, rules []acltree.Rule) []acltree.Count {
-	if len(p.state.serving) == 0 {
-		return nil
-	}
-	counts := make([]acltree.Count, len(rules))
-	c, _, err := p.prober.client(ctx, Credentials{})
-	if err == nil {
-		defer func() { _ = c.Close() }() // if that fails, the session expires
-	}
-	for i := 0; i < len(rules) && err == nil; i++ {
-		counts[i], err = acltree.Compare(ctx, c, rules[i], rules)
-	}
-	if err != nil {
-		p.events.report(Event{Phase: PhasePlan, Kind: Note, What: "it is unknown how many ACLs change: " + err.Error()})
-		return nil
-	}
-	return counts
 }
 
 // setACLs applies one of the rules.

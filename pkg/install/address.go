@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"encoding/hex"
 	"net/netip"
 	"slices"
@@ -100,9 +99,9 @@ func (fl *fleet) listensOnAll(v inventory.Server) bool {
 
 // address checks that each server listens at an address that the servers on other machines can reach, and that no name
 // of another machine resolves to this one.
-func (i *inspector) address(context.Context) error {
+func (i *inspector) address() {
 	if i.m.traits == nil {
-		return nil
+		return
 	}
 	known := i.m.traits.addresses
 	for _, v := range i.m.servers {
@@ -116,7 +115,6 @@ func (i *inspector) address(context.Context) error {
 				"%s, the address of %s, resolves to %s here, which is this host itself", o.Address, o.Name, a)
 		}
 	}
-	return nil
 }
 
 func (i *inspector) ownAddress(v inventory.Server, known hostAddresses) {

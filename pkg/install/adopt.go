@@ -118,7 +118,7 @@ func (m adoptedMachine) Running(ctx context.Context) ([]oldinstall.Installation,
 	}
 	for _, in := range all {
 		if in.ConfigFile != "" {
-			m.events.report(Event{Phase: PhaseConnect, Host: name, Kind: Note, What: fmt.Sprintf("Apache ZooKeeper %s runs with %s (process %d)", in.Version, in.ConfigFile, in.PID)})
+			m.events.note(PhaseConnect, name, fmt.Sprintf("Apache ZooKeeper %s runs with %s (process %d)", in.Version, in.ConfigFile, in.PID))
 		}
 	}
 	return all, err

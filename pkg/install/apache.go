@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -23,79 +22,66 @@ func (m *machine) apache(v inventory.Server) driver.Apache {
 }
 
 // readApache is readServer for a host with Apache's server. The paths in current stay those of zkctl's.
-func (m *machine) readApache(ctx context.Context, v inventory.Server) (h hostState, err error) {
+func (m *machine) readApache(v inventory.Server) (h hostState) {
 	v.Engine = inventory.EngineApache
 	h.apache, h.current, m.current[v.Name] = true, v, v
-	if h.conf, err = m.readHostConfig(ctx, v.Apache.Config); err != nil {
-		return h, err
-	}
-	if h.Files, err = datadir.List(ctx, m.host, datadir.Of(driver.AsApache(v))); err != nil {
-		return h, err
-	}
+	h.conf = m.readHostConfig(v.Apache.Config)
+	h.Files = m.dataFiles(datadir.Of(driver.AsApache(v)))
 	if h.Data == safety.Held { // Apache's server does not update the number of the history
-		if _, h.standaloneData, err = datadir.Origin(ctx, m.host, path.Join(v.Apache.DataDir, "version-2")); err != nil {
-			return h, err
-		}
+		_, h.standaloneData = m.origin(path.Join(v.Apache.DataDir, "version-2"))
 	}
-	st, err := m.apache(v).Process(ctx)
-	h.runs = st.PID != 0
-	return h, err
+	h.runs = m.process(v).PID != 0
+	return h
 }
 
 // apacheFault returns why Apache's server would not start with its files, or "".
-func (m *machine) apacheFault(ctx context.Context, v inventory.Server) (string, error) {
-	conf, err := m.readHostConfig(ctx, v.Apache.Config)
+func (m *machine) apacheFault(v inventory.Server) string {
+	conf := m.readHostConfig(v.Apache.Config)
 	switch {
-	case err != nil:
-		return "", err
 	case conf.file == "":
-		return v.Apache.Config + " is missing", nil
+		return v.Apache.Config + " is missing"
 	case len(conf.members) < 2:
-		return "", nil
+		return ""
 	}
-	id, err := readID(ctx, m.host, driver.AsApache(v))
-	if err == nil && id == 0 {
-		return path.Join(v.Apache.DataDir, "myid") + " is missing", nil
+	if m.myID(driver.AsApache(v)) == 0 {
+		return path.Join(v.Apache.DataDir, "myid") + " is missing"
 	}
-	return "", err
+	return ""
 }
 
 // startApache is startInstalled for Apache's server.
-func (p *planner) startApache(ctx context.Context, v inventory.Server, again bool) error {
+func (p *planner) startApache(v inventory.Server, again bool) *Start {
 	runs := p.state.found[v.Name].runs
 	if runs && !again {
 		return nil
 	}
-	fault, err := p.m.apacheFault(ctx, v)
-	if fault != "" {
-		return &problem.Problem{Op: "start", On: v.Name, Err: errors.New(fault), Do: apacheRepair}
+	if fault := p.m.apacheFault(v); fault != "" {
+		p.refuse("start", v, fault, apacheRepair)
 	}
-	if err := errors.Join(err, p.m.apache(v).Check(ctx)); err != nil {
-		return err
-	}
-	start := Start{Server: v.Name, Restart: runs, Empty: p.startsEmpty(v), do: controller{m: p.m, v: v, turn: &turn{}}}
+	p.m.checkApache(v)
+	return p.requested(controller{m: p.m, v: v, turn: &turn{}}, runs)
+}
+
+// requested adds a start, or a restart that the user has asked for.
+func (p *planner) requested(c controller, runs bool) *Start {
+	start := p.addStart(Start{Server: c.v.Name, Restart: runs, Empty: p.startsEmpty(c.v), do: c})
 	if runs {
 		start.Why = "requested"
 	}
-	p.out.Starts = append(p.out.Starts, start)
-	return nil
+	return start
 }
 
 // apacheRepair is the advice if Apache's server lacks a file.
 const apacheRepair = "put the file back on the host, or correct the section apache of the inventory"
 
 // stopChosen is the step of zkctl stop.
-func (p *planner) stopChosen(ctx context.Context, v inventory.Server) error {
-	var err error
-	if runs := p.state.found[v.Name].runs; !runs {
-		err = CheckAdopted(ctx, p.m.host, v)
+func (p *planner) stopChosen(v inventory.Server) {
+	if !p.state.found[v.Name].runs {
+		p.m.checkAdopted(v)
 	} else if v.IsApache() {
-		err = p.m.apache(v).Check(ctx)
+		p.m.checkApache(v)
 	}
-	if err != nil {
-		return err
-	}
-	return p.stop(ctx, v)
+	p.stop(v)
 }
 
 // concernsApache reports whether a step of an installation or a removal is also for the hosts of Apache's servers.
@@ -117,13 +103,11 @@ func (fl *fleet) besideApache(j job) job {
 		if concernsApache(st) {
 			continue
 		}
-		j.steps[i].plan = func(p *planner, ctx context.Context) error {
-			if len(ofZkctl(p.m.servers)) == 0 {
-				return nil
+		j.steps[i].plan = func(p *planner) {
+			if p.skipsApache = true; len(ofZkctl(p.m.servers)) > 0 {
+				st.plan(p)
 			}
-			p.skipsApache = true
-			defer func() { p.skipsApache = false }()
-			return st.plan(p, ctx)
+			p.skipsApache = false
 		}
 	}
 	return j
@@ -136,38 +120,6 @@ func ofZkctl(servers []inventory.Server) []inventory.Server {
 
 func (fl *fleet) chosenOfZkctl() []inventory.Server {
 	return slices.DeleteFunc(ofZkctl(fl.servers), func(v inventory.Server) bool { return !fl.chosen(v) })
-}
-
-// checkBesideApache refuses an installation that would need a change of Apache's servers.
-func (s *Session) checkBesideApache(ctx context.Context) error {
-	all := s.hosts.servers
-	if !slices.ContainsFunc(all, inventory.Server.IsApache) {
-		return nil
-	}
-	auth := all[0].Auth
-	auth.Login = inventory.AuthLogin{} // it concerns only zkctl's own sessions
-	switch {
-	case s.opts.TakeOver:
-		return RefuseApache("--take-over", all)
-	case all[0].TLS.ByZkctl():
-		return RefuseApache("TLS with certificates that zkctl installs", all)
-	case auth.IsSet():
-		return RefuseApache("a change of the logins (auth)", all)
-	}
-	for _, v := range s.hosts.chosenOfZkctl() {
-		m := s.hosts.connectedTo(v)
-		if m == nil {
-			continue
-		}
-		conf, _, err := m.installedAs(ctx, v)
-		if err != nil {
-			return err
-		}
-		if !listsExactly(conf, all) {
-			return RefuseApache(fmt.Sprintf("a change of the members (the zoo.cfg of %s has others, or is missing)", v.Name), all)
-		}
-	}
-	return nil
 }
 
 // listsExactly reports whether a zoo.cfg has these servers as its members, with their roles.
@@ -194,20 +146,24 @@ func (fl *fleet) checkRemovalBesideApache(deleteData bool) error {
 	return nil
 }
 
-// inspect runs the checks of an installation on a machine. Apache's servers need only the program and the purge.
-func (i *inspector) inspect(ctx context.Context) error {
-	m, all := i.m, checks()
-	own := *m
-	if own.servers = ofZkctl(m.servers); len(own.servers) == 0 {
-		all = []hostCheck{{"platform", (*inspector).platform}, {"schedule", (*inspector).schedule}}
-	} else if len(own.servers) < len(m.servers) {
-		i.m = &own
+// checkBesideApache refuses an installation that would need a change of Apache's servers.
+func checkBesideApache(in inputs) {
+	all := in.hosts.servers
+	auth := all[0].Auth
+	auth.Login = inventory.AuthLogin{} // it concerns only zkctl's own sessions
+	switch {
+	case !slices.ContainsFunc(all, inventory.Server.IsApache):
+		return
+	case in.opts.TakeOver:
+		in.fail(RefuseApache("--take-over", all))
+	case all[0].TLS.ByZkctl():
+		in.fail(RefuseApache("TLS with certificates that zkctl installs", all))
+	case auth.IsSet():
+		in.fail(RefuseApache("a change of the logins (auth)", all))
 	}
-	for _, c := range all {
-		i.check = c.name
-		if err := c.look(i, ctx); err != nil {
-			return err
+	for _, v := range in.hosts.chosenOfZkctl() {
+		if conf, _ := in.hosts.connectedTo(v).installedAs(v); !listsExactly(conf, all) {
+			in.fail(RefuseApache(fmt.Sprintf("a change of the members (the zoo.cfg of %s has others, or is missing)", v.Name), all))
 		}
 	}
-	return nil
 }

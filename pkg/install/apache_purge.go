@@ -19,11 +19,7 @@ import (
 
 // forApachePurge returns a server as the purge of Apache's data sees it. That keeps at least as many snapshots as Apache's own
 // purge and the cleanup jobs on the host. Its log is beside the data, where the account can write.
-func forApachePurge(ctx context.Context, h driver.Host, v inventory.Server) (inventory.Server, error) {
-	in, err := oldinstall.InspectStopped(ctx, h, v.Apache)
-	if err != nil {
-		return v, err
-	}
+func forApachePurge(in oldinstall.Installation, v inventory.Server) (inventory.Server, error) {
 	conf := in.Config()
 	switch dir := conf.Get("dataDir"); {
 	case dir == "":
@@ -45,9 +41,9 @@ func forApachePurge(ctx context.Context, h driver.Host, v inventory.Server) (inv
 }
 
 // otherPurge returns the name of a purge on the host of an Apache server that does not know purge.keepFor, or "".
-func otherPurge(ctx context.Context, h driver.Host, v inventory.Server) string {
-	in, err := oldinstall.InspectStopped(ctx, h, v.Apache)
-	if err != nil {
+func otherPurge(m *machine, v inventory.Server) string {
+	var in oldinstall.Installation
+	if m.try(func() { in = m.stoppedApache(v) }) != nil {
 		return "" // the plan reports it
 	}
 	if hours, _ := strconv.Atoi(in.Config().Get("autopurge.purgeInterval")); hours > 0 {
@@ -66,7 +62,11 @@ func PurgeApache(ctx context.Context, host transport.Host, v inventory.Server, p
 	if h.Facts, err = host.Facts(ctx); err != nil {
 		return res, err
 	}
-	if v, err = forApachePurge(ctx, h, v); err != nil {
+	in, err := oldinstall.InspectStopped(ctx, h, v.Apache)
+	if err == nil {
+		v, err = forApachePurge(in, v)
+	}
+	if err != nil {
 		return res, err
 	}
 	installed, err := hostfile.Stat(ctx, host, v.Paths.Binary)

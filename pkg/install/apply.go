@@ -57,35 +57,23 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 		return Result{}, nil
 	}
 	if plan.guard != nil {
-		if err := plan.guard(ctx); err != nil {
+		if err := plan.guard(ctx, nil); err != nil {
 			return Result{}, err
 		}
 	}
-	return s.carryOut(ctx, plan, func(ex *execution, results []HostResult) error {
-		for _, c := range plan.Here {
-			if err := ex.changeOne(ctx, &machine{name: "this machine"}, c); err != nil {
-				return err
-			}
-		}
-		ex.change(ctx, plan, results)
-		ex.roll(ctx, plan, results)
-		err := Result{Hosts: results}.err()
-		for _, st := range plan.Then {
-			if err == nil {
-				err = ex.continueWith(ctx, Plan{Hosts: st.Hosts, guard: st.guard, job: job{mode: plan.job.mode}}, results)
-			}
-		}
-		return err
-	})
+	return s.carryOut(ctx, plan, func(ex *execution, results []HostResult) error { return ex.run(ctx, plan, results) })
 }
 
 // execution returns an execution that has no history yet.
 func (s *Session) execution() *execution {
-	return &execution{opts: &s.opts, events: s.events, hosts: s.hosts, state: s.state, prober: s.prober, forming: s.forming, locks: s.locks}
+	return &execution{inputs: s.inputs(), locks: s.locks}
 }
 
 // carryOut calls do, which makes the changes of the plan, with the hosts locked, and records the changes on the hosts.
 func (s *Session) carryOut(ctx context.Context, plan Plan, do func(*execution, []HostResult) error) (Result, error) {
+	if !plan.checked {
+		return Result{}, errors.New("apply: the plan was refused, or is not complete")
+	}
 	if s.locks.held == nil {
 		if err := s.locks.lockAll(ctx); err != nil {
 			return Result{}, err
@@ -126,7 +114,7 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 		}
 		defer s.locks.unlockAll(ctx)
 	}
-	if err := cmp.Or(s.locks.held.Check(ctx, s.hosts.machines[0].name), s.gate.admitLocked(ctx, job{})); err != nil {
+	if err := cmp.Or(s.locks.held.Check(ctx, s.hosts.machines[0].name), s.gate.admitLocked(ctx, intent{})); err != nil {
 		return err
 	}
 	installed := func(_ *machine, v inventory.Server) bool {
@@ -146,10 +134,10 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 	return err
 }
 
-// err joins the errors of the hosts.
-func (r Result) err() error {
+// failures joins the errors of the hosts.
+func failures(results []HostResult) error {
 	var errs []error
-	for _, h := range r.Hosts {
+	for _, h := range results {
 		errs = append(errs, h.err)
 	}
 	return errors.Join(errs...)
@@ -176,7 +164,7 @@ func newResult(h HostPlan) HostResult {
 // checkUnchanged plans again under the lock and fails if there are changes that the shown plan does not have. It is
 // fine if some are no longer needed.
 func (s *Session) checkUnchanged(ctx context.Context, shown Plan) error {
-	now, err := s.plan(ctx, shown.job)
+	now, err := s.plan(ctx, shown.source)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -28,7 +27,7 @@ type authPlan struct {
 
 	strangers []string // see findStrangers
 
-	passwords check.PasswordChange      // see Session.checkPasswords
+	passwords check.PasswordChange      // what the plan does to them
 	hashes    map[check.Password]string // of these passwords
 }
 
@@ -145,89 +144,87 @@ func readKerberos(k inventory.Kerberos) (out authplan.Kerberos, err error) {
 }
 
 // logins checks the secrets of the inventory. They are the same for all machines.
-func (i *inspector) logins(ctx context.Context) error {
+func (i *inspector) logins() {
 	if i.m != i.hosts.machines[0] || !i.hosts.servers[0].Auth.IsSet() {
-		return nil
+		return
 	}
-	_, err := i.hosts.readAuth(ctx, nil)
+	err := i.hosts.try(func() { i.hosts.secrets(nil) })
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, err := range joined.Unwrap() {
 			i.find("this machine", Fail, problem.Remedy(err), "%v", errors.Unwrap(err))
 		}
-		return nil
+		return
 	}
 	i.pass("this machine", "the secrets of auth can be used")
-	return nil
 }
 
 // readLogins reads the logins that a zoo.cfg on the host sets up.
-func (m *machine) readLogins(ctx context.Context, conf hostConfig) (f authplan.Found, err error) {
-	read := func(file string) []byte {
-		if !path.IsAbs(file) || err != nil {
+func (m *machine) readLogins(conf hostConfig) authplan.Found {
+	read := func(file string, _ bool) []byte {
+		if !path.IsAbs(file) {
 			return nil
 		}
-		var data []byte
-		data, err = hostfile.Read(ctx, m.host, file)
-		return data
+		return m.read(file)
 	}
-	file, _ := conf.settings.Get(authplan.KeyJAAS)
-	f = authplan.Read(conf.settings, read(file))
-	file, _ = conf.settings.Get(authplan.KeyKrb5)
-	f.Kerberos.Keytab, f.Kerberos.Config = read(f.Keytab), read(file)
-	return f, err
+	f := authplan.Read(conf.settings, read(conf.settings.Get(authplan.KeyJAAS)))
+	f.Kerberos.Keytab, f.Kerberos.Config = read(f.Keytab, true), read(conf.settings.Get(authplan.KeyKrb5))
+	return f
 }
 
 // planAuth plans the logins of all stages, or none if neither the inventory nor the hosts have any of zkctl.
-func (es *ensembleState) planAuth(ctx context.Context, how mode) (*authPlan, error) {
+func (es *ensembleState) planAuth(how mode) *authPlan {
 	managed := slices.ContainsFunc(es.hosts.servers, func(v inventory.Server) bool {
 		return authMark(es.found[v.Name].conf.settings) != "" || es.found[v.Name].runs && es.records[v.Name].Auth != ""
 	})
 	if !managed && !es.hosts.servers[0].Auth.IsSet() {
-		return nil, nil
+		return nil
 	}
-	a, err := es.readAuthPlan(ctx, managed, how)
-	if err != nil {
-		return nil, err
+	a := es.readAuthPlan(managed, how)
+	if !es.hosts.sure() {
+		return nil
 	}
 	var servers []authplan.Server
 	for _, v := range es.hosts.servers {
 		h, f, rec := es.found[v.Name], a.found[v.Name], es.records[v.Name]
-		if err := a.checkWay(v, f, h.runs && len(es.hosts.servers) > 1); err != nil {
-			return nil, err
+		if es.hosts.fail(a.checkWay(v, f, h.runs && len(es.hosts.servers) > 1)) {
+			return nil
 		}
 		servers = append(servers, authplan.Server{Name: v.Name, Chosen: es.hosts.chosen(v), Known: h.conf.file != "" && f.Readable, Setup: f.Setup,
 			Runs: h.runs, Pending: f.Edited || rec.Started != nil && rec.Auth != authMark(h.conf.settings), Offers: f.Clients.Offers(a.clients)})
 	}
-	if err := a.findStrangers(es); err != nil {
-		return nil, err
+	if es.hosts.fail(a.findStrangers(es)) {
+		return nil
 	}
 	a.stages = authplan.Plan(servers, a.goal, len(es.hosts.away) > 0)
 	for _, v := range es.hosts.servers {
 		if m := es.hosts.connectedTo(v); m != nil && es.hosts.chosen(v) {
-			if a.versions[v.Name], err = a.planVersions(ctx, m, v, es.found[v.Name].conf); err != nil {
-				return nil, err
-			}
+			a.versions[v.Name] = a.planVersions(m, v, es.found[v.Name].conf)
 		}
 	}
-	return a, nil
+	return a
 }
 
 // readAuthPlan returns a plan with the logins that the hosts have, and those that they should have.
-func (es *ensembleState) readAuthPlan(ctx context.Context, managed bool, how mode) (a *authPlan, err error) {
-	a = &authPlan{wantedAuth: outlineOf(es.hosts.servers[0].Auth), found: make(map[string]authplan.Found), versions: make(map[string][]authVersion)}
-	for _, v := range es.hosts.servers {
-		if h, reached := es.found[v.Name]; reached && (managed || a.goal != authplan.Setup{}) { // an inventory with only ACLs leaves other logins alone
-			if a.found[v.Name], err = es.hosts.connectedTo(v).readLogins(ctx, h.conf); err != nil {
-				return nil, &problem.Problem{Op: "read the logins of", On: v.Name, Err: err}
-			}
-		}
+func (es *ensembleState) readAuthPlan(managed bool, how mode) *authPlan {
+	a := &authPlan{wantedAuth: outlineOf(es.hosts.servers[0].Auth), found: make(map[string]authplan.Found), versions: make(map[string][]authVersion)}
+	if managed || a.goal != (authplan.Setup{}) { // an inventory with only ACLs leaves other logins alone
+		es.hosts.eachReached(func(m *machine, v inventory.Server) {
+			m.during("read the logins of", v.Name, func() { a.found[v.Name] = m.readLogins(es.found[v.Name].conf) })
+		})
 	}
 	var kept []authplan.User
 	if how.repairs && managed {
 		kept = a.installedAccounts()
 	}
-	a.wantedAuth, err = es.hosts.readAuth(ctx, kept)
-	return a, err
+	if es.hosts.sure() {
+		a.wantedAuth = es.hosts.secrets(kept)
+	}
+	return a
+}
+
+// secrets returns the result of [fleet.readAuth] as a fact.
+func (fl *fleet) secrets(kept []authplan.User) wantedAuth {
+	return askFleet(fl, fmt.Sprint("secrets ", len(kept)), func(ctx context.Context) (wantedAuth, error) { return fl.readAuth(ctx, kept) })
 }
 
 // checkWay refuses changes for which there are no stages. inQuorum tells that the server runs with others.

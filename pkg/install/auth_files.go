@@ -2,18 +2,14 @@ package install
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // authStep is the name of the step that writes the files for logins. Only operations with this step read all secrets.
@@ -38,29 +34,20 @@ func (a *authPlan) version(v inventory.Server, stage int) (authVersion, bool) {
 }
 
 // authFiles returns the paths of the files in a server's directory for logins.
-func (m *machine) authFiles(ctx context.Context, v inventory.Server) ([]string, error) {
-	if info, err := hostfile.Stat(ctx, m.host, authDir(v)); err != nil || info == nil {
-		return nil, err
-	}
-	entries, err := m.host.ReadDir(ctx, authDir(v))
+func (m *machine) authFiles(v inventory.Server) []string {
 	var files []string
-	for _, e := range entries {
+	for _, e := range m.list(authDir(v)) {
 		files = append(files, path.Join(authDir(v), e.Name))
 	}
-	return files, err
+	return files
 }
 
 // planVersions returns the logins of a server in each stage. A stage uses files that the host has by then, or a new version.
-func (a *authPlan) planVersions(ctx context.Context, m *machine, v inventory.Server, conf hostConfig) ([]authVersion, error) {
-	paths, err := m.authFiles(ctx, v)
-	if err != nil {
-		return nil, err
-	}
+func (a *authPlan) planVersions(m *machine, v inventory.Server, conf hostConfig) []authVersion {
+	paths := m.authFiles(v)
 	has := make(map[string][]byte)
 	for _, file := range paths {
-		if has[file], err = hostfile.Read(ctx, m.host, file); err != nil {
-			return nil, err
-		}
+		has[file] = m.read(file)
 	}
 	inUse, _ := conf.settings.Get(authplan.KeyJAAS)
 	var known []authplan.Version // the one in use first
@@ -73,9 +60,7 @@ func (a *authPlan) planVersions(ctx context.Context, m *machine, v inventory.Ser
 	var out []authVersion
 	for _, stage := range a.stages {
 		c, err := a.content(v, stage[v.Name])
-		if err != nil {
-			return nil, err
-		}
+		m.fail(err)
 		at := slices.IndexFunc(known, func(ver authplan.Version) bool {
 			return !slices.ContainsFunc(c.Files(ver), func(f authplan.File) bool { return !bytes.Equal(has[f.Path], f.Data) })
 		})
@@ -90,7 +75,7 @@ func (a *authPlan) planVersions(ctx context.Context, m *machine, v inventory.Ser
 		}
 		out = append(out, ver)
 	}
-	return out, nil
+	return out
 }
 
 // content returns what the files of a server contain in a setup. While Kerberos is switched off, the server keeps the keytab
@@ -108,26 +93,19 @@ func (a *authPlan) content(v inventory.Server, setup authplan.Setup) (authplan.C
 }
 
 // logins plans the directory for logins, and the files of the first stage. No server uses them before its zoo.cfg names them.
-func (p *planner) logins(ctx context.Context, v inventory.Server) error {
+func (p *planner) logins(v inventory.Server) {
 	ver, _ := p.state.auth.version(v, 0)
 	if p.state.auth == nil || !slices.ContainsFunc(p.state.auth.versions[v.Name], func(ver authVersion) bool { return len(ver.files) > 0 }) {
-		return nil
+		return
 	}
-	if err := p.directory(ctx, v, authDir(v), p.privateMeta(v, 0o700)); err != nil {
-		return err
-	}
+	p.directory(v, authDir(v), p.m.metaFor(v, 0o700))
 	p.out.Changes = append(p.out.Changes, p.loginChanges(v, ver)...)
 	p.shareNewKeys(v)
 	for _, f := range ver.files {
-		info, err := p.stat(ctx, f.Path)
-		if err != nil {
-			return err
-		}
-		if info != nil && !ver.isNew {
-			p.meta(v.Name, f.Path, *info, p.privateMeta(v, 0o600))
+		if !ver.isNew {
+			p.meta(v.Name, f.Path, p.m.metaFor(v, 0o600))
 		}
 	}
-	return nil
 }
 
 // shareNewKeys plans to add new keys to the keytab that a server uses now, and reads at each login. The first server that
@@ -139,14 +117,7 @@ func (p *planner) shareNewKeys(v inventory.Server) {
 	if !ok || !bytes.HasPrefix(wanted, []byte(header)) || bytes.HasPrefix(has.Kerberos.Keytab, wanted) || path.Dir(has.Keytab) != authDir(v) {
 		return
 	}
-	p.add(v.Name, "add the new keys to "+has.Keytab, func(ctx context.Context) error {
-		return p.m.host.WriteFile(ctx, has.Keytab, slices.Concat(wanted, entries), p.privateMeta(v, 0o600))
-	})
-}
-
-func (p *planner) privateMeta(v inventory.Server, mode fs.FileMode) transport.FileMeta {
-	user, group := p.m.owner(v)
-	return transport.FileMeta{Mode: mode, Owner: user, Group: group}
+	p.add(v.Name, "add the new keys to "+has.Keytab, doWrite(has.Keytab, slices.Concat(wanted, entries), p.m.metaFor(v, 0o600)))
 }
 
 // loginChanges returns the changes that write the files of a version. They have no diff.
@@ -155,26 +126,20 @@ func (p *planner) loginChanges(v inventory.Server, ver authVersion) (out []Chang
 		return nil
 	}
 	for _, f := range ver.files {
-		out = append(out, Change{Server: v.Name, Step: authStep, What: fmt.Sprintf("write %s (%s)", f.Path, f.About),
-			apply: func(ctx context.Context) error {
-				return p.m.host.WriteFile(ctx, f.Path, f.Data, p.privateMeta(v, 0o600))
-			}})
+		out = append(out, Change{Server: v.Name, Step: authStep, What: fmt.Sprintf("write %s (%s)", f.Path, f.About), apply: doWrite(f.Path, f.Data, p.m.metaFor(v, 0o600))})
 	}
 	return out
 }
 
 // formerLogins returns the changes that remove the files for logins which a server does not use after the last stage.
-func (p *planner) formerLogins(ctx context.Context, v inventory.Server) (out []Change, err error) {
+func (p *planner) formerLogins(v inventory.Server) (out []Change) {
 	last, _ := p.state.auth.version(v, p.state.stages()-1)
 	unused := func(file string) bool {
 		return !slices.ContainsFunc(last.files, func(f authplan.File) bool { return f.Path == file })
 	}
 	for _, was := range append(p.m.inFormerConfDirs(v), p.m.installed(v), v) {
 		dir := authDir(was)
-		files, err := p.m.authFiles(ctx, was)
-		if err != nil {
-			return nil, err
-		}
+		files := p.m.authFiles(was)
 		for stage := range p.state.stages() {
 			ver, _ := p.state.auth.version(v, stage)
 			for _, f := range ver.files {
@@ -183,30 +148,30 @@ func (p *planner) formerLogins(ctx context.Context, v inventory.Server) (out []C
 				}
 			}
 		}
-		change := Change{Server: v.Name, Step: authStep, What: "remove " + dir, apply: func(ctx context.Context) error { return p.m.host.RemoveAll(ctx, dir) }}
+		change := Change{Server: v.Name, Step: authStep, What: "remove " + dir, apply: doRemoveAll(dir)}
 		if dir == authDir(v) && len(last.files) > 0 {
 			change.What = "remove the former files in " + dir
-			change.apply = func(ctx context.Context) error {
-				files, err := p.m.authFiles(ctx, v)
-				for _, file := range files {
+			change.apply = doAfresh(func(m *machine) applier {
+				var removals []applier
+				for _, file := range m.authFiles(v) {
 					if unused(file) {
-						err = errors.Join(err, p.m.host.RemoveAll(ctx, file))
+						removals = append(removals, doRemoveAll(file))
 					}
 				}
-				return err
-			}
+				return doAll(removals...)
+			})
 		}
 		if slices.ContainsFunc(files, unused) && !slices.ContainsFunc(out, func(c Change) bool { return c.What == change.What }) {
 			out = append(out, change)
 		}
 	}
-	return out, nil
+	return out
 }
 
 // lostLogins plans the files for logins of a server that has lost its zoo.cfg, beside which they were.
-func (p *planner) lostLogins(ctx context.Context, v inventory.Server) error {
+func (p *planner) lostLogins(v inventory.Server) {
 	if p.state.found[v.Name].conf.file != "" {
-		return nil
+		return
 	}
-	return p.logins(ctx, v)
+	p.logins(v)
 }

@@ -2,8 +2,6 @@ package install
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -14,7 +12,6 @@ import (
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/templates"
 )
@@ -52,28 +49,25 @@ func forBackup(v inventory.Server) inventory.Server {
 }
 
 // backup plans the scheduled backup of a server: its directory, its job, and a timer or a line for cron.
-func (p *planner) backup(ctx context.Context, v inventory.Server) error {
-	if err := cmp.Or(v.Need("backup", "secrets.backup"), p.removeFormerBackups(ctx, v)); err != nil {
-		return err
+func (p *planner) backup(v inventory.Server) {
+	if p.fail(v.Need("backup", "secrets.backup")) {
+		return
 	}
-	if !v.Backup.IsEnabled() {
-		return p.removeBackup(ctx, v)
+	if p.removeFormerBackups(v); !v.Backup.IsEnabled() {
+		p.removeBackup(v)
+		return
 	}
 	v = forBackup(v)
 	b := v.Backup
-	calendar, err1 := b.Schedule.OnCalendar()
-	cron, err2 := b.Schedule.Cron()
-	if err := cmp.Or(err1, err2); err != nil {
-		return err
-	}
+	calendar, cron := p.times(b.Schedule)
 	job := backupjob.Job{
 		Ensemble: v.Ensemble, EnsembleID: p.gate.id, Server: v.Name, ID: v.ID, Config: ConfigOf(v), Record: p.backupRecord(v),
 		Cron: cron, Stagger: backupjob.Duration(b.Stagger), Dir: b.Dir, Keep: b.Keep, KeepFor: backupjob.Duration(b.KeepFor), CopyTimeout: backupjob.Duration(b.CopyTimeout),
 	}
-	if err := cmp.Or(p.backupDir(ctx, v), p.moveBackupRecord(ctx, v), p.backupJob(ctx, v, job)); err != nil {
-		return err
-	}
-	return p.schedule(ctx, v, backupName(v), backupWords(v), templates.Backup{
+	p.backupDir(v)
+	p.moveBackupRecord(v)
+	p.backupJob(v, job)
+	p.schedule(v, backupName(v), backupWords(v), templates.Backup{
 		Name: backupName(v), Description: "Backup of ZooKeeper server " + v.Name + " (zkctl)", Binary: v.Paths.Binary, JobFile: backupJobFile(v),
 		User: v.Service.User, Group: v.Service.Group, OnCalendar: calendar, Cron: cron, Timeout: backupLimit + time.Duration(b.CopyTimeout),
 		LogFile: path.Join(v.Paths.LogDir, backupjob.LogName),
@@ -85,178 +79,125 @@ func (p *planner) backupRecord(v inventory.Server) string {
 }
 
 // moveBackupRecord plans the move of the record, if the installed job has it elsewhere: with other paths, or another engine.
-func (p *planner) moveBackupRecord(ctx context.Context, v inventory.Server) error {
-	text, err := hostfile.Read(ctx, p.m.host, backupJobFile(v))
-	if err != nil {
-		return err
-	}
-	was, invalid := backupjob.Parse(text)
+func (p *planner) moveBackupRecord(v inventory.Server) {
+	was, invalid := backupjob.Parse(p.m.read(backupJobFile(v)))
 	to := p.backupRecord(v)
 	if invalid != nil || was.Record == to || path.Base(was.Record) != path.Base(to) { // the server's account can write the job
-		return nil
+		return
 	}
-	user, group := p.m.owner(v)
-	p.add(v.Name, "move the record of the backups to "+to, func(ctx context.Context) error {
-		text, err := hostfile.Read(ctx, p.m.host, was.Record)
-		if err == nil && text != nil {
-			err = p.m.host.WriteFile(ctx, to, backupjob.ParseRecord(text).Text(), transport.FileMeta{Mode: 0o644, Owner: user, Group: group})
+	p.add(v.Name, "move the record of the backups to "+to, doAfresh(func(m *machine) applier {
+		if text := m.read(was.Record); text != nil {
+			return doAll(doWrite(to, backupjob.ParseRecord(text).Text(), m.metaFor(v, 0o644)), removeBackupRecord(was.Record))
 		}
-		if err != nil {
-			return err
-		}
-		return p.m.removeBackupRecord(ctx, was.Record)
-	})
-	return nil
+		return removeBackupRecord(was.Record)
+	}))
 }
 
-func (m *machine) removeBackupRecord(ctx context.Context, record string) error {
-	return errors.Join(hostfile.Remove(ctx, m.host, record), hostfile.Remove(ctx, m.host, backupjob.LockOf(record)))
+func removeBackupRecord(file string) applier {
+	return doAll(doRemove(file), doRemove(backupjob.LockOf(file)))
 }
 
 // handOverScript gives the directory $1, and the backups of the ensemble $2 in it, from the user $3 to the account $4.
 const handOverScript = `find -H "$1" -maxdepth 1 -user "$3" \( -path "$1" -o -type f -name "$2-*.tar.gz" \) -exec chown -h "$4" {} +`
 
 // backupDir plans the directory of the backups. One that exists may be shared, so it keeps its mode.
-func (p *planner) backupDir(ctx context.Context, v inventory.Server) error {
+func (p *planner) backupDir(v inventory.Server) {
 	dir := v.Backup.Dir
 	user, group := p.m.owner(v)
-	switch info, err := p.stat(ctx, dir); {
-	case err != nil:
-		return err
-	case info == nil:
-		meta := transport.FileMeta{Mode: 0o700, Owner: user, Group: group}
-		if what := fmt.Sprintf("create directory %s (mode %04o%s)", dir, meta.Mode, ownedBy(meta)); !p.planned(what) {
-			p.add(v.Name, what, func(ctx context.Context) error { return p.m.host.MkdirAll(ctx, dir, meta) })
-		}
-	case user != "" && info.Owner != user && p.m.mayTakeBackupDir(ctx, v, *info):
-		p.add(v.Name, fmt.Sprintf("hand %s and the backups in it to %s:%s", dir, user, group), func(ctx context.Context) error {
-			return p.m.run(ctx, "/bin/sh", "-c", handOverScript, "sh", dir, v.Ensemble, info.Owner, user+":"+group)
-		})
+	if info := p.m.stat(dir); info == nil && p.find(createsDir, dir) == nil {
+		p.directory(v, dir, p.m.metaFor(v, 0o700))
+	} else if info != nil && user != "" && info.Owner != user && p.m.mayTakeBackupDir(v, *info) {
+		p.add(v.Name, fmt.Sprintf("hand %s and the backups in it to %s:%s", dir, user, group), doRun(shell(handOverScript, dir, v.Ensemble, info.Owner, user+":"+group)...))
 	}
-	return nil
 }
 
 // mayTakeBackupDir reports whether the directory of the backups may get another owner: it belongs to the former account of
 // the backup, or root has made it for the first installation. Later, an empty one is likely a disk that is not mounted.
-func (m *machine) mayTakeBackupDir(ctx context.Context, v inventory.Server, info transport.FileInfo) bool {
-	switch job, err := hostfile.Stat(ctx, m.host, backupJobFile(v)); {
-	case err != nil || info.Target != "":
-		return false
-	case job != nil:
-		return job.Owner == info.Owner
+func (m *machine) mayTakeBackupDir(v inventory.Server, info transport.FileInfo) bool {
+	if job := m.stat(backupJobFile(v)); job != nil {
+		return info.Target == "" && job.Owner == info.Owner
 	}
-	entries, err := m.host.ReadDir(ctx, v.Backup.Dir)
-	return err == nil && info.Owner == "root" && info.Mode.Perm()&0o022 == 0 &&
-		!slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return e.Name != "lost+found" })
+	empty := false
+	err := m.try(func() {
+		empty = !slices.ContainsFunc(m.list(v.Backup.Dir), func(e transport.FileInfo) bool { return e.Name != "lost+found" })
+	})
+	return err == nil && empty && info.Target == "" && info.Owner == "root" && info.Mode.Perm()&0o022 == 0
 }
 
 // backupJob plans the files of the job. They belong to the account of the backup: root runs a job as the owner of its file.
-func (p *planner) backupJob(ctx context.Context, v inventory.Server, job backupjob.Job) error {
-	if v.IsApache() { // no other step creates it
-		info, err := p.stat(ctx, v.Paths.ConfDir)
-		if err == nil && (info == nil || p.m.lockDirs.Has(v.Paths.ConfDir)) {
-			err = p.directory(ctx, v, v.Paths.ConfDir, transport.FileMeta{Mode: 0o755})
-		}
-		if err != nil {
-			return err
-		}
+func (p *planner) backupJob(v inventory.Server, job backupjob.Job) {
+	if dir := v.Paths.ConfDir; v.IsApache() && (!p.m.anyExists(dir) || p.m.lockDirs.Has(dir)) { // no other step creates it
+		p.directory(v, dir, transport.FileMeta{Mode: 0o755})
 	}
-	user, group := p.m.owner(v)
-	if v.Backup.Copy != "" {
-		changes, err := p.file(ctx, v.Name, backupCopyFile(v), backupjob.CopyScript(v.Backup.Copy), transport.FileMeta{Mode: 0o600, Owner: user, Group: group})
-		if err != nil {
-			return err
-		}
-		if changes { // any word of the command may be a secret
-			p.out.Changes[len(p.out.Changes)-1].Diff = ""
-		}
+	if v.Backup.Copy != "" && p.file(v.Name, backupCopyFile(v), backupjob.CopyScript(v.Backup.Copy), p.m.metaFor(v, 0o600)) {
+		p.last().Diff = "" // any word of the command may be a secret
 	}
-	if _, err := p.file(ctx, v.Name, backupJobFile(v), job.Text(), transport.FileMeta{Mode: 0o644, Owner: user, Group: group}); err != nil || v.Backup.Copy != "" {
-		return err
+	if p.file(v.Name, backupJobFile(v), job.Text(), p.m.metaFor(v, 0o644)); v.Backup.Copy == "" {
+		p.removeManaged(v.Name, backupCopyFile(v))
 	}
-	_, err := p.removeManaged(ctx, v.Name, backupCopyFile(v), nil)
-	return err
 }
 
 // removeBackupSchedule plans the removal of what starts the backup of a server.
-func (p *planner) removeBackupSchedule(ctx context.Context, v inventory.Server) error {
-	found, err := p.m.anyExists(ctx, backupFiles(v)...)
-	if err != nil || !found && (p.m.systemd(v) || p.m.on().CronHook() != driver.HookCrontab) {
-		return err
+func (p *planner) removeBackupSchedule(v inventory.Server) {
+	if p.m.anyExists(backupFiles(v)...) || !p.m.systemd(v) && p.m.on().CronHook() == driver.HookCrontab {
+		p.unschedule(v, backupName(v), backupWords(v))
 	}
-	return p.unschedule(ctx, v, backupName(v), backupWords(v))
 }
 
 // removeBackup plans the removal of the scheduled backup of a server. The backups stay.
-func (p *planner) removeBackup(ctx context.Context, v inventory.Server) error {
-	if err := p.removeBackupSchedule(ctx, v); err != nil {
-		return err
+func (p *planner) removeBackup(v inventory.Server) {
+	p.removeBackupSchedule(v)
+	var after []applier
+	for _, dir := range []string{v.Paths.LogDir, v.Apache.DataDir} {
+		if dir != "" {
+			after = append(after, removeBackupRecord(path.Join(dir, backupjob.RecordName(p.gate.id))))
+		}
 	}
-	return p.removeBackupJob(ctx, v, func(ctx context.Context) error {
-		var errs []error
-		for _, dir := range []string{v.Paths.LogDir, v.Apache.DataDir} {
-			if record := path.Join(dir, backupjob.RecordName(p.gate.id)); dir != "" {
-				errs = append(errs, p.m.removeBackupRecord(ctx, record))
-			}
-		}
-		if v.IsApache() {
-			p.m.lockDirs.Add(v, "")
-			errs = append(errs, p.m.removeEmpty(ctx, v.Paths.ConfDir))
-		}
-		return errors.Join(errs...)
-	})
+	if v.IsApache() {
+		after = append(after, doLeaveConfDir(v), doRemoveEmpty(v.Paths.ConfDir))
+	}
+	p.removeBackupJob(v, after...)
 }
 
-// removeBackupJob plans the removal of the files of a job, and calls after when they are gone.
-func (p *planner) removeBackupJob(ctx context.Context, v inventory.Server, after func(context.Context) error) error {
-	if found, err := p.m.anyExists(ctx, backupJobFile(v), backupCopyFile(v)); err != nil || !found {
-		return err
+// removeBackupJob plans the removal of the files of a job. The changes in after follow it.
+func (p *planner) removeBackupJob(v inventory.Server, after ...applier) {
+	if p.m.anyExists(backupJobFile(v), backupCopyFile(v)) {
+		p.removeManaged(v.Name, backupCopyFile(v))
+		p.removeManaged(v.Name, backupJobFile(v), after...)
 	}
-	_, err1 := p.removeManaged(ctx, v.Name, backupCopyFile(v), nil)
-	_, err2 := p.removeManaged(ctx, v.Name, backupJobFile(v), after)
-	return cmp.Or(err1, err2)
 }
 
 // removeFormerBackups plans the removal of the jobs in the directories of zoo.cfg that the server leaves.
-func (p *planner) removeFormerBackups(ctx context.Context, v inventory.Server) error {
+func (p *planner) removeFormerBackups(v inventory.Server) {
 	done := []string{v.Paths.ConfDir}
 	for _, was := range append(p.m.inFormerConfDirs(v), p.m.installed(v)) {
 		if slices.Contains(done, was.Paths.ConfDir) {
 			continue
 		}
 		done, was.Name = append(done, was.Paths.ConfDir), v.Name
-		if err := cmp.Or(p.crontab(ctx, v, backupWords(was), ""), p.removeBackupJob(ctx, was, nil)); err != nil {
-			return err
-		}
+		p.crontab(v, backupWords(was), "")
+		p.removeBackupJob(was)
 	}
-	return nil
 }
 
 // noteBackupsEnd says so if a program that replaces the installed one cannot run the scheduled backups.
-func (p *planner) noteBackupsEnd(ctx context.Context, dst, program string) {
+func (p *planner) noteBackupsEnd(dst, program string) {
 	for _, v := range p.m.servers {
-		if found, _ := p.m.anyExists(ctx, backupJobFile(v)); !found || v.Paths.Binary != dst {
-			continue
-		}
 		// Releases without the command fail, or show the help of zkctl server.
-		if out, _ := p.m.output(ctx, program, "server", "backup", "--help"); !strings.Contains(out, "--scheduled") {
-			p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note,
-				What: "the earlier zkctl makes no scheduled backups, and its server reports none; they resume after the next upgrade. Use zkctl backup until then"})
+		if v.Paths.Binary == dst && p.m.anyExists(backupJobFile(v)) && !strings.Contains(p.m.output(program, "server", "backup", "--help"), "--scheduled") {
+			p.note(v.Name, "the earlier zkctl makes no scheduled backups, and its server reports none; they resume after the next upgrade. Use zkctl backup until then")
 		}
 	}
 }
 
 // backupSchedule checks that a host can run the backup of a server.
-func (i *inspector) backupSchedule(ctx context.Context, v inventory.Server) error {
+func (i *inspector) backupSchedule(v inventory.Server) {
 	if !v.Backup.IsEnabled() {
-		return nil
+		return
 	}
 	v = forBackup(v)
 	b := v.Backup
-	info, err := hostfile.Stat(ctx, i.m.host, b.Dir)
-	if err != nil {
-		return err
-	}
+	info := i.m.stat(b.Dir)
 	user, _ := i.m.owner(v)
 	switch {
 	case !i.m.systemd(v) && i.m.on().CronHook() == driver.HookNone:
@@ -265,12 +206,11 @@ func (i *inspector) backupSchedule(ctx context.Context, v inventory.Server) erro
 		i.find(v.Name, Fail, "choose a directory as backup.dir", "%s is a file", b.Dir)
 	case !i.m.systemd(v) && !i.cronRuns():
 		i.find(v.Name, Warn, "install and start cron", "cron's directories exist, but no cron program was found: the backup may never run")
-	case info != nil && (user == "" || info.Owner != user && !i.m.mayTakeBackupDir(ctx, v, *info)) && i.m.run(ctx, i.m.as(v, []string{"test", "-w", b.Dir})...) != nil:
+	case info != nil && (user == "" || info.Owner != user && !i.m.mayTakeBackupDir(v, *info)) && i.m.resultAs(v, nil, "test", "-w", b.Dir).ExitCode != 0:
 		account := cmp.Or(user, i.m.facts.User)
 		i.find(v.Name, Warn, "run there as root: chown "+quote.Word(account)+" "+quote.Path(b.Dir)+"; or choose a new directory below it as backup.dir",
 			"%s cannot write to %s, so the backups would fail", account, b.Dir)
 	default:
 		i.pass(v.Name, "backup %s to %s, keeping %d", b.Schedule, b.Dir, b.Keep)
 	}
-	return nil
 }

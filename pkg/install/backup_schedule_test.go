@@ -1,7 +1,6 @@
 package install
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -77,13 +76,13 @@ func TestSchedulesAfterMigration(t *testing.T) {
 	mustApply(t, s, mustPlan(t, s))
 	v := s.Servers()[0]
 	v.Paths.LogDir, v.Purge.Keep = "/var/log/other", 9
-	for name, step := range map[string]serverStep{"purge schedule": (*planner).purge, backupStep: (*planner).backup} {
-		p := &planner{m: s.hosts.machines[0], gate: s.gate, step: name}
+	for name, do := range map[string]serverStep{"purge schedule": (*planner).purge, backupStep: (*planner).backup} {
 		v.Backup.CopyTimeout += inventory.Duration(time.Minute) // it is in the unit
-		if err := errors.Join(step(p, t.Context(), v), p.reloadSchedules(t.Context(), v)); err != nil {
+		plan, err := s.plan(t.Context(), job{steps: []step{{name, func(p *planner) { do(p, v); p.reloadSchedules(v) }}}})
+		if err != nil {
 			t.Fatal(err)
 		}
-		changes := strings.Join(lines(Plan{Hosts: []HostPlan{p.out}}), "\n")
+		changes := strings.Join(lines(plan), "\n")
 		if !strings.HasSuffix(changes, reloadUnits+" for the schedules") || name == backupStep && !strings.Contains(changes, "move the record of the backups to /var/log/other/") {
 			t.Errorf("%s:\n%s", name, changes)
 		}

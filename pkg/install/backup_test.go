@@ -190,7 +190,7 @@ func cutRestore(t *testing.T, inv *inventory.Inventory, b Backup, done string) {
 func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	cutRestore(t, inv, b, "restore the backup on zk1")
 	after := session(t, inv, nil)
-	if err := after.gate.admit(t.Context(), job{}); err != nil {
+	if err := after.gate.admit(t.Context(), intent{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, v := range after.Servers() {
@@ -254,7 +254,8 @@ func TestAbsentHosts(t *testing.T) {
 	if got := s.hosts.chosenNames(); !slices.Equal(got, []string{"zk1", "zk3"}) {
 		t.Errorf("works on %v", got)
 	}
-	if err := errors.Join(s.hosts.machines[0].needSpace(t.Context(), "zk1", "/", 0), s.hosts.machines[0].needSpace(t.Context(), "zk1", "/", 1<<60)); err == nil || !strings.Contains(err.Error(), "iB free, and the copy may need 1048576TiB") {
+	top := inventory.Server{Name: "zk1", Paths: inventory.Paths{DataDir: "/"}}
+	if err := s.hosts.machines[0].look(t.Context(), func(m *machine) { m.needSpace(top, 0); m.needSpace(top, 1<<60) }); err == nil || !strings.Contains(err.Error(), "iB free, and the copy may need 1048576TiB") {
 		t.Errorf("no error about the free space: %v", err)
 	}
 	if _, err := open(); !errors.Is(err, noRoute) {

@@ -55,7 +55,8 @@ func OpenBinary(path string) (*Binary, error) {
 		return nil, err
 	}
 	if b.Program.Version != "" {
-		b.next, _ = openBeside(path, b.Program) // the check of a host names the one that it needs
+		others, _ := openBeside(path, b.Program) // the check of a host names the one that it needs
+		addArchitectures(b, others)
 	}
 	return b, nil
 }
@@ -118,9 +119,9 @@ func openBeside(path string, want program.Info) (found *Binary, err error) {
 	return found, err
 }
 
-// binaryFor returns the executable for a machine. If there is none for its architecture, it returns that of the options,
+// executable returns the program for the machine. If there is none for its architecture, it returns that of the options,
 // which may be nil.
-func (o *Options) binaryFor(m *machine) *Binary { return o.Binary.forArch(m.facts.Arch) }
+func (m *machine) executable(o *Options) *Binary { return o.Binary.forArch(m.facts.Arch) }
 
 // forArch returns the executable for an architecture, or b if there is none.
 func (b *Binary) forArch(arch string) *Binary {
@@ -145,7 +146,7 @@ func openLinux(path string) (*Binary, error) {
 	if err != nil {
 		return fail(err)
 	}
-	b := &Binary{Path: path, OS: "linux", file: f}
+	b := binaryIn(f)
 	if err := b.read(); err != nil {
 		f.Close()
 		return fail(err)
@@ -245,3 +246,9 @@ func (b *Binary) Close() error {
 func (b *Binary) source() transport.Source {
 	return transport.Source{Reader: b.file, Size: b.Size}
 }
+
+// binaryIn returns the program for Linux in a file that has not been read yet.
+func binaryIn(f *os.File) *Binary { return &Binary{Path: f.Name(), OS: "linux", file: f} }
+
+// addArchitectures lets hosts of other architectures get the same version.
+func addArchitectures(b, others *Binary) { b.next = others }

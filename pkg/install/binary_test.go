@@ -87,7 +87,7 @@ func TestMixedArchitectures(t *testing.T) {
 			arm := smallBinary(t, c.version+" for arm64")
 			arm.Arch = "arm64"
 			o.Binary = smallBinary(t, c.version+" for amd64")
-			o.Binary.next = arm
+			addArchitectures(o.Binary, arm)
 		}
 		s := f.session(t, inv, both)
 		plan, err := c.plan(s, t.Context())

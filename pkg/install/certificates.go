@@ -22,7 +22,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -35,17 +34,14 @@ const certificateStep = "certificates"
 // reloadPatience limits how long a server may take to use a new certificate.
 const reloadPatience = 30 * time.Second
 
-// certifier checks and creates the certificates of a session's servers. Each plan has its own, because a plan may create the
+// certifier checks the certificates of a session's servers. Each plan has its own, because a plan may create the
 // authority.
 type certifier struct {
-	events    *eventSender
-	hosts     *fleet
-	state     *ensembleState
-	prober    *prober
-	authority *authority.Authority // for managed TLS; nil if it does not exist yet
-	fromHost  bool                 // its directory is not on this machine
-	step      *Change              // of its replacement, on this machine; may be nil
-	adds      bool                 // that step creates an authority
+	inputs
+	*signer
+	fromHost bool    // the directory of the authority is not on this machine
+	step     *Change // of its replacement, on this machine; may be nil
+	adds     bool    // that step creates an authority
 
 	ownAuthorities []*x509.Certificate // for the operator's own certificates
 	own            map[string]ownStore // of the chosen servers
@@ -58,35 +54,31 @@ const copyAuthority = "copy the directory of the servers' authority to this mach
 	"If there is none, move any other away, and run zkctl tls rotate --authority"
 
 // openAuthority reads the authority of managed TLS. If its directory is not on this machine, it reads the certificate on
-// a host: this is enough unless a certificate must be signed. It returns no error if there is no authority yet.
-func (cf *certifier) openAuthority(ctx context.Context) error {
+// a host: this is enough unless a certificate must be signed. It does not fail if there is no authority yet.
+func (cf *certifier) openAuthority() {
 	if !cf.hosts.servers[0].TLS.IsManaged() {
-		return nil
+		return
 	}
 	dir := cf.hosts.servers[0].TLS.AuthorityDir()
-	a, err := authority.Open(dir)
-	if err == nil {
+	a, openErr := authority.Open(dir)
+	if openErr == nil {
 		cf.authority = a
-		return nil
+		return
 	}
-	if _, statErr := os.Stat(dir); statErr == nil || !errors.Is(err, fs.ErrNotExist) {
-		return &problem.Problem{Op: "read the certificate authority in", On: dir, Err: err, Do: "restore the directory from a backup. Without one, move it away; then zkctl tls rotate --authority gives installed servers a new authority"}
+	if _, statErr := os.Stat(dir); statErr == nil || !errors.Is(openErr, fs.ErrNotExist) {
+		cf.fail(&problem.Problem{Op: "read the certificate authority in", On: dir, Err: openErr, Do: "restore the directory from a backup. Without one, move it away; then zkctl tls rotate --authority gives installed servers a new authority"})
+		return
 	}
 	for _, v := range cf.hosts.servers {
-		h := cf.state.found[v.Name]
-		if !h.usesManaged() {
+		if !cf.state.found[v.Name].usesManaged() {
 			continue
 		}
-		trusted, err := cf.trustedBy(ctx, v)
-		if err != nil {
-			return err
-		}
+		trusted := cf.trustedBy(v)
 		if len(trusted) > 0 {
 			cf.authority, cf.fromHost = authority.Trusting(dir, trusted), true
-			return nil
+			return
 		}
 	}
-	return nil
 }
 
 // canSign returns an error if the key of the authority is not on this machine, or if the authority has expired. It
@@ -113,79 +105,70 @@ func (cf *certifier) canSign() error {
 
 // changesHere returns the changes on this machine: of the authority, and of the inventory if edit is not nil.
 // renewAll replaces the certificate of zkctl before it is due.
-func (cf *certifier) changesHere(edit *inventory.Edit, renewAll bool) ([]Change, error) {
+func (cf *certifier) changesHere(edit *inventory.Edit, renewAll bool) []Change {
 	var out []Change
 	if edit != nil {
-		diff, added, removed := unifiedDiff(edit.Path, string(edit.Before), string(edit.After))
-		out = append(out, Change{Step: "inventory", What: fmt.Sprintf("write %s (+%d -%d lines)", edit.Path, added, removed), Diff: diff,
-			apply: func(context.Context) error { return edit.Write() }})
+		out = append(out, fileChange("", "inventory", edit.Path, edit.Before, edit.After, doHere(edit.Write)))
 	}
 	if !cf.hosts.servers[0].TLS.IsManaged() {
-		return out, nil
+		return out
 	}
 	if cf.step != nil {
-		return append(out, *cf.step), nil
+		return append(out, *cf.step)
 	}
 	dir := cf.hosts.servers[0].TLS.AuthorityDir()
 	if cf.authority == nil && len(cf.hosts.away) > 0 {
-		return out, &problem.Problem{Op: "create the certificate authority in", On: dir, Err: errors.New("hosts that cannot be reached may have certificates of another one: " + cf.hosts.away[0].Error),
-			Do: "run the command again when all hosts can be reached, or copy the directory from where TLS was switched on"}
+		cf.fail(&problem.Problem{Op: "create the certificate authority in", On: dir, Err: errors.New("hosts that cannot be reached may have certificates of another one: " + cf.hosts.away[0].Error),
+			Do: "run the command again when all hosts can be reached, or copy the directory from where TLS was switched on"})
 	}
 	if cf.authority == nil {
 		return append(out, Change{Step: certificateStep, What: "create the certificate authority in " + dir + "; keep " + authority.KeyFile + " secret, and make a backup of it",
-			apply: func(context.Context) (err error) {
+			apply: doHere(func() (err error) {
 				cf.authority, err = authority.Create(dir, cf.hosts.servers[0].Ensemble)
 				return err
-			}}), nil
+			})})
 	}
 	cert, err := cf.authority.Operator()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return out, &problem.Problem{Op: "read", On: filepath.Join(dir, authority.OperatorFile), Err: err, Do: "remove the file; the next run creates a new one"}
+		cf.fail(&problem.Problem{Op: "read", On: filepath.Join(dir, authority.OperatorFile), Err: err, Do: "remove the file; the next run creates a new one"})
 	}
 	if cf.canSign() == nil && (renewAll || err != nil || authority.Due(cert, cf.events.now())) {
 		out = append(out, Change{Step: certificateStep, What: "create a new key and a certificate for zkctl in " + filepath.Join(dir, authority.OperatorFile),
-			apply: func(context.Context) error { return cf.authority.RenewOperator() }})
+			apply: doHere(cf.authority.RenewOperator)})
 	}
-	return out, nil
+	return out
 }
 
 // certificate plans the key and the certificates of a server, whether zkctl creates them or copies the operator's.
-func (p *planner) certificate(ctx context.Context, v inventory.Server) error {
+func (p *planner) certificate(v inventory.Server) {
 	if !v.TLS.ByZkctl() {
-		return p.removeCertificate(ctx, v)
+		p.removeCertificate(v)
+		return
 	}
-	if err := p.checkManaged(ctx, v); err != nil {
-		return err
-	}
-	dir := v.ManagedTLSDir()
-	user, group := p.m.owner(v)
-	if err := p.directory(ctx, v, dir, transport.FileMeta{Mode: 0o700, Owner: user, Group: group}); err != nil {
-		return err
-	}
-	if err := p.trust(ctx, v); err != nil || p.mode.authority == authority.Add {
-		return err
+	p.checkManaged(v)
+	p.directory(v, v.ManagedTLSDir(), p.m.metaFor(v, 0o700))
+	if p.trust(v); p.mode.authority == authority.Add {
+		return
 	}
 	if v.TLS.IsOwn() {
-		return p.ownCertificate(ctx, v)
+		p.ownCertificate(v)
+		return
 	}
-	why, urgent, err := p.renewal(ctx, v)
-	if err != nil || why == "" {
-		return err
+	why, urgent := p.renewal(v)
+	if why == "" {
+		return
 	}
-	if err := p.certs.canSign(); err != nil && !urgent && !p.mode.rotates {
-		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "a new certificate is needed soon (" + why + "): run " + renewCommand + " where the key of the authority is"})
-		return nil
-	} else if err != nil {
-		return err
+	cannot := p.certs.canSign()
+	if cannot != nil && !urgent && !p.mode.rotates {
+		p.note(v.Name, "a new certificate is needed soon ("+why+"): run "+renewCommand+" where the key of the authority is")
+		return
 	}
-	p.newCertificate(v, fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why), func(ctx context.Context, v inventory.Server) ([]byte, error) {
-		return p.certs.create(ctx, p.m, v)
-	})
-	return nil
+	p.fail(cannot)
+	p.newCertificate(v, fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why), p.certs.create)
 }
 
 // A certificateSource puts a new key and certificate on the host of a server, and returns the certificate in PEM.
-type certificateSource func(context.Context, inventory.Server) ([]byte, error)
+type certificateSource func(context.Context, *machine, inventory.Server) ([]byte, error)
 
 // reloads reports whether a server runs with the files that zkctl installs for v.
 func (h hostState) reloads(v inventory.Server) bool {
@@ -197,112 +180,93 @@ func (p *planner) newCertificate(v inventory.Server, what string, put certificat
 	inUse := p.state.found[v.Name].reloads(v)
 	p.out.files = append(p.out.files, storeOf(v), path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
 	p.out.Changes = append(p.out.Changes, Change{Server: v.Name, Step: p.step, late: inUse, alone: inUse, What: what,
-		apply: func(ctx context.Context) error {
-			v := v
-			v.Paths.Binary = p.programs[v.Paths.Binary].newest(v.Paths.Binary) // the installed one may be too old for managed TLS
-			if inUse {
-				return p.certs.recertify(ctx, p.m, v, put)
-			}
-			return p.certs.certify(ctx, p.m, v, put)
-		}})
+		apply: p.certs.giving(v, p.programs[v.Paths.Binary], inUse, put)})
 }
 
 // renewal returns why a server needs a new certificate, or "", and whether it cannot work without.
-func (p *planner) renewal(ctx context.Context, v inventory.Server) (why string, urgent bool, err error) {
-	store, err := p.stat(ctx, storeOf(v))
-	if err != nil {
-		return "", false, err
+func (p *planner) renewal(v inventory.Server) (why string, urgent bool) {
+	if !p.m.anyExists(storeOf(v)) {
+		return "it has none", true
 	}
-	if store == nil {
-		return "it has none", true, nil
+	cert, fault := p.certs.storedCertificate(p.m, v)
+	if fault != "" {
+		return fault, true
 	}
-	cert, fault, err := p.certs.storedCertificate(ctx, p.m, v)
-	if err != nil || fault != "" {
-		return fault, true, err
-	}
-	public, err := p.m.certificate(ctx, v)
-	if err != nil {
-		return "", false, err
-	}
+	public := p.m.certificate(v)
 	if why, urgent := tlsplan.Renewal(p.certs.authority, v, cert, public, p.events.now()); why != "" {
-		return why, urgent, nil
+		return why, urgent
 	}
 	if p.mode.renewAll {
-		return "to replace the former one", false, nil
+		return "to replace the former one", false
 	}
-	user, group := p.m.owner(v)
-	p.meta(v.Name, storeOf(v), *store, transport.FileMeta{Mode: 0o600, Owner: user, Group: group})
-	return "", false, nil
+	p.meta(v.Name, storeOf(v), p.m.metaFor(v, 0o600))
+	return "", false
 }
 
 // storedCertificate returns the certificate in a server's key store of managed TLS. If the server cannot use it for
 // another reason than its expiry, it returns that reason.
-func (cf *certifier) storedCertificate(ctx context.Context, m *machine, v inventory.Server) (cert *x509.Certificate, fault string, err error) {
-	found, err := m.readStore(ctx, v, storeOf(v), "")
+func (cf *certifier) storedCertificate(m *machine, v inventory.Server) (cert *x509.Certificate, fault string) {
+	found := m.readStore(v, storeOf(v), "")
 	cert = found.Leaf()
 	switch {
-	case err != nil || found.fault != "":
-		return nil, found.fault, err
+	case found.fault != "":
+		return nil, found.fault
 	case !tlsplan.SignedBy(found.certificates(), cf.trusted()):
-		return nil, "another authority has signed its certificate", nil
+		return nil, "another authority has signed its certificate"
 	case found.now.Before(cert.NotBefore):
-		return nil, found.Outdated(found.now), nil
+		return nil, found.Outdated(found.now)
 	}
-	return cert, "", nil
+	return cert, ""
 }
 
 // certificate returns the public copy of a server's certificate on its host, or nil if there is none. It does not read the key.
-func (m *machine) certificate(ctx context.Context, v inventory.Server) (*x509.Certificate, error) {
-	text, err := hostfile.Read(ctx, m.host, path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
-	if err != nil || text == nil {
-		return nil, err
-	}
-	cert, err := authority.ParseCert(text)
-	if err != nil {
-		return nil, nil // it is replaced
-	}
-	return cert, nil
+func (m *machine) certificate(v inventory.Server) *x509.Certificate {
+	cert, _ := authority.ParseCert(m.read(path.Join(v.ManagedTLSDir(), authority.ServerCertFile))) // an invalid one is replaced
+	return cert
 }
 
 // checkManaged refuses changes after which servers or clients would not trust each other.
-func (p *planner) checkManaged(ctx context.Context, v inventory.Server) error {
+func (p *planner) checkManaged(v inventory.Server) {
 	h := p.state.found[v.Name]
 	if !h.usesManaged() {
 		if other := cmp.Or(h.conf.tls.Store, h.conf.tls.Clients); other != "" && h.runs {
-			return &problem.Problem{Op: "create the certificates of", On: v.Name, Err: fmt.Errorf("it uses TLS with your own certificates (%s), and clients or other servers trust only those", other),
-				Do: "first switch TLS off with your own settings (docs/security.md, TLS between the servers), then set tls.managed or tls.servers"}
+			p.fail(&problem.Problem{Op: "create the certificates of", On: v.Name, Err: fmt.Errorf("it uses TLS with your own certificates (%s), and clients or other servers trust only those", other),
+				Do: "first switch TLS off with your own settings (docs/security.md, TLS between the servers), then set tls.managed or tls.servers"})
+			return
 		}
 		if h.runs && v.Ports.OnlySecure() {
-			return &problem.Problem{Op: "close the port without TLS of", On: v.Name, Err: errors.New("it has no port with TLS yet, so its clients could not move"),
-				Do: "remove ports.secureOnly, run zkctl install, move the clients, and then set it again"}
+			p.fail(&problem.Problem{Op: "close the port without TLS of", On: v.Name, Err: errors.New("it has no port with TLS yet, so its clients could not move"),
+				Do: "remove ports.secureOnly, run zkctl install, move the clients, and then set it again"})
+			return
 		}
-		return nil
+		return
 	}
 	if v.TLS.IsOwn() {
-		return nil
+		return
 	}
-	return p.certs.checkSameAuthority(ctx, v)
+	p.certs.checkSameAuthority(v)
 }
 
-// checkSameAuthority returns an error if the directory on this machine is not that of the authority which a server trusts.
-func (cf *certifier) checkSameAuthority(ctx context.Context, v inventory.Server) error {
-	text, err := hostfile.Read(ctx, cf.hosts.connectedTo(v).host, path.Join(cf.state.found[v.Name].current.ManagedTLSDir(), authority.CertFile))
-	if err != nil || text == nil {
-		return err
+// checkSameAuthority fails if the directory on this machine is not that of the authority which a server trusts.
+func (cf *certifier) checkSameAuthority(v inventory.Server) {
+	text := cf.hosts.connectedTo(v).read(path.Join(cf.state.found[v.Name].current.ManagedTLSDir(), authority.CertFile))
+	if text == nil {
+		return
 	}
 	has := authority.ParseCerts(text)
 	if cf.authority != nil && !cf.fromHost && cf.authority.Missed(has) {
-		return &problem.Problem{Op: "check the certificates of", On: v.Name, Err: fmt.Errorf("its authority was replaced with another copy of %s", cf.authority.Dir),
-			Do: "copy that directory to this machine. If it is lost, move this one away, and run " + tlsplan.StepCommand(authority.Add)}
+		cf.fail(&problem.Problem{Op: "check the certificates of", On: v.Name, Err: fmt.Errorf("its authority was replaced with another copy of %s", cf.authority.Dir),
+			Do: "copy that directory to this machine. If it is lost, move this one away, and run " + tlsplan.StepCommand(authority.Add)})
+		return
 	}
 	if cf.shares(has) {
-		return nil
+		return
 	}
-	if ours, err := cf.ownsEnsemble(ctx); ours || err != nil { // the file is damaged, and is written again
-		return err
+	if cf.ownsEnsemble() { // the file is damaged, and is written again
+		return
 	}
-	return &problem.Problem{Op: "check the certificates of", On: v.Name, Do: copyAuthority,
-		Err: fmt.Errorf("it trusts another certificate authority than the one in %s", v.TLS.AuthorityDir())}
+	cf.fail(&problem.Problem{Op: "check the certificates of", On: v.Name, Do: copyAuthority,
+		Err: fmt.Errorf("it trusts another certificate authority than the one in %s", v.TLS.AuthorityDir())})
 }
 
 // shares reports whether a host trusts one of the authorities that it must trust.
@@ -311,31 +275,31 @@ func (cf *certifier) shares(has []*x509.Certificate) bool {
 }
 
 // ownsEnsemble reports whether the authority on this machine has signed the certificate of a server.
-func (cf *certifier) ownsEnsemble(ctx context.Context) (bool, error) {
+func (cf *certifier) ownsEnsemble() bool {
 	if cf.authority == nil || cf.canSign() != nil {
-		return false, nil
+		return false
 	}
 	for _, v := range cf.hosts.servers {
 		h := cf.state.found[v.Name]
 		if !h.usesManaged() {
 			continue
 		}
-		cert, err := cf.hosts.connectedTo(v).certificate(ctx, h.current)
-		if err != nil || cert != nil && cert.CheckSignatureFrom(cf.authority.Cert) == nil {
-			return err == nil, err
+		cert := cf.hosts.connectedTo(v).certificate(h.current)
+		if cert != nil && cert.CheckSignatureFrom(cf.authority.Cert) == nil {
+			return true
 		}
 	}
-	return false, nil
+	return false
 }
 
 // create lets a host create a key, and signs a certificate for it. The key does not leave the host.
-func (cf *certifier) create(ctx context.Context, m *machine, v inventory.Server) ([]byte, error) {
+func (cf *signer) create(ctx context.Context, m *machine, v inventory.Server) ([]byte, error) {
 	request, err := m.serverFiles(ctx, v, "new-key", nil)
 	if err != nil {
 		return nil, err
 	}
 	var others []string
-	for _, o := range cf.hosts.servers {
+	for _, o := range cf.pr.hosts.servers {
 		if o.Machine() != v.Machine() {
 			others = append(others, tlsplan.Names(o)...)
 		}
@@ -349,17 +313,18 @@ func (cf *certifier) create(ctx context.Context, m *machine, v inventory.Server)
 }
 
 // certify gives a server a new key and certificate, checks them on its host, and waits until it uses them.
-func (cf *certifier) certify(ctx context.Context, m *machine, v inventory.Server, put certificateSource) error {
-	cert, err := put(ctx, v)
+func (cf *signer) certify(ctx context.Context, m *machine, v inventory.Server, put certificateSource) error {
+	cert, err := put(ctx, m, v)
 	if err != nil {
 		return err
 	}
-	if found, err := m.readStore(ctx, v, storeOf(v), ""); err != nil {
+	var found foundStore
+	if err := m.look(ctx, func(m *machine) { found = m.readStore(v, storeOf(v), "") }); err != nil {
 		return err
 	} else if fault := cmp.Or(found.fault, found.Outdated(found.now)); fault != "" {
 		return &problem.Problem{Op: "create the certificate of", On: v.Name, Err: errors.New(fault), Do: "compare the clock of that host with the one here"}
 	}
-	if !cf.state.found[v.Name].reloads(v) || cf.state.runningLevel(v) == tlsplan.Off {
+	if !cf.pr.state.found[v.Name].reloads(v) || cf.pr.state.runningLevel(v) == tlsplan.Off {
 		return nil // it reads the files when it starts
 	}
 	return cf.waitCertificate(ctx, v, cert)
@@ -383,38 +348,22 @@ func (m *machine) serverFiles(ctx context.Context, v inventory.Server, verb stri
 
 // waitCertificate waits until a running server shows its new certificate to clients. It does not wait if the port cannot
 // be reached from here.
-func (cf *certifier) waitCertificate(ctx context.Context, v inventory.Server, text []byte) error {
+func (cf *signer) waitCertificate(ctx context.Context, v inventory.Server, text []byte) error {
 	want, err := authority.ParseCert(text)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, reloadPatience)
 	defer cancel()
-	reached := true
-	err = cf.prober.until(ctx, func() bool {
-		var shown *x509.Certificate
-		shown, reached = shownCertificate(ctx, v)
-		return !reached || shown != nil && shown.Equal(want)
+	err = cf.pr.until(ctx, func() bool {
+		shown, _ := handshake(ctx, v)
+		return len(shown) == 0 || shown[0].Equal(want)
 	})
 	if err != nil {
 		return &problem.Problem{Op: "renew the certificate of", On: v.Name, Err: fmt.Errorf("the server still uses the former one: %w", err),
 			Do: "see " + driver.LogFile(v) + " on that host; zkctl restart -i hosts.yaml --only " + v.Name + " lets it read the new one"}
 	}
 	return nil
-}
-
-// shownCertificate returns the certificate that a server shows to clients, and whether its port can be reached.
-func shownCertificate(ctx context.Context, v inventory.Server) (cert *x509.Certificate, reached bool) {
-	if chain := shownChain(ctx, v); len(chain) > 0 {
-		return chain[0], true
-	}
-	return nil, false
-}
-
-// shownChain returns the certificates that a server shows to clients, or nil if its port cannot be reached.
-func shownChain(ctx context.Context, v inventory.Server) []*x509.Certificate {
-	chain, _ := handshake(ctx, v)
-	return chain
 }
 
 // handshake connects to a server as a client. It returns the server's certificates, and the names of the authorities that it
@@ -446,20 +395,18 @@ func handshake(ctx context.Context, v inventory.Server) (chain []*x509.Certifica
 }
 
 // removeCertificate plans the removal of the files of managed TLS if the server does not use them.
-func (p *planner) removeCertificate(ctx context.Context, v inventory.Server) error {
+func (p *planner) removeCertificate(v inventory.Server) {
 	if p.usesCertificate(v) {
 		if quorum, _ := v.Config.Get("sslQuorum"); strings.EqualFold(quorum, "true") {
-			return &problem.Problem{Op: "change the certificates of", On: v.Name, Err: errors.New("the servers would refuse each other while some have certificates of zkctl and others have yours"),
-				Do: "name your certificates with tls.servers instead. Or first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers)"}
+			p.fail(&problem.Problem{Op: "change the certificates of", On: v.Name, Err: errors.New("the servers would refuse each other while some have certificates of zkctl and others have yours"),
+				Do: "name your certificates with tls.servers instead. Or first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers)"})
+			return
 		}
-		return nil // the last stage of the plan does it
+		return // the last stage of the plan does it
 	}
-	info, err := p.stat(ctx, v.ManagedTLSDir())
-	if err != nil || info == nil {
-		return err
+	if p.m.anyExists(v.ManagedTLSDir()) {
+		p.out.Changes = append(p.out.Changes, p.removal(v))
 	}
-	p.out.Changes = append(p.out.Changes, p.removal(v))
-	return nil
 }
 
 func (p *planner) usesCertificate(v inventory.Server) bool {
@@ -469,10 +416,63 @@ func (p *planner) usesCertificate(v inventory.Server) bool {
 
 func (p *planner) removal(v inventory.Server) Change {
 	dir := v.ManagedTLSDir()
-	return Change{Server: v.Name, Step: certificateStep, What: "remove " + dir, apply: func(ctx context.Context) error { return p.m.host.RemoveAll(ctx, dir) }}
+	return Change{Server: v.Name, Step: certificateStep, What: "remove " + dir, apply: doRemoveAll(dir)}
 }
 
 // secureEndpoint returns the host:port for clients with TLS.
 func secureEndpoint(v inventory.Server) string {
 	return net.JoinHostPort(v.ClientAddress, strconv.Itoa(v.Ports.SecureClient))
+}
+
+// newCertifier returns a certifier that has not read the authority yet.
+func newCertifier(in inputs) *certifier {
+	return &certifier{inputs: in, signer: &signer{pr: in.prober}}
+}
+
+// A signer gives servers their keys and certificates.
+type signer struct {
+	pr        *prober
+	authority *authority.Authority // for managed TLS; nil if it does not exist yet
+}
+
+// giving returns the change that gives a server a new key and certificate. next may have a program that waits for its turn.
+func (cf *signer) giving(v inventory.Server, next *replacement, inUse bool, put certificateSource) applier {
+	return func(ctx context.Context, m *machine) error {
+		v := v
+		v.Paths.Binary = next.newest(v.Paths.Binary) // the installed one may be too old for managed TLS
+		if inUse {
+			return cf.recertify(ctx, m, v, put)
+		}
+		return cf.certify(ctx, m, v, put)
+	}
+}
+
+// trusting returns the change that writes the authorities of a server, as they are when it is made.
+func (cf *signer) trusting(v inventory.Server, trusted func() []*x509.Certificate) applier {
+	return func(ctx context.Context, m *machine) error {
+		return cf.writeTrust(ctx, m, v, trusted(), m.metaFor(v, 0o644))
+	}
+}
+
+// copying returns the source for the operator's own key store. It fails if a running server would refuse the certificate,
+// because the run could not give that server a new authority.
+func (cf *signer) copying(store []byte, chain []*x509.Certificate) certificateSource {
+	return func(ctx context.Context, m *machine, v inventory.Server) ([]byte, error) {
+		found := cf.pr.state.found
+		for _, o := range cf.pr.hosts.servers {
+			if !found[v.Name].reloads(v) || !found[o.Name].reloads(o) {
+				continue
+			}
+			err := cf.pr.hosts.connectedTo(o).look(ctx, func(m *machine) {
+				if tlsplan.Root(chain, m.trusted(o, found[o.Name]), m.events.now()) == nil {
+					m.fail(&problem.Problem{Op: "change the certificate of", On: v.Name, Err: fmt.Errorf("%s does not trust its authority yet", o.Name), Do: "run the command again"})
+				}
+			})
+			if err != nil {
+				return nil, err
+			}
+		}
+		public := authority.EncodeCerts(chain)
+		return public, doAll(doWrite(storeOf(v), store, m.metaFor(v, 0o600)), doWrite(path.Join(v.ManagedTLSDir(), authority.ServerCertFile), public, m.metaFor(v, 0o644)))(ctx, m)
+	}
 }

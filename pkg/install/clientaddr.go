@@ -1,13 +1,11 @@
 package install
 
 import (
-	"context"
 	"maps"
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // clientBook returns where the servers listen for clients. It returns nil if each server can tell that from its own
@@ -46,12 +44,9 @@ func (p *planner) recordClients(v inventory.Server) {
 	if maps.Equal(has, book) {
 		return
 	}
-	p.add(v.Name, "record the client ports of all servers in "+recordFile(v), func(ctx context.Context) error {
-		rec, err := readRecord(ctx, p.m.host, v)
-		if err != nil {
-			return err
-		}
+	p.add(v.Name, "record the client ports of all servers in "+recordFile(v), doAfresh(func(m *machine) applier {
+		rec := m.record(v)
 		rec.Clients = book
-		return p.m.host.WriteFile(ctx, recordFile(v), rec.text(), transport.FileMeta{Mode: 0o644})
-	})
+		return doRecord(v, rec)
+	}))
 }

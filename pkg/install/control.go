@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"maps"
 	"path"
 	"slices"
@@ -16,11 +15,9 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/safety"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // A record describes with which files a server was last started. It is kept beside the server's zoo.cfg. It shows
@@ -50,19 +47,6 @@ func (r record) logDir() string {
 }
 
 func recordFile(v inventory.Server) string { return path.Join(v.Paths.ConfDir, clientaddr.RecordName) }
-
-// readRecord reads the record of a server. It returns the zero record if the file is missing or invalid.
-func readRecord(ctx context.Context, h transport.Host, v inventory.Server) (record, error) {
-	text, err := hostfile.Read(ctx, h, recordFile(v))
-	if err != nil || text == nil {
-		return record{}, err
-	}
-	var r record
-	if json.Unmarshal(text, &r) != nil {
-		return record{}, nil // the next start writes it again
-	}
-	return r, nil
-}
 
 // newRecord returns the record of a server that is started with these files.
 func (es *ensembleState) newRecord(v inventory.Server, started map[string]string) record {
@@ -112,63 +96,25 @@ type controller struct {
 }
 
 // start plans the start of a server, or its restart if it runs with other files than the planned ones.
-func (p *planner) start(ctx context.Context, v inventory.Server) error {
-	st, err := p.m.process(ctx, v)
-	if err != nil {
-		return err
-	}
+func (p *planner) start(v inventory.Server) {
+	st := p.m.process(v)
 	if p.state.found[v.Name].givenUp {
 		st = driver.Process{}
 	}
-	rec, err := p.recordAt(v, 0)
-	if err != nil {
-		return err
-	}
-	old, now := p.state.records[v.Name], rec.Started
+	rec := p.recordAt(v, 0)
 	c := controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, move: p.moves[v.Name], rename: p.pendingRename(v)}
 	c.stray = st.PID != 0 && c.systemd && !st.Managed
 	c.forceNew = p.needsForceNew(v)
 	start := Start{Server: v.Name, Empty: p.startsEmpty(v), do: c, unlisted: p.state.awaitsReconfig(v)}
 	if st.PID != 0 {
-		stale := old.stale(now)
-		if !slices.Contains(stale, "zoo.cfg") && p.rewritten[v.Name] {
-			if edited, err := p.m.zkctl(p.m.installed(v)).StartedEdited(ctx); err != nil {
-				return err
-			} else if edited {
-				stale = append(stale, "zoo.cfg")
-			}
-		}
-		if !slices.Contains(stale, "zkctl") {
-			if other, err := p.runsOther(ctx, v, st.PID); err != nil {
-				return err
-			} else if other {
-				stale = append(stale, "it runs another zkctl, which was put on the host by hand")
-			}
-		}
-		if was := p.m.installed(v); c.rename == nil && was.ConfigFile() != v.ConfigFile() {
-			stale = append(stale, "it runs with "+was.ConfigFile())
-		}
-		if c.stray {
-			stale = append(stale, "systemd did not start it")
-		}
-		if c.rename != nil {
-			stale = append(stale, "its name was "+p.m.renamed[v.Name].Name)
-		}
-		if asRoot, err := p.m.zkctl(v).RunsAsRoot(ctx, st.PID); err != nil {
-			return err
-		} else if asRoot {
-			stale = append(stale, "it runs as root")
-		}
-		if st.Lost && p.state.found[v.Name].Data == safety.None {
-			stale = append(stale, "its data directory was deleted")
-		}
+		stale := p.reasonsToRestart(c, st)
 		if len(stale) == 0 {
 			p.finishMove(c)
 			p.recordClients(v)
-			return nil
+			return
 		}
 		start.Restart, start.Why = true, "changed: "+strings.Join(stale, ", ")
-		if old.Started == nil {
+		if p.state.records[v.Name].Started == nil {
 			start.Why = "it is unknown with which files it was started"
 		}
 	}
@@ -176,42 +122,35 @@ func (p *planner) start(ctx context.Context, v inventory.Server) error {
 		start.Moves = c.move.Where()
 	}
 	start.do.demotion, start.do.program = p.demote(v), p.postponeProgram(v)
-	if start.do.turn, err = p.postpone(ctx, v, st); err != nil {
-		return err
-	}
-	p.out.Starts = append(p.out.Starts, start)
-	return nil
+	start.do.turn = p.postpone(v, st)
+	p.addStart(start)
 }
 
 // runsOther reports whether a server runs another program than the planned one, although zkctl started it with that. Then
 // somebody replaced the program and restarted the server. If it is unknown what the server runs, the program on the host
 // decides.
-func (p *planner) runsOther(ctx context.Context, v inventory.Server, pid int) (bool, error) {
-	sum, err := p.m.zkctl(v).ReplacedProgram(ctx, pid)
-	if sum != "" {
-		return sum != p.opts.binaryFor(p.m).SHA256, nil
+func (p *planner) runsOther(v inventory.Server, pid int) bool {
+	if sum := askAbout(p.m, "program of "+v.Name, p.m.zkctl(v).ReplacedProgram, pid); sum != "" {
+		return sum != p.m.executable(p.opts).SHA256
 	}
-	return slices.Contains(p.replaced, v.Paths.Binary), err
+	return p.find(replacesProgram, v.Paths.Binary) != nil
 }
 
 // recordAt returns the record of a server that is started with the planned files of a stage: see [planner.later].
-func (p *planner) recordAt(v inventory.Server, stage int) (record, error) {
-	cfg, err := p.state.zooCfgAt(v, stage)
-	if err != nil {
-		return record{}, err
-	}
-	now := map[string]string{"zoo.cfg": digest(startedWith(v, cfg)), "zkctl": p.opts.binaryFor(p.m).SHA256}
+func (p *planner) recordAt(v inventory.Server, stage int) record {
+	cfg := p.zooCfg(v, stage)
+	now := map[string]string{"zoo.cfg": digest(startedWith(v, cfg)), "zkctl": p.m.executable(p.opts).SHA256}
 	if unit, ok := p.units[v.Name]; ok {
 		now["unit"] = digest([]byte(unit))
 	}
 	rec := p.state.newRecord(v, now)
 	rec.TLS, rec.Auth = p.state.levelAt(v, stage), authMarkOf(cfg)
-	return rec, nil
+	return rec
 }
 
 // start records the files that are on disk and starts the server. It returns when the server's ports are open.
 func (c controller) start(ctx context.Context) error {
-	if err := c.rename.apply(ctx); err != nil {
+	if err := c.rename.apply(ctx, c.m); err != nil {
 		return err
 	}
 	if c.forceNew {
@@ -221,7 +160,7 @@ func (c controller) start(ctx context.Context) error {
 		}
 	}
 	if c.rec.Server != "" {
-		if err := c.m.host.WriteFile(ctx, recordFile(c.v), c.rec.text(), transport.FileMeta{Mode: 0o644}); err != nil {
+		if err := doRecord(c.v, c.rec)(ctx, c.m); err != nil {
 			return err
 		}
 	}
@@ -245,7 +184,7 @@ func (c controller) starter() driver.Driver {
 // stop stops the server, however it was started. It does nothing if the server does not run.
 func (c controller) stop(ctx context.Context) error {
 	if c.rename != nil && len(c.rename.leave) > 0 { // this includes the stop
-		return c.rename.apply(ctx)
+		return c.rename.apply(ctx, c.m)
 	}
 	was := c.m.installed(c.v)
 	if c.stray {
@@ -256,7 +195,7 @@ func (c controller) stop(ctx context.Context) error {
 
 // lastStart returns the program and the directory of the log with which a server was last started, as far as they still
 // exist. The records of earlier releases lack them. They are empty if they are unknown.
-func (p *planner) lastStart(ctx context.Context, v inventory.Server, st driver.Process) (was inventory.Paths, err error) {
+func (p *planner) lastStart(v inventory.Server, st driver.Process) inventory.Paths {
 	rec := p.state.records[v.Name]
 	programs, logDirs := []string{rec.Program}, []string{rec.logDir()}
 	if len(st.Argv) > 0 {
@@ -269,16 +208,14 @@ func (p *planner) lastStart(ctx context.Context, v inventory.Server, st driver.P
 		programs = append(programs, in.Binary)
 	}
 	first := func(paths []string) string {
-		for _, file := range slices.DeleteFunc(paths, func(file string) bool { return !path.IsAbs(file) }) {
-			exists, statErr := p.m.anyExists(ctx, file)
-			if err = errors.Join(err, statErr); exists {
+		for _, file := range paths {
+			if path.IsAbs(file) && p.m.anyExists(file) {
 				return file
 			}
 		}
 		return ""
 	}
-	was.Binary, was.LogDir = first(programs), first(logDirs)
-	return was, err
+	return inventory.Paths{Binary: first(programs), LogDir: first(logDirs)}
 }
 
 // startAsBefore starts a server with its former zoo.cfg, program and log, because it failed with the new ones, or the others
@@ -295,4 +232,23 @@ func (c controller) startAsBefore(ctx context.Context) error {
 	}
 	c.v.Paths.Binary, c.v.Paths.LogDir = cmp.Or(c.turn.before.Binary, c.v.Paths.Binary), cmp.Or(c.turn.before.LogDir, c.v.Paths.LogDir)
 	return c.starter().Start(ctx)
+}
+
+// reasonsToRestart returns how a running server differs from the planned one.
+func (p *planner) reasonsToRestart(c controller, st driver.Process) []string {
+	v, was := c.v, p.m.installed(c.v)
+	stale := p.state.records[v.Name].stale(c.rec.Started)
+	add := func(why string, holds bool) {
+		if holds {
+			stale = append(stale, why)
+		}
+	}
+	add("zoo.cfg", !slices.Contains(stale, "zoo.cfg") && p.rewritten[v.Name] && ask(p.m, "edited "+v.Name, p.m.zkctl(was).StartedEdited))
+	add("it runs another zkctl, which was put on the host by hand", !slices.Contains(stale, "zkctl") && p.runsOther(v, st.PID))
+	add("it runs with "+was.ConfigFile(), c.rename == nil && was.ConfigFile() != v.ConfigFile())
+	add("systemd did not start it", c.stray)
+	add("its name was "+p.m.renamed[v.Name].Name, c.rename != nil)
+	add("it runs as root", askAbout(p.m, "root "+v.Name, p.m.zkctl(v).RunsAsRoot, st.PID))
+	add("its data directory was deleted", st.Lost && p.state.found[v.Name].Data == safety.None)
+	return stale
 }

@@ -1,18 +1,17 @@
 package install
 
 import (
-	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -28,36 +27,17 @@ type earlier struct {
 	zxid    int64
 }
 
-// oldData checks the data and the installations on the hosts that zkctl did not make.
-type oldData struct {
-	hosts         *fleet
-	state         *ensembleState
-	ignored       []string // see Options.IgnoreData
-	takeOverAsked bool     // see Options.TakeOver
-}
-
 // search finds earlier installations with data on a machine. It skips directories that belong to servers of the
 // inventory or to other ensembles of zkctl.
-func (od *oldData) search(ctx context.Context, m *machine) ([]*earlier, error) {
-	leads, err := oldinstall.Search(ctx, m.on())
-	if err != nil {
-		return nil, err
-	}
+func (od *oldData) search(m *machine) []*earlier {
 	var ours []string
-	for _, v := range od.hosts.servers {
-		if v.Machine() == m.servers[0].Machine() {
-			ours = append(append(ours, datadir.Of(v)...), datadir.Of(m.installed(v))...)
-		}
+	for _, v := range od.hosts.serversOn(m) {
+		ours = slices.Concat(ours, datadir.Of(v), datadir.Of(m.installed(v)))
 	}
 	var found []*earlier
-	for _, l := range leads {
+	for _, l := range m.leads() {
 		conf := hostConfig{dataDir: l.Data, dataLogDir: l.Data}
-		if l.Conf != "" {
-			if conf, err = m.readHostConfig(ctx, l.Conf); err != nil {
-				return nil, err
-			}
-		}
-		if conf.dataDir == "" || slices.Contains(ours, conf.dataDir) {
+		if l.Conf != "" && !mayRead(m, func() { conf = m.readHostConfig(l.Conf) }) || conf.dataDir == "" || slices.Contains(ours, conf.dataDir) {
 			continue
 		}
 		at := slices.IndexFunc(found, func(e *earlier) bool { return slices.Contains(e.conf.dirs(), conf.dataDir) })
@@ -67,82 +47,68 @@ func (od *oldData) search(ctx context.Context, m *machine) ([]*earlier, error) {
 			}
 			continue
 		}
-		e, err := od.inspectEarlier(ctx, m, conf)
-		if err != nil {
-			return nil, err
-		}
-		if e != nil && (e.server == "" || l.Process) { // former servers only matter while they run
+		var e *earlier
+		if mayRead(m, func() { e = od.inspectEarlier(m, conf) }) && e != nil && (e.server == "" || l.Process) { // former servers only matter while they run
 			e.sources, e.runs = []string{l.Source}, l.Process
 			found = append(found, e)
 		}
 	}
-	return found, nil
+	return found
 }
 
 // inspectEarlier reads the data directories of an installation. It returns nil if there is no data, or if it belongs to
 // another ensemble of zkctl.
-func (od *oldData) inspectEarlier(ctx context.Context, m *machine, conf hostConfig) (*earlier, error) {
-	files, err := datadir.List(ctx, m.host, conf.dirs())
-	if err != nil || files.Data != safety.Held {
-		return nil, err
+func (od *oldData) inspectEarlier(m *machine, conf hostConfig) *earlier {
+	files := m.dataFiles(conf.dirs())
+	if files.Data != safety.Held {
+		return nil
 	}
-	mark, err := hostfile.Read(ctx, m.host, datadir.MarkFile(conf.dataDir))
-	if err != nil {
-		return nil, err
-	}
+	mark := m.read(datadir.MarkFile(conf.dataDir))
 	former := ""
 	if mark != nil && !slices.ContainsFunc(od.hosts.servers, func(v inventory.Server) bool { return string(datadir.Mark(v)) == string(mark) }) {
 		if former = nameIn(mark, od.hosts.servers[0]); former == "" {
-			return nil, nil
+			return nil
 		}
 	}
-	id, err := hostfile.Read(ctx, m.host, path.Join(conf.dataDir, "myid"))
-	if err != nil {
-		return nil, err
-	}
-	zxid := files.Zxid
-	if last, err := oldinstall.LastZxid(ctx, m.host, path.Join(conf.dataLogDir, "version-2")); err == nil {
+	id := m.read(path.Join(conf.dataDir, "myid"))
+	zxid, logs := files.Zxid, path.Join(conf.dataLogDir, "version-2")
+	if last := int64(0); m.try(func() { last = askFiles(m, "last zxid "+logs, oldinstall.LastZxid, logs) }) == nil {
 		zxid = max(zxid, last)
 	}
-	return &earlier{conf: conf, server: former, id: strings.TrimSpace(string(id)), zxid: zxid}, nil
+	return &earlier{conf: conf, server: former, id: strings.TrimSpace(string(id)), zxid: zxid}
 }
 
 // earlierData reports data that a host has in other directories than the inventory names, if the host's server would
 // start empty. The user has to decide whether to use it. Servers on this machine that are not system services are
-// ignored: they may run beside any other installation. It also returns the data directories that it reports.
-func (od *oldData) earlierData(ctx context.Context) ([]Finding, map[*machine][]string, error) {
-	machines := append(slices.Clone(od.hosts.machines), od.hosts.others...)
-	results, reported := make(map[*machine][]Finding), make(map[*machine][]string)
-	var mu sync.Mutex
-	err := od.hosts.each(ctx, machines, func(ctx context.Context, m *machine) error {
-		at := slices.IndexFunc(od.hosts.servers, func(v inventory.Server) bool {
-			return v.Machine() == m.servers[0].Machine() && od.state.found[v.Name].Data == safety.None && (!m.local || m.systemd(v))
-		})
-		if at < 0 {
-			return nil
-		}
-		found, err := od.search(ctx, m)
-		if err != nil {
-			return fmt.Errorf("search for an earlier installation on %s: %w", m.name, err)
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		for _, e := range found {
-			results[m] = append(results[m], od.earlierFinding(od.hosts.servers[at], e))
-			reported[m] = append(reported[m], e.conf.dataDir)
-		}
-		return nil
+// ignored: they may run beside any other installation.
+func (od *oldData) earlierData(m *machine) (out []Finding) {
+	servers := od.hosts.serversOn(m)
+	at := slices.IndexFunc(servers, func(v inventory.Server) bool {
+		return od.state.found[v.Name].Data == safety.None && (!m.local || m.systemd(v))
 	})
-	var out []Finding
-	for _, m := range machines {
-		out = append(out, results[m]...)
+	if at < 0 {
+		return nil
 	}
-	return out, reported, err
+	m.during("search for an earlier installation on", m.name, func() {
+		for _, e := range od.search(m) {
+			out, od.reported[m] = append(out, od.earlierFinding(servers[at], e)), append(od.reported[m], e.conf.dataDir)
+		}
+	})
+	return out
+}
+
+// mayRead calls think, and reports false if the files belong to another user. An installation without root could not use them.
+func mayRead(m *machine, think func()) bool {
+	err := m.try(think)
+	if errors.Is(err, fs.ErrPermission) && m.facts.UID != 0 {
+		return false
+	}
+	return !m.fail(err)
 }
 
 func (od *oldData) earlierFinding(v inventory.Server, e *earlier) Finding {
 	f := Finding{Host: v.Name, Check: "earlier data", Outcome: Fail, Detail: e.String()}
-	if slices.ContainsFunc(od.ignored, func(dir string) bool { return path.Clean(dir) == e.conf.dataDir }) {
+	if slices.ContainsFunc(od.opts.IgnoreData, func(dir string) bool { return path.Clean(dir) == e.conf.dataDir }) {
 		f.Outcome, f.Detail = Warn, "ignored as requested: "+f.Detail
 		return f
 	}
@@ -182,4 +148,10 @@ func (e *earlier) String() string {
 		text += ", members " + strings.Join(members, " ")
 	}
 	return text + " (found by " + strings.Join(e.sources, ", ") + ")"
+}
+
+// oldData checks the data and the installations on the hosts that zkctl did not make.
+type oldData struct {
+	inputs
+	reported map[*machine][]string // data directories that the user already has to decide on
 }

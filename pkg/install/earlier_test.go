@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,17 +67,21 @@ func TestEarlierInstallation(t *testing.T) {
 			h.put("/srv/my.cfg", conf)
 			h.put("/data/zookeeper/.zkctl", "# Written by zkctl: whose data these are.\nensemble=test\nserver=old\n")
 		}, outcome: Warn, want: []string{"a running server", "zkctl rename old zk1 -i"}},
-		{name: "the server has data", leads: "data\t/data/zookeeper\t\n", prepare: func(h *fakeHost) { byHand(h); h.write("5") }},
+		{name: "the server has data", leads: "data\t/data/zookeeper\t\n", prepare: func(h *fakeHost) {
+			byHand(h)
+			h.write("5")
+			for _, dir := range []string{"zkdata", "zkdatalog"} {
+				h.files["/var/lib/zkctl/"+dir+"/.zkctl"] = &fakeFile{data: "# Written by zkctl\n"}
+			}
+		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := newFakes(t, 1)
 			tc.prepare(f["zk1"])
 			f["zk1"].leads = tc.leads
 			s := f.session(t, f.inventory(t, 1), func(o *Options) { o.IgnoreData = []string{tc.ignore} })
-			if err := s.state.readHosts(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			findings, _, err := s.oldData().earlierData(t.Context())
+			findings, err := s.Preflight(t.Context())
+			findings = slices.DeleteFunc(findings, func(f Finding) bool { return f.Check != "earlier data" })
 			if err != nil {
 				t.Fatal(err)
 			}

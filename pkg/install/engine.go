@@ -10,7 +10,9 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -25,7 +27,7 @@ var ErrApache = errors.New("it needs zkctl's own servers")
 var ErrNotAdopted = errors.New("the inventory describes a server of zkctl")
 
 // ErrOtherEngine means that a host has another engine than the inventory says. It matches [ErrOutdated].
-var ErrOtherEngine = fmt.Errorf("%w", ErrOutdated)
+var ErrOtherEngine = fmt.Errorf("%w", gate.ErrOutdated)
 
 // adoptAdvice is the advice for an inventory that does not know Apache's servers.
 const adoptAdvice = "zkctl adopt HOST prints an inventory with which zkctl operates and migrates Apache's servers"
@@ -72,28 +74,57 @@ func checkEngine(v inventory.Server, apache bool) error {
 		Do: fmt.Sprintf("if zkctl migrate was interrupted, repeat it; else set engine: %s for that host. Only zkctl migrate changes the server of a host", engineOf(apache))}
 }
 
-// checkEngines returns an error if the inventory has another engine for a server than its host. A migration does not ask,
+// checkEngines fails if the inventory has another engine for a server than its host. A migration does not ask,
 // because it must be possible to repeat it.
-func (fl *fleet) checkEngines(ctx context.Context) error {
-	return fl.each(ctx, fl.reached(), func(ctx context.Context, m *machine) error {
-		var errs []error
-		for _, v := range fl.serversOn(m) {
-			apache, err := hasApache(ctx, m.on(), v)
-			if err == nil {
-				err = checkEngine(v, apache)
-			}
-			errs = append(errs, err)
-		}
-		return errors.Join(errs...)
+func (fl *fleet) checkEngines() {
+	fl.eachReached(func(m *machine, v inventory.Server) { m.fail(checkEngine(v, m.hasApache(v))) })
+}
+
+// hasApache reports whether the host has Apache's server in the place of this one.
+func (m *machine) hasApache(v inventory.Server) bool {
+	return v.Apache.IsSet() && askFiles(m, fmt.Sprint("engine ", v.Name, v.Engine, v.Paths), func(ctx context.Context, _ transport.Host, v inventory.Server) (bool, error) {
+		return hasApache(ctx, m.on(), v)
+	}, v)
+}
+
+// checkAdopted makes the pass fail with the error of [CheckAdopted].
+func (m *machine) checkAdopted(v inventory.Server) {
+	m.verify("adopted "+v.Name, func(ctx context.Context) error { return CheckAdopted(ctx, m.host, v) })
+}
+
+// checkApache makes the pass fail unless zkctl can stop and start Apache's server.
+func (m *machine) checkApache(v inventory.Server) { m.verify("Apache "+v.Name, m.apache(v).Check) }
+
+// stoppedApache reads the installation of Apache's server from its files.
+func (m *machine) stoppedApache(v inventory.Server) oldinstall.Installation {
+	return ask(m, "installation "+v.Name, func(ctx context.Context) (oldinstall.Installation, error) {
+		return oldinstall.InspectStopped(ctx, m.on(), v.Apache)
 	})
 }
 
+// runningApache reads the installation of Apache's server from its process.
+func (m *machine) runningApache(v inventory.Server) oldinstall.Installation {
+	return ask(m, "running installation "+v.Name, func(ctx context.Context) (oldinstall.Installation, error) {
+		return oldinstall.Inspect(ctx, m.on(), oldinstall.Selector{Config: v.Apache.Config})
+	})
+}
+
+// leads returns the signs of ZooKeeper installations on the machine.
+func (m *machine) leads() []oldinstall.Lead {
+	return ask(m, "leads", func(ctx context.Context) ([]oldinstall.Lead, error) { return oldinstall.Search(ctx, m.on()) })
+}
+
+// askAbout is [ask] for a function with one argument.
+func askAbout[A, T any](m *machine, key string, read func(context.Context, A) (T, error), about A) T {
+	return ask(m, key, func(ctx context.Context) (T, error) { return read(ctx, about) })
+}
+
 // admitEngines returns an error if a job cannot work with the servers that the hosts have.
-func (fl *fleet) admitEngines(ctx context.Context, j job) error {
-	if j.migration != nil || !slices.ContainsFunc(fl.servers, func(v inventory.Server) bool { return v.Apache.IsSet() }) {
+func (fl *fleet) admitEngines(ctx context.Context, j intent) error {
+	if j.migrates || !slices.ContainsFunc(fl.servers, func(v inventory.Server) bool { return v.Apache.IsSet() }) {
 		return nil
 	}
-	if err := fl.checkEngines(ctx); err != nil || j.withApache {
+	if err := fl.decide(ctx, fl.checkEngines); err != nil || j.withApache {
 		return err
 	}
 	return RefuseApache("this operation", fl.servers)

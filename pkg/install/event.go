@@ -45,6 +45,7 @@ type Event struct {
 	Sent  int64     `json:"sent,omitempty"`  // bytes sent, if Kind is Progress
 	Size  int64     `json:"size,omitempty"`  // bytes to send, if Kind is Progress
 
+	Risk     Risk      `json:"risk,omitempty"`    // of the change that is made
 	Deadline time.Time `json:"deadline,omitzero"` // when the step gives up, if Kind is Begin; zero if there is no limit
 }
 
@@ -124,3 +125,17 @@ func (t *eventSender) waits(phase Phase, host, what string, last *string) {
 		t.report(Event{Phase: phase, Host: host, Kind: Waiting, What: what})
 	}
 }
+
+// note reports a message on its own.
+func (t *eventSender) note(phase Phase, host, what string) {
+	t.report(Event{Phase: phase, Host: host, Kind: Note, What: what})
+}
+
+// A Risk tells why a user must not overlook a change. It is empty for most.
+type Risk string
+
+// The risks, the worst first.
+const (
+	RiskLoss       Risk = "loss"       // it gives up data or a newer program
+	RiskDisruption Risk = "disruption" // it stops a server, or takes rights from clients
+)

@@ -3,6 +3,7 @@ package install
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -21,13 +22,14 @@ import (
 
 // A fleet has the servers of the inventory and their machines. It does not change once the session is open.
 type fleet struct {
+	*store
+	events   *eventSender
 	servers  []inventory.Server // all of the inventory
 	all      []*machine         // in inventory order, including those that are away
 	machines []*machine         // machines with chosen servers, in inventory order
 	others   []*machine         // other machines, which are only read
 	away     []Unreachable      // hosts without a connection
 	only     []string           // names of the chosen servers, without those that are away; empty for all
-	parallel int                // see Options.Parallel
 }
 
 func (fl *fleet) checkOnly() error {
@@ -74,7 +76,8 @@ func (fl *fleet) group() []*machine {
 	for _, v := range fl.servers {
 		m := index[v.Machine()]
 		if m == nil {
-			m = &machine{local: v.Connection == inventory.ConnectLocal, current: make(map[string]inventory.Server), lockDirs: make(lock.Dirs)}
+			m = &machine{store: fl.store, events: fl.events, local: v.Connection == inventory.ConnectLocal, current: make(map[string]inventory.Server),
+				renamed: make(map[string]inventory.Server), lockDirs: make(lock.Dirs)}
 			index[v.Machine()] = m
 			all = append(all, m)
 		}
@@ -104,7 +107,7 @@ func (fl *fleet) each(ctx context.Context, machines []*machine, do func(context.
 // connected returns all machines with a connection, in an order that is the same for every run. Of two runs that start
 // at the same time, one therefore gets all locks.
 func (fl *fleet) connected() []*machine {
-	all := append(slices.Clone(fl.machines), fl.others...)
+	all := slices.Concat(fl.machines, fl.others)
 	slices.SortStableFunc(all, func(a, b *machine) int { return cmp.Compare(a.servers[0].Machine(), b.servers[0].Machine()) })
 	return all
 }
@@ -121,7 +124,7 @@ func (fl *fleet) serversOn(m *machine) []inventory.Server {
 
 // machineOf returns the machine of a server, or nil if there is no connection to it.
 func (fl *fleet) machineOf(name string) *machine {
-	for _, m := range append(slices.Clone(fl.machines), fl.others...) {
+	for _, m := range slices.Concat(fl.machines, fl.others) {
 		for _, v := range m.servers {
 			if v.Name == name {
 				return m
@@ -165,26 +168,22 @@ func (fl *fleet) reachable(servers []inventory.Server) (names, others []string) 
 
 func (fl *fleet) logFiles() string {
 	var files []string
-	for _, m := range fl.machines {
-		for _, v := range m.servers {
-			if f := driver.LogPlace(v); !slices.Contains(files, f) {
-				files = append(files, f)
-			}
+	for _, v := range fl.servers {
+		if f := driver.LogPlace(v); fl.chosen(v) && !slices.Contains(files, f) {
+			files = append(files, f)
 		}
 	}
 	return strings.Join(files, ", ")
 }
 
-// prefetch reads the files of each machine's servers with one command, so that the following steps are fast. They use
-// the result until forget is called.
+// prefetch reads the files of each machine's servers with one command, and keeps them and all other facts until forget is called.
 func (fl *fleet) prefetch(ctx context.Context) (forget func()) {
-	machines := slices.DeleteFunc(append(slices.Clone(fl.machines), fl.others...), func(m *machine) bool { return m.host == nil })
+	machines := fl.reached()
+	fl.answers, fl.keeps = make(map[question]answer), true
 	_ = fl.each(ctx, machines, func(ctx context.Context, m *machine) error { // files that could not be read are read later, one by one
 		var files []string
-		for _, v := range fl.servers {
-			if v.Machine() == m.servers[0].Machine() {
-				files = append(files, filesOf(v)...)
-			}
+		for _, v := range fl.serversOn(m) {
+			files = append(files, filesOf(v)...)
 		}
 		if dir := m.recordDir(); dir != "" {
 			files = append(files, dir)
@@ -193,6 +192,7 @@ func (fl *fleet) prefetch(ctx context.Context) (forget func()) {
 		return nil
 	})
 	return func() {
+		fl.answers, fl.keeps = nil, false
 		for _, m := range machines {
 			m.host.Forget()
 		}
@@ -220,4 +220,30 @@ func filesOf(v inventory.Server) []string {
 		files = append(files, driver.UnitFile(name+".service"), driver.UnitFile(name+".timer"), driver.CronFile(name))
 	}
 	return files
+}
+
+// newFleet returns the fleet of an inventory, without connections.
+func newFleet(opts *Options, events *eventSender) (fl *fleet, err error) {
+	fl = &fleet{store: &store{parallel: opts.Parallel}, events: events, only: opts.Only}
+	if fl.servers, err = opts.Inventory.Resolve(nil); err != nil {
+		return nil, err
+	}
+	fl.all = fl.group()
+	return fl, fl.checkOnly()
+}
+
+// eachReached calls think for every server whose host has a connection, chosen or not, and joins the failures.
+func (fl *fleet) eachReached(think func(*machine, inventory.Server)) {
+	var errs []error
+	for _, v := range fl.servers {
+		if m := fl.connectedTo(v); m != nil {
+			errs = append(errs, fl.try(func() { think(m, v) }))
+		}
+	}
+	fl.fail(errors.Join(errs...))
+}
+
+// index returns the position of a server in the inventory, or -1.
+func (fl *fleet) index(name string) int {
+	return slices.IndexFunc(fl.servers, func(v inventory.Server) bool { return v.Name == name })
 }

@@ -43,7 +43,7 @@ func (s *Session) currentMembers(ctx context.Context) (inv *inventory.Inventory,
 	if s.gate.identify(ctx) != nil {
 		return nil, ""
 	}
-	r, err := s.gate.request(job{})
+	r, err := s.gate.request(intent{})
 	if err != nil {
 		return nil, ""
 	}

@@ -1,12 +1,10 @@
 package install
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
@@ -33,28 +31,16 @@ func (p Plan) restartsAny() bool {
 	})
 }
 
-// A formCheck finds out whether the ensemble could form again.
-type formCheck struct {
-	hosts  *fleet
-	state  *ensembleState
-	prober *prober
-}
-
-// checkForming returns an error if the ensemble could not form again after a restart or an election. Running servers do
+// checkForming fails if the ensemble could not form again after a restart or an election. Running servers do
 // not read their files again, and their connections outlive their certificates, so an ensemble may serve in that state.
 //
 // It is called when a plan is made, and leaves out the servers whose files the plan repairs. It is called again, with
 // prepared set, right before the first restart. An operation that repairs nothing passes an empty plan.
-func (fc *formCheck) checkForming(ctx context.Context, plan Plan, prepared bool) error {
+func checkForming(in inputs, plan Plan, prepared bool) {
+	fc := judge{inputs: in}
 	all := fc.candidates(plan, prepared)
-	errs := make([]error, len(all))
-	var wg sync.WaitGroup
 	for i := range all {
-		wg.Go(func() { errs[i] = fc.hosts.connectedTo(all[i].v).readReadiness(ctx, &all[i]) })
-	}
-	wg.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return err
+		fc.hosts.connectedTo(all[i].v).readReadiness(&all[i])
 	}
 	var faults []error
 	for _, c := range all {
@@ -62,19 +48,18 @@ func (fc *formCheck) checkForming(ctx context.Context, plan Plan, prepared bool)
 	}
 	err := errors.Join(faults...)
 	if err == nil && !plan.job.mayInterrupt {
-		err = fc.checkLoaded(ctx, all)
+		err = fc.checkLoaded(all)
 	}
 	if err != nil {
-		return fmt.Errorf("refused, because the ensemble might not form again after a restart or an election:\n%w", err)
+		fc.fail(fmt.Errorf("refused, because the ensemble might not form again after a restart or an election:\n%w", err))
 	}
-	return nil
 }
 
 // candidates returns the running voters and the servers that restart, except those that cannot be checked yet.
-func (fc *formCheck) candidates(plan Plan, prepared bool) []candidate {
+func (j judge) candidates(plan Plan, prepared bool) []candidate {
 	var out []candidate
-	for _, v := range fc.hosts.servers {
-		if !fc.state.found[v.Name].runs || fc.hosts.connectedTo(v) == nil {
+	for _, v := range j.hosts.servers {
+		if !j.state.found[v.Name].runs || j.hosts.connectedTo(v) == nil {
 			continue
 		}
 		c, later := candidate{v: v, program: v.Paths.Binary}, false
@@ -92,7 +77,7 @@ func (fc *formCheck) candidates(plan Plan, prepared bool) []candidate {
 					c.program = do.program.newest(c.program)
 				}
 				// Its account may be unable to read the files before its turn, and only the new program may know its new keys.
-				later = later || slices.ContainsFunc(do.turn.changes, Change.givesMeta) || c.replaced && c.config != nil
+				later = later || slices.ContainsFunc(do.turn.changes, func(ch Change) bool { return ch.kind == givesMeta }) || c.replaced && c.config != nil
 			}
 		}
 		if !later && (c.restarts || v.Role == inventory.Participant) {
@@ -109,7 +94,7 @@ func (c Change) repairs(server string) bool {
 }
 
 // faultOf returns why a server would not start or would be refused by another one, or nil.
-func (fc *formCheck) faultOf(c candidate, all []candidate) error {
+func (j judge) faultOf(c candidate, all []candidate) error {
 	fault, ofTLS := c.report.Fault, c.report.TLS
 	for _, o := range all {
 		if fault != "" || o.v.Name == c.v.Name || c.report.Servers == nil || o.report.Servers == nil || o.report.Fault != "" {
@@ -124,10 +109,10 @@ func (fc *formCheck) faultOf(c candidate, all []candidate) error {
 	}
 	do := "zkctl install writes the server's files again; correct those that zkctl did not write on the host"
 	switch {
-	case fc.state.found[c.v.Name].apache:
+	case j.state.found[c.v.Name].apache:
 		do = apacheRepair
 	case ofTLS:
-		do = fc.certificateRemedy(c)
+		do = j.certificateRemedy(c)
 	case c.config != nil:
 		do = "correct the inventory, or the file that it names"
 	}
@@ -138,9 +123,9 @@ func (fc *formCheck) faultOf(c candidate, all []candidate) error {
 const newAuthority = "replace the authority; no server restarts: zkctl tls rotate --authority"
 
 // certificateRemedy returns the advice for a server whose key or certificates cannot be used.
-func (fc *formCheck) certificateRemedy(c candidate) string {
+func (j judge) certificateRemedy(c candidate) string {
 	switch {
-	case !fc.state.found[c.v.Name].usesManaged():
+	case !j.state.found[c.v.Name].usesManaged():
 		return "put valid keys and certificates on the hosts, and check their clocks"
 	case c.v.TLS.IsOwn():
 		return "put valid certificates into the files of tls.servers, and run zkctl tls rotate; if they are new, check the clocks of the hosts"
@@ -152,11 +137,11 @@ func (fc *formCheck) certificateRemedy(c candidate) string {
 
 // checkLoaded returns an error if servers still use invalid certificates, although their files are valid by now. They
 // would refuse the first server that restarts. One such server is no obstacle if it restarts, because it goes first.
-func (fc *formCheck) checkLoaded(ctx context.Context, all []candidate) error {
+func (j judge) checkLoaded(all []candidate) error {
 	var stale []string
 	restarts := false
 	for _, c := range all {
-		if fc.state.found[c.v.Name].conf.tls.Level >= tlsplan.Preferred && len(fc.hosts.servers) > 1 && tlsplan.HasInvalidCertificate(fc.prober.status(ctx, c.v)) {
+		if j.state.found[c.v.Name].conf.tls.Level >= tlsplan.Preferred && len(j.hosts.servers) > 1 && j.prober.usesInvalidCertificate(c.v) {
 			stale, restarts = append(stale, c.v.Name), c.restarts
 		}
 	}

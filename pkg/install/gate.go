@@ -5,11 +5,9 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -58,13 +56,10 @@ type admission struct {
 // identify finds out which ensemble the hosts belong to.
 func (ad *admission) identify(ctx context.Context) error {
 	found := make(map[string][]gate.Installation)
-	var mu sync.Mutex
-	err := ad.hosts.each(ctx, ad.hosts.reached(), func(ctx context.Context, m *machine) error {
-		here, err := ad.readInstallations(ctx, m)
-		mu.Lock()
-		defer mu.Unlock()
-		found[m.servers[0].Machine()] = here
-		return err
+	err := ad.hosts.decide(ctx, func() {
+		for _, m := range ad.hosts.reached() {
+			found[m.servers[0].Machine()] = ad.readInstallations(m)
+		}
 	})
 	if err != nil {
 		return err
@@ -172,7 +167,7 @@ func (ad *admission) revisionOf(inv *inventory.Inventory) (hostrecord.Revision, 
 }
 
 // request describes the session and a job to the gate.
-func (ad *admission) request(j job) (r gate.Request, err error) {
+func (ad *admission) request(j intent) (r gate.Request, err error) {
 	r = gate.Request{Chosen: ad.hosts.chosenNames(), Revert: ad.opts.Revert}
 	if r.Inventory, err = ad.revisionOf(cmp.Or(ad.opts.Unedited, ad.opts.Inventory)); err != nil {
 		return r, err
@@ -186,7 +181,7 @@ func (ad *admission) request(j job) (r gate.Request, err error) {
 }
 
 // compare finds the revisions that the inventory would undo.
-func (ad *admission) compare(j job) error {
+func (ad *admission) compare(j intent) error {
 	r, err := ad.request(j)
 	if err != nil {
 		return err
@@ -200,7 +195,7 @@ func (ad *admission) compare(j job) error {
 }
 
 // verdict asks the gate, with the facts of the last call of identify.
-func (ad *admission) verdict(j job) (gate.Pass, error) {
+func (ad *admission) verdict(j intent) (gate.Pass, error) {
 	if ad.shared {
 		return ad.pass, nil
 	}
@@ -213,7 +208,7 @@ func (ad *admission) verdict(j job) (gate.Pass, error) {
 }
 
 // admit reads the records of the hosts and asks the gate. The hosts refuse all changes until it has succeeded.
-func (ad *admission) admit(ctx context.Context, j job) error {
+func (ad *admission) admit(ctx context.Context, j intent) error {
 	if err := ad.identify(ctx); err != nil {
 		ad.open(gate.Pass{})
 		return err
@@ -231,7 +226,7 @@ func (ad *admission) admit(ctx context.Context, j job) error {
 }
 
 // admitLocked is admit for an operation that may have been planned before the locks were taken.
-func (ad *admission) admitLocked(ctx context.Context, j job) error {
+func (ad *admission) admitLocked(ctx context.Context, j intent) error {
 	if ad.pass.Valid() && (ad.shared || ad.under == ad.locks.held) {
 		return nil
 	}
@@ -246,33 +241,9 @@ func (ad *admission) open(pass gate.Pass) {
 	}
 }
 
-func (j job) has(name string) bool {
-	return slices.ContainsFunc(j.steps, func(st step) bool { return st.name == name })
-}
-
-// leaves reports whether a job only stops or removes servers.
-func (j job) leaves() bool {
+// leaves reports whether an operation only stops or removes servers.
+func (j intent) leaves() bool {
 	return len(j.asks) == 1 && slices.Contains([]safety.Kind{safety.Stop, safety.Uninstall, safety.Delete}, j.asks[0])
-}
-
-// checkMounts refuses to start a server, or to write its data, while the file system of its data is missing. The server
-// would fill the file system below, and its own data would hide what it wrote as soon as the disk is back.
-func (ad *admission) checkMounts(plan Plan) error {
-	if ad.opts.StartEmpty || plan.job.leaves() || plan.job.has("rescue") { // a rescue asks the running server
-		return nil
-	}
-	var errs []error
-	for _, h := range plan.Hosts {
-		for _, name := range h.Servers {
-			writes := slices.ContainsFunc(h.Changes, func(c Change) bool { return c.Server == name }) ||
-				slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Server == name })
-			if text := ad.missingMount(name); text != "" && writes && !slices.Contains(plan.job.newDisks, name) {
-				errs = append(errs, &problem.Problem{Op: "use the data of", On: name, Err: errors.New(text),
-					Do: "mount it again, or choose other hosts with --only. If the disk is lost, zkctl replace " + name + " copies the data from the others; if most disks are, zkctl recover; if all are, add --start-empty"})
-			}
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // missingMount describes the data directory of a server whose file system is missing, or returns "".
@@ -309,4 +280,14 @@ func (ad *admission) sharingNotes(plan Plan) []string {
 		}
 	}
 	return notes
+}
+
+// isInventory reports whether a revision has the settings of the session's inventory.
+func (ad *admission) isInventory(r hostrecord.Revision) bool {
+	own, err := ad.revisionOf(ad.opts.Inventory)
+	if ad.hosts.fail(err) {
+		return false
+	}
+	same, err := hostrecord.Same(r, own)
+	return !ad.hosts.fail(err) && same
 }

@@ -11,18 +11,21 @@ import (
 )
 
 // secretsInGit warns of secret files on this machine that git tracks, or would add.
-func (i *inspector) secretsInGit(ctx context.Context) error {
-	if i.m != i.hosts.machines[0] { // it is the same for all machines
-		return nil
-	}
+func (i *inspector) secretsInGit() {
 	for _, file := range secretFiles(i.hosts.servers) {
-		list := exec.CommandContext(ctx, "git", "--literal-pathspecs", "-c", "core.fsmonitor=", "-C", filepath.Dir(file),
-			"ls-files", "--cached", "--others", "--exclude-standard", "--", filepath.Base(file))
-		if out, err := list.Output(); err == nil && len(out) > 0 { // it fails without git, and outside of a work tree
+		if i.m == i.hosts.machines[0] && i.hosts.inGit(file) { // it is the same for all machines
 			i.find("this machine", Warn, "add it to .gitignore; if it was committed unencrypted, replace the secret", "git does not ignore the secret %s", file)
 		}
 	}
-	return nil
+}
+
+// inGit reports whether git tracks a file on this machine, or would add it.
+func (fl *fleet) inGit(file string) bool {
+	return askFleet(fl, "git "+file, func(ctx context.Context) (bool, error) {
+		out, err := exec.CommandContext(ctx, "git", "--literal-pathspecs", "-c", "core.fsmonitor=", "-C", filepath.Dir(file),
+			"ls-files", "--cached", "--others", "--exclude-standard", "--", filepath.Base(file)).Output()
+		return err == nil && len(out) > 0, nil // it fails without git, and outside of a work tree
+	})
 }
 
 // secretFiles returns the files with passwords and private keys that an inventory names on this machine.

@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -43,19 +42,15 @@ func (es *ensembleState) withoutGivenUp(facts []safety.Server) (notes []string) 
 }
 
 // givenUp plans the stop of such a server, and sets its data aside.
-func (p *planner) givenUp(ctx context.Context, v inventory.Server) error {
-	if !p.state.found[v.Name].givenUp {
-		return nil
+func (p *planner) givenUp(v inventory.Server) {
+	if p.state.found[v.Name].givenUp {
+		p.stop(v)
+		p.setAside(v)
 	}
-	err := p.stop(ctx, v)
-	p.setAside(v)
-	return err
 }
 
 // setAside plans that a stopped server gives up whatever it has in version-2.
 func (p *planner) setAside(v inventory.Server) {
-	p.add(v.Name, fmt.Sprintf("set the data of %s aside in %s", v.Name, path.Join(v.Paths.DataDir, "damaged-<time>")), func(ctx context.Context) error {
-		z := p.m.zkctl(v)
-		return z.Failed("set aside the data of", z.Command(ctx, "rejoin", "--force", "--yes", "--wait", "100ms"))
-	})
+	p.add(v.Name, fmt.Sprintf("set the data of %s aside in %s", v.Name, path.Join(v.Paths.DataDir, "damaged-<time>")),
+		doServerCommand(v, "set aside the data of", "rejoin", "--force", "--yes", "--wait", "100ms")).Risk = RiskLoss
 }

@@ -77,7 +77,9 @@ func smallBinary(t *testing.T, text string) *Binary {
 		t.Fatal(err)
 	}
 	version, _ := program.Parse([]byte(versionOf(text))) // the zero value stands for an unknown version
-	return &Binary{Path: f.Name(), OS: "linux", Arch: "amd64", Size: int64(len(text)), SHA256: digest([]byte(text)), Program: version, file: f}
+	b := binaryIn(f)
+	b.Arch, b.Size, b.SHA256, b.Program = "amd64", int64(len(text)), digest([]byte(text)), version
+	return b
 }
 
 // versionOf returns the output of zkctl version for a replacement of the program: it is the program itself, or v1.0.0.

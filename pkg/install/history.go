@@ -119,7 +119,7 @@ func (h *history) end(ctx context.Context, failed func(*machine) string) {
 		}
 		page.Write(ctx, true)
 		if err := page.Err(); err != nil {
-			h.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: the changes could not be recorded in " + HistoryFile(m.servers[0]) + ": " + err.Error()})
+			h.events.note(PhaseApply, m.name, "warning: the changes could not be recorded in "+HistoryFile(m.servers[0])+": "+err.Error())
 		}
 		return nil
 	})
@@ -140,4 +140,12 @@ func ReadHistory(ctx context.Context, host transport.Host, v inventory.Server, l
 		}
 	}
 	return out, nil
+}
+
+// recentChanges returns the last entries of a server's changes.log. zkctl history reports one that cannot be read.
+func (m *machine) recentChanges(v inventory.Server) []HistoryEntry {
+	return ask(m, "changes "+v.Name, func(ctx context.Context) ([]HistoryEntry, error) {
+		entries, _ := ReadHistory(ctx, m.host, v, 200)
+		return entries, nil
+	})
 }

@@ -86,7 +86,7 @@ func TestHistory(t *testing.T) {
 func TestHistoryFile(t *testing.T) {
 	s := operator(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), "alice", nil)
 	m, v := s.hosts.machines[0], s.Servers()[0]
-	if err := s.gate.admit(t.Context(), job{}); err != nil {
+	if err := s.gate.admit(t.Context(), intent{}); err != nil {
 		t.Fatal(err)
 	}
 	file := HistoryFile(v)

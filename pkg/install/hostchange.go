@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -55,7 +54,7 @@ func (c *HostChange) add(st stage) {
 		c.Plan.Hosts = append(c.Plan.Hosts, HostPlan{Host: "this machine", Servers: []string{}, Changes: st.plan.Here})
 	}
 	for _, h := range slices.Concat(st.plan.stages()...) {
-		if slices.ContainsFunc(h.Changes, func(ch Change) bool { return ch.Step == "binary" && strings.HasPrefix(ch.What, "replace ") }) {
+		if slices.ContainsFunc(h.Changes, func(ch Change) bool { return ch.kind == replacesProgram }) {
 			c.note("%s has another version of zkctl, which this command replaces; to keep it, name a copy of it with --binary", h.Host)
 		}
 		if len(h.Changes)+len(h.Starts) > 0 {
@@ -65,20 +64,18 @@ func (c *HostChange) add(st stage) {
 }
 
 // once adds a stage with one change that is not made on a host.
-func (c *HostChange) once(where, step, what, diff string, run func(context.Context) error) {
-	change := Change{Step: step, What: what, Diff: diff, apply: run}
+func (c *HostChange) once(where string, change Change) {
 	c.add(stage{s: c.after, once: true, plan: Plan{Hosts: []HostPlan{{Host: where, Servers: []string{}, Changes: []Change{change}}}}})
 }
 
 // EditInventory adds the change of the inventory's file, which is made last.
 func (c *HostChange) EditInventory(edit *inventory.Edit) {
-	diff, added, removed := unifiedDiff(edit.Path, string(edit.Before), string(edit.After))
-	c.once("inventory", "inventory", fmt.Sprintf("write %s (+%d -%d lines)", edit.Path, added, removed), diff, func(context.Context) error {
+	c.once("inventory", fileChange("", "inventory", edit.Path, edit.Before, edit.After, doHere(func() error {
 		if err := edit.Write(); err != nil {
 			return &problem.Problem{Op: "change", On: edit.Path, Err: err, Do: "the hosts are done: make the change in the file by hand"}
 		}
 		return nil
-	})
+	})))
 }
 
 // Apply makes the changes, stage by stage. It stops at the first stage that fails.
@@ -185,11 +182,11 @@ func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.
 	if c.after, err = c.sibling(ctx, s, inv, names); err != nil {
 		return Plan{}, err
 	}
-	plan, err := c.after.plan(ctx, job{steps: installSteps(), mode: how})
-	if err = errors.Join(err, c.after.checkIDs()); err != nil {
+	plan, err := c.after.plan(ctx, installationWithout(how))
+	if err = errors.Join(err, checkIDs(c.after.inputs())); err != nil {
 		return plan, err
 	}
-	if err := c.after.forming.checkForming(ctx, Plan{job: job{mode: how}}, false); err != nil { // a server leaves before the plan repairs anything
+	if err := c.after.checkForming(ctx, how); err != nil { // a server leaves before the plan repairs anything
 		return plan, err
 	}
 	return plan.again(), nil

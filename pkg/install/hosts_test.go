@@ -91,23 +91,23 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 			h := newFakeHost(t, "zk1", true)
 			h.traits = tc.addresses
 			s := fakeSession(t, h, parse(t, "name: test\n"+tc.inventory), func(o *Options) { o.Only = []string{"zk1"} })
-			if err := s.hosts.readTraits(t.Context()); err != nil {
+			if err := s.hosts.decide(t.Context(), s.hosts.readTraits); err != nil {
 				t.Fatal(err)
 			}
-			in := s.inspector(s.hosts.machines[0])
-			if err := in.address(t.Context()); err != nil {
+			found, err := s.preflightOnly(t, 0, "address")
+			if err != nil {
 				t.Fatal(err)
 			}
 			worst := Finding{}
-			for _, f := range in.out {
+			for _, f := range found {
 				if f.Outcome != Pass || worst.Outcome == "" {
 					worst = f
 				}
 			}
 			if worst.Outcome != tc.outcome || !strings.Contains(worst.Detail, tc.says) || (worst.Remedy == "") != (worst.Outcome == Pass || worst.Outcome == "") {
-				t.Errorf("found %+v, want %s: %s", in.out, tc.outcome, tc.says)
+				t.Errorf("found %+v, want %s: %s", found, tc.outcome, tc.says)
 			}
-			text, err := s.state.zooCfg(s.Servers()[0])
+			text, err := s.state.zooCfgAt(s.Servers()[0], 0)
 			if err != nil || strings.Contains(string(text), "\nquorumListenOnAllIPs=true\n") != tc.all {
 				t.Errorf("%v, zoo.cfg is\n%s", err, text)
 			}
@@ -118,7 +118,7 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 // This runs the script that resolves addresses on this machine.
 func TestAddressScript(t *testing.T) {
 	s := session(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
-	out, err := s.hosts.machines[0].output(t.Context(), "/bin/sh", "-c", addressScript, "sh", "localhost")
+	out, err := s.hosts.machines[0].on().Output(t.Context(), "/bin/sh", "-c", addressScript, "sh", "localhost")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestFilesThatTheConfigurationNames(t *testing.T) {
 	h := newFakeHost(t, "zk1", true)
 	check := func() []string {
 		t.Helper()
-		findings, err := fakeSession(t, h, remoteInventory(t, config), nil).preflightFiles(t)
+		findings, err := fakeSession(t, h, remoteInventory(t, config), nil).preflightOnly(t, 0, "files")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -218,11 +218,10 @@ func TestFilesThatTheConfigurationNames(t *testing.T) {
 	}
 }
 
-// preflightFiles runs only the check of the files.
-func (s *Session) preflightFiles(t *testing.T) ([]Finding, error) {
-	in := s.inspector(s.hosts.machines[0])
-	err := in.files(t.Context())
-	return in.out, err
+// preflightOnly runs one check on one machine.
+func (s *Session) preflightOnly(t *testing.T, at int, name string) (found []Finding, err error) {
+	err = s.hosts.decide(t.Context(), func() { found = inspectMachine(s.inputs(), s.hosts.machines[at], name) })
+	return found, err
 }
 
 // This runs the script that tests access on this machine, as the current user.

@@ -3,8 +3,6 @@ package install
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -15,7 +13,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -39,62 +36,33 @@ func (m *machine) recordDir() string {
 	return ""
 }
 
-// readRecords returns the records of the machine. A damaged one counts as missing, so that the next run writes it again.
-func (ad *admission) readRecords(ctx context.Context, m *machine) ([]hostrecord.Ensemble, error) {
-	if m.recordDir() == "" {
-		return nil, nil
-	}
-	found, damaged, err := hostrecord.Read(ctx, m.host, m.recordDir())
-	if errors.Is(err, fs.ErrPermission) && m.facts.UID != 0 { // the home directory is not the user's own
-		return nil, nil
-	}
-	for _, file := range damaged {
-		if !slices.Contains(m.damaged, file) {
-			m.damaged = append(m.damaged, file)
-			ad.events.report(Event{Phase: PhaseConnect, Host: m.name, Kind: Note, What: "warning: " + file + " is damaged and is ignored"})
-		}
-	}
-	return found, err
-}
-
 // readInstallations returns the servers in the records of a machine. It adds those that have no record, if a server of
 // the inventory would use their files.
-func (ad *admission) readInstallations(ctx context.Context, m *machine) ([]gate.Installation, error) {
-	records, err := ad.readRecords(ctx, m)
-	if err != nil {
-		return nil, err
-	}
+func (ad *admission) readInstallations(m *machine) []gate.Installation {
 	var found []gate.Installation
-	for _, e := range records {
+	for _, e := range m.ensembles() {
 		for _, v := range e.Servers {
 			if v.Installed && v.LogDir == "" { // the record is older than this field
-				rec, err := readRecord(ctx, m.host, inventory.Server{Paths: inventory.Paths{ConfDir: v.ConfDir}})
-				if err == nil { // the files of another ensemble may be unreadable
-					v.LogDir = rec.logDir()
-				}
+				at := inventory.Server{Paths: inventory.Paths{ConfDir: v.ConfDir}}
+				m.try(func() { v.LogDir = m.record(at).logDir() }) // the files of another ensemble may be unreadable
 			}
 			if v.Service == "" && !slices.ContainsFunc(ad.hosts.serversOn(m), func(o inventory.Server) bool { return touches(o, v) }) {
 				continue // it has nothing that a server of the inventory could take
 			}
 			in := gate.Installation{Server: v, Ensemble: e.Name, EnsembleID: e.ID, Revisions: e.Revisions}
-			if err := m.complete(ctx, &in); err != nil {
-				return nil, err
-			}
+			m.complete(&in)
 			found = append(found, in)
 		}
 	}
 	for _, v := range ad.hosts.serversOn(m) {
-		more, err := m.unrecorded(ctx, v)
-		if err != nil {
-			return nil, err
-		}
+		more := m.unrecorded(v)
 		for _, in := range more {
 			if !slices.ContainsFunc(found, func(known gate.Installation) bool { return covers(known, in) }) {
 				found = append(found, in)
 			}
 		}
 	}
-	return found, nil
+	return found
 }
 
 // touches reports whether a server would use a directory, the program or the client port of a recorded one.
@@ -118,13 +86,10 @@ func covers(known, in gate.Installation) bool {
 }
 
 // complete adds what the files of an installation say today.
-func (m *machine) complete(ctx context.Context, in *gate.Installation) error {
+func (m *machine) complete(in *gate.Installation) {
 	var conf hostConfig
 	if in.Installed {
-		var err error
-		if conf, err = m.readHostConfig(ctx, path.Join(in.ConfDir, "zoo.cfg")); err != nil {
-			return err
-		}
+		conf = m.readHostConfig(path.Join(in.ConfDir, "zoo.cfg"))
 	}
 	for _, member := range conf.members {
 		if len(member.Addresses) > 0 {
@@ -133,39 +98,21 @@ func (m *machine) complete(ctx context.Context, in *gate.Installation) error {
 		}
 	}
 	for i, d := range in.DataDirs {
-		marked, err := m.anyExists(ctx, datadir.MarkFile(d.Path), path.Join(d.Path, "version-2"))
-		if err != nil {
-			return err
-		}
+		marked := m.anyExists(datadir.MarkFile(d.Path), path.Join(d.Path, "version-2"))
 		if i == 0 && marked {
-			if in.Founding, err = m.anyExists(ctx, path.Join(d.Path, "initialize")); err != nil {
-				return err
-			}
+			in.Founding = m.anyExists(path.Join(d.Path, "initialize"))
 		}
 		if in.HasData = in.HasData || marked; marked || d.Mount == "" {
 			continue
 		}
-		now, err := m.placeOf(ctx, d.Path)
-		if err != nil {
-			return err
-		}
+		now := m.placeOf(d.Path)
 		if now.mount != "" && now.mount != d.Mount {
 			in.Unmounted = append(in.Unmounted, d)
 		}
 	}
-	service, err := m.hasService(ctx, in.Service)
+	service := in.Service != "" && m.anyExists(serviceFiles(in.Service)...)
 	in.NoConfig = conf.file == ""
 	in.Gone = in.NoConfig && !in.HasData && !service && len(in.Unmounted) == 0
-	return err
-}
-
-func (m *machine) anyExists(ctx context.Context, files ...string) (bool, error) {
-	for _, file := range files {
-		if info, err := hostfile.Stat(ctx, m.host, file); err != nil || info != nil {
-			return info != nil, err
-		}
-	}
-	return false, nil
 }
 
 // serviceFiles returns the files that start a server or its purge, of which a host has only some.
@@ -173,63 +120,30 @@ func serviceFiles(service string) []string {
 	return []string{driver.UnitFile(service + ".service"), driver.InitFile(service), driver.CronFile(service), driver.UnitFile(service + "-purge.service"), driver.CronFile(service + "-purge")}
 }
 
-func (m *machine) hasService(ctx context.Context, service string) (bool, error) {
-	if service == "" {
-		return false, nil
-	}
-	return m.anyExists(ctx, serviceFiles(service)...)
-}
-
-// place describes where a path is, or would be created.
-type place struct {
-	mount    string // "" if unknown
-	readOnly bool   // for this user
-}
-
-func (m *machine) placeOf(ctx context.Context, dir string) (place, error) {
-	out, err := m.output(ctx, "/bin/sh", "-c", folders, "sh", dir)
-	f := strings.Split(strings.TrimSuffix(out, "\n"), "\t")
-	if err != nil || len(f) != 5 {
-		return place{}, err
-	}
-	_, mount, _ := strings.Cut(f[3], "% ") // the last column of df may contain spaces
-	return place{strings.TrimSpace(mount), f[2] != "yes"}, nil
-}
-
 // unrecorded returns the installations whose zoo.cfg, service or data directories a server would use, as their own files
 // describe them.
-func (m *machine) unrecorded(ctx context.Context, v inventory.Server) ([]gate.Installation, error) {
-	ofService, err := m.configOfService(ctx, v.Service.Name)
-	if err != nil {
-		return nil, err
-	}
+func (m *machine) unrecorded(v inventory.Server) []gate.Installation {
+	ofService := m.configOfService(v.Service.Name)
 	var found []gate.Installation
 	for _, file := range slices.Compact([]string{v.ConfigFile(), cmp.Or(ofService, v.ConfigFile())}) {
-		in, err := m.installationOf(ctx, file)
-		if err != nil {
-			return nil, err
-		}
+		in := m.installationOf(file)
 		if file == ofService {
 			in.Service = v.Service.Name
 		}
 		found = append(found, in)
 	}
 	for _, dir := range datadir.Of(v) {
-		mark, err := hostfile.Read(ctx, m.host, datadir.MarkFile(dir))
-		if err != nil {
-			return nil, err
-		}
+		mark := m.read(datadir.MarkFile(dir))
 		if names := markNames.FindSubmatch(mark); names != nil {
 			found = append(found, gate.Installation{Ensemble: string(names[1]), Server: hostrecord.Server{Name: string(names[2]), DataDirs: []hostrecord.Dir{{Path: dir}}}})
 		}
 	}
 	found = slices.DeleteFunc(found, func(in gate.Installation) bool { return in.Ensemble == "" })
 	for i := range found {
-		if err := cmp.Or(m.complete(ctx, &found[i]), m.readNumbers(ctx, &found[i])); err != nil {
-			return nil, err
-		}
+		m.complete(&found[i])
+		m.readNumbers(&found[i])
 	}
-	return found, nil
+	return found
 }
 
 // The names of the ensemble and the server in the mark of a data directory, and in the first line of zoo.cfg.
@@ -239,12 +153,12 @@ var (
 )
 
 // installationOf returns the server that has a zoo.cfg. Its Ensemble is empty unless zkctl installed it.
-func (m *machine) installationOf(ctx context.Context, file string) (in gate.Installation, err error) {
-	text, err1 := hostfile.Read(ctx, m.host, file)
-	conf, err2 := m.readHostConfig(ctx, file)
-	rec, err3 := readRecord(ctx, m.host, inventory.Server{Paths: inventory.Paths{ConfDir: path.Dir(file)}})
-	if err := cmp.Or(err1, err2, err3); err != nil || text == nil {
-		return in, err
+func (m *machine) installationOf(file string) (in gate.Installation) {
+	text := m.read(file)
+	conf := m.readHostConfig(file)
+	rec := m.record(inventory.Server{Paths: inventory.Paths{ConfDir: path.Dir(file)}})
+	if text == nil {
+		return in
 	}
 	in.Ensemble, in.Name, in.Installed, in.ConfDir = rec.Ensemble, rec.Server, true, path.Dir(file)
 	in.LogDir = rec.logDir()
@@ -265,21 +179,20 @@ func (m *machine) installationOf(ctx context.Context, file string) (in gate.Inst
 			in.Ports = append(in.Ports, a.QuorumPort, a.ElectionPort)
 		}
 	}
-	return in, nil
+	return in
 }
 
 // readNumbers reads the ids of the server and of the ensemble from the data directory of an installation.
-func (m *machine) readNumbers(ctx context.Context, in *gate.Installation) error {
+func (m *machine) readNumbers(in *gate.Installation) {
 	if len(in.DataDirs) == 0 {
-		return nil
+		return
 	}
-	server, err1 := hostfile.Read(ctx, m.host, path.Join(in.DataDirs[0].Path, "myid"))
-	ensemble, err2 := hostfile.Read(ctx, m.host, path.Join(in.DataDirs[0].Path, idName))
-	in.ID, _ = strconv.Atoi(strings.TrimSpace(string(server))) // readID reports an invalid one
+	server := m.read(path.Join(in.DataDirs[0].Path, "myid"))
+	ensemble := m.read(path.Join(in.DataDirs[0].Path, idName))
+	in.ID, _ = strconv.Atoi(strings.TrimSpace(string(server))) // myID reports an invalid one
 	if id := strings.TrimSpace(string(ensemble)); hostrecord.IsID(id) {
 		in.EnsembleID = id
 	}
-	return cmp.Or(err1, err2)
 }
 
 // AsInstalled returns a server with the name that its service has on its host. That is not the inventory's default if

@@ -93,17 +93,17 @@ func TestIDOfReplacedServer(t *testing.T) {
 	f := newFakes(t, 4)
 	installFakes(t, f, 3)
 	s := f.session(t, fakeHosts(t, "id: 1, name: zk1", "id: 2, name: zk2", "id: 3, name: zk4"), nil)
-	in := s.inspector(s.hosts.machines[2])
 	for _, tc := range []struct {
 		answer  string
 		outcome Outcome
 	}{{"open", Fail}, {"refused", Warn}} {
-		f["zk4"].knock, in.out = tc.answer, nil
-		if err := in.ids(t.Context()); err != nil {
+		f["zk4"].knock = tc.answer
+		out, err := s.preflightOnly(t, 2, "ids")
+		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.ContainsFunc(in.out, func(f Finding) bool { return f.Outcome == tc.outcome && strings.Contains(f.Detail, "127.0.0.1:31") }) {
-			t.Errorf("%s: %+v", tc.answer, in.out)
+		if !slices.ContainsFunc(out, func(f Finding) bool { return f.Outcome == tc.outcome && strings.Contains(f.Detail, "127.0.0.1:31") }) {
+			t.Errorf("%s: %+v", tc.answer, out)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"encoding/hex"
 	"fmt"
 	"net"
@@ -16,50 +15,39 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // directories checks that data directories are empty or belong to this server, and that all directories are writable.
-func (i *inspector) directories(ctx context.Context) error {
+func (i *inspector) directories() {
 	for _, v := range i.m.servers {
 		before := len(i.out)
 		for _, d := range datadir.Of(v) {
-			if err := i.dataDir(ctx, v, d); err != nil {
-				return err
-			}
+			i.dataDir(v, d)
 		}
-		if err := i.confDir(ctx, v); err != nil {
-			return err
-		}
-		if err := i.writable(ctx, v); err != nil {
-			return err
-		}
+		i.confDir(v)
+		i.writable(v)
 		if len(i.out) == before {
 			i.pass(v.Name, "%s: writable, and empty or with this server's data", strings.Join(datadir.Of(v), ", "))
 		}
 	}
-	return nil
 }
 
 // dataDir checks that a data directory has no files of others.
-func (i *inspector) dataDir(ctx context.Context, v inventory.Server, dir string) error {
-	info, err := hostfile.Stat(ctx, i.m.host, dir)
-	if err != nil || info == nil {
-		return err
+func (i *inspector) dataDir(v inventory.Server, dir string) {
+	info := i.m.stat(dir)
+	if info == nil {
+		return
 	}
 	if !info.Mode.IsDir() && info.Target == "" {
 		i.find(v.Name, Fail, "move it away, or choose another folder under paths", "%s is a file", dir)
-		return nil
+		return
 	}
-	mark, err := hostfile.Read(ctx, i.m.host, datadir.MarkFile(dir))
-	if err != nil || string(mark) == string(datadir.Mark(v)) || i.m.hasFormerMark(v, mark) {
-		return err
+	mark := i.m.read(datadir.MarkFile(dir))
+	if string(mark) == string(datadir.Mark(v)) || i.m.hasFormerMark(v, mark) {
+		return
 	}
-	entries, err := i.m.host.ReadDir(ctx, dir)
-	if err != nil {
-		return err
-	}
+	entries := i.m.list(dir)
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
 		if e.Name != "lost+found" && e.Name != idName && !strings.HasSuffix(e.Name, ".lock") && !transport.IsTemporary(e.Name) {
@@ -74,28 +62,24 @@ func (i *inspector) dataDir(ctx context.Context, v inventory.Server, dir string)
 	case !slices.Contains(names, "version-2") && !slices.Contains(names, "myid"):
 		i.find(v.Name, Fail, "move them away, or choose an empty folder under paths", "%s is not empty: %s", dir, shortList(names))
 	default:
-		return i.foreignData(ctx, v, dir, names)
+		i.foreignData(v, dir, names)
+		return
 	}
-	return nil
 }
 
 // foreignData reports ZooKeeper data that zkctl did not install.
-func (i *inspector) foreignData(ctx context.Context, v inventory.Server, dir string, names []string) error {
+func (i *inspector) foreignData(v inventory.Server, dir string, names []string) {
 	about := ""
-	id, err := hostfile.Read(ctx, i.m.host, path.Join(dir, "myid"))
-	if err != nil {
-		return err
-	}
+	id := i.m.read(path.Join(dir, "myid"))
 	if id != nil {
 		about = fmt.Sprintf(" of the server with id %s", strings.TrimSpace(string(id)))
 	}
 	if i.opts.TakeOver {
 		i.find(v.Name, Warn, "", "%s holds ZooKeeper data%s (%s), which the server will use", dir, about, shortList(names))
-		return nil
+		return
 	}
 	i.find(v.Name, Fail, "add --take-over to use this data (stop the other server first), or move it away",
 		"%s holds ZooKeeper data%s that zkctl did not install: %s", dir, about, shortList(names))
-	return nil
 }
 
 func shortList(names []string) string {
@@ -107,17 +91,16 @@ func shortList(names []string) string {
 }
 
 // confDir checks that an existing zoo.cfg was written by zkctl.
-func (i *inspector) confDir(ctx context.Context, v inventory.Server) error {
-	text, err := hostfile.Read(ctx, i.m.host, v.ConfigFile())
-	if err != nil || text == nil || hostfile.WrittenByZkctl(text) {
-		return err
+func (i *inspector) confDir(v inventory.Server) {
+	text := i.m.read(v.ConfigFile())
+	if text == nil || hostfile.WrittenByZkctl(text) {
+		return
 	}
 	if i.opts.TakeOver {
 		i.find(v.Name, Warn, "", "%s, which zkctl did not write, will be replaced", v.ConfigFile())
-		return nil
+		return
 	}
 	i.find(v.Name, Fail, "move it away, set another paths.confDir, or add --take-over to replace it", "%s exists, and zkctl did not write it", v.ConfigFile())
-	return nil
 }
 
 // folders prints, for each of its arguments, the nearest existing directory at or above it, whether that is writable,
@@ -128,35 +111,6 @@ const folders = `for f; do
   printf '%s\t%s\t%s\t%s\t%s\n' "$f" "$d" $w "$(df -Pk "$d" | tail -n 1)" "$(df -Pi "$d" 2>/dev/null | tail -n 1)"
 done`
 
-// folder is a line of that output.
-type folder struct {
-	path, nearest string
-	writable      bool
-	space, inodes []string // the fields of df
-}
-
-// folders returns this information for all directories of the machine's servers. It runs the script once.
-func (i *inspector) folders(ctx context.Context) (map[string]folder, error) {
-	if i.looked != nil {
-		return i.looked, nil
-	}
-	argv := []string{"/bin/sh", "-c", folders, "sh"}
-	for _, v := range i.m.servers {
-		argv = append(argv, foldersOf(v)...)
-	}
-	out, err := i.m.output(ctx, argv...)
-	if err != nil {
-		return nil, err
-	}
-	i.looked = make(map[string]folder)
-	for line := range strings.Lines(out) {
-		if f := strings.Split(strings.TrimSuffix(line, "\n"), "\t"); len(f) == 5 {
-			i.looked[f[0]] = folder{f[0], f[1], f[2] == "yes", strings.Fields(f[3]), strings.Fields(f[4])}
-		}
-	}
-	return i.looked, nil
-}
-
 // foldersOf returns the directories that a server writes to, and that of its program.
 func foldersOf(v inventory.Server) []string {
 	dirs := append(datadir.Of(v), v.Paths.ConfDir, v.Paths.LogDir, path.Dir(v.Paths.Binary))
@@ -166,64 +120,45 @@ func foldersOf(v inventory.Server) []string {
 	return dirs
 }
 
-func (i *inspector) writable(ctx context.Context, v inventory.Server) error {
-	looked, err := i.folders(ctx)
-	if err != nil {
-		return err
-	}
+func (i *inspector) writable(v inventory.Server) {
 	for _, dir := range foldersOf(v) {
-		if f, ok := looked[dir]; ok && !f.writable {
+		if at := i.m.placeOf(dir); at.readOnly {
 			i.find(v.Name, Fail, "choose a directory under paths that "+i.m.facts.User+" can write to, or log in as another user",
-				"%s is not writable by %s (needed for %s)", f.nearest, i.m.facts.User, dir)
+				"%s is not writable by %s (needed for %s)", at.nearest, i.m.facts.User, dir)
 		}
 	}
-	return nil
 }
 
 // disk checks the free space and inodes of each file system once.
-func (i *inspector) disk(ctx context.Context) error {
-	looked, err := i.folders(ctx)
-	if err != nil {
-		return err
-	}
-	seen := make(map[string]bool)
+func (i *inspector) disk() {
+	seen := map[string]bool{"": true}
 	for _, v := range i.m.servers {
-		for _, d := range foldersOf(v) {
-			if f := looked[d]; len(f.space) > 5 && !seen[f.space[0]+f.space[5]] {
-				seen[f.space[0]+f.space[5]] = true
-				i.freeSpace(v.Name, f.space, f.inodes)
+		for _, dir := range foldersOf(v) {
+			if at := i.m.placeOf(dir); !seen[at.mount] {
+				seen[at.mount] = true
+				i.freeSpace(v.Name, at)
 			}
 		}
 	}
-	return nil
 }
 
-// freeSpace checks a line of df: device, total, used, free, percent, mount point.
-func (i *inspector) freeSpace(host string, space, inodes []string) {
-	kib, err := strconv.ParseInt(space[3], 10, 64)
-	if err != nil {
-		i.find(host, Warn, "check by hand: df -k "+quote.Path(space[5]), "the free space of %s is unknown (df prints %q)", space[5], space[3])
-		return
+func (i *inspector) freeSpace(host string, at place) {
+	switch has := at.mount + " has " + humanize.Size(max(at.free, 0)) + " free"; {
+	case at.free < 0:
+		i.find(host, Warn, "check by hand: df -k "+quote.Path(at.mount), "the free space of %s is unknown", at.mount)
+	case at.free < diskFail:
+		i.find(host, Fail, "free some space, or choose folders on another disk under paths", "%s", has)
+	case at.free < diskWarn:
+		i.find(host, Warn, "use a larger disk for the data: a server stops when its disk is full", "%s", has)
+	default:
+		i.pass(host, "%s", has)
 	}
-	free := kib << 10
-	outcome, remedy := Pass, ""
 	switch {
-	case free < diskFail:
-		outcome, remedy = Fail, "free some space, or choose folders on another disk under paths"
-	case free < diskWarn:
-		outcome, remedy = Warn, "use a larger disk for the data: a server stops when its disk is full"
-	}
-	i.find(host, outcome, remedy, "%s has %s free", space[5], humanize.Size(free))
-	if len(inodes) < 6 || inodes[1] == "0" || inodes[1] == "-" {
-		return // a file system without a fixed number of inodes
-	}
-	left, err := strconv.ParseInt(inodes[3], 10, 64)
-	switch {
-	case err != nil:
-	case left < inodesFail:
-		i.find(host, Fail, "remove files there, or choose folders on another disk", "%s has %d inodes left", space[5], left)
-	case left < inodesWarn:
-		i.find(host, Warn, "remove files there", "%s has %d inodes left", space[5], left)
+	case at.inodes < 0: // a file system without a fixed number of inodes
+	case at.inodes < inodesFail:
+		i.find(host, Fail, "remove files there, or choose folders on another disk", "%s has %d inodes left", at.mount, at.inodes)
+	case at.inodes < inodesWarn:
+		i.find(host, Warn, "remove files there", "%s has %d inodes left", at.mount, at.inodes)
 	}
 }
 
@@ -263,54 +198,33 @@ func portsOf(v inventory.Server) []wantedPort {
 }
 
 // ports checks that each port is free or in use by its own server.
-func (i *inspector) ports(ctx context.Context) error {
-	var wanted []wantedPort
-	var patterns []string
+func (i *inspector) ports() {
 	for _, v := range i.m.servers {
+		table, own, free := i.m.listeners(portNumbers(v)), i.m.process(v).PID, true
 		for _, w := range portsOf(v) {
-			wanted = append(wanted, w)
-			patterns = append(patterns, fmt.Sprintf("%04X", w.port))
+			free = i.port(w, table, own) && free
+		}
+		if client, _ := v.ClientPort(); free {
+			i.pass(v.Name, "%d, %d, %d: %s", client, v.Ports.Quorum, v.Ports.Election, map[bool]string{true: "free", false: "held by this server"}[own == 0])
 		}
 	}
-	out, err := i.m.output(ctx, "/bin/sh", "-c", listening, "sh", strings.Join(patterns, "|"))
-	if err != nil {
-		return err
-	}
-	table := parseListening(out)
-	for _, v := range i.m.servers {
-		st, err := i.m.process(ctx, v)
-		if err != nil {
-			return err
-		}
-		free := true
-		for _, w := range wanted {
-			if w.server.Name == v.Name {
-				free = i.port(w, table, st.PID) && free
-			}
-		}
-		if free {
-			client, _ := v.ClientPort()
-			i.pass(v.Name, "%d, %d, %d: %s", client, v.Ports.Quorum, v.Ports.Election, map[bool]string{true: "free", false: "held by this server"}[st.PID == 0])
-		}
-	}
-	return nil
 }
 
 // port checks one port and reports whether the server can use it.
-func (i *inspector) port(w wantedPort, table []listener, own int) bool {
+func (i *inspector) port(w wantedPort, table []Listener, own int) bool {
 	for _, l := range table {
-		if l.port != w.port || !overlaps(l.address, i.bindAddress(w)) {
+		if l.Port != w.port || !overlaps(l.Address, i.bindAddress(w)) {
 			continue
 		}
 		switch {
-		case l.pid == own && own != 0, driver.RunsServer(strings.Fields(l.command), w.server.ConfigFile()):
-		case l.pid == 0:
+		case l.PID == own && own != 0, driver.RunsServer(strings.Fields(l.Command), w.server.ConfigFile()):
+		case l.PID == 0:
 			i.find(w.server.Name, Fail, fmt.Sprintf("find its process as root (ss -ltnp), or choose another port: ports.%s", w.what),
 				"%s port %d is in use by a process of another user", w.what, w.port)
 			return false
 		default:
 			i.find(w.server.Name, Fail, fmt.Sprintf("stop it, or choose another port under ports for %s", w.server.Name),
-				"%s port %d is in use by process %d: %s", w.what, w.port, l.pid, shorten(l.command))
+				"%s port %d is in use by process %d: %s", w.what, w.port, l.PID, shorten(l.Command))
 			return false
 		}
 	}
@@ -342,41 +256,21 @@ func shorten(s string) string {
 	return s
 }
 
-// listener is a listening socket and its process. The pid is 0 if the process is unknown.
-type listener struct {
-	address net.IP
-	port    int
-	pid     int
-	command string
-}
-
 // parseListening parses the output of the script listening.
-func parseListening(out string) []listener {
-	type holder struct {
-		pid     int
-		command string
-	}
-	holders := make(map[string]holder)
-	for line := range strings.Lines(out) {
-		if f := strings.Fields(line); len(f) > 2 && f[0] == "holder" {
-			pid, err := strconv.Atoi(f[2])
-			if err == nil {
-				holders[f[1]] = holder{pid, strings.Join(f[3:], " ")}
-			}
-		}
-	}
-	var all []listener
+func parseListening(out string) (all []Listener) {
+	byInode := make(map[string]int) // all sockets come before their holders
 	for line := range strings.Lines(out) {
 		f := strings.Fields(line)
-		if len(f) != 4 || f[0] != "socket" {
+		if len(f) < 3 {
 			continue
 		}
-		port, err := strconv.ParseUint(f[2], 16, 16)
-		if err != nil {
-			continue
+		if at, ok := byInode[f[1]]; ok && f[0] == "holder" {
+			all[at].PID, _ = strconv.Atoi(f[2]) // 0 stands for an unknown process
+			all[at].Command = strings.Join(f[3:], " ")
+		} else if port, err := strconv.ParseUint(f[2], 16, 16); err == nil && len(f) == 4 && f[0] == "socket" {
+			byInode[f[3]] = len(all)
+			all = append(all, Listener{Address: kernelIP(f[1]), Port: int(port)})
 		}
-		h := holders[f[3]]
-		all = append(all, listener{kernelIP(f[1]), int(port), h.pid, h.command})
 	}
 	return all
 }
@@ -397,11 +291,8 @@ func kernelIP(text string) net.IP {
 const otherServers = `for p in $(grep -lsaF -e org.apache.zookeeper.server -e start-foreground /proc/[0-9]*/cmdline); do echo "$(tr '\0' ' ' <"$p")"; done 2>/dev/null; :`
 
 // foreign reports other ZooKeeper servers on the machine.
-func (i *inspector) foreign(ctx context.Context) error {
-	out, err := i.m.output(ctx, "/bin/sh", "-c", otherServers, "sh")
-	if err != nil {
-		return err
-	}
+func (i *inspector) foreign() {
+	out := i.m.script(otherServers)
 	java, ours := 0, 0
 	for line := range strings.Lines(out) {
 		words := strings.Fields(line)
@@ -422,7 +313,6 @@ func (i *inspector) foreign(ctx context.Context) error {
 	case java == 0:
 		i.pass(i.m.name, "none runs here")
 	}
-	return nil
 }
 
 // oneOfOurs reports whether a command line belongs to a server of the inventory, or to this search.
@@ -431,43 +321,29 @@ func (i *inspector) oneOfOurs(words []string) bool {
 }
 
 // network checks that this machine can reach the quorum and election ports of the others.
-func (i *inspector) network(ctx context.Context) error {
-	argv := []string{"/bin/sh", "-c", probe.Script, "sh"}
-	names := make(map[string]string)
+func (i *inspector) network() {
+	var pairs, names []string
 	for _, o := range i.hosts.servers {
-		if o.Machine() == i.m.servers[0].Machine() || i.hosts.isAway(o) {
-			continue
-		}
-		for _, port := range []int{o.Ports.Quorum, o.Ports.Election} {
-			text := strconv.Itoa(port)
-			names[o.Address+" "+text] = o.Name
-			argv = append(argv, o.Address, text)
+		if o.Machine() != i.m.servers[0].Machine() && !i.hosts.isAway(o) {
+			pairs, names = append(pairs, o.Address, strconv.Itoa(o.Ports.Quorum), o.Address, strconv.Itoa(o.Ports.Election)), append(names, o.Name, o.Name)
 		}
 	}
 	if len(names) == 0 {
-		return nil
+		return
 	}
-	res, err := i.m.host.Run(ctx, transport.Command{Argv: argv, Reads: true})
-	if err != nil {
-		return err
-	}
-	good := 0
-	for line := range strings.Lines(string(res.Stdout)) {
-		f := strings.SplitN(strings.TrimSpace(line), " ", 3)
-		switch {
-		case f[0] == "unable":
-			i.find(i.m.name, Warn, "check by hand that the quorum and election ports of the others are reachable", "not checked: this needs bash and timeout")
-			return nil
-		case len(f) < 3:
-		case f[2] == "open" || f[2] == "refused": // refused: the host answers, but no server runs yet
+	results, good := i.m.knock(pairs...), 0
+	for n, name := range names {
+		host, port := pairs[2*n], pairs[2*n+1]
+		if result := results[host+" "+port]; result == "open" || result == "refused" { // refused: the host answers, but no server runs yet
 			good++
-		default:
+		} else if result != "" {
 			i.find(i.m.name, Fail, "open the ports in the firewall between the hosts, or fix the address in the inventory",
-				"port %s of %s (%s) is not reachable from here: %s", f[1], names[f[0]+" "+f[1]], f[0], f[2])
+				"port %s of %s (%s) is not reachable from here: %s", port, name, host, result)
 		}
 	}
-	if good == len(names) {
+	if results == nil {
+		i.find(i.m.name, Warn, "check by hand that the quorum and election ports of the others are reachable", "not checked: this needs bash and timeout")
+	} else if good == len(names) {
 		i.pass(i.m.name, "the quorum and election ports of the others are reachable")
 	}
-	return nil
 }

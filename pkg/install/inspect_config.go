@@ -2,23 +2,18 @@ package install
 
 import (
 	"bytes"
-	"context"
 	"errors"
 
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // configuration checks each server's zoo.cfg with the server's own parser.
-func (i *inspector) configuration(context.Context) error {
+func (i *inspector) configuration() {
 	for _, v := range i.m.servers {
-		text, err := i.state.zooCfg(v)
-		if err != nil {
-			return err
-		}
-		_, warnings, err := config.Parse(v.ConfigFile(), bytes.NewReader(text))
+		_, warnings, err := config.Parse(v.ConfigFile(), bytes.NewReader(i.zooCfg(v, 0)))
 		var faults config.Faults
-		if err != nil && !errors.As(err, &faults) {
-			return err
+		if !errors.As(err, &faults) {
+			i.fail(err)
 		}
 		for _, f := range faults {
 			i.find(v.Name, Fail, "under config of the inventory: "+f.Do, "%s: %s", f.Key, f.Problem)
@@ -35,5 +30,4 @@ func (i *inspector) configuration(context.Context) error {
 			i.pass(v.Name, "the server accepts its zoo.cfg")
 		}
 	}
-	return nil
 }

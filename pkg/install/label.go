@@ -3,7 +3,6 @@ package install
 import (
 	"context"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -29,60 +28,35 @@ fi
 const unlabelScript = `command -v selinuxenabled >/dev/null && selinuxenabled && command -v semanage >/dev/null && semanage fcontext -d "$1" >/dev/null 2>&1; :`
 
 // label gives the program an SELinux type that systemd may start, if SELinux is enabled.
-func (p *planner) label(ctx context.Context) error {
-	if p.m.traits == nil || !p.m.traits.selinux {
-		return nil
-	}
-	var done []string
-	for _, v := range p.m.servers {
-		dst := v.Paths.Binary
-		if !p.m.systemd(v) || slices.Contains(done, dst) {
-			continue
-		}
-		done = append(done, dst)
+func (p *planner) label() {
+	for _, dst := range p.m.programPaths() {
 		looked := dst
 		if slices.Contains(p.out.files, dst) { // the program is going to be replaced
 			looked = path.Dir(dst)
 		}
-		if ok, err := p.m.labelled(ctx, looked); err != nil {
-			return err
-		} else if ok {
-			continue
+		if p.m.needsLabel(dst) && !p.m.labelled(looked) {
+			p.add("", "give "+dst+" the SELinux type "+programType+", so that systemd can start it", doLabel(dst))
 		}
-		p.add("", "give "+dst+" the SELinux type "+programType+", so that systemd can start it", func(ctx context.Context) error {
-			return p.m.giveLabel(ctx, dst)
-		})
 	}
-	return nil
+}
+
+// needsLabel reports whether SELinux is enabled, and systemd starts the program.
+func (m *machine) needsLabel(binary string) bool {
+	return m.traits != nil && m.traits.selinux && slices.ContainsFunc(m.servers, func(v inventory.Server) bool { return v.Paths.Binary == binary && m.systemd(v) })
 }
 
 // labelled reports whether systemd may start programs with the SELinux type of a file or directory.
-func (m *machine) labelled(ctx context.Context, path string) (bool, error) {
-	out, err := m.output(ctx, "/bin/sh", "-c", typeScript, "sh", path)
+func (m *machine) labelled(path string) bool {
+	out := m.script(typeScript, path)
 	has := strings.TrimSpace(out)
-	return has == programType || strings.HasSuffix(has, "_exec_t"), err
+	return has == programType || strings.HasSuffix(has, "_exec_t")
 }
 
-func (m *machine) giveLabel(ctx context.Context, binary string) error {
-	return m.run(ctx, "/bin/sh", "-c", labelScript, "sh", binary, regexp.QuoteMeta(binary), programType)
-}
-
-// relabel does the same for a program that was just replaced.
+// relabel gives a program that was just replaced its SELinux type, if it needs one.
 func (m *machine) relabel(ctx context.Context, binary string) error {
-	started := func(v inventory.Server) bool { return v.Paths.Binary == binary && m.systemd(v) }
-	if m.traits == nil || !m.traits.selinux || !slices.ContainsFunc(m.servers, started) {
-		return nil
-	}
-	if ok, err := m.labelled(ctx, binary); ok || err != nil {
+	ok := false
+	if err := m.look(ctx, func(m *machine) { ok = !m.needsLabel(binary) || m.labelled(binary) }); ok || err != nil {
 		return err
 	}
-	return m.giveLabel(ctx, binary)
-}
-
-// unlabel removes the rule that label added.
-func (m *machine) unlabel(ctx context.Context, binary string) error {
-	if !m.facts.Systemd || m.facts.Tools["restorecon"] == "" {
-		return nil
-	}
-	return m.run(ctx, "/bin/sh", "-c", unlabelScript, "sh", regexp.QuoteMeta(binary))
+	return doLabel(binary)(ctx, m)
 }

@@ -1,26 +1,34 @@
 package install
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
+	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 )
 
 // laterStep is the name of the step that plans the stages after the first one.
 const laterStep = "later stages"
 
-// planStages decides on the stages of a job.
-func (es *ensembleState) planStages(ctx context.Context, j job) (err error) {
+// planStages decides on the stages of an operation.
+func (es *ensembleState) planStages(j intent, ensembleID string) {
 	es.planLevels()
-	if es.auth = nil; slices.ContainsFunc(j.steps, func(st step) bool { return st.name == authStep }) {
-		es.auth, err = es.planAuth(ctx, j.mode)
+	if es.auth = nil; j.has(authStep) {
+		es.auth = es.planAuth(j.mode)
 	}
-	return err
+	if a := es.auth; a != nil && es.hosts.sure() {
+		a.passwords = check.Passwords(a.installedAccounts(), accounts(a.clients, a.goal.Servers))
+		a.hashes = make(map[check.Password]string)
+		for _, p := range slices.Concat(a.passwords.Replaced, a.passwords.Set, a.passwords.Accepted) {
+			hash, err := hostrecord.Hash(ensembleID, "password of "+p.User, p.Text)
+			a.hashes[p] = hash
+			es.hosts.fail(err)
+		}
+	}
 }
 
 // stages returns the number of stages in which servers restart. TLS and logins are switched in the same stages.
@@ -53,27 +61,23 @@ func (es *ensembleState) reasonsAt(v inventory.Server, stage int) (why []string)
 
 // later plans the stages in which a server switches TLS and logins: see [ensembleState.planLevels] and
 // [ensembleState.planAuth]. Each stage changes zoo.cfg and restarts the server. A last one removes the files that it no longer uses.
-func (p *planner) later(ctx context.Context, v inventory.Server) error {
+func (p *planner) later(v inventory.Server) {
 	for stage := 1; stage < p.state.stages(); stage++ {
 		why := p.state.reasonsAt(v, stage)
 		if len(why) == 0 {
 			continue
 		}
-		change, text, err := p.laterConfiguration(ctx, v, stage)
-		if err != nil {
-			return err
-		}
-		rec, err := p.recordAt(v, stage)
-		if err != nil {
-			return err
-		}
+		before, text := p.serverVersion(v, p.zooCfg(v, stage-1)), p.serverVersion(v, p.zooCfg(v, stage))
+		change := fileChange(v.Name, configurationStep, v.ConfigFile(), before, text, doWrite(v.ConfigFile(), text, p.configMeta(v)))
+		change.late = true
+		rec := p.recordAt(v, stage)
 		logins, _ := p.state.auth.version(v, stage)
 		h := p.stage(stage)
 		h.Changes = slices.Concat(h.Changes, p.loginChanges(v, logins), []Change{change})
 		h.Starts = append(h.Starts, Start{Server: v.Name, Restart: true, Why: strings.Join(why, "; "),
 			do: controller{m: p.m, v: v, systemd: p.m.systemd(v), rec: rec, turn: &turn{changes: []Change{change}, config: text, managed: p.m.systemd(v)}}})
 	}
-	removals, err := p.formerLogins(ctx, v)
+	removals := p.formerLogins(v)
 	complete := p.state.levels.Complete(p.hosts.managedTLS())
 	if p.state.levels != nil && !p.hosts.managedTLS() && complete && p.usesCertificate(v) {
 		removals = append(removals, p.removal(v))
@@ -83,9 +87,8 @@ func (p *planner) later(ctx context.Context, v inventory.Server) error {
 		h.Changes = append(h.Changes, removals...)
 	}
 	if !complete && v.Name == p.hosts.machines[0].servers[0].Name {
-		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: "the switch of TLS between the servers needs all hosts, and continues when zkctl install reaches them"})
+		p.note(v.Name, "the switch of TLS between the servers needs all hosts, and continues when zkctl install reaches them")
 	}
-	return err
 }
 
 // stage returns the part of this machine in a later stage.
@@ -94,25 +97,6 @@ func (p *planner) stage(n int) *HostPlan {
 		p.out.then = append(p.out.then, HostPlan{Host: p.out.Host, Servers: p.out.Servers, Changes: []Change{}})
 	}
 	return &p.out.then[n-1]
-}
-
-// laterConfiguration returns the change of zoo.cfg from the stage before, and the new text.
-func (p *planner) laterConfiguration(ctx context.Context, v inventory.Server, stage int) (Change, []byte, error) {
-	var texts [2][]byte
-	for i := range texts {
-		text, err := p.state.zooCfgAt(v, stage-1+i)
-		if err != nil {
-			return Change{}, nil, err
-		}
-		if texts[i], err = p.serverVersion(ctx, v, text); err != nil {
-			return Change{}, nil, err
-		}
-	}
-	diff, added, removed := unifiedDiff(v.ConfigFile(), string(texts[0]), string(texts[1]))
-	return Change{Server: v.Name, Step: configurationStep, What: fmt.Sprintf("write %s (+%d -%d lines)", v.ConfigFile(), added, removed), Diff: diff, late: true,
-		apply: func(ctx context.Context) error {
-			return p.m.host.WriteFile(ctx, v.ConfigFile(), texts[1], p.configMeta(v))
-		}}, texts[1], nil
 }
 
 // later combines the later stages of all machines.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -25,7 +24,7 @@ type LeaderMove struct {
 // PlanLeader plans to make the server with the given name the leader, or the best follower if the name is "". It changes
 // nothing. It fails if no server leads, or if the chosen one does not follow the leader.
 func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error) {
-	if _, err := s.gate.verdict(job{}); err != nil {
+	if _, err := s.gate.verdict(intent{}); err != nil {
 		return LeaderMove{}, err
 	}
 	servers, statuses := s.prober.statuses(ctx)
@@ -50,17 +49,12 @@ func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error)
 		return move, err
 	}
 	move.To = next.Name
-	move.Plan, err = s.plan(ctx, job{steps: []step{{"leader", eachServer(func(p *planner, _ context.Context, v inventory.Server) error {
-		if v.Name == move.From && v.Name != next.Name {
-			p.handOver(v, next)
-		}
-		return nil
-	})}}})
+	move.Plan, err = s.plan(ctx, handOverJob(move.From, next))
 	if err == nil && move.From != move.To && move.Plan.Empty() {
 		err = &problem.Problem{Op: "move the leader from", On: move.From, Err: errors.New("its host cannot be reached"), Do: "check the SSH connection to that host"}
 	}
 	if err == nil && move.From != move.To {
-		err = s.forming.checkForming(ctx, Plan{}, false)
+		err = s.checkForming(ctx, mode{})
 	}
 	return move, err
 }
@@ -106,14 +100,6 @@ func successor(servers []inventory.Server, statuses []fourletter.Status, name st
 		return fail(name, "it is "+statuses[i].Role+", not a follower")
 	}
 	return servers[i], nil
-}
-
-// handOver plans the command with which the leader hands its role to another server.
-func (p *planner) handOver(leader, next inventory.Server) {
-	z := p.m.zkctl(p.m.installed(leader))
-	p.add(leader.Name, fmt.Sprintf("hand over the lead to %s (server %d)", next.Name, next.ID), func(ctx context.Context) error {
-		return z.Failed("hand over the lead from", z.Command(ctx, "hand-over", "--to", strconv.Itoa(next.ID)))
-	})
 }
 
 // ApplyLeader carries out the plan. It waits until a server leads and all that served before serve again, and returns

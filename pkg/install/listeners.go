@@ -2,11 +2,11 @@ package install
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"strings"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -23,18 +23,19 @@ func Listeners(ctx context.Context, host transport.Host, ports []int) ([]Listene
 	if len(ports) == 0 {
 		return nil, nil
 	}
+	out, err := driver.Host{Conn: host}.Output(ctx, listenersCommand(ports)...)
+	return parseListening(out), err
+}
+
+// listeners returns the sockets that listen on these ports.
+func (m *machine) listeners(ports []int) []Listener {
+	return parseListening(m.output(listenersCommand(ports)...))
+}
+
+func listenersCommand(ports []int) []string {
 	var patterns []string
 	for _, p := range ports {
 		patterns = append(patterns, fmt.Sprintf("%04X", p))
 	}
-	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", listening, "sh", strings.Join(patterns, "|")}, Reads: true})
-	var exit *transport.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		return nil, err
-	}
-	var out []Listener
-	for _, l := range parseListening(string(res.Stdout)) {
-		out = append(out, Listener{l.address, l.port, l.pid, l.command})
-	}
-	return out, nil
+	return shell(listening, strings.Join(patterns, "|"))
 }

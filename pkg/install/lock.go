@@ -61,7 +61,7 @@ func (lk *locker) unlockAll(ctx context.Context) {
 // lockRun describes this run to package lock.
 func (lk *locker) lockRun() lock.Run {
 	notes := func(phase Phase) func(host, what string) {
-		return func(host, what string) { lk.events.report(Event{Phase: phase, Host: host, Kind: Note, What: what}) }
+		return func(host, what string) { lk.events.note(phase, host, what) }
 	}
 	o := lk.opts.Owner
 	return lock.Run{User: o.User, Host: o.Host, PID: o.PID, Command: lk.opts.Command, Version: lk.opts.Version, Break: lk.opts.BreakLock,

@@ -54,13 +54,14 @@ type lockoutCheck struct {
 	closing map[string]int             // see closingPorts
 }
 
-// guardClients names the clients that the plan would lock out. Unless that is allowed, it makes the plan check them again
+// clients names the clients that the plan would lock out. Unless that is allowed, it makes the plan check them again
 // right before the stage that drops a login, and before the stage that requires one.
-func (s *Session) guardClients(ctx context.Context, plan *Plan) {
-	if len(s.state.serving) == 0 || !plan.restartsAny() && len(plan.Then) == 0 {
-		return
+func (j judge) clients() error {
+	plan := j.plan
+	if len(j.state.serving) == 0 || !plan.restartsAny() && len(plan.Then) == 0 {
+		return nil
 	}
-	a, closing := s.state.auth, s.state.closingPorts(*plan)
+	a, closing := j.state.auth, j.state.closingPorts(*plan)
 	if a == nil || a.goal.Clients == authplan.Off {
 		a = &authPlan{}
 	}
@@ -69,29 +70,30 @@ func (s *Session) guardClients(ctx context.Context, plan *Plan) {
 	whole, first, then := make(map[string]authplan.Change), make(map[string]authplan.Change), make(map[string]authplan.Change)
 	for name := range a.versions {
 		f := a.found[name]
-		drops = drops || s.state.serving[name] && authplan.Change{From: f.Clients, To: a.clients}.Drops()
-		requires = requires || s.state.serving[name] && f.Setup.Clients != authplan.Required && a.stages.At(last, name).Clients == authplan.Required
+		drops = drops || j.state.serving[name] && authplan.Change{From: f.Clients, To: a.clients}.Drops()
+		requires = requires || j.state.serving[name] && f.Setup.Clients != authplan.Required && a.stages.At(last, name).Clients == authplan.Required
 	}
 	if !drops && !requires {
-		return
+		return nil
 	}
 	for name, f := range a.found {
 		whole[name] = authplan.Change{From: f.Clients, To: a.clients, Requires: requires}
 		first[name] = authplan.Change{From: f.Clients, To: a.clients, Requires: requires && last == 0}
 		then[name] = authplan.Change{From: a.clients, To: a.clients, Requires: true}
 	}
-	found, _, err := lockoutCheck{s.prober, whole, closing}.look(ctx)
+	found, err := lockoutCheck{j.prober, whole, closing}.find()
 	plan.LockedOut = found
-	plan.Notes = append(plan.Notes, lockoutNotes(found, err, s.opts.AllowLockout)...)
-	if s.opts.AllowLockout {
-		return
+	plan.Notes = append(plan.Notes, lockoutNotes(found, err, j.opts.AllowLockout)...)
+	if j.opts.AllowLockout {
+		return nil
 	}
 	if drops || last == 0 {
-		plan.guard = lockoutCheck{s.prober, first, closing}.refuse
+		plan.guard = doCall(lockoutCheck{j.prober, first, closing}.refuse)
 	}
 	if requires && last > 0 && last <= len(plan.Then) {
-		plan.Then[last-1].guard = lockoutCheck{s.prober, then, nil}.refuse
+		plan.Then[last-1].guard = doCall(lockoutCheck{j.prober, then, nil}.refuse)
 	}
+	return nil
 }
 
 // closingPorts returns, by server name, the ports for clients without TLS that a plan closes.
@@ -217,4 +219,17 @@ func (lc lockoutCheck) refuse(ctx context.Context) error {
 	}
 	pr.events.reportFailure(PhaseVerify, "", what, err)
 	return err
+}
+
+// find returns, as a fact, the clients that would be locked out. With an error, they are those of the other servers.
+func (lc lockoutCheck) find() ([]LockedOut, error) {
+	type result struct {
+		found []LockedOut
+		err   error
+	}
+	r := askFleet(lc.prober.hosts, "locked out", func(ctx context.Context) (r result, _ error) {
+		r.found, _, r.err = lc.look(ctx)
+		return r, nil
+	})
+	return r.found, r.err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -81,8 +82,8 @@ func (pr *prober) logins(ctx context.Context, v inventory.Server, creds Credenti
 	}
 	var out []*client.SASL
 	if m := pr.hosts.connectedTo(v); m != nil && v.Auth.IsSet() {
-		conf, _ := m.readHostConfig(ctx, m.installed(v).ConfigFile()) // without the files, the inventory's login is left
-		has, _ := m.readLogins(ctx, conf)
+		var has authplan.Found // without the files, the inventory's login is left
+		_ = m.look(ctx, func(m *machine) { has = m.readLogins(m.readHostConfig(m.installed(v).ConfigFile())) })
 		if u := has.Clients.User(has.Clients.SuperUser); u.Name != "" {
 			out = append(out, &client.SASL{User: u.Name, Password: u.Password, Optional: true})
 		}

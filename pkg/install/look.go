@@ -1,14 +1,12 @@
 package install
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
@@ -18,7 +16,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -31,6 +28,7 @@ type ensembleState struct {
 	records map[string]record    // by server name
 	members membership           // of servers with reconfigEnabled
 	found   map[string]hostState // by server name; without servers on hosts that are not connected
+	servers []safety.Server      // all of the inventory, as package safety sees them
 	serving map[string]bool      // servers that served at the last check, by name
 	isNew   bool                 // the ensemble has never had data
 	levels  tlsplan.Stages       // see planLevels
@@ -73,18 +71,15 @@ func (c hostConfig) dirs() []string {
 }
 
 // readHostConfig reads a zoo.cfg, which need not be zkctl's, and the dynamic file with the member list if there is one.
-func (m *machine) readHostConfig(ctx context.Context, file string) (hostConfig, error) {
-	text, err := hostfile.Read(ctx, m.host, file)
-	if err != nil || text == nil {
-		return hostConfig{}, err
+func (m *machine) readHostConfig(file string) hostConfig {
+	text := m.read(file)
+	if text == nil {
+		return hostConfig{}
 	}
 	c := hostConfig{file: file}
 	props, _ := config.ParseProperties(text) // invalid lines do not matter for these keys
 	if name, _ := config.DynamicFile(text); name != "" {
-		dynamic, err := hostfile.Read(ctx, m.host, name)
-		if err != nil {
-			return c, err
-		}
+		dynamic := m.read(name)
 		more, _ := config.ParseProperties(dynamic)
 		props = append(props, more...)
 	}
@@ -110,7 +105,7 @@ func (m *machine) readHostConfig(ctx context.Context, file string) (hostConfig, 
 	}
 	c.settings = settingsOf(props)
 	c.tls = tlsplan.Read(c.settings)
-	return c, nil
+	return c
 }
 
 // voters returns the ids of the voters in zoo.cfg, or the server's own id if it is standalone.
@@ -130,78 +125,57 @@ func (c hostConfig) voters(self int) []int {
 	return out
 }
 
-// compareRestored sets holding.restored for servers that may have been restored from the same backup. These have
+// compareRestored identifies the data of servers that may have been restored from the same backup. These have
 // snapshots with the same names and sizes, no log, and were never in an ensemble with these data. The snapshots of other
 // servers are not read, since they can be large.
-func (es *ensembleState) compareRestored(ctx context.Context) error {
+func (es *ensembleState) compareRestored() {
 	count := make(map[string]int)
 	for _, h := range es.found {
-		if h.standaloneData && h.Snapshots != nil {
-			count[h.Sizes]++
-		}
+		count[h.Sizes] += b2i(h.standaloneData && h.Snapshots != nil)
 	}
-	var mu sync.Mutex
-	return es.hosts.each(ctx, append(slices.Clone(es.hosts.machines), es.hosts.others...), func(ctx context.Context, m *machine) error {
-		for _, v := range es.hosts.servers {
-			mu.Lock()
-			h := es.found[v.Name]
-			mu.Unlock()
-			if v.Machine() != m.servers[0].Machine() || !h.standaloneData || h.Snapshots == nil || count[h.Sizes] < 2 {
-				continue
-			}
+	es.hosts.eachReached(func(m *machine, v inventory.Server) {
+		if h := es.found[v.Name]; h.standaloneData && h.Snapshots != nil && count[h.Sizes] > 1 {
 			h.restored = h.Sizes
 			for _, file := range h.Snapshots {
-				sum, err := m.host.SHA256(ctx, file)
-				if err != nil {
-					return err
-				}
-				h.restored += sum + "\n"
+				h.restored += m.sum(file) + "\n"
 			}
-			mu.Lock()
 			es.found[v.Name] = h
-			mu.Unlock()
 		}
-		return nil
 	})
 }
 
 // installedAs finds the zoo.cfg that a server uses on its host. It also returns the server with the paths in that file,
 // which may differ from the inventory.
-func (m *machine) installedAs(ctx context.Context, v inventory.Server) (hostConfig, inventory.Server, error) {
+func (m *machine) installedAs(v inventory.Server) (hostConfig, inventory.Server) {
 	current := v
-	service, err := m.formerService(ctx, v)
-	if err != nil {
-		return hostConfig{}, current, err
-	}
-	current.Service.Name = service
-	conf, err := m.readHostConfig(ctx, v.ConfigFile())
-	if err == nil && conf.file == "" {
-		var file string
-		if file, err = m.formerConfigFile(ctx, v); err == nil && file != "" {
-			conf, err = m.readHostConfig(ctx, file)
+	current.Service.Name = m.formerService(v)
+	conf := m.readHostConfig(v.ConfigFile())
+	if conf.file == "" {
+		if file := m.formerConfigFile(v); file != "" {
+			conf = m.readHostConfig(file)
 		}
 	}
-	if err != nil || conf.dataDir == "" {
-		return conf, current, err
+	if conf.dataDir == "" {
+		return conf, current
 	}
 	current.Paths.ConfDir, current.Paths.DataDir, current.Paths.DataLogDir = path.Dir(conf.file), conf.dataDir, conf.dataLogDir
-	return conf, current, nil
+	return conf, current
 }
 
 // formerConfigFile returns the zoo.cfg that the server's unit, boot script or purge names, or else the host's record. It is
 // used if there is none where the inventory says. The result is "" if none of these names another one.
-func (m *machine) formerConfigFile(ctx context.Context, v inventory.Server) (string, error) {
+func (m *machine) formerConfigFile(v inventory.Server) string {
 	if was, ok := m.renamed[v.Name]; ok {
-		text, err := hostfile.Read(ctx, m.host, was.ConfigFile())
-		if err != nil || text != nil {
-			return was.ConfigFile(), err
+		text := m.read(was.ConfigFile())
+		if text != nil {
+			return was.ConfigFile()
 		}
 	}
-	file, err := m.configOfService(ctx, v.Service.Name)
-	if former := m.inFormerConfDirs(v); err == nil && file == "" && len(former) > 0 {
+	file := m.configOfService(v.Service.Name)
+	if former := m.inFormerConfDirs(v); file == "" && len(former) > 0 {
 		file = former[0].ConfigFile()
 	}
-	return file, err
+	return file
 }
 
 // inFormerConfDirs returns the server with each other directory in which the gate has found its zoo.cfg.
@@ -217,21 +191,18 @@ func (m *machine) inFormerConfDirs(v inventory.Server) (out []inventory.Server) 
 }
 
 // configOfService returns the zoo.cfg that the files of a service name, or "".
-func (m *machine) configOfService(ctx context.Context, service string) (string, error) {
+func (m *machine) configOfService(service string) string {
 	for _, file := range serviceFiles(service) {
-		text, err := hostfile.Read(ctx, m.host, file)
-		if err != nil {
-			return "", err
-		}
+		text := m.read(file)
 		if !hostfile.WrittenByZkctl(text) {
 			continue
 		}
 		words := strings.FieldsFunc(string(text), func(c rune) bool { return strings.ContainsRune(" \t\n'\"=", c) })
 		if at := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, "/") && path.Base(w) == "zoo.cfg" }); at >= 0 {
-			return words[at], nil
+			return words[at]
 		}
 	}
-	return "", nil
+	return ""
 }
 
 // initializeFile is the file that allows a server without data to vote. Apache ZooKeeper uses the same file for new
@@ -240,46 +211,24 @@ func initializeFile(v inventory.Server) string { return path.Join(v.Paths.DataDi
 
 // readHosts reads the state of every server of the inventory, chosen or not. Servers on hosts without a connection are
 // left out.
-func (es *ensembleState) readHosts(ctx context.Context) error {
-	found := make(map[string]hostState)
-	var mu sync.Mutex
-	err := es.hosts.each(ctx, append(slices.Clone(es.hosts.machines), es.hosts.others...), func(ctx context.Context, m *machine) error {
-		for _, v := range es.hosts.servers {
-			if v.Machine() != m.servers[0].Machine() {
-				continue
-			}
-			h, err := m.readServer(ctx, v)
-			if err != nil {
-				return &problem.Problem{Op: "read the data of", On: v.Name, Err: err}
-			}
-			rec, err := readRecord(ctx, m.host, h.current)
-			if err != nil {
-				return err
-			}
-			h.standalone = rec.Alone || h.conf.file != "" && len(h.conf.members) == 0
-			mu.Lock()
-			found[v.Name], es.records[v.Name] = h, rec
-			mu.Unlock()
-		}
-		return nil
+func (es *ensembleState) readHosts() {
+	es.found, es.records = make(map[string]hostState), make(map[string]record)
+	es.hosts.eachReached(func(m *machine, v inventory.Server) {
+		var h hostState
+		m.during("read the data of", v.Name, func() { h = m.readServer(v) })
+		rec := m.record(h.current)
+		h.standalone = rec.Alone || h.conf.file != "" && len(h.conf.members) == 0
+		es.found[v.Name], es.records[v.Name] = h, rec
 	})
-	es.found = found
-	if err != nil {
-		return err
-	}
-	return es.compareRestored(ctx)
+	es.compareRestored()
 }
 
-func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostState, err error) {
-	if h.apache, err = hasApache(ctx, m.on(), v); err != nil {
-		return h, err
-	} else if h.apache {
-		return m.readApache(ctx, v)
+func (m *machine) readServer(v inventory.Server) (h hostState) {
+	if m.hasApache(v) {
+		return m.readApache(v)
 	}
 	v.Engine = inventory.EngineZkctl
-	if h.conf, h.current, err = m.installedAs(ctx, v); err != nil {
-		return h, err
-	}
+	h.conf, h.current = m.installedAs(v)
 	m.current[v.Name] = h.current
 	dirs := datadir.Of(v)
 	for _, d := range h.conf.dirs() {
@@ -287,22 +236,13 @@ func (m *machine) readServer(ctx context.Context, v inventory.Server) (h hostSta
 			dirs = append(dirs, d)
 		}
 	}
-	if h.Files, err = datadir.List(ctx, m.host, dirs); err != nil {
-		return h, err
-	}
+	h.Files = m.dataFiles(dirs)
 	if h.Data != safety.None { // a server without a transaction also votes with its history
-		if h.history, h.standaloneData, err = datadir.Origin(ctx, m.host, path.Join(h.current.Paths.DataDir, "version-2")); err != nil {
-			return h, err
-		}
+		h.history, h.standaloneData = m.origin(path.Join(h.current.Paths.DataDir, "version-2"))
 		h.standaloneData = h.standaloneData && h.Data == safety.Held
 	}
-	info, err := hostfile.Stat(ctx, m.host, initializeFile(v))
-	if err != nil {
-		return h, err
-	}
-	st, err := m.process(ctx, v)
-	h.mayFound, h.runs = info != nil, st.PID != 0
-	return h, err
+	h.mayFound, h.runs = m.anyExists(initializeFile(v)), m.process(v).PID != 0
+	return h
 }
 
 // checkStep returns an [UnsafeError] if package safety refuses a step.
@@ -357,23 +297,17 @@ func (es *ensembleState) newEnsemble(facts []safety.Server) {
 }
 
 // initialize plans the file initialize: it is created if the ensemble is new, and removed otherwise.
-func (p *planner) initialize(ctx context.Context, v inventory.Server) error {
+func (p *planner) initialize(v inventory.Server) {
 	h, file := p.state.found[v.Name], initializeFile(v)
 	wanted := p.state.mayFound(v) && v.Role != inventory.Observer
 	switch {
 	case h.Data != safety.None || h.runs || wanted == h.mayFound: // a server that has data removes the file itself
 	case wanted:
-		user, group := p.m.owner(v)
 		p.out.files = append(p.out.files, file)
-		p.add(v.Name, fmt.Sprintf("create %s: the ensemble is new", file), func(ctx context.Context) error {
-			return p.m.host.WriteFile(ctx, file, nil, transport.FileMeta{Mode: 0o644, Owner: user, Group: group})
-		})
+		p.add(v.Name, fmt.Sprintf("create %s: the ensemble is new", file), doWrite(file, nil, p.m.metaFor(v, 0o644)))
 	default:
-		p.add(v.Name, fmt.Sprintf("remove %s: the ensemble is not new", file), func(ctx context.Context) error {
-			return hostfile.Remove(ctx, p.m.host, file)
-		})
+		p.add(v.Name, fmt.Sprintf("remove %s: the ensemble is not new", file), doRemove(file))
 	}
-	return nil
 }
 
 // needsForceNew reports whether a standalone server needs the command force-new-ensemble before it can lead an
@@ -389,8 +323,9 @@ func (p *planner) startsEmpty(v inventory.Server) bool {
 	return p.state.found[v.Name].Data == safety.None && !p.state.mayFound(v)
 }
 
-// checkSafety fails if the plan could lose acknowledged data. startEmpty is [Options].StartEmpty.
-func (es *ensembleState) checkSafety(facts []safety.Server, plan Plan, startEmpty bool) error {
+// history refuses a plan that could lose acknowledged data.
+func (j judge) history() error {
+	es, facts, plan := j.state, j.state.servers, j.plan
 	if plan.Empty() {
 		return nil
 	}
@@ -411,7 +346,7 @@ func (es *ensembleState) checkSafety(facts []safety.Server, plan Plan, startEmpt
 		}
 	}
 	var errs []error
-	if startEmpty && !es.isNew {
+	if j.opts.StartEmpty && !es.isNew {
 		errs = append(errs, checkStep(facts, safety.Found, es.hosts.chosenNames()))
 	}
 	for _, kind := range []safety.Kind{safety.Start, safety.Restart, safety.Move} {

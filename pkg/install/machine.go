@@ -14,6 +14,8 @@ import (
 
 // machine is one host with its chosen servers.
 type machine struct {
+	*store
+	events     *eventSender
 	name       string
 	servers    []inventory.Server
 	host       *gate.Host // as root if the inventory says so
@@ -32,13 +34,7 @@ type machine struct {
 // on returns the machine as the drivers see it.
 func (m *machine) on() driver.Host { return driver.Host{Conn: m.host, Facts: m.facts} }
 
-// The next five methods are short for those of [driver.Host].
-
 func (m *machine) run(ctx context.Context, argv ...string) error { return m.on().Run(ctx, argv...) }
-
-func (m *machine) output(ctx context.Context, argv ...string) (string, error) {
-	return m.on().Output(ctx, argv...)
-}
 
 func (m *machine) owner(v inventory.Server) (user, group string) { return m.on().Owner(v) }
 
@@ -98,9 +94,4 @@ func (m *machine) unit(v inventory.Server) driver.Unit {
 		u.Version = m.traits.systemd
 	}
 	return u
-}
-
-// process finds the process of a server with the paths that it currently uses.
-func (m *machine) process(ctx context.Context, v inventory.Server) (driver.Process, error) {
-	return m.driver(m.installed(v), m.systemd(v)).Process(ctx)
 }

@@ -164,12 +164,12 @@ func TestNewEnsembleWithManagedTLS(t *testing.T) {
 		t.Errorf("after 250 days: %q, %v", status.Warnings, err)
 	}
 	s.events.now = time.Now
-	before, _ := shownCertificate(t.Context(), s.hosts.servers[0])
+	before, _ := handshake(t.Context(), s.hosts.servers[0])
 	if plan, err = s.PlanCertificates(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	mustApply(t, s, plan)
-	if after, _ := shownCertificate(t.Context(), s.hosts.servers[0]); before == nil || after == nil || before.PublicKey.(*ecdsa.PublicKey).Equal(after.PublicKey) {
+	if after, _ := handshake(t.Context(), s.hosts.servers[0]); before == nil || after == nil || before[0].PublicKey.(*ecdsa.PublicKey).Equal(after[0].PublicKey) {
 		t.Errorf("the server has the same key as before, or shows none")
 	}
 	_ = s.Close()

@@ -2,16 +2,13 @@ package install
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -38,54 +35,36 @@ func reconfigures(v inventory.Server) bool {
 }
 
 // readMembership reads the member lists on all connected machines.
-func (es *ensembleState) readMembership(ctx context.Context) error {
+func (es *ensembleState) readMembership() {
 	found := membership{files: make(map[string]dynamicFile)}
-	var mu sync.Mutex
-	err := es.hosts.each(ctx, append(slices.Clone(es.hosts.machines), es.hosts.others...), func(ctx context.Context, m *machine) error {
-		for _, v := range es.hosts.servers {
-			if v.Machine() != m.servers[0].Machine() || !reconfigures(v) {
-				continue
-			}
-			file, list, err := m.membership(ctx, v)
-			if err != nil {
-				return err
-			}
-			if file.path == "" {
-				continue
-			}
-			mu.Lock()
-			found.files[v.Name] = file
-			if found.from == "" || list.Version > found.list.Version {
+	es.hosts.eachReached(func(m *machine, v inventory.Server) {
+		if !reconfigures(v) {
+			return
+		}
+		if file, list := m.membership(v); file.path != "" {
+			if found.files[v.Name] = file; found.from == "" || list.Version > found.list.Version {
 				found.list, found.from = list, v.Name
 			}
-			mu.Unlock()
 		}
-		return nil
 	})
 	es.members = found
-	return err
 }
 
 // membership reads the member list of one server. The path is empty if it has none.
-func (m *machine) membership(ctx context.Context, v inventory.Server) (file dynamicFile, list config.Membership, err error) {
-	text, err := hostfile.Read(ctx, m.host, v.ConfigFile())
-	if err != nil || text == nil {
-		return file, list, err
-	}
+func (m *machine) membership(v inventory.Server) (file dynamicFile, list config.Membership) {
+	text := m.read(v.ConfigFile())
 	name, version := config.DynamicFile(text)
 	if name == "" {
-		return file, list, nil
+		return file, list
 	}
-	dynamic, err := hostfile.Read(ctx, m.host, name)
-	if err == nil && dynamic == nil {
+	list, err := config.ParseMembership(string(m.read(name)))
+	if m.read(name) == nil {
 		err = fmt.Errorf("%s, which %s names, does not exist", name, v.ConfigFile())
 	}
-	if err == nil {
-		list, err = config.ParseMembership(string(dynamic))
-	}
 	if err != nil {
-		return file, list, &problem.Problem{Op: "read the member list", On: v.Name, Err: err,
-			Do: "copy the file from another server of the ensemble"}
+		m.fail(&problem.Problem{Op: "read the member list", On: v.Name, Err: err,
+			Do: "copy the file from another server of the ensemble"})
+		return file, list
 	}
 	list.Version = version
 	self, listed := list.Server(int64(v.ID))
@@ -94,7 +73,7 @@ func (m *machine) membership(ctx context.Context, v inventory.Server) (file dyna
 		props, _ := config.ParseProperties(text)
 		clients = !slices.ContainsFunc(props, func(p config.Property) bool { return strings.TrimSpace(p.Key) == "clientPort" })
 	}
-	return dynamicFile{path: name, listed: listed, clients: clients}, list, nil
+	return dynamicFile{path: name, listed: listed, clients: clients}, list
 }
 
 // lists reports whether the zoo.cfg of v lists another server of the inventory. A server that is not yet in the
@@ -116,17 +95,12 @@ func (es *ensembleState) awaitsReconfig(v inventory.Server) bool {
 
 // serverVersion returns zoo.cfg as the server changes it after the start, when it has a member list of its own. A
 // stopped server that was removed from its list gets the original text, like a new server.
-func (p *planner) serverVersion(ctx context.Context, v inventory.Server, text []byte) ([]byte, error) {
+func (p *planner) serverVersion(v inventory.Server, text []byte) []byte {
 	f, ok := p.state.members.files[v.Name]
-	if !ok {
-		return text, nil
+	if !ok || !f.listed && p.m.process(v).PID == 0 {
+		return text
 	}
-	if !f.listed {
-		if st, err := p.m.process(ctx, v); err != nil || st.PID == 0 {
-			return text, err
-		}
-	}
-	return config.NameDynamicFile(text, f.path, f.clients), nil
+	return config.NameDynamicFile(text, f.path, f.clients)
 }
 
 // startedWith returns the part of zoo.cfg that needs a restart when it changes. For servers with reconfigEnabled this
@@ -140,38 +114,31 @@ func startedWith(v inventory.Server, text []byte) []byte {
 
 // startedOnHost returns [startedWith] for the zoo.cfg on the host. The server may have moved the client port from there
 // to its member list. If the file differs from the planned one only in this, the planned one is used.
-func (p *planner) startedOnHost(ctx context.Context, v inventory.Server, text []byte) ([]byte, error) {
+func (p *planner) startedOnHost(v inventory.Server, text []byte) []byte {
 	if !reconfigures(v) {
-		return text, nil
+		return text
 	}
-	f, _, err := p.m.membership(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	wanted, err := p.state.zooCfg(v)
-	if err != nil {
-		return nil, err
-	}
+	f, _ := p.m.membership(v)
+	wanted := p.zooCfg(v, 0)
 	if bytes.Equal(config.NameDynamicFile(wanted, f.path, f.clients), text) {
 		text = wanted
 	}
-	return startedWith(v, text), nil
+	return startedWith(v, text)
 }
 
 // membership compares the ensemble's member list with the inventory.
-func (i *inspector) membership(context.Context) error {
+func (i *inspector) membership() {
 	live := i.state.members
 	if live.from == "" || i.m != i.hosts.machines[0] { // it is the same for all machines
-		return nil
+		return
 	}
 	differ := MembershipDiff(live.list, i.hosts.servers)
 	if len(differ) == 0 {
 		i.pass(live.from, "the ensemble's member list (version %x) matches the inventory", live.list.Version)
-		return nil
+		return
 	}
 	i.find(live.from, Warn, "fix the inventory, or change the list with zkctl reconfig; install does not change it",
 		"with reconfigEnabled the ensemble has its own member list (version %x), which differs from the inventory: %s", live.list.Version, strings.Join(differ, "; "))
-	return nil
 }
 
 // MembershipDiff describes how an ensemble's member list differs from the servers of an inventory. It compares client

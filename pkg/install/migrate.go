@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/handover"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/retire"
@@ -67,10 +65,14 @@ type Leftover struct {
 // A migrator has what the plan of a migration knows beyond a session.
 type migrator struct {
 	MigrationOptions
-	to       inventory.Engine
+	migrants
 	outdated map[string]bool // servers whose engine in the user's file is not the new one
+	mu       sync.Mutex      // for Record
+}
 
-	mu      sync.Mutex
+// migrants are the servers of a migration.
+type migrants struct {
+	to      inventory.Engine
 	servers map[string]*migrant // those on connected hosts
 }
 
@@ -91,7 +93,7 @@ type migrant struct {
 //
 // With an error, the result has the settings and the checks as far as they are known.
 func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
-	mg := &migrator{MigrationOptions: o, to: inventory.EngineZkctl}
+	mg := &migrator{MigrationOptions: o, migrants: migrants{to: inventory.EngineZkctl}}
 	steps := mg.forwardSteps()
 	if o.Back {
 		mg.to, steps = inventory.EngineApache, mg.backSteps()
@@ -109,7 +111,8 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	if err := s.decideMigration(ctx, mg); err != nil {
 		return out, err
 	}
-	plan, err := s.plan(ctx, job{steps: steps, mode: mode{migration: mg}})
+	plan, err := s.plan(ctx, job{steps: steps, mode: mode{migrates: true}})
+	plan.migration = &mg.migrants
 	settings := mg.settings(s.hosts.servers)
 	for _, st := range settings {
 		out.Settings = append(out.Settings, OldSetting{Key: st.Key, Value: st.Value, Source: st.Source, Servers: st.Servers, Fate: string(st.Fate),
@@ -127,7 +130,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 		return out, err
 	}
 	if o.Backup != nil && plan.restartsAny() && len(s.state.serving) > 0 { // an interrupted run may have left too few servers for a backup
-		plan.Here = append(plan.Here, Change{Step: "backup", What: "back up the data to " + o.BackupTo + ", and verify the backup", apply: o.Backup})
+		plan.Here = append(plan.Here, Change{Step: "backup", What: "back up the data to " + o.BackupTo + ", and verify the backup", apply: doCall(o.Backup)})
 	}
 	plan.Notes = slices.Concat(plan.Notes, mg.effects(s.hosts.servers), mg.notes(s.hosts.servers))
 	out.Plan = plan
@@ -141,30 +144,38 @@ func (s *Session) readMigrants(ctx context.Context, mg *migrator) error {
 	}
 	defer s.events.quietly(PhasePlan, "", "find out which server each host has")()
 	defer s.hosts.prefetch(ctx)()
-	if err := s.gate.admit(ctx, job{}); err != nil {
+	if err := s.gate.admit(ctx, intent{}); err != nil {
 		return err
 	}
-	s.state.readMigrations(ctx) // again, because another run may have had the locks
-	written, err := cmp.Or(s.opts.Unedited, s.opts.Inventory).Resolve(nil)
-	if err := cmp.Or(err, s.state.migrations.err); err != nil {
-		return err
+	return s.hosts.decide(ctx, s.state.readMigrations, func() { mg.read(s.inputs()) }) // again, because another run may have had the locks
+}
+
+// read finds the state of each server.
+func (mg *migrator) read(in inputs) {
+	written, err := cmp.Or(in.opts.Unedited, in.opts.Inventory).Resolve(nil)
+	if in.fail(cmp.Or(err, in.state.migrations.err)) || !in.hosts.sure() {
+		return
 	}
 	mg.servers, mg.outdated = make(map[string]*migrant), make(map[string]bool)
 	for _, v := range written {
 		mg.outdated[v.Name] = v.Engine != mg.to
 	}
-	return s.hosts.each(ctx, s.hosts.reached(), func(ctx context.Context, m *machine) error {
-		for _, v := range s.hosts.serversOn(m) {
-			one := &migrant{record: s.state.migrations.records[v.Name]}
-			var err error
-			if one.state, err = (engines{m: m, v: v, record: one.record}).state(ctx); err != nil {
-				return &problem.Problem{Op: "read the state of", On: v.Name, Err: err}
+	in.hosts.eachReached(func(m *machine, v inventory.Server) {
+		one := &migrant{record: in.state.migrations.records[v.Name]}
+		m.during("read the state of", v.Name, func() { one.state = ask(m, "engines "+v.Name, engines{m: m, v: v, record: one.record}.state) })
+		mg.servers[v.Name] = one
+	})
+}
+
+// decide finds the action of each chosen server, and reads the old servers that are to be replaced.
+func (mg *migrator) decide(in inputs) {
+	in.hosts.eachReached(func(m *machine, v inventory.Server) {
+		if one := mg.servers[v.Name]; in.hosts.chosen(v) {
+			todo, err := migration.Decide(one.state, mg.to)
+			if one.action = todo; !m.fail(err) && !mg.Back && todo.HandsOver() {
+				one.inspect(m, v, in.state.migrations.records[v.Name])
 			}
-			mg.mu.Lock()
-			mg.servers[v.Name] = one
-			mg.mu.Unlock()
 		}
-		return nil
 	})
 }
 
@@ -185,21 +196,10 @@ func (mg *migrator) actions() (out []migration.Action) {
 	return out
 }
 
-// decideMigration finds the action of each chosen server, and reads the old servers that are to be replaced.
+// decideMigration decides on the servers, and gives them the settings of their new records.
 func (s *Session) decideMigration(ctx context.Context, mg *migrator) error {
 	defer s.events.quietly(PhasePlan, "", "read the old installations")()
-	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
-		var errs []error
-		for _, v := range m.servers {
-			one := mg.servers[v.Name]
-			var err error
-			if one.action, err = migration.Decide(one.state, mg.to); err == nil && !mg.Back && one.action.HandsOver() {
-				err = one.inspect(ctx, m, v)
-			}
-			errs = append(errs, err)
-		}
-		return errors.Join(errs...)
-	})
+	err := s.hosts.decide(ctx, func() { mg.decide(s.inputs()) })
 	records := maps.Clone(s.state.migrations.records)
 	for name, one := range mg.servers {
 		records[name] = one.record
@@ -208,33 +208,46 @@ func (s *Session) decideMigration(ctx context.Context, mg *migrator) error {
 	return err
 }
 
-// inspect makes the record of a server that is to become zkctl's.
-func (one *migrant) inspect(ctx context.Context, m *machine, v inventory.Server) (err error) {
-	r := one.record.In(migration.Prepared)
+// inspect makes the record of a server that is to become zkctl's, from the one on its host.
+func (one *migrant) inspect(m *machine, v inventory.Server, has migration.Record) {
+	r := has.In(migration.Prepared)
 	if one.state.Runs {
-		now, err := oldinstall.Inspect(ctx, m.on(), oldinstall.Selector{Config: v.Apache.Config})
-		if err != nil {
-			return &problem.Problem{Op: "read the old server of", On: v.Name, Err: err}
-		}
-		r.Old = r.Refresh(now)
+		m.during("read the old server of", v.Name, func() { r.Old = r.Refresh(m.runningApache(v)) })
 	}
-	if one.notes, err = migration.Check(v, r.Old); err != nil {
-		return err
+	if !m.sure() {
+		return
 	}
-	if !one.record.HasOld() { // otherwise the run that wrote the record has settled them
-		mounts, err := handover.Copy{Host: m.on(), Server: v}.Mounts(ctx)
-		if err != nil {
-			return err
-		}
+	var err error
+	if one.notes, err = migration.Check(v, r.Old); m.fail(err) {
+		return
+	}
+	mounts := ask(m, "mounts "+v.Name, handover.Copy{Host: m.on(), Server: v}.Mounts)
+	if one.copies, r.Paths = m.oldFiles(v, r.Old); m.sure() && !has.HasOld() { // otherwise the run that wrote the record has settled them
 		one.doubts = migration.Doubts(v, r.Old, mounts)
 	}
 	r.Apache, r.Secrets = v.Apache, migration.Secrets(r.Old)
-	one.copies, r.Paths, err = retire.Files(ctx, m.on(), r.Old, v)
 	if r.Logins = r.Old.PortableLogins(); r.Paths[r.Logins] == "" {
 		r.Logins = ""
 	}
 	one.record = r
-	return err
+}
+
+// oldFiles returns the result of [retire.Files].
+func (m *machine) oldFiles(v inventory.Server, old oldinstall.Installation) ([]retire.File, map[string]string) {
+	type result struct {
+		copies []retire.File
+		paths  map[string]string
+	}
+	r := ask(m, "old files "+v.Name, func(ctx context.Context) (r result, err error) {
+		r.copies, r.paths, err = retire.Files(ctx, m.on(), old, v)
+		return r, err
+	})
+	return r.copies, r.paths
+}
+
+// retirement returns what is left to do around the old server. name identifies find.
+func (m *machine) retirement(name string, find retireFunc, old oldinstall.Installation, v inventory.Server) []retire.Change {
+	return ask(m, name+" "+v.Name, func(ctx context.Context) ([]retire.Change, error) { return find(ctx, m.on(), old, v) })
 }
 
 // settings returns the settings of the old servers that are replaced.
@@ -302,28 +315,21 @@ func (mg *migrator) notes(servers []inventory.Server) (notes []string) {
 }
 
 // checkMigrants makes those checks of an installation that hold while the old server has the ports and the files.
-func (s *Session) checkMigrants(ctx context.Context, mg *migrator) ([]Finding, error) {
+func (s *Session) checkMigrants(ctx context.Context, mg *migrator) (found []Finding, err error) {
 	defer s.events.quietly(PhasePreflight, "", "check the hosts")()
 	defer s.hosts.prefetch(ctx)()
-	results := make([][]Finding, len(s.hosts.machines))
-	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
-		if !mg.handsOver(m) {
-			return nil
-		}
-		in := s.inspector(m)
-		for _, c := range checks() {
-			if !slices.Contains([]string{"platform", "rights", "service manager", "schedule", "configuration", "open files", "directories", "disk", "address"}, c.name) {
-				continue
-			}
-			in.check = c.name
-			if err := c.look(in, ctx); err != nil {
-				return fmt.Errorf("check %s: %w", c.name, err)
+	err = s.hosts.decide(ctx, func() {
+		found = []Finding{}
+		for _, m := range s.hosts.machines {
+			if mg.handsOver(m) {
+				found = append(found, inspectMachine(s.inputs(), m, "platform", "rights", "service manager", "schedule", "configuration", "open files", "directories", "disk", "address")...)
 			}
 		}
-		results[slices.Index(s.hosts.machines, m)] = in.out
-		return nil
 	})
-	return append([]Finding{}, slices.Concat(results...)...), err
+	if err != nil {
+		return []Finding{}, err
+	}
+	return found, nil
 }
 
 // handsOver reports whether a server of the machine has yet to get its data.
@@ -335,7 +341,7 @@ func (mg *migrator) handsOver(m *machine) bool {
 // version. [Options].Edit removes the old servers from the inventory.
 func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	out := Migration{Settings: []OldSetting{}, Checks: []Finding{}}
-	mg := &migrator{to: inventory.EngineZkctl}
+	mg := &migrator{migrants: migrants{to: inventory.EngineZkctl}}
 	if len(s.hosts.only)+len(s.hosts.away) > 0 {
 		return out, &problem.Problem{Op: "finish the migration", Err: errors.New("that needs all hosts"), Do: "run the command without --only, when all hosts can be reached"}
 	}
@@ -372,29 +378,13 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 
 // finishMigration plans to forget the way back. The record says so first, so that an interrupted run cannot be followed by a
 // return.
-func (p *planner) finishMigration(ctx context.Context, v inventory.Server) error {
+func (p *planner) finishMigration(v inventory.Server) {
 	r := p.state.migrations.records[v.Name]
 	if !r.HasOld() {
-		return nil
+		return
 	}
 	p.writeMigration(v, r.In(migration.Finished), "close the way back")
-	if err := p.retire(ctx, v, r, retire.Finish); err != nil {
-		return err
-	}
+	p.retire(v, r, "finish", retire.Finish)
 	r.Old = oldinstall.Installation{Package: r.Old.Package}
 	p.writeMigration(v, r.In(migration.Finished), "forget the old server")
-	return nil
-}
-
-// removeCopies removes the copies of the files that the old server's settings name, and their directories.
-func (m *machine) removeCopies(ctx context.Context, v inventory.Server, r migration.Record) error {
-	for _, copied := range r.Paths {
-		if below, ok := strings.CutPrefix(copied, v.Paths.ConfDir+"/"); ok {
-			top, _, _ := strings.Cut(below, "/")
-			if err := m.host.RemoveAll(ctx, v.Paths.ConfDir+"/"+top); err != nil && !hostfile.IsNotExist(err) {
-				return err
-			}
-		}
-	}
-	return nil
 }

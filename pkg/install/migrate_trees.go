@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/handover"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -25,7 +26,7 @@ type treeCheck struct {
 func (tc *treeCheck) close() {
 	for _, remove := range tc.removes {
 		if err := remove(); err != nil {
-			tc.events.report(Event{Phase: PhaseVerify, Kind: Note, What: "warning: " + err.Error()})
+			tc.events.note(PhaseVerify, "", "warning: "+err.Error())
 		}
 	}
 }
@@ -40,7 +41,7 @@ func (tc *treeCheck) compare(ctx context.Context, name string) error {
 	summary, err := handover.CompareTrees(ctx, func(ctx context.Context, failure error) ([]handover.Tree, error) {
 		if failure != nil {
 			reason, _, _ := strings.Cut(failure.Error(), "\n")
-			tc.events.report(Event{Phase: PhaseVerify, Host: name, Kind: Note, What: "trying again after: " + reason})
+			tc.events.note(PhaseVerify, name, "trying again after: "+reason)
 		}
 		servers, err := tc.serving(ctx, name)
 		trees := make([]handover.Tree, len(servers))
@@ -99,7 +100,7 @@ func (tc *treeCheck) tree(ctx context.Context, v inventory.Server) (handover.Tre
 		return t, nil
 	}
 	t.Host = m.on()
-	if installed, err := m.anyExists(ctx, v.Paths.Binary); err != nil || installed {
+	if installed, err := hostfile.Stat(ctx, m.host, v.Paths.Binary); err != nil || installed != nil {
 		return t, err
 	}
 	if tc.lent[m] == "" {

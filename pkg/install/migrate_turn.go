@@ -8,6 +8,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/handover"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -50,8 +51,8 @@ func (e engines) copyTo(engine inventory.Engine) handover.Copy {
 // state reads the state of the server.
 func (e engines) state(ctx context.Context) (migration.State, error) {
 	s := migration.State{Name: e.v.Name, Phase: e.record.Phase, Engine: inventory.EngineApache}
-	chosen, err := e.m.anyExists(ctx, e.v.ConfigFile())
-	if chosen {
+	chosen, err := hostfile.Stat(ctx, e.m.host, e.v.ConfigFile())
+	if chosen != nil {
 		s.Engine = inventory.EngineZkctl
 	}
 	if err == nil {
@@ -115,7 +116,7 @@ func (e engines) Unfence(ctx context.Context, engine inventory.Engine) error {
 }
 
 func (e engines) Warn(err error) {
-	e.events.report(Event{Phase: PhaseStart, Host: e.v.Name, Kind: Note, What: "warning: " + err.Error()})
+	e.events.note(PhaseStart, e.v.Name, "warning: "+err.Error())
 }
 
 // ownServer is the driver of zkctl's server in a migration. It stops the server however it was started.
@@ -145,7 +146,7 @@ func (d ownServer) Stop(ctx context.Context) error {
 // migrate makes the turns of a migration: see [migration.Run].
 func (r *roller) migrate(ctx context.Context, plan Plan) {
 	if slices.ContainsFunc(r.results, func(res HostResult) bool { return res.err != nil }) {
-		r.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no server was stopped because a host failed; fix that host and run the command again"})
+		r.events.note(PhaseStart, "", "no server was stopped because a host failed; fix that host and run the command again")
 		return
 	}
 	trees := &treeCheck{execution: r.execution, lent: make(map[*machine]string)}
@@ -153,8 +154,8 @@ func (r *roller) migrate(ctx context.Context, plan Plan) {
 	var turns []migration.Turn
 	for i, m := range r.hosts.machines {
 		for _, v := range m.servers {
-			if plan.job.migration.servers[v.Name].action != migration.Nothing {
-				turns = append(turns, r.migrationTurn(plan.job.migration, trees, plan.Hosts[i], m, v))
+			if plan.migration.servers[v.Name].action != migration.Nothing {
+				turns = append(turns, r.migrationTurn(plan.migration, trees, plan.Hosts[i], m, v))
 			}
 		}
 	}
@@ -170,7 +171,7 @@ func (r *roller) migrate(ctx context.Context, plan Plan) {
 }
 
 // migrationTurn returns the turn of one server.
-func (r *roller) migrationTurn(mg *migrator, trees *treeCheck, h HostPlan, m *machine, v inventory.Server) migration.Turn {
+func (r *roller) migrationTurn(mg *migrants, trees *treeCheck, h HostPlan, m *machine, v inventory.Server) migration.Turn {
 	one, start := mg.servers[v.Name], Start{Server: v.Name}
 	at := slices.IndexFunc(h.Starts, func(st Start) bool { return st.Server == v.Name })
 	if at >= 0 {
@@ -179,7 +180,7 @@ func (r *roller) migrationTurn(mg *migrator, trees *treeCheck, h HostPlan, m *ma
 	host := engines{m: m, v: v, record: one.record, events: r.events, started: start.do.rec}
 	step := &roll.Step{Server: v, What: start.What(), Empty: start.Empty,
 		From: host.driver(inventory.EngineApache), To: ownServer{host.driver(inventory.EngineZkctl), start.do}}
-	if mg.Back {
+	if mg.to == inventory.EngineApache {
 		step.From, step.To = step.To, step.From
 	}
 	done := func(what string) { r.record(start, func(res *HostResult) { res.done(what) }) }

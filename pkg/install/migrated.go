@@ -2,13 +2,11 @@ package install
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"sync"
+	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/retire"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -29,30 +27,21 @@ type migrations struct {
 }
 
 // readMigrations reads the records of the servers, and gives them the settings that these add.
-func (es *ensembleState) readMigrations(ctx context.Context) {
+func (es *ensembleState) readMigrations() {
 	found := migrations{plain: es.migrations.plain, records: make(migration.Records), at: make(map[string]string)}
-	var mu sync.Mutex
-	found.err = es.hosts.each(ctx, es.hosts.reached(), func(ctx context.Context, m *machine) error {
-		for _, v := range es.hosts.serversOn(m) {
-			places := append([]inventory.Server{v}, m.inFormerConfDirs(v)...)
-			if was, ok := m.renamed[v.Name]; ok {
-				places = append(places, was)
-			}
-			for _, at := range places {
-				r, err := migration.Read(ctx, m.host, at)
-				if err != nil {
-					return err
-				}
-				if r.Phase != "" {
-					mu.Lock()
-					found.records[v.Name], found.at[v.Name] = r, at.Paths.ConfDir
-					mu.Unlock()
-					break
-				}
+	read := func(m *machine, v inventory.Server) {
+		places := append([]inventory.Server{v}, m.inFormerConfDirs(v)...)
+		if was, ok := m.renamed[v.Name]; ok {
+			places = append(places, was)
+		}
+		for _, at := range places {
+			if r := askFiles(m, "migration "+at.Paths.ConfDir, migration.Read, at); r.Phase != "" {
+				found.records[v.Name], found.at[v.Name] = r, at.Paths.ConfDir
+				return
 			}
 		}
-		return nil
-	})
+	}
+	found.err = es.hosts.try(func() { es.hosts.eachReached(read) })
 	es.migrations = found
 	es.applyMigrations(found.records)
 }
@@ -63,7 +52,7 @@ func (es *ensembleState) applyMigrations(records migration.Records) {
 	fl.servers = records.Apply(es.migrations.plain)
 	for _, m := range fl.connected() {
 		for i, v := range m.servers {
-			m.servers[i] = fl.servers[slices.IndexFunc(fl.servers, func(o inventory.Server) bool { return o.Name == v.Name })]
+			m.servers[i] = fl.servers[fl.index(v.Name)]
 		}
 	}
 }
@@ -82,22 +71,20 @@ func (es *ensembleState) hadApache(v inventory.Server) bool {
 }
 
 // migrationRecord plans the record of a server that was added after a migration, or whose zoo.cfg moves.
-func (p *planner) migrationRecord(ctx context.Context, v inventory.Server) error {
+func (p *planner) migrationRecord(v inventory.Server) {
 	found := p.state.migrations
 	r, at := found.records.Of(v.Name, found.plain), found.at[v.Name]
 	switch {
-	case found.err != nil || r.Phase == "" || at == v.Paths.ConfDir || v.IsApache():
-		return found.err
+	case p.fail(found.err) || r.Phase == "" || at == v.Paths.ConfDir || v.IsApache():
+		return
 	case r.HasOld():
-		return &problem.Problem{Op: "move the zoo.cfg of", On: v.Name, Err: fmt.Errorf("the way back to Apache ZooKeeper needs it in %s", at), Do: "run zkctl migrate --finish first"}
+		p.fail(&problem.Problem{Op: "move the zoo.cfg of", On: v.Name, Err: fmt.Errorf("the way back to Apache ZooKeeper needs it in %s", at), Do: "run zkctl migrate --finish first"})
+		return
 	}
 	if at == "" && r.Logins != "" {
-		if err := p.inheritLogins(ctx, v, r); err != nil {
-			return err
-		}
+		p.inheritLogins(v, r)
 	}
 	p.writeMigration(v, r, "keep the secret settings of Apache ZooKeeper")
-	return nil
 }
 
 // inherits reports whether an added server gets a file from a migrated one.
@@ -107,41 +94,39 @@ func (es *ensembleState) inherits(v inventory.Server, file string) bool {
 }
 
 // inheritLogins plans the JAAS file of an added server, as a migrated one has it now.
-func (p *planner) inheritLogins(ctx context.Context, v inventory.Server, r migration.Record) error {
+func (p *planner) inheritLogins(v inventory.Server, r migration.Record) {
 	if !slices.ContainsFunc(v.Config, func(s inventory.Setting) bool { return s.Value == r.Paths[r.Logins] }) {
-		return nil // the inventory no longer names the file
+		return // the inventory no longer names the file
 	}
 	found := p.state.migrations
 	from, _ := found.records.Source(found.plain)
 	file := found.records[from.Name].Paths[r.Logins]
-	data, err := hostfile.Read(ctx, p.hosts.connectedTo(from).host, file)
-	if err != nil {
-		return err
-	}
+	data := p.hosts.connectedTo(from).read(file)
 	if data == nil {
-		return &problem.Problem{Op: "copy the JAAS file to", On: v.Name, Err: fmt.Errorf("%s on %s is gone", file, from.Name), Do: "put it back from another server"}
+		p.fail(&problem.Problem{Op: "copy the JAAS file to", On: v.Name, Err: fmt.Errorf("%s on %s is gone", file, from.Name), Do: "put it back from another server"})
+		return
 	}
-	return p.writeCopies(ctx, v, retire.File{Path: r.Paths[r.Logins], Data: data, Meta: retire.Meta(p.m.on(), v)})
+	p.writeCopies(v, retire.File{Path: r.Paths[r.Logins], Data: data, Meta: retire.Meta(p.m.on(), v)})
 }
 
 // writeMigration plans the record of a server. The plan does not show its content.
 func (p *planner) writeMigration(v inventory.Server, r migration.Record, why string) {
 	p.out.files = append(p.out.files, migration.File(v))
-	p.add(v.Name, why+" in "+migration.File(v), func(ctx context.Context) error { return r.Write(ctx, p.m.host, v) })
+	p.add(v.Name, why+" in "+migration.File(v), doWriteMigration(v, r))
 }
 
 // removeMigration plans the removal of a server's record, and of the files that belong to it.
-func (p *planner) removeMigration(_ context.Context, v inventory.Server) error {
+func (p *planner) removeMigration(v inventory.Server) {
 	r := p.state.migrations.records[v.Name]
 	if r.Phase == "" {
-		return nil
+		return
 	}
-	p.add(v.Name, "remove "+migration.File(v)+" and the copies that it lists", func(ctx context.Context) error {
-		err := errors.Join(hostfile.Remove(ctx, p.m.host, migration.Standby(v)), p.m.removeCopies(ctx, v, r))
-		if err != nil {
-			return err
+	do := doRemove(migration.Standby(v))
+	for _, copied := range r.Paths { // with their directories
+		if below, ok := strings.CutPrefix(copied, v.Paths.ConfDir+"/"); ok {
+			top, _, _ := strings.Cut(below, "/")
+			do = doAll(do, doRemoveAll(v.Paths.ConfDir+"/"+top))
 		}
-		return hostfile.Remove(ctx, p.m.host, migration.File(v))
-	})
-	return nil
+	}
+	p.add(v.Name, "remove "+migration.File(v)+" and the copies that it lists", doAll(do, doRemove(migration.File(v))))
 }

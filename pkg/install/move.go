@@ -13,53 +13,33 @@ import (
 )
 
 // room checks that there is enough space for data that moves.
-func (i *inspector) room(ctx context.Context) error {
-	looked, err := i.folders(ctx)
-	if err != nil {
-		return err
-	}
+func (i *inspector) room() {
 	for _, v := range i.m.servers {
 		h := i.state.found[v.Name]
 		if h.conf.dataDir == "" || h.Data == safety.None {
 			continue
 		}
 		for _, p := range datamove.Parts(h.current.Paths, v.Paths) {
-			out, err := i.m.output(ctx, "du", "-sk", path.Join(p.From, "version-2"))
-			if err != nil {
-				return err
-			}
-			size, _, _ := strings.Cut(out, "\t")
-			need, err1 := strconv.ParseInt(strings.TrimSpace(size), 10, 64)
-			var free int64
-			var err2 error
-			if f := looked[p.To]; len(f.space) > 5 {
-				free, err2 = strconv.ParseInt(f.space[3], 10, 64)
-			}
-			switch {
-			case err1 != nil || err2 != nil || free == 0:
+			size, _, _ := strings.Cut(i.m.output("du", "-sk", path.Join(p.From, "version-2")), "\t")
+			need, err := strconv.ParseInt(strings.TrimSpace(size), 10, 64)
+			switch at := i.m.placeOf(p.To); {
+			case err != nil || at.mount == "" || at.free < 0:
 				i.find(v.Name, Warn, "check by hand: du and df", "it is unknown whether the %s in %s fit into %s", p.Kind, p.From, p.To)
-			case free<<10 < need<<10+diskFail:
+			case at.free < need<<10+diskFail:
 				i.find(v.Name, Fail, "free some space, or choose folders on another disk under paths",
-					"the %s in %s must move to %s: they need %s, but %s are free there", p.Kind, p.From, p.To, humanize.Size(need<<10), humanize.Size(free<<10))
+					"the %s in %s must move to %s: they need %s, but %s are free there", p.Kind, p.From, p.To, humanize.Size(need<<10), humanize.Size(at.free))
 			default:
 				i.pass(v.Name, "there is room for the %s of %s in %s", p.Kind, p.From, p.To)
 			}
 		}
 	}
-	return nil
 }
 
 // moveData plans the move of a server's data, if it needs one.
-func (p *planner) moveData(ctx context.Context, v inventory.Server) error {
-	h := p.state.found[v.Name]
-	if h.conf.dataDir == "" || h.Data == safety.None {
-		return nil
+func (p *planner) moveData(v inventory.Server) {
+	if h := p.state.found[v.Name]; h.conf.dataDir != "" && h.Data != safety.None {
+		p.moves[v.Name] = p.m.dataMove(v, h)
 	}
-	m, err := datamove.Find(ctx, p.m.on(), v, h.current, h.conf.file)
-	if m != nil {
-		p.moves[v.Name] = m
-	}
-	return err
 }
 
 // finishMove plans the last part of an interrupted move for a server that needs no start.
@@ -67,16 +47,7 @@ func (p *planner) finishMove(c controller) {
 	if c.move == nil || !c.move.Copied || !p.state.serving[c.v.Name] {
 		return
 	}
-	p.add(c.v.Name, "rename the directories of the former data of "+c.v.Name, func(ctx context.Context) error { return c.finishMove(ctx, p.events) })
-}
-
-// finishMove renames the directories of the former data of a server.
-func (c controller) finishMove(ctx context.Context, events *eventSender) error {
-	notes, err := c.move.Finish(ctx)
-	for _, n := range notes {
-		events.report(Event{Phase: PhaseVerify, Host: c.v.Name, Kind: Note, What: n})
-	}
-	return err
+	p.add(c.v.Name, "rename the directories of the former data of "+c.v.Name, doFinishMove(c.v.Name, c.move))
 }
 
 // relocate moves the data of a stopped server, if its start requires it.
@@ -109,7 +80,7 @@ func (r *roller) finishMoves(ctx context.Context, starts []Start) {
 		if _, err := r.prober.waitServing(ctx, st.do.v); err != nil {
 			return // Verify reports it
 		}
-		finish := func(ctx context.Context) error { return st.do.finishMove(ctx, r.events) }
+		finish := func(ctx context.Context) error { return doFinishMove(st.Server, st.do.move)(ctx, st.do.m) }
 		if err := r.guarded(ctx, r.hosts.machineOf(st.Server), st.Server, "rename the directories of the former data", finish); err != nil {
 			res.fail(err)
 		}

@@ -227,7 +227,7 @@ func baseDirMoves(t *testing.T, first, second *inventory.Inventory) {
 // A server that fails in its turn starts again with the command line that it had, also in a second attempt.
 func putBackWithFormerPaths(t *testing.T, inv, bad *inventory.Inventory) {
 	v, m := serverOf(t, inv, "zk1"), session(t, inv, nil).hosts.machines[0]
-	before, err := m.process(t.Context(), v)
+	before, err := m.zkctl(v).Process(t.Context())
 	if err != nil || !slices.Contains(before.Argv, driver.LogFile(v)) {
 		t.Fatal(before, err)
 	}
@@ -236,7 +236,7 @@ func putBackWithFormerPaths(t *testing.T, inv, bad *inventory.Inventory) {
 		if _, err := s.Apply(t.Context(), mustPlan(t, s)); err == nil || !strings.Contains(err.Error(), "started again") {
 			t.Fatalf("got %v", err)
 		}
-		if now, err := m.process(t.Context(), v); err != nil || !slices.Equal(now.Argv, before.Argv) {
+		if now, err := m.zkctl(v).Process(t.Context()); err != nil || !slices.Equal(now.Argv, before.Argv) {
 			t.Fatalf("it runs as %q, and ran as %q (%v)", now.Argv, before.Argv, err)
 		}
 	}

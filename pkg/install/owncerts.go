@@ -1,21 +1,16 @@
 package install
 
 import (
-	"context"
-	"crypto/sha256"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
 
@@ -56,9 +51,9 @@ func (cf *certifier) readOwn(v inventory.Server) (ownStore, error) {
 }
 
 // prepareOwn is [certifier.prepare] for the operator's own certificates. It reads only those of the chosen servers.
-func (cf *certifier) prepareOwn(ctx context.Context) error {
-	if err := cf.readOwnAuthorities(); err != nil {
-		return err
+func (cf *certifier) prepareOwn() {
+	if cf.fail(cf.readOwnAuthorities()) {
+		return
 	}
 	cf.own = make(map[string]ownStore)
 	var errs []error
@@ -67,85 +62,34 @@ func (cf *certifier) prepareOwn(ctx context.Context) error {
 		if !cf.hosts.chosen(v) {
 			continue
 		}
-		store, err := cf.readOwn(v)
-		if cf.own[v.Name], errs = store, append(errs, err); err == nil && authority.Due(store.chain[0], now) {
+		store, unfit := cf.readOwn(v)
+		if cf.own[v.Name], errs = store, append(errs, unfit); unfit == nil && authority.Due(store.chain[0], now) {
 			cf.notes = append(cf.notes, fmt.Sprintf("%s expires on %s: put a new certificate there, and run zkctl tls rotate", v.TLS.Servers.Cert, tlsplan.Day(store.chain[0].NotAfter)))
 		}
 	}
-	if err := errors.Join(errs...); err != nil {
-		return err
+	if cf.fail(errors.Join(errs...)) {
+		return
 	}
-	servers, err := cf.holders(ctx, true)
-	if err != nil {
-		return err
-	}
-	if err := tlsplan.CheckTrust(servers, cf.ownAuthorities, ownSteps(cf.hosts.servers[0].TLS), now); err != nil {
-		return err
+	servers := cf.holders(true)
+	if cf.fail(tlsplan.CheckTrust(servers, cf.ownAuthorities, ownSteps(cf.hosts.servers[0].TLS), now)) {
+		return
 	}
 	cf.noteClients(servers)
-	return tlsplan.CheckAway(servers, cf.ownAuthorities, cf.awayServers(), now)
+	cf.fail(tlsplan.CheckAway(servers, cf.ownAuthorities, cf.awayServers(), now))
 }
 
 // isOn reports whether a server has this store on its host. It does not read the key from there.
-func (o ownStore) isOn(ctx context.Context, m *machine, v inventory.Server) (bool, error) {
-	if info, err := hostfile.Stat(ctx, m.host, storeOf(v)); err != nil || info == nil {
-		return false, err
-	}
-	sum, err := m.host.SHA256(ctx, storeOf(v))
-	if err != nil || sum != fmt.Sprintf("%x", sha256.Sum256(o.text)) {
-		return false, err
-	}
-	public, err := m.certificate(ctx, v)
-	return o.chain[0].Equal(public), err
+func (o ownStore) isOn(m *machine, v inventory.Server) bool {
+	return m.anyExists(storeOf(v)) && m.sum(storeOf(v)) == digest(o.text) && o.chain[0].Equal(m.certificate(v))
 }
 
 // ownCertificate plans the copy of the operator's key and certificate to a server.
-func (p *planner) ownCertificate(ctx context.Context, v inventory.Server) error {
+func (p *planner) ownCertificate(v inventory.Server) {
 	own := p.certs.own[v.Name]
-	user, group := p.m.owner(v)
-	secret := transport.FileMeta{Mode: 0o600, Owner: user, Group: group}
-	there, err := own.isOn(ctx, p.m, v)
-	if err != nil {
-		return err
-	}
-	if there {
-		info, err := p.stat(ctx, storeOf(v))
-		if info != nil {
-			p.meta(v.Name, storeOf(v), *info, secret)
-		}
-		return err
+	if own.isOn(p.m, v) {
+		p.meta(v.Name, storeOf(v), p.m.metaFor(v, 0o600))
+		return
 	}
 	what := fmt.Sprintf("copy the certificate in %s and its key to %s (it expires on %s)", v.TLS.Servers.Cert, storeOf(v), tlsplan.Day(own.chain[0].NotAfter))
-	p.newCertificate(v, what, func(ctx context.Context, v inventory.Server) ([]byte, error) {
-		if err := p.certs.checkAccepted(ctx, v); err != nil {
-			return nil, err
-		}
-		if err := p.m.host.WriteFile(ctx, storeOf(v), own.text, secret); err != nil {
-			return nil, err
-		}
-		public := authority.EncodeCerts(own.chain)
-		return public, p.m.host.WriteFile(ctx, path.Join(v.ManagedTLSDir(), authority.ServerCertFile), public, transport.FileMeta{Mode: 0o644, Owner: user, Group: group})
-	})
-	return nil
-}
-
-// checkAccepted returns an error if a running server would refuse the new certificate of another one that runs. This happens if
-// the run has failed to give it a new authority.
-func (cf *certifier) checkAccepted(ctx context.Context, v inventory.Server) error {
-	if !cf.state.found[v.Name].reloads(v) {
-		return nil
-	}
-	for _, o := range cf.hosts.servers {
-		if !cf.state.found[o.Name].reloads(o) {
-			continue
-		}
-		trusted, err := cf.trustedBy(ctx, o)
-		if err != nil {
-			return err
-		}
-		if tlsplan.Root(cf.own[v.Name].chain, trusted, cf.events.now()) == nil {
-			return &problem.Problem{Op: "change the certificate of", On: v.Name, Err: fmt.Errorf("%s does not trust its authority yet", o.Name), Do: "run the command again"}
-		}
-	}
-	return nil
+	p.newCertificate(v, what, p.certs.copying(own.text, own.chain))
 }

@@ -32,7 +32,7 @@ type Past struct {
 
 // Past returns the history on the hosts that were reached. The caller closes it before the session.
 func (s *Session) Past(ctx context.Context) (*Past, error) {
-	if err := s.gate.admitLocked(ctx, job{}); err != nil {
+	if err := s.gate.admitLocked(ctx, intent{}); err != nil {
 		return nil, err
 	}
 	p := &Past{files: snapshotter{events: s.events, hosts: s.hosts, state: s.state, prober: s.prober, binary: s.opts.Binary}, senders: map[string]*sender{}}
@@ -100,7 +100,7 @@ func (from *sender) ready(ctx context.Context) error {
 		from.program = from.v.Paths.Binary // this works on a full disk, too
 		return nil
 	}
-	if err := from.m.needSpace(ctx, from.v.Name, from.v.Paths.DataDir, from.binary.Size); err != nil {
+	if err := from.m.look(ctx, func(m *machine) { m.needSpace(from.v, from.binary.Size) }); err != nil {
 		return err
 	}
 	defer from.events.quietly(PhaseCopy, from.v.Name, "copy zkctl to the host")()

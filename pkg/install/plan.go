@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,9 +15,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -35,19 +36,20 @@ type Plan struct {
 	// [Session.Apply] stops before the stage that would lock out a client.
 	LockedOut []LockedOut `json:"lockedOut,omitempty"`
 
-	guard func(context.Context) error // may refuse the first stage right before it begins; nil for none
+	guard applier // may refuse the first stage right before it begins; nil for none
 
-	job  job // the operation that the plan is for
-	made time.Time
-
-	programs bool // only programs are replaced: see rollPrograms
+	source    job
+	checked   bool      // it has passed the rules
+	migration *migrants // nil unless the engines change
+	job       intent    // the operation that the plan is for
+	made      time.Time
 }
 
 // A PlanStage has changes that are only safe after those before them are in force on all machines.
 type PlanStage struct {
 	Hosts []HostPlan `json:"hosts"` // as in [Plan]
 
-	guard func(context.Context) error // as in [Plan]
+	guard applier // as in [Plan]
 }
 
 // A HostPlan lists the changes on one machine, in their order, and the servers to start after them.
@@ -61,6 +63,7 @@ type HostPlan struct {
 	// files of the locked servers. Of files that ensembles share, only those that change are included.
 	files []string
 
+	notes []Event  // for the user, while the plan is made
 	stops []string // the running servers that its changes stop
 
 	then []HostPlan // the parts of this machine in Plan.Then
@@ -73,10 +76,14 @@ type Change struct {
 	What   string `json:"what"`           // such as "write /etc/zkctl/zoo.cfg (+2 -1 lines)"
 	Diff   string `json:"diff,omitempty"` // of a file, in the format of diff -u; values that may be secret are hidden
 
-	apply   func(context.Context) error
-	late    bool                        // it is made in the turn of its server: see [turn]
-	alone   bool                        // a late change that needs no restart: see [roller.renewInTurn]
-	prepare func(context.Context) error // the part of a late change that is made before the first turn; may be nil
+	Risk Risk `json:"risk,omitempty"`
+
+	kind    changeKind
+	target  string // the path or the name that kind applies to
+	apply   applier
+	late    bool    // it is made in the turn of its server: see [turn]
+	alone   bool    // a late change that needs no restart: see [roller.renewInTurn]
+	prepare applier // the part of a late change that is made before the first turn; may be nil
 }
 
 // A Start is a server to start or to restart.
@@ -134,10 +141,10 @@ func (p Plan) stages() [][]HostPlan {
 	return out
 }
 
-// step is a named part of the work on a machine. It only reads, and adds the necessary changes to the planner.
+// step is a named part of the work on a machine. It adds the necessary changes to the planner.
 type step struct {
 	name string
-	plan func(*planner, context.Context) error
+	plan func(*planner)
 }
 
 // job is an operation: its steps, and the steps that package safety must check in addition to starts and restarts.
@@ -160,17 +167,12 @@ type mode struct {
 	renewAll     bool                 // create new certificates for all servers
 	authority    authority.Step       // the step of the replacement of the certificate authority, or 0
 	edited       *inventory.Inventory // replaces Options.Edited; may be nil
-	migration    *migrator            // nil unless the operation changes the engines, so that the inventory may have outdated ones
+	migrates     bool                 // the operation changes the engines, so that the inventory may have outdated ones
 }
 
 // planner collects the changes of one machine.
 type planner struct {
-	opts   *Options
-	events *eventSender
-	hosts  *fleet
-	gate   *admission
-	state  *ensembleState
-	prober *prober
+	inputs
 
 	skipsApache bool // eachServer leaves out Apache's servers
 
@@ -186,8 +188,6 @@ type planner struct {
 
 	rewritten map[string]bool         // server -> its zoo.cfg changes
 	programs  map[string]*replacement // path -> the program that is installed there
-	replaced  []string                // paths at which another program is installed
-	memories  map[string]*inMemory    // server -> what it said: see planner.inMemory
 }
 
 // Plan returns the changes that an installation would make. It changes nothing. If some machines cannot be read, it
@@ -195,7 +195,7 @@ type planner struct {
 //
 // If the plan could lose acknowledged data, the error is an [UnsafeError].
 func (s *Session) Plan(ctx context.Context) (Plan, error) {
-	if err := s.checkBesideApache(ctx); err != nil {
+	if err := s.hosts.decide(ctx, func() { checkBesideApache(s.inputs()) }); err != nil {
 		return Plan{}, err
 	}
 	plan, err := s.plan(ctx, s.hosts.besideApache(installation(mode{setsAside: s.opts.Revert})))
@@ -208,12 +208,37 @@ func (s *Session) Plan(ctx context.Context) (Plan, error) {
 // PlanAction returns what the action would do on each machine. It changes nothing. It fails if a chosen server is not
 // installed.
 func (s *Session) PlanAction(ctx context.Context, a Action) (Plan, error) {
+	return s.plan(ctx, actionJob(a))
+}
+
+// actionJob returns the operation for an action.
+func actionJob(a Action) job {
 	if a == StopServers {
-		return s.plan(ctx, job{mode: mode{withApache: true}, steps: []step{{"stop", eachServer((*planner).stopChosen)}}, asks: []safety.Kind{safety.Stop}})
+		return job{mode: mode{withApache: true}, steps: []step{{"stop", eachServer((*planner).stopChosen)}}, asks: []safety.Kind{safety.Stop}}
 	}
-	return s.plan(ctx, job{mode: mode{withApache: true, mayInterrupt: a == RestartAtOnce, atOnce: a == RestartAtOnce}, steps: []step{{"start", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
-		return p.startInstalled(ctx, v, a != StartServers)
-	})}}})
+	return job{mode: mode{withApache: true, mayInterrupt: a == RestartAtOnce, atOnce: a == RestartAtOnce},
+		steps: []step{{"start", eachServer(func(p *planner, v inventory.Server) { p.startInstalled(v, a != StartServers) })}}}
+}
+
+// handOverJob returns the operation with which the leader hands its role to another server.
+func handOverJob(leader string, next inventory.Server) job {
+	return job{steps: []step{{"leader", eachServer(func(p *planner, v inventory.Server) {
+		if v.Name == leader && v.Name != next.Name {
+			p.add(v.Name, fmt.Sprintf("hand over the lead to %s (server %d)", next.Name, next.ID),
+				doServerCommand(p.m.installed(v), "hand over the lead from", "hand-over", "--to", strconv.Itoa(next.ID)))
+		}
+	})}}}
+}
+
+// certificateJob returns the operation that only changes certificates.
+func certificateJob(how mode) job {
+	how.rotates = true
+	return job{steps: []step{{certificateStep, eachServer((*planner).certificate)}}, mode: how}
+}
+
+// installationWithout returns an installation that lacks some steps. It is not checked for a change of the members.
+func installationWithout(how mode, names ...string) job {
+	return job{steps: slices.DeleteFunc(installSteps(), func(st step) bool { return slices.Contains(names, st.name) }), mode: how}
 }
 
 // PlanUninstall returns the changes that remove an installation. With deleteData they include the data and logs of the
@@ -226,31 +251,18 @@ func (s *Session) PlanUninstall(ctx context.Context, deleteData bool) (Plan, err
 	if deleteData {
 		kind = safety.Delete
 	}
-	plan, err := s.plan(ctx, s.hosts.besideApache(job{steps: uninstallSteps(deleteData), asks: []safety.Kind{kind}}))
-	if err != nil || !deleteData {
-		return plan, err
-	}
-	return plan, s.gate.checkDeletable(plan)
+	return s.plan(ctx, s.hosts.besideApache(job{steps: uninstallSteps(deleteData), asks: []safety.Kind{kind}}))
 }
 
 // PlanRescue plans the rescue of the chosen servers whose files are gone. Each writes its data to disk from its memory and
 // stops. Then they start again, with other stopped servers that have data. newDisk allows another file system than the one that
 // had the data. A server that has also lost its program, its zoo.cfg or the directory of its log gets these back first.
 func (s *Session) PlanRescue(ctx context.Context, newDisk bool) (Plan, error) {
-	steps := []step{{"binary", eachInMemory((*planner).lostProgram)}, {"directories", eachInMemory((*planner).lostDirectories)}}
-	lost, err := s.hosts.lostConfig(ctx)
-	if err != nil {
+	lost := false
+	if err := s.hosts.decide(ctx, func() { lost = s.hosts.lostConfig() }); err != nil {
 		return Plan{}, err
 	}
-	if lost && s.hosts.managedTLS() { // no other rescue may depend on the authority
-		steps = append(steps, step{certificateStep, eachInMemory((*planner).lostCertificate)})
-	}
-	if lost && s.hosts.servers[0].Auth.IsSet() { // nor on the secrets
-		steps = append(steps, step{authStep, eachInMemory((*planner).lostLogins)})
-	}
-	return s.plan(ctx, job{steps: append(steps, step{"rescue", eachServer(func(p *planner, ctx context.Context, v inventory.Server) error {
-		return p.rescue(ctx, v, newDisk)
-	})})})
+	return s.plan(ctx, rescueJob(s.hosts, lost, newDisk))
 }
 
 // installation returns the job of [Session.Plan].
@@ -258,146 +270,151 @@ func installation(how mode) job {
 	return job{steps: installSteps(), asks: []safety.Kind{safety.Members}, mode: how}
 }
 
+// plan gathers the facts, plans a job, and checks the plan.
 func (s *Session) plan(ctx context.Context, j job) (Plan, error) {
 	if err := s.locks.lockForRun(ctx); err != nil {
 		return Plan{}, err
 	}
 	defer s.events.quietly(PhasePlan, "", "read the hosts and make the plan")()
 	defer s.hosts.prefetch(ctx)()
-	if err := cmp.Or(s.gate.admit(ctx, j), s.hosts.admitEngines(ctx, j)); err != nil {
+	if err := s.readFacts(ctx, j.intent(), s.opts.Binary != nil); err != nil {
 		return Plan{}, err
 	}
-	results := make([]HostPlan, len(s.hosts.machines))
-	index := make(map[*machine]int)
-	for i, m := range s.hosts.machines {
-		index[m] = i
-	}
-	if s.opts.Binary != nil { // not for a removal
-		if err := cmp.Or(s.state.readMembership(ctx), s.hosts.readTraits(ctx)); err != nil {
-			return Plan{}, err
-		}
-	}
-	if err := s.state.readHosts(ctx); err != nil {
-		return Plan{}, err
-	}
-	if slices.Contains(j.asks, safety.Members) {
-		if err := s.checkIDs(); err != nil {
-			return Plan{}, err
-		}
-	}
-	facts := s.facts(ctx)
 	var givenUp []string
 	if j.setsAside {
-		givenUp = s.state.withoutGivenUp(facts)
+		givenUp = s.state.withoutGivenUp(s.state.servers)
 	}
-	s.state.newEnsemble(facts)
-	if err := cmp.Or(s.state.planStages(ctx, j), s.checkPasswords(ctx)); err != nil {
+	s.state.newEnsemble(s.state.servers)
+	if err := s.hosts.decide(ctx, func() { s.state.planStages(j.intent(), s.gate.id) }); err != nil {
 		return Plan{}, err
 	}
-	certs := s.certifier()
-	certifies := slices.ContainsFunc(j.steps, func(st step) bool { return st.name == certificateStep })
-	if certifies {
-		if err := certs.prepare(ctx, j.mode); err != nil {
-			return Plan{}, err
+	var draft, checked Plan
+	err := s.hosts.decide(ctx, func() { draft = makePlan(s.inputs(), j) })
+	if ctx.Err() != nil {
+		return Plan{}, cmp.Or(err, context.Cause(ctx))
+	}
+	for _, h := range draft.Hosts {
+		for _, e := range h.notes {
+			s.events.report(e)
 		}
 	}
-	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
-		plan, err := s.planMachine(ctx, m, j, certs)
-		if err != nil {
-			s.events.reportFailure(PhasePlan, m.name, "plan", err)
-		}
-		results[index[m]] = plan
+	if checked = draft; err == nil {
+		err = s.hosts.decide(ctx, func() { checked = checkPlan(s.inputs(), draft) })
+	}
+	if checked.Notes = append(givenUp, checked.Notes...); err == nil {
+		err = s.ledger.planRecords(ctx, &checked)
+	}
+	checked.source, checked.made = j, s.events.now()
+	return checked, err
+}
+
+// readFacts passes the gate, and reads the state of all servers. With all, it adds what only a new zoo.cfg needs.
+func (s *Session) readFacts(ctx context.Context, j intent, all bool) error {
+	if err := cmp.Or(s.gate.admit(ctx, j), s.hosts.admitEngines(ctx, j)); err != nil {
 		return err
-	})
-	plan := Plan{Hosts: results, Then: later(results), job: j, made: s.events.now()}
-	if err == nil && certifies {
-		plan.Here, err = certs.changesHere(s.opts.Edit, j.renewAll)
 	}
+	readers := []func(){s.state.readHosts}
+	if all {
+		readers = append(readers, s.state.readMembership, s.hosts.readTraits)
+	}
+	err := s.hosts.decide(ctx, readers...)
 	if err == nil {
-		plan.Notes = append(hostchange.Risks(facts, plan.restarts, slices.ContainsFunc(s.hosts.servers, reconfigures)), s.gate.sharingNotes(plan)...)
-		plan.Notes = slices.Concat(givenUp, plan.Notes, certs.notes, s.state.auth.notes())
-		plan.Outage = s.state.outageOf(facts, plan)
-		err = cmp.Or(s.gate.checkMounts(plan), s.state.checkSafety(facts, plan, s.opts.StartEmpty), s.state.checkQuorum(facts, plan))
+		s.prober.survey(ctx, &s.gate.identity, s.opts.StartEmpty)
 	}
-	if err == nil {
-		err = s.ledger.planRecords(ctx, &plan)
-	}
-	if err == nil && plan.restartsAny() && j.migration == nil { // a migration checks the files that it prepares
-		err = s.forming.checkForming(ctx, plan, false)
-	}
-	if err == nil {
-		s.guardClients(ctx, &plan)
-		s.guardZnodes(ctx, &plan)
-	}
-	return plan, err
+	return err
 }
 
-func (s *Session) planMachine(ctx context.Context, m *machine, j job, certs *certifier) (HostPlan, error) {
-	p := &planner{opts: &s.opts, events: s.events, hosts: s.hosts, gate: s.gate, state: s.state, prober: s.prober,
-		m: m, mode: j.mode, certs: certs, units: make(map[string]string), moves: make(map[string]*datamove.Move), rewritten: make(map[string]bool)}
-	p.programs = make(map[string]*replacement)
-	p.out = HostPlan{Host: m.name, Changes: []Change{}}
-	for _, v := range m.servers {
-		p.out.Servers = append(p.out.Servers, v.Name)
-	}
-	for _, st := range j.steps {
-		p.step = st.name
-		if err := st.plan(p, ctx); err != nil {
-			return p.out, err
-		}
-	}
-	return p.out, nil
+func (s *Session) inputs() inputs {
+	return inputs{opts: &s.opts, events: s.events, hosts: s.hosts, gate: s.gate, state: s.state, prober: s.prober}
 }
 
-// add adds a change to the plan.
-func (p *planner) add(server, what string, apply func(context.Context) error) {
-	p.out.Changes = append(p.out.Changes, Change{Server: server, Step: p.step, What: what, apply: apply})
+// checkForming refuses an election after which the ensemble might not form again.
+func (s *Session) checkForming(ctx context.Context, how mode) error {
+	return s.hosts.decide(ctx, func() { checkForming(s.inputs(), Plan{job: intent{mode: how}}, false) })
+}
+
+// add adds a change to the plan. The result is valid until the next one is added.
+func (p *planner) add(server, what string, do applier) *Change {
+	p.out.Changes = append(p.out.Changes, Change{Server: server, Step: p.step, What: what, apply: do})
+	return p.last()
+}
+
+// last returns the change that was added last.
+func (p *planner) last() *Change { return &p.out.Changes[len(p.out.Changes)-1] }
+
+// find returns a change that is planned already, or nil.
+func (p *planner) find(kind changeKind, target string) *Change {
+	if at := slices.IndexFunc(p.out.Changes, func(c Change) bool { return c.kind == kind && c.target == target }); at >= 0 {
+		return &p.out.Changes[at]
+	}
+	return nil
+}
+
+// addStart adds a start to the plan. The result is valid until the next one is added.
+func (p *planner) addStart(st Start) *Start {
+	p.out.Starts = append(p.out.Starts, st)
+	return &p.out.Starts[len(p.out.Starts)-1]
+}
+
+// note tells the user something about a host.
+func (p *planner) note(host, what string) {
+	p.out.notes = append(p.out.notes, Event{Phase: PhasePlan, Host: host, Kind: Note, What: what})
+}
+
+// refuse makes the plan fail.
+func (p *planner) refuse(op string, v inventory.Server, why, do string) {
+	p.fail(&problem.Problem{Op: op, On: v.Name, Err: errors.New(why), Do: do})
 }
 
 // eachServer returns a step that does the same for every server of the machine.
-func eachServer(do func(*planner, context.Context, inventory.Server) error) func(*planner, context.Context) error {
-	return func(p *planner, ctx context.Context) error {
+func eachServer(do serverStep) func(*planner) {
+	return func(p *planner) {
 		var errs []error
 		for _, v := range p.m.servers {
 			if !p.skipsApache || !v.IsApache() {
-				errs = append(errs, do(p, ctx, v))
+				errs = append(errs, p.m.try(func() { do(p, v) }))
 			}
 		}
-		return errors.Join(errs...)
+		p.fail(errors.Join(errs...))
 	}
+}
+
+// programPaths returns the paths of the programs of the machine's servers, each once.
+func (m *machine) programPaths() (paths []string) {
+	for _, v := range m.servers {
+		if !slices.Contains(paths, v.Paths.Binary) {
+			paths = append(paths, v.Paths.Binary)
+		}
+	}
+	return paths
 }
 
 // file plans a file with this content, mode and owner. An empty owner or group stands for the login user's. It reports
 // whether the content changes.
-func (p *planner) file(ctx context.Context, server, path string, data []byte, meta transport.FileMeta) (changes bool, err error) {
-	defer func() {
-		if changes || server != "" {
-			p.out.files = append(p.out.files, path)
-		}
-	}()
-	info, err := p.stat(ctx, path)
-	if err != nil {
-		return false, err
-	}
+func (p *planner) file(server, path string, data []byte, meta transport.FileMeta) (changes bool) {
 	var before []byte
-	if info != nil && info.Mode.IsRegular() {
-		if before, err = p.m.host.ReadFile(ctx, path); err != nil {
-			return false, err
-		}
+	info := p.m.stat(path)
+	if changes = info == nil || !info.Mode.IsRegular(); !changes {
+		before = p.m.read(path)
+		changes = !bytes.Equal(before, data)
 	}
-	write := func(ctx context.Context) error { return p.m.host.WriteFile(ctx, path, data, meta) }
-	if info == nil || !info.Mode.IsRegular() || !bytes.Equal(before, data) {
-		diff, added, removed := unifiedDiff(path, string(before), string(data))
-		p.add(server, fmt.Sprintf("write %s (+%d -%d lines)", path, added, removed), write)
-		p.out.Changes[len(p.out.Changes)-1].Diff = diff
-		return true, nil
+	if changes || server != "" {
+		p.out.files = append(p.out.files, path)
 	}
-	p.meta(server, path, *info, meta)
-	return false, nil
+	if changes {
+		p.out.Changes = append(p.out.Changes, fileChange(server, p.step, path, before, data, doWrite(path, data, meta)))
+	} else {
+		p.meta(server, path, meta)
+	}
+	return changes
 }
 
-// meta plans the mode and owner of an existing file or directory.
-func (p *planner) meta(server, path string, info transport.FileInfo, meta transport.FileMeta) {
+// meta plans the mode and owner of a file or directory, if it exists.
+func (p *planner) meta(server, path string, meta transport.FileMeta) {
+	info := p.m.stat(path)
+	if info == nil {
+		return
+	}
 	var wrong []string
 	if info.Mode.Perm() != meta.Mode.Perm() {
 		wrong = append(wrong, fmt.Sprintf("mode %04o instead of %04o", meta.Mode.Perm(), info.Mode.Perm()))
@@ -406,35 +423,18 @@ func (p *planner) meta(server, path string, info transport.FileInfo, meta transp
 		wrong = append(wrong, fmt.Sprintf("owner %s:%s instead of %s:%s", meta.Owner, meta.Group, info.Owner, info.Group))
 	}
 	if len(wrong) > 0 {
-		p.add(server, fmt.Sprintf("give %s %s", path, strings.Join(wrong, " and ")), func(ctx context.Context) error {
-			return p.m.host.SetMeta(ctx, path, meta)
-		})
+		p.add(server, fmt.Sprintf("give %s %s", path, strings.Join(wrong, " and ")), doSetMeta(path, meta)).is(givesMeta, path)
 	}
 }
 
-// stat returns information about a file, or nil if it does not exist.
-func (p *planner) stat(ctx context.Context, path string) (*transport.FileInfo, error) {
-	return hostfile.Stat(ctx, p.m.host, path)
-}
-
-// removeManaged plans the removal of a file if zkctl wrote it, and reports whether it does. It calls after when the
-// file is removed.
-func (p *planner) removeManaged(ctx context.Context, server, path string, after func(context.Context) error) (bool, error) {
+// removeManaged plans the removal of a file if zkctl wrote it, and reports whether it does. The changes in after are a part of it.
+func (p *planner) removeManaged(server, path string, after ...applier) bool {
 	p.out.files = append(p.out.files, path)
-	text, err := hostfile.Read(ctx, p.m.host, path)
-	if err != nil || text == nil || !hostfile.WrittenByZkctl(text) {
-		return false, err
+	ours := hostfile.WrittenByZkctl(p.m.read(path))
+	if ours {
+		p.add(server, "remove "+path, doAll(doRemove(path), doAll(after...)))
 	}
-	p.add(server, "remove "+path, func(ctx context.Context) error {
-		if err := hostfile.Remove(ctx, p.m.host, path); err != nil {
-			return err
-		}
-		if after != nil {
-			return after(ctx)
-		}
-		return nil
-	})
-	return true, nil
+	return ours
 }
 
 // restarts reports whether the plan restarts a server.
@@ -450,26 +450,21 @@ func (s *Session) look(ctx context.Context, edited *inventory.Inventory) ([]safe
 		return nil, err
 	}
 	defer s.hosts.prefetch(ctx)()
-	if err := cmp.Or(s.gate.admit(ctx, job{mode: mode{edited: edited}}), s.hosts.admitEngines(ctx, job{})); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(s.state.readMembership(ctx), s.state.readHosts(ctx)); err != nil {
-		return nil, err
-	}
-	return s.facts(ctx), nil
+	err := s.readFacts(ctx, intent{mode: mode{edited: edited}}, true)
+	return s.state.servers, err
 }
 
-// facts returns what package safety needs to know of each server. A server on a host without a connection is only asked
+// survey completes the state with what package safety needs to know of each server. A server on a host without a connection is only asked
 // over the network.
-func (s *Session) facts(ctx context.Context) []safety.Server {
-	_, statuses := s.prober.statuses(ctx)
-	out := make([]safety.Server, len(s.hosts.servers))
-	s.state.serving = make(map[string]bool)
-	for i, v := range s.hosts.servers {
+func (pr *prober) survey(ctx context.Context, identity *gate.Identity, startEmpty bool) {
+	servers, statuses := pr.statuses(ctx)
+	es := pr.state
+	es.servers, es.serving = nil, make(map[string]bool)
+	for i, v := range servers {
 		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
-		if h, ok := s.state.found[v.Name]; ok {
+		if h, ok := es.found[v.Name]; ok {
 			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.mayFound, h.runs, h.Zxid
-			f.Started = (s.state.records[v.Name].Started != nil || s.gate.identity.Started(v.Name)) && !s.opts.StartEmpty
+			f.Started = (es.records[v.Name].Started != nil || identity.Started(v.Name)) && !startEmpty
 			f.Members, f.Alone, f.History = h.conf.voters(v.ID), h.standaloneData || h.standalone, h.history
 			f.Restored, f.VotesEmpty = h.restored, h.apache
 			if h.standalone {
@@ -477,16 +472,113 @@ func (s *Session) facts(ctx context.Context) []safety.Server {
 			}
 		}
 		if st := statuses[i]; st.State == fourletter.Serving {
-			s.state.serving[v.Name] = true
+			es.serving[v.Name] = true
 			f.Serves, f.Mode, f.Zxid = true, st.Role, max(f.Zxid, int64(st.Zxid))
 		}
-		s.prober.addInMemory(ctx, &f, v, statuses[i])
-		out[i] = f
+		if m := pr.inMemoryOf(ctx, v, statuses[i]); m != nil {
+			f.InMemory, f.Zxid = true, m.zxid
+		}
+		es.servers = append(es.servers, f)
+	}
+}
+
+// inputs has what operations, rules and executions work with.
+type inputs struct {
+	opts   *Options
+	events *eventSender
+	hosts  *fleet
+	gate   *admission
+	state  *ensembleState
+	prober *prober
+}
+
+// fail is short for [store.fail].
+func (in inputs) fail(err error) bool { return in.hosts.fail(err) }
+
+// zooCfg returns the zoo.cfg of a server in a stage of the plan, before the server changes it.
+func (in inputs) zooCfg(v inventory.Server, stage int) []byte {
+	text, err := in.state.zooCfgAt(v, stage)
+	in.fail(err)
+	return text
+}
+
+// An intent is what the gate, the rules and the execution know of an operation.
+type intent struct {
+	mode
+	steps []string      // their names
+	asks  []safety.Kind // what package safety must check in addition to starts and restarts
+}
+
+// has reports whether the operation has a step.
+func (j intent) has(step string) bool { return slices.Contains(j.steps, step) }
+
+// intent describes the job.
+func (j job) intent() intent {
+	out := intent{mode: j.mode, asks: j.asks}
+	for _, st := range j.steps {
+		out.steps = append(out.steps, st.name)
 	}
 	return out
 }
 
-// checkIDs fails if a chosen server has another id than the other servers list for its address.
-func (s *Session) checkIDs() error {
-	return serverid.Check(s.opts.Inventory, s.hosts.servers, s.state.claims, s.hosts.chosen)
+// A changeKind tells other steps and the rules what a change does to its target. They never read its text.
+type changeKind int
+
+// The kinds that matter to others. All other changes have 0.
+const (
+	writesFile changeKind = iota + 1
+	givesMeta             // it sets only the mode or the owner
+	createsDir
+	createsUser
+	createsGroup
+	installsProgram
+	replacesProgram
+	editsCrontab
+	restartsTimer // which also lets systemd read the units again
+)
+
+// is sets the kind and the target of a change, and returns it.
+func (c *Change) is(kind changeKind, target string) *Change {
+	c.kind, c.target = kind, target
+	return c
+}
+
+// fileChange returns the change that gives a file another content.
+func fileChange(server, step, file string, before, after []byte, do applier) Change {
+	diff, added, removed := unifiedDiff(file, string(before), string(after))
+	return Change{Server: server, Step: step, What: fmt.Sprintf("write %s (+%d -%d lines)", file, added, removed), Diff: diff, kind: writesFile, target: file, apply: do}
+}
+
+// makePlan plans a job on all machines. Those that fail have no changes, and make the pass fail.
+func makePlan(in inputs, j job) Plan {
+	out := Plan{job: j.intent()}
+	certs := newCertifier(in)
+	if out.job.has(certificateStep) {
+		certs.prepare(j.mode)
+	}
+	if !in.hosts.sure() {
+		return out
+	}
+	var errs []error
+	for _, m := range in.hosts.machines {
+		p := &planner{inputs: in, m: m, mode: j.mode, certs: certs, out: HostPlan{Host: m.name, Changes: []Change{}}, units: make(map[string]string),
+			moves: make(map[string]*datamove.Move), renames: make(map[string]*rename), rewritten: make(map[string]bool), programs: make(map[string]*replacement)}
+		for _, v := range m.servers {
+			p.out.Servers = append(p.out.Servers, v.Name)
+		}
+		empty := p.out
+		for _, st := range j.steps {
+			p.step = st.name
+			if err := m.try(func() { st.plan(p) }); err != nil {
+				errs, p.out = append(errs, err), empty
+				p.out.notes = []Event{{Phase: PhasePlan, Host: m.name, Kind: Failed, What: "plan", Error: err.Error()}}
+				break
+			}
+		}
+		out.Hosts = append(out.Hosts, p.out)
+	}
+	if out.Then = later(out.Hosts); !in.fail(errors.Join(errs...)) && out.job.has(certificateStep) {
+		out.Here, out.Notes = certs.changesHere(in.opts.Edit, j.renewAll), certs.notes
+	}
+	return out
 }

@@ -43,7 +43,7 @@ const (
 // hostCheck is one check of a machine. It only reads.
 type hostCheck struct {
 	name string
-	look func(*inspector, context.Context) error
+	look func(*inspector)
 }
 
 func checks() []hostCheck {
@@ -73,24 +73,11 @@ func checks() []hostCheck {
 
 // inspector collects the findings of one machine.
 type inspector struct {
-	opts  *Options
-	hosts *fleet
-	gate  *admission
-	state *ensembleState
+	inputs
 
 	m     *machine
 	check string
 	out   []Finding
-
-	looked map[string]folder // by path; see folders
-}
-
-func (s *Session) inspector(m *machine) *inspector {
-	return &inspector{opts: &s.opts, hosts: s.hosts, gate: s.gate, state: s.state, m: m}
-}
-
-func (s *Session) oldData() *oldData {
-	return &oldData{hosts: s.hosts, state: s.state, ignored: s.opts.IgnoreData, takeOverAsked: s.opts.TakeOver}
 }
 
 func (i *inspector) find(host string, o Outcome, remedy, format string, args ...any) {
@@ -101,43 +88,22 @@ func (i *inspector) pass(host, format string, args ...any) { i.find(host, Pass, 
 
 // Preflight checks every machine for problems that would prevent an installation. Findings are in inventory order. The
 // error is not nil if a machine could not be checked. To get an error for findings with [Fail], use [FailedChecks].
-func (s *Session) Preflight(ctx context.Context) ([]Finding, error) {
+func (s *Session) Preflight(ctx context.Context) (findings []Finding, err error) {
 	if err := s.locks.checkLocked(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := s.gate.verdict(job{}); err != nil {
+	if _, err := s.gate.verdict(intent{}); err != nil {
 		return nil, err
 	}
 	defer s.events.quietly(PhasePreflight, "", "check the hosts")()
 	defer s.hosts.prefetch(ctx)()
-	if err := cmp.Or(s.hosts.admitEngines(ctx, job{mode: mode{withApache: true}}), s.checkBesideApache(ctx)); err != nil {
+	if err := cmp.Or(s.hosts.admitEngines(ctx, intent{mode: mode{withApache: true}}),
+		s.hosts.decide(ctx, func() { checkBesideApache(s.inputs()) }, s.hosts.readTraits, s.state.readMembership, s.state.readHosts)); err != nil {
 		return nil, err
 	}
-	results := make([][]Finding, len(s.hosts.machines))
-	index := make(map[*machine]int)
-	for i, m := range s.hosts.machines {
-		index[m] = i
+	if err = s.hosts.decide(ctx, func() { findings = inspectAll(s.inputs()) }); ctx.Err() != nil {
+		return nil, cmp.Or(err, context.Cause(ctx))
 	}
-	if err := cmp.Or(s.state.readMembership(ctx), s.state.readHosts(ctx), s.hosts.readTraits(ctx)); err != nil {
-		return nil, err
-	}
-	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
-		in := s.inspector(m)
-		if err := in.inspect(ctx); err != nil {
-			s.events.reportFailure(PhasePreflight, m.name, in.check, err)
-			return fmt.Errorf("check %s: %w", in.check, err)
-		}
-		results[index[m]] = in.out
-		return nil
-	})
-	if slices.ContainsFunc(s.hosts.servers, inventory.Server.IsApache) { // the data of other installations are in use
-		return append(slices.Concat(results...), s.hosts.clocks()...), err
-	}
-	old := s.oldData()
-	earlier, reported, searchErr := old.earlierData(ctx)
-	compared, compareErr := old.takeOvers(ctx, reported)
-	err = errors.Join(err, searchErr, compareErr)
-	findings := slices.Concat(slices.Concat(results...), earlier, compared, s.hosts.clocks())
 	for _, f := range findings {
 		if f.Outcome != Pass {
 			s.opts.Logger.Warn(f.Detail, "phase", PhasePreflight, "host", f.Host, "check", f.Check, "outcome", f.Outcome)
@@ -157,8 +123,8 @@ func FailedChecks(findings []Finding) error {
 	return errors.Join(errs...)
 }
 
-func (i *inspector) platform(context.Context) error {
-	f, b := i.m.facts, i.opts.binaryFor(i.m)
+func (i *inspector) platform() {
+	f, b := i.m.facts, i.m.executable(i.opts)
 	about := fmt.Sprintf("%s/%s, %s", f.OS, f.Arch, cmp.Or(f.Distribution, "Linux "+f.Kernel))
 	switch {
 	case f.OS != "linux":
@@ -170,15 +136,14 @@ func (i *inspector) platform(context.Context) error {
 	default:
 		i.pass(i.m.name, "%s", about)
 	}
-	return nil
 }
 
 // rights checks whether the login user can do what needs root.
-func (i *inspector) rights(context.Context) error {
+func (i *inspector) rights() {
 	f := i.m.facts
 	if f.UID == 0 {
 		i.pass(i.m.name, "root")
-		return nil
+		return
 	}
 	for _, v := range i.m.servers {
 		var needs []string
@@ -203,10 +168,9 @@ func (i *inspector) rights(context.Context) error {
 		}
 		i.pass(v.Name, "user %s suffices", f.User)
 	}
-	return nil
 }
 
-func (i *inspector) manager(context.Context) error {
+func (i *inspector) manager() {
 	for _, v := range i.m.servers {
 		hook := i.m.on().BootHook()
 		switch {
@@ -223,11 +187,10 @@ func (i *inspector) manager(context.Context) error {
 			i.pass(v.Name, "zkctl's daemon, not started at boot")
 		}
 	}
-	return nil
 }
 
 // keepFor warns if another purge deletes the history that purge.keepFor asks for.
-func (i *inspector) keepFor(ctx context.Context, v inventory.Server) {
+func (i *inspector) keepFor(v inventory.Server) {
 	if v.Purge.KeepFor == 0 {
 		return
 	}
@@ -235,19 +198,17 @@ func (i *inspector) keepFor(ctx context.Context, v inventory.Server) {
 	if hours, set := v.Config.Get("autopurge.purgeInterval"); set && hours != "0" {
 		other = "autopurge.purgeInterval"
 	} else if v.IsApache() {
-		other = otherPurge(ctx, i.m.on(), v)
+		other = otherPurge(i.m, v)
 	}
 	if other != "" {
 		i.find(v.Name, Warn, "remove it, and let zkctl purge with purge.enabled: true", "%s deletes snapshots and logs regardless of purge.keepFor", other)
 	}
 }
 
-func (i *inspector) schedule(ctx context.Context) error {
+func (i *inspector) schedule() {
 	for _, v := range i.m.servers {
-		if err := i.backupSchedule(ctx, v); err != nil {
-			return err
-		}
-		i.keepFor(ctx, v)
+		i.backupSchedule(v)
+		i.keepFor(v)
 		switch {
 		case !*v.Purge.Enabled:
 			i.pass(v.Name, "the purge is disabled")
@@ -262,7 +223,6 @@ func (i *inspector) schedule(ctx context.Context) error {
 			i.pass(v.Name, "purge %s, keeping %d snapshots", v.Purge.Schedule, v.Purge.Keep)
 		}
 	}
-	return nil
 }
 
 func (i *inspector) cronRuns() bool {
@@ -270,7 +230,7 @@ func (i *inspector) cronRuns() bool {
 }
 
 // openFiles compares a server's limit of open files with the one in the inventory. systemd and root can set any limit.
-func (i *inspector) openFiles(context.Context) error {
+func (i *inspector) openFiles() {
 	for _, v := range i.m.servers {
 		limit, want := i.m.facts.MaxOpenFiles, int64(v.Service.MaxOpenFiles)
 		if i.m.systemd(v) || i.m.facts.UID == 0 || limit < 0 || limit >= want {
@@ -280,7 +240,6 @@ func (i *inspector) openFiles(context.Context) error {
 		i.find(v.Name, Warn, "raise nofile of user "+i.m.facts.User+" in /etc/security/limits.conf, or lower service.maxOpenFiles",
 			"user %s can open %d files, not %d: a server needs one for each client", i.m.facts.User, limit, want)
 	}
-	return nil
 }
 
 // clocks compares the machines' clocks with each other. The clock of this machine does not matter.
@@ -306,4 +265,50 @@ func (fl *fleet) clocks() []Finding {
 		f.Remedy = "synchronize the hosts' clocks with NTP (chrony, systemd-timesyncd)"
 	}
 	return []Finding{f}
+}
+
+// inspectMachine makes the checks with these names on a machine, or all if there are no names.
+func inspectMachine(in inputs, m *machine, names ...string) []Finding {
+	i := &inspector{inputs: in, m: m}
+	for _, c := range checks() {
+		if i.check = c.name; len(names) == 0 || slices.Contains(names, c.name) {
+			m.during("check "+c.name, "", func() { c.look(i) })
+		}
+	}
+	return i.out
+}
+
+// inspectAll makes the checks of an installation. A machine that cannot be checked has no findings, and makes the pass fail.
+func inspectAll(in inputs) (all []Finding) {
+	var errs []error
+	add := func(think func() []Finding) {
+		var found []Finding
+		err := in.hosts.try(func() { found = think() })
+		if errs = append(errs, err); err == nil {
+			all = append(all, found...)
+		}
+	}
+	for _, m := range in.hosts.machines {
+		add(func() []Finding {
+			own := *m
+			switch own.servers = ofZkctl(m.servers); len(own.servers) {
+			case 0: // Apache's servers need only the program and the purge
+				return inspectMachine(in, m, "platform", "schedule")
+			case len(m.servers):
+				return inspectMachine(in, m)
+			}
+			return inspectMachine(in, &own)
+		})
+	}
+	if !slices.ContainsFunc(in.hosts.servers, inventory.Server.IsApache) { // else the data of other installations are in use
+		old := &oldData{in, make(map[*machine][]string)}
+		for _, m := range slices.Concat(in.hosts.machines, in.hosts.others) {
+			add(func() []Finding { return old.earlierData(m) })
+		}
+		for _, m := range in.hosts.machines {
+			add(func() []Finding { return old.takeOvers(m) })
+		}
+	}
+	in.fail(errors.Join(errs...))
+	return append(all, in.hosts.clocks()...)
 }

@@ -44,7 +44,7 @@ func TestScriptsFindProcesses(t *testing.T) {
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
 	found := parseListening(run(listening, fmt.Sprintf("0001|%04X", port)))
-	if len(found) != 1 || found[0].port != port || found[0].pid != os.Getpid() || !strings.HasPrefix(found[0].command, os.Args[0]) {
+	if len(found) != 1 || found[0].Port != port || found[0].PID != os.Getpid() || !strings.HasPrefix(found[0].Command, os.Args[0]) {
 		t.Errorf("port %d is held by %+v, want process %d", port, found, os.Getpid())
 	}
 	l.Close()

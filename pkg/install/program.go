@@ -43,7 +43,6 @@ func (m *machine) version(ctx context.Context, file string) (program.Info, error
 
 // A replacement puts a new program in the place of the one on a machine.
 type replacement struct {
-	events *eventSender
 	m      *machine
 	dst    string // path of the program
 	source string // path of the new one, beside dst
@@ -66,28 +65,35 @@ func staged(dst string) string {
 }
 
 // uploaded returns the replacement of a program with the session's Binary.
-func (p *planner) uploaded(ctx context.Context, dst string, installed bool) (*replacement, error) {
-	b := p.opts.binaryFor(p.m)
-	r := &replacement{events: p.events, mayDowngrade: p.opts.AllowDowngrade, m: p.m, dst: dst, source: staged(dst),
-		upload: b, sum: b.SHA256, installed: installed, next: b.Program}
-	if installed {
-		r.has, _ = p.m.version(ctx, dst) // a program that does not run can be replaced
-	}
+func (p *planner) uploaded(dst string, installed bool) *replacement {
+	b := p.m.executable(p.opts)
+	r := &replacement{mayDowngrade: p.opts.AllowDowngrade, m: p.m, dst: dst, source: staged(dst), upload: b, sum: b.SHA256, installed: installed, next: b.Program}
+	r.has = p.m.versionOf(dst) // a program that does not run can be replaced
 	r.what = r.describe()
-	return r, p.checkVersions(ctx, r)
+	p.checkVersions(r)
+	return r
 }
 
-// checkVersions reads the format of the machine's data, and returns an error if the new program must not replace the
-// installed one.
-func (p *planner) checkVersions(ctx context.Context, r *replacement) error {
+// checkVersions reads the format of the machine's data, and fails if the new program must not replace the installed one.
+func (p *planner) checkVersions(r *replacement) {
 	for _, v := range p.m.servers {
-		format, err := datadir.Format(ctx, p.m.host, p.m.installed(v))
-		if err != nil {
-			return err
-		}
-		r.format = max(r.format, format)
+		r.format = max(r.format, askFiles(p.m, "format "+v.Name, datadir.Format, p.m.installed(v)))
 	}
-	return r.check()
+	p.fail(r.check())
+}
+
+// risk returns the risk of the replacement. A rollback is what the user has asked for.
+func (r *replacement) risk() Risk {
+	if r.upload != nil && r.next.Older(r.has) {
+		return RiskLoss
+	}
+	return ""
+}
+
+// addProgram plans the change that puts a program in its place.
+func (p *planner) addProgram(r *replacement, do applier) {
+	p.out.files = append(p.out.files, r.dst, staged(r.dst))
+	p.add("", r.what, do).is(map[bool]changeKind{false: installsProgram, true: replacesProgram}[r.installed], r.dst).Risk = r.risk()
 }
 
 // check returns an error if the new program is older than the installed one, or cannot read the data. It accepts
@@ -144,7 +150,7 @@ func (r *replacement) bring(ctx context.Context) error {
 		return err
 	}
 	err := r.m.host.Upload(ctx, r.source, r.upload.source(), transport.FileMeta{Mode: 0o755}, func(sent int64) {
-		r.events.report(Event{Phase: PhaseApply, Host: r.m.name, Kind: Progress, What: "upload zkctl", Sent: sent, Size: r.upload.Size})
+		r.m.events.report(Event{Phase: PhaseApply, Host: r.m.name, Kind: Progress, What: "upload zkctl", Sent: sent, Size: r.upload.Size})
 	})
 	if err != nil {
 		return err
@@ -166,7 +172,7 @@ func (r *replacement) bring(ctx context.Context) error {
 // place puts the new program in its place. Running servers continue with the old one.
 func (r *replacement) place(ctx context.Context) error {
 	if r.installed && r.upload != nil {
-		if err := r.m.keepPrevious(ctx, r.dst); err != nil {
+		if err := r.m.run(ctx, shell(keepScript, r.dst, previous(r.dst))...); err != nil {
 			return err
 		}
 	}
@@ -208,7 +214,7 @@ func (r *replacement) putBack(ctx context.Context) error {
 
 // discard removes the copy of a program that is no longer needed, even if the run was cancelled.
 func (r *replacement) discard(ctx context.Context) error {
-	if r.dst == "" || r.upload != nil && r.placed {
+	if r.source == "" || r.upload != nil && r.placed {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockGrace)

@@ -22,8 +22,9 @@ func (es *ensembleState) formerVoters(starts []Start) []inventory.Server {
 	return out
 }
 
-// checkQuorum refuses restarts that would interrupt the service: see [roll.CheckQuorum].
-func (es *ensembleState) checkQuorum(facts []safety.Server, plan Plan) error {
+// quorum refuses restarts that would interrupt the service: see [roll.CheckQuorum].
+func (j judge) quorum() error {
+	es, facts, plan := j.state, j.state.servers, j.plan
 	if plan.job.mayInterrupt {
 		return nil
 	}

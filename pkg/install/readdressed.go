@@ -22,13 +22,13 @@ func (pr *prober) readdressed(ctx context.Context) map[string]bool {
 		return out // their lists change with the reconfig operation
 	}
 	var mu sync.Mutex
-	_ = pr.hosts.each(ctx, append(slices.Clone(pr.hosts.machines), pr.hosts.others...), func(ctx context.Context, m *machine) error { // servers that do not answer know nothing
-		for _, v := range pr.hosts.servers {
-			if v.Machine() != m.servers[0].Machine() || m.installed(v).IsApache() { // its list may spell the addresses differently
+	_ = pr.hosts.each(ctx, pr.hosts.reached(), func(ctx context.Context, m *machine) error { // servers that do not answer know nothing
+		for _, v := range pr.hosts.serversOn(m) {
+			if m.installed(v).IsApache() { // its list may spell the addresses differently
 				continue
 			}
 			ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
-			conf, err := m.output(ctx, probe.Command(m.installed(v), "conf")...)
+			conf, err := m.on().Output(ctx, probe.Command(m.installed(v), "conf")...)
 			cancel()
 			if err != nil {
 				continue

@@ -3,10 +3,8 @@ package install
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/json"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"path"
 	"strconv"
@@ -16,10 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
-	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -27,69 +22,59 @@ import (
 const usageStatus = 2
 
 // readReadiness lets the host check the files of a server, and sets c.report. Keys and passwords do not leave the host.
-func (m *machine) readReadiness(ctx context.Context, c *candidate) (err error) {
+func (m *machine) readReadiness(c *candidate) {
 	if now := m.installed(c.v); now.IsApache() {
-		c.report.Fault, err = m.apacheFault(ctx, now)
-		return err
+		c.report.Fault = m.apacheFault(now)
+		return
 	}
-	return m.readOwnReadiness(ctx, c)
+	m.readOwnReadiness(c)
 }
 
 // readOwnReadiness is readReadiness for zkctl's server, even if the host still runs Apache's.
-func (m *machine) readOwnReadiness(ctx context.Context, c *candidate) error {
+func (m *machine) readOwnReadiness(c *candidate) {
 	now := m.installed(c.v)
 	argv := []string{c.program, "server", "check", "-o", "json", "--config", now.ConfigFile()}
 	if c.config != nil {
 		argv = append(argv[:len(argv)-1], c.v.ConfigFile(), "--stdin")
 	}
-	res, err := m.host.Run(ctx, transport.Command{Argv: m.as(c.v, argv), Dir: "/", Stdin: bytes.NewReader(c.config), Reads: true})
-	var exit *transport.ExitError
-	switch {
-	case err != nil && !errors.As(err, &exit):
-	case json.Unmarshal(res.Stdout, &c.report) == nil:
-		err = nil
-	case exit != nil && exit.Code == usageStatus:
-		err = m.readEarlierReadiness(ctx, c)
-	default:
-		if err = nil; !c.replaced {
+	c.report = readiness.Report{}
+	m.during("check the files of", c.v.Name, func() {
+		switch res := m.resultAs(c.v, c.config, argv...); {
+		case json.Unmarshal(res.Stdout, &c.report) == nil:
+		case res.ExitCode == usageStatus:
+			m.readEarlierReadiness(c)
+		case !c.replaced:
 			c.report.Fault = c.program + " does not run: " + cmp.Or(strings.TrimSpace(string(res.Stderr)), "it prints nothing")
 		}
-	}
-	if err == nil && c.report.Fault == "" && !c.newUnit {
-		c.report.Fault, err = m.unitFault(ctx, now)
-	}
-	if err != nil {
-		return &problem.Problem{Op: "check the files of", On: c.v.Name, Err: err}
-	}
-	return nil
+		if c.report.Fault == "" && !c.newUnit {
+			c.report.Fault = m.unitFault(now)
+		}
+	})
 }
 
 // unitFault returns why systemd could not start a server, or "".
-func (m *machine) unitFault(ctx context.Context, v inventory.Server) (string, error) {
+func (m *machine) unitFault(v inventory.Server) string {
 	if !m.systemd(v) || !m.facts.Systemd {
-		return "", nil
+		return ""
 	}
 	file := driver.UnitFile(v.Service.Name + ".service")
-	text, err := hostfile.Read(ctx, m.host, file)
-	if err != nil || bytes.Contains(text, []byte("ExecStart=")) {
-		return "", err
+	text := m.read(file)
+	if bytes.Contains(text, []byte("ExecStart=")) {
+		return ""
 	}
-	return file + " is missing or starts nothing", nil
+	return file + " is missing or starts nothing"
 }
 
 // readEarlierReadiness is readReadiness for a release without `zkctl server check`. It checks zoo.cfg, myid, and key
 // stores in PEM without a password.
-func (m *machine) readEarlierReadiness(ctx context.Context, c *candidate) error {
+func (m *machine) readEarlierReadiness(c *candidate) {
 	now := m.installed(c.v)
-	conf, err := m.readHostConfig(ctx, now.ConfigFile())
-	if err != nil {
-		return err
-	}
+	conf := m.readHostConfig(now.ConfigFile())
 	if c.config != nil {
 		props, _ := config.ParseProperties(c.config) // preflight has checked it
 		conf.settings = settingsOf(props)
-	} else if c.report.Fault, err = m.configFault(ctx, c.program, now, conf); err != nil || c.report.Fault != "" {
-		return err
+	} else if c.report.Fault = m.configFault(c.program, now, conf); c.report.Fault != "" {
+		return
 	}
 	get := func(key string) string {
 		value, _ := conf.settings.Get(key)
@@ -105,10 +90,7 @@ func (m *machine) readEarlierReadiness(ctx context.Context, c *candidate) error 
 		if path.Ext(trust) != ".pem" {
 			trust = ""
 		}
-		found, err := m.readStore(ctx, now, path.Join("/", keys), trust)
-		if err != nil {
-			return err
-		}
+		found := m.readStore(now, path.Join("/", keys), trust)
 		c.report.Now, c.report.Fault = found.now, found.fault
 		if prefix == "ssl." {
 			c.report.Clients = &found.Store
@@ -119,24 +101,17 @@ func (m *machine) readEarlierReadiness(ctx context.Context, c *candidate) error 
 			break
 		}
 	}
-	return nil
 }
 
 // configFault returns why a program would not start with the zoo.cfg and the myid on the host, or "".
-func (m *machine) configFault(ctx context.Context, program string, v inventory.Server, conf hostConfig) (string, error) {
-	_, err := m.host.Run(ctx, transport.Command{Argv: m.as(v, []string{program, "server", "config", "--config", v.ConfigFile()}), Dir: "/", Reads: true})
-	var exit *transport.ExitError
-	if errors.As(err, &exit) {
-		return cmp.Or(driver.LastError(string(exit.Stderr)), exit.Error()), nil
+func (m *machine) configFault(program string, v inventory.Server, conf hostConfig) string {
+	if res := m.resultAs(v, nil, program, "server", "config", "--config", v.ConfigFile()); res.ExitCode != 0 {
+		return cmp.Or(driver.LastError(string(res.Stderr)), fmt.Sprintf("%s ends with status %d: %s", program, res.ExitCode, bytes.TrimSpace(res.Stderr)))
 	}
-	if err != nil || len(conf.members) < 2 {
-		return "", err
+	if len(conf.members) > 1 && m.myID(v) == 0 {
+		return path.Join(v.Paths.DataDir, "myid") + " is missing"
 	}
-	id, err := readID(ctx, m.host, v)
-	if err == nil && id == 0 {
-		return path.Join(v.Paths.DataDir, "myid") + " is missing", nil
-	}
-	return "", err
+	return ""
 }
 
 // storeScript prints the time, why the program $1 cannot use the key store $2 and the trust store $3, and the complete
@@ -154,16 +129,13 @@ type foundStore struct {
 }
 
 // readStore checks a key store in PEM on the host, and reads its certificates. trust may be "".
-func (m *machine) readStore(ctx context.Context, v inventory.Server, keys, trust string) (foundStore, error) {
+func (m *machine) readStore(v inventory.Server, keys, trust string) foundStore {
 	found := foundStore{Store: readiness.Store{File: keys}}
-	out, err := m.output(ctx, "/bin/sh", "-c", storeScript, "sh", v.Paths.Binary, keys, trust, probe.LocalEndpoint(v))
-	if err != nil {
-		return found, err
-	}
+	out := m.script(storeScript, v.Paths.Binary, keys, trust, probe.LocalEndpoint(v))
 	first, rest, _ := strings.Cut(out, "\n")
-	seconds, err := strconv.ParseInt(first, 10, 64)
-	if err != nil {
-		return found, fmt.Errorf("date prints %.40q instead of the time", first)
+	seconds, invalid := strconv.ParseInt(first, 10, 64)
+	if invalid != nil {
+		m.fail(fmt.Errorf("date prints %.40q instead of the time", first))
 	}
 	found.now, found.Chain = time.Unix(seconds, 0), certificatesIn([]byte(rest))
 	if fault, ok := strings.CutPrefix(rest, "fault "); ok {
@@ -173,11 +145,9 @@ func (m *machine) readStore(ctx context.Context, v inventory.Server, keys, trust
 		found.fault = keys + " has no certificate"
 	}
 	if trust != "" && found.fault == "" {
-		text, err := hostfile.Read(ctx, m.host, trust)
-		found.Trusted = certificatesIn(text)
-		return found, err
+		found.Trusted = certificatesIn(m.read(trust))
 	}
-	return found, nil
+	return found
 }
 
 // certificatesIn returns the certificates of a PEM file in DER.

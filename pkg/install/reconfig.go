@@ -51,7 +51,7 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	if err := s.locks.lockForRun(ctx); err != nil {
 		return Reconfig{}, err
 	}
-	if err := cmp.Or(s.gate.admitLocked(ctx, job{}), s.hosts.admitEngines(ctx, job{})); err != nil {
+	if err := cmp.Or(s.gate.admitLocked(ctx, intent{}), s.hosts.admitEngines(ctx, intent{})); err != nil {
 		return Reconfig{}, err
 	}
 	servers, statuses := s.prober.statuses(ctx)
@@ -151,7 +151,7 @@ func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentia
 		return r.apply(ctx,
 			func() error {
 				return untilFollowed(ctx, followPatience, func() error { return r.send(ctx, s.prober, creds) }, func() {
-					s.events.report(Event{Phase: PhaseApply, Kind: Note, What: "too few servers of the new list follow the leader yet; waiting for up to " + followPatience.String()})
+					s.events.note(PhaseApply, "", "too few servers of the new list follow the leader yet; waiting for up to "+followPatience.String())
 				})
 			},
 			func() (Reconfig, error) { return s.PlanReconfig(ctx, creds) })

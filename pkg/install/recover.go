@@ -5,19 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // The steps of a recovery besides stepCopy and stepStop. Each one begins when the previous one is done on all machines.
@@ -37,8 +31,7 @@ type Recovery struct {
 	s      *Session
 	search *survivorSearch
 	found  []recovery.Survivor
-	data   Plan // the changes before those of the HostChange's stages
-	epoch  sharedEpoch
+	data   Plan                 // the changes before those of the HostChange's stages
 	edited *inventory.Inventory // see mode
 }
 
@@ -66,7 +59,7 @@ type RecoveryServer struct {
 //
 // The returned Recovery must be closed, also if there is an error.
 func (s *Session) PlanRecover(ctx context.Context, from string, changed func(remove, promote []string) (*inventory.Inventory, error)) (*Recovery, error) {
-	r := &Recovery{HostChange: &HostChange{}, s: s, epoch: sharedEpoch{hosts: s.hosts}}
+	r := &Recovery{HostChange: &HostChange{}, s: s}
 	r.search = &survivorSearch{events: s.events, hosts: s.hosts, state: s.state, prober: s.prober,
 		look: func(ctx context.Context) ([]safety.Server, error) { return s.look(ctx, r.edited) }}
 	_, away := s.hosts.reachable(s.hosts.servers)
@@ -104,13 +97,7 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	if err != nil {
 		return r, err
 	}
-	r.data, err = s.plan(ctx, job{mode: mode{edited: r.edited}, steps: []step{
-		{stepCopy, eachServer(r.prepare)},
-		{stepStop, eachServer((*planner).stop)},
-		{stepNewHistory, eachServer(r.newHistory)},
-		{stepSetAside, eachServer(r.setAside)},
-		{stepMembers, eachServer(r.members)},
-	}, asks: []safety.Kind{safety.Stop}})
+	r.data, err = s.plan(ctx, recoveryJob(s.hosts, r.Source, r.after.inputs(), mode{edited: r.edited}))
 	r.Plan.Hosts = slices.DeleteFunc(slices.Clone(r.data.Hosts), func(h HostPlan) bool { return len(h.Changes) == 0 })
 	r.add(stage{s: r.after, plan: install})
 	return r, err
@@ -143,8 +130,7 @@ func (r *Recovery) describe(c recovery.Choice) {
 // shown: package safety would refuse the starts with the present data.
 func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 	s := r.after
-	steps := slices.DeleteFunc(installSteps(), func(st step) bool { return slices.Contains([]string{"new ensemble", "start", laterStep}, st.name) })
-	plan, err := s.plan(ctx, job{steps: steps, mode: r.mode()})
+	plan, err := s.plan(ctx, installationWithout(r.mode(), "new ensemble", "start", laterStep))
 	if err != nil {
 		return plan, err
 	}
@@ -159,102 +145,19 @@ func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 			}
 		}
 	}
-	return plan, errors.Join(err, s.checkIDs())
+	return plan, errors.Join(err, checkIDs(s.inputs()))
 }
 
 func (r *Recovery) installed(name string) bool { return r.s.state.found[name].conf.file != "" }
 
-// prepare plans the check that the source's host has a program for the next steps.
-func (r *Recovery) prepare(p *planner, _ context.Context, v inventory.Server) error {
-	if v.Name == r.Source {
-		p.add(v.Name, "check that "+v.Name+" has this version of zkctl, or copy it", func(ctx context.Context) error {
-			_, err := p.restoreTarget(p.m.installed(v)).Program(ctx)
-			return err
-		})
-	}
-	return nil
-}
-
-// unmark removes the marks of this run and of interrupted ones.
-func (r *Recovery) unmark(ctx context.Context) error {
-	return r.s.hosts.each(ctx, r.s.hosts.machines, func(ctx context.Context, m *machine) (err error) {
+// unmarkSource removes the marks of this recovery and of interrupted ones.
+func unmarkSource(ctx context.Context, fl *fleet) error {
+	return fl.each(ctx, fl.machines, func(ctx context.Context, m *machine) (err error) {
 		for _, v := range m.servers {
 			err = errors.Join(err, hostfile.Remove(ctx, m.host, recovery.SourceMark(m.installed(v))))
 		}
 		return err
 	})
-}
-
-// newHistory plans the new number and epoch for the data of the source.
-func (r *Recovery) newHistory(p *planner, _ context.Context, v inventory.Server) error {
-	if v.Name != r.Source {
-		return nil
-	}
-	v = p.m.installed(v)
-	p.add(v.Name, "start a new history with the data of "+v.Name, func(ctx context.Context) error {
-		next, err := r.epoch.get(ctx)
-		if err != nil {
-			return err
-		}
-		t, z := p.restoreTarget(v), p.m.zkctl(v)
-		if z.Server.Paths.Binary, err = t.Program(ctx); err != nil {
-			return err
-		}
-		if err := cmp.Or(r.unmark(ctx), p.m.host.WriteFile(ctx, recovery.SourceMark(v), nil, transport.FileMeta{Mode: 0o644})); err != nil {
-			return err
-		}
-		if err := z.Command(ctx, "force-new-ensemble", "--expire-sessions", "--epoch", strconv.FormatInt(next, 10), "--yes"); err != nil {
-			return &problem.Problem{Err: z.Failed("start a new history on", err), Do: "if its data are damaged, choose another server with --from"}
-		}
-		return t.Clean(ctx)
-	})
-	return nil
-}
-
-// setAside plans that a server other than the source gives up whatever it has in version-2.
-func (r *Recovery) setAside(p *planner, ctx context.Context, v inventory.Server) error {
-	v = p.m.installed(v)
-	if !r.installed(v.Name) {
-		return nil
-	}
-	files := 0
-	for _, dir := range datadir.Of(v) {
-		entries, err := p.m.host.ReadDir(ctx, path.Join(dir, "version-2"))
-		if err != nil && !hostfile.IsNotExist(err) {
-			return err
-		}
-		files += len(entries)
-	}
-	if files == 0 || v.Name == r.Source {
-		return nil
-	}
-	if err := p.id(ctx, v); err != nil { // rejoin needs it
-		return err
-	}
-	p.setAside(v)
-	return nil
-}
-
-// members plans the zoo.cfg with the new members. It replaces a list that the server kept itself, with reconfigEnabled.
-// The ids of the lost servers are recorded first: they stay reserved, and a later run finds them there.
-func (r *Recovery) members(p *planner, ctx context.Context, was inventory.Server) error {
-	if !r.installed(was.Name) {
-		return nil
-	}
-	v := r.after.hosts.servers[slices.IndexFunc(r.after.hosts.servers, func(v inventory.Server) bool { return v.Name == was.Name })]
-	v.Paths = p.m.installed(was).Paths // the installation moves the data if the inventory says so
-	text, err := r.after.state.zooCfg(v)
-	if err != nil {
-		return err
-	}
-	rec := p.state.records[v.Name]
-	if rec.Former = serverid.Former(rec.Former, p.state.found[v.Name].conf.members, r.after.hosts.servers); rec.Former != nil {
-		p.add(v.Name, "reserve the ids of the lost servers in "+recordFile(v), func(ctx context.Context) error {
-			return p.m.host.WriteFile(ctx, recordFile(v), rec.text(), transport.FileMeta{Mode: 0o644})
-		})
-	}
-	_, err = p.file(ctx, v.Name, v.ConfigFile(), text, p.configMeta(v))
-	return err
 }
 
 // Apply makes the changes. It stops at the first step that fails on a host.
@@ -269,12 +172,11 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 					return err
 				}
 			}
-			ex.change(ctx, r.data.only(name), results)
-			if err := (Result{Hosts: results}).err(); err != nil {
+			if err := ex.runStep(ctx, r.data, name, results); err != nil {
 				return err
 			}
 		}
-		return r.unmark(ctx)
+		return unmarkSource(ctx, r.s.hosts)
 	})
 	if err == nil {
 		r.stages[0].plan, err = r.after.plan(ctx, installation(r.mode())) // instead of the preview

@@ -72,18 +72,15 @@ func (r *survivorSearch) survivors(ctx context.Context, readLogs bool) ([]recove
 
 // promoted returns the observers of the inventory that are voters in their own zoo.cfg.
 func (r *survivorSearch) promoted(ctx context.Context) (names []string, err error) {
-	for _, v := range r.hosts.servers {
-		if m := r.hosts.machineOf(v.Name); m != nil && v.Role == inventory.Observer {
-			conf, _, err := m.installedAs(ctx, v)
-			if err != nil {
-				return nil, err
-			}
-			if slices.Contains(conf.voters(v.ID), v.ID) {
+	err = r.hosts.decide(ctx, func() {
+		names = nil
+		r.hosts.eachReached(func(m *machine, v inventory.Server) {
+			if conf, _ := m.installedAs(v); v.Role == inventory.Observer && slices.Contains(conf.voters(v.ID), v.ID) {
 				names = append(names, v.Name)
 			}
-		}
-	}
-	return names, nil
+		})
+	})
+	return names, err
 }
 
 // noticeLimit is twice the time that servers with the default syncLimit need to notice the loss of their quorum.

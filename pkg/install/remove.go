@@ -26,7 +26,7 @@ func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.
 	if err != nil {
 		return c, err
 	}
-	at := slices.IndexFunc(s.hosts.servers, func(v inventory.Server) bool { return v.Name == name })
+	at := s.hosts.index(name)
 	if at < 0 {
 		return c, &problem.Problem{Op: "remove", On: name, Err: errors.New("the inventory has no such host")}
 	}
@@ -84,8 +84,8 @@ func (c *HostChange) leaving(ctx context.Context, s *Session, name string, facts
 // checked for the change of the members.
 func (p Plan) again() Plan {
 	p.made = time.Time{}
-	if len(p.job.asks) == 0 {
-		p.job.asks = []safety.Kind{safety.Members}
+	if len(p.source.asks) == 0 {
+		p.source.asks = []safety.Kind{safety.Members}
 	}
 	return p
 }
@@ -110,9 +110,7 @@ func (c *HostChange) reconfigure(ctx context.Context, creds Credentials) error {
 	if err != nil || r.Empty() {
 		return err
 	}
-	c.once("ensemble", "members", r.what(), "", func(ctx context.Context) error {
-		return c.after.ApplyReconfig(ctx, r, creds)
-	})
+	c.once("ensemble", Change{Step: "members", What: r.what(), apply: doCall(func(ctx context.Context) error { return c.after.ApplyReconfig(ctx, r, creds) })})
 	return nil
 }
 

@@ -32,12 +32,12 @@ func (r *rename) changes() []Change {
 }
 
 // apply makes the changes once. It does nothing for a server that keeps its name.
-func (r *rename) apply(ctx context.Context) error {
+func (r *rename) apply(ctx context.Context, m *machine) error {
 	if r == nil || r.done {
 		return nil
 	}
 	for _, c := range r.changes() {
-		if err := c.apply(ctx); err != nil {
+		if err := c.apply(ctx, m); err != nil {
 			return fmt.Errorf("%s: %w", cmp.Or(c.What, c.Step), err)
 		}
 	}
@@ -47,52 +47,31 @@ func (r *rename) apply(ctx context.Context) error {
 
 // findRenamed finds the servers that had another name when they were installed. Their former names are in the options, or
 // in the marks of their data directories.
-func (ad *admission) findRenamed(ctx context.Context, all []*machine) error {
-	names := make([]string, len(ad.hosts.servers)) // former names
-	for i, v := range ad.hosts.servers {
-		names[i] = ad.opts.Renamed[v.Name]
-	}
-	err := ad.hosts.each(ctx, all, func(ctx context.Context, m *machine) error {
-		for i, v := range ad.hosts.servers {
-			if m.host == nil || v.Machine() != m.servers[0].Machine() || names[i] != "" {
-				continue
-			}
-			mark, err := hostfile.Read(ctx, m.host, datadir.MarkFile(v.Paths.DataDir))
-			if err != nil {
-				return err
-			}
-			former := nameIn(mark, v)
-			if former == "" || slices.ContainsFunc(ad.hosts.servers, func(o inventory.Server) bool { return o.Name == former }) {
-				continue
-			}
-			id, err := readID(ctx, m.host, v)
-			if err == nil && id != 0 && (ad.opts.Inventory.Hosts[i].ID == 0 || ad.opts.Inventory.Hosts[i].ID == id) {
-				names[i] = former
-			}
-		}
-		return nil
-	})
-	if err != nil || !slices.ContainsFunc(names, func(n string) bool { return n != "" }) {
-		return err
-	}
+func (ad *admission) findRenamed() {
 	was := *ad.opts.Inventory
 	was.Hosts = slices.Clone(was.Hosts)
-	for i := range was.Hosts {
-		was.Hosts[i].Name = cmp.Or(names[i], was.Hosts[i].Name)
-	}
-	servers, err := ad.resolveServers(&was, nil)
-	if err != nil {
-		return err
-	}
-	for _, m := range all {
-		m.renamed = make(map[string]inventory.Server)
-		for i, v := range ad.hosts.servers {
-			if names[i] != "" && v.Machine() == m.servers[0].Machine() {
-				m.renamed[v.Name] = servers[i]
+	var renamed []int
+	for i, v := range ad.hosts.servers {
+		name := ad.opts.Renamed[v.Name]
+		if m := ad.hosts.connectedTo(v); m != nil && name == "" {
+			id, former := 0, nameIn(m.read(datadir.MarkFile(v.Paths.DataDir)), v)
+			if former != "" && ad.hosts.index(former) < 0 && m.try(func() { id = m.myID(v) }) == nil && id != 0 && cmp.Or(was.Hosts[i].ID, id) == id {
+				name = former
 			}
 		}
+		if name != "" {
+			was.Hosts[i].Name, renamed = name, append(renamed, i)
+		}
 	}
-	return nil
+	if len(renamed) == 0 || !ad.hosts.sure() {
+		return
+	}
+	servers, err := ad.resolveServers(&was, nil)
+	for _, i := range renamed {
+		if m := ad.hosts.connectedTo(ad.hosts.servers[i]); !ad.hosts.fail(err) && m != nil {
+			m.renamed[ad.hosts.servers[i].Name] = servers[i]
+		}
+	}
 }
 
 // nameIn returns the server in the mark of a data directory if the mark is one of the same ensemble.
@@ -115,23 +94,23 @@ func (m *machine) hasFormerMark(v inventory.Server, mark []byte) bool {
 
 // formerService returns the name of the service that currently runs the server. It differs from the inventory's until the
 // unit with the former name is removed.
-func (m *machine) formerService(ctx context.Context, v inventory.Server) (string, error) {
+func (m *machine) formerService(v inventory.Server) string {
 	was, ok := m.renamed[v.Name]
 	if !ok || !m.facts.Systemd || was.Service.Name == v.Service.Name {
-		return v.Service.Name, nil
+		return v.Service.Name
 	}
-	unit, err := hostfile.Read(ctx, m.host, driver.UnitFile(was.Service.Name+".service"))
-	if err != nil || !hostfile.WrittenByZkctl(unit) {
-		return v.Service.Name, err
+	unit := m.read(driver.UnitFile(was.Service.Name + ".service"))
+	if !hostfile.WrittenByZkctl(unit) {
+		return v.Service.Name
 	}
-	return was.Service.Name, nil
+	return was.Service.Name
 }
 
 // formerName plans the removal of the service that has the former name of a server. It is done when the server restarts.
-func (p *planner) formerName(ctx context.Context, v inventory.Server) error {
+func (p *planner) formerName(v inventory.Server) {
 	was, ok := p.m.renamed[v.Name]
 	if !ok {
-		return nil
+		return
 	}
 	now := p.m.installed(v).Paths
 	was.Paths.ConfDir, was.Paths.DataDir, was.Paths.DataLogDir = now.ConfDir, now.DataDir, now.DataLogDir
@@ -139,19 +118,16 @@ func (p *planner) formerName(ctx context.Context, v inventory.Server) error {
 	from := len(p.out.Changes)
 	if was.Service.Name != v.Service.Name {
 		reload := p.reload
-		var err error
 		if p.state.records[v.Name].Server != v.Name { // it was not started under its new name yet
-			err = p.stop(ctx, was)
+			p.stop(was)
 		}
-		if err = errors.Join(err, p.removePurge(ctx, was), p.removeBackupSchedule(ctx, was), p.removeService(ctx, was)); err != nil {
-			return err
-		}
+		p.removeNamed(was)
 		p.reload = reload
 	}
 	removal := slices.Clone(p.out.Changes[from:])
 	p.out.Changes = p.out.Changes[:from]
 	for _, c := range removal {
-		if strings.HasPrefix(c.What, "change the crontab") && was.ConfigFile() == v.ConfigFile() {
+		if c.kind == editsCrontab && was.ConfigFile() == v.ConfigFile() {
 			continue // the line for the new name has replaced the former one
 		}
 		c.Server, c.late = v.Name, true
@@ -159,27 +135,28 @@ func (p *planner) formerName(ctx context.Context, v inventory.Server) error {
 	}
 	p.out.Changes = append(p.out.Changes, r.leave...)
 	if len(r.leave) > 0 && p.m.facts.Systemd {
-		r.leave = append(r.leave, Change{Step: p.step, apply: func(ctx context.Context) error { return p.m.run(ctx, "systemctl", "daemon-reload") }})
+		r.leave = append(r.leave, Change{Step: p.step, apply: doRun("systemctl", "daemon-reload")})
 	}
-	return nil
 }
 
 // removeFormerName plans the removal of a service that has the former name of a server, if the inventory was changed and
 // not installed since.
-func (p *planner) removeFormerName(ctx context.Context, v inventory.Server) error {
-	was, ok := p.m.renamed[v.Name]
-	if !ok || was.Service.Name == v.Service.Name {
-		return nil
+func (p *planner) removeFormerName(v inventory.Server) {
+	if was, ok := p.m.renamed[v.Name]; ok && was.Service.Name != v.Service.Name {
+		p.removeNamed(was)
 	}
-	return errors.Join(p.removePurge(ctx, was), p.removeBackupSchedule(ctx, was), p.removeService(ctx, was))
+}
+
+// removeNamed plans the removal of all that has the name of a server's service.
+func (p *planner) removeNamed(v inventory.Server) {
+	p.removePurge(v)
+	p.removeBackupSchedule(v)
+	p.removeService(v)
 }
 
 // renameOf returns the rename of a server, or nil if it keeps its name.
 func (p *planner) renameOf(v inventory.Server) *rename {
 	if _, ok := p.m.renamed[v.Name]; ok && p.renames[v.Name] == nil {
-		if p.renames == nil {
-			p.renames = make(map[string]*rename)
-		}
 		p.renames[v.Name] = &rename{}
 	}
 	return p.renames[v.Name]
@@ -210,7 +187,7 @@ func (p *planner) markLater(v inventory.Server, dir string, from int) {
 // wasNamed reports whether the changes that were recorded on the host of a server include some under a former name, or
 // its rename: with the name, the server may have got another directory for this record.
 func (fl *fleet) wasNamed(ctx context.Context, name, former string) bool {
-	at := slices.IndexFunc(fl.servers, func(v inventory.Server) bool { return v.Name == name })
+	at := fl.index(name)
 	m := fl.machineOf(name)
 	if at < 0 || m == nil {
 		return false
@@ -238,7 +215,7 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	if err != nil {
 		return c, err
 	}
-	at := slices.IndexFunc(s.hosts.servers, func(v inventory.Server) bool { return v.Name == name })
+	at := s.hosts.index(name)
 	switch {
 	case at < 0 && s.hosts.wasNamed(ctx, to, name):
 		c.renamed = nil // it finds out itself what an interrupted run has left to do
@@ -276,13 +253,4 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	c.add(stage{s: old, plan: rest})
 	c.note("the former logs of %s stay in %s", name, was.Paths.LogDir)
 	return c, err
-}
-
-// readFormerID reads the id of a server from the data directory that it had under its former name.
-func (m *machine) readFormerID(ctx context.Context, v inventory.Server) (int, error) {
-	was, ok := m.renamed[v.Name]
-	if !ok || was.Paths.DataDir == v.Paths.DataDir {
-		return 0, nil
-	}
-	return readID(ctx, m.host, was)
 }

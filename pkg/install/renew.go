@@ -52,7 +52,7 @@ for f; do
 done`
 
 // recertify gives a running server a new key and certificate. If it cannot use them, it gets the former ones back.
-func (cf *certifier) recertify(ctx context.Context, m *machine, v inventory.Server, put certificateSource) error {
+func (cf *signer) recertify(ctx context.Context, m *machine, v inventory.Server, put certificateSource) error {
 	former := func(ctx context.Context, do string) error {
 		return m.run(ctx, "/bin/sh", "-c", formerStoreScript, "sh", do, transport.TemporaryTag+"former", storeOf(v), path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
 	}

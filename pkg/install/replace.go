@@ -26,7 +26,7 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 	if err != nil {
 		return c, err
 	}
-	at := slices.IndexFunc(s.hosts.servers, func(v inventory.Server) bool { return v.Name == name })
+	at := s.hosts.index(name)
 	if at < 0 {
 		return c, &problem.Problem{Op: "replace", On: name, Err: errors.New("the inventory has no such host")}
 	}

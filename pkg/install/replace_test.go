@@ -122,12 +122,12 @@ func TestFormerServerStillRuns(t *testing.T) {
 		if _, err := s.look(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
-		in := s.inspector(s.hosts.machines[0])
-		if err := in.former(t.Context()); err != nil {
+		out, err := s.preflightOnly(t, 0, "former servers")
+		if err != nil {
 			t.Fatal(err)
 		}
-		if found := len(in.out) == 1 && in.out[0].Detail == "server 3 at 127.0.0.1:31 is not in the inventory any more, and still runs"; found != (knock == "open") {
-			t.Errorf("%s: %+v", knock, in.out)
+		if found := len(out) == 1 && out[0].Detail == "server 3 at 127.0.0.1:31 is not in the inventory any more, and still runs"; found != (knock == "open") {
+			t.Errorf("%s: %+v", knock, out)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (pr *prober) inMemoryOf(ctx context.Context, v inventory.Server, st fourlet
 	mute := st.State == fourletter.Unreachable && pr.state.found[v.Name].runs || st.State != fourletter.Serving && st.EnviErr != nil
 	if m := pr.hosts.machineOf(v.Name); mute && m != nil && m.host != nil && !m.installed(v).IsApache() {
 		var res transport.Result
-		if cmd, err := pr.state.commandFor(ctx, m, m.installed(v), "server", "status", "--wait", "1s", "--config"); err == nil {
+		if cmd, err := pr.commandFor(ctx, m, m.installed(v), "server", "status", "--wait", "1s", "--config"); err == nil {
 			cmd.Reads = true
 			res, _ = m.host.Run(ctx, cmd) // without an answer, nothing is known
 		}
@@ -56,60 +56,36 @@ func (pr *prober) inMemoryOf(ctx context.Context, v inventory.Server, st fourlet
 	return found
 }
 
-// addInMemory adds to the facts about a server whether it has its data only in memory.
-func (pr *prober) addInMemory(ctx context.Context, f *safety.Server, v inventory.Server, st fourletter.Status) {
-	if m := pr.inMemoryOf(ctx, v, st); m != nil {
-		f.InMemory, f.Zxid = true, m.zxid
-	}
-}
-
-func (p *planner) rescue(ctx context.Context, v inventory.Server, newDisk bool) error {
-	state, found := p.inMemory(ctx, v), p.state.found[v.Name]
+func (p *planner) rescue(v inventory.Server, newDisk bool) {
+	state, found := p.prober.inMemory(v), p.state.found[v.Name]
 	switch {
 	case state == nil && found.Data == safety.Held && found.conf.file != "": // an interrupted rescue may have stopped it
-		return p.startInstalled(ctx, v, false)
+		p.startInstalled(v, false)
+		return
 	case state == nil:
-		return nil
+		return
 	}
 	was := p.m.installed(v)
 	dirs := strings.Join(datadir.Of(was), " and ")
 	argv := []string{was.Paths.Binary, "server", "stop", "--rescue", "--config", was.ConfigFile()}
 	switch {
 	case state.otherDisk && !newDisk:
-		return &problem.Problem{Op: "rescue", On: v.Name, Err: errors.New("the file system that had its data is no longer mounted at " + dirs),
-			Do: "mount the disk as before, and the server continues; if the disk is lost, add --new-disk"}
+		p.fail(&problem.Problem{Op: "rescue", On: v.Name, Err: errors.New("the file system that had its data is no longer mounted at " + dirs),
+			Do: "mount the disk as before, and the server continues; if the disk is lost, add --new-disk"})
+		return
 	case state.otherDisk:
 		dirs += " (on another file system than before)"
 	}
 	if newDisk {
 		argv = append(argv, "--new-disk")
 	}
-	text, err := p.configForRescue(ctx, v)
-	if err != nil {
-		return err
-	}
-	if err := p.startWith(ctx, v, text, true); err != nil {
-		return err
-	}
-	start := &p.out.Starts[len(p.out.Starts)-1]
+	start := p.startWith(v, p.configForRescue(v), true)
 	start.Restart, start.Why, start.Empty, start.do.stray = false, "", false, false
 	if found.conf.file == "" && len(p.state.levels) > 0 { // as in the zoo.cfg that is written
 		start.do.rec.TLS = p.state.levels[0][v.Name]
 	}
-	started := start.do.rec.Started
-	c := controller{m: p.m, v: was, systemd: p.m.systemd(v)}
-	p.add(v.Name, fmt.Sprintf("write the data up to 0x%x from the memory of server %s to %s, and stop it", state.zxid, v.Name, dirs), func(ctx context.Context) error {
-		// It runs as root if it can, because the server's account may not create the directories.
-		_, err := p.m.host.Run(ctx, transport.Command{Argv: argv, Dir: "/", Env: map[string]string{PartOfRun: "1"}})
-		if err == nil && c.systemd {
-			err = c.stop(ctx) // systemd may not have noticed the end yet
-		}
-		if err == nil && started["zkctl"] == "" { // the program was missing when the plan was made
-			started["zkctl"], err = p.m.host.SHA256(ctx, v.Paths.Binary)
-		}
-		return p.m.zkctl(was).Failed("rescue", err)
-	})
-	return nil
+	p.add(v.Name, fmt.Sprintf("write the data up to 0x%x from the memory of server %s to %s, and stop it", state.zxid, v.Name, dirs),
+		doRescue(was, argv, start.do.rec.Started)).Risk = RiskDisruption
 }
 
 // snapshotFromMemory copies the tree of the server with the highest zxid among the chosen ones whose files are gone. found is
@@ -137,7 +113,7 @@ func (b snapshotter) snapshotFromMemory(ctx context.Context) (snap Snapshot, fou
 	if len(silent) > 0 {
 		note += "; later writes may be on " + strings.Join(silent, ", ")
 	}
-	b.events.report(Event{Phase: PhaseCopy, Host: best.Name, Kind: Note, What: note})
+	b.events.note(PhaseCopy, best.Name, note)
 	snap, err = b.copyMemory(ctx, b.hosts.machineOf(best.Name), best)
 	return snap, true, err
 }
@@ -145,7 +121,7 @@ func (b snapshotter) snapshotFromMemory(ctx context.Context) (snap Snapshot, fou
 func (b snapshotter) copyMemory(ctx context.Context, m *machine, v inventory.Server) (snap Snapshot, err error) {
 	src := b.sourceOn(m)
 	src.work = path.Join("/var/tmp", workPrefix+rand.Text()) // the data directory may be gone, or unmounted
-	if _, src.v, err = m.installedAs(ctx, v); err != nil {
+	if err := m.look(ctx, func(m *machine) { _, src.v = m.installedAs(v) }); err != nil {
 		return snap, err
 	}
 	if err := m.run(ctx, "mkdir", "-m", "700", src.work); err != nil {
@@ -157,7 +133,7 @@ func (b snapshotter) copyMemory(ctx context.Context, m *machine, v inventory.Ser
 		err = errors.Join(err, m.host.RemoveAll(ctx, src.work))
 	}()
 	snap = Snapshot{Server: v.Name, Time: b.events.now().UTC()}
-	cmd, err := b.state.commandFor(ctx, m, src.v, "snapshot", "create", "--to", src.work, "--output", "json", "--from-memory")
+	cmd, err := b.prober.commandFor(ctx, m, src.v, "snapshot", "create", "--to", src.work, "--output", "json", "--from-memory")
 	if err != nil {
 		return snap, err
 	}

@@ -11,9 +11,9 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/restore"
-	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
@@ -33,84 +33,99 @@ const (
 	stepStart   = "start"
 )
 
-// restoring is one restore of a backup.
-type restoring struct {
-	Backup
-	history uint64 // the number of the new history: see below
-	epoch   *sharedEpoch
-}
-
 // PlanRestore returns the changes that replace the data of the chosen servers by a backup. It changes nothing.
 //
 // The replaced data stays on the hosts. The servers get a new number for their history. Servers with different numbers
 // do not follow each other, so after an interruption, or if a host was not reached, the former and the restored data are
 // never mixed. All sessions expire, and zxids continue above all earlier ones.
 func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
-	r := restoring{Backup: b, history: rand.Uint64()>>1 + 1, epoch: &sharedEpoch{hosts: s.hosts, known: b.Epoch}}
-	return s.plan(ctx, job{steps: []step{
-		{stepCopy, eachServer(r.copy)},
-		{stepStop, eachServer((*planner).stop)},
-		{stepRestore, eachServer(r.replace)},
-		{stepStart, eachServer(r.start)},
-	}, asks: []safety.Kind{safety.Restore}})
-}
-
-// copy plans the copy of the backup to the server's data directory.
-func (r restoring) copy(p *planner, ctx context.Context, v inventory.Server) error {
-	v = p.m.installed(v)
-	info, err := os.Stat(r.File)
+	info, err := os.Stat(b.File)
 	if err != nil {
-		return err
+		return Plan{}, err
 	}
-	if text, err := hostfile.Read(ctx, p.m.host, v.ConfigFile()); err != nil {
-		return err
-	} else if text == nil {
-		return &problem.Problem{Op: "restore", On: v.Name, Err: errors.New("it is not installed: " + v.ConfigFile() + " does not exist"),
-			Do: "zkctl install with this inventory, then restore the backup"}
-	}
-	if err := p.m.needSpace(ctx, v.Name, v.Paths.DataDir, info.Size()+r.Bytes); err != nil {
-		return err
-	}
-	t := p.restoreTarget(v)
-	p.out.files = append(p.out.files, t.BackupFile())
-	step := t.Copy(restore.Backup{File: r.File, Size: info.Size(), SHA256: r.SHA256}, func(sent int64) {
-		p.events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy the backup", Sent: sent, Size: info.Size()})
-	})
-	p.add(v.Name, step.What, step.Apply)
-	return nil
+	return s.plan(ctx, restoreJob(s.hosts, b, info.Size()))
 }
 
-// restoreTarget returns a server whose data a restore or a recovery replaces. v has the paths that it uses.
-func (p *planner) restoreTarget(v inventory.Server) restore.Target {
-	return restore.Target{Zkctl: p.m.zkctl(v), Bring: func(ctx context.Context, dir string) (string, error) {
-		program := path.Join(dir, "zkctl")
-		if sum, err := p.m.host.SHA256(ctx, program); err == nil && sum == p.opts.binaryFor(p.m).SHA256 {
-			return program, nil
-		}
-		return p.m.bringProgram(ctx, p.opts.binaryFor(p.m), p.events, v, dir)
+// restoreJob returns the operation that replaces the data by a backup, whose file has this size.
+func restoreJob(fl *fleet, b Backup, size int64) job {
+	history, epoch := rand.Uint64()>>1+1, &sharedEpoch{hosts: fl, known: b.Epoch}
+	return job{asks: []safety.Kind{safety.Restore}, steps: []step{
+		{stepCopy, eachServer(func(p *planner, v inventory.Server) { p.copyBackup(p.m.installed(v), b, size) })},
+		{stepStop, eachServer((*planner).stop)},
+		{stepRestore, eachServer(func(p *planner, v inventory.Server) {
+			st := p.target(v).Replace(history, epoch.get)
+			p.add(v.Name, st.What, doCall(st.Apply)).Risk = RiskLoss
+		})},
+		{stepStart, eachServer(func(p *planner, v inventory.Server) { // it is only shown, and planned again when the data are there
+			p.add(v.Name, Start{Server: v.Name}.What(), doHere(func() error { return errors.New("a restore is carried out by Session.Restore") }))
+		})},
 	}}
 }
 
-// replace plans the replacement of the data.
-func (r restoring) replace(p *planner, _ context.Context, v inventory.Server) error {
-	step := p.restoreTarget(p.m.installed(v)).Replace(r.history, r.epoch.get)
-	p.add(v.Name, step.What, step.Apply)
-	return nil
+func (p *planner) target(v inventory.Server) restore.Target {
+	return restoreTarget(p.m, p.m.executable(p.opts), p.m.installed(v))
 }
 
-// start adds the start of the server to the plan that is shown. Restore plans it again when the data is there.
-func (r restoring) start(p *planner, _ context.Context, v inventory.Server) error {
-	p.add(v.Name, Start{Server: v.Name}.What(), func(context.Context) error { return errors.New("a restore is carried out by Session.Restore") })
-	return nil
-}
-
-// only returns the plan with the changes of one step.
-func (p Plan) only(name string) Plan {
-	p.Hosts = slices.Clone(p.Hosts)
-	for i, h := range p.Hosts {
-		p.Hosts[i].Changes = slices.DeleteFunc(slices.Clone(h.Changes), func(c Change) bool { return c.Step != name })
+// copyBackup plans the copy of the backup to the server's data directory.
+func (p *planner) copyBackup(v inventory.Server, b Backup, size int64) {
+	if p.m.read(v.ConfigFile()) == nil {
+		p.refuse("restore", v, "it is not installed: "+v.ConfigFile()+" does not exist", "zkctl install with this inventory, then restore the backup")
 	}
-	return p
+	p.m.needSpace(v, size+b.Bytes)
+	p.out.files = append(p.out.files, p.target(v).BackupFile())
+	st := p.target(v).Copy(restore.Backup{File: b.File, Size: size, SHA256: b.SHA256}, func(sent int64) {
+		p.events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy the backup", Sent: sent, Size: size})
+	})
+	p.add(v.Name, st.What, doCall(st.Apply))
+}
+
+// recoveryJob returns the operation that makes the data of the source those of the ensemble. after is for the new members.
+func recoveryJob(fl *fleet, source string, after inputs, how mode) job {
+	epoch := &sharedEpoch{hosts: fl}
+	on := func(isSource bool, do serverStep) func(*planner) {
+		return eachServer(func(p *planner, v inventory.Server) {
+			if isSource == (v.Name == source) {
+				do(p, v)
+			}
+		})
+	}
+	return job{mode: how, asks: []safety.Kind{safety.Stop}, steps: []step{
+		{stepCopy, on(true, func(p *planner, v inventory.Server) {
+			p.add(v.Name, "check that "+v.Name+" has this version of zkctl, or copy it", doBringProgram(p.target(v)))
+		})},
+		{stepStop, eachServer((*planner).stop)},
+		{stepNewHistory, on(true, func(p *planner, v inventory.Server) {
+			p.add(v.Name, "start a new history with the data of "+v.Name, doNewHistory(p.target(v), epoch)).Risk = RiskLoss
+		})},
+		{stepSetAside, on(false, (*planner).giveUpData)},
+		{stepMembers, eachServer(func(p *planner, v inventory.Server) { p.newMembers(v, after) })},
+	}}
+}
+
+// giveUpData plans that a server other than the source gives up whatever it has in version-2.
+func (p *planner) giveUpData(v inventory.Server) {
+	v = p.m.installed(v)
+	if p.state.found[v.Name].conf.file != "" && slices.ContainsFunc(datadir.Of(v), func(dir string) bool { return len(p.m.list(path.Join(dir, "version-2"))) > 0 }) {
+		p.id(v) // rejoin needs it
+		p.setAside(v)
+	}
+}
+
+// newMembers plans the zoo.cfg with the new members. It replaces a list that the server kept itself, with reconfigEnabled.
+// The ids of the lost servers are recorded first: they stay reserved, and a later run finds them there.
+func (p *planner) newMembers(was inventory.Server, after inputs) {
+	conf, rec := p.state.found[was.Name].conf, p.state.records[was.Name]
+	if conf.file == "" {
+		return
+	}
+	v := after.hosts.servers[after.hosts.index(was.Name)]
+	v.Paths = p.m.installed(was).Paths // the installation moves the data if the inventory says so
+	if rec.Former = serverid.Former(rec.Former, conf.members, after.hosts.servers); rec.Former != nil {
+		p.add(v.Name, "reserve the ids of the lost servers in "+recordFile(v), doRecord(v, rec))
+	}
+	if text, err := after.state.zooCfgAt(v, 0); !p.fail(err) {
+		p.file(v.Name, v.ConfigFile(), text, p.configMeta(v))
+	}
 }
 
 // Restore carries out a plan of [Session.PlanRestore]. It first copies the backup to all hosts, then stops all servers,
@@ -118,10 +133,8 @@ func (p Plan) only(name string) Plan {
 // or an interruption, a new plan does everything again.
 func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
 	return s.carryOut(ctx, plan, func(ex *execution, results []HostResult) error {
-		out := Result{Hosts: results}
 		for _, name := range []string{stepCopy, stepStop, stepRestore} {
-			ex.change(ctx, plan.only(name), results)
-			err := out.err()
+			err := ex.runStep(ctx, plan, name, results)
 			if err != nil && name == stepCopy {
 				err = fmt.Errorf("the servers still run with their data: %w", err)
 			}
@@ -129,7 +142,11 @@ func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
 				return err
 			}
 		}
-		return s.startRestored(ctx, ex, out)
+		starts, err := s.PlanAction(ctx, StartServers) // the rules check the data that the servers have now
+		if err != nil {
+			return err
+		}
+		return ex.run(ctx, starts, results)
 	})
 }
 
@@ -158,15 +175,4 @@ func (s *Session) Held(ctx context.Context) Held {
 	}
 	h.New = h.New || h.Znodes > 0 && h.Znodes < newNodes
 	return h
-}
-
-// startRestored starts the servers. Package safety checks the data that they have now.
-func (s *Session) startRestored(ctx context.Context, ex *execution, out Result) error {
-	plan, err := s.PlanAction(ctx, StartServers)
-	if err != nil {
-		return err
-	}
-	ex.change(ctx, plan, out.Hosts)
-	ex.roll(ctx, plan, out.Hosts)
-	return out.err()
 }

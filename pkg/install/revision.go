@@ -15,7 +15,6 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -48,16 +47,12 @@ const (
 
 // A ledger updates the hosts' records for the operations of a session.
 type ledger struct {
-	opts   *Options
-	events *eventSender
-	hosts  *fleet
-	gate   *admission
-	state  *ensembleState
-	locks  *locker
-	begun  bool // the records were updated for a run that has not ended
+	inputs
+	locks *locker
+	begun bool // the records were updated for a run that has not ended
 }
 
-func (ld *ledger) effectOf(j job) effect {
+func (ld *ledger) effectOf(j intent) effect {
 	switch {
 	case j.has(configurationStep) && j.has("start"):
 		return applies
@@ -119,7 +114,9 @@ func (u recordUpdate) empty() bool { return len(u.records)+len(u.idFiles) == 0 }
 // writeRecords updates the records on all connected machines, and returns on how many it did so. An error on a machine
 // that the run does not change is only reported.
 func (r recorder) writeRecords(ctx context.Context, results []HostResult) (written int, err error) {
+	forget := r.hosts.prefetch(ctx)
 	updates, _, err := r.recordUpdates(ctx)
+	forget()
 	var mu sync.Mutex
 	err = errors.Join(err, r.hosts.each(ctx, r.hosts.reached(), func(ctx context.Context, m *machine) error {
 		if updates[m].empty() {
@@ -127,7 +124,7 @@ func (r recorder) writeRecords(ctx context.Context, results []HostResult) (writt
 		}
 		err := cmp.Or(r.locks.held.Check(ctx, m.name), r.writeRecord(ctx, m, updates[m]))
 		if err != nil && !slices.Contains(r.hosts.machines, m) {
-			r.events.report(Event{Phase: PhaseApply, Host: m.name, Kind: Note, What: "warning: " + err.Error()})
+			r.events.note(PhaseApply, m.name, "warning: "+err.Error())
 			return nil
 		}
 		mu.Lock()
@@ -159,47 +156,32 @@ func (r recorder) writeRecord(ctx context.Context, m *machine, u recordUpdate) e
 
 // recordUpdates compares the records of the connected machines with what they should be. It also returns the revisions.
 // Machines that cannot be read are left out.
-func (r recorder) recordUpdates(ctx context.Context) (map[*machine]recordUpdate, []hostrecord.Revision, error) {
-	defer r.hosts.prefetch(ctx)()
-	have, updates := make(map[*machine][]hostrecord.Ensemble), make(map[*machine]recordUpdate)
-	var revisions []hostrecord.Revision
-	var read []*machine
+func (r recorder) recordUpdates(ctx context.Context) (updates map[*machine]recordUpdate, revisions []hostrecord.Revision, err error) {
 	var retired []string
-	var mu sync.Mutex
-	readErr := r.hosts.each(ctx, r.hosts.reached(), func(ctx context.Context, m *machine) error {
-		records, err := r.gate.readRecords(ctx, m)
-		if err != nil {
-			return r.unlessOnlyRead(m, err)
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		retired = append(retired, r.ownRecord(records).RetiredPasswords...)
-		have[m], read, revisions = records, append(read, m), hostrecord.Newest(revisions, r.ownRecord(records).Revisions)
-		return nil
+	each := func(begin func(), think func(*machine)) error {
+		return r.hosts.decide(ctx, begin, func() {
+			var errs []error
+			for _, m := range r.hosts.reached() {
+				if err := m.try(func() { think(m) }); slices.Contains(r.hosts.machines, m) { // the run only reads the others
+					errs = append(errs, err)
+				}
+			}
+			r.fail(errors.Join(errs...))
+		})
+	}
+	_ = each(func() { retired, revisions = nil, nil }, func(m *machine) { // the same errors are returned below
+		own := r.ownRecord(m.ensembles())
+		retired, revisions = append(retired, own.RetiredPasswords...), hostrecord.Newest(revisions, own.Revisions)
 	})
-	revisions, err := r.nextRevisions(revisions)
-	if err != nil {
+	if revisions, err = r.nextRevisions(revisions); err != nil {
 		return nil, nil, err
 	}
-	err = r.hosts.each(ctx, read, func(ctx context.Context, m *machine) error {
-		u, err := r.recordUpdate(ctx, m, have[m], revisions, r.state.auth.retiredAfter(retired))
-		if err != nil {
-			return r.unlessOnlyRead(m, err)
+	err = each(func() { updates = make(map[*machine]recordUpdate) }, func(m *machine) {
+		if u := r.recordUpdate(m, m.ensembles(), revisions, r.state.auth.retiredAfter(retired)); m.sure() {
+			updates[m] = u
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		updates[m] = u
-		return nil
 	})
-	return updates, revisions, errors.Join(readErr, err)
-}
-
-// unlessOnlyRead returns err if the run changes the machine, and nil otherwise.
-func (r recorder) unlessOnlyRead(m *machine, err error) error {
-	if !slices.Contains(r.hosts.machines, m) {
-		return nil
-	}
-	return err
+	return updates, revisions, err
 }
 
 // ownRecord returns the record of the session's ensemble, or an empty one.
@@ -244,7 +226,7 @@ func (es *ensembleState) describesHosts() bool {
 }
 
 // recordUpdate returns what must be written on one machine.
-func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecord.Ensemble, revisions []hostrecord.Revision, retired []string) (u recordUpdate, err error) {
+func (r recorder) recordUpdate(m *machine, have []hostrecord.Ensemble, revisions []hostrecord.Revision, retired []string) (u recordUpdate) {
 	u.idFiles = make(map[string]transport.FileMeta)
 	before := r.ownRecord(have)
 	after := before
@@ -257,17 +239,12 @@ func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 			old = new(after.Servers[i])
 			after.Servers = slices.Delete(after.Servers, i, i+1)
 		}
-		entry, err := r.entryOf(ctx, m, v, old)
-		if err != nil {
-			return u, err
-		}
+		entry := r.entryOf(m, v, old)
 		if entry == nil {
 			continue
 		}
 		after.Servers = append(after.Servers, *entry)
-		if err := r.addIDFile(ctx, m, v, *entry, u.idFiles); err != nil {
-			return u, err
-		}
+		r.addIDFile(m, v, *entry, u.idFiles)
 	}
 	slices.SortFunc(after.Servers, func(a, b hostrecord.Server) int { return cmp.Compare(a.Name, b.Name) })
 	if len(before.Servers)+len(after.Servers) > 0 && !reflect.DeepEqual(before, after) {
@@ -275,11 +252,11 @@ func (r recorder) recordUpdate(ctx context.Context, m *machine, have []hostrecor
 	}
 	u.records = append(u.records, r.displaced(m, have)...)
 	if len(u.records) > 0 && m.recordDir() != hostrecord.SystemDir { // an account without a home directory keeps no records
-		if dir, err := m.placeOf(ctx, m.recordDir()); err != nil || dir.readOnly || m.recordDir() == "" {
+		if m.recordDir() == "" || m.placeOf(m.recordDir()).readOnly {
 			u.records = nil
 		}
 	}
-	return u, nil
+	return u
 }
 
 // displaced returns the records of other ensembles that lose a server to this one, without that server.
@@ -315,90 +292,70 @@ func usesFilesOf(v inventory.Server, o hostrecord.Server) bool {
 }
 
 // addIDFile adds the file for the ensemble's id in a server's data directory to files, unless it has the id already.
-func (r recorder) addIDFile(ctx context.Context, m *machine, v inventory.Server, entry hostrecord.Server, files map[string]transport.FileMeta) error {
+func (r recorder) addIDFile(m *machine, v inventory.Server, entry hostrecord.Server, files map[string]transport.FileMeta) {
 	if !entry.Installed || len(entry.DataDirs) == 0 {
-		return nil
+		return
 	}
 	file := path.Join(entry.DataDirs[0].Path, idName)
-	marked, err1 := m.anyExists(ctx, datadir.MarkFile(path.Dir(file)))
-	text, err2 := hostfile.Read(ctx, m.host, file)
+	marked := m.anyExists(datadir.MarkFile(path.Dir(file)))
+	text := m.read(file)
 	if marked && strings.TrimSpace(string(text)) != r.gate.id {
-		user, group := m.owner(v)
-		files[file] = transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
+		files[file] = m.metaFor(v, 0o644)
 	}
-	return cmp.Or(err1, err2)
 }
 
 // entryOf returns what the record should say about a server, or nil. old is what it says now. Only an uninstall removes
 // a server from the record: missing files may be on a disk that is not mounted.
-func (r recorder) entryOf(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
+func (r recorder) entryOf(m *machine, v inventory.Server, old *hostrecord.Server) *hostrecord.Server {
 	if old != nil && (!r.hosts.chosen(v) || (r.at == beginning || r.at == withdrawn) && old.Installed) {
-		return old, nil
+		return old
 	}
-	conf, current, err := m.installedAs(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	in, err := m.installationOf(ctx, current.ConfigFile())
+	conf, current := m.installedAs(v)
+	in := m.installationOf(current.ConfigFile())
 	switch {
-	case err != nil:
-		return nil, err
 	case conf.file != "" && in.Ensemble == v.Ensemble:
 		if r.at == failed { // the server may have been put back, or its turn has not come
-			rec, err := readRecord(ctx, m.host, current)
-			if err != nil {
-				return nil, err
-			}
+			rec := m.record(current)
 			current.Paths.Binary, current.Paths.LogDir = cmp.Or(rec.Program, current.Paths.Binary), cmp.Or(rec.logDir(), current.Paths.LogDir)
 		}
-		return r.observe(ctx, m, current, old)
+		return r.observe(m, current, old)
 	case r.effect == applies && r.at == beginning && r.hosts.chosen(v) && !v.IsApache():
-		return r.observe(ctx, m, v, old)
+		return r.observe(m, v, old)
 	case old == nil || r.effect != removes && (!v.IsApache() || r.at != finished): // the way back from a migration removes it too
-		return old, nil
+		return old
 	}
-	return r.leftOf(ctx, m, v, old)
+	return r.leftOf(m, v, old)
 }
 
 // leftOf returns the entry of a removed server, or nil if its host has none of its data.
-func (r recorder) leftOf(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
+func (r recorder) leftOf(m *machine, v inventory.Server, old *hostrecord.Server) *hostrecord.Server {
 	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}
 	for _, d := range old.DataDirs {
-		marked, err := m.anyExists(ctx, datadir.MarkFile(d.Path))
-		if err != nil {
-			return nil, err
-		}
+		marked := m.anyExists(datadir.MarkFile(d.Path))
 		if marked || slices.Contains(r.gate.identity.Unmounted(v.Name), d) {
 			left.DataDirs = append(left.DataDirs, d)
 		}
 	}
 	if len(left.DataDirs) == 0 {
-		return nil, nil
+		return nil
 	}
-	return &left, nil
+	return &left
 }
 
 // observe returns the entry of an installed server.
-func (r recorder) observe(ctx context.Context, m *machine, v inventory.Server, old *hostrecord.Server) (*hostrecord.Server, error) {
+func (r recorder) observe(m *machine, v inventory.Server, old *hostrecord.Server) *hostrecord.Server {
 	entry := &hostrecord.Server{Name: v.Name, ID: v.ID, Installed: true, Address: v.Address, Ports: portNumbers(v), ConfDir: v.Paths.ConfDir,
 		Binary: v.Paths.Binary, LogDir: v.Paths.LogDir, Profile: *v.Service.Profile, Qualified: r.gate.identity.Qualified[v.Name]}
-	rec, err1 := readRecord(ctx, m.host, v)
-	service, err2 := m.configOfService(ctx, v.Service.Name)
-	if err := cmp.Or(err1, err2); err != nil {
-		return nil, err
-	}
+	rec := m.record(v)
+	service := m.configOfService(v.Service.Name)
 	if entry.Started = rec.Started != nil; service == v.ConfigFile() {
 		entry.Service = v.Service.Name
 	}
 	for _, dir := range datadir.Of(v) {
 		d := hostrecord.Dir{Path: dir}
-		marked, err1 := m.anyExists(ctx, datadir.MarkFile(dir))
-		now, err2 := m.placeOf(ctx, dir)
-		if err := cmp.Or(err1, err2); err != nil {
-			return nil, err
-		}
+		marked := m.anyExists(datadir.MarkFile(dir))
 		if marked {
-			d.Mount = now.mount
+			d.Mount = m.placeOf(dir).mount
 		} else if old != nil {
 			if i := slices.IndexFunc(old.DataDirs, func(o hostrecord.Dir) bool { return o.Path == dir }); i >= 0 {
 				d = old.DataDirs[i]
@@ -406,7 +363,7 @@ func (r recorder) observe(ctx context.Context, m *machine, v inventory.Server, o
 		}
 		entry.DataDirs = append(entry.DataDirs, d)
 	}
-	return entry, nil
+	return entry
 }
 
 // planRecords adds a change for each machine whose record is behind, to a plan that has no other. Any other plan updates
@@ -429,7 +386,7 @@ func (ld *ledger) planRecords(ctx context.Context, plan *Plan) error {
 		if e != removes && len(revisions) > 0 {
 			what += fmt.Sprintf(" (revision %d of the inventory)", revisions[len(revisions)-1].Number)
 		}
-		plan.Hosts[i].Changes = append(plan.Hosts[i].Changes, Change{Step: "record", What: what, apply: func(ctx context.Context) error {
+		plan.Hosts[i].Changes = append(plan.Hosts[i].Changes, Change{Step: "record", What: what, apply: func(ctx context.Context, m *machine) error {
 			return r.writeRecord(ctx, m, updates[m])
 		}})
 	}

@@ -24,11 +24,11 @@ type roller struct {
 func (ex *execution) roll(ctx context.Context, plan Plan, results []HostResult) {
 	r := &roller{execution: ex, results: results}
 	defer r.discardPrograms(ctx, plan)
-	if plan.programs {
+	if plan.job.has("program") {
 		r.rollPrograms(ctx, plan)
 		return
 	}
-	if plan.job.migration != nil {
+	if plan.migration != nil {
 		r.migrate(ctx, plan)
 		return
 	}
@@ -63,7 +63,7 @@ func (ex *execution) roll(ctx context.Context, plan Plan, results []HostResult) 
 		return
 	}
 	if slices.ContainsFunc(results, func(r HostResult) bool { return r.err != nil }) {
-		ex.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no server was restarted because another host failed; fix that host and run the command again"})
+		ex.events.note(PhaseStart, "", "no server was restarted because another host failed; fix that host and run the command again")
 		return
 	}
 	run.Join(ctx, first, then)
@@ -84,7 +84,7 @@ func (r *roller) steps(plan Plan, starts []Start) []*roll.Step {
 			From: beforeTurn{c.m.driver(c.m.installed(c.v), c.turn.managed), c}, To: afterTurn{c.starter(), c},
 			Change: turnChange{r, st}, Progress: &c.turn.Progress, Done: func(err error) { r.ended(st, err) },
 			Installed: found.conf.file != "", Standalone: found.standalone, Voters: found.conf.voters(c.v.ID),
-			NewConfig: c.turn.config != nil, KeepsMembers: plan.programs || reconfigures(c.v),
+			NewConfig: c.turn.config != nil, KeepsMembers: plan.job.has("program") || reconfigures(c.v),
 		}
 		if c.demotion != nil {
 			step.Demoted = c.demotion.voters
@@ -97,7 +97,7 @@ func (r *roller) steps(plan Plan, starts []Start) []*roll.Step {
 // restartAll checks that the ensemble can form again, and then restarts the servers.
 func (r *roller) restartAll(ctx context.Context, plan Plan, run *roll.Roll, restarts []*roll.Step) {
 	if plan.restartsAny() {
-		if err := r.forming.checkForming(ctx, plan, true); err != nil {
+		if err := r.hosts.decide(ctx, func() { checkForming(r.inputs, plan, true) }); err != nil {
 			restarts[0].Done(err)
 			return
 		}
@@ -164,7 +164,7 @@ func (r *roller) discardPrograms(ctx context.Context, plan Plan) {
 				continue
 			}
 			if err := st.do.program.discard(ctx); err != nil {
-				r.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "the next run removes the upload: " + err.Error()})
+				r.events.note(PhaseStart, st.Server, "the next run removes the upload: "+err.Error())
 			}
 		}
 	}

@@ -2,22 +2,23 @@ package install
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/templates"
 )
 
 // service plans the systemd unit of a server, or its boot hook if the host has no systemd.
-func (p *planner) service(ctx context.Context, v inventory.Server) error {
-	return p.m.driver(v, p.m.systemd(v)).PlanService(ctx, serverPlan{p, v})
+func (p *planner) service(v inventory.Server) {
+	p.fail(p.m.driver(v, p.m.systemd(v)).PlanService(serverPlan{p, v}))
 }
 
 // serverPlan is the part of a machine's plan that a driver adds to. It implements [driver.Plan].
@@ -26,54 +27,71 @@ type serverPlan struct {
 	v inventory.Server
 }
 
-func (s serverPlan) Add(what string, apply func(context.Context) error) {
-	s.p.add(s.v.Name, what, apply)
-}
-
-func (s serverPlan) Write(ctx context.Context, file string, data []byte, mode fs.FileMode) (bool, error) {
-	changes, err := s.p.file(ctx, s.v.Name, file, data, transport.FileMeta{Mode: mode})
+func (s serverPlan) Write(file string, data []byte, mode fs.FileMode) bool {
+	changes := s.p.file(s.v.Name, file, data, transport.FileMeta{Mode: mode})
 	if file == driver.UnitFile(s.v.Service.Name+".service") {
 		s.p.units[s.v.Name] = string(data)
 	}
 	s.p.reload = s.p.reload || changes && path.Dir(file) == driver.UnitDir
-	return changes, err
+	return changes
 }
 
-func (s serverPlan) Remove(ctx context.Context, r driver.Removal) error {
-	p := s.p
-	gone, err := p.removeManaged(ctx, s.v.Name, r.File, r.After)
+func (s serverPlan) Output(argv ...string) string { return s.p.m.output(argv...) }
+
+func (s serverPlan) Run(argv ...string) { s.p.add(s.v.Name, strings.Join(argv, " "), doRun(argv...)) }
+
+func (s serverPlan) Remove(r driver.Removal) {
+	p, after := s.p, doAll()
+	if r.After != nil {
+		after = doCall(r.After)
+	}
+	gone := p.removeManaged(s.v.Name, r.File, after)
 	if gone && r.Before != nil {
-		p.out.Changes = slices.Insert(p.out.Changes, len(p.out.Changes)-1, Change{Server: s.v.Name, Step: p.step, What: r.First, apply: r.Before})
+		p.out.Changes = slices.Insert(p.out.Changes, len(p.out.Changes)-1, Change{Server: s.v.Name, Step: p.step, What: r.First, apply: doCall(r.Before)})
 	}
 	p.reload = p.reload || gone && path.Dir(r.File) == driver.UnitDir
-	return err
 }
 
-func (s serverPlan) Crontab(ctx context.Context, words []string, line string) error {
-	return s.p.crontab(ctx, s.v, words, line)
-}
+func (s serverPlan) Crontab(words []string, line string) { s.p.crontab(s.v, words, line) }
 
 // purge plans the schedule of the purge: a systemd timer, or a line for cron.
-func (p *planner) purge(ctx context.Context, v inventory.Server) error {
+func (p *planner) purge(v inventory.Server) {
 	if !*v.Purge.Enabled {
-		return p.removePurge(ctx, v)
+		p.removePurge(v)
+		return
 	}
 	if v.IsApache() {
 		var err error
-		if v, err = forApachePurge(ctx, p.m.on(), v); err != nil {
-			return err
+		v, err = forApachePurge(p.m.stoppedApache(v), v)
+		p.fail(err)
+	}
+	if other := v; !p.m.systemd(v) && p.m.on().CronHook() == driver.HookCrontab {
+		p.chownPurgeFiles(v)
+		if other.Engine = engineOf(!v.IsApache()); v.Apache.IsSet() { // the line for the engine that it does not have
+			p.crontab(other, purgeWords(other), "")
 		}
 	}
-	job, err := p.m.purgeJob(v)
-	if err != nil {
-		return err
-	}
-	if !p.m.systemd(v) && p.m.on().CronHook() == driver.HookCrontab {
-		if err := cmp.Or(p.chownPurgeFiles(ctx, v), p.removeOtherPurge(ctx, v)); err != nil {
-			return err
-		}
-	}
-	return p.schedule(ctx, v, job.Name, purgeWords(v), job)
+	calendar, cron := p.times(v.Purge.Schedule)
+	p.schedule(v, purgeName(v), purgeWords(v), templates.Purge{
+		Name: purgeName(v), Description: "Purge of ZooKeeper server " + v.Name + " (zkctl)",
+		Binary: v.Paths.Binary, ConfigFile: ConfigOf(v), Keep: v.Purge.Keep, User: v.Service.User, Group: v.Service.Group,
+		Writable: slices.Compact(append(datadir.Of(v), v.Paths.LogDir)), OnCalendar: calendar, Cron: cron, RandomDelay: time.Duration(v.Purge.RandomDelay),
+		LogFile: path.Join(v.Paths.LogDir, "purge.log"), KeepFor: time.Duration(v.Purge.KeepFor),
+	})
+}
+
+// times returns a schedule for systemd and for cron.
+func (p *planner) times(s inventory.Schedule) (calendar, cron string) {
+	calendar, err1 := s.OnCalendar()
+	cron, err2 := s.Cron()
+	p.fail(cmp.Or(err1, err2))
+	return calendar, cron
+}
+
+// render plans a file from a template, and reports whether its content changes.
+func (p *planner) render(server, file string, template func() ([]byte, error)) bool {
+	text, err := template()
+	return !p.fail(err) && p.file(server, file, text, transport.FileMeta{Mode: 0o644})
 }
 
 // A scheduledJob renders the files that run a command on a schedule.
@@ -86,94 +104,62 @@ type scheduledJob interface {
 }
 
 // schedule plans a systemd timer or a file for cron with a name, or else the line of a user's crontab that has the words.
-func (p *planner) schedule(ctx context.Context, v inventory.Server, name string, words []string, job scheduledJob) error {
-	if p.m.systemd(v) {
-		return p.timer(ctx, v, name, job)
-	}
-	switch p.m.on().CronHook() {
-	case driver.HookCron:
-		text, err := job.CronFile()
-		if err != nil {
-			return err
-		}
-		_, err = p.file(ctx, v.Name, driver.CronFile(name), text, transport.FileMeta{Mode: 0o644})
-		return err
-	case driver.HookCrontab:
+func (p *planner) schedule(v inventory.Server, name string, words []string, job scheduledJob) {
+	switch hook := p.m.on().CronHook(); { // preflight reports a host without any
+	case p.m.systemd(v):
+		p.timer(v, name, job)
+	case hook == driver.HookCron:
+		p.render(v.Name, driver.CronFile(name), job.CronFile)
+	case hook == driver.HookCrontab:
 		line, err := p.m.on().CrontabLine(v, job)
-		if err != nil {
-			return err
-		}
-		return p.crontab(ctx, v, words, line)
+		p.fail(err)
+		p.crontab(v, words, line)
 	}
-	return nil // preflight reports it
 }
 
-func (p *planner) timer(ctx context.Context, v inventory.Server, unit string, job scheduledJob) error {
-	service, err1 := job.Service()
-	timer, err2 := job.Timer()
-	if err := cmp.Or(err1, err2); err != nil {
-		return err
-	}
+func (p *planner) timer(v inventory.Server, unit string, job scheduledJob) {
 	name := unit + ".timer"
-	changes1, err1 := p.file(ctx, v.Name, driver.UnitFile(unit+".service"), service, transport.FileMeta{Mode: 0o644})
-	changes2, err2 := p.file(ctx, v.Name, driver.UnitFile(name), timer, transport.FileMeta{Mode: 0o644})
-	if err := cmp.Or(err1, err2); err != nil {
-		return err
+	newService, newTimer := p.render(v.Name, driver.UnitFile(unit+".service"), job.Service), p.render(v.Name, driver.UnitFile(name), job.Timer)
+	p.reload = p.reload || newService || newTimer
+	out := p.m.output("systemctl", "show", "-p", "ActiveState", "-p", "UnitFileState", name)
+	if newTimer || !strings.Contains(out, "ActiveState=active") || !strings.Contains(out, "UnitFileState=enabled") {
+		p.add(v.Name, "systemctl enable and restart "+name,
+			doAll(doRun("systemctl", "daemon-reload"), doRun("systemctl", "enable", name), doRun("systemctl", "restart", name))).is(restartsTimer, name)
 	}
-	p.reload = p.reload || changes1 || changes2
-	out, err := p.m.output(ctx, "systemctl", "show", "-p", "ActiveState", "-p", "UnitFileState", name)
-	if err != nil {
-		return err
-	}
-	if !changes2 && strings.Contains(out, "ActiveState=active") && strings.Contains(out, "UnitFileState=enabled") {
-		return nil
-	}
-	p.add(v.Name, enableTimer+name, func(ctx context.Context) error {
-		return errors.Join(p.m.run(ctx, "systemctl", "daemon-reload"), p.m.run(ctx, "systemctl", "enable", name), p.m.run(ctx, "systemctl", "restart", name))
-	})
-	return nil
 }
-
-// enableTimer begins the name of the change that starts a timer. It also lets systemd read the units again.
-const enableTimer = "systemctl enable and restart "
 
 // reloadSchedules plans a daemon-reload if the service of a timer changes, and the timer does not. systemd would otherwise go
 // on running the former command, as the former account.
-func (p *planner) reloadSchedules(_ context.Context, v inventory.Server) error {
+func (p *planner) reloadSchedules(v inventory.Server) {
 	stale := false
 	for _, c := range p.out.Changes {
 		if c.Server == v.Name && (c.Step == "purge schedule" || c.Step == backupStep) {
-			stale = strings.HasPrefix(c.What, "write "+driver.UnitDir) || stale && !strings.HasPrefix(c.What, enableTimer)
+			stale = c.kind == writesFile && path.Dir(c.target) == driver.UnitDir || stale && c.kind != restartsTimer
 		}
 	}
 	if stale {
-		p.add(v.Name, reloadUnits+" for the schedules", func(ctx context.Context) error { return p.m.run(ctx, "systemctl", "daemon-reload") })
+		p.add(v.Name, reloadUnits+" for the schedules", doRun("systemctl", "daemon-reload"))
 	}
-	return nil
 }
 
 // reloadUnits is the name of the change that lets systemd read the units again.
 const reloadUnits = "systemctl daemon-reload"
 
 // daemonReload plans a daemon-reload if units changed, in this run or in an interrupted one.
-func (p *planner) daemonReload(ctx context.Context) error {
+func (p *planner) daemonReload() {
 	if !p.m.facts.Systemd {
-		return nil
+		return
 	}
 	for _, v := range p.m.servers {
 		if !p.m.systemd(v) || p.reload {
 			continue
 		}
-		out, err := p.m.output(ctx, "systemctl", "show", "-p", "NeedDaemonReload", v.Service.Name+".service")
-		if err != nil {
-			return err
-		}
+		out := p.m.output("systemctl", "show", "-p", "NeedDaemonReload", v.Service.Name+".service")
 		p.reload = strings.Contains(out, "NeedDaemonReload=yes")
 	}
 	if p.reload {
-		p.add("", reloadUnits, func(ctx context.Context) error { return p.m.run(ctx, "systemctl", "daemon-reload") })
+		p.add("", reloadUnits, doRun("systemctl", "daemon-reload"))
 	}
-	return nil
 }
 
 // purgeWords returns the words that identify the line of the purge in a user's crontab.
@@ -181,65 +167,35 @@ func purgeWords(v inventory.Server) []string {
 	return []string{" purge ", transport.Quote(ConfigOf(v))}
 }
 
-// removeOtherPurge plans the removal of the line for the engine that a server does not have.
-func (p *planner) removeOtherPurge(ctx context.Context, v inventory.Server) error {
-	if !v.Apache.IsSet() {
-		return nil
-	}
-	v.Engine = engineOf(!v.IsApache())
-	return p.crontab(ctx, v, purgeWords(v), "")
-}
-
 // removeFormerCrontab plans the removal of the lines for a zoo.cfg that the server leaves.
-func (p *planner) removeFormerCrontab(ctx context.Context, v inventory.Server) error {
-	var errs []error
+func (p *planner) removeFormerCrontab(v inventory.Server) {
 	for _, was := range p.m.inFormerConfDirs(v) {
-		errs = append(errs, p.crontab(ctx, v, driver.BootWords(was), ""), p.crontab(ctx, v, purgeWords(was), ""))
+		p.crontab(v, driver.BootWords(was), "")
+		p.crontab(v, purgeWords(was), "")
 	}
-	return errors.Join(errs...)
 }
 
 // crontab plans the login user's crontab, in which line becomes the only one with all these words. If line is empty,
 // such lines are removed.
-func (p *planner) crontab(ctx context.Context, v inventory.Server, words []string, line string) error {
+func (p *planner) crontab(v inventory.Server, words []string, line string) {
 	if p.m.facts.Tools["crontab"] == "" {
-		return nil
+		return
 	}
-	before, err := p.m.output(ctx, "crontab", "-l")
-	if err != nil {
-		return err
+	before, user := p.m.output("crontab", "-l"), p.m.facts.User
+	if diff, added, removed := unifiedDiff(crontabOf+user, before, driver.WithLine(before, words, line)); diff != "" {
+		p.add(v.Name, fmt.Sprintf("change the crontab of %s (+%d -%d lines)", user, added, removed), doCrontab(words, line)).is(editsCrontab, user).Diff = diff
 	}
-	if after := driver.WithLine(before, words, line); after == before {
-		return nil
-	}
-	diff, added, removed := unifiedDiff(crontabOf+p.m.facts.User, before, driver.WithLine(before, words, line))
-	p.add(v.Name, "change the crontab of "+fmt.Sprintf("%s (+%d -%d lines)", p.m.facts.User, added, removed), func(ctx context.Context) error {
-		now, err := p.m.output(ctx, "crontab", "-l") // it may have changed since for another server on the host
-		if err != nil {
-			return err
-		}
-		_, err = p.m.host.Run(ctx, transport.Command{Argv: []string{"crontab", "-"}, Stdin: strings.NewReader(driver.WithLine(now, words, line))})
-		return err
-	})
-	p.out.Changes[len(p.out.Changes)-1].Diff = diff
-	return nil
 }
 
 // chownPurgeFiles gives the server's account the files that the purge of an earlier release wrote as root. The account
 // could not write them otherwise.
-func (p *planner) chownPurgeFiles(ctx context.Context, v inventory.Server) error {
-	user, group := p.m.owner(v)
-	if user == "" {
-		return nil
+func (p *planner) chownPurgeFiles(v inventory.Server) {
+	if user, _ := p.m.owner(v); user == "" {
+		return
 	}
 	for _, file := range []string{path.Join(v.Paths.LogDir, "purge.log"), path.Join(v.Paths.DataDir, "purge.lock")} {
-		info, err := p.stat(ctx, file)
-		if err != nil {
-			return err
-		}
-		if info != nil && info.Owner == "root" {
-			p.meta(v.Name, file, *info, transport.FileMeta{Mode: info.Mode.Perm(), Owner: user, Group: group})
+		if info := p.m.stat(file); info != nil && info.Owner == "root" {
+			p.meta(v.Name, file, p.m.metaFor(v, info.Mode.Perm()))
 		}
 	}
-	return nil
 }

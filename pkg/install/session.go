@@ -76,13 +76,12 @@ type Session struct {
 	parent *Session // whose connections this session uses; nil for none
 
 	// The parts: see the comment of the package.
-	hosts   *fleet
-	locks   *locker
-	gate    *admission
-	state   *ensembleState
-	prober  *prober
-	forming *formCheck
-	ledger  *ledger
+	hosts  *fleet
+	locks  *locker
+	gate   *admission
+	state  *ensembleState
+	prober *prober
+	ledger *ledger
 }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory
@@ -116,7 +115,6 @@ func openAll(ctx context.Context, opts Options, parent *Session) (*Session, erro
 	if s.parent = parent; parent != nil {
 		s.gate.id, s.gate.pass, s.gate.shared = parent.gate.id, parent.gate.pass, true
 	}
-	s.hosts.all = s.hosts.group()
 	if err := s.connectAll(ctx, s.hosts.all); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -137,18 +135,17 @@ func newSession(opts Options) (*Session, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	events, hosts := &eventSender{to: opts.Reporter, now: time.Now}, &fleet{only: opts.Only, parallel: opts.Parallel}
+	events := &eventSender{to: opts.Reporter, now: time.Now}
+	hosts, err := newFleet(&opts, events)
+	if err != nil {
+		return nil, err
+	}
 	s := &Session{opts: opts, events: events, hosts: hosts, state: &ensembleState{hosts: hosts}}
 	s.locks = &locker{opts: &s.opts, events: events, hosts: hosts}
 	s.gate = &admission{opts: &s.opts, events: events, hosts: hosts, locks: s.locks}
 	s.prober = &prober{events: events, hosts: hosts, state: s.state, timeout: opts.Timeout, poll: 100 * time.Millisecond}
-	s.forming = &formCheck{hosts: hosts, state: s.state, prober: s.prober}
-	s.ledger = &ledger{opts: &s.opts, events: events, hosts: hosts, gate: s.gate, state: s.state, locks: s.locks}
-	var err error
-	if s.hosts.servers, err = opts.Inventory.Resolve(nil); err != nil {
-		return nil, err
-	}
-	return s, s.hosts.checkOnly()
+	s.ledger = &ledger{inputs: s.inputs(), locks: s.locks}
+	return s, nil
 }
 
 // Close releases the locks and closes the connections.
@@ -213,10 +210,9 @@ func (m *machine) hasKnownIDs(installed map[string]int) bool {
 func (s *Session) resolve(ctx context.Context, all []*machine) error {
 	defer s.events.quietly(PhaseConnect, "", "read the ids of the servers")()
 	defer s.hosts.prefetch(ctx)()
-	s.state.records = make(map[string]record)
 	err := s.gate.identify(ctx)
 	if err == nil && s.parent == nil {
-		err = s.gate.compare(job{})
+		err = s.gate.compare(intent{})
 	}
 	if err != nil {
 		return err
@@ -227,10 +223,7 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 	for _, m := range all {
 		m.servers = s.hosts.serversOn(m)
 	}
-	if err := s.gate.findRenamed(ctx, all); err != nil {
-		return err
-	}
-	if s.state.own, s.state.claims, err = s.state.readIDs(ctx, all); err != nil {
+	if err := s.hosts.decide(ctx, s.gate.findRenamed, s.state.readIDs); err != nil {
 		return err
 	}
 	installed, err := serverid.Installed(s.opts.Inventory, s.hosts.servers, s.state.own, s.state.claims)
@@ -249,21 +242,14 @@ func (s *Session) resolve(ctx context.Context, all []*machine) error {
 		}
 	}
 	if err != nil {
-		_, refusal := s.gate.verdict(job{}) // an outdated inventory is the likely cause
+		_, refusal := s.gate.verdict(intent{}) // an outdated inventory is the likely cause
 		return cmp.Or(refusal, err)
 	}
 	for _, m := range s.hosts.machines {
-		var mine []inventory.Server
-		for _, v := range s.hosts.servers {
-			if s.hosts.chosen(v) && slices.ContainsFunc(m.servers, func(o inventory.Server) bool { return o.Name == v.Name }) {
-				mine = append(mine, v)
-			}
-		}
-		m.servers = mine
+		m.servers = slices.DeleteFunc(s.hosts.serversOn(m), func(v inventory.Server) bool { return !s.hosts.chosen(v) })
 	}
 	s.state.migrations.plain = s.hosts.servers
-	s.state.readMigrations(ctx)
-	return nil
+	return s.hosts.decide(ctx, s.state.readMigrations)
 }
 
 // EnsembleID returns the id of the ensemble. If the hosts have none yet, it is the one that the next installation or

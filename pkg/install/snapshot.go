@@ -48,7 +48,7 @@ type Snapshot struct {
 // If no server serves, the snapshot comes from the memory of one whose files are gone. It then also has the transactions
 // that this server had logged, whether they were committed or not.
 func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
-	if err := s.gate.admitLocked(ctx, job{}); err != nil {
+	if err := s.gate.admitLocked(ctx, intent{}); err != nil {
 		return Snapshot{}, err
 	}
 	if s.gate.identity.ID == "" { // it is not new, although zkctl may not have installed it
@@ -190,20 +190,18 @@ func (b snapshotter) snapshotFrom(ctx context.Context, m *machine, v inventory.S
 
 // find finds the directories of a server, and the account that owns the data. op is for errors.
 func (src *source) find(ctx context.Context, v inventory.Server, op string) error {
-	apache, err := hasApache(ctx, src.m.on(), v)
-	if v.Engine = engineOf(apache); apache {
-		src.v = driver.AsApache(v)
-	} else if err == nil {
-		_, src.v, err = src.m.installedAs(ctx, v)
-	}
+	var info *transport.FileInfo
+	err := src.m.look(ctx, func(m *machine) {
+		if src.v = driver.AsApache(v); !m.hasApache(v) {
+			_, src.v = m.installedAs(v)
+			src.v.Engine = inventory.EngineZkctl
+		}
+		info = m.stat(path.Join(src.v.Paths.DataDir, "version-2"))
+	})
 	if err != nil {
 		return err
 	}
 	home := src.v.Paths.DataDir
-	info, err := hostfile.Stat(ctx, src.m.host, path.Join(home, "version-2"))
-	if err != nil {
-		return err
-	}
 	if info == nil && src.v.IsApache() {
 		return &problem.Problem{Op: op, On: src.v.Name, Err: fmt.Errorf("%s has no version-2", home), Do: "correct apache.dataDir in the inventory"}
 	}
@@ -230,30 +228,16 @@ func (src *source) prepare(ctx context.Context, v inventory.Server) error {
 	if err != nil {
 		return err
 	}
-	return src.m.needSpace(ctx, src.v.Name, src.v.Paths.DataDir, size)
+	return src.m.look(ctx, func(m *machine) { m.needSpace(src.v, size) })
 }
 
 // needSpace checks that a host has room for a copy, and that a server still has room beside it.
-func (m *machine) needSpace(ctx context.Context, server, dir string, size int64) error {
-	out, err := m.output(ctx, "/bin/sh", "-c", folders, "sh", dir)
-	if err != nil {
-		return err
+func (m *machine) needSpace(v inventory.Server, size int64) {
+	if at := m.placeOf(v.Paths.DataDir); at.mount != "" && at.free >= 0 && at.free < size+diskFail { // if it is unknown, the copy may fail
+		m.fail(&problem.Problem{Op: "copy the data of", On: v.Name,
+			Err: fmt.Errorf("%s has %s free, and the copy may need %s beside the %s that a server needs", at.mount, humanize.Size(at.free), humanize.Size(size), humanize.Size(diskFail)),
+			Do:  "free some space there; zkctl purge deletes old snapshots and logs"})
 	}
-	fields := strings.Split(strings.TrimSpace(out), "\t")
-	if len(fields) < 4 {
-		return nil // unknown: an error follows when the disk is full
-	}
-	space := strings.Fields(fields[3])
-	if len(space) < 6 {
-		return nil
-	}
-	kib, err := strconv.ParseInt(space[3], 10, 64)
-	if err != nil || kib<<10 >= size+diskFail {
-		return nil
-	}
-	return &problem.Problem{Op: "copy the data of", On: server,
-		Err: fmt.Errorf("%s has %s free, and the copy may need %s beside the %s that a server needs", space[5], humanize.Size(kib<<10), humanize.Size(size), humanize.Size(diskFail)),
-		Do:  "free some space there; zkctl purge deletes old snapshots and logs"}
 }
 
 // begin creates the temporary directory, and puts zkctl there unless the host has this version. Snapshots that are
@@ -271,13 +255,13 @@ func (src *source) begin(ctx context.Context) error {
 		return err
 	}
 	var err error
-	src.program, err = src.m.bringProgram(ctx, src.binary, src.events, src.v, src.work)
+	src.program, err = src.m.bringProgram(ctx, src.binary, src.v, src.work)
 	return err
 }
 
 // bringProgram returns the path of the program b on the host. If it is not installed there, it is copied to a
 // directory.
-func (m *machine) bringProgram(ctx context.Context, b *Binary, events *eventSender, v inventory.Server, dir string) (string, error) {
+func (m *machine) bringProgram(ctx context.Context, b *Binary, v inventory.Server, dir string) (string, error) {
 	installed, err := m.host.SHA256(ctx, v.Paths.Binary)
 	if err != nil && !hostfile.IsNotExist(err) {
 		return "", err
@@ -294,7 +278,7 @@ func (m *machine) bringProgram(ctx context.Context, b *Binary, events *eventSend
 	}
 	to := path.Join(dir, "zkctl")
 	return to, m.host.Upload(ctx, to, b.source(), transport.FileMeta{Mode: 0o755}, func(sent int64) {
-		events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy zkctl to the host", Sent: sent, Size: b.Size})
+		m.events.report(Event{Phase: PhaseCopy, Host: v.Name, Kind: Progress, What: "copy zkctl to the host", Sent: sent, Size: b.Size})
 	})
 }
 
@@ -342,8 +326,7 @@ func (src *source) create(ctx context.Context, zxid uint64) (out created, err er
 		return out, src.m.zkctl(src.v).Failed("make a snapshot on", err)
 	}
 	if out.Mismatches > 0 {
-		src.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Note,
-			What: fmt.Sprintf("after %d transactions the digest of the data differed from the one in the log; zkctl txnlog verify on that host shows more", out.Mismatches)})
+		src.events.note(PhaseCopy, src.v.Name, fmt.Sprintf("after %d transactions the digest of the data differed from the one in the log; zkctl txnlog verify on that host shows more", out.Mismatches))
 	}
 	src.events.report(Event{Phase: PhaseCopy, Host: src.v.Name, Kind: Done, What: what})
 	return out, nil

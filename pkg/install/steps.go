@@ -7,12 +7,10 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/templates"
 )
@@ -69,52 +67,18 @@ func uninstallSteps(deleteData bool) []step {
 }
 
 // binary plans the installation of zkctl itself, once for each path. The previous version is kept.
-func (p *planner) binary(ctx context.Context) error {
-	var done []string
-	for _, v := range p.m.servers {
-		dst := v.Paths.Binary
-		if slices.Contains(done, dst) {
+func (p *planner) binary() {
+	for _, dst := range p.m.programPaths() {
+		installed := p.m.anyExists(dst)
+		// While its digest is unknown, the program is taken to be the right one, so that nothing else is read for it.
+		if installed && cmp.Or(p.m.sum(dst), p.m.executable(p.opts).SHA256) == p.m.executable(p.opts).SHA256 {
+			p.meta("", dst, transport.FileMeta{Mode: 0o755})
 			continue
 		}
-		done = append(done, dst)
-		if err := p.oneBinary(ctx, dst); err != nil {
-			return err
-		}
+		r := p.uploaded(dst, installed)
+		p.programs[dst] = r
+		p.addProgram(r, doAll(doCall(r.bring), doCall(r.place)))
 	}
-	return nil
-}
-
-func (p *planner) oneBinary(ctx context.Context, dst string) error {
-	info, err := p.stat(ctx, dst)
-	if err != nil {
-		return err
-	}
-	if info != nil {
-		sum, err := p.m.host.SHA256(ctx, dst)
-		if err != nil {
-			return err
-		}
-		if sum == p.opts.binaryFor(p.m).SHA256 {
-			p.meta("", dst, *info, transport.FileMeta{Mode: 0o755})
-			return nil
-		}
-	}
-	r, err := p.uploaded(ctx, dst, info != nil)
-	if err != nil {
-		return err
-	}
-	if info != nil {
-		p.replaced = append(p.replaced, dst)
-	}
-	p.programs[dst] = r
-	p.out.files = append(p.out.files, dst, staged(dst))
-	p.add("", r.what, func(ctx context.Context) error {
-		if err := r.bring(ctx); err != nil {
-			return err
-		}
-		return r.place(ctx)
-	})
-	return nil
 }
 
 // sweepScript removes temporary files that an interrupted run left beside its arguments.
@@ -129,33 +93,19 @@ func previous(binary string) string { return binary + ".previous" }
 
 const keepScript = `cp -p "$1" "$2.tmp" && sync "$2.tmp" && mv -f "$2.tmp" "$2"`
 
-// keepPrevious copies the binary. The original stays in place until the new one replaces it.
-func (m *machine) keepPrevious(ctx context.Context, binary string) error {
-	return m.run(ctx, "/bin/sh", "-c", keepScript, "sh", binary, previous(binary))
-}
-
 // account plans the system user and group that the server runs as.
-func (p *planner) account(ctx context.Context, v inventory.Server) error {
+func (p *planner) account(v inventory.Server) {
 	user, group := p.m.owner(v)
 	if user == "" {
-		return nil
+		return
 	}
-	out, err := p.m.output(ctx, "/bin/sh", "-c", accountScript, "sh", user, group)
-	if err != nil {
-		return err
+	hasUser, hasGroup := p.m.hasAccount(v)
+	if !hasGroup && p.find(createsGroup, group) == nil {
+		p.add("", "create group "+group, doRun(shell(addGroupScript, group)...)).is(createsGroup, group)
 	}
-	have := strings.Fields(out)
-	if !slices.Contains(have, "group") && !p.planned("create group "+group) {
-		p.add("", "create group "+group, func(ctx context.Context) error {
-			return p.m.run(ctx, "/bin/sh", "-c", addGroupScript, "sh", group)
-		})
+	if !hasUser && p.find(createsUser, user) == nil {
+		p.add("", "create user "+user, doRun(shell(addUserScript, user, group)...)).is(createsUser, user)
 	}
-	if !slices.Contains(have, "user") && !p.planned("create user "+user) {
-		p.add("", "create user "+user, func(ctx context.Context) error {
-			return p.m.run(ctx, "/bin/sh", "-c", addUserScript, "sh", user, group)
-		})
-	}
-	return nil
 }
 
 // accountScript prints whether user $1 and group $2 exist. The other scripts create them, with the tools of shadow-utils
@@ -171,61 +121,25 @@ if command -v useradd >/dev/null; then exec useradd --system --gid "$2" --home-d
 exec adduser -S -D -H -h /nonexistent -s $shell -G "$2" "$1"`
 )
 
-// planned reports whether the plan already has a change with that text.
-func (p *planner) planned(what string) bool {
-	return slices.ContainsFunc(p.out.Changes, func(c Change) bool { return c.What == what })
-}
-
 // directories plans the server's directories, and marks those for data with the server's name.
-func (p *planner) directories(ctx context.Context, v inventory.Server) error {
-	user, group := p.m.owner(v)
-	data := transport.FileMeta{Mode: 0o750, Owner: user, Group: group}
-	wanted := []struct {
-		dir  string
-		meta transport.FileMeta
-	}{{v.Paths.ConfDir, p.confMeta(v)}, {v.Paths.LogDir, data}}
-	for _, d := range datadir.Of(v) {
-		wanted = append(wanted, struct {
-			dir  string
-			meta transport.FileMeta
-		}{d, data})
+func (p *planner) directories(v inventory.Server) {
+	p.directory(v, v.Paths.ConfDir, p.confMeta(v))
+	for _, dir := range append([]string{v.Paths.LogDir}, datadir.Of(v)...) {
+		p.directory(v, dir, p.m.metaFor(v, 0o750))
 	}
-	for _, w := range wanted {
-		if err := p.directory(ctx, v, w.dir, w.meta); err != nil {
-			return err
-		}
+	for _, dir := range datadir.Of(v) {
+		p.markData(v, dir)
 	}
-	for _, d := range datadir.Of(v) {
-		if err := p.markData(ctx, v, d); err != nil {
-			return err
-		}
-	}
-	return p.auditFolder(ctx, v)
+	p.auditFolder(v)
 }
 
-func (p *planner) directory(ctx context.Context, v inventory.Server, dir string, meta transport.FileMeta) error {
-	info, err := p.stat(ctx, dir)
-	if err != nil {
-		return err
+// directory plans a directory with this mode and owner.
+func (p *planner) directory(v inventory.Server, dir string, meta transport.FileMeta) {
+	if info := p.m.stat(dir); info == nil || p.m.lockDirs.Has(dir) {
+		p.add(v.Name, fmt.Sprintf("create directory %s (mode %04o%s)", dir, meta.Mode, ownedBy(meta)), doMakeDir(dir, meta)).is(createsDir, dir)
+	} else if info.Target == "" { // a symbolic link was made by the administrator; do not change its target
+		p.meta(v.Name, dir, meta)
 	}
-	if p.m.lockDirs.Has(dir) {
-		info = nil
-	}
-	if info != nil && info.Target != "" { // a symbolic link was made by the administrator; do not change its target
-		return nil
-	}
-	if info != nil {
-		p.meta(v.Name, dir, *info, meta)
-		return nil
-	}
-	p.add(v.Name, fmt.Sprintf("create directory %s (mode %04o%s)", dir, meta.Mode, ownedBy(meta)), func(ctx context.Context) error {
-		if err := p.m.host.MkdirAll(ctx, dir, meta); err != nil {
-			return err
-		}
-		delete(p.m.lockDirs, dir)
-		return p.m.host.SetMeta(ctx, dir, meta) // the lock may have created it in the meantime
-	})
-	return nil
 }
 
 func ownedBy(meta transport.FileMeta) string {
@@ -237,38 +151,19 @@ func ownedBy(meta transport.FileMeta) string {
 
 // markData plans a file in a data directory that names its server. A later run recognizes the data by it if the
 // configuration is gone. Existing files of another owner are given to the server's account.
-func (p *planner) markData(ctx context.Context, v inventory.Server, dir string) error {
-	mark := datadir.MarkFile(dir)
+func (p *planner) markData(v inventory.Server, dir string) {
 	defer p.markLater(v, dir, len(p.out.Changes))
-	changes, err := p.file(ctx, v.Name, mark, datadir.Mark(v), transport.FileMeta{Mode: 0o644})
-	if err != nil || !changes {
-		return err
-	}
+	mark := datadir.MarkFile(dir)
 	user, group := p.m.owner(v)
-	entries, err := p.m.host.ReadDir(ctx, dir)
-	if err != nil || user == "" {
-		return nil // the directory does not exist yet, or the login user is the server's account
+	foreign := func(e transport.FileInfo) bool { return e.Owner != user && e.Name != path.Base(mark) }
+	if p.file(v.Name, mark, datadir.Mark(v), transport.FileMeta{Mode: 0o644}) && user != "" && slices.ContainsFunc(p.m.list(dir), foreign) {
+		p.add(v.Name, fmt.Sprintf("give the files in %s to %s:%s", dir, user, group), doRun("chown", "-RH", user+":"+group, dir))
 	}
-	foreign := slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return e.Owner != user && e.Name != path.Base(mark) })
-	if foreign {
-		p.add(v.Name, fmt.Sprintf("give the files in %s to %s:%s", dir, user, group), func(ctx context.Context) error {
-			return p.m.run(ctx, "chown", "-RH", user+":"+group, dir)
-		})
-	}
-	return nil
 }
 
 // configuration plans zoo.cfg.
-func (p *planner) configuration(ctx context.Context, v inventory.Server) error {
-	text, err := p.state.zooCfg(v)
-	if err != nil {
-		return err
-	}
-	if text, err = p.serverVersion(ctx, v, text); err != nil {
-		return err
-	}
-	p.rewritten[v.Name], err = p.file(ctx, v.Name, v.ConfigFile(), text, p.configMeta(v))
-	return err
+func (p *planner) configuration(v inventory.Server) {
+	p.rewritten[v.Name] = p.file(v.Name, v.ConfigFile(), p.serverVersion(v, p.zooCfg(v, 0)), p.configMeta(v))
 }
 
 // confMeta returns mode and owner of the directory of zoo.cfg.
@@ -289,10 +184,7 @@ func (p *planner) configMeta(v inventory.Server) transport.FileMeta {
 	return transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
 }
 
-// zooCfg returns the zoo.cfg of a server before the server changes it.
-func (es *ensembleState) zooCfg(v inventory.Server) ([]byte, error) { return es.zooCfgAt(v, 0) }
-
-// zooCfgAt is zooCfg for a stage of the plan: see [planner.later].
+// zooCfgAt returns the zoo.cfg of a server in a stage of the plan, before the server changes it.
 func (es *ensembleState) zooCfgAt(v inventory.Server, stage int) ([]byte, error) {
 	if err := v.Need(); err != nil {
 		return nil, err
@@ -323,18 +215,15 @@ func (es *ensembleState) zooCfgAt(v inventory.Server, stage int) ([]byte, error)
 }
 
 // id plans the file myid.
-func (p *planner) id(ctx context.Context, v inventory.Server) error {
-	user, group := p.m.owner(v)
-	_, err := p.file(ctx, v.Name, path.Join(v.Paths.DataDir, "myid"), templates.MyID(v.ID),
-		transport.FileMeta{Mode: 0o644, Owner: user, Group: group})
-	return err
+func (p *planner) id(v inventory.Server) {
+	p.file(v.Name, path.Join(v.Paths.DataDir, "myid"), templates.MyID(v.ID), p.m.metaFor(v, 0o644))
 }
 
 // profileFile sets PATH and ZooKeeper's variables for every user of a host.
 const profileFile = "/etc/profile.d/zkctl.sh"
 
 // profile plans that file, unless it is that of another ensemble on the host.
-func (p *planner) profile(ctx context.Context) error {
+func (p *planner) profile() {
 	var servers []inventory.Paths
 	for _, v := range p.m.servers {
 		if *v.Service.Profile {
@@ -342,22 +231,19 @@ func (p *planner) profile(ctx context.Context) error {
 		}
 	}
 	if len(servers) == 0 {
-		return nil
+		return
 	}
-	text, err := hostfile.Read(ctx, p.m.host, profileFile)
-	if err != nil {
-		return err
-	}
+	text := p.m.read(profileFile)
 	for _, in := range p.gate.neighbours(p.m) {
 		if strings.Contains(string(text), in.ConfDir+"/zoo.cfg") {
-			return nil
+			return
 		}
 	}
-	return p.writeProfile(ctx, servers)
+	p.writeProfile(servers)
 }
 
 // writeProfile plans a profile with the programs of the servers, and the zoo.cfg of the first one.
-func (p *planner) writeProfile(ctx context.Context, servers []inventory.Paths) error {
+func (p *planner) writeProfile(servers []inventory.Paths) {
 	// Apache's scripts join ZOOCFG to ZOOCFGDIR. The path in Config shows to which ensemble the file belongs.
 	profile := templates.Profile{Config: path.Join(servers[0].ConfDir, "zoo.cfg"), Environment: []templates.Variable{
 		{Name: "ZOOCFGDIR", Value: servers[0].ConfDir}, {Name: "ZOOCFG", Value: "zoo.cfg"},
@@ -370,27 +256,8 @@ func (p *planner) writeProfile(ctx context.Context, servers []inventory.Paths) e
 			profile.Dirs = append(profile.Dirs, dir)
 		}
 	}
-	text, err := profile.Render()
-	if err != nil {
-		return err
-	}
-	_, err = p.file(ctx, "", profileFile, text, transport.FileMeta{Mode: 0o644})
-	return err
+	p.render("", profileFile, profile.Render)
 }
 
 // purgeName returns the name of the purge's unit, timer and cron file.
 func purgeName(v inventory.Server) string { return v.Service.Name + "-purge" }
-
-func (m *machine) purgeJob(v inventory.Server) (templates.Purge, error) {
-	calendar, err1 := v.Purge.Schedule.OnCalendar()
-	cron, err2 := v.Purge.Schedule.Cron()
-	if err := cmp.Or(err1, err2); err != nil {
-		return templates.Purge{}, err
-	}
-	return templates.Purge{
-		Name: purgeName(v), Description: "Purge of ZooKeeper server " + v.Name + " (zkctl)",
-		Binary: v.Paths.Binary, ConfigFile: ConfigOf(v), Keep: v.Purge.Keep, User: v.Service.User, Group: v.Service.Group,
-		Writable: slices.Compact(append(datadir.Of(v), v.Paths.LogDir)), OnCalendar: calendar, Cron: cron, RandomDelay: time.Duration(v.Purge.RandomDelay),
-		LogFile: path.Join(v.Paths.LogDir, "purge.log"), KeepFor: time.Duration(v.Purge.KeepFor),
-	}, nil
-}

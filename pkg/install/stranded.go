@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
-	"github.com/zkctl/zkctl/pkg/install/internal/acltree"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -17,25 +15,21 @@ import (
 // namedZnodes is the most subtrees that a message names.
 const namedZnodes = 20
 
-// guardZnodes names the znodes that the plan would leave to logins that no longer exist, without a super user to repair them.
+// znodes names the znodes that the plan would leave to logins that no longer exist, without a super user to repair them.
 // Unless that is allowed, it makes the plan stop before its first change.
-func (s *Session) guardZnodes(ctx context.Context, plan *Plan) {
-	a := s.state.auth
-	if a == nil || a.goal.Clients != authplan.Off && a.clients.SuperUser != "" || repairsByHand(s.hosts.servers[0].Config) {
-		return
+func (j judge) znodes() error {
+	plan := j.plan
+	a := j.state.auth
+	if a == nil || a.goal.Clients != authplan.Off && a.clients.SuperUser != "" || repairsByHand(j.hosts.servers[0].Config) {
+		return nil
 	}
-	creds, loses := a.formerLogin(s.state.serving)
+	creds, loses := a.formerLogin(j.state.serving)
 	if !loses {
-		return
+		return nil
 	}
-	var paths []string
-	c, _, err := s.prober.client(ctx, creds)
-	if err == nil {
-		paths, err = acltree.Stranded(ctx, c, func(user string) bool { return a.clients.Kerberos || a.clients.User(user).Name != "" })
-		_ = c.Close() // if that fails, the session expires
-	}
+	paths, err := j.prober.stranded(creds, a.clients)
 	if len(paths) > namedZnodes {
-		paths = append(paths[:namedZnodes], fmt.Sprintf("and %d more", len(paths)-namedZnodes))
+		paths = append(paths[:namedZnodes:namedZnodes], fmt.Sprintf("and %d more", len(paths)-namedZnodes))
 	}
 	var what string
 	switch {
@@ -44,14 +38,15 @@ func (s *Session) guardZnodes(ctx context.Context, plan *Plan) {
 	case len(paths) > 0:
 		what = "without the logins that are removed, nobody could change the ACLs of " + strings.Join(paths, ", ")
 	default:
-		return
+		return nil
 	}
-	if plan.Notes = append(plan.Notes, what); !s.opts.AllowLockout {
-		plan.guard = func(context.Context) error {
+	if plan.Notes = append(plan.Notes, what); !j.opts.AllowLockout {
+		plan.guard = doHere(func() error {
 			return &problem.Problem{Op: "change the logins", Err: errors.New("stopped, because " + what),
 				Do: "keep the logins and auth.superUser, and first install auth.acls that open these znodes, such as world:anyone:cdrwa. To go on anyway, run zkctl install --allow-lockout"}
-		}
+		})
 	}
+	return nil
 }
 
 // repairsByHand reports whether the operator's own settings keep logins, or a way around the ACLs.

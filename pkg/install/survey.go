@@ -24,8 +24,8 @@ func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, 
 	defer func() { err = errors.Join(err, s.Close()) }()
 	forget := s.hosts.prefetch(ctx)
 	if err = s.gate.identify(ctx); err == nil {
-		if err = s.gate.compare(job{}); err == nil {
-			err = cmp.Or(s.gate.admit(ctx, job{}), s.hosts.checkEngines(ctx))
+		if err = s.gate.compare(intent{}); err == nil {
+			err = cmp.Or(s.gate.admit(ctx, intent{}), s.hosts.decide(ctx, s.hosts.checkEngines))
 		}
 	}
 	if forget(); err != nil {
@@ -72,9 +72,9 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	defer func() { err = errors.Join(err, s.Close()) }()
 	defer s.hosts.prefetch(ctx)()
 	if err = s.gate.identify(ctx); err == nil {
-		if err = s.gate.compare(job{}); err == nil {
-			_, err = s.gate.verdict(job{})
-			err = cmp.Or(err, s.hosts.checkEngines(ctx))
+		if err = s.gate.compare(intent{}); err == nil {
+			_, err = s.gate.verdict(intent{})
+			err = cmp.Or(err, s.hosts.decide(ctx, s.hosts.checkEngines))
 		}
 	}
 	if errors.Is(err, ErrMismatch) || errors.Is(err, ErrOutdated) {
@@ -84,50 +84,39 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 		return v, err
 	}
 	if v.Undone, v.Source = s.gate.undone, s.gate.identity.Source(); v.Refusal == nil {
-		if v.Missing, err = s.gate.missingData(ctx); err == nil {
-			v.OtherHistory, err = s.otherHistories(ctx)
-			v.LoginsDiffer = s.state.differentLogins(ctx)
+		err = s.hosts.decide(ctx, s.state.readHosts, func() { v.Missing, v.LoginsDiffer = s.gate.missingData(), s.state.differentLogins() })
+		if err == nil {
+			v.OtherHistory = s.otherHistories(ctx)
 		}
 	}
 	if err == nil && !errors.Is(v.Refusal, ErrMismatch) {
-		err = s.gate.findUnfinished(ctx, &v)
+		err = s.hosts.decide(ctx, func() { s.gate.findUnfinished(&v) })
 	}
 	return v, err
 }
 
 // otherHistories describes the stopped servers that package safety would not start with their data. It asks the servers only
 // if the hosts have several histories.
-func (s *Session) otherHistories(ctx context.Context) (map[string]string, error) {
-	s.state.found = make(map[string]hostState)
+func (s *Session) otherHistories(ctx context.Context) map[string]string {
 	histories := make(map[uint64]bool)
-	for _, m := range s.hosts.reached() {
-		for _, v := range m.servers {
-			h, err := m.readServer(ctx, v)
-			if err != nil {
-				return nil, err
-			}
-			if s.state.found[v.Name] = h; h.history != 0 {
-				histories[h.history] = true
-			}
-		}
+	for _, h := range s.state.found {
+		histories[h.history] = true
 	}
-	if len(histories) < 2 {
-		return nil, nil
+	if delete(histories, 0); len(histories) < 2 {
+		return nil
 	}
-	if err := s.state.compareRestored(ctx); err != nil {
-		return nil, err
-	}
-	facts, refused := s.facts(ctx), make(map[string]string)
+	s.prober.survey(ctx, &s.gate.identity, s.opts.StartEmpty)
+	facts, refused := s.state.servers, make(map[string]string)
 	for _, f := range facts {
 		if a := safety.Check(facts, safety.Step{Kind: safety.Start, Servers: []string{f.Name}}); !a.Safe() && f.Data == safety.Held && !f.Runs {
 			refused[f.Name] = a.Why
 		}
 	}
-	return refused, nil
+	return refused
 }
 
 // missingData describes the servers whose file system is missing. If no server has data, it describes all that had some.
-func (ad *admission) missingData(ctx context.Context) (map[string]string, error) {
+func (ad *admission) missingData() map[string]string {
 	missing, emptied := make(map[string]string), make(map[string]string)
 	held := len(ad.hosts.reached()) < len(ad.hosts.connected()) // the data may be on the others
 	for _, m := range ad.hosts.reached() {
@@ -136,18 +125,9 @@ func (ad *admission) missingData(ctx context.Context) (map[string]string, error)
 				held = true
 				continue
 			}
-			_, current, err := m.installedAs(ctx, v)
-			if err != nil {
-				return nil, err
-			}
-			files, err := datadir.List(ctx, m.host, datadir.Of(current))
-			if err != nil {
-				return nil, err
-			}
-			process, err := m.process(ctx, current)
-			if err != nil {
-				return nil, err
-			}
+			_, current := m.installedAs(v)
+			files := m.dataFiles(datadir.Of(current))
+			process := m.process(current)
 			if held = held || files.Data != safety.None || process.PID != 0; process.PID != 0 {
 				continue // it has the data in memory, and reports that itself
 			}
@@ -159,7 +139,7 @@ func (ad *admission) missingData(ctx context.Context) (map[string]string, error)
 		}
 	}
 	if held {
-		return missing, nil
+		return missing
 	}
-	return emptied, nil
+	return emptied
 }

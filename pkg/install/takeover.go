@@ -1,12 +1,9 @@
 package install
 
 import (
-	"context"
-	"fmt"
 	"net/netip"
 	"path"
 	"slices"
-	"sync"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
@@ -17,47 +14,23 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
-// takeOvers compares the inventory with each installation that a server would take over. reported has the data
-// directories, by machine, that the user already has to decide on.
-func (od *oldData) takeOvers(ctx context.Context, reported map[*machine][]string) ([]Finding, error) {
-	results := make(map[*machine][]Finding)
-	var mu sync.Mutex
-	err := od.hosts.each(ctx, od.hosts.machines, func(ctx context.Context, m *machine) error {
-		for _, v := range m.servers {
-			found, err := od.takeOver(ctx, m, v, reported[m])
-			if err != nil {
-				return fmt.Errorf("read the old installation on %s: %w", v.Name, err)
-			}
-			mu.Lock()
-			results[m] = append(results[m], found...)
-			mu.Unlock()
-		}
-		return nil
-	})
-	var out []Finding
-	for _, m := range od.hosts.machines {
-		out = append(out, results[m]...)
+// takeOvers compares the inventory with each installation that a server of the machine would take over.
+func (od *oldData) takeOvers(m *machine) (out []Finding) {
+	for _, v := range m.servers {
+		m.during("read the old installation on", v.Name, func() { out = append(out, od.takeOver(m, v)...) })
 	}
-	return out, err
+	return out
 }
 
-func (od *oldData) takeOver(ctx context.Context, m *machine, v inventory.Server, reported []string) ([]Finding, error) {
-	if takes, err := od.takesOver(ctx, m, v); err != nil || !takes {
-		return nil, err
+func (od *oldData) takeOver(m *machine, v inventory.Server) []Finding {
+	if !od.takesOver(m, v) {
+		return nil
 	}
 	found := od.state.found[v.Name]
-	host, err := oldinstall.Reader{Host: m.on(), Server: v, Servers: od.hosts.servers, Config: found.conf.file, Runs: found.runs}.Read(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if host.Names, host.Own, err = od.resolveOld(ctx, m, host); err != nil {
-		return nil, err
-	}
-	text, err := od.state.zooCfg(v)
-	if err != nil {
-		return nil, err
-	}
-	wanted := takeover.Wanted{Server: v, Servers: od.hosts.servers, ZooCfg: text, Ignored: slices.Concat(od.ignored, reported)}
+	host := ask(m, "old installation "+v.Name, oldinstall.Reader{Host: m.on(), Server: v, Servers: od.hosts.servers, Config: found.conf.file, Runs: found.runs}.Read)
+	host.Names, host.Own = m.resolveOld(od.hosts.servers, host)
+	text := od.zooCfg(v, 0)
+	wanted := takeover.Wanted{Server: v, Servers: od.hosts.servers, ZooCfg: text, Ignored: slices.Concat(od.opts.IgnoreData, od.reported[m])}
 	wanted.OthersEmpty = !slices.ContainsFunc(od.hosts.servers, func(o inventory.Server) bool {
 		return o.Name != v.Name && od.state.found[o.Name].Data != safety.None
 	})
@@ -72,43 +45,35 @@ func (od *oldData) takeOver(ctx context.Context, m *machine, v inventory.Server,
 	if len(out) == 0 {
 		out = append(out, Finding{Host: v.Name, Check: "old installation", Outcome: Pass, Detail: "the inventory matches it"})
 	}
-	return out, nil
+	return out
 }
 
 // takesOver reports whether a server would start in the place of one that zkctl did not install. This does not depend
 // on Options.TakeOver alone, so that a plan without it shows all that is wrong at once.
-func (od *oldData) takesOver(ctx context.Context, m *machine, v inventory.Server) (bool, error) {
+func (od *oldData) takesOver(m *machine, v inventory.Server) bool {
 	h := od.state.found[v.Name]
 	installed := false
 	if h.conf.file != "" {
-		text, err := hostfile.Read(ctx, m.host, h.conf.file)
-		if err != nil {
-			return false, err
-		}
+		text := m.read(h.conf.file)
 		if installed = hostfile.WrittenByZkctl(text); !installed {
-			return true, nil
+			return true
 		}
 	}
 	for _, dir := range datadir.Of(v) {
 		if installed && slices.Contains(h.conf.dirs(), dir) {
 			continue
 		}
-		mark, err := hostfile.Stat(ctx, m.host, datadir.MarkFile(dir))
-		if err != nil {
-			return false, err
-		}
-		files, err := hostfile.Stat(ctx, m.host, path.Join(dir, "version-2"))
-		if err != nil || mark == nil && files != nil {
-			return err == nil, err
+		if !m.anyExists(datadir.MarkFile(dir)) && m.anyExists(path.Join(dir, "version-2")) {
+			return true
 		}
 	}
-	return od.takeOverAsked && !installed, nil
+	return od.opts.TakeOver && !installed
 }
 
 // resolveOld resolves the names of the old and the new members on a machine, and returns its own addresses.
-func (od *oldData) resolveOld(ctx context.Context, m *machine, h takeover.Host) (map[string][]netip.Addr, []netip.Addr, error) {
+func (m *machine) resolveOld(servers []inventory.Server, h takeover.Host) (map[string][]netip.Addr, []netip.Addr) {
 	var members []config.Server
-	for _, v := range od.hosts.servers {
+	for _, v := range servers {
 		members = append(members, Member(v))
 	}
 	for _, c := range h.Configs {
@@ -125,7 +90,6 @@ func (od *oldData) resolveOld(ctx context.Context, m *machine, h takeover.Host) 
 			}
 		}
 	}
-	out, err := m.output(ctx, append([]string{"/bin/sh", "-c", addressScript, "sh"}, names...)...)
-	known := parseAddresses(out)
-	return known.names, known.own, err
+	known := parseAddresses(m.script(addressScript, names...))
+	return known.names, known.own
 }

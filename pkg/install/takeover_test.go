@@ -55,10 +55,8 @@ func TestReadOldInstallation(t *testing.T) {
 			s := session(t, localInventory(t, dir, 2, []int{1, 2, 3, 4, 5, 6}, ""), func(o *Options) {
 				o.Binary, o.TakeOver, o.Only = smallBinary(t, "a program"), true, []string{"zk1"}
 			})
-			if err := s.state.readHosts(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			findings, err := s.oldData().takeOvers(t.Context(), nil)
+			findings, err := s.Preflight(t.Context())
+			findings = slices.DeleteFunc(findings, func(f Finding) bool { return f.Check != "old installation" })
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,12 +1,10 @@
 package install
 
 import (
-	"context"
 	"path"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
@@ -24,7 +22,7 @@ func plainPort(v inventory.Server) int {
 func TLSFiles(v inventory.Server) tlsconf.Files { return probe.TLSFiles(v) }
 
 // certificates checks that the files named by ssl.* keys exist on the machine. The user has to copy them there.
-func (i *inspector) certificates(ctx context.Context) error {
+func (i *inspector) certificates() {
 	for _, v := range i.m.servers {
 		before, named := len(i.out), 0
 		for _, c := range v.Config {
@@ -32,10 +30,7 @@ func (i *inspector) certificates(ctx context.Context) error {
 				continue
 			}
 			named++
-			info, err := hostfile.Stat(ctx, i.m.host, c.Value)
-			if err != nil {
-				return err
-			}
+			info := i.m.stat(c.Value)
 			if info == nil {
 				i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s is not there", c.Key, c.Value)
 			}
@@ -44,7 +39,6 @@ func (i *inspector) certificates(ctx context.Context) error {
 			i.pass(v.Name, "the %d files named by ssl.* keys exist", named)
 		}
 	}
-	return nil
 }
 
 // isManagedFile reports whether zkctl creates a file that zoo.cfg names.

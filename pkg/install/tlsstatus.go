@@ -15,7 +15,6 @@ import (
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 )
 
@@ -47,20 +46,23 @@ type ServerTLS struct {
 // renewCommand is the advice for certificates that expire.
 const renewCommand = "zkctl tls rotate --due"
 
-// certifier returns a certifier that has not read the authority yet.
-func (s *Session) certifier() *certifier {
-	return &certifier{events: s.events, hosts: s.hosts, state: s.state, prober: s.prober}
-}
-
 // TLS reads the TLS settings and the certificates of the servers.
 func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 	defer s.events.quietly(PhasePlan, "", "read the certificates")()
 	defer s.hosts.prefetch(ctx)()
-	out := TLSStatus{Managed: s.hosts.servers[0].TLS.IsManaged(), Authorities: s.hosts.servers[0].TLS.Servers.Authorities, Servers: []ServerTLS{}, Warnings: []string{}}
-	certs := s.certifier()
-	if err := cmp.Or(s.state.readHosts(ctx), certs.openAuthority(ctx)); err != nil {
-		return out, err
+	var out TLSStatus
+	err := s.hosts.decide(ctx, s.state.readHosts)
+	if err == nil {
+		err = s.hosts.decide(ctx, func() { out = tlsStatus(s.inputs()) })
 	}
+	return out, err
+}
+
+// tlsStatus describes the TLS settings and the certificates of the servers.
+func tlsStatus(in inputs) TLSStatus {
+	out := TLSStatus{Managed: in.hosts.servers[0].TLS.IsManaged(), Authorities: in.hosts.servers[0].TLS.Servers.Authorities, Servers: []ServerTLS{}, Warnings: []string{}}
+	certs := newCertifier(in)
+	certs.openAuthority()
 	if a := certs.authority; a != nil {
 		out.Authority, out.Expires = a.Dir, &a.Cert.NotAfter
 		certs.checkAuthority(&out)
@@ -70,14 +72,14 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 			out.warn("%v", err)
 		}
 	}
-	installs := s.hosts.managedTLS()
-	for _, v := range s.hosts.servers {
-		if _, ok := s.state.found[v.Name]; !ok {
+	installs := in.hosts.managedTLS()
+	for _, v := range in.hosts.servers {
+		if _, ok := in.state.found[v.Name]; !ok {
 			out.warn("%s cannot be reached", v.Name)
 			continue
 		}
-		row := s.state.tlsOf(v)
-		if !installs && s.state.found[v.Name].usesManaged() || installs && row.Between != "TLS" && len(s.hosts.servers) > 1 {
+		row := in.state.tlsOf(v)
+		if !installs && in.state.found[v.Name].usesManaged() || installs && row.Between != "TLS" && len(in.hosts.servers) > 1 {
 			out.warn("%s is not as the inventory says: zkctl install", v.Name)
 		}
 		check := certs.checkOwnFiles
@@ -87,32 +89,28 @@ func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
 			check = certs.checkCopiedFiles
 		}
 		warnings := len(out.Warnings)
-		if err := check(ctx, &out, &row, v); err != nil {
-			return out, err
-		}
-		if len(out.Warnings) == warnings && row.Expires != nil && tlsplan.HasInvalidCertificate(s.prober.status(ctx, v)) {
+		check(&out, &row, v)
+		if len(out.Warnings) == warnings && row.Expires != nil && in.prober.usesInvalidCertificate(v) {
 			out.warn("%s still uses a certificate that is not valid: zkctl status says which", v.Name)
 		}
 		out.Servers = append(out.Servers, row)
 	}
-	return out, certs.checkReplacement(ctx, &out)
+	certs.checkReplacement(&out)
+	return out
 }
 
 // checkReplacement adds the stage of a replacement of the authority, and what to do next.
-func (cf *certifier) checkReplacement(ctx context.Context, out *TLSStatus) error {
+func (cf *certifier) checkReplacement(out *TLSStatus) {
 	a := cf.authority
 	if a == nil || a.Stage() == 0 {
-		return nil
+		return
 	}
 	if cf.fromHost {
 		out.warn("the servers trust %d authorities; if a replacement has begun, finish it where %s is", len(a.Trusted()), a.Dir)
-		return nil
+		return
 	}
 	out.Replacement = map[authority.Step]string{authority.Add: "added", authority.Switch: "switched"}[a.Stage()]
-	servers, err := cf.holders(ctx, true)
-	if err != nil {
-		return err
-	}
+	servers := cf.holders(true)
 	state, next := "is done", afterStep(a.Stage(), a.Dir)
 	if len(cf.hosts.away) > 0 {
 		state, next = "may not be finished", "run zkctl tls status again when all hosts can be reached"
@@ -124,31 +122,25 @@ func (cf *certifier) checkReplacement(ctx context.Context, out *TLSStatus) error
 		}
 	}
 	out.warn("the authority is being replaced, and step %d of 3 %s: %s", a.Stage(), state, next)
-	return nil
 }
 
 // checkCopiedFiles checks the operator's own certificate on the host of a server, and compares it with the files here.
-func (cf *certifier) checkCopiedFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
+func (cf *certifier) checkCopiedFiles(out *TLSStatus, row *ServerTLS, v inventory.Server) {
 	if !cf.state.found[v.Name].usesManaged() {
 		out.warn("%s has no certificate: zkctl install", v.Name)
-		return nil
+		return
 	}
-	if err := cf.checkOwnFiles(ctx, out, row, v); err != nil || cf.ownAuthorities == nil {
-		return err
+	if cf.checkOwnFiles(out, row, v); cf.ownAuthorities == nil {
+		return
 	}
-	own, err := cf.readOwn(v)
-	if err != nil {
-		out.warn("%v", err)
-		return nil
+	own, unfit := cf.readOwn(v)
+	if unfit != nil {
+		out.warn("%v", unfit)
+		return
 	}
-	there, err := own.isOn(ctx, cf.hosts.machineOf(v.Name), v)
-	if err != nil {
-		return err
-	}
-	trusted, err := cf.trustedBy(ctx, v)
+	there := own.isOn(cf.hosts.machineOf(v.Name), v)
+	trusted := cf.trustedBy(v)
 	switch cert := own.chain[0]; {
-	case err != nil:
-		return err
 	case !there:
 		out.warn("%s does not have the certificate in %s: zkctl tls rotate", v.Name, v.TLS.Servers.Cert)
 	case !slices.EqualFunc(trusted, cf.ownAuthorities, (*x509.Certificate).Equal):
@@ -156,7 +148,6 @@ func (cf *certifier) checkCopiedFiles(ctx context.Context, out *TLSStatus, row *
 	case authority.Due(cert, cf.events.now()):
 		out.warn("the certificate of %s expires on %s: put a new one into %s, and run zkctl tls rotate", v.Name, tlsplan.Day(cert.NotAfter), v.TLS.Servers.Cert)
 	}
-	return nil
 }
 
 func (t *TLSStatus) warn(format string, args ...any) {
@@ -201,21 +192,18 @@ func (es *ensembleState) tlsOf(v inventory.Server) ServerTLS {
 }
 
 // checkManagedFiles checks the files of managed TLS on the host of a server.
-func (cf *certifier) checkManagedFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
+func (cf *certifier) checkManagedFiles(out *TLSStatus, row *ServerTLS, v inventory.Server) {
 	m := cf.hosts.machineOf(v.Name)
-	if store, err := hostfile.Stat(ctx, m.host, storeOf(v)); err != nil || store == nil {
+	if store := m.stat(storeOf(v)); store == nil {
 		if cf.state.found[v.Name].usesManaged() {
 			row.Fault = storeOf(v) + " is missing"
 		}
 		out.warn("%s has no certificate: zkctl install", v.Name)
-		return err
+		return
 	}
-	cert, fault, err := cf.storedCertificate(ctx, m, v)
-	if err != nil {
-		return err
-	}
+	cert, fault := cf.storedCertificate(m, v)
 	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
-	trusted, err := hostfile.Read(ctx, m.host, file)
+	trusted := m.read(file)
 	has := authority.ParseCerts(trusted)
 	if cf.shares(has) && !cf.fromHost {
 		if cf.authority.Missed(has) {
@@ -225,38 +213,31 @@ func (cf *certifier) checkManagedFiles(ctx context.Context, out *TLSStatus, row 
 		}
 	}
 	switch {
-	case err != nil:
-		return err
 	case cf.authority != nil && !cf.shares(has):
 		fault = file + " is not the certificate of the authority in " + cf.authority.Dir
 	case fault == "" && tlsplan.Uncovered(v, cert):
 		fault = "it is not valid for " + strings.Join(tlsplan.Names(v), " and ")
 	case fault == "" && cf.state.found[v.Name].usesManaged(): // the server's account must be able to read them
 		c := candidate{v: v, program: v.Paths.Binary}
-		if err := m.readReadiness(ctx, &c); err != nil {
-			return err
-		}
+		m.readReadiness(&c)
 		if c.report.TLS && cf.events.now().Before(cert.NotAfter) {
 			fault = c.report.Fault
 		}
 	}
 	if row.Fault = fault; fault != "" {
 		out.warn("the certificate of %s cannot be used (%s): %s", v.Name, fault, renewCommand)
-		return nil
+		return
 	}
 	cf.checkExpiry(out, row, cert)
-	return nil
 }
 
 // checkOwnFiles checks the keys and certificates of a server that zkctl did not create.
-func (cf *certifier) checkOwnFiles(ctx context.Context, out *TLSStatus, row *ServerTLS, v inventory.Server) error {
+func (cf *certifier) checkOwnFiles(out *TLSStatus, row *ServerTLS, v inventory.Server) {
 	if found := cf.state.found[v.Name].conf.tls; found.Store == "" && found.Clients == "" {
-		return nil
+		return
 	}
 	c := candidate{v: v, program: v.Paths.Binary}
-	if err := cf.hosts.machineOf(v.Name).readReadiness(ctx, &c); err != nil {
-		return err
-	}
+	cf.hosts.machineOf(v.Name).readReadiness(&c)
 	if c.report.TLS {
 		row.Fault = c.report.Fault
 	}
@@ -277,7 +258,6 @@ func (cf *certifier) checkOwnFiles(ctx context.Context, out *TLSStatus, row *Ser
 		}
 		out.warn("the certificate of %s cannot be used (%s): %s", v.Name, row.Fault, do)
 	}
-	return nil
 }
 
 // checkExpiry adds the expiry date of a server's certificate, and warns if it must be renewed.
@@ -297,5 +277,5 @@ func (s *Session) PlanCertificates(ctx context.Context, onlyDue bool) (Plan, err
 	if !s.hosts.managedTLS() {
 		return Plan{}, errNotManaged("renew the certificates")
 	}
-	return s.plan(ctx, job{steps: []step{{certificateStep, eachServer((*planner).certificate)}}, mode: mode{rotates: true, renewAll: !onlyDue}})
+	return s.plan(ctx, certificateJob(mode{renewAll: !onlyDue}))
 }

@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -39,24 +38,22 @@ func parseTraits(out string) *traits {
 
 // readTraits reads the traits of the machines once per session. It skips machines without systemd whose servers have no
 // peers on other machines, because nothing depends on their traits.
-func (fl *fleet) readTraits(ctx context.Context) error {
-	return fl.each(ctx, fl.machines, func(ctx context.Context, m *machine) error {
+func (fl *fleet) readTraits() {
+	for _, m := range fl.machines {
 		remote := slices.ContainsFunc(m.servers, fl.hasRemotePeer)
 		if m.traits != nil || !remote && !m.facts.Systemd {
-			return nil
+			continue
 		}
-		argv := []string{"/bin/sh", "-c", systemScript + addressScript, "sh"}
+		var names []string
 		for _, o := range fl.servers {
-			if _, err := netip.ParseAddr(o.Address); err != nil && remote && !slices.Contains(argv, o.Address) {
-				argv = append(argv, o.Address)
+			if _, err := netip.ParseAddr(o.Address); err != nil && remote && !slices.Contains(names, o.Address) {
+				names = append(names, o.Address)
 			}
 		}
-		out, err := m.output(ctx, argv...)
-		if err == nil {
+		if out := m.script(systemScript+addressScript, names...); m.sure() {
 			m.traits = parseTraits(out)
 		}
-		return err
-	})
+	}
 }
 
 // hasRemotePeer reports whether a server on another machine connects to this one.

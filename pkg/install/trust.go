@@ -16,7 +16,6 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -33,7 +32,7 @@ func (s *Session) PlanAuthority(ctx context.Context, which authority.Step) (plan
 	case !tls.IsManaged():
 		return Plan{}, "", errNotManaged("replace the authority of the certificates")
 	}
-	plan, err = s.plan(ctx, job{steps: []step{{certificateStep, eachServer((*planner).certificate)}}, mode: mode{rotates: true, authority: which}})
+	plan, err = s.plan(ctx, certificateJob(mode{authority: which}))
 	if err != nil {
 		return plan, "", err
 	}
@@ -70,74 +69,63 @@ func ownSteps(tls inventory.TLS) string {
 }
 
 // prepare reads the source of the certificates, and refuses a plan after which servers would not trust each other.
-func (cf *certifier) prepare(ctx context.Context, how mode) error {
+func (cf *certifier) prepare(how mode) {
 	if !cf.hosts.managedTLS() {
-		return nil
+		return
 	}
 	if cf.hosts.servers[0].TLS.IsOwn() {
-		return cf.prepareOwn(ctx)
+		cf.prepareOwn()
+		return
 	}
-	if err := cf.openAuthority(ctx); err != nil {
-		return err
-	}
+	cf.openAuthority()
 	a := cf.authority
 	switch {
 	case a == nil && how.authority != 0:
-		return &problem.Problem{Op: "replace the certificate authority", Err: errors.New("there is none yet"), Do: "zkctl install"}
+		cf.fail(&problem.Problem{Op: "replace the certificate authority", Err: errors.New("there is none yet"), Do: "zkctl install"})
+		return
 	case a == nil:
-		return nil
+		return
 	case cf.fromHost && how.authority == 0 && !slices.ContainsFunc(a.Trusted(), authority.Created):
-		return &problem.Problem{Op: "use tls.managed", Err: errors.New("the servers trust only your own authority"), Do: "begin its replacement with " + tlsplan.StepCommand(authority.Add)}
+		cf.fail(&problem.Problem{Op: "use tls.managed", Err: errors.New("the servers trust only your own authority"), Do: "begin its replacement with " + tlsplan.StepCommand(authority.Add)})
+		return
 	case cf.fromHost && how.authority > authority.Add:
-		return &problem.Problem{Op: "replace the certificate authority", Err: fmt.Errorf("%s does not exist", a.Dir), Do: copyAuthority}
+		cf.fail(&problem.Problem{Op: "replace the certificate authority", Err: fmt.Errorf("%s does not exist", a.Dir), Do: copyAuthority})
+		return
 	}
-	servers, err := cf.holders(ctx, how.authority != 0)
-	if err != nil {
-		return err
-	}
+	servers := cf.holders(how.authority != 0)
 	if how.authority != 0 {
-		if err := tlsplan.CheckStep(how.authority, a, servers, cf.awayServers()); err != nil {
-			return err
+		if cf.fail(tlsplan.CheckStep(how.authority, a, servers, cf.awayServers())) {
+			return
 		}
 		cf.planStep(how.authority)
 	}
 	if cf.fromHost || !slices.ContainsFunc(servers, func(s tlsplan.Holder) bool { return cf.drops(s.Trusted) }) {
-		return nil
+		return
 	}
-	if servers, err = cf.holders(ctx, true); err != nil {
-		return err
-	}
-	return tlsplan.CheckTrust(servers, cf.trusted(), copyAuthority, cf.events.now())
+	servers = cf.holders(true)
+	cf.fail(tlsplan.CheckTrust(servers, cf.trusted(), copyAuthority, cf.events.now()))
 }
 
 // trust plans the certificates of the authorities on the host.
-func (p *planner) trust(ctx context.Context, v inventory.Server) error {
+func (p *planner) trust(v inventory.Server) {
 	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
-	user, group := p.m.owner(v)
-	meta := transport.FileMeta{Mode: 0o644, Owner: user, Group: group}
-	has, err := p.certs.trustedBy(ctx, v)
-	if err != nil {
-		return err
-	}
+	has := p.certs.trustedBy(v)
 	trusted := p.certs.trusted()
 	if trusted == nil || p.certs.adds {
 		p.out.files = append(p.out.files, file)
-		p.add(v.Name, "write "+file+map[bool]string{false: ", the certificate of the authority", true: " with the new authority too"}[p.certs.adds], func(ctx context.Context) error {
-			return p.certs.writeTrust(ctx, p.m, v, p.certs.trusted(), meta)
-		})
-		return nil
+		p.add(v.Name, "write "+file+map[bool]string{false: ", the certificate of the authority", true: " with the new authority too"}[p.certs.adds], p.certs.trusting(v, p.certs.trusted))
+		return
 	}
 	if p.certs.fromHost && tlsplan.Has(has, trusted[0]) { // only the directory tells which host is ahead in a replacement
 		trusted = has
 	}
-	if changes, err := p.file(ctx, v.Name, file, authority.EncodeCerts(trusted), meta); err != nil || !changes {
-		return err
+	if !p.file(v.Name, file, authority.EncodeCerts(trusted), p.m.metaFor(v, 0o644)) {
+		return
 	}
-	c := &p.out.Changes[len(p.out.Changes)-1]
+	c := p.last()
 	c.What = "write " + file + " with " + humanize.Count(len(trusted), "certificate")
 	c.Diff, _, _ = unifiedDiff(file, describeAuthorities(has), describeAuthorities(trusted))
-	c.apply = func(ctx context.Context) error { return p.certs.writeTrust(ctx, p.m, v, trusted, meta) }
-	return nil
+	c.apply = p.certs.trusting(v, func() []*x509.Certificate { return trusted })
 }
 
 // describeAuthorities returns a line for each certificate, which a plan shows instead of its PEM.
@@ -152,9 +140,9 @@ func describeAuthorities(certs []*x509.Certificate) string {
 
 // writeTrust writes the authorities of a server, and waits until it uses them. It does not wait if the port cannot be reached
 // from here, or if the server asks clients for no certificate.
-func (cf *certifier) writeTrust(ctx context.Context, m *machine, v inventory.Server, trusted []*x509.Certificate, meta transport.FileMeta) error {
+func (cf *signer) writeTrust(ctx context.Context, m *machine, v inventory.Server, trusted []*x509.Certificate, meta transport.FileMeta) error {
 	err := m.host.WriteFile(ctx, path.Join(v.ManagedTLSDir(), authority.CertFile), authority.EncodeCerts(trusted), meta)
-	if err != nil || !cf.state.found[v.Name].reloads(v) {
+	if err != nil || !cf.pr.state.found[v.Name].reloads(v) {
 		return err
 	}
 	want := make(map[string]bool)
@@ -163,7 +151,7 @@ func (cf *certifier) writeTrust(ctx context.Context, m *machine, v inventory.Ser
 	}
 	ctx, cancel := context.WithTimeout(ctx, reloadPatience)
 	defer cancel()
-	err = cf.prober.until(ctx, func() bool {
+	err = cf.pr.until(ctx, func() bool {
 		_, accepted := handshake(ctx, v)
 		got := make(map[string]bool)
 		for _, name := range accepted {
@@ -207,13 +195,13 @@ func (cf *certifier) planStep(step authority.Step) {
 		return
 	}
 	cf.authority = a.After(step)
-	cf.step = &Change{Step: certificateStep, What: what, apply: func(context.Context) error {
+	cf.step = &Change{Step: certificateStep, What: what, apply: doHere(func() error {
 		after, err := a.Make(step, cf.hosts.servers[0].Ensemble)
 		if err == nil {
 			cf.authority = after
 		}
 		return err
-	}}
+	})}
 }
 
 func (cf *certifier) awayServers() []string {
@@ -225,16 +213,12 @@ func (cf *certifier) awayServers() []string {
 }
 
 // trustedBy returns the authorities that zkctl has installed for a server.
-func (cf *certifier) trustedBy(ctx context.Context, v inventory.Server) ([]*x509.Certificate, error) {
-	if h := cf.state.found[v.Name]; h.usesManaged() {
-		v = h.current
-	}
-	text, err := hostfile.Read(ctx, cf.hosts.connectedTo(v).host, path.Join(v.ManagedTLSDir(), authority.CertFile))
-	return authority.ParseCerts(text), err
+func (cf *certifier) trustedBy(v inventory.Server) []*x509.Certificate {
+	return cf.hosts.connectedTo(v).trusted(v, cf.state.found[v.Name])
 }
 
 // holders reads the authorities of the servers that use the files of zkctl, and with chains also their certificates.
-func (cf *certifier) holders(ctx context.Context, chains bool) ([]tlsplan.Holder, error) {
+func (cf *certifier) holders(chains bool) []tlsplan.Holder {
 	var out []tlsplan.Holder
 	for _, v := range cf.hosts.servers {
 		h, reached := cf.state.found[v.Name]
@@ -248,28 +232,24 @@ func (cf *certifier) holders(ctx context.Context, chains bool) ([]tlsplan.Holder
 			}
 			continue
 		}
-		var err error
-		if s.Trusted, err = cf.trustedBy(ctx, v); err == nil && chains {
-			s.Chain, err = cf.chainInUse(ctx, v)
-		}
-		if err != nil {
-			return nil, err
+		if s.Trusted = cf.trustedBy(v); chains {
+			s.Chain = cf.chainInUse(v)
 		}
 		out = append(out, s)
 	}
-	return out, nil
+	return out
 }
 
 // chainInUse returns the certificates that a server shows, or else those in its key store.
-func (cf *certifier) chainInUse(ctx context.Context, v inventory.Server) ([]*x509.Certificate, error) {
+func (cf *certifier) chainInUse(v inventory.Server) []*x509.Certificate {
 	h := cf.state.found[v.Name]
 	if h.runs && cf.state.serving[v.Name] {
-		if chain := shownChain(ctx, v); chain != nil {
-			return chain, nil
+		if chain := cf.prober.shownChain(v); chain != nil {
+			return chain
 		}
 	}
-	found, err := cf.hosts.connectedTo(v).readStore(ctx, h.current, storeOf(h.current), "")
-	return found.certificates(), err
+	found := cf.hosts.connectedTo(v).readStore(h.current, storeOf(h.current), "")
+	return found.certificates()
 }
 
 // certificates returns the chain of the store.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
@@ -36,37 +35,27 @@ type turn struct {
 }
 
 // postpone makes late changes of those that a server would read at its next start, and returns them as its turn.
-func (p *planner) postpone(ctx context.Context, v inventory.Server, st driver.Process) (*turn, error) {
+func (p *planner) postpone(v inventory.Server, st driver.Process) *turn {
 	t := &turn{managed: st.Managed || st.PID == 0 && p.m.systemd(v)}
 	if p.state.found[v.Name].conf.file == "" && st.PID == 0 { // it is new, and has nothing to go back to
-		return t, nil
+		return t
 	}
-	before, err := p.lastStart(ctx, v, st)
-	if err != nil {
-		return nil, err
-	}
+	before := p.lastStart(v, st)
 	t.before, t.leaves = before, p.m.inFormerConfDirs(v)
 	for i := range p.out.Changes {
 		c := &p.out.Changes[i]
-		if c.Server != v.Name || c.late || !c.givesMeta() && !slices.Contains([]string{configurationStep, "service", "purge schedule", backupStep}, c.Step) {
+		if c.Server != v.Name || c.late || c.kind != givesMeta && !slices.Contains([]string{configurationStep, "service", "purge schedule", backupStep}, c.Step) {
 			continue
 		}
 		c.late = true
 		t.changes = append(t.changes, *c)
 		t.reload = t.reload || (c.Step == "service" || c.Step == "purge schedule" || c.Step == backupStep) && p.m.facts.Systemd
 	}
-	if !p.rewritten[v.Name] {
-		return t, nil
+	if p.rewritten[v.Name] {
+		t.config = p.serverVersion(v, p.zooCfg(v, 0))
 	}
-	text, err := p.state.zooCfg(v)
-	if err == nil {
-		t.config, err = p.serverVersion(ctx, v, text)
-	}
-	return t, err
+	return t
 }
-
-// givesMeta reports whether the change only sets the mode or the owner of one file or directory.
-func (c Change) givesMeta() bool { return strings.HasPrefix(c.What, "give /") }
 
 // postponeProgram makes a late change of the replacement of a server's program, and returns the replacement. It returns
 // nil if the program stays, or if only new servers use it.
@@ -78,8 +67,8 @@ func (p *planner) postponeProgram(v inventory.Server) *replacement {
 	if r == nil || !r.installed || !inUse {
 		return nil
 	}
-	at := slices.IndexFunc(p.out.Changes, func(c Change) bool { return c.What == r.what })
-	p.out.Changes[at].late, p.out.Changes[at].prepare, r.late = true, r.bring, true
+	c := p.find(replacesProgram, r.dst)
+	c.late, c.prepare, r.late = true, doCall(r.bring), true
 	return r
 }
 
@@ -128,7 +117,7 @@ func (ch turnChange) Undo(ctx context.Context) error {
 		err = restore()
 	}
 	for _, dir := range left {
-		r.events.report(Event{Phase: PhaseStart, Host: st.Server, Kind: Note, What: "its data moved back; delete the copy when you no longer need it: rm -r " + quote.Path(dir)})
+		r.events.note(PhaseStart, st.Server, "its data moved back; delete the copy when you no longer need it: rm -r "+quote.Path(dir))
 	}
 	return err
 }

@@ -33,8 +33,8 @@ func (m *machine) keepFiles(ctx context.Context, v inventory.Server) (*driver.Ke
 	m.host.Refresh(ctx, append(slices.Clone(paths), authDir(v))...)
 	defer m.host.Forget()
 	metas := append(datadir.Of(v), v.Paths.ConfDir, v.Paths.LogDir, path.Join(v.Paths.DataDir, "myid"), v.ManagedTLSDir(), storeOf(v))
-	logins, err := m.authFiles(ctx, v)
-	if err != nil {
+	var logins []string
+	if err := m.look(ctx, func(m *machine) { logins = m.authFiles(v) }); err != nil {
 		return nil, err
 	}
 	if len(logins) > 0 { // their content never changes
@@ -61,7 +61,8 @@ func (m *machine) keepMemberFile(ctx context.Context, v inventory.Server, write 
 	if !reconfigures(v) {
 		return write()
 	}
-	newest, _, _ := m.membership(ctx, v) // a list that cannot be read is not kept
+	var newest dynamicFile
+	_ = m.look(ctx, func(m *machine) { newest, _ = m.membership(v) }) // a list that cannot be read is not kept
 	if err := write(); err != nil || newest.path == "" {
 		return err
 	}

@@ -1,31 +1,20 @@
 package install
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 )
 
-// recentChanges is how many entries of each change log are searched for an unfinished run.
-const recentChanges = 200
-
 // findUnfinished adds the runs that have left their marks on the hosts to a verdict.
-func (ad *admission) findUnfinished(ctx context.Context, to *Verdict) error {
+func (ad *admission) findUnfinished(to *Verdict) {
 	recovers := false
+	to.Unfinished, to.RecoversFrom = "", ""
 	if all := ad.identity.Revisions; len(all) > 0 && !all[len(all)-1].Done {
 		last := all[len(all)-1]
-		own, err := ad.revisionOf(ad.opts.Inventory)
-		if err != nil {
-			return err
-		}
-		same, err := hostrecord.Same(last, own)
-		if err != nil {
-			return err
-		}
+		same := ad.isInventory(last)
 		command := strings.TrimPrefix(last.Command, "zkctl ")
 		to.Unfinished = fmt.Sprintf("%q by %s (revision %d)", last.Command, last.Author, last.Number)
 		to.InstallFinishes, recovers = same && !strings.HasPrefix(command, "migrate"), !same && strings.HasPrefix(command, "recover")
@@ -33,12 +22,8 @@ func (ad *admission) findUnfinished(ctx context.Context, to *Verdict) error {
 	var log []HistoryEntry
 	for _, m := range ad.hosts.reached() {
 		for _, v := range m.servers {
-			entries, _ := ReadHistory(ctx, m.host, v, recentChanges) // zkctl history reports a log that cannot be read
-			log = append(log, entries...)
-			marked, err := m.anyExists(ctx, recovery.SourceMark(m.installed(v)))
-			if err != nil {
-				return err
-			}
+			log = append(log, m.recentChanges(v)...)
+			marked := m.anyExists(recovery.SourceMark(m.installed(v)))
 			if marked || recovers && len(m.own[v.Name]) > 0 && len(m.own[v.Name][0].Members) <= 1 {
 				to.RecoversFrom = v.Name
 			}
@@ -47,7 +32,6 @@ func (ad *admission) findUnfinished(ctx context.Context, to *Verdict) error {
 	if run := unfinishedRun(log); run.Run != "" && to.Unfinished == "" {
 		to.Unfinished = fmt.Sprintf("%q by %s@%s", run.Command, run.User, run.From)
 	}
-	return nil
 }
 
 // unfinishedRun returns the first entry of the last run if that was killed or interrupted, and is one of those that take

@@ -15,98 +15,65 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
 )
 
-// checkDeletable refuses to delete data on a file system that is missing. They would remain, and return with the next mount.
-func (ad *admission) checkDeletable(plan Plan) error {
-	var errs []error
-	for _, h := range plan.Hosts {
-		for _, name := range h.Servers {
-			if text := ad.missingMount(name); text != "" {
-				errs = append(errs, &problem.Problem{Op: "delete the data of", On: name, Err: errors.New(text),
-					Do: "mount it again. If the disk is lost, uninstall this server without --delete-data"})
-			}
-		}
+// stop plans the stop of a server that runs.
+func (p *planner) stop(v inventory.Server) {
+	if st := p.m.process(v); st.PID != 0 {
+		p.add(v.Name, "stop server "+v.Name, doStop(v, st.Managed)).Risk = RiskDisruption
+		p.out.stops = append(p.out.stops, v.Name)
 	}
-	return errors.Join(errs...)
 }
 
-func (p *planner) stop(ctx context.Context, v inventory.Server) error {
-	st, err := p.m.process(ctx, v)
-	if err != nil || st.PID == 0 {
-		return err
-	}
-	c := controller{m: p.m, v: v, systemd: st.Managed}
-	p.add(v.Name, "stop server "+v.Name, c.stop)
-	p.out.stops = append(p.out.stops, v.Name)
-	return nil
-}
-
-func (p *planner) removePurge(ctx context.Context, v inventory.Server) error {
-	return p.unschedule(ctx, v, purgeName(v), purgeWords(v))
+func (p *planner) removePurge(v inventory.Server) {
+	p.unschedule(v, purgeName(v), purgeWords(v))
 }
 
 // unschedule plans the removal of all that [planner.schedule] may have written.
-func (p *planner) unschedule(ctx context.Context, v inventory.Server, name string, words []string) error {
+func (p *planner) unschedule(v inventory.Server, name string, words []string) {
 	var removals []driver.Removal
 	if p.m.facts.Systemd {
 		removals = []driver.Removal{p.m.on().UnitRemoval(name + ".timer"), {File: driver.UnitFile(name + ".service")}}
 	}
 	for _, r := range append(removals, driver.Removal{File: driver.CronFile(name)}) {
-		if err := (serverPlan{p, v}).Remove(ctx, r); err != nil {
-			return err
-		}
+		(serverPlan{p, v}).Remove(r)
 	}
-	return p.crontab(ctx, v, words, "")
+	p.crontab(v, words, "")
 }
 
-func (p *planner) removeService(ctx context.Context, v inventory.Server) error {
-	return p.m.driver(v, p.m.systemd(v)).PlanRemoval(ctx, serverPlan{p, v})
+// removeService plans the removal of what starts a server.
+func (p *planner) removeService(v inventory.Server) {
+	p.m.driver(v, p.m.systemd(v)).PlanRemoval(serverPlan{p, v})
 }
 
 // removeData plans the removal of a server's data and logs, and of their directories if these are empty then.
-func (p *planner) removeData(ctx context.Context, v inventory.Server) error {
+func (p *planner) removeData(v inventory.Server) {
 	for _, d := range datadir.Of(v) {
-		info, err := p.stat(ctx, d)
-		if err != nil {
-			return err
-		}
-		if info == nil {
+		if !p.m.anyExists(d) {
 			continue
 		}
-		mark, err := hostfile.Read(ctx, p.m.host, datadir.MarkFile(d))
-		if err != nil {
-			return err
-		}
+		mark := p.m.read(datadir.MarkFile(d))
 		if string(mark) != string(datadir.Mark(v)) && !p.m.hasFormerMark(v, mark) {
-			p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: d + " is kept: it is not marked as this server's data"})
+			p.note(v.Name, d+" is kept: it is not marked as this server's data")
 			continue
 		}
-		p.add(v.Name, "delete the data in "+d, func(ctx context.Context) error {
-			return p.m.clear(ctx, v, d, isData)
-		})
+		p.add(v.Name, "delete the data in "+d, doClear(v, d, isData)).Risk = RiskLoss
 	}
 	if in, used := p.gate.identity.LogUser(v); used {
-		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: v.Paths.LogDir + " is kept: ensemble " + in.Ensemble + " has logs there too"})
-		return nil
+		p.note(v.Name, v.Paths.LogDir+" is kept: ensemble "+in.Ensemble+" has logs there too")
+		return
 	}
-	info, err := p.stat(ctx, v.Paths.LogDir)
-	if err != nil || info == nil {
-		return err
+	if !p.m.anyExists(v.Paths.LogDir) {
+		return
 	}
-	entries, err := p.m.host.ReadDir(ctx, v.Paths.LogDir)
-	if err != nil {
-		return err
-	}
+	entries := p.m.list(v.Paths.LogDir)
 	if len(entries) == 0 || slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return isLog(e.Name) }) {
-		p.add(v.Name, "delete the logs in "+v.Paths.LogDir, func(ctx context.Context) error { return p.m.clear(ctx, v, v.Paths.LogDir, isLog) })
+		p.add(v.Name, "delete the logs in "+v.Paths.LogDir, doClear(v, v.Paths.LogDir, isLog)).Risk = RiskLoss
 	}
-	return nil
 }
 
 // isData reports whether a server or zkctl creates an entry of that name in a data directory. This includes the
@@ -172,52 +139,40 @@ func (m *machine) removeEmpty(ctx context.Context, dir string) error {
 // removeConfiguration plans the removal of zoo.cfg and the record. The lock beside them stays until the end of the run.
 // This is one of the last steps, because an
 // interrupted removal needs these files to continue.
-func (p *planner) removeConfiguration(ctx context.Context, v inventory.Server) error {
-	text, err := hostfile.Read(ctx, p.m.host, v.ConfigFile())
-	if err != nil {
-		return err
+func (p *planner) removeConfiguration(v inventory.Server) {
+	ours := hostfile.WrittenByZkctl(p.m.read(v.ConfigFile()))
+	if !ours && !p.m.anyExists(recordFile(v)) {
+		return
 	}
-	rec, err := p.stat(ctx, recordFile(v))
-	if err != nil {
-		return err
-	}
-	if !hostfile.WrittenByZkctl(text) && rec == nil {
-		return nil
-	}
-	ours := hostfile.WrittenByZkctl(text)
 	names := []string{"zkctl.json", path.Base(v.ManagedTLSDir()), path.Base(authDir(v))}
 	if ours {
 		names = append(names, "zoo.cfg")
 	} else {
-		p.events.report(Event{Phase: PhasePlan, Host: v.Name, Kind: Note, What: v.ConfigFile() + " is kept: zkctl did not write it"})
+		p.note(v.Name, v.ConfigFile()+" is kept: zkctl did not write it")
 	}
-	p.add(v.Name, fmt.Sprintf("remove the configuration in %s", v.Paths.ConfDir), func(ctx context.Context) error {
-		p.m.lockDirs.Add(v, "")
-		return p.m.clear(ctx, v, v.Paths.ConfDir, func(name string) bool {
-			return slices.Contains(names, name) || ours && reconfigures(v) && isMemberFile(name)
-		})
-	})
-	return nil
+	p.add(v.Name, fmt.Sprintf("remove the configuration in %s", v.Paths.ConfDir), doAll(doLeaveConfDir(v), doClear(v, v.Paths.ConfDir, func(name string) bool {
+		return slices.Contains(names, name) || ours && reconfigures(v) && isMemberFile(name)
+	})))
 }
 
-func (p *planner) removeProfile(ctx context.Context) error {
+func (p *planner) removeProfile() {
 	for _, v := range p.m.servers {
 		if !*v.Service.Profile || p.sharesMachine(v) {
 			continue
 		}
-		text, err := hostfile.Read(ctx, p.m.host, profileFile)
-		if err != nil || !strings.Contains(string(text), v.Paths.ConfDir+"/zoo.cfg") {
-			return err // it belongs to another ensemble
+		text := p.m.read(profileFile)
+		if !strings.Contains(string(text), v.Paths.ConfDir+"/zoo.cfg") {
+			return // it belongs to another ensemble
 		}
 		for _, in := range p.gate.neighbours(p.m) {
 			if in.Profile {
-				return p.writeProfile(ctx, []inventory.Paths{{Binary: in.Binary, ConfDir: in.ConfDir}})
+				p.writeProfile([]inventory.Paths{{Binary: in.Binary, ConfDir: in.ConfDir}})
+				return
 			}
 		}
-		_, err = p.removeManaged(ctx, "", profileFile, nil)
-		return err
+		p.removeManaged("", profileFile)
+		return
 	}
-	return nil
 }
 
 // sharesMachine reports whether a server that is not removed runs on the same machine.
@@ -228,46 +183,23 @@ func (p *planner) sharesMachine(v inventory.Server) bool {
 }
 
 // removeBinary plans the removal of zkctl, unless another server uses it.
-func (p *planner) removeBinary(ctx context.Context) error {
-	var done []string
-	for _, v := range p.m.servers {
-		dst := v.Paths.Binary
-		if slices.Contains(done, dst) {
-			continue
-		}
-		done = append(done, dst)
-		info, err := p.stat(ctx, dst)
-		if err != nil {
-			return err
-		}
-		old, err := p.stat(ctx, previous(dst))
-		if err != nil {
-			return err
-		}
-		if info == nil && old == nil { // an interrupted upload may have left a temporary file
+func (p *planner) removeBinary() {
+	for _, dst := range p.m.programPaths() {
+		if !p.m.anyExists(dst, previous(dst)) { // an interrupted upload may have left a temporary file
 			p.out.files = append(p.out.files, dst, staged(dst))
 			continue
 		}
-		user, err := p.binaryUser(ctx, dst)
-		if err != nil {
-			return err
-		}
-		if user != "" {
-			p.events.report(Event{Phase: PhasePlan, Host: p.m.name, Kind: Note, What: dst + " is kept: " + user + " uses it"})
+		if user := p.binaryUser(dst); user != "" {
+			p.note(p.m.name, dst+" is kept: "+user+" uses it")
 			continue
 		}
+		do := doAll(doRemove(previous(dst)), doRemove(dst), doUnlabel(p.m, dst))
+		if strings.Contains(path.Dir(dst), "zkctl") {
+			do = doAll(do, doRemoveEmpty(path.Dir(dst)))
+		}
 		p.out.files = append(p.out.files, dst, staged(dst))
-		p.add("", "remove "+dst, func(ctx context.Context) error {
-			if err := errors.Join(hostfile.Remove(ctx, p.m.host, previous(dst)), hostfile.Remove(ctx, p.m.host, dst), p.m.unlabel(ctx, dst)); err != nil {
-				return err
-			}
-			if !strings.Contains(path.Dir(dst), "zkctl") {
-				return nil
-			}
-			return p.m.removeEmpty(ctx, path.Dir(dst))
-		})
+		p.add("", "remove "+dst, do)
 	}
-	return nil
 }
 
 // usersScript prints the command lines of the processes that run $1, and the files that start it.
@@ -277,28 +209,25 @@ while read -r p; do tr '\0' ' ' <"/proc/$p/cmdline"; echo; done
 grep -lsF -- "$b" /etc/systemd/system/*.service /etc/init.d/* /etc/cron.d/* 2>/dev/null; :`
 
 // binaryUser returns a process or file that still uses the binary, or "" if there is none.
-func (p *planner) binaryUser(ctx context.Context, binary string) (string, error) {
-	out, err := p.m.output(ctx, "/bin/sh", "-c", usersScript, "sh", binary)
-	if err != nil {
-		return "", err
-	}
+func (p *planner) binaryUser(binary string) string {
+	out := p.m.script(usersScript, binary)
 	for line := range strings.Lines(out) {
 		line = strings.TrimSpace(line)
 		if line != "" && !p.mine(line) {
-			return line, nil
+			return line
 		}
 	}
 	for _, in := range p.gate.neighbours(p.m) {
 		if in.Binary == binary {
-			return "ensemble " + in.Ensemble, nil
+			return "ensemble " + in.Ensemble
 		}
 	}
 	for _, o := range p.hosts.servers {
 		if o.Paths.Binary == binary && p.sharesMachine(o) && !p.hosts.chosen(o) && o.Machine() == p.m.servers[0].Machine() {
-			return o.Name, nil
+			return o.Name
 		}
 	}
-	return "", nil
+	return ""
 }
 
 // mine reports whether a process or file belongs to the servers that are removed, or to a zkctl command such as this

@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/program"
 )
@@ -27,71 +25,64 @@ type HostProgram struct {
 
 // Programs returns the zkctl programs of the chosen machines, in inventory order.
 func (s *Session) Programs(ctx context.Context) ([]HostProgram, error) {
-	if _, err := s.gate.verdict(job{}); err != nil { // else a former host would only be reported as not installed
+	if _, err := s.gate.verdict(intent{}); err != nil { // else a former host would only be reported as not installed
 		return nil, err
 	}
-	if err := s.hosts.admitEngines(ctx, job{}); err != nil {
+	if err := s.hosts.admitEngines(ctx, intent{}); err != nil {
 		return nil, err
 	}
-	found := make([][]HostProgram, len(s.hosts.machines))
-	err := s.hosts.each(ctx, s.hosts.machines, func(ctx context.Context, m *machine) error {
-		var here []HostProgram
-		for _, v := range m.servers {
-			if slices.ContainsFunc(here, func(h HostProgram) bool { return h.Path == v.Paths.Binary }) {
-				continue
-			}
-			h, err := m.program(ctx, v.Paths.Binary)
-			if err != nil {
-				return err
-			}
-			here = append(here, h)
-		}
-		found[slices.Index(s.hosts.machines, m)] = here
-		return nil
-	})
-	return slices.Concat(found...), err
+	var found []HostProgram
+	err := s.hosts.decide(ctx, func() { found = s.hosts.programs() })
+	return found, err
 }
 
 // program reads the versions of the program at dst and of the one that it replaced.
-func (m *machine) program(ctx context.Context, dst string) (h HostProgram, err error) {
-	h = HostProgram{Host: m.name, Path: dst}
-	if h.sum, err = m.programSum(ctx, dst); err != nil {
-		return h, err
+func (m *machine) program(dst string) HostProgram {
+	h := HostProgram{Host: m.name, Path: dst, sum: m.programSum(dst), Installed: m.versionOf(dst)}
+	if kept := m.versionOf(previous(dst)); kept.Version != "" { // else it must not replace a program that runs
+		h.Previous, h.previous = &kept, m.sum(previous(dst))
 	}
-	h.Installed, _ = m.version(ctx, dst)
-	info, err := hostfile.Stat(ctx, m.host, previous(dst))
-	if err != nil || info == nil {
-		return h, err
+	return h
+}
+
+// versionOf returns the version of a program, or the zero value if it does not run.
+func (m *machine) versionOf(file string) program.Info {
+	if !m.anyExists(file) {
+		return program.Info{}
 	}
-	kept, err := m.version(ctx, previous(dst))
-	if err != nil {
-		return h, nil // it must not replace a program that runs
-	}
-	h.Previous = &kept
-	h.previous, err = m.host.SHA256(ctx, previous(dst))
-	return h, err
+	return ask(m, "version "+file, func(ctx context.Context) (program.Info, error) {
+		info, _ := m.version(ctx, file)
+		return info, nil
+	})
 }
 
 // programSum returns the SHA-256 of the installed program.
-func (m *machine) programSum(ctx context.Context, dst string) (string, error) {
-	sum, err := m.host.SHA256(ctx, dst)
-	if hostfile.IsNotExist(err) {
-		return "", &problem.Problem{Op: "replace zkctl on", On: m.name, Err: errors.New("it is not installed: " + dst + " does not exist"),
-			Do: "zkctl install with this inventory, or choose other hosts with --only"}
+func (m *machine) programSum(dst string) string {
+	if !m.anyExists(dst) {
+		m.fail(&problem.Problem{Op: "replace zkctl on", On: m.name, Err: errors.New("it is not installed: " + dst + " does not exist"),
+			Do: "zkctl install with this inventory, or choose other hosts with --only"})
 	}
-	return sum, err
+	return m.sum(dst)
 }
 
 // PlanUpgrade returns the changes that replace zkctl on each host and restart the servers with it. It leaves out all
 // other differences from the inventory: see [Session.PlanConfiguration].
-func (s *Session) PlanUpgrade(ctx context.Context) (Plan, error) {
-	return s.planPrograms(ctx, func(ctx context.Context, p *planner, dst string) (*replacement, error) {
-		sum, err := p.m.programSum(ctx, dst)
-		if err != nil || sum == p.opts.binaryFor(p.m).SHA256 {
-			return &replacement{sum: sum, placed: true}, err
+func (s *Session) PlanUpgrade(ctx context.Context) (Plan, error) { return s.plan(ctx, upgradeJob()) }
+
+// programs returns the programs of the chosen machines that can be read.
+func (fl *fleet) programs() (found []HostProgram) {
+	var errs []error
+	for _, m := range fl.machines {
+		for _, dst := range m.programPaths() {
+			errs = append(errs, m.try(func() {
+				if h := m.program(dst); m.sure() {
+					found = append(found, h)
+				}
+			}))
 		}
-		return p.uploaded(ctx, dst, true)
-	})
+	}
+	fl.fail(errors.Join(errs...))
+	return found
 }
 
 // PlanRollback returns the changes that bring back the program that the last upgrade replaced. The plan is empty if
@@ -105,30 +96,10 @@ func (s *Session) PlanRollback(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	if err := s.hosts.readTraits(ctx); err != nil {
+	if err := s.hosts.decide(ctx, s.hosts.readTraits); err != nil {
 		return Plan{}, err
 	}
-	return s.planPrograms(ctx, func(ctx context.Context, p *planner, dst string) (*replacement, error) {
-		h, err := p.m.program(ctx, dst)
-		switch {
-		case err != nil:
-			return nil, err
-		case target == "" || h.sum == target:
-			if target != "" && h.Previous != nil { // a second rollback must not go back further
-				p.out.files = append(p.out.files, dst, staged(dst))
-				p.add("", fmt.Sprintf("remove %s %s, because this host goes back no further", previous(dst), h.Previous), func(ctx context.Context) error {
-					return hostfile.Remove(ctx, p.m.host, previous(dst))
-				})
-			}
-			return &replacement{sum: h.sum, placed: true}, nil
-		case h.previous != target:
-			return nil, changedMeanwhile(p.m.name, "another version of zkctl")
-		}
-		r := &replacement{events: p.events, m: p.m, dst: dst, source: previous(dst), sum: target, installed: true, has: h.Installed, next: *h.Previous}
-		r.what = fmt.Sprintf("replace %s %s with the previous %s", dst, r.has, r.next)
-		p.noteBackupsEnd(ctx, dst, r.source)
-		return r, p.checkVersions(ctx, r)
-	})
+	return s.plan(ctx, rollbackJob(target))
 }
 
 // goBack returns the SHA-256 of the program to which a rollback leads, or "" if there is none. Each machine must have
@@ -167,65 +138,71 @@ func goBack(programs []HostProgram) (string, error) {
 		Do: "choose the version yourself: zkctl upgrade --allow-downgrade --binary FILE"}
 }
 
-// planPrograms plans the replacement of the programs, which find returns, and the restart of their servers.
-func (s *Session) planPrograms(ctx context.Context, find func(context.Context, *planner, string) (*replacement, error)) (Plan, error) {
-	plan, err := s.plan(ctx, job{steps: []step{{"program", func(p *planner, ctx context.Context) error {
-		users := make(map[string][]inventory.Server)
-		for _, v := range p.m.servers {
-			users[v.Paths.Binary] = append(users[v.Paths.Binary], v)
-		}
-		for _, dst := range slices.Sorted(maps.Keys(users)) {
-			r, err := find(ctx, p, dst)
-			if err == nil {
-				err = p.replace(ctx, r, users[dst])
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	}}}})
-	plan.programs = true
-	return plan, err
-}
-
 // replace plans the replacement of a program, and the restart of the servers that do not run with the new one yet. It
 // also starts servers that are down, because an interrupted run may have stopped them.
 //
 // The new program is uploaded and tried on every machine before the first server stops. It is put in its place right
 // before the machine's first server restarts.
-func (p *planner) replace(ctx context.Context, r *replacement, users []inventory.Server) error {
-	var stale []inventory.Server
-	for _, v := range users {
-		st, err := p.m.process(ctx, v)
-		if err != nil {
-			return err
-		}
+func (p *planner) replace(r *replacement) {
+	stale := slices.DeleteFunc(slices.Clone(p.m.servers), func(v inventory.Server) bool {
 		// A server whose program is replaced restarts: somebody may have put another program there and restarted it.
-		if st.PID == 0 || !r.placed || p.state.records[v.Name].Started["zkctl"] != r.sum {
-			stale = append(stale, v)
-		}
-	}
+		return v.Paths.Binary != r.dst || p.m.process(v).PID != 0 && r.placed && p.state.records[v.Name].Started["zkctl"] == r.sum
+	})
 	if !r.placed {
-		p.out.files = append(p.out.files, r.dst, staged(r.dst))
 		if r.upload != nil {
-			p.add("", fmt.Sprintf("upload zkctl %s and check that it runs", cmp.Or(r.next.Version, r.upload.Path)), r.bring)
+			p.add("", fmt.Sprintf("upload zkctl %s and check that it runs", cmp.Or(r.next.Version, r.upload.Path)), doCall(r.bring))
 		}
-		p.add("", r.what, r.place)
-		r.late = len(stale) > 0
-		p.out.Changes[len(p.out.Changes)-1].late = r.late
+		p.addProgram(r, doCall(r.place))
+		r.late, p.last().late = len(stale) > 0, len(stale) > 0
 	}
 	for _, v := range stale {
-		if err := p.startInstalled(ctx, v, true); err != nil {
-			return err
-		}
-		start := &p.out.Starts[len(p.out.Starts)-1]
-		start.do.rec.Started["zkctl"], start.do.program = r.sum, r
-		if start.Restart {
-			start.Why = "changed: zkctl"
+		if start := p.startInstalled(v, true); start != nil {
+			if start.do.rec.Started["zkctl"], start.do.program = r.sum, r; start.Restart {
+				start.Why = "changed: zkctl"
+			}
 		}
 	}
-	return nil
+}
+
+// programJob returns the operation that replaces the programs with what find returns, and restarts their servers.
+func programJob(find func(p *planner, dst string) *replacement) job {
+	return job{steps: []step{{"program", func(p *planner) {
+		for _, dst := range slices.Sorted(slices.Values(p.m.programPaths())) {
+			p.replace(find(p, dst))
+		}
+	}}}}
+}
+
+// upgradeJob returns the operation that installs the session's program.
+func upgradeJob() job {
+	return programJob(func(p *planner, dst string) *replacement {
+		if sum := p.m.programSum(dst); sum == p.m.executable(p.opts).SHA256 {
+			return &replacement{dst: dst, sum: sum, placed: true}
+		}
+		return p.uploaded(dst, true)
+	})
+}
+
+// rollbackJob returns the operation that brings back the program that [goBack] has chosen.
+func rollbackJob(target string) job {
+	return programJob(func(p *planner, dst string) *replacement {
+		switch h := p.m.program(dst); {
+		case target == "" || p.m.sum(dst) == target:
+			if target != "" && h.Previous != nil { // a second rollback must not go back further
+				p.out.files = append(p.out.files, dst, staged(dst))
+				p.add("", fmt.Sprintf("remove %s %s, because this host goes back no further", previous(dst), h.Previous), doRemove(previous(dst)))
+			}
+		case h.Previous == nil || p.m.sum(previous(dst)) != target:
+			p.fail(changedMeanwhile(p.m.name, "another version of zkctl"))
+		default:
+			r := &replacement{m: p.m, dst: dst, source: previous(dst), sum: target, installed: true, has: h.Installed, next: *h.Previous}
+			r.what = fmt.Sprintf("replace %s %s with the previous %s", dst, r.has, r.next)
+			p.noteBackupsEnd(dst, r.source)
+			p.checkVersions(r)
+			return r
+		}
+		return &replacement{dst: dst, sum: p.m.sum(dst), placed: true}
+	})
 }
 
 // rollPrograms restarts one server after another with its new program: first those that do not serve, then observers
@@ -238,7 +215,7 @@ func (r *roller) rollPrograms(ctx context.Context, plan Plan) {
 		starts = append(starts, h.Starts...)
 	}
 	if slices.ContainsFunc(r.results, func(r HostResult) bool { return r.err != nil }) {
-		r.events.report(Event{Phase: PhaseStart, Kind: Note, What: "no program was replaced and no server was restarted, because a host could not be prepared"})
+		r.events.note(PhaseStart, "", "no program was replaced and no server was restarted, because a host could not be prepared")
 		return
 	}
 	for _, v := range r.hosts.servers {
@@ -262,7 +239,5 @@ func (r Result) Replaced(plan Plan) bool {
 
 // PlanConfiguration returns what an installation would change apart from the program and the restarts that follow.
 func (s *Session) PlanConfiguration(ctx context.Context) (Plan, error) {
-	return s.plan(ctx, job{steps: slices.DeleteFunc(installSteps(), func(st step) bool {
-		return slices.Contains([]string{"binary", "SELinux label", "start", laterStep}, st.name)
-	})})
+	return s.plan(ctx, installationWithout(mode{}, "binary", "SELinux label", "start", laterStep))
 }

@@ -2,6 +2,7 @@ package install
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,8 +10,12 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/acltree"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -154,4 +159,59 @@ func (pr *prober) waitServing(ctx context.Context, v inventory.Server) (fourlett
 	}
 	pr.events.report(Event{Phase: PhaseStart, Host: v.Name, Kind: Done, What: "serves as " + status.Role})
 	return status, nil
+}
+
+// usesInvalidCertificate reports, as a fact, whether a running server says that a certificate in use is not valid.
+func (pr *prober) usesInvalidCertificate(v inventory.Server) bool {
+	return askFleet(pr.hosts, "invalid certificate "+v.Name, func(ctx context.Context) (bool, error) {
+		return tlsplan.HasInvalidCertificate(pr.status(ctx, v)), nil
+	})
+}
+
+// shownChain returns, as a fact, the certificates that a server shows to clients, or nil if its port cannot be reached.
+func (pr *prober) shownChain(v inventory.Server) []*x509.Certificate {
+	return askFleet(pr.hosts, "certificates "+v.Name, func(ctx context.Context) ([]*x509.Certificate, error) {
+		chain, _ := handshake(ctx, v)
+		return chain, nil
+	})
+}
+
+// inMemory is [prober.inMemoryOf] as a fact.
+func (pr *prober) inMemory(v inventory.Server) *inMemory {
+	return askFleet(pr.hosts, "memory "+v.Name, func(ctx context.Context) (*inMemory, error) {
+		return pr.inMemoryOf(ctx, v, pr.status(ctx, v)), nil
+	})
+}
+
+// askTree returns a fact that read finds with a session, or why there is none.
+func askTree[T any](pr *prober, key string, creds Credentials, read func(context.Context, *client.Client) (T, error)) (found T, err error) {
+	err = pr.hosts.try(func() {
+		found = askFleet(pr.hosts, key, func(ctx context.Context) (none T, err error) {
+			c, _, err := pr.client(ctx, creds)
+			if err != nil {
+				return none, err
+			}
+			defer func() { _ = c.Close() }() // if that fails, the session expires
+			return read(ctx, c)
+		})
+	})
+	return found, err
+}
+
+// countACLs returns, as a fact, how the znodes differ from each rule.
+func (pr *prober) countACLs(rules []acltree.Rule) ([]acltree.Count, error) {
+	return askTree(pr, "ACLs", Credentials{}, func(ctx context.Context, c *client.Client) (counts []acltree.Count, err error) {
+		counts = make([]acltree.Count, len(rules))
+		for i := 0; i < len(rules) && err == nil; i++ {
+			counts[i], err = acltree.Compare(ctx, c, rules[i], rules)
+		}
+		return counts, err
+	})
+}
+
+// stranded returns, as a fact, the subtrees whose ACLs none of these logins could change.
+func (pr *prober) stranded(creds Credentials, left authplan.Clients) ([]string, error) {
+	return askTree(pr, "stranded", creds, func(ctx context.Context, c *client.Client) ([]string, error) {
+		return acltree.Stranded(ctx, c, func(user string) bool { return left.Kerberos || left.User(user).Name != "" })
+	})
 }

@@ -11,9 +11,8 @@ import (
 
 // A summary holds what the console of a run on the hosts prints later.
 type summary struct {
-	on        bool
-	verbose   bool                   // print each change instead of counting it
-	dangerous func(what string) bool // such changes are always printed
+	on      bool
+	verbose bool // print each change instead of counting it
 
 	hosts    []string       // with counted changes, in the order of their first one
 	changes  map[string]int // by host
@@ -21,12 +20,12 @@ type summary struct {
 }
 
 // Summarize makes the console count the changes of each host instead of printing each, unless verbose is true or the
-// change is dangerous. It also keeps back the reasons of failures, which the error of the run usually has. The caller
+// change has a risk. It also keeps back the reasons of failures, which the error of the run usually has. The caller
 // must call [Console.Explain].
-func (c *Console) Summarize(verbose bool, dangerous func(what string) bool) {
+func (c *Console) Summarize(verbose bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.summary = summary{on: true, verbose: verbose, dangerous: dangerous, changes: make(map[string]int)}
+	c.summary = summary{on: true, verbose: verbose, changes: make(map[string]int)}
 }
 
 // Explain prints the reasons of the failures so far, except those that err has. The caller prints err, which may be nil.
@@ -63,7 +62,7 @@ func isChange(e install.Event) bool {
 
 // count counts a change, and reports whether it did. It ignores other events.
 func (s *summary) count(e install.Event) bool {
-	if !s.on || s.verbose || !isChange(e) || s.dangerous(e.What) {
+	if !s.on || s.verbose || !isChange(e) || e.Risk != "" {
 		return false
 	}
 	if !slices.Contains(s.hosts, e.Host) {

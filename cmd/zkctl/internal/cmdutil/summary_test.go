@@ -21,12 +21,13 @@ func TestSummary(t *testing.T) {
 		{Phase: install.PhasePlan, Kind: install.Begin, What: "read the hosts"},
 		apply("zk1", install.Done, "write zoo.cfg"), apply("zk2", install.Done, "write zoo.cfg"), apply("zk1", install.Done, "write myid"), full,
 		{Phase: install.PhaseStart, Host: "zk1", Kind: install.Done, What: "start server zk1"},
-		apply("zk1", install.Done, "stop server zk1"), apply("zk1", install.Done, "remove initialize"),
+		{Phase: install.PhaseApply, Host: "zk1", Kind: install.Done, What: "stop server zk1", Risk: install.RiskDisruption},
+		apply("zk1", install.Done, "remove initialize"),
 	}
 	for name, verbose := range map[string]bool{"summary.txt": false, "summary-verbose.txt": true} {
 		var out strings.Builder
 		c := &Console{out: &out}
-		c.Summarize(verbose, func(what string) bool { return what == "stop server zk1" })
+		c.Summarize(verbose)
 		for _, e := range events {
 			c.Report(e)
 		}

@@ -12,34 +12,21 @@ import (
 
 // A danger is a kind of step that a user must not overlook.
 type danger struct {
-	tone   cmdutil.Tone
-	begins []string // how the steps of this kind begin
+	tone cmdutil.Tone
+	risk install.Risk
 }
 
-// dangers returns the kinds, the worst first: steps that give up data or a newer program, and those that stop a server
-// or take rights from clients.
+// dangers returns the kinds, the worst first.
 func dangers() []danger {
-	return []danger{
-		{cmdutil.ToneBad, []string{"delete the ", "set the data of ", "restore the backup ", "start a new history ", "downgrade "}},
-		{cmdutil.ToneWarn, []string{"stop server ", "restart server ", "write the data up to ", "set the ACL of "}},
-	}
-}
-
-func (d danger) has(what string) bool {
-	return slices.ContainsFunc(d.begins, func(begin string) bool { return strings.HasPrefix(what, begin) })
-}
-
-// isDangerous reports whether a step is of one of the kinds.
-func isDangerous(what string) bool {
-	return slices.ContainsFunc(dangers(), func(d danger) bool { return d.has(what) })
+	return []danger{{cmdutil.ToneBad, install.RiskLoss}, {cmdutil.ToneWarn, install.RiskDisruption}}
 }
 
 // in returns the steps of this kind in one stage of a plan.
 func (d danger) in(hosts []install.HostPlan) install.Plan {
 	var out install.Plan
 	for _, h := range hosts {
-		h.Changes = slices.DeleteFunc(slices.Clone(h.Changes), func(c install.Change) bool { return !d.has(c.What) })
-		h.Starts = slices.DeleteFunc(slices.Clone(h.Starts), func(s install.Start) bool { return !d.has(s.What()) })
+		h.Changes = slices.DeleteFunc(slices.Clone(h.Changes), func(c install.Change) bool { return c.Risk != d.risk })
+		h.Starts = slices.DeleteFunc(slices.Clone(h.Starts), func(s install.Start) bool { return !s.Restart || d.risk != install.RiskDisruption })
 		out.Hosts = append(out.Hosts, h)
 	}
 	return out

@@ -154,7 +154,7 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	if o.quiet {
 		s.Console.OnlySlow()
 	}
-	s.Console.Summarize(o.verbose, isDangerous)
+	s.Console.Summarize(o.verbose)
 	s.close = append(s.close, s.Console.Close)
 	logger, err := s.openLog(o.Command)
 	if err != nil {

@@ -292,10 +292,10 @@ func (a Apache) stopUnit(ctx context.Context, options ...string) error {
 }
 
 // PlanService implements [Driver]. It plans nothing.
-func (Apache) PlanService(context.Context, Plan) error { return nil }
+func (Apache) PlanService(Plan) error { return nil }
 
 // PlanRemoval implements [Driver]. It plans nothing.
-func (Apache) PlanRemoval(context.Context, Plan) error { return nil }
+func (Apache) PlanRemoval(Plan) {}
 
 // apacheComplaint prints the last warning or error in the file $1, or else in the journal of the unit $2.
 const apacheComplaint = `if [ -n "$1" ]; then tail -n 1000 "$1"; elif [ -n "$2" ]; then journalctl -q --no-pager -o cat -n 1000 -u "$2"; fi 2>/dev/null |

@@ -82,7 +82,8 @@ func apacheContract(t *testing.T) {
 				d.Launch = &Launch{Argv: append(argv[:len(argv)-1], "zoo.cfg"), Env: []string{"A=b c"}, WorkDir: old.DataDir}
 			}
 			d.Server = s.v
-			must(t, errors.Join(d.Check(t.Context()), d.PlanService(t.Context(), s), d.PlanRemoval(t.Context(), s)))
+			must(t, errors.Join(d.Check(t.Context()), d.PlanService(s)))
+			d.PlanRemoval(s)
 			if len(s.planned) > 0 || !slices.Contains(d.Files(), old.Config) {
 				t.Errorf("it plans %d changes, and has the files %v", len(s.planned), d.Files())
 			}

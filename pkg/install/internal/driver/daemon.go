@@ -24,10 +24,11 @@ func (Daemon) StartLimit() time.Duration { return 2 * time.Minute }
 func (d Daemon) Stop(ctx context.Context) error { return d.stopProcess(ctx) }
 
 // PlanService implements [Driver].
-func (d Daemon) PlanService(ctx context.Context, p Plan) error {
+func (d Daemon) PlanService(p Plan) error {
 	v := d.Server
 	if !*v.Service.AtBoot {
-		return d.removeBootHook(ctx, p)
+		d.removeBootHook(p)
+		return nil
 	}
 	boot := templates.Boot{
 		Name: v.Service.Name, Description: d.description(),
@@ -36,41 +37,22 @@ func (d Daemon) PlanService(ctx context.Context, p Plan) error {
 	switch d.Host.BootHook() {
 	case HookInit:
 		text, err := boot.InitScript()
-		if err != nil {
-			return err
+		p.Write(InitFile(boot.Name), text, 0o755)
+		if strings.TrimSpace(p.Output("/bin/sh", "-c", LinkedScript, "sh", boot.Name)) != "yes" {
+			p.Run("update-rc.d", boot.Name, "defaults")
 		}
-		if _, err := p.Write(ctx, InitFile(boot.Name), text, 0o755); err != nil {
-			return err
-		}
-		return d.linkInit(ctx, p, boot.Name)
+		return err
 	case HookCron:
 		text, err := boot.CronFile()
-		if err != nil {
-			return err
-		}
-		_, err = p.Write(ctx, CronFile(boot.Name), text, 0o644)
+		p.Write(CronFile(boot.Name), text, 0o644)
 		return err
 	case HookCrontab:
 		line, err := d.Host.CrontabLine(v, boot)
-		if err != nil {
-			return err
-		}
-		return p.Crontab(ctx, BootWords(v), line)
+		p.Crontab(BootWords(v), line)
+		return err
 	}
 	return nil // preflight reports it
 }
 
 // LinkedScript prints yes if the init script $1 starts at boot.
 const LinkedScript = `for f in /etc/rc?.d/S??"$1"; do [ -e "$f" ] && echo yes && break; done; :`
-
-// linkInit plans the links of an init script in the run levels.
-func (d Daemon) linkInit(ctx context.Context, p Plan, name string) error {
-	out, err := d.Host.Output(ctx, "/bin/sh", "-c", LinkedScript, "sh", name)
-	if err != nil || strings.TrimSpace(out) == "yes" {
-		return err
-	}
-	p.Add("update-rc.d "+name+" defaults", func(ctx context.Context) error {
-		return d.Host.Run(ctx, "update-rc.d", name, "defaults")
-	})
-	return nil
-}

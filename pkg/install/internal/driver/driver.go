@@ -29,11 +29,11 @@ type Driver interface {
 	Stop(ctx context.Context) error
 
 	// PlanService plans the files that Start needs besides zoo.cfg, and enables or disables the start at boot as the inventory
-	// says. It only reads.
-	PlanService(ctx context.Context, p Plan) error
+	// says.
+	PlanService(p Plan) error
 
-	// PlanRemoval plans to undo PlanService. It only reads.
-	PlanRemoval(ctx context.Context, p Plan) error
+	// PlanRemoval plans to undo PlanService.
+	PlanRemoval(p Plan)
 
 	// LastComplaint returns the last warning or error in the log of the server, or "".
 	LastComplaint(ctx context.Context) string
@@ -50,17 +50,20 @@ type Process struct {
 
 // A Plan collects the changes for one server. Its owner lets systemd read the units again if they change.
 type Plan interface {
-	// Add plans a change.
-	Add(what string, apply func(context.Context) error)
+	// Output returns the output of a command that changes nothing.
+	Output(argv ...string) string
+
+	// Run plans a command.
+	Run(argv ...string)
 
 	// Write plans a file of the login user, and reports whether its content changes.
-	Write(ctx context.Context, file string, data []byte, mode fs.FileMode) (changes bool, err error)
+	Write(file string, data []byte, mode fs.FileMode) (changes bool)
 
 	// Remove plans the removal of a file, if zkctl wrote it.
-	Remove(ctx context.Context, r Removal) error
+	Remove(r Removal)
 
 	// Crontab plans the login user's crontab: see [WithLine].
-	Crontab(ctx context.Context, words []string, line string) error
+	Crontab(words []string, line string)
 }
 
 // A Removal is a file to remove, with the commands that belong to that.

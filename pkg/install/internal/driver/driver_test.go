@@ -43,7 +43,7 @@ func TestContract(t *testing.T) {
 			d := tc.driver(Zkctl{Host: Host{Conn: conn{transport.Local("zk1", nil), s}, Facts: tc.facts}, Server: s.v})
 			for _, wanted := range []bool{true, false, true} {
 				*s.v.Service.AtBoot = wanted
-				s.converge(d.PlanService)
+				s.converge(func(p Plan) { must(t, d.PlanService(p)) })
 				if got := tc.atBoot(s); got != wanted {
 					t.Errorf("it starts at boot: %v, want %v", got, wanted)
 				}
@@ -169,10 +169,10 @@ func (s *system) listens() bool {
 }
 
 // converge plans and makes changes. Planning must change nothing, and a second plan must be empty.
-func (s *system) converge(plan func(context.Context, Plan) error) {
+func (s *system) converge(plan func(Plan)) {
 	s.t.Helper()
 	enabled := s.enabled
-	must(s.t, plan(s.t.Context(), s))
+	plan(s)
 	if s.enabled != enabled || len(s.planned) == 0 {
 		s.t.Fatalf("the plan has %d changes, and has changed the start at boot: %v", len(s.planned), s.enabled != enabled)
 	}
@@ -180,7 +180,7 @@ func (s *system) converge(plan func(context.Context, Plan) error) {
 		must(s.t, apply(s.t.Context()))
 	}
 	s.planned = nil
-	must(s.t, plan(s.t.Context(), s))
+	plan(s)
 	if len(s.planned) > 0 {
 		s.t.Fatalf("a second plan has %d changes", len(s.planned))
 	}
@@ -190,29 +190,39 @@ func (s *system) Add(_ string, apply func(context.Context) error) {
 	s.planned = append(s.planned, apply)
 }
 
-func (s *system) Write(_ context.Context, file string, data []byte, _ fs.FileMode) (bool, error) {
+func (s *system) Write(file string, data []byte, _ fs.FileMode) bool {
 	changes := s.files[file] != string(data)
 	if changes {
 		s.Add(file, func(context.Context) error { s.files[file] = string(data); return nil })
 	}
-	return changes, nil
+	return changes
 }
 
-func (s *system) Remove(_ context.Context, r Removal) error {
+func (s *system) Remove(r Removal) {
 	remove := func(context.Context) error { delete(s.files, r.File); return nil }
 	for _, apply := range []func(context.Context) error{r.Before, remove, r.After} {
 		if s.files[r.File] != "" && apply != nil {
 			s.Add(r.File, apply)
 		}
 	}
-	return nil
 }
 
-func (s *system) Crontab(_ context.Context, words []string, line string) error {
+func (s *system) Crontab(words []string, line string) {
 	if text := WithLine(s.crontab, words, line); text != s.crontab {
 		s.Add("crontab", func(context.Context) error { s.crontab = text; return nil })
 	}
-	return nil
+}
+
+func (s *system) Output(argv ...string) string {
+	out, err := Host{Conn: conn{transport.Local("here", nil), s}}.Output(s.t.Context(), argv...)
+	must(s.t, err)
+	return out
+}
+
+func (s *system) Run(argv ...string) {
+	s.Add(argv[0], func(ctx context.Context) error {
+		return Host{Conn: conn{transport.Local("here", nil), s}}.Run(ctx, argv...)
+	})
 }
 
 // conn is the connection to a system. The commands of the init system do not reach this machine.

@@ -62,7 +62,7 @@ func (u Unit) Stop(ctx context.Context) error {
 }
 
 // PlanService implements [Driver].
-func (u Unit) PlanService(ctx context.Context, p Plan) error {
+func (u Unit) PlanService(p Plan) error {
 	v := u.Server
 	text, err := templates.Unit{
 		Name: v.Service.Name, Description: u.description(),
@@ -73,25 +73,10 @@ func (u Unit) PlanService(ctx context.Context, p Plan) error {
 		Systemd:      u.Version,
 		MaxOpenFiles: v.Service.MaxOpenFiles,
 	}.Render()
-	if err != nil {
-		return err
-	}
 	name := v.Service.Name + ".service"
-	changes, err := p.Write(ctx, UnitFile(name), text, 0o644)
-	if err != nil {
-		return err
+	p.Write(UnitFile(name), text, 0o644)
+	if enabled := strings.TrimSpace(p.Output("systemctl", "is-enabled", name)) == "enabled"; enabled != *v.Service.AtBoot {
+		p.Run("systemctl", map[bool]string{true: "enable", false: "disable"}[*v.Service.AtBoot], name)
 	}
-	state, err := u.Host.Output(ctx, "systemctl", "is-enabled", name)
-	if err != nil {
-		return err
-	}
-	enabled := strings.TrimSpace(state) == "enabled"
-	verb := map[bool]string{true: "enable", false: "disable"}[*v.Service.AtBoot]
-	if enabled == *v.Service.AtBoot || !*v.Service.AtBoot && changes && !enabled {
-		return nil
-	}
-	p.Add("systemctl "+verb+" "+name, func(ctx context.Context) error {
-		return u.Host.Run(ctx, "systemctl", verb, name)
-	})
-	return nil
+	return err
 }

@@ -94,28 +94,22 @@ func (z Zkctl) Files() []string {
 }
 
 // PlanRemoval implements [Driver]. It removes the files of both drivers.
-func (z Zkctl) PlanRemoval(ctx context.Context, p Plan) error {
+func (z Zkctl) PlanRemoval(p Plan) {
 	if z.Host.Facts.Systemd {
-		if err := p.Remove(ctx, z.Host.UnitRemoval(z.Server.Service.Name+".service")); err != nil {
-			return err
-		}
+		p.Remove(z.Host.UnitRemoval(z.Server.Service.Name + ".service"))
 	}
-	return z.removeBootHook(ctx, p)
+	z.removeBootHook(p)
 }
 
-func (z Zkctl) removeBootHook(ctx context.Context, p Plan) error {
+func (z Zkctl) removeBootHook(p Plan) {
 	name := z.Server.Service.Name
 	var unlink func(context.Context) error
 	if z.Host.Facts.Tools["update-rc.d"] != "" {
 		unlink = func(ctx context.Context) error { return z.Host.Run(ctx, "update-rc.d", name, "remove") }
 	}
-	if err := p.Remove(ctx, Removal{File: InitFile(name), After: unlink}); err != nil {
-		return err
-	}
-	if err := p.Remove(ctx, Removal{File: CronFile(name)}); err != nil {
-		return err
-	}
-	return p.Crontab(ctx, BootWords(z.Server), "")
+	p.Remove(Removal{File: InitFile(name), After: unlink})
+	p.Remove(Removal{File: CronFile(name)})
+	p.Crontab(BootWords(z.Server), "")
 }
 
 // description returns the text that names the server in its unit or boot hook.

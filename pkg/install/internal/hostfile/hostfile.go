@@ -50,3 +50,12 @@ func IsNotExist(err error) bool {
 func WrittenByZkctl(text []byte) bool {
 	return bytes.Contains(text[:min(len(text), 400)], []byte("Written by zkctl"))
 }
+
+// List returns the entries of a directory, or none if it does not exist.
+func List(ctx context.Context, h transport.Host, dir string) ([]transport.FileInfo, error) {
+	entries, err := h.ReadDir(ctx, dir)
+	if IsNotExist(err) {
+		return nil, nil
+	}
+	return entries, err
+}
