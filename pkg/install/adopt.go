@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/adoption"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -38,7 +39,7 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 	if len(opts.Hosts) == 0 {
 		return Adopted{}, errors.New("adopt: no host is given")
 	}
-	events := &eventSender{to: opts.Reporter, now: time.Now}
+	events := &event.Sender{To: opts.Reporter, Now: time.Now}
 	var open []transport.Host
 	defer func() {
 		for _, h := range open {
@@ -48,7 +49,7 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 	search := adoption.Options{Config: opts.Config, Connect: func(ctx context.Context, l adoption.Login) (adoption.Machine, error) {
 		host := transport.Local(l.Name, opts.Connector.Prompter)
 		if !l.Local {
-			defer events.quietly(PhaseConnect, l.Name, "connect")()
+			defer events.Quietly(PhaseConnect, l.Name, "connect")()
 			var err error
 			if host, err = opts.Connector.Dialer.Dial(ctx, l.Target); err != nil {
 				return nil, err
@@ -86,7 +87,7 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 // adoptedMachine implements [adoption.Machine]. Its facts are those of the login user.
 type adoptedMachine struct {
 	host   driver.Host
-	events *eventSender
+	events *event.Sender
 	noRoot error // why sudo does not work; nil if it does
 }
 
@@ -108,7 +109,7 @@ func (m adoptedMachine) Account() (hostname, user string) {
 
 func (m adoptedMachine) Running(ctx context.Context) ([]oldinstall.Installation, error) {
 	name := m.host.Conn.Name()
-	end := m.events.quietly(PhaseConnect, name, "look for Apache ZooKeeper")
+	end := m.events.Quietly(PhaseConnect, name, "look for Apache ZooKeeper")
 	all, err := oldinstall.InspectAll(ctx, m.host)
 	end()
 	if err == nil && m.noRoot != nil {
@@ -118,7 +119,7 @@ func (m adoptedMachine) Running(ctx context.Context) ([]oldinstall.Installation,
 	}
 	for _, in := range all {
 		if in.ConfigFile != "" {
-			m.events.note(PhaseConnect, name, fmt.Sprintf("Apache ZooKeeper %s runs with %s (process %d)", in.Version, in.ConfigFile, in.PID))
+			m.events.Note(PhaseConnect, name, fmt.Sprintf("Apache ZooKeeper %s runs with %s (process %d)", in.Version, in.ConfigFile, in.PID))
 		}
 	}
 	return all, err

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // freshPlan is the age up to which a plan is applied without planning again. A user who reads the plan takes longer.
@@ -21,34 +22,6 @@ type Result struct {
 	Hosts []HostResult `json:"hosts"` // in inventory order
 }
 
-// A HostResult is the outcome of one machine's plan.
-type HostResult struct {
-	Host    string   `json:"host"`
-	Done    []string `json:"done"`
-	NotDone []string `json:"notDone,omitempty"`
-	Error   string   `json:"error,omitempty"`
-
-	err error
-}
-
-func (r *HostResult) done(what string) {
-	r.Done = append(r.Done, what)
-	r.NotDone = slices.DeleteFunc(r.NotDone, func(n string) bool { return n == what })
-}
-
-// undone records that a change was taken back.
-func (r *HostResult) undone(what string) {
-	if at := slices.Index(r.Done, what); at >= 0 {
-		r.Done = slices.Delete(r.Done, at, at+1)
-		r.NotDone = slices.Insert(r.NotDone, 0, what)
-	}
-}
-
-func (r *HostResult) fail(err error) {
-	r.err = errors.Join(r.err, err)
-	r.Error = r.err.Error()
-}
-
 // Apply makes the changes of a plan of this session, then starts the servers. If one machine fails, the others
 // continue. The error joins the errors of all machines, in inventory order. Apply locks the hosts, unless the session
 // has done so already, and stops if it loses a lock.
@@ -56,115 +29,89 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 	if plan.Empty() {
 		return Result{}, nil
 	}
-	if plan.guard != nil {
-		if err := plan.guard(ctx, nil); err != nil {
+	if plan.of.Guard != nil {
+		if err := plan.of.Guard(ctx, nil); err != nil {
 			return Result{}, err
 		}
 	}
-	return s.carryOut(ctx, plan, func(ex *execution, results []HostResult) error { return ex.run(ctx, plan, results) })
+	return s.carryOut(ctx, plan, func(ex *execute.Execution, results []HostResult) error { return ex.Run(ctx, plan.whole(), results) })
 }
 
 // execution returns an execution that has no history yet.
-func (s *Session) execution() *execution {
-	return &execution{inputs: s.inputs(), locks: s.locks}
+func (s *Session) execution() *execute.Execution {
+	return &execute.Execution{Inputs: s.inputs(), Locks: s.locks}
 }
 
 // carryOut calls do, which makes the changes of the plan, with the hosts locked, and records the changes on the hosts.
-func (s *Session) carryOut(ctx context.Context, plan Plan, do func(*execution, []HostResult) error) (Result, error) {
-	if !plan.checked {
+func (s *Session) carryOut(ctx context.Context, shown Plan, do func(*execute.Execution, []HostResult) error) (Result, error) {
+	plan := shown.whole()
+	if !plan.Checked {
 		return Result{}, errors.New("apply: the plan was refused, or is not complete")
 	}
-	if s.locks.held == nil {
-		if err := s.locks.lockAll(ctx); err != nil {
+	if s.locks.Held == nil {
+		if err := s.locks.LockAll(ctx); err != nil {
 			return Result{}, err
 		}
-		defer s.locks.unlockAll(ctx)
+		defer s.locks.UnlockAll(ctx)
 	}
-	if err := s.gate.admitLocked(ctx, plan.job); err != nil {
+	if err := s.gate.AdmitLocked(ctx, plan.Job); err != nil {
 		return Result{}, err
 	}
-	if err := cmp.Or(s.locks.checkReach(len(s.state.serving) > 0 && plan.stops()), s.locks.held.Check(ctx, s.hosts.machines[0].name)); err != nil {
+	if err := cmp.Or(s.locks.CheckReach(len(s.state.Serving) > 0 && plan.Stops()), s.locks.Held.Check(ctx, s.hosts.Machines[0].Name)); err != nil {
 		return Result{}, err
 	}
-	if s.events.now().Sub(plan.made) > freshPlan {
-		if err := s.checkUnchanged(ctx, plan); err != nil {
+	if s.events.Now().Sub(shown.made) > freshPlan {
+		if err := s.checkUnchanged(ctx, shown); err != nil {
 			return Result{}, err
 		}
 	}
 	results := make([]HostResult, len(plan.Hosts))
 	for i, h := range plan.Hosts {
-		results[i] = newResult(h)
-		for _, later := range h.then {
-			results[i].NotDone = append(results[i].NotDone, newResult(later).NotDone...)
+		results[i] = execute.NewResult(h)
+		for _, later := range h.Then {
+			results[i].NotDone = append(results[i].NotDone, execute.NewResult(later).NotDone...)
 		}
 	}
-	of := func(m *machine) int { return slices.Index(s.hosts.machines, m) }
+	of := func(m *gather.Machine) int { return slices.Index(s.hosts.Machines, m) }
 	ex := s.execution()
-	ex.history = ex.beginHistory(ctx, func(m *machine, v inventory.Server) bool { return plan.Hosts[of(m)].concerns(v.Name) })
-	err := s.ledger.recording(ctx, s.ledger.effectOf(plan.job), results, func() error { return do(ex, results) })
-	ex.history.end(ctx, func(m *machine) string { return results[of(m)].Error })
+	ex.History = ex.BeginHistory(ctx, func(m *gather.Machine, v inventory.Server) bool { return plan.Hosts[of(m)].Concerns(v.Name) })
+	err := s.ledger.Recording(ctx, s.ledger.ImpactOf(plan.Job), results, func() error { return do(ex, results) })
+	ex.History.End(ctx, func(m *gather.Machine) string { return results[of(m)].Error })
 	return Result{Hosts: results}, err
 }
 
 // recorded makes a change that concerns the whole ensemble, and records it on every host on which a server is installed.
 func (s *Session) recorded(ctx context.Context, what string, do func(context.Context) error) error {
-	if s.locks.held == nil {
-		if err := s.locks.lockAll(ctx); err != nil {
+	if s.locks.Held == nil {
+		if err := s.locks.LockAll(ctx); err != nil {
 			return err
 		}
-		defer s.locks.unlockAll(ctx)
+		defer s.locks.UnlockAll(ctx)
 	}
-	if err := cmp.Or(s.locks.held.Check(ctx, s.hosts.machines[0].name), s.gate.admitLocked(ctx, intent{})); err != nil {
+	if err := cmp.Or(s.locks.Held.Check(ctx, s.hosts.Machines[0].Name), s.gate.AdmitLocked(ctx, spec.Intent{})); err != nil {
 		return err
 	}
-	installed := func(_ *machine, v inventory.Server) bool {
-		found, known := s.state.found[v.Name]
-		return !known || found.conf.file != ""
+	installed := func(_ *gather.Machine, v inventory.Server) bool {
+		found, known := s.state.Found[v.Name]
+		return !known || found.Conf.File != ""
 	}
-	h := s.execution().beginHistory(ctx, installed)
-	err := s.ledger.recording(ctx, applies, nil, func() error { return do(ctx) })
-	for _, m := range s.hosts.machines {
-		for _, v := range m.servers {
+	h := s.execution().BeginHistory(ctx, installed)
+	err := s.ledger.Recording(ctx, execute.Applies, nil, func() error { return do(ctx) })
+	for _, m := range s.hosts.Machines {
+		for _, v := range m.Servers {
 			if installed(m, v) {
-				h.change(ctx, m, v.Name, what, err)
+				h.Change(ctx, m, v.Name, what, err)
 			}
 		}
 	}
-	h.end(ctx, func(*machine) string { return "" })
+	h.End(ctx, func(*gather.Machine) string { return "" })
 	return err
-}
-
-// failures joins the errors of the hosts.
-func failures(results []HostResult) error {
-	var errs []error
-	for _, h := range results {
-		errs = append(errs, h.err)
-	}
-	return errors.Join(errs...)
-}
-
-// stops reports whether the plan stops a server that runs.
-func (p Plan) stops() bool {
-	return slices.ContainsFunc(p.job.asks, func(k safety.Kind) bool {
-		return slices.Contains([]safety.Kind{safety.Stop, safety.Restart, safety.Move, safety.Uninstall, safety.Delete}, k)
-	}) || len(p.Then) > 0 || p.restartsAny()
-}
-
-func newResult(h HostPlan) HostResult {
-	r := HostResult{Host: h.Host, Done: []string{}}
-	for _, c := range h.Changes {
-		r.NotDone = append(r.NotDone, c.What)
-	}
-	for _, st := range h.Starts {
-		r.NotDone = append(r.NotDone, st.What())
-	}
-	return r
 }
 
 // checkUnchanged plans again under the lock and fails if there are changes that the shown plan does not have. It is
 // fine if some are no longer needed.
 func (s *Session) checkUnchanged(ctx context.Context, shown Plan) error {
-	now, err := s.plan(ctx, shown.source)
+	now, err := s.plan(ctx, shown.job)
 	if err != nil {
 		return err
 	}
@@ -172,19 +119,25 @@ func (s *Session) checkUnchanged(ctx context.Context, shown Plan) error {
 		was := shown.Hosts[i]
 		for _, c := range h.Changes {
 			if !slices.ContainsFunc(was.Changes, func(o Change) bool { return o.What == c.What && o.Diff == c.Diff }) {
-				return changedMeanwhile(h.Host, c.What)
+				return plan.ChangedMeanwhile(h.Host, c.What)
 			}
 		}
 		for _, st := range h.Starts {
 			if !slices.ContainsFunc(was.Starts, func(o Start) bool { return o.What() == st.What() }) {
-				return changedMeanwhile(h.Host, st.What())
+				return plan.ChangedMeanwhile(h.Host, st.What())
 			}
 		}
 	}
 	return nil
 }
 
-func changedMeanwhile(host, what string) error {
-	return &problem.Problem{Op: "apply", On: host, Err: fmt.Errorf("the host changed after the plan was made, and now needs %q too", what),
-		Do: "run the command again to see the new plan"}
+// Replaced reports whether a run of [Session.PlanUpgrade] or [Session.PlanRollback] has replaced a program. It may have
+// failed after that.
+func (r Result) Replaced(plan Plan) bool {
+	for i, h := range r.Hosts {
+		if slices.ContainsFunc(plan.Hosts[i].Changes, func(c Change) bool { return c.of.Late && slices.Contains(h.Done, c.What) }) {
+			return true
+		}
+	}
+	return false
 }

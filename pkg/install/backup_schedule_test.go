@@ -6,6 +6,10 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // TestBackupSchedule follows the scheduled backup through a change, a rename and its removal, with each scheduler.
@@ -38,7 +42,7 @@ func TestBackupSchedule(t *testing.T) {
 		h.write("5")
 
 		plan, state := apply("zk1", inventory.Backup{Dir: "/backup", Copy: "upload hunter2"})
-		if plan.restarts("zk1") || strings.Count(state, "server backup --scheduled") != 1 || h.files["/backup"].owner != "zookeeper" || h.files["/etc/zkctl/zkctl-backup-copy.sh"].mode.Perm() != 0o600 {
+		if plan.of.Restarts("zk1") || strings.Count(state, "server backup --scheduled") != 1 || h.files["/backup"].owner != "zookeeper" || h.files["/etc/zkctl/zkctl-backup-copy.sh"].mode.Perm() != 0o600 {
 			t.Errorf("%s: after %q there is\n%s", scheduler, lines(plan), state)
 		}
 		for _, c := range plan.Hosts[0].Changes {
@@ -76,14 +80,14 @@ func TestSchedulesAfterMigration(t *testing.T) {
 	mustApply(t, s, mustPlan(t, s))
 	v := s.Servers()[0]
 	v.Paths.LogDir, v.Purge.Keep = "/var/log/other", 9
-	for name, do := range map[string]serverStep{"purge schedule": (*planner).purge, backupStep: (*planner).backup} {
+	for name, do := range map[string]ops.ServerStep{"purge schedule": service.Purge, spec.BackupStep: service.Backup} {
 		v.Backup.CopyTimeout += inventory.Duration(time.Minute) // it is in the unit
-		plan, err := s.plan(t.Context(), job{steps: []step{{name, func(p *planner) { do(p, v); p.reloadSchedules(v) }}}})
+		pl, err := s.plan(t.Context(), ops.Job{Steps: []ops.Step{{Name: name, Plan: func(p *ops.Planner) { do(p, v); service.ReloadSchedules(p, v) }}}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		changes := strings.Join(lines(plan), "\n")
-		if !strings.HasSuffix(changes, reloadUnits+" for the schedules") || name == backupStep && !strings.Contains(changes, "move the record of the backups to /var/log/other/") {
+		changes := strings.Join(lines(pl), "\n")
+		if !strings.HasSuffix(changes, plan.ReloadUnits+" for the schedules") || name == spec.BackupStep && !strings.Contains(changes, "move the record of the backups to /var/log/other/") {
 			t.Errorf("%s:\n%s", name, changes)
 		}
 	}

@@ -13,7 +13,11 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/backup"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/test/need"
@@ -82,7 +86,7 @@ func restoreOf(t *testing.T, file string) Backup {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Backup{File: file, Bytes: m.Bytes(), SHA256: digest(text)}
+	return Backup{File: file, Bytes: m.Bytes(), SHA256: spec.Digest(text)}
 }
 
 func mustRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
@@ -128,7 +132,7 @@ func TestBackupAndRestore(t *testing.T) {
 	}
 	w.stop()
 	for _, v := range servers {
-		if left, err := filepath.Glob(filepath.Join(v.Paths.DataDir, workPrefix+"*")); err != nil || len(left) > 0 {
+		if left, err := filepath.Glob(filepath.Join(v.Paths.DataDir, spec.WorkPrefix+"*")); err != nil || len(left) > 0 {
 			t.Errorf("left on the host: %v, %v", left, err)
 		}
 	}
@@ -190,11 +194,11 @@ func cutRestore(t *testing.T, inv *inventory.Inventory, b Backup, done string) {
 func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	cutRestore(t, inv, b, "restore the backup on zk1")
 	after := session(t, inv, nil)
-	if err := after.gate.admit(t.Context(), intent{}); err != nil {
+	if err := after.gate.Admit(t.Context(), spec.Intent{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, v := range after.Servers() {
-		if err := (controller{m: after.hosts.machineOf(v.Name), v: v}).start(t.Context()); err != nil {
+		if err := execute.StartServer(t.Context(), (plan.Launch{Machine: after.hosts.MachineOf(v.Name), Server: v})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -204,7 +208,7 @@ func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 			t.Errorf("%s serves other data than before", v.Name)
 		}
 	}
-	if st := after.prober.status(t.Context(), after.Servers()[0]); st.Role != "" {
+	if st := after.prober.Status(t.Context(), after.Servers()[0]); st.Role != "" {
 		t.Errorf("zk1, which has the backup, serves as %s beside the others", st.Role)
 	}
 }
@@ -251,11 +255,11 @@ func TestAbsentHosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if got := s.hosts.chosenNames(); !slices.Equal(got, []string{"zk1", "zk3"}) {
+	if got := s.hosts.ChosenNames(); !slices.Equal(got, []string{"zk1", "zk3"}) {
 		t.Errorf("works on %v", got)
 	}
 	top := inventory.Server{Name: "zk1", Paths: inventory.Paths{DataDir: "/"}}
-	if err := s.hosts.machines[0].look(t.Context(), func(m *machine) { m.needSpace(top, 0); m.needSpace(top, 1<<60) }); err == nil || !strings.Contains(err.Error(), "iB free, and the copy may need 1048576TiB") {
+	if err := s.hosts.Machines[0].Look(t.Context(), func(m *gather.Machine) { m.NeedSpace(top, 0); m.NeedSpace(top, 1<<60) }); err == nil || !strings.Contains(err.Error(), "iB free, and the copy may need 1048576TiB") {
 		t.Errorf("no error about the free space: %v", err)
 	}
 	if _, err := open(); !errors.Is(err, noRoute) {

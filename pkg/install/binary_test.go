@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // writeProgram writes an executable below dir, and returns its path.
@@ -28,7 +30,7 @@ func relabeled(t *testing.T, file, arch string) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := hex.Decode(content[18:20], []byte(headers[arch][4:])); err != nil {
+	if _, err := hex.Decode(content[18:20], []byte(spec.Headers[arch][4:])); err != nil {
 		t.Fatal(err)
 	}
 	return content
@@ -64,7 +66,7 @@ func TestBinariesOfAnArchive(t *testing.T) {
 			t.Fatal(err)
 		}
 		for arch, file := range want {
-			if got := b.forArch(arch).Path; got != file {
+			if got := spec.ForArch(b, arch).Path; got != file {
 				t.Errorf("%s: a host with %s gets %s instead of %s", path, arch, got, file)
 			}
 		}
@@ -87,7 +89,7 @@ func TestMixedArchitectures(t *testing.T) {
 			arm := smallBinary(t, c.version+" for arm64")
 			arm.Arch = "arm64"
 			o.Binary = smallBinary(t, c.version+" for amd64")
-			addArchitectures(o.Binary, arm)
+			spec.AddArchitectures(o.Binary, arm)
 		}
 		s := f.session(t, inv, both)
 		plan, err := c.plan(s, t.Context())

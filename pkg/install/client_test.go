@@ -3,41 +3,16 @@ package install
 import (
 	"context"
 	"crypto/tls"
-	"errors"
-	"net"
-	"os"
-	"testing"
-	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
 )
 
-// A server that does not serve closes the connection, and one that hangs never answers. Neither is asked a second time.
-func TestSessionUsesOneConnection(t *testing.T) {
-	for name, tc := range map[string]struct {
-		closes bool
-		limit  time.Duration
-		want   error
-	}{
-		"closes": {true, time.Hour, client.ErrConnectionLost},
-		"hangs":  {false, 10 * time.Millisecond, os.ErrDeadlineExceeded},
-	} {
-		ours, theirs := net.Pipe()
-		t.Cleanup(func() { _ = theirs.Close() })
-		if tc.closes {
-			_ = theirs.Close()
-		}
-		if _, err := openSession(t.Context(), ours, "pipe", tc.limit, nil); !errors.Is(err, tc.want) {
-			t.Errorf("a server that %s: %v, want %v", name, err, tc.want)
-		}
-	}
-}
-
-// openClient connects to a server and opens a session: see openSession.
+// openClient connects to a server and opens a session: see live.openSession.
 func openClient(ctx context.Context, address string, conf *tls.Config, creds Credentials) (*client.Client, error) {
-	conn, err := dialClient(ctx, address, conf)
+	conn, err := live.DialClient(ctx, address, conf)
 	if err != nil {
 		return nil, err
 	}
-	return logIn(ctx, conn, address, creds, creds.SASL)
+	return live.LogIn(ctx, conn, address, creds, creds.SASL)
 }

@@ -26,7 +26,7 @@ func TestUninstallWithoutDataDirectory(t *testing.T) {
 		t.Fatalf("the plan is %q, %v", lines(plan), err)
 	}
 	mustApply(t, s, plan)
-	if st, err := s.hosts.machines[0].zkctl(v).Process(t.Context()); err != nil || st.PID != 0 {
+	if st, err := s.hosts.Machines[0].Zkctl(v).Process(t.Context()); err != nil || st.PID != 0 {
 		t.Errorf("process %d still runs, %v", st.PID, err)
 	}
 	if _, err := os.Stat(v.ConfigFile()); !errors.Is(err, fs.ErrNotExist) {

@@ -112,7 +112,7 @@ func TestNewestLog(t *testing.T) {
 		}
 	}
 	s := session(t, localInventory(t, dir, 1, []int{1, 2, 3}, ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
-	if got, err := oldinstall.LastZxid(t.Context(), s.hosts.machines[0].host, dir); err != nil || got != 0x10000000a {
+	if got, err := oldinstall.LastZxid(t.Context(), s.hosts.Machines[0].Host, dir); err != nil || got != 0x10000000a {
 		t.Errorf("got 0x%x, %v", got, err)
 	}
 	if out, err := exec.Command("/bin/sh", "-n", "-c", oldinstall.SearchScript).CombinedOutput(); err != nil {

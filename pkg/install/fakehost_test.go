@@ -21,10 +21,15 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -53,10 +58,10 @@ type fakeHost struct {
 	mode     string   // role of the server if it serves
 	knock    string   // result of a connection to a port of another host
 	logged   string   // last warning of the server
-	traits   string   // output of systemScript and addressScript
+	traits   string   // output of gather.SystemScript and gather.AddressScript
 	label    string   // SELinux type of the program or of its directory
-	denied   string   // output of accessScript
-	triedAs  string   // account under which accessScript ran
+	denied   string   // output of preflight.AccessScript
+	triedAs  string   // account under which preflight.AccessScript ran
 	newer    string   // output of driver.NewerScript
 	program  string   // output of driver.ProgramScript
 	commands []string // commands that changed something
@@ -315,12 +320,12 @@ func (h *fakeHost) command(cmd transport.Command) (out string, code int, err err
 
 func (h *fakeHost) script(script string, args []string, cmd transport.Command) (string, int, error) {
 	switch script {
-	case accountScript:
+	case gather.AccountScript:
 		out := map[bool]string{true: "user\n"}[h.users[args[0]]]
 		return out + map[bool]string{true: "group\n"}[h.groups[args[1]]], 0, nil
-	case addGroupScript:
+	case gather.AddGroupScript:
 		h.groups[args[0]] = true
-	case addUserScript:
+	case gather.AddUserScript:
 		if !h.groups[args[1]] {
 			return "", 6, nil
 		}
@@ -334,9 +339,9 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		return h.newer, 0, nil
 	case driver.ProgramScript:
 		return cmp.Or(h.program, "installed\n"), 0, nil
-	case versionScript:
+	case gather.VersionScript:
 		return versionOf(h.files[args[0]].data), 0, nil
-	case keepScript:
+	case action.KeepScript:
 		old := *h.files[args[0]]
 		h.files[args[1]] = &old
 	case lock.TakeScript, lock.TakeSharedScript:
@@ -355,15 +360,15 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		return map[bool]string{true: "yes\n"}[h.linked[args[0]]], 0, nil
 	case driver.ComplaintScript:
 		return h.logged, 0, nil
-	case systemScript + addressScript:
+	case gather.SystemScript + gather.AddressScript:
 		return h.traits, 0, nil
 	case driver.RootScript:
 		return map[bool]string{true: "0\n", false: "998\n"}[h.byRoot], 0, nil
-	case typeScript:
+	case gather.TypeScript:
 		return h.label + "\n", 0, nil
-	case labelScript:
+	case action.LabelScript:
 		h.label = args[2]
-	case sweepScript:
+	case execute.SweepScript:
 		for _, f := range args {
 			maps.DeleteFunc(h.files, func(p string, _ *fakeFile) bool {
 				return strings.HasPrefix(p, path.Dir(f)+"/."+path.Base(f)+transport.TemporaryTag)
@@ -383,7 +388,7 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		_, err := io.WriteString(w, f.data)
 		err = errors.Join(err, w.Close())
 		return packed.String(), 0, err
-	case usersScript, folders, listening, otherServers:
+	case setup.UsersScript, gather.PlaceScript, gather.Listening, preflight.OtherServers:
 	case driver.LimitScript: // its arguments are the command without the first word
 		return h.server(cmd.Argv[4:])
 	default:
@@ -446,7 +451,7 @@ func (h *fakeHost) record(dir string, create bool, entries io.Reader) (string, i
 
 // server handles `zkctl server start` and `zkctl server stop`, which run under the server's account.
 func (h *fakeHost) server(argv []string) (string, int, error) {
-	if slices.Contains(argv, accessScript) {
+	if slices.Contains(argv, preflight.AccessScript) {
 		h.triedAs = argv[2]
 		return h.denied + "tried\n", 0, nil
 	}

@@ -15,9 +15,13 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -77,8 +81,8 @@ func smallBinary(t *testing.T, text string) *Binary {
 		t.Fatal(err)
 	}
 	version, _ := program.Parse([]byte(versionOf(text))) // the zero value stands for an unknown version
-	b := binaryIn(f)
-	b.Arch, b.Size, b.SHA256, b.Program = "amd64", int64(len(text)), digest([]byte(text)), version
+	b := spec.BinaryIn(f)
+	b.Arch, b.Size, b.SHA256, b.Program = "amd64", int64(len(text)), spec.Digest([]byte(text)), version
 	return b
 }
 
@@ -308,11 +312,11 @@ func changesHost(argv []string) bool {
 	}
 	if len(argv) > 2 && argv[0] == "/bin/sh" {
 		switch argv[2] {
-		case driver.StateScript, accountScript, driver.LinkedScript, usersScript, listening, probe.Script, folders, oldinstall.SearchScript, oldinstall.NewestLogScript, driver.ComplaintScript, systemScript + addressScript, driver.RootScript, typeScript, driver.ProgramScript,
-			lock.ReadScript, lock.KeepScript, changelog.Script, storeScript, versionScript:
+		case driver.StateScript, gather.AccountScript, driver.LinkedScript, setup.UsersScript, gather.Listening, probe.Script, gather.PlaceScript, oldinstall.SearchScript, oldinstall.NewestLogScript, driver.ComplaintScript, gather.SystemScript + gather.AddressScript, driver.RootScript, gather.TypeScript, driver.ProgramScript,
+			lock.ReadScript, lock.KeepScript, changelog.Script, gather.StoreScript, gather.VersionScript:
 			return false
 		}
-		return !strings.Contains(argv[2], "start-foreground") && !slices.Contains(argv, accessScript) && !slices.Contains(argv, "check")
+		return !strings.Contains(argv[2], "start-foreground") && !slices.Contains(argv, preflight.AccessScript) && !slices.Contains(argv, "check")
 	}
 	if len(argv) > 2 && argv[1] == "server" && argv[2] == "status" || len(argv) > 1 && argv[1] == "4lw" {
 		return false

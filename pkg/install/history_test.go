@@ -10,12 +10,13 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // brief returns the results of a host's changes.log, and its entries.
 func brief(t *testing.T, text string) (results string, entries []HistoryEntry) {
 	t.Helper()
-	for _, line := range splitLines(text) {
+	for _, line := range spec.SplitLines(text) {
 		var e HistoryEntry
 		if err := json.Unmarshal([]byte(line), &e); err != nil {
 			t.Fatal(err)
@@ -85,13 +86,13 @@ func TestHistory(t *testing.T) {
 // changes.log has a limited size. It is not readable for other users, and an incomplete line does no harm.
 func TestHistoryFile(t *testing.T) {
 	s := operator(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), "alice", nil)
-	m, v := s.hosts.machines[0], s.Servers()[0]
-	if err := s.gate.admit(t.Context(), intent{}); err != nil {
+	m, v := s.hosts.Machines[0], s.Servers()[0]
+	if err := s.gate.Admit(t.Context(), spec.Intent{}); err != nil {
 		t.Fatal(err)
 	}
 	file := HistoryFile(v)
 	add := func(text string, create bool) error {
-		return changelog.Append(t.Context(), m.on(), v, []byte(text), create)
+		return changelog.Append(t.Context(), m.On(), v, []byte(text), create)
 	}
 	if err := add("x\n", false); err == nil {
 		t.Error("the directory was created too early")
@@ -116,7 +117,7 @@ func TestHistoryFile(t *testing.T) {
 	if left, err := os.ReadDir(filepath.Dir(file)); err != nil || len(left) != 2 {
 		t.Errorf("%v %v", left, err)
 	}
-	entries, err := ReadHistory(t.Context(), m.host, v, 10)
+	entries, err := ReadHistory(t.Context(), m.Host, v, 10)
 	if err != nil || len(entries) != 2 || entries[0].Run != "two" || entries[1].Run != "three" {
 		t.Errorf("read %v, %+v", err, entries)
 	}

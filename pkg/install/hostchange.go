@@ -5,9 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
 // A HostChange is the plan of an operation on one host that also concerns the others: its removal, for example. It has
@@ -37,7 +47,7 @@ func (c *HostChange) After() *Session { return c.after }
 func (c *HostChange) Close() error {
 	var errs []error
 	for _, s := range c.sessions {
-		s.locks.held = nil // they belong to the session that the change was planned with
+		s.locks.Held = nil // they belong to the session that the change was planned with
 		errs = append(errs, s.Close())
 	}
 	return errors.Join(errs...)
@@ -53,24 +63,24 @@ func (c *HostChange) add(st stage) {
 	if len(st.plan.Here) > 0 {
 		c.Plan.Hosts = append(c.Plan.Hosts, HostPlan{Host: "this machine", Servers: []string{}, Changes: st.plan.Here})
 	}
-	for _, h := range slices.Concat(st.plan.stages()...) {
-		if slices.ContainsFunc(h.Changes, func(ch Change) bool { return ch.kind == replacesProgram }) {
+	for _, h := range slices.Concat(st.plan.whole().Stages()...) {
+		if slices.ContainsFunc(h.Changes, func(ch plan.Change) bool { return ch.Kind == plan.ReplacesProgram }) {
 			c.note("%s has another version of zkctl, which this command replaces; to keep it, name a copy of it with --binary", h.Host)
 		}
 		if len(h.Changes)+len(h.Starts) > 0 {
-			c.Plan.Hosts = append(c.Plan.Hosts, h)
+			c.Plan.Hosts = append(c.Plan.Hosts, hostView(h))
 		}
 	}
 }
 
 // once adds a stage with one change that is not made on a host.
-func (c *HostChange) once(where string, change Change) {
-	c.add(stage{s: c.after, once: true, plan: Plan{Hosts: []HostPlan{{Host: where, Servers: []string{}, Changes: []Change{change}}}}})
+func (c *HostChange) once(where string, change plan.Change) {
+	c.add(stage{s: c.after, once: true, plan: Plan{Hosts: []HostPlan{{Host: where, Servers: []string{}, Changes: []Change{changeView(change)}}}}})
 }
 
 // EditInventory adds the change of the inventory's file, which is made last.
 func (c *HostChange) EditInventory(edit *inventory.Edit) {
-	c.once("inventory", fileChange("", "inventory", edit.Path, edit.Before, edit.After, doHere(func() error {
+	c.once("inventory", plan.FileChange("", "inventory", edit.Path, edit.Before, edit.After, action.Here(func() error {
 		if err := edit.Write(); err != nil {
 			return &problem.Problem{Op: "change", On: edit.Path, Err: err, Do: "the hosts are done: make the change in the file by hand"}
 		}
@@ -84,7 +94,7 @@ func (c *HostChange) Apply(ctx context.Context) (out Result, err error) {
 		return c.applyStages(ctx)
 	}
 	out = notDone(c.Plan)
-	err = c.after.ledger.recording(ctx, applies, nil, func() error { // the first stages already depend on the new members
+	err = c.after.ledger.Recording(ctx, execute.Applies, nil, func() error { // the first stages already depend on the new members
 		out, err = c.applyStages(ctx)
 		return err
 	})
@@ -111,9 +121,9 @@ func (c *HostChange) applyStages(ctx context.Context) (Result, error) {
 
 func notDone(p Plan) Result {
 	var out Result
-	for _, h := range slices.Concat(p.stages()...) {
+	for _, h := range slices.Concat(p.whole().Stages()...) {
 		if len(h.Changes)+len(h.Starts) > 0 {
-			out.Hosts = append(out.Hosts, newResult(h))
+			out.Hosts = append(out.Hosts, execute.NewResult(h))
 		}
 	}
 	return out
@@ -129,11 +139,11 @@ func (st stage) apply(ctx context.Context) (Result, error) {
 	}
 	res := notDone(st.plan)
 	h := st.plan.Hosts[0]
-	if err := st.s.execution().changeOne(ctx, &machine{name: h.Host}, h.Changes[0]); err != nil {
-		res.Hosts[0].fail(err)
+	if err := st.s.execution().ChangeOne(ctx, &gather.Machine{Name: h.Host}, h.Changes[0].of); err != nil {
+		execute.Fail(&res.Hosts[0], err)
 		return res, err
 	}
-	res.Hosts[0].done(h.Changes[0].What)
+	execute.Done(&res.Hosts[0], h.Changes[0].What)
 	return res, nil
 }
 
@@ -155,39 +165,49 @@ func (c *HostChange) siblingWith(ctx context.Context, s *Session, opts Options, 
 		return nil, err
 	}
 	c.sessions = append(c.sessions, n)
-	n.locks.shareLocks(s.locks)
+	n.locks.ShareLocks(s.locks)
 	return n, nil
 }
 
 // withoutConnect passes on the events of a session, except those of connections, which exist already.
-type withoutConnect struct{ to *eventSender }
+type withoutConnect struct{ to *event.Sender }
 
 func (w withoutConnect) Report(e Event) {
 	if e.Phase != PhaseConnect {
-		w.to.report(e)
+		w.to.Report(e)
 	}
 }
 
 // planOthers plans the installation of the changed inventory on the hosts that can be reached. The plan is checked again
 // when it is applied, because the stages before it change the ensemble.
-func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.Inventory, how mode) (Plan, error) {
+func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.Inventory, how spec.Mode) (Plan, error) {
 	servers, err := inv.Resolve(nil)
 	if err != nil {
 		return Plan{}, err
 	}
-	names, away := s.hosts.reachable(servers)
+	names, away := s.hosts.Reachable(servers)
 	for _, name := range away {
 		c.note("%s could not be reached and keeps its former files: run zkctl install when it is back", name)
 	}
 	if c.after, err = c.sibling(ctx, s, inv, names); err != nil {
 		return Plan{}, err
 	}
-	plan, err := c.after.plan(ctx, installationWithout(how))
-	if err = errors.Join(err, checkIDs(c.after.inputs())); err != nil {
+	plan, err := c.after.plan(ctx, setup.InstallationWithout(how))
+	if err = errors.Join(err, check.IDs(c.after.inputs())); err != nil {
 		return plan, err
 	}
 	if err := c.after.checkForming(ctx, how); err != nil { // a server leaves before the plan repairs anything
 		return plan, err
 	}
 	return plan.again(), nil
+}
+
+// again returns the plan so that it is checked again when it is applied, whatever its age. An installation is then also
+// checked for the change of the members.
+func (p Plan) again() Plan {
+	p.made = time.Time{}
+	if len(p.job.Asks) == 0 {
+		p.job.Asks = []safety.Kind{safety.Members}
+	}
+	return p
 }

@@ -80,7 +80,7 @@ func (w *writer) count() int {
 func (w *writer) progress(t *testing.T, s *Session) {
 	t.Helper()
 	before := w.count()
-	if err := s.prober.until(t.Context(), func() bool { return w.count() > before }); err != nil {
+	if err := s.prober.Until(t.Context(), func() bool { return w.count() > before }); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -2,12 +2,12 @@ package install
 
 import (
 	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
 )
 
 // A host without systemd, init scripts and /etc/cron.d only has the crontab of root. Its commands must run the server
@@ -91,7 +91,7 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 			h := newFakeHost(t, "zk1", true)
 			h.traits = tc.addresses
 			s := fakeSession(t, h, parse(t, "name: test\n"+tc.inventory), func(o *Options) { o.Only = []string{"zk1"} })
-			if err := s.hosts.decide(t.Context(), s.hosts.readTraits); err != nil {
+			if err := s.hosts.Decide(t.Context(), s.hosts.ReadTraits); err != nil {
 				t.Fatal(err)
 			}
 			found, err := s.preflightOnly(t, 0, "address")
@@ -107,7 +107,7 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 			if worst.Outcome != tc.outcome || !strings.Contains(worst.Detail, tc.says) || (worst.Remedy == "") != (worst.Outcome == Pass || worst.Outcome == "") {
 				t.Errorf("found %+v, want %s: %s", found, tc.outcome, tc.says)
 			}
-			text, err := s.state.zooCfgAt(s.Servers()[0], 0)
+			text, err := s.state.ZooCfgAt(s.Servers()[0], 0)
 			if err != nil || strings.Contains(string(text), "\nquorumListenOnAllIPs=true\n") != tc.all {
 				t.Errorf("%v, zoo.cfg is\n%s", err, text)
 			}
@@ -118,15 +118,15 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 // This runs the script that resolves addresses on this machine.
 func TestAddressScript(t *testing.T) {
 	s := session(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
-	out, err := s.hosts.machines[0].on().Output(t.Context(), "/bin/sh", "-c", addressScript, "sh", "localhost")
+	out, err := s.hosts.Machines[0].On().Output(t.Context(), "/bin/sh", "-c", gather.AddressScript, "sh", "localhost")
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := parseAddresses(out)
-	if a, ok := known.of("localhost"); !ok || !a.IsLoopback() {
+	known := gather.ParseAddresses(out)
+	if a, ok := known.Of("localhost"); !ok || !a.IsLoopback() {
 		t.Errorf("localhost is %v, %v:\n%s", a, ok, out)
 	}
-	if len(known.own) == 0 || !known.has(known.own[0]) {
+	if len(known.Own) == 0 || !known.Has(known.Own[0]) {
 		t.Errorf("no addresses of this machine:\n%s", out)
 	}
 }
@@ -220,30 +220,8 @@ func TestFilesThatTheConfigurationNames(t *testing.T) {
 
 // preflightOnly runs one check on one machine.
 func (s *Session) preflightOnly(t *testing.T, at int, name string) (found []Finding, err error) {
-	err = s.hosts.decide(t.Context(), func() { found = inspectMachine(s.inputs(), s.hosts.machines[at], name) })
+	err = s.hosts.Decide(t.Context(), func() { found = preflight.Machine(s.inputs(), s.hosts.Machines[at], name) })
 	return found, err
-}
-
-// This runs the script that tests access on this machine, as the current user.
-func TestAccessScript(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "a file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	good := []string{"r:" + file, "w:" + file, "w:" + dir + "/new", "x:" + dir}
-	bad := []string{"r:" + dir + "/none", "r:" + dir, "w:" + dir, "w:" + dir + "/no folder/new", "x:" + dir + "/none"}
-	if os.Getuid() != 0 { // file modes do not restrict root
-		closed := filepath.Join(dir, "closed")
-		if err := os.Mkdir(closed, 0o400); err != nil {
-			t.Fatal(err)
-		}
-		bad = append(bad, "w:"+closed+"/new", "x:"+closed)
-	}
-	out, err := exec.Command("/bin/sh", append([]string{"-c", accessScript, "sh"}, slices.Concat(good, bad)...)...).CombinedOutput()
-	if got := splitLines(string(out)); err != nil || !slices.Equal(got, append(bad, "tried")) {
-		t.Errorf("%v: not to be used are %q, want %q", err, got, bad)
-	}
 }
 
 // If SELinux is enabled, the program must have a type that systemd can start, in any directory. The host is in memory.
@@ -265,56 +243,5 @@ func TestSELinuxLabelOfProgram(t *testing.T) {
 		if again := mustPlan(t, fakeSession(t, h, inv, nil)); !again.Empty() {
 			t.Errorf("%+v: a second run would change %q", tc, lines(again))
 		}
-	}
-}
-
-// This runs the scripts that set and remove a label on this machine. The SELinux programs are replaced with scripts
-// that keep the label in a file.
-func TestSELinuxLabelScripts(t *testing.T) {
-	for _, tc := range []struct {
-		name     string
-		semanage string // the last command of the fake semanage; "" if it is not installed
-		want     []string
-	}{
-		{"new rule", "exit 0", []string{`semanage fcontext -a -t bin_t /srv/my zk/bin/zk\.ctl`, "restorecon -F /srv/my zk/bin/zk.ctl"}},
-		{"rule is there", `[ "$2" != -a ]`, []string{`semanage fcontext -a -t bin_t /srv/my zk/bin/zk\.ctl`, `semanage fcontext -m -t bin_t /srv/my zk/bin/zk\.ctl`, "restorecon -F /srv/my zk/bin/zk.ctl"}},
-		{"no rule is taken", "exit 1", []string{`semanage fcontext -a -t bin_t /srv/my zk/bin/zk\.ctl`, `semanage fcontext -m -t bin_t /srv/my zk/bin/zk\.ctl`, "chcon -t bin_t /srv/my zk/bin/zk.ctl"}},
-		{"no semanage", "", []string{"chcon -t bin_t /srv/my zk/bin/zk.ctl"}},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			dir := t.TempDir()
-			log, label := filepath.Join(dir, "log"), filepath.Join(dir, "label")
-			note := "#!/bin/sh\necho \"${0##*/} $*\" >>'" + log + "'\n"
-			programs := map[string]string{"stat": "#!/bin/sh\necho system_u:object_r:$(cat '" + label + "'):s0\n", "restorecon": note + "echo bin_t >'" + label + "'\n",
-				"chcon": note + "echo bin_t >'" + label + "'\n", "selinuxenabled": "#!/bin/sh\n"}
-			if tc.semanage != "" {
-				programs["semanage"] = note + tc.semanage + "\n"
-			}
-			programs["cut"] = "#!/bin/sh\nexec /usr/bin/cut \"$@\"\n"
-			for name, text := range programs {
-				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
-					t.Fatal(err)
-				}
-			}
-			if err := os.WriteFile(label, []byte("var_t\n"), 0o644); err != nil {
-				t.Fatal(err)
-			}
-			run := func(script string, args ...string) {
-				t.Helper()
-				cmd := exec.Command("/bin/sh", append([]string{"-c", script, "sh"}, args...)...)
-				cmd.Env = []string{"PATH=" + dir + ":/usr/bin:/bin"}
-				if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
-					t.Errorf("%v: %s", err, out)
-				}
-			}
-			run(labelScript, "/srv/my zk/bin/zk.ctl", regexp.QuoteMeta("/srv/my zk/bin/zk.ctl"), programType)
-			if text, _ := os.ReadFile(log); !slices.Equal(splitLines(string(text)), tc.want) {
-				t.Errorf("ran %q, want %q", splitLines(string(text)), tc.want)
-			}
-			run(unlabelScript, regexp.QuoteMeta("/srv/my zk/bin/zk.ctl"))
-			if text, _ := os.ReadFile(log); (tc.semanage != "") != strings.Contains(string(text), `semanage fcontext -d /srv/my zk/bin/zk\.ctl`) {
-				t.Errorf("the rule was not removed: %s", text)
-			}
-		})
 	}
 }

@@ -9,6 +9,10 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -19,44 +23,6 @@ type LeaderMove struct {
 	Plan Plan   `json:"plan"`
 
 	serving []string // servers that served when the plan was made
-}
-
-// PlanLeader plans to make the server with the given name the leader, or the best follower if the name is "". It changes
-// nothing. It fails if no server leads, or if the chosen one does not follow the leader.
-func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error) {
-	if _, err := s.gate.verdict(intent{}); err != nil {
-		return LeaderMove{}, err
-	}
-	servers, statuses := s.prober.statuses(ctx)
-	var move LeaderMove
-	for i, v := range servers {
-		if statuses[i].State != fourletter.Serving {
-			continue
-		}
-		move.serving = append(move.serving, v.Name)
-		switch statuses[i].Role {
-		case fourletter.ModeLeader:
-			move.From = v.Name
-		case fourletter.ModeStandalone:
-			return move, &problem.Problem{Op: "move the leader from", On: v.Name, Err: errors.New("it is a standalone server"), Do: "add hosts to the inventory and run zkctl install"}
-		}
-	}
-	if move.From == "" {
-		return move, &problem.Problem{Op: "move the leader", Err: errors.New("no server of the inventory leads"), Do: "zkctl status -i shows which servers do not serve, and why"}
-	}
-	next, err := successor(servers, statuses, to)
-	if err != nil {
-		return move, err
-	}
-	move.To = next.Name
-	move.Plan, err = s.plan(ctx, handOverJob(move.From, next))
-	if err == nil && move.From != move.To && move.Plan.Empty() {
-		err = &problem.Problem{Op: "move the leader from", On: move.From, Err: errors.New("its host cannot be reached"), Do: "check the SSH connection to that host"}
-	}
-	if err == nil && move.From != move.To {
-		err = s.checkForming(ctx, mode{})
-	}
-	return move, err
 }
 
 // successor returns the server that is to lead.
@@ -102,6 +68,44 @@ func successor(servers []inventory.Server, statuses []fourletter.Status, name st
 	return servers[i], nil
 }
 
+// PlanLeader plans to make the server with the given name the leader, or the best follower if the name is "". It changes
+// nothing. It fails if no server leads, or if the chosen one does not follow the leader.
+func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error) {
+	if _, err := s.gate.Verdict(spec.Intent{}); err != nil {
+		return LeaderMove{}, err
+	}
+	servers, statuses := s.prober.Statuses(ctx)
+	var move LeaderMove
+	for i, v := range servers {
+		if statuses[i].State != fourletter.Serving {
+			continue
+		}
+		move.serving = append(move.serving, v.Name)
+		switch statuses[i].Role {
+		case fourletter.ModeLeader:
+			move.From = v.Name
+		case fourletter.ModeStandalone:
+			return move, &problem.Problem{Op: "move the leader from", On: v.Name, Err: errors.New("it is a standalone server"), Do: "add hosts to the inventory and run zkctl install"}
+		}
+	}
+	if move.From == "" {
+		return move, &problem.Problem{Op: "move the leader", Err: errors.New("no server of the inventory leads"), Do: "zkctl status -i shows which servers do not serve, and why"}
+	}
+	next, err := successor(servers, statuses, to)
+	if err != nil {
+		return move, err
+	}
+	move.To = next.Name
+	move.Plan, err = s.plan(ctx, setup.HandOverJob(move.From, next))
+	if err == nil && move.From != move.To && move.Plan.Empty() {
+		err = &problem.Problem{Op: "move the leader from", On: move.From, Err: errors.New("its host cannot be reached"), Do: "check the SSH connection to that host"}
+	}
+	if err == nil && move.From != move.To {
+		err = s.checkForming(ctx, spec.Mode{})
+	}
+	return move, err
+}
+
 // ApplyLeader carries out the plan. It waits until a server leads and all that served before serve again, and returns
 // the name of the leader. The error says so if that is not the planned one.
 func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, string, error) {
@@ -112,9 +116,9 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	wait, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
 	what, leader, last := "wait until "+move.To+" leads", "", ""
-	s.events.report(Event{Phase: PhaseVerify, Kind: Begin, What: what, Deadline: deadlineOf(wait)})
-	err = s.prober.until(wait, func() bool {
-		servers, statuses := s.prober.statuses(wait)
+	s.events.Report(Event{Phase: PhaseVerify, Kind: Begin, What: what, Deadline: event.DeadlineOf(wait)})
+	err = s.prober.Until(wait, func() bool {
+		servers, statuses := s.prober.Statuses(wait)
 		leader = ""
 		var missing []string
 		for i, v := range servers {
@@ -122,24 +126,24 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 			case serves && statuses[i].Role == fourletter.ModeLeader:
 				leader = v.Name
 			case !serves && slices.Contains(move.serving, v.Name):
-				missing = append(missing, v.Name+" "+s.state.stateOf(v, statuses[i]))
+				missing = append(missing, v.Name+" "+live.StateOf(s.state, v, statuses[i]))
 			}
 		}
-		s.events.waits(PhaseVerify, "", strings.Join(missing, ", "), &last)
+		s.events.Waits(PhaseVerify, "", strings.Join(missing, ", "), &last)
 		return leader != "" && len(missing) == 0
 	})
 	switch {
 	case err != nil && leader == "":
-		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("no server leads: %w", err), Do: "zkctl status -i, and the servers' logs (" + s.hosts.logFiles() + ")"}
+		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("no server leads: %w", err), Do: "zkctl status -i, and the servers' logs (" + s.hosts.LogFiles() + ")"}
 	case err != nil:
 		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("%s leads, but not all servers follow it yet: %w", leader, err), Do: "zkctl status -i"}
 	case leader != move.To:
-		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("the servers elected %s instead", leader), Do: "see " + s.hosts.logFiles() + ", then try again"}
+		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("the servers elected %s instead", leader), Do: "see " + s.hosts.LogFiles() + ", then try again"}
 	}
 	if err != nil {
-		s.events.reportFailure(PhaseVerify, "", what, err)
+		s.events.ReportFailure(PhaseVerify, "", what, err)
 		return result, leader, err
 	}
-	s.events.report(Event{Phase: PhaseVerify, Kind: Done, What: leader + " leads"})
+	s.events.Report(Event{Phase: PhaseVerify, Kind: Done, What: leader + " leads"})
 	return result, leader, nil
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/zkctl/zkctl/test/sample"
 )
 
-// snapshot returns the modes and modification times of all files below dir, except those that running servers write.
-func snapshot(t *testing.T, dir string) map[string]string {
+// filesBelow returns the modes and modification times of all files below dir, except those that running servers write.
+func filesBelow(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	out := make(map[string]string)
 	err := filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {
@@ -70,22 +70,22 @@ func TestInstallChangeUninstall(t *testing.T) {
 	if err := errors.Join(err, FailedChecks(findings)); err != nil {
 		t.Fatal(err)
 	}
-	before := snapshot(t, dir)
+	before := filesBelow(t, dir)
 	mustPlan(t, s)
-	if diff := same(before, snapshot(t, dir)); len(diff) > 0 {
+	if diff := same(before, filesBelow(t, dir)); len(diff) > 0 {
 		t.Fatalf("planning changed %s", diff)
 	}
 	install(t, inv, nil)
 
 	t.Run("second run", func(t *testing.T) {
-		before := snapshot(t, dir)
+		before := filesBelow(t, dir)
 		s := session(t, inv, nil)
 		plan := mustPlan(t, s)
 		mustApply(t, s, plan)
 		if !plan.Empty() {
 			t.Errorf("a second run would %s", lines(plan))
 		}
-		if diff := same(before, snapshot(t, dir)); len(diff) > 0 {
+		if diff := same(before, filesBelow(t, dir)); len(diff) > 0 {
 			t.Errorf("a second run changed %s", diff)
 		}
 		findings, err := s.Preflight(t.Context())
@@ -113,7 +113,7 @@ func testRolling(t *testing.T, inv *inventory.Inventory) {
 			return
 		}
 		order = append(order, ev.Host)
-		_, statuses := s.prober.statuses(t.Context())
+		_, statuses := s.prober.Statuses(t.Context())
 		for i, v := range s.Servers() {
 			if v.Name != ev.Host && statuses[i].State != fourletter.Serving {
 				t.Errorf("%s restarts while %s is %s", ev.Host, v.Name, statuses[i].State)
@@ -154,7 +154,7 @@ func testUninstall(t *testing.T, dir string, inv *inventory.Inventory) {
 		}
 	}
 	// zk2 and zk3 still have the record of the changes.
-	if left := slices.Sorted(maps.Keys(snapshot(t, dir))); len(left) != 7 || filepath.Base(left[4]) != "mine.txt" {
+	if left := slices.Sorted(maps.Keys(filesBelow(t, dir))); len(left) != 7 || filepath.Base(left[4]) != "mine.txt" {
 		t.Errorf("what is left: %s", left)
 	}
 }
@@ -211,7 +211,7 @@ func TestHalfWrittenFiles(t *testing.T) {
 	uninstallAtEnd(t, inv)
 	install(t, inv, nil)
 	planted := 0
-	for p := range snapshot(t, dir) {
+	for p := range filesBelow(t, dir) {
 		if info, err := os.Stat(p); err != nil || !info.Mode().IsRegular() || !slices.Contains([]string{"zoo.cfg", "myid", "zkctl", ".zkctl"}, filepath.Base(p)) {
 			continue
 		}
@@ -227,7 +227,7 @@ func TestHalfWrittenFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	install(t, localInventory(t, dir, 1, ports, "  maxClientCnxns: 100\n"), nil)
-	for p := range snapshot(t, dir) {
+	for p := range filesBelow(t, dir) {
 		if transport.IsTemporary(filepath.Base(p)) {
 			t.Errorf("%s is left", p)
 		}

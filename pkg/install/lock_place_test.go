@@ -38,13 +38,13 @@ func TestLockWithAnotherConfDir(t *testing.T) {
 	mustPlan(t, bob)
 	breaks := operator(t, inv, "carol", func(o *Options) { o.BreakLock = true })
 	mustPlan(t, breaks)
-	bob.locks.held.Confirm(t.Context())
-	if err := bob.locks.held.Check(t.Context(), bob.hosts.machines[0].name); !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "carol@") {
+	bob.locks.Held.Confirm(t.Context())
+	if err := bob.locks.Held.Check(t.Context(), bob.hosts.Machines[0].Name); !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "carol@") {
 		t.Errorf("after another run took the locks: %v", err)
 	}
 	bob.Close()
 	breaks.Close()
-	for _, file := range alice.locks.lockHosts()[0].Files() {
+	for _, file := range alice.locks.LockHosts()[0].Files() {
 		if _, err := os.Stat(file); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s stays: %v", file, err)
 		}
@@ -66,12 +66,12 @@ func TestLocksHaveOneWinner(t *testing.T) {
 		tried.Add(len(all))
 		for _, s := range all {
 			wg.Go(func() {
-				err := s.locks.lockAll(t.Context())
+				err := s.locks.LockAll(t.Context())
 				tried.Done()
 				tried.Wait() // the winner keeps its locks until all have tried
 				if err == nil {
 					winners.Add(1)
-					s.locks.unlockAll(t.Context())
+					s.locks.UnlockAll(t.Context())
 				} else if !errors.Is(err, ErrLocked) {
 					t.Error(err)
 				}

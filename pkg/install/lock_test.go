@@ -33,7 +33,7 @@ func operator(t *testing.T, inv *inventory.Inventory, user string, change func(*
 // clock lets the time of a session jump.
 func clock(s *Session) (jump func(time.Duration)) {
 	var ahead atomic.Int64
-	s.events.now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	s.events.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 	return func(d time.Duration) { ahead.Add(int64(d)) }
 }
 
@@ -103,7 +103,7 @@ func TestExpiredLockHasOneHeir(t *testing.T) {
 	for range 3 {
 		mustPlan(t, dead)
 		old := time.Now().Add(-2 * lock.Stale)
-		for _, file := range dead.locks.lockHosts()[0].Files() {
+		for _, file := range dead.locks.LockHosts()[0].Files() {
 			if err := os.Chtimes(file, old, old); err != nil {
 				t.Fatal(err)
 			}
@@ -112,7 +112,7 @@ func TestExpiredLockHasOneHeir(t *testing.T) {
 		var heirs atomic.Int32
 		for _, s := range all {
 			wg.Go(func() {
-				if err := s.locks.lockAll(t.Context()); err == nil && s.locks.held.Check(t.Context(), s.hosts.machines[0].name) == nil {
+				if err := s.locks.LockAll(t.Context()); err == nil && s.locks.Held.Check(t.Context(), s.hosts.Machines[0].Name) == nil {
 					heirs.Add(1)
 				} else if !errors.Is(err, ErrLocked) {
 					t.Error(err)
@@ -124,9 +124,9 @@ func TestExpiredLockHasOneHeir(t *testing.T) {
 			t.Fatalf("%d runs have the lock", heirs.Load())
 		}
 		for _, s := range all {
-			s.locks.unlockAll(t.Context())
+			s.locks.UnlockAll(t.Context())
 		}
-		dead.locks.unlockAll(t.Context())
+		dead.locks.UnlockAll(t.Context())
 		if _, err := os.Stat(lock.File(dead.Servers()[0])); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("the lock stays: %v", err)
 		}
@@ -142,16 +142,16 @@ func TestTakeOverLock(t *testing.T) {
 	jump := clock(after)
 	mustPlan(t, after)
 	jump(2 * lock.Stale)
-	if err := after.locks.held.Check(t.Context(), after.hosts.machines[0].name); err != nil {
+	if err := after.locks.Held.Check(t.Context(), after.hosts.Machines[0].Name); err != nil {
 		t.Errorf("the lock is still there, and: %v", err)
 	}
 	breaks := operator(t, inv, "bob", func(o *Options) { o.BreakLock = true })
 	mustPlan(t, breaks)
 	jump(2 * lock.Stale)
-	if err := after.locks.held.Check(t.Context(), after.hosts.machines[0].name); !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "bob@bob-laptop") {
+	if err := after.locks.Held.Check(t.Context(), after.hosts.Machines[0].Name); !errors.Is(err, ErrLockLost) || !strings.Contains(err.Error(), "bob@bob-laptop") {
 		t.Errorf("the lock belongs to another run, and: %v", err)
 	}
-	gone.locks.unlockAll(t.Context()) // must not remove the lock of another run
+	gone.locks.UnlockAll(t.Context()) // must not remove the lock of another run
 	if _, err := os.Stat(lock.File(breaks.Servers()[0])); err != nil {
 		t.Error(err)
 	}

@@ -17,6 +17,10 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/need"
@@ -155,7 +159,7 @@ func TestNewEnsembleWithManagedTLS(t *testing.T) {
 	if plan, err := s.PlanCertificates(t.Context(), true); err != nil || !plan.Empty() {
 		t.Errorf("due: %q, %v", lines(plan), err)
 	}
-	s.events.now = func() time.Time { return time.Now().Add(250 * 24 * time.Hour) }
+	s.events.Now = func() time.Time { return time.Now().Add(250 * 24 * time.Hour) }
 	plan, err := s.PlanCertificates(t.Context(), true)
 	if err != nil || plan.Len() != 4 || len(plan.Here) != 1 || !strings.Contains(lines(plan)[0], "the former one expires on") {
 		t.Errorf("after 250 days: %q, %v", lines(plan), err)
@@ -163,13 +167,13 @@ func TestNewEnsembleWithManagedTLS(t *testing.T) {
 	if status, err := s.TLS(t.Context()); err != nil || len(status.Warnings) != 4 || !strings.Contains(status.Warnings[1], "expires in 114 days: zkctl tls rotate --due") {
 		t.Errorf("after 250 days: %q, %v", status.Warnings, err)
 	}
-	s.events.now = time.Now
-	before, _ := handshake(t.Context(), s.hosts.servers[0])
+	s.events.Now = time.Now
+	before, _ := live.Handshake(t.Context(), s.hosts.Servers[0])
 	if plan, err = s.PlanCertificates(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	mustApply(t, s, plan)
-	if after, _ := handshake(t.Context(), s.hosts.servers[0]); before == nil || after == nil || before[0].PublicKey.(*ecdsa.PublicKey).Equal(after[0].PublicKey) {
+	if after, _ := live.Handshake(t.Context(), s.hosts.Servers[0]); before == nil || after == nil || before[0].PublicKey.(*ecdsa.PublicKey).Equal(after[0].PublicKey) {
 		t.Errorf("the server has the same key as before, or shows none")
 	}
 	_ = s.Close()
@@ -230,41 +234,41 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		names := []string{"a", "b", "c", "d", "e"}[:2+r.IntN(4)]
 		running := make(map[string]tlsplan.Level)
-		hosts := &fleet{}
-		s := &Session{hosts: hosts, state: &ensembleState{hosts: hosts, found: make(map[string]hostState), records: make(map[string]record)}}
+		hosts := &gather.Fleet{}
+		s := &Session{hosts: hosts, state: &facts.Ensemble{Hosts: hosts, Found: make(map[string]gather.Server), Records: make(map[string]gather.Record)}}
 		var trace []string
 		for run := range 8 {
 			managed := inventory.TLS{}
 			if r.IntN(3) > 0 || run == 0 {
 				managed.Managed = &on
 			}
-			s.hosts.servers, s.hosts.away, s.hosts.only = nil, nil, nil
+			s.hosts.Servers, s.hosts.Away, s.hosts.Only = nil, nil, nil
 			for _, name := range names {
 				v := inventory.Server{Name: name, TLS: managed}
 				v.Paths.ConfDir = "/etc/zkctl"
-				s.hosts.servers = append(s.hosts.servers, v)
-				conf := hostConfig{file: "zoo.cfg", tls: tlsplan.Found{Level: running[name]}}
+				s.hosts.Servers = append(s.hosts.Servers, v)
+				conf := gather.Config{File: "zoo.cfg", TLS: tlsplan.Found{Level: running[name]}}
 				if running[name] != tlsplan.Off {
-					conf.tls.Store = storeOf(v)
+					conf.TLS.Store = spec.StoreOf(v)
 				}
-				s.state.found[name] = hostState{conf: conf, runs: true, current: v}
-				s.state.records[name] = record{Started: map[string]string{}, TLS: running[name]}
+				s.state.Found[name] = gather.Server{Conf: conf, Runs: true, Current: v}
+				s.state.Records[name] = gather.Record{Started: map[string]string{}, TLS: running[name]}
 			}
 			switch away := names[r.IntN(len(names))]; r.IntN(4) {
 			case 0:
-				delete(s.state.found, away)
-				s.hosts.away = []Unreachable{{Servers: []string{away}}}
-				s.hosts.only = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == away })
+				delete(s.state.Found, away)
+				s.hosts.Away = []Unreachable{{Servers: []string{away}}}
+				s.hosts.Only = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == away })
 			case 1:
-				s.hosts.only = []string{away}
+				s.hosts.Only = []string{away}
 			}
-			s.state.planLevels()
+			s.state.PlanLevels()
 			left := r.IntN(3 * len(names)) // restarts until the run is interrupted
-			for _, levels := range s.state.levels {
+			for _, levels := range s.state.Levels {
 				for _, at := range r.Perm(len(names)) {
 					name := names[at]
 					level, ok := levels[name]
-					if !ok || !s.hosts.chosen(s.hosts.servers[at]) || running[name] == level {
+					if !ok || !s.hosts.Chosen(s.hosts.Servers[at]) || running[name] == level {
 						continue
 					}
 					if left--; left < 0 {
@@ -284,7 +288,7 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 					break
 				}
 			}
-			if left >= 0 && len(s.hosts.away) == 0 && len(s.hosts.only) == 0 && !s.state.levels.Complete(s.hosts.managedTLS()) {
+			if left >= 0 && len(s.hosts.Away) == 0 && len(s.hosts.Only) == 0 && !s.state.Levels.Complete(s.hosts.ManagedTLS()) {
 				t.Fatalf("seed %d: an uninterrupted run ends with %v", seed, running)
 			}
 		}

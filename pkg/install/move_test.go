@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -149,7 +150,7 @@ func TestDataMoveFails(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "move the data of zk1") {
 		t.Fatalf("got %v", err)
 	}
-	if _, err := s.prober.waitServing(t.Context(), v); err != nil || !hasZnode(t, v, "/kept") {
+	if _, err := s.prober.WaitServing(t.Context(), v); err != nil || !hasZnode(t, v, "/kept") {
 		t.Errorf("the server does not go on as it was: %v", err)
 	}
 }
@@ -166,8 +167,8 @@ func TestDataOfRunningServerStays(t *testing.T) {
 	if len(plan.Hosts[0].Starts) != 1 || plan.Hosts[0].Starts[0].Moves == "" {
 		t.Fatalf("no data moves: %s", lines(plan))
 	}
-	r := &roller{execution: s.execution(), results: make([]HostResult, 1)}
-	r.finishMoves(t.Context(), plan.Hosts[0].Starts)
+	r := &execute.Roller{Execution: s.execution(), Results: make([]HostResult, 1)}
+	r.FinishMoves(t.Context(), plan.of.Hosts[0].Starts)
 	for _, d := range datadir.Of(v) {
 		if _, err := os.Stat(filepath.Join(d, "version-2")); err != nil {
 			t.Errorf("the running server has lost its data: %v", err)
@@ -226,8 +227,8 @@ func baseDirMoves(t *testing.T, first, second *inventory.Inventory) {
 
 // A server that fails in its turn starts again with the command line that it had, also in a second attempt.
 func putBackWithFormerPaths(t *testing.T, inv, bad *inventory.Inventory) {
-	v, m := serverOf(t, inv, "zk1"), session(t, inv, nil).hosts.machines[0]
-	before, err := m.zkctl(v).Process(t.Context())
+	v, m := serverOf(t, inv, "zk1"), session(t, inv, nil).hosts.Machines[0]
+	before, err := m.Zkctl(v).Process(t.Context())
 	if err != nil || !slices.Contains(before.Argv, driver.LogFile(v)) {
 		t.Fatal(before, err)
 	}
@@ -236,7 +237,7 @@ func putBackWithFormerPaths(t *testing.T, inv, bad *inventory.Inventory) {
 		if _, err := s.Apply(t.Context(), mustPlan(t, s)); err == nil || !strings.Contains(err.Error(), "started again") {
 			t.Fatalf("got %v", err)
 		}
-		if now, err := m.zkctl(v).Process(t.Context()); err != nil || !slices.Equal(now.Argv, before.Argv) {
+		if now, err := m.Zkctl(v).Process(t.Context()); err != nil || !slices.Equal(now.Argv, before.Argv) {
 			t.Fatalf("it runs as %q, and ran as %q (%v)", now.Argv, before.Argv, err)
 		}
 	}
@@ -247,7 +248,7 @@ func unfinishedMoveIsTakenBack(t *testing.T, inv *inventory.Inventory, dir strin
 	v := serverOf(t, inv, "zk1")
 	s := session(t, elsewhere(inv, filepath.Join(dir, "a"), filepath.Join(dir, "b")), nil)
 	plan := mustPlan(t, s)
-	plan.Hosts[0].Starts[0].do.turn.Failed = true // the former files stay, as after an interruption
+	plan.of.Hosts[0].Starts[0].Do.Turn.Failed = true // the former files stay, as after an interruption
 	mustApply(t, s, plan)
 	if _, err := os.Stat(filepath.Join(v.Paths.DataDir, "version-2")); err != nil {
 		t.Fatal(err)

@@ -72,3 +72,13 @@ func TestPlans(t *testing.T) {
 		})
 	}
 }
+
+// Scripts rely on the JSON format of the plan and of the checks.
+func TestPlanAsJSON(t *testing.T) {
+	text, err := json.Marshal(Plan{Hosts: []HostPlan{{Host: "zk1", Servers: []string{"zk1"}, Changes: []Change{{Server: "zk1", Step: "id", What: "write x", Diff: "d"}},
+		Starts: []Start{{Server: "zk1", Restart: true, Why: "w"}}}}})
+	want := `{"hosts":[{"host":"zk1","servers":["zk1"],"changes":[{"server":"zk1","step":"id","what":"write x","diff":"d"}],"starts":[{"server":"zk1","restart":true,"why":"w"}]}]}`
+	if err != nil || string(text) != want {
+		t.Errorf("%s %v\nwant %s", text, err, want)
+	}
+}

@@ -14,6 +14,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -45,37 +47,6 @@ func (r Reconfig) what() string {
 // Empty reports whether there is nothing to change.
 func (r Reconfig) Empty() bool { return len(r.Joining)+len(r.Leaving) == 0 }
 
-// PlanReconfig compares the ensemble's member list with the inventory. It changes nothing. It fails if a server that is
-// to join does not run yet.
-func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig, error) {
-	if err := s.locks.lockForRun(ctx); err != nil {
-		return Reconfig{}, err
-	}
-	if err := cmp.Or(s.gate.admitLocked(ctx, intent{}), s.hosts.admitEngines(ctx, intent{})); err != nil {
-		return Reconfig{}, err
-	}
-	servers, statuses := s.prober.statuses(ctx)
-	c, asked, err := s.prober.client(ctx, creds)
-	if err != nil {
-		return Reconfig{}, err
-	}
-	text, err := readMembers(ctx, c)
-	_ = c.Close() // only the reply matters
-	if err != nil {
-		return Reconfig{}, &problem.Problem{Op: "read " + configNode + " of", On: asked, Err: err}
-	}
-	list, err := config.ParseMembership(text)
-	if err != nil {
-		return Reconfig{}, &problem.Problem{Op: "read " + configNode + " of", On: asked, Err: err}
-	}
-	if len(list.Groups) > 0 {
-		return Reconfig{}, &problem.Problem{Op: "change the members", Err: errors.New("the ensemble has groups of servers, which an inventory does not describe"),
-			Do: "give the whole list with zkCli.sh reconfig -members"}
-	}
-	r := reconfigOf(list, servers)
-	return r, checkJoiners(list, servers, statuses)
-}
-
 // reconfigOf returns the change from a member list to the inventory. Members whose client port is in zoo.cfg and not in
 // the list keep it there.
 func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
@@ -87,9 +58,9 @@ func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
 		has, ok := list.Server(want.ID)
 		switch {
 		case !ok:
-			want.ClientHost, want.ClientPort = clientHost(v), plainPort(v)
+			want.ClientHost, want.ClientPort = clientHost(v), spec.PlainPort(v)
 		case has.ClientPort != 0:
-			want.ClientHost, want.ClientPort = has.ClientHost, plainPort(v)
+			want.ClientHost, want.ClientPort = has.ClientHost, spec.PlainPort(v)
 		}
 		line := fmt.Sprintf("server.%d=%s", want.ID, want)
 		r.members = append(r.members, line)
@@ -99,7 +70,7 @@ func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
 	}
 	before := 0
 	for _, has := range list.Servers {
-		before += b2i(has.Role != config.Observer)
+		before += spec.Count(has.Role != config.Observer)
 		if !wanted[has.ID] {
 			r.Leaving = append(r.Leaving, strconv.FormatInt(has.ID, 10))
 		}
@@ -141,21 +112,6 @@ func checkJoiners(list config.Membership, servers []inventory.Server, statuses [
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// ApplyReconfig changes the member list and returns when the change is in force.
-func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentials) error {
-	return s.recorded(ctx, r.what(), func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, reconfigPatience)
-		defer cancel()
-		return r.apply(ctx,
-			func() error {
-				return untilFollowed(ctx, followPatience, func() error { return r.send(ctx, s.prober, creds) }, func() {
-					s.events.note(PhaseApply, "", "too few servers of the new list follow the leader yet; waiting for up to "+followPatience.String())
-				})
-			},
-			func() (Reconfig, error) { return s.PlanReconfig(ctx, creds) })
-	})
 }
 
 const (
@@ -214,12 +170,12 @@ func (r Reconfig) apply(ctx context.Context, ask func() error, look func() (Reco
 }
 
 // send requests the change once.
-func (r Reconfig) send(ctx context.Context, pr *prober, creds Credentials) error {
-	c, asked, err := pr.client(ctx, creds)
+func (r Reconfig) send(ctx context.Context, pr *live.Prober, creds Credentials) error {
+	c, asked, err := pr.Client(ctx, creds)
 	if err != nil {
 		return err
 	}
-	err = request(ctx, clientTimeout, func(ctx context.Context) error {
+	err = live.Request(ctx, live.ClientTimeout, func(ctx context.Context) error {
 		_, _, err := c.Reconfig(ctx, client.Reconfig{Members: strings.Join(r.members, ","), ConfigID: r.version})
 		return err
 	})
@@ -238,7 +194,7 @@ func reconfigRemedy(err error) string {
 	}
 	switch code {
 	case proto.ErrNoAuth:
-		return "this needs write permission on " + configNode + ": set auth.superUser in the inventory, or give the super user's name and password with --auth-file (digest:super:PASSWORD; zoo.cfg has DigestAuthenticationProvider.superDigest)"
+		return "this needs write permission on " + live.ConfigNode + ": set auth.superUser in the inventory, or give the super user's name and password with --auth-file (digest:super:PASSWORD; zoo.cfg has DigestAuthenticationProvider.superDigest)"
 	case proto.ErrReconfigDisabled:
 		return "set reconfigEnabled: true under config of the inventory and run zkctl install; without it, zkctl install changes the list itself"
 	case proto.ErrNewConfigNoQuorum:
@@ -249,4 +205,50 @@ func reconfigRemedy(err error) string {
 		return "see the servers' logs for what is wrong with the list"
 	}
 	return ""
+}
+
+// PlanReconfig compares the ensemble's member list with the inventory. It changes nothing. It fails if a server that is
+// to join does not run yet.
+func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig, error) {
+	if err := s.locks.LockForRun(ctx); err != nil {
+		return Reconfig{}, err
+	}
+	if err := cmp.Or(s.gate.AdmitLocked(ctx, spec.Intent{}), s.hosts.AdmitEngines(ctx, spec.Intent{})); err != nil {
+		return Reconfig{}, err
+	}
+	servers, statuses := s.prober.Statuses(ctx)
+	c, asked, err := s.prober.Client(ctx, creds)
+	if err != nil {
+		return Reconfig{}, err
+	}
+	text, err := live.ReadMembers(ctx, c)
+	_ = c.Close() // only the reply matters
+	if err != nil {
+		return Reconfig{}, &problem.Problem{Op: "read " + live.ConfigNode + " of", On: asked, Err: err}
+	}
+	list, err := config.ParseMembership(text)
+	if err != nil {
+		return Reconfig{}, &problem.Problem{Op: "read " + live.ConfigNode + " of", On: asked, Err: err}
+	}
+	if len(list.Groups) > 0 {
+		return Reconfig{}, &problem.Problem{Op: "change the members", Err: errors.New("the ensemble has groups of servers, which an inventory does not describe"),
+			Do: "give the whole list with zkCli.sh reconfig -members"}
+	}
+	r := reconfigOf(list, servers)
+	return r, checkJoiners(list, servers, statuses)
+}
+
+// ApplyReconfig changes the member list and returns when the change is in force.
+func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentials) error {
+	return s.recorded(ctx, r.what(), func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, reconfigPatience)
+		defer cancel()
+		return r.apply(ctx,
+			func() error {
+				return untilFollowed(ctx, followPatience, func() error { return r.send(ctx, s.prober, creds) }, func() {
+					s.events.Note(PhaseApply, "", "too few servers of the new list follow the leader yet; waiting for up to "+followPatience.String())
+				})
+			},
+			func() (Reconfig, error) { return s.PlanReconfig(ctx, creds) })
+	})
 }

@@ -149,7 +149,7 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 		mustApply(t, s, plan)
 	}
 	s := session(t, inv, revert)
-	if _, err := s.prober.waitServing(t.Context(), serverOf(t, inv, name)); err != nil {
+	if _, err := s.prober.WaitServing(t.Context(), serverOf(t, inv, name)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -198,7 +198,7 @@ func serverOf(t *testing.T, inv *inventory.Inventory, name string) inventory.Ser
 func roleOf(t *testing.T, inv *inventory.Inventory, name string) string {
 	t.Helper()
 	s := session(t, inv, revert)
-	st, err := s.prober.waitServing(t.Context(), serverOf(t, inv, name))
+	st, err := s.prober.WaitServing(t.Context(), serverOf(t, inv, name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,14 +222,14 @@ func mustBeDone(t *testing.T, inv *inventory.Inventory, differ int) {
 	s := session(t, inv, revert)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	err := s.prober.until(ctx, func() bool {
-		if plan := mustPlan(t, s); !plan.Empty() || s.state.members.from == "" {
+	err := s.prober.Until(ctx, func() bool {
+		if plan := mustPlan(t, s); !plan.Empty() || s.state.Members.From == "" {
 			return false
 		}
-		return len(MembershipDiff(s.state.members.list, s.hosts.servers)) == differ
+		return len(MembershipDiff(s.state.Members.List, s.hosts.Servers)) == differ
 	})
 	if err != nil {
-		t.Fatalf("%v: %q; the list differs in %q", err, lines(mustPlan(t, s)), MembershipDiff(s.state.members.list, s.hosts.servers))
+		t.Fatalf("%v: %q; the list differs in %q", err, lines(mustPlan(t, s)), MembershipDiff(s.state.Members.List, s.hosts.Servers))
 	}
 	findings, err := s.Preflight(t.Context())
 	if err != nil {

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
-)
-
-// The steps of a recovery besides stepCopy and stepStop. Each one begins when the previous one is done on all machines.
-const (
-	stepNewHistory = "new history"
-	stepSetAside   = "set aside"
-	stepMembers    = "members"
 )
 
 // A Recovery is the plan to serve again after the loss of a majority. Its HostChange has the changes and the notes.
@@ -29,7 +29,7 @@ type Recovery struct {
 	Resumed bool             // an interrupted run has restored the service; nothing more is lost
 
 	s      *Session
-	search *survivorSearch
+	search *live.SurvivorSearch
 	found  []recovery.Survivor
 	data   Plan                 // the changes before those of the HostChange's stages
 	edited *inventory.Inventory // see mode
@@ -48,64 +48,11 @@ type RecoveryServer struct {
 	OtherHistory bool `json:"otherHistory,omitempty"` // its data have another history than those of the source
 }
 
-// PlanRecover plans to serve again from the surviving server with the newest history, or from the one with the name from if
-// that is not "". It fails if a quorum serves or can be started, or if only from could decide between histories.
-// Use [Options].SkipUnreachable: the hosts that cannot be
-// reached leave the ensemble. changed returns the inventory without the hosts in remove, and with those in promote as
-// participants, or nil if both are empty. It may be called several times; the last call counts.
-//
-// The history of that server gets a new number, so the lost members are kept out if they return. The other servers set
-// their data aside and copy it. After an interruption, a new plan continues.
-//
-// The returned Recovery must be closed, also if there is an error.
-func (s *Session) PlanRecover(ctx context.Context, from string, changed func(remove, promote []string) (*inventory.Inventory, error)) (*Recovery, error) {
-	r := &Recovery{HostChange: &HostChange{}, s: s}
-	r.search = &survivorSearch{events: s.events, hosts: s.hosts, state: s.state, prober: s.prober,
-		look: func(ctx context.Context) ([]safety.Server, error) { return s.look(ctx, r.edited) }}
-	_, away := s.hosts.reachable(s.hosts.servers)
-	promoted, err := r.search.promoted(ctx)
-	if err != nil {
-		return r, err
-	}
-	// The gate lets a run repeat that was interrupted before it edited the inventory. An error shows below if it matters.
-	r.edited, _ = changed(away, promoted)
-	r.found, err = r.search.survivors(ctx, true)
-	if err == nil && recovery.MinorityServes(r.found) && r.search.stopsServing(ctx) {
-		r.found, err = r.search.survivors(ctx, true)
-	}
-	if err != nil {
-		return r, err
-	}
-	c, err := recovery.Choose(r.found, from)
-	if err != nil {
-		return r, err
-	}
-	r.describe(c)
-	inv, err := changed(away, c.Promote)
-	if err != nil {
-		return r, err
-	}
-	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil); err != nil {
-		return r, err
-	}
-	if c.Serves {
-		plan, err := r.after.plan(ctx, installation(r.mode()))
-		r.add(stage{s: r.after, plan: plan})
-		return r, err
-	}
-	install, err := r.previewInstall(ctx)
-	if err != nil {
-		return r, err
-	}
-	r.data, err = s.plan(ctx, recoveryJob(s.hosts, r.Source, r.after.inputs(), mode{edited: r.edited}))
-	r.Plan.Hosts = slices.DeleteFunc(slices.Clone(r.data.Hosts), func(h HostPlan) bool { return len(h.Changes) == 0 })
-	r.add(stage{s: r.after, plan: install})
-	return r, err
-}
-
 // mode returns the mode for the installation of the changed inventory. Any server may start empty, because the notes name
 // those without data.
-func (r *Recovery) mode() mode { return mode{repairs: true, newDisks: r.after.hosts.chosenNames()} }
+func (r *Recovery) mode() spec.Mode {
+	return spec.Mode{Repairs: true, NewDisks: r.after.hosts.ChosenNames()}
+}
 
 // describe fills in what is shown besides the changes.
 func (r *Recovery) describe(c recovery.Choice) {
@@ -130,14 +77,14 @@ func (r *Recovery) describe(c recovery.Choice) {
 // shown: package safety would refuse the starts with the present data.
 func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 	s := r.after
-	plan, err := s.plan(ctx, installationWithout(r.mode(), "new ensemble", "start", laterStep))
+	plan, err := s.plan(ctx, setup.InstallationWithout(r.mode(), "new ensemble", "start", spec.LaterStep))
 	if err != nil {
 		return plan, err
 	}
-	s.state.members = membership{} // the servers start with the list of the inventory
+	s.state.Members = facts.Membership{} // the servers start with the list of the inventory
 	for i := range plan.Hosts {
 		h := &plan.Hosts[i]
-		h.Changes = slices.DeleteFunc(h.Changes, func(c Change) bool { return c.Step == configurationStep && r.installed(c.Server) })
+		h.Changes = slices.DeleteFunc(h.Changes, func(c Change) bool { return c.Step == spec.ConfigurationStep && r.installed(c.Server) })
 		for _, name := range h.Servers {
 			h.Starts = append(h.Starts, Start{Server: name, Empty: name != r.Source})
 			if !r.installed(name) {
@@ -145,41 +92,31 @@ func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 			}
 		}
 	}
-	return plan, errors.Join(err, checkIDs(s.inputs()))
+	return plan, errors.Join(err, check.IDs(s.inputs()))
 }
 
-func (r *Recovery) installed(name string) bool { return r.s.state.found[name].conf.file != "" }
-
-// unmarkSource removes the marks of this recovery and of interrupted ones.
-func unmarkSource(ctx context.Context, fl *fleet) error {
-	return fl.each(ctx, fl.machines, func(ctx context.Context, m *machine) (err error) {
-		for _, v := range m.servers {
-			err = errors.Join(err, hostfile.Remove(ctx, m.host, recovery.SourceMark(m.installed(v))))
-		}
-		return err
-	})
-}
+func (r *Recovery) installed(name string) bool { return r.s.state.Found[name].Conf.File != "" }
 
 // Apply makes the changes. It stops at the first step that fails on a host.
 func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 	if r.Resumed {
 		return r.HostChange.Apply(ctx)
 	}
-	out, err := r.s.carryOut(ctx, r.data, func(ex *execution, results []HostResult) error {
-		for _, name := range []string{stepCopy, stepStop, stepNewHistory, stepSetAside, stepMembers} {
-			if name == stepStop {
+	out, err := r.s.carryOut(ctx, r.data, func(ex *execute.Execution, results []HostResult) error {
+		for _, name := range []string{spec.StepCopy, spec.StepStop, spec.StepNewHistory, spec.StepSetAside, spec.StepMembers} {
+			if name == spec.StepStop {
 				if err := r.checkStillLost(ctx); err != nil {
 					return err
 				}
 			}
-			if err := ex.runStep(ctx, r.data, name, results); err != nil {
+			if err := ex.RunStep(ctx, r.data.whole(), name, results); err != nil {
 				return err
 			}
 		}
-		return unmarkSource(ctx, r.s.hosts)
+		return action.UnmarkSource(ctx, r.s.hosts)
 	})
 	if err == nil {
-		r.stages[0].plan, err = r.after.plan(ctx, installation(r.mode())) // instead of the preview
+		r.stages[0].plan, err = r.after.plan(ctx, setup.Installation(r.mode())) // instead of the preview
 	}
 	if err != nil {
 		for _, st := range r.stages {
@@ -194,7 +131,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 
 // checkStillLost fails if there was a quorum after the plan was made. Its leader has begun a new epoch.
 func (r *Recovery) checkStillLost(ctx context.Context) error {
-	now, err := r.search.survivors(ctx, false)
+	now, err := r.search.Survivors(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -202,4 +139,59 @@ func (r *Recovery) checkStillLost(ctx context.Context) error {
 		return nil
 	}
 	return recovery.Refuse("zkctl status", "a quorum has formed since the plan was made; no server was stopped")
+}
+
+// PlanRecover plans to serve again from the surviving server with the newest history, or from the one with the name from if
+// that is not "". It fails if a quorum serves or can be started, or if only from could decide between histories.
+// Use [Options].SkipUnreachable: the hosts that cannot be
+// reached leave the ensemble. changed returns the inventory without the hosts in remove, and with those in promote as
+// participants, or nil if both are empty. It may be called several times; the last call counts.
+//
+// The history of that server gets a new number, so the lost members are kept out if they return. The other servers set
+// their data aside and copy it. After an interruption, a new plan continues.
+//
+// The returned Recovery must be closed, also if there is an error.
+func (s *Session) PlanRecover(ctx context.Context, from string, changed func(remove, promote []string) (*inventory.Inventory, error)) (*Recovery, error) {
+	r := &Recovery{HostChange: &HostChange{}, s: s}
+	r.search = &live.SurvivorSearch{Events: s.events, Hosts: s.hosts, State: s.state, Prober: s.prober,
+		Look: func(ctx context.Context) ([]safety.Server, error) { return s.look(ctx, r.edited) }}
+	_, away := s.hosts.Reachable(s.hosts.Servers)
+	promoted, err := r.search.Promoted(ctx)
+	if err != nil {
+		return r, err
+	}
+	// The gate lets a run repeat that was interrupted before it edited the inventory. An error shows below if it matters.
+	r.edited, _ = changed(away, promoted)
+	r.found, err = r.search.Survivors(ctx, true)
+	if err == nil && recovery.MinorityServes(r.found) && r.search.StopsServing(ctx) {
+		r.found, err = r.search.Survivors(ctx, true)
+	}
+	if err != nil {
+		return r, err
+	}
+	c, err := recovery.Choose(r.found, from)
+	if err != nil {
+		return r, err
+	}
+	r.describe(c)
+	inv, err := changed(away, c.Promote)
+	if err != nil {
+		return r, err
+	}
+	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil); err != nil {
+		return r, err
+	}
+	if c.Serves {
+		plan, err := r.after.plan(ctx, setup.Installation(r.mode()))
+		r.add(stage{s: r.after, plan: plan})
+		return r, err
+	}
+	install, err := r.previewInstall(ctx)
+	if err != nil {
+		return r, err
+	}
+	r.data, err = s.plan(ctx, repair.RecoveryJob(s.hosts, r.Source, r.after.inputs(), spec.Mode{Edited: r.edited}))
+	r.Plan.Hosts = slices.DeleteFunc(slices.Clone(r.data.Hosts), func(h HostPlan) bool { return len(h.Changes) == 0 })
+	r.add(stage{s: r.after, plan: install})
+	return r, err
 }

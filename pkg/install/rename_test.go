@@ -89,7 +89,7 @@ func TestRenameMovesData(t *testing.T) {
 	plan := mustPlan(t, fakeSession(t, h, renamed(before, "zk1", "a"), func(o *Options) { o.Renamed = map[string]string{"a": "zk1"} }))
 	late := make(map[string]bool)
 	for _, c := range plan.Hosts[0].Changes {
-		late[c.What] = c.late
+		late[c.What] = c.of.Late
 	}
 	if !late["systemctl enable zkctl-a.service"] || !late["remove /etc/systemd/system/zkctl-zk1.service"] || late["create directory /srv/a/conf (mode 0755)"] {
 		t.Errorf("changes, and whether they are late: %v", late)

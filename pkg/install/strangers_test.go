@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -19,7 +20,7 @@ func TestMovedSince(t *testing.T) {
 		same + "server.3=127.0.0.9:8:9:participant\n":                          {"zk3"},
 		same + "server.3=127.0.0.9:8:9|127.0.0.1:8:9:participant\n":            nil,
 	} {
-		if got := movedSince(conf, servers[0], servers); !slices.Equal(got, want) {
+		if got := live.MovedSince(conf, servers[0], servers); !slices.Equal(got, want) {
 			t.Errorf("%q: got %q, want %q", conf, got, want)
 		}
 	}

@@ -3,7 +3,6 @@ package install
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -135,44 +134,6 @@ func TestUpgradeInterrupted(t *testing.T) {
 	})
 }
 
-func TestGoBack(t *testing.T) {
-	infos := map[string]program.Info{"1": {Version: "v1.0.0"}, "2": {Version: "v2.0.0"}, "3": {Version: "v3.0.0"}, "dev": {Version: "dev"}, "dev2": {Version: "dev"}}
-	for _, c := range []struct {
-		name  string
-		hosts string // installed/previous
-		want  string
-	}{
-		{"after an upgrade", "2/1 2/1 2/1", "1"},
-		{"after a rollback", "1/ 1/ 1/", ""},
-		{"after an interrupted upgrade", "3/2 2/1 2/1", "2"},
-		{"after an upgrade that was put back", "2/2 2/1 2/1", "2"},
-		{"after an interrupted first upgrade", "2/1 1/ 1/", "1"},
-		{"after an interrupted rollback", "1/ 2/1 2/1", "1"},
-		{"after a downgrade", "1/2 1/2", ""},
-		{"interrupted between the same two versions", "1/2 2/1", "1"},
-		{"the same with unknown versions", "dev/dev2 dev2/dev", "error"},
-		{"a host that is new", "2/1 2/1 2/", "error"},
-		{"different earlier versions", "3/2 3/1", "error"},
-	} {
-		var programs []HostProgram
-		for i, h := range strings.Fields(c.hosts) {
-			has, kept, _ := strings.Cut(h, "/")
-			p := HostProgram{Host: fmt.Sprintf("zk%d", i+1), Installed: infos[has], sum: has, previous: kept}
-			if kept != "" {
-				p.Previous = new(infos[kept])
-			}
-			programs = append(programs, p)
-		}
-		got, err := goBack(programs)
-		if err != nil {
-			got = "error"
-		}
-		if got != c.want {
-			t.Errorf("%s (%s): back to %q (%v), want %q", c.name, c.hosts, got, err, c.want)
-		}
-	}
-}
-
 // wrapped returns a program that has another version than the real one. If broken is true, it starts no server.
 func wrapped(t *testing.T, version string, broken bool) *Binary {
 	t.Helper()
@@ -211,7 +172,7 @@ func (u *upgrades) Report(ev Event) {
 		return
 	}
 	u.restarted = append(u.restarted, ev.Host)
-	_, statuses := u.s.prober.statuses(u.t.Context())
+	_, statuses := u.s.prober.Statuses(u.t.Context())
 	for i, v := range u.s.Servers() {
 		if v.Name != ev.Host && statuses[i].State != fourletter.Serving {
 			u.t.Errorf("%s restarts while %s is %s", ev.Host, v.Name, statuses[i].State)
@@ -241,7 +202,7 @@ func (u *upgrades) run(b *Binary, planOf planFunc) (plan Plan, leader string, er
 // have returns the names of the servers whose program is b.
 func (u *upgrades) have(b *Binary) (out []string) {
 	for _, v := range u.s.Servers() {
-		sum, err := u.s.hosts.machines[0].host.SHA256(u.t.Context(), v.Paths.Binary)
+		sum, err := u.s.hosts.Machines[0].Host.SHA256(u.t.Context(), v.Paths.Binary)
 		if err != nil {
 			u.t.Fatal(err)
 		}
@@ -299,7 +260,7 @@ func TestBinaryVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := session(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), nil)
-	says, err := s.hosts.machines[0].version(context.Background(), b.Path)
+	says, err := s.hosts.Machines[0].Version(context.Background(), b.Path)
 	says.Compatible = ""
 	if err != nil || b.Program != says || says.Version == "" || says.DataFormat == 0 {
 		t.Errorf("the file has %+v, and the program prints %+v (%v)", b.Program, says, err)

@@ -85,7 +85,7 @@ func may() map[string][]string {
 			"inventory", "templates", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/daemon",
 		},
 		"pkg/install/internal/authplan": {"inventory", "pkg/four-letter", "pkg/server/auth/jaas"},
-		"pkg/install/internal/check":    {"inventory", "pkg/install/internal/authplan", "pkg/install/safety", "pkg/server/zab"},
+		"pkg/install/internal/effect":   {"inventory", "pkg/install/internal/authplan", "pkg/install/safety", "pkg/server/zab"},
 		"pkg/install/internal/acltree":  {"pkg/client"},
 		"pkg/install/internal/tlsplan": {
 			"inventory", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/server/certname", "pkg/server/condition",
@@ -137,17 +137,6 @@ func may() map[string][]string {
 		"pkg/install/internal/migration": {
 			"inventory", "pkg/install/internal/handover", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall", "pkg/install/internal/roll",
 			"pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport",
-		},
-		"pkg/install": {
-			"pkg/install/internal/migration", "pkg/install/internal/handover", "pkg/install/internal/retire",
-			"pkg/install/internal/adoption", "pkg/install/internal/check",
-			"pkg/install/internal/authplan", "pkg/install/internal/acltree", "internal/acl", "internal/kerberos", "internal/past", "pkg/clients",
-			"pkg/install/internal/oldinstall", "pkg/install/internal/probe", "pkg/install/internal/changelog", "pkg/install/internal/lock", "pkg/install/internal/parallel", "pkg/install/internal/gate", "pkg/install/internal/record",
-			"inventory", "templates", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
-			"pkg/server/certname", "pkg/server/config", "pkg/server/daemon", "pkg/server/tlsconf", "pkg/client", "pkg/server/proto",
-			"pkg/server/storage/replaced", "pkg/server/events", "pkg/program", "pkg/server/condition",
-			"pkg/install/internal/takeover", "pkg/install/internal/restore", "pkg/install/internal/recovery", "pkg/install/internal/hostchange", "pkg/install/internal/serverid", "pkg/install/internal/datamove", "pkg/install/internal/roll", "pkg/install/internal/tlsplan", "pkg/install/internal/driver", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "internal/epoch",
-			"pkg/server/condition", "internal/readiness", "internal/clientaddr", "internal/login", "internal/harmless", "internal/backupjob",
 		},
 		"pkg/authority": {"pkg/server/storage/disk"},
 		"pkg/doctor":    {"pkg/four-letter", "pkg/server/condition", "pkg/server/config", "pkg/server/events", "pkg/server/zab"},
@@ -248,12 +237,13 @@ type pkg struct {
 	ImportPath string
 	Doc        string
 	Imports    []string
+	GoFiles    []string
 }
 
 // packages returns the packages of the module without their tests.
 func packages(t *testing.T) []pkg {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-json=ImportPath,Doc,Imports", "../../...")
+	cmd := exec.Command("go", "list", "-json=ImportPath,Doc,Imports,GoFiles", "../../...")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

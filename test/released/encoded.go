@@ -63,7 +63,7 @@ func encodedIn(t *testing.T, dir string, files *token.FileSet, imports types.Imp
 				return true
 			}
 			if value := encoded(info, call); value != nil && hasFields(info.TypeOf(value)) {
-				names = append(names, strings.TrimLeft(types.TypeString(info.TypeOf(value), (*types.Package).Name), "[]*"))
+				names = append(names, definedName(info.TypeOf(value)))
 			}
 			return true
 		})
@@ -124,4 +124,16 @@ func exportData(t *testing.T, patterns ...string) exportFiles {
 		at[p.ImportPath] = p.Export
 	}
 	return at
+}
+
+// definedName returns the name that package reflect has for a type, or for the elements of a slice or a pointer.
+func definedName(t types.Type) string {
+	switch t := types.Unalias(t).(type) {
+	case *types.Slice:
+		return definedName(t.Elem())
+	case *types.Pointer:
+		return definedName(t.Elem())
+	default:
+		return types.TypeString(t, (*types.Package).Name)
+	}
 }

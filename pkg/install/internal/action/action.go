@@ -1,0 +1,147 @@
+// Package action has the changes that a plan can make. An operation only creates them; package execute makes them.
+package action
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// Call calls a function that knows its host.
+func Call(do func(context.Context) error) Action {
+	return func(ctx context.Context, _ *gather.Machine) error { return do(ctx) }
+}
+
+// Here calls a function that changes this machine.
+func Here(do func() error) Action {
+	return func(context.Context, *gather.Machine) error { return do() }
+}
+
+// All makes changes one after another, until one fails.
+func All(all ...Action) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		for _, do := range all {
+			if err := do(ctx, m); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// Afresh chooses the change when it is made, with new facts. That is for files that the run or a server may have changed by then.
+func Afresh(choose func(*gather.Machine) Action) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		var do Action
+		if err := m.Look(ctx, func(m *gather.Machine) { do = choose(m) }); err != nil {
+			return err
+		}
+		return do(ctx, m)
+	}
+}
+
+// Run runs a command.
+func Run(argv ...string) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Run(ctx, argv...) }
+}
+
+// Write writes a file.
+func Write(file string, data []byte, meta transport.FileMeta) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Host.WriteFile(ctx, file, data, meta) }
+}
+
+// Record writes the record of a server.
+func Record(v inventory.Server, rec gather.Record) Action {
+	return Write(spec.RecordFile(v), rec.Text(), transport.FileMeta{Mode: 0o644})
+}
+
+// SetMeta sets the mode and the owner of a file.
+func SetMeta(file string, meta transport.FileMeta) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Host.SetMeta(ctx, file, meta) }
+}
+
+// MakeDir creates a directory, or takes it over from a lock that has created it.
+func MakeDir(dir string, meta transport.FileMeta) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		if err := m.Host.MkdirAll(ctx, dir, meta); err != nil {
+			return err
+		}
+		delete(m.LockDirs, dir)
+		return m.Host.SetMeta(ctx, dir, meta)
+	}
+}
+
+// Remove removes a file, if it exists.
+func Remove(file string) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return hostfile.Remove(ctx, m.Host, file) }
+}
+
+// RemoveAll removes a directory with its content.
+func RemoveAll(dir string) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Host.RemoveAll(ctx, dir) }
+}
+
+// RemoveEmpty is [gather.Machine.RemoveEmpty].
+func RemoveEmpty(dir string) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.RemoveEmpty(ctx, dir) }
+}
+
+// Clear is [clear].
+func Clear(v inventory.Server, dir string, ours func(name string) bool) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return clear(ctx, m, v, dir, ours) }
+}
+
+// LeaveConfDir lets the directory of a server's zoo.cfg go with the lock in it, if it is empty by then.
+func LeaveConfDir(v inventory.Server) Action {
+	return func(_ context.Context, m *gather.Machine) error {
+		m.LockDirs.Add(v, "")
+		return nil
+	}
+}
+
+// Crontab edits the login user's crontab as it is then: see [driver.WithLine].
+func Crontab(words []string, line string) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		now, err := m.On().Output(ctx, "crontab", "-l")
+		if err == nil {
+			_, err = m.Host.Run(ctx, transport.Command{Argv: []string{"crontab", "-"}, Stdin: strings.NewReader(driver.WithLine(now, words, line))})
+		}
+		return err
+	}
+}
+
+// An Action makes one change on a machine. It is idempotent.
+type Action func(context.Context, *gather.Machine) error
+
+// clear removes the entries of dir for which ours is true. Then it removes dir and the server's base directory if they
+// are empty.
+func clear(ctx context.Context, m *gather.Machine, v inventory.Server, dir string, ours func(name string) bool) error {
+	entries, err := m.Host.ReadDir(ctx, dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(entries, func(a, b transport.FileInfo) int { // the mark last
+		return spec.Count(a.Name == ".zkctl") - spec.Count(b.Name == ".zkctl")
+	})
+	for _, e := range entries {
+		if ours(e.Name) || transport.IsTemporary(e.Name) {
+			if err := m.Host.RemoveAll(ctx, path.Join(dir, e.Name)); err != nil {
+				return err
+			}
+		}
+	}
+	return m.RemoveFolders(ctx, v, dir)
+}

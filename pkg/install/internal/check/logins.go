@@ -1,0 +1,155 @@
+package check
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// clients names the clients that the plan would lock out. Unless that is allowed, it makes the plan check them again
+// right before the stage that drops a login, and before the stage that requires one.
+func (j judge) clients() error {
+	plan := j.plan
+	if len(j.State.Serving) == 0 || !plan.RestartsAny() && len(plan.Then) == 0 {
+		return nil
+	}
+	a, closing := j.State.Auth, closingPorts(j.State, *plan)
+	if a == nil || a.Goal.Clients == authplan.Off {
+		a = &facts.Logins{}
+	}
+	last := len(a.Stages) - 1
+	drops, requires := len(closing) > 0, false
+	whole, first, then := make(map[string]authplan.Change), make(map[string]authplan.Change), make(map[string]authplan.Change)
+	for name := range a.Versions {
+		f := a.Found[name]
+		drops = drops || j.State.Serving[name] && authplan.Change{From: f.Clients, To: a.Clients}.Drops()
+		requires = requires || j.State.Serving[name] && f.Setup.Clients != authplan.Required && a.Stages.At(last, name).Clients == authplan.Required
+	}
+	if !drops && !requires {
+		return nil
+	}
+	for name, f := range a.Found {
+		whole[name] = authplan.Change{From: f.Clients, To: a.Clients, Requires: requires}
+		first[name] = authplan.Change{From: f.Clients, To: a.Clients, Requires: requires && last == 0}
+		then[name] = authplan.Change{From: a.Clients, To: a.Clients, Requires: true}
+	}
+	found, err := live.LockoutCheck{Prober: j.Prober, Changes: whole, Closing: closing}.Find()
+	plan.LockedOut = found
+	plan.Notes = append(plan.Notes, lockoutNotes(found, err, j.Opts.AllowLockout)...)
+	if j.Opts.AllowLockout {
+		return nil
+	}
+	if drops || last == 0 {
+		plan.Guard = action.Call(live.LockoutCheck{Prober: j.Prober, Changes: first, Closing: closing}.Refuse)
+	}
+	if requires && last > 0 && last <= len(plan.Then) {
+		plan.Then[last-1].Guard = action.Call(live.LockoutCheck{Prober: j.Prober, Changes: then, Closing: nil}.Refuse)
+	}
+	return nil
+}
+
+// closingPorts returns, by server name, the ports for clients without TLS that a plan closes.
+func closingPorts(es *facts.Ensemble, plan plan.Plan) map[string]int {
+	ports := make(map[string]int)
+	for _, v := range es.Hosts.Servers {
+		if !v.Ports.OnlySecure() || !plan.Job.Has(spec.ConfigurationStep) || !plan.Restarts(v.Name) {
+			continue
+		}
+		text, _ := es.Found[v.Name].Conf.Settings.Get("clientPort")
+		if port, err := strconv.Atoi(text); err == nil && port > 0 {
+			ports[v.Name] = port
+		}
+	}
+	return ports
+}
+
+func lockoutNotes(found []live.LockedOut, err error, allowed bool) (notes []string) {
+	if err != nil {
+		notes = append(notes, "it is unknown which clients would be locked out: "+err.Error())
+	}
+	for _, line := range live.Describe(found) {
+		notes = append(notes, "would be locked out: "+line)
+	}
+	if len(notes) > 0 && !allowed {
+		notes = append(notes, "zkctl checks the clients again before it locks any out, and stops there unless --allow-lockout is given")
+	}
+	return notes
+}
+
+// namedZnodes is the most subtrees that a message names.
+const namedZnodes = 20
+
+// znodes names the znodes that the plan would leave to logins that no longer exist, without a super user to repair them.
+// Unless that is allowed, it makes the plan stop before its first change.
+func (j judge) znodes() error {
+	plan := j.plan
+	a := j.State.Auth
+	if a == nil || a.Goal.Clients != authplan.Off && a.Clients.SuperUser != "" || repairsByHand(j.Hosts.Servers[0].Config) {
+		return nil
+	}
+	creds, loses := formerLogin(a, j.State.Serving)
+	if !loses {
+		return nil
+	}
+	paths, err := j.Prober.Stranded(creds, a.Clients)
+	if len(paths) > namedZnodes {
+		paths = append(paths[:namedZnodes:namedZnodes], fmt.Sprintf("and %d more", len(paths)-namedZnodes))
+	}
+	var what string
+	switch {
+	case err != nil:
+		what = "it is unknown whether ACLs need the logins that are removed: " + err.Error()
+	case len(paths) > 0:
+		what = "without the logins that are removed, nobody could change the ACLs of " + strings.Join(paths, ", ")
+	default:
+		return nil
+	}
+	if plan.Notes = append(plan.Notes, what); !j.Opts.AllowLockout {
+		plan.Guard = action.Here(func() error {
+			return &problem.Problem{Op: "change the logins", Err: errors.New("stopped, because " + what),
+				Do: "keep the logins and auth.superUser, and first install auth.acls that open these znodes, such as world:anyone:cdrwa. To go on anyway, run zkctl install --allow-lockout"}
+		})
+	}
+	return nil
+}
+
+// repairsByHand reports whether the operator's own settings keep logins, or a way around the ACLs.
+func repairsByHand(settings inventory.Config) bool {
+	return slices.ContainsFunc(settings, func(s inventory.Setting) bool {
+		key := strings.TrimPrefix(s.Key, "zookeeper.")
+		return key == authplan.KeyJAAS || key == "skipACL" && s.Value == "yes" || strings.HasSuffix(key, ".superDigest") || strings.HasSuffix(key, ".superUser")
+	})
+}
+
+// formerLogin reports whether the plan takes a login away from a server that serves. It returns that server's user who can read the
+// most ACLs, because the inventory may have none.
+func formerLogin(a *facts.Logins, serving map[string]bool) (creds spec.Credentials, loses bool) {
+	for name := range a.Versions {
+		has := a.Found[name].Clients
+		gone := slices.ContainsFunc(has.Users, func(u authplan.User) bool { return a.Clients.User(u.Name).Name == "" })
+		if !serving[name] || !gone && (!has.Kerberos || a.Clients.Kerberos) {
+			continue
+		}
+		u := has.User(has.SuperUser)
+		if u.Name == "" && len(has.Users) > 0 {
+			u = has.Users[0]
+		}
+		if u.Name != "" {
+			creds.SASL = &client.SASL{User: u.Name, Password: u.Password, Optional: true}
+		}
+		return creds, true
+	}
+	return creds, false
+}

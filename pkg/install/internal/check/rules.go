@@ -1,0 +1,272 @@
+// Package check has the rules that every plan must pass, in one ordered table. It reaches no host.
+package check
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/effect"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// A judge applies the rules to a plan.
+type judge struct {
+	plan.Inputs
+	plan *plan.Plan
+}
+
+// rules returns the rules in their order. Each sees the facts and the effect of a plan, so a new operation gets them all. A rule
+// returns a refusal with its remedy, or adds to what the plan says. The comments name the flags that override them.
+func rules() []func(judge) error {
+	return []func(judge) error{
+		judge.ids,
+		judge.formerPasswords, // --revert
+		judge.risks,
+		judge.mounts, // --start-empty
+		judge.history,
+		judge.quorum, // restart --at-once
+		judge.forming,
+		judge.clients, // --allow-lockout
+		judge.znodes,  // --allow-lockout
+	}
+}
+
+// ids refuses a zoo.cfg for a server that has another id than the others list for its address.
+func (j judge) ids() error {
+	if !slices.Contains(j.plan.Job.Asks, safety.Members) {
+		return nil
+	}
+	return IDs(j.Inputs)
+}
+
+// formerPasswords refuses to bring a retired password back.
+func (j judge) formerPasswords() error {
+	a := j.State.Auth
+	if a == nil || len(a.Hashes) == 0 || j.Opts.Revert {
+		return nil
+	}
+	var retired, users []string
+	for _, m := range j.Hosts.Reached() {
+		for _, e := range m.Ensembles() { // the hashes of other ensembles have another salt
+			retired = append(retired, e.RetiredPasswords...)
+		}
+	}
+	for _, p := range slices.Concat(a.Passwords.Set, a.Passwords.Accepted) {
+		if slices.Contains(retired, a.Hashes[p]) && !slices.Contains(users, p.User) {
+			users = append(users, p.User)
+		}
+	}
+	if len(users) == 0 {
+		return nil
+	}
+	return &problem.Problem{Err: fmt.Errorf("%w: its secrets would bring back a former password of %s", gate.ErrOutdated, humanize.List(users)),
+		Do: "get the current secrets from whoever changed them, which zkctl history shows; to go back on purpose, add --revert"}
+}
+
+// risks says what the plan means for clients and for other ensembles.
+func (j judge) risks() error {
+	p, es := j.plan, j.State
+	p.Notes = slices.Concat(hostchange.Risks(es.Servers, p.Restarts, slices.ContainsFunc(j.Hosts.Servers, spec.Reconfigures)), sharingNotes(j.Gate, *p), p.Notes, es.Auth.Notes())
+	p.Outage = outageOf(es, es.Servers, *p)
+	return nil
+}
+
+// forming refuses restarts after which the ensemble might not form again. A migration checks the files that it prepares.
+func (j judge) forming() error {
+	if j.plan.RestartsAny() && !j.plan.Job.Migrates {
+		Forming(j.Inputs, *j.plan, false)
+	}
+	return nil
+}
+
+// mounts refuses to start a server, or to write or delete its data, while the file system of its data is missing. The server
+// would fill the file system below, and its own data would return with the next mount.
+func (j judge) mounts() error {
+	var errs []error
+	op := j.plan.Job
+	for _, h := range j.plan.Hosts {
+		for _, name := range h.Servers {
+			writes := slices.ContainsFunc(h.Changes, func(c plan.Change) bool { return c.Server == name }) ||
+				slices.ContainsFunc(h.Starts, func(st plan.Start) bool { return st.Server == name })
+			switch text := j.Gate.MissingMount(name); {
+			case text == "":
+			case slices.Contains(op.Asks, safety.Delete):
+				errs = append(errs, &problem.Problem{Op: "delete the data of", On: name, Err: errors.New(text),
+					Do: "mount it again. If the disk is lost, uninstall this server without --delete-data"})
+			case writes && !j.Opts.StartEmpty && !op.Leaves() && !op.Has("rescue") && !slices.Contains(op.NewDisks, name): // a rescue asks the running server
+				errs = append(errs, &problem.Problem{Op: "use the data of", On: name, Err: errors.New(text),
+					Do: "mount it again, or choose other hosts with --only. If the disk is lost, zkctl replace " + name + " copies the data from the others; if most disks are, zkctl recover; if all are, add --start-empty"})
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Plan returns the plan with its risks and its guards. The first refusal makes the pass fail. Only the result of a pass that
+// has succeeded can be carried out.
+func Plan(in plan.Inputs, p plan.Plan) plan.Plan {
+	p.Then = slices.Clone(p.Then)
+	for _, rule := range rules() {
+		if in.Fail(rule(judge{in, &p})) || !in.Hosts.Sure() {
+			return p
+		}
+	}
+	p.Checked = true
+	return p
+}
+
+// IDs is the rule for the ids, for an operation that changes the members in a later stage.
+func IDs(in plan.Inputs) error {
+	return serverid.Check(in.Opts.Inventory, in.Hosts.Servers, in.State.Claims, in.Hosts.Chosen)
+}
+
+// sharingNotes says which other ensembles use a program that the plan replaces.
+func sharingNotes(ad *admit.Admission, pl plan.Plan) []string {
+	var notes []string
+	for i, m := range ad.Hosts.Machines {
+		replaces := slices.ContainsFunc(pl.Hosts[i].Changes, func(c plan.Change) bool { return c.Step == "binary" || c.Step == "program" })
+		for _, in := range ad.Neighbours(m) {
+			note := fmt.Sprintf("ensemble %s uses %s too, and runs the new program from its next restart; set paths.binary to keep them apart", in.Ensemble, in.Binary)
+			if replaces && !slices.Contains(notes, note) && slices.ContainsFunc(m.Servers, func(v inventory.Server) bool { return v.Paths.Binary == in.Binary }) {
+				notes = append(notes, note)
+			}
+		}
+	}
+	return notes
+}
+
+// history refuses a plan that could lose acknowledged data.
+func (j judge) history() error {
+	es, facts, plan := j.State, j.State.Servers, j.plan
+	if plan.Empty() {
+		return nil
+	}
+	if answer := effect.GivenUp(facts, es.HasDropped); !answer.Safe() && slices.Contains(plan.Job.Asks, safety.Members) {
+		return unsafeStep(answer, safety.Members, nil)
+	}
+	names := make(map[safety.Kind][]string)
+	for _, h := range plan.Hosts {
+		for _, st := range h.Starts {
+			kind := safety.Start
+			if st.Restart {
+				kind = safety.Restart
+			}
+			names[kind] = append(names[kind], st.Server)
+			if st.Moves != "" {
+				names[safety.Move] = append(names[safety.Move], st.Server)
+			}
+		}
+	}
+	var errs []error
+	if j.Opts.StartEmpty && !es.IsNew {
+		errs = append(errs, checkStep(facts, safety.Found, es.Hosts.ChosenNames()))
+	}
+	for _, kind := range []safety.Kind{safety.Start, safety.Restart, safety.Move} {
+		if len(names[kind]) > 0 {
+			errs = append(errs, checkStep(facts, kind, names[kind]))
+		}
+	}
+	for _, kind := range plan.Job.Asks {
+		if kind == safety.Members && slices.ContainsFunc(es.Hosts.Servers, spec.Reconfigures) {
+			continue // only the reconfig operation changes the member list
+		}
+		errs = append(errs, checkStep(facts, kind, es.Hosts.ChosenNames()))
+	}
+	return errors.Join(errs...)
+}
+
+// checkStep returns an [UnsafeError] if package safety refuses a step.
+func checkStep(servers []safety.Server, kind safety.Kind, names []string) error {
+	return unsafeStep(safety.Check(servers, safety.Step{Kind: kind, Servers: names}), kind, names)
+}
+
+// unsafeStep returns an [UnsafeError] if the answer refuses a step.
+func unsafeStep(answer safety.Answer, kind safety.Kind, names []string) error {
+	if answer.Safe() {
+		return nil
+	}
+	return &problem.Problem{Op: opOf(kind), On: strings.Join(names, ", "), Err: &UnsafeError{Kind: kind, Why: answer.Why}, Do: answer.Do}
+}
+
+// An UnsafeError means that a step was refused because it could lose acknowledged data.
+type UnsafeError struct {
+	Kind safety.Kind
+	Why  string
+}
+
+// Error returns the reason.
+func (e *UnsafeError) Error() string {
+	return "refused because acknowledged data could be lost: " + e.Why
+}
+
+// opOf returns the name of a step for messages.
+func opOf(kind safety.Kind) string {
+	switch kind {
+	case safety.Found:
+		return "create a new ensemble with"
+	case safety.Members:
+		return "change the members"
+	case safety.Join:
+		return "add"
+	case safety.Move:
+		return "move the data of"
+	case safety.Delete:
+		return "delete the data of"
+	}
+	return string(kind)
+}
+
+// quorum refuses restarts that would interrupt the service: see [roll.CheckQuorum].
+func (j judge) quorum() error {
+	es, facts, pl := j.State, j.State.Servers, j.plan
+	if pl.Job.MayInterrupt {
+		return nil
+	}
+	var starts []plan.Start
+	var started, restarted []string
+	for _, h := range pl.Hosts {
+		for _, st := range h.Starts {
+			if st.Restart {
+				restarted = append(restarted, st.Server)
+			} else {
+				starts, started = append(starts, st), append(started, st.Server)
+			}
+		}
+	}
+	return roll.CheckQuorum(facts, plan.FormerVoters(es, starts), started, restarted)
+}
+
+// outageOf returns [plan.Plan.Outage].
+func outageOf(es *facts.Ensemble, facts []safety.Server, plan plan.Plan) string {
+	var stopped, started, rolled []string
+	for _, h := range plan.Hosts {
+		stopped = append(stopped, h.Stops...)
+		for _, c := range h.Changes {
+			if c.Step == spec.StepStart { // a restore lists its starts as changes
+				started = append(started, c.Server)
+			}
+		}
+		for _, st := range h.Starts {
+			started = append(started, st.Server)
+			if st.Restart && plan.Job.AtOnce {
+				stopped = append(stopped, st.Server)
+			} else if st.Restart {
+				rolled = append(rolled, st.Server)
+			}
+		}
+	}
+	return effect.Outage(facts, es.Votes(), effect.Stops{Stopped: stopped, Started: started, Rolled: rolled})
+}

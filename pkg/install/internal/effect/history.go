@@ -1,0 +1,40 @@
+package effect
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// Displacing returns the servers that still have the history from before a recovery, and one with the newer history, which
+// they could outvote. hasDropped reports whether a server has taken an id out of its member list.
+func Displacing(facts []safety.Server, hasDropped func(server string, id int) bool) (kept safety.Server, old []string) {
+	known := slices.DeleteFunc(slices.Clone(facts), func(f safety.Server) bool { return f.History == 0 })
+	for _, kept := range known {
+		for _, f := range known {
+			if f.History != kept.History && f.Zxid < kept.Zxid && hasDropped(kept.Name, f.ID) {
+				old = append(old, f.Name)
+			}
+		}
+		if len(old) > 0 {
+			return kept, old
+		}
+	}
+	return safety.Server{}, nil
+}
+
+// GivenUp refuses to add the servers of [Displacing] again.
+func GivenUp(facts []safety.Server, hasDropped func(server string, id int) bool) safety.Answer {
+	kept, old := Displacing(facts, hasDropped)
+	if len(old) == 0 {
+		return safety.Answer{}
+	}
+	return safety.Answer{
+		Why: fmt.Sprintf("the data of %s were given up, and %s has a newer history, which they could displace", humanize.List(old), kept.Name),
+		Do: "set the old data aside: zkctl stop --revert --only " + strings.Join(old, " --only ") +
+			", then zkctl server rejoin --force --yes on each of these hosts, and this command again (docs/disasters.md, If the lost hosts return)",
+	}
+}

@@ -1,0 +1,284 @@
+// Package execute carries out a checked plan: it makes the changes, rolls the servers, undoes a failed turn, and records the run on
+// the hosts.
+package execute
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// An Execution makes the changes of one plan. Before each change it checks the locks, and after it, it logs the result on
+// the host.
+type Execution struct {
+	plan.Inputs
+	Locks   *admit.Locker
+	History *history // nil if the changes are not logged on the hosts
+}
+
+// change makes the changes on all machines in parallel. On each machine it stops at the first one that fails.
+func (ex *Execution) change(ctx context.Context, plan plan.Plan, results []HostResult) {
+	err := ex.Hosts.Each(ctx, ex.Hosts.Machines, func(ctx context.Context, m *gather.Machine) error {
+		i := slices.Index(ex.Hosts.Machines, m)
+		h := plan.Hosts[i]
+		if len(h.Changes) > 0 && len(h.Files) > 0 && ctx.Err() == nil {
+			if err := sweep(ctx, m, h.Files); err != nil {
+				Fail(&results[i], fmt.Errorf("remove the files of an interrupted run: %w", err))
+				return nil
+			}
+		}
+		for _, c := range h.Changes {
+			if c.Late && c.Prepare == nil {
+				continue
+			}
+			if c.Late {
+				c.What, c.Risk, c.Apply = "upload zkctl and check that it runs", "", c.Prepare
+			}
+			if err := ex.ChangeOne(ctx, m, c); err != nil {
+				Fail(&results[i], err)
+				return nil
+			}
+			if !c.Late {
+				Done(&results[i], c.What)
+			}
+		}
+		return nil
+	})
+	if err != nil { // ctx ended before some machines were started
+		for i := range results {
+			if results[i].err == nil && len(results[i].NotDone) > 0 && len(results[i].Done) == 0 {
+				Fail(&results[i], &problem.Problem{Op: "apply", On: results[i].Host, Err: context.Cause(ctx)})
+			}
+		}
+	}
+}
+
+// ChangeOne makes one change, and reports it.
+func (ex *Execution) ChangeOne(ctx context.Context, m *gather.Machine, c plan.Change) error {
+	host := cmp.Or(c.Server, m.Name)
+	ex.Events.Report(event.Event{Phase: event.PhaseApply, Host: host, Kind: event.Begin, What: c.What, Risk: c.Risk})
+	if err := ex.guarded(ctx, m, host, c.What, func(ctx context.Context) error { return c.Apply(ctx, m) }); err != nil {
+		err = fmt.Errorf("%s: %w", c.Step, err)
+		ex.Events.ReportFailure(event.PhaseApply, host, c.What, err)
+		return err
+	}
+	ex.Events.Report(event.Event{Phase: event.PhaseApply, Host: host, Kind: event.Done, What: c.What, Risk: c.Risk})
+	return nil
+}
+
+// guarded makes a change if this run was not cancelled and still has its locks. It records the result on the host.
+func (ex *Execution) guarded(ctx context.Context, m *gather.Machine, host, what string, do func(context.Context) error) error {
+	if err := ex.Locks.Held.Check(ctx, m.Name); err != nil && ctx.Err() == nil {
+		return err
+	}
+	var err error
+	if ctx.Err() != nil {
+		err = &problem.Problem{Op: what + " on", On: host, Err: context.Cause(ctx)}
+	} else {
+		err = do(ctx)
+	}
+	ex.History.Change(ctx, m, host, what, err)
+	return err
+}
+
+// continueWith makes the changes of a later stage of a plan. All servers must serve first.
+func (ex *Execution) continueWith(ctx context.Context, stage plan.Plan, results []HostResult) error {
+	if _, err := ex.Prober.Verify(ctx); err != nil {
+		return err
+	}
+	if stage.Guard != nil {
+		if err := stage.Guard(ctx, nil); err != nil {
+			return err
+		}
+	}
+	forget := ex.Hosts.Prefetch(ctx)
+	err := ex.Hosts.Decide(ctx, ex.State.ReadHosts) // the stages before have changed them
+	forget()
+	if err != nil {
+		return err
+	}
+	ex.change(ctx, stage, results)
+	ex.roll(ctx, stage, results)
+	return failures(results)
+}
+
+// Run makes all changes of a plan, stage by stage. If a machine fails, the others finish that stage.
+func (ex *Execution) Run(ctx context.Context, pl plan.Plan, results []HostResult) error {
+	for _, c := range pl.Here {
+		if err := ex.ChangeOne(ctx, &gather.Machine{Name: "this machine"}, c); err != nil {
+			return err
+		}
+	}
+	ex.change(ctx, pl, results)
+	ex.roll(ctx, pl, results)
+	err := failures(results)
+	for _, st := range pl.Then {
+		if err == nil {
+			err = ex.continueWith(ctx, plan.Plan{Hosts: st.Hosts, Guard: st.Guard, Job: spec.Intent{Mode: pl.Job.Mode}}, results)
+		}
+	}
+	return err
+}
+
+// RunStep makes the changes of one step on all machines.
+func (ex *Execution) RunStep(ctx context.Context, pl plan.Plan, name string, results []HostResult) error {
+	pl.Hosts = slices.Clone(pl.Hosts)
+	for i, h := range pl.Hosts {
+		pl.Hosts[i].Changes = slices.DeleteFunc(slices.Clone(h.Changes), func(c plan.Change) bool { return c.Step != name })
+	}
+	ex.change(ctx, pl, results)
+	return failures(results)
+}
+
+// SweepScript removes temporary files that an interrupted run left beside its arguments.
+const SweepScript = `for f; do rm -f "${f%/*}/.${f##*/}` + transport.TemporaryTag + `"*; done`
+
+func sweep(ctx context.Context, m *gather.Machine, files []string) error {
+	return m.Run(ctx, append([]string{"/bin/sh", "-c", SweepScript, "sh"}, files...)...)
+}
+
+// A HostResult is the outcome of one machine's plan.
+type HostResult struct {
+	Host    string   `json:"host"`
+	Done    []string `json:"done"`
+	NotDone []string `json:"notDone,omitempty"`
+	Error   string   `json:"error,omitempty"`
+
+	err error
+}
+
+// Done records that a change was made.
+func Done(r *HostResult, what string) {
+	r.Done = append(r.Done, what)
+	r.NotDone = slices.DeleteFunc(r.NotDone, func(n string) bool { return n == what })
+}
+
+// undone records that a change was taken back.
+func (r *HostResult) undone(what string) {
+	if at := slices.Index(r.Done, what); at >= 0 {
+		r.Done = slices.Delete(r.Done, at, at+1)
+		r.NotDone = slices.Insert(r.NotDone, 0, what)
+	}
+}
+
+// Fail adds an error to the result of a machine.
+func Fail(r *HostResult, err error) {
+	r.err = errors.Join(r.err, err)
+	r.Error = r.err.Error()
+}
+
+// leftChanges reports whether the run has left the host different. A daemon-reload alone does not.
+func (r HostResult) leftChanges() bool {
+	return slices.ContainsFunc(r.Done, func(what string) bool { return what != plan.ReloadUnits })
+}
+
+// NewResult returns the result of a machine before its first change.
+func NewResult(h plan.HostPlan) HostResult {
+	r := HostResult{Host: h.Host, Done: []string{}}
+	for _, c := range h.Changes {
+		r.NotDone = append(r.NotDone, c.What)
+	}
+	for _, st := range h.Starts {
+		r.NotDone = append(r.NotDone, st.What())
+	}
+	return r
+}
+
+// failures joins the errors of the hosts.
+func failures(results []HostResult) error {
+	var errs []error
+	for _, h := range results {
+		errs = append(errs, h.err)
+	}
+	return errors.Join(errs...)
+}
+
+// history records the changes of a run on the hosts.
+type history struct {
+	hosts  *gather.Fleet
+	events *event.Sender
+	about  gather.HistoryEntry // the fields that all entries have in common
+	pages  map[*gather.Machine]*changelog.Page
+}
+
+// add adds an entry for a server, or for the machine.
+func (h *history) add(m *gather.Machine, host string, e gather.HistoryEntry) {
+	v := m.Servers[max(0, slices.IndexFunc(m.Servers, func(v inventory.Server) bool { return v.Name == host }))]
+	all := h.about
+	all.Time, all.Host, all.Result, all.Change, all.Error = h.events.Now().UTC().Truncate(time.Millisecond), host, e.Result, e.Change, e.Error
+	h.pages[m].Add(v, gather.Line(all))
+}
+
+// Change records a change and its result.
+func (h *history) Change(ctx context.Context, m *gather.Machine, host, what string, err error) {
+	if h == nil || h.pages[m] == nil {
+		return
+	}
+	e := gather.HistoryEntry{Result: gather.HistoryDone, Change: what}
+	if err != nil {
+		e.Result, e.Error = gather.HistoryFailed, err.Error()
+	}
+	if err != nil && ctx.Err() != nil {
+		e.Result = gather.HistoryInterrupted
+	}
+	h.add(m, host, e)
+	h.pages[m].Write(ctx, false)
+}
+
+// End records the end of the run, and why it failed on a machine. It warns if there are hosts on which not everything
+// could be recorded.
+func (h *history) End(ctx context.Context, failed func(*gather.Machine) string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changelog.Grace)
+	defer cancel()
+	_ = h.hosts.Each(ctx, h.hosts.Machines, func(ctx context.Context, m *gather.Machine) error { // a failure only warns
+		page := h.pages[m]
+		if page == nil {
+			return nil
+		}
+		for _, v := range page.Servers() {
+			h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryEnd, Error: failed(m)})
+		}
+		page.Write(ctx, true)
+		if err := page.Err(); err != nil {
+			h.events.Note(event.PhaseApply, m.Name, "warning: the changes could not be recorded in "+gather.HistoryFile(m.Servers[0])+": "+err.Error())
+		}
+		return nil
+	})
+}
+
+// BeginHistory records the start of a run for the servers that it changes.
+func (ex *Execution) BeginHistory(ctx context.Context, changes func(*gather.Machine, inventory.Server) bool) *history {
+	o := ex.Opts.Owner
+	h := &history{hosts: ex.Hosts, events: ex.Events, pages: make(map[*gather.Machine]*changelog.Page), about: gather.HistoryEntry{
+		Run: ex.Locks.Held.ID()[:8], Ensemble: ex.Hosts.Servers[0].Ensemble, User: o.User, From: o.Host, Version: ex.Opts.Version, Command: ex.Opts.Command}}
+	var changed []*gather.Machine
+	for _, m := range ex.Hosts.Machines {
+		for _, v := range m.Servers {
+			if !changes(m, v) {
+				continue
+			}
+			if h.pages[m] == nil {
+				changed, h.pages[m] = append(changed, m), &changelog.Page{Host: m.On(), Now: ex.Events.Now}
+			}
+			h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryBegin})
+		}
+	}
+	_ = ex.Hosts.Each(ctx, changed, func(ctx context.Context, m *gather.Machine) error { // an error is reported at the end
+		h.pages[m].Write(ctx, false)
+		return nil
+	})
+	return h
+}

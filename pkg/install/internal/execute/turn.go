@@ -1,0 +1,336 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// turnChange writes the files of a server in its turn. It implements [roll.Change].
+type turnChange struct {
+	r  *Roller
+	st plan.Start
+}
+
+func (ch turnChange) Empty() bool {
+	c := ch.st.Do
+	return len(c.Turn.Changes) == 0 && c.Rename == nil && (c.Program == nil || !c.Program.Late)
+}
+
+func (ch turnChange) Write(ctx context.Context) (kept bool, err error) {
+	err = ch.r.begin(ctx, ch.st)
+	return ch.st.Do.Turn.Former != nil, err
+}
+
+func (ch turnChange) Switch(ctx context.Context) error {
+	c := ch.st.Do
+	if err := ch.r.relocate(ctx, ch.st); err != nil {
+		return err
+	}
+	for _, was := range c.Turn.Leaves { // the former inventory would take these files for the server, and start it on old data
+		if err := errors.Join(hostfile.Remove(ctx, c.Machine.Host, was.ConfigFile()), hostfile.Remove(ctx, c.Machine.Host, spec.RecordFile(was))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (ch turnChange) Undo(ctx context.Context) error {
+	r, st := ch.r, ch.st
+	c, t := st.Do, st.Do.Turn
+	if t.Started && len(r.Hosts.Servers) > 1 && r.State.Found[st.Server].Standalone {
+		if err := r.checkStillAlone(ctx, c); err != nil {
+			return errors.Join(err, StartServer(ctx, c))
+		}
+	}
+	var left []string
+	var err error
+	if restore := func() error { return r.restoreFiles(ctx, st) }; t.Moved {
+		left, err = c.Move.Back(ctx, restore)
+	} else {
+		err = restore()
+	}
+	for _, dir := range left {
+		r.Events.Note(event.PhaseStart, st.Server, "its data moved back; delete the copy when you no longer need it: rm -r "+quote.Path(dir))
+	}
+	return err
+}
+
+// beforeTurn is the driver of a server with its former files, paths and name.
+type beforeTurn struct {
+	driver.Driver
+	c plan.Launch
+}
+
+func (d beforeTurn) Stop(ctx context.Context) error { return stopServer(ctx, d.c) }
+
+func (d beforeTurn) Start(ctx context.Context) error {
+	c := d.c
+	c.Systemd, c.Rename = c.Turn.Managed, nil
+	if c.Systemd {
+		c.Machine.Unit(c.Machine.Installed(c.Server)).ResetFailed(ctx)
+	}
+	return startAsBefore(ctx, c)
+}
+
+// afterTurn is the driver of a server with its new files, paths and name.
+type afterTurn struct {
+	driver.Driver
+	c plan.Launch
+}
+
+func (d afterTurn) Start(ctx context.Context) error { return StartServer(ctx, d.c) }
+
+func (d afterTurn) Stop(ctx context.Context) error { return stopChanged(ctx, d.c) }
+
+// begin keeps the present files of a server and writes the new ones. If its data has to move, the files that name the new
+// directories are written after that: see [Roller.relocate].
+func (r *Roller) begin(ctx context.Context, st plan.Start) (err error) {
+	t := st.Do.Turn
+	r.files.Lock()
+	defer r.files.Unlock()
+	if t.Former, err = keepFiles(ctx, st.Do.Machine, st.Do.Server); err != nil {
+		return &problem.Problem{Op: "read the present files of", On: st.Server, Err: err}
+	}
+	if err := r.place(ctx, st); err != nil {
+		return err
+	}
+	if m := st.Do.Move; m != nil && !m.Copied {
+		return nil
+	}
+	return r.write(ctx, st)
+}
+
+// place puts the new program of a server in its place, if there is one.
+func (r *Roller) place(ctx context.Context, st plan.Start) error {
+	p := st.Do.Program
+	if p == nil || !p.Late {
+		return nil
+	}
+	if !p.Placed {
+		if err := r.controlled(ctx, st.Server, p.What, p.Place); err != nil {
+			return err
+		}
+		r.record(st, func(res *HostResult) { Done(res, p.What) })
+	}
+	p.Users++
+	st.Do.Turn.Placed = true
+	return nil
+}
+
+// write makes the late changes of a server.
+func (r *Roller) write(ctx context.Context, st plan.Start) error {
+	c := st.Do
+	return keepMemberFile(ctx, c.Machine, c.Server, func() error {
+		for _, change := range c.Turn.Changes {
+			if err := r.ChangeOne(ctx, c.Machine, change); err != nil {
+				return err
+			}
+			r.record(st, func(res *HostResult) { Done(res, change.What) })
+		}
+		if c.Turn.Reload {
+			return c.Machine.Run(ctx, "systemctl", "daemon-reload")
+		}
+		return nil
+	})
+}
+
+// restoreFiles brings back the former files and the former program. A program stays if another server runs it by now.
+func (r *Roller) restoreFiles(ctx context.Context, st plan.Start) error {
+	r.files.Lock()
+	defer r.files.Unlock()
+	c, t := st.Do, st.Do.Turn
+	if err := keepMemberFile(ctx, c.Machine, c.Server, func() error { return t.Former.Restore(ctx) }); err != nil {
+		return err
+	}
+	for _, change := range t.Changes {
+		r.record(st, func(res *HostResult) { res.undone(change.What) })
+	}
+	if !t.Placed {
+		return nil
+	}
+	if c.Program.Users--; c.Program.Users > 0 {
+		return nil
+	}
+	if err := c.Program.PutBack(ctx); err != nil {
+		return err
+	}
+	r.record(st, func(res *HostResult) { res.undone(c.Program.What) })
+	return nil
+}
+
+// checkStillAlone returns an error if another server has copied the data of one that was standalone. The others could then
+// elect a leader, so it must not serve alone again.
+func (r *Roller) checkStillAlone(ctx context.Context, c plan.Launch) error {
+	for _, o := range r.Hosts.Servers {
+		m := r.Hosts.ConnectedTo(o)
+		if o.Name == c.Server.Name || m == nil {
+			continue
+		}
+		files, err := datadir.List(ctx, m.Host, datadir.Of(o))
+		if err != nil {
+			return err
+		}
+		if files.Data != safety.None {
+			return fmt.Errorf("it must not be standalone again, because %s has copied its data", o.Name)
+		}
+	}
+	return nil
+}
+
+// keepFiles reads all that a turn may change of a server, under its present and its new name.
+func keepFiles(ctx context.Context, m *gather.Machine, v inventory.Server) (*driver.Kept, error) {
+	names := []inventory.Server{v}
+	if was, ok := m.Renamed[v.Name]; ok {
+		was.Paths = m.Installed(v).Paths
+		names = append(names, was)
+	}
+	var paths []string
+	for _, o := range names {
+		paths = slices.Concat(paths, m.Driver(o, m.Systemd(o)).Files(), spec.PurgeFiles(o), spec.BackupFiles(o), []string{spec.RecordFile(o)})
+		for _, dir := range datadir.Of(o) {
+			paths = append(paths, datadir.MarkFile(dir))
+		}
+	}
+	for _, was := range m.InFormerConfDirs(v) {
+		paths = append(paths, was.ConfigFile(), spec.RecordFile(was), spec.BackupJobFile(was), spec.BackupCopyFile(was))
+	}
+	slices.Sort(paths)
+	paths = slices.Compact(paths)
+	m.Host.Refresh(ctx, append(slices.Clone(paths), spec.AuthDir(v))...)
+	defer m.Host.Forget()
+	metas := append(datadir.Of(v), v.Paths.ConfDir, v.Paths.LogDir, path.Join(v.Paths.DataDir, "myid"), v.ManagedTLSDir(), spec.StoreOf(v))
+	var logins []string
+	if err := m.Look(ctx, func(m *gather.Machine) { logins = m.AuthFiles(v) }); err != nil {
+		return nil, err
+	}
+	if len(logins) > 0 { // their content never changes
+		metas = append(append(metas, spec.AuthDir(v)), logins...)
+	}
+	var jobs [][]string
+	for _, o := range append(names, m.Installed(v)) {
+		jobs = append(jobs, driver.BootWords(o), spec.PurgeWords(o), spec.BackupWords(o))
+	}
+	return m.On().Keep(ctx, paths, metas, jobs)
+}
+
+// keepMemberFile calls write, which may write a zoo.cfg that was planned or kept a while ago. A server with reconfigEnabled
+// may have got a newer member list since, so zoo.cfg must still name the file of that list afterwards.
+func keepMemberFile(ctx context.Context, m *gather.Machine, v inventory.Server, write func() error) error {
+	if !spec.Reconfigures(v) {
+		return write()
+	}
+	var newest gather.DynamicFile
+	_ = m.Look(ctx, func(m *gather.Machine) { newest, _ = m.Membership(v) }) // a list that cannot be read is not kept
+	if err := write(); err != nil || newest.Path == "" {
+		return err
+	}
+	return m.On().Rewrite(ctx, v.ConfigFile(), func(text []byte) []byte {
+		if name, _ := config.DynamicFile(text); name == "" || name == newest.Path {
+			return nil
+		}
+		return config.NameDynamicFile(text, newest.Path, newest.Clients)
+	})
+}
+
+// StartServer records the files that are on disk and starts the server. It returns when the server's ports are open.
+func StartServer(ctx context.Context, c plan.Launch) error {
+	if err := applyRename(ctx, c.Rename, c.Machine); err != nil {
+		return err
+	}
+	if c.ForceNew {
+		z := c.Machine.Zkctl(c.Server)
+		if err := z.Failed("start a new ensemble with the data of", z.Command(ctx, "force-new-ensemble", "--yes")); err != nil {
+			return err
+		}
+	}
+	if c.Rec.Server != "" {
+		if err := action.Record(c.Server, c.Rec)(ctx, c.Machine); err != nil {
+			return err
+		}
+	}
+	if !c.Systemd && !c.Server.IsApache() {
+		if err := c.Machine.Zkctl(c.Server).ChownFromRoot(ctx); err != nil {
+			return err
+		}
+	}
+	return starter(c).Start(ctx)
+}
+
+// starter returns the driver that starts the server. Its unit has the former name until that is removed.
+func starter(c plan.Launch) driver.Driver {
+	v := c.Server
+	if c.Rename == nil {
+		v.Service.Name = c.Machine.Installed(v).Service.Name
+	}
+	return c.Machine.Driver(v, c.Systemd)
+}
+
+// stopServer stops the server, however it was started. It does nothing if the server does not run.
+func stopServer(ctx context.Context, c plan.Launch) error {
+	if c.Rename != nil && len(c.Rename.Leave) > 0 { // this includes the stop
+		return applyRename(ctx, c.Rename, c.Machine)
+	}
+	was := c.Machine.Installed(c.Server)
+	if c.Stray {
+		return driver.Unit{Zkctl: c.Machine.Zkctl(was), Stray: true}.Stop(ctx)
+	}
+	return c.Machine.Driver(was, c.Systemd).Stop(ctx)
+}
+
+// startAsBefore starts a server with its former zoo.cfg, program and log, because it failed with the new ones, or the others
+// need its vote.
+func startAsBefore(ctx context.Context, c plan.Launch) error {
+	if c.Systemd {
+		return starter(c).Start(ctx)
+	}
+	if c.Move == nil || !c.Move.Copied {
+		c.Server = c.Machine.Installed(c.Server)
+	}
+	if was, ok := c.Machine.Renamed[c.Server.Name]; ok {
+		c.Server.Paths.LogDir = was.Paths.LogDir
+	}
+	c.Server.Paths.Binary, c.Server.Paths.LogDir = cmp.Or(c.Turn.Before.Binary, c.Server.Paths.Binary), cmp.Or(c.Turn.Before.LogDir, c.Server.Paths.LogDir)
+	return starter(c).Start(ctx)
+}
+
+// stopChanged stops a server that was started with its new paths and its new name.
+func stopChanged(ctx context.Context, c plan.Launch) error {
+	d := c.Machine.Driver(c.Server, c.Systemd)
+	err := d.Stop(ctx)
+	if st, lookErr := d.Process(ctx); lookErr == nil && st.PID == 0 {
+		return nil // the new files may be unfit for a stop, too
+	}
+	return err
+}
+
+// applyRename makes the changes once. It does nothing for a server that keeps its name.
+func applyRename(ctx context.Context, r *plan.Rename, m *gather.Machine) error {
+	if r == nil || r.Done {
+		return nil
+	}
+	for _, c := range r.Changes() {
+		if err := c.Apply(ctx, m); err != nil {
+			return fmt.Errorf("%s: %w", cmp.Or(c.What, c.Step), err)
+		}
+	}
+	r.Done = true
+	return nil
+}

@@ -1,0 +1,291 @@
+package facts
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/effect"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// A Logins has the logins of the servers in each stage of a plan.
+type Logins struct {
+	gather.WantedAuth
+	Found    map[string]authplan.Found // by server name; without servers on hosts that are not connected
+	Stages   authplan.Stages
+	Versions map[string][]AuthVersion // of the chosen servers, for each stage
+
+	Strangers []string // see findStrangers
+
+	Passwords effect.PasswordChange      // what the plan does to them
+	Hashes    map[effect.Password]string // of these passwords
+}
+
+// planAuth plans the logins of all stages, or none if neither the inventory nor the hosts have any of zkctl.
+func (es *Ensemble) planAuth(how spec.Mode) *Logins {
+	managed := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
+		return spec.AuthMark(es.Found[v.Name].Conf.Settings) != "" || es.Found[v.Name].Runs && es.Records[v.Name].Auth != ""
+	})
+	if !managed && !es.Hosts.Servers[0].Auth.IsSet() {
+		return nil
+	}
+	a := es.readAuthPlan(managed, how)
+	if !es.Hosts.Sure() {
+		return nil
+	}
+	var servers []authplan.Server
+	for _, v := range es.Hosts.Servers {
+		h, f, rec := es.Found[v.Name], a.Found[v.Name], es.Records[v.Name]
+		if es.Hosts.Fail(a.checkWay(v, f, h.Runs && len(es.Hosts.Servers) > 1)) {
+			return nil
+		}
+		servers = append(servers, authplan.Server{Name: v.Name, Chosen: es.Hosts.Chosen(v), Known: h.Conf.File != "" && f.Readable, Setup: f.Setup,
+			Runs: h.Runs, Pending: f.Edited || rec.Started != nil && rec.Auth != spec.AuthMark(h.Conf.Settings), Offers: f.Clients.Offers(a.Clients)})
+	}
+	if es.Hosts.Fail(a.findStrangers(es)) {
+		return nil
+	}
+	a.Stages = authplan.Plan(servers, a.Goal, len(es.Hosts.Away) > 0)
+	for _, v := range es.Hosts.Servers {
+		if m := es.Hosts.ConnectedTo(v); m != nil && es.Hosts.Chosen(v) {
+			a.Versions[v.Name] = a.planVersions(m, v, es.Found[v.Name].Conf)
+		}
+	}
+	return a
+}
+
+// readAuthPlan returns a plan with the logins that the hosts have, and those that they should have.
+func (es *Ensemble) readAuthPlan(managed bool, how spec.Mode) *Logins {
+	a := &Logins{WantedAuth: gather.OutlineOf(es.Hosts.Servers[0].Auth), Found: make(map[string]authplan.Found), Versions: make(map[string][]AuthVersion)}
+	if managed || a.Goal != (authplan.Setup{}) { // an inventory with only ACLs leaves other logins alone
+		es.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
+			m.During("read the logins of", v.Name, func() { a.Found[v.Name] = m.ReadLogins(es.Found[v.Name].Conf) })
+		})
+	}
+	var kept []authplan.User
+	if how.Repairs && managed {
+		kept = a.installedAccounts()
+	}
+	if es.Hosts.Sure() {
+		a.WantedAuth = es.Hosts.Secrets(kept)
+	}
+	return a
+}
+
+// authSettings returns the settings for logins in a server's zoo.cfg for a stage. Operations that do not write the files for
+// logins read no secrets. They get the settings that the host has, or else those of a new server.
+func (es *Ensemble) authSettings(v inventory.Server, stage int) inventory.Config {
+	if ver, ok := es.Auth.Version(v, stage); ok {
+		return ver.settings
+	}
+	if managed := authplan.Managed(es.Found[v.Name].Conf.Settings); managed != nil {
+		return managed
+	}
+	w := gather.OutlineOf(v.Auth)
+	return authplan.Content{Setup: w.Goal, Clients: w.Clients}.Settings(authplan.Version{Dir: spec.AuthDir(v), Number: 1})
+}
+
+// An AuthVersion has the settings and the files of a server's logins in one stage: see [authplan.Version].
+type AuthVersion struct {
+	settings inventory.Config
+	Files    []authplan.File
+	IsNew    bool // the stage must write the files
+}
+
+// checkWay refuses changes for which there are no stages. inQuorum tells that the server runs with others.
+func (a *Logins) checkWay(v inventory.Server, f authplan.Found, inQuorum bool) error {
+	has, wanted := f.Setup.Servers, a.Goal.Servers.Uses.Kerberos
+	file, own := v.Config.Get(authplan.KeyJAAS)
+	if _, ours := authplan.VersionOf(file); ours {
+		return &problem.Problem{Op: "change the logins of", On: v.Name, Err: fmt.Errorf("%s names %s, but zkctl removes that file", authplan.KeyJAAS, file),
+			Do: "copy it to another directory, and name the copy"}
+	}
+	if !inQuorum || has.Level == authplan.Off {
+		return nil
+	}
+	if own {
+		return &problem.Problem{Op: "change the logins of", On: v.Name, Err: errors.New("the servers would refuse each other while some have the JAAS file of zkctl and others have yours"),
+			Do: "first run zkctl install without auth and without your own settings for logins; then switch these on (docs/security.md, SASL between the servers)"}
+	}
+	for _, l := range []authplan.Login{has.Uses, has.Also} {
+		if l.Kerberos != "" && wanted != "" && l.Kerberos != wanted {
+			return &problem.Problem{Op: "change the principal of", On: v.Name, Err: fmt.Errorf("the servers know each other as %s, and would refuse %s", l.Kerberos, wanted),
+				Do: "first install auth.servers.password with the former principal, then the new principal, and then auth.servers.kerberos"}
+		}
+	}
+	return nil
+}
+
+// findStrangers finds the servers on new hosts, if each host has its own principal. A server accepts only the principals of
+// its members' hosts, so they cannot join before the others have a new member list.
+func (a *Logins) findStrangers(es *Ensemble) error {
+	listed, refuses := make(map[string]bool), false
+	for name, f := range a.Found {
+		if h := es.Found[name]; h.Runs && h.Data == safety.Held {
+			refuses = refuses || f.Setup.Servers.Level >= authplan.Used && strings.Contains(f.Setup.Servers.Uses.Kerberos, "/_HOST") && len(h.Conf.Members) > 1
+			for _, member := range h.Conf.Members {
+				for _, address := range member.Addresses {
+					listed[strings.ToLower(address.Host)] = true
+				}
+			}
+		}
+	}
+	voters := 0
+	for _, v := range es.Hosts.Servers {
+		if refuses && !listed[strings.ToLower(v.Address)] {
+			a.Strangers = append(a.Strangers, v.Name)
+		} else if v.Role == inventory.Participant {
+			voters++
+		}
+	}
+	if len(a.Strangers) == 0 {
+		return nil
+	}
+	p := &problem.Problem{Op: "add", On: strings.Join(a.Strangers, ", "), Err: errors.New("with Kerberos, the servers refuse a host until it is in their member list")}
+	switch {
+	case slices.ContainsFunc(es.Hosts.Servers, spec.Reconfigures):
+		p.Do = "reconfig adds only servers that follow already: first install auth.servers.password with the present hosts, then change the hosts, and then go back to auth.servers.kerberos"
+	case voters <= es.Hosts.Voters()/2:
+		p.Do = "add fewer hosts at once, so that the present ones are a majority"
+	default:
+		return nil
+	}
+	return p
+}
+
+// Notes returns what the user must know about the stages.
+func (a *Logins) Notes() []string {
+	if a == nil {
+		return nil
+	}
+	var out []string
+	for _, p := range a.Passwords.Set {
+		out = append(out, "the password of "+p.User+" changes")
+	}
+	if !a.Stages.Complete(a.Goal) {
+		out = append(out, "the change of the logins needs all hosts, and continues when zkctl install reaches them")
+	}
+	if len(a.Strangers) > 0 {
+		out = append(out, "with Kerberos, "+strings.Join(a.Strangers, ", ")+" can join only when the leader has restarted; clients may have to wait until it is back")
+	}
+	for name := range a.Versions {
+		if a.Goal.Clients == authplan.Off && a.Found[name].Setup.Clients != authplan.Off {
+			return append(out, "clients can no longer log in, so nobody can use znodes whose ACL names only sasl users; to open them first, keep auth and install auth.acls with world:anyone:cdrwa")
+		}
+	}
+	return out
+}
+
+// Version returns the logins of a server in a stage, and false if they are not planned. a may be nil.
+func (a *Logins) Version(v inventory.Server, stage int) (AuthVersion, bool) {
+	if a == nil || len(a.Versions[v.Name]) == 0 {
+		return AuthVersion{}, false
+	}
+	all := a.Versions[v.Name]
+	ver := all[min(stage, len(all)-1)]
+	ver.IsNew = ver.IsNew && stage < len(all)
+	return ver, true
+}
+
+// planVersions returns the logins of a server in each stage. A stage uses files that the host has by then, or a new version.
+func (a *Logins) planVersions(m *gather.Machine, v inventory.Server, conf gather.Config) []AuthVersion {
+	paths := m.AuthFiles(v)
+	has := make(map[string][]byte)
+	for _, file := range paths {
+		has[file] = m.Read(file)
+	}
+	inUse, _ := conf.Settings.Get(authplan.KeyJAAS)
+	var known []authplan.Version // the one in use first
+	last := 0
+	for _, file := range append([]string{inUse}, paths...) {
+		if ver, ok := authplan.VersionOf(file); ok && ver.Dir == spec.AuthDir(v) {
+			known, last = append(known, ver), max(last, ver.Number)
+		}
+	}
+	var out []AuthVersion
+	for _, stage := range a.Stages {
+		c, err := a.content(v, stage[v.Name])
+		m.Fail(err)
+		at := slices.IndexFunc(known, func(ver authplan.Version) bool {
+			return !slices.ContainsFunc(c.Files(ver), func(f authplan.File) bool { return !bytes.Equal(has[f.Path], f.Data) })
+		})
+		isNew := at < 0
+		if isNew {
+			last++
+			at, known = len(known), append(known, authplan.Version{Dir: spec.AuthDir(v), Number: last})
+		}
+		ver := AuthVersion{settings: c.Settings(known[at]), Files: c.Files(known[at]), IsNew: isNew}
+		for _, f := range ver.Files {
+			has[f.Path] = f.Data
+		}
+		out = append(out, ver)
+	}
+	return out
+}
+
+// content returns what the files of a server contain in a setup. While Kerberos is switched off, the server keeps the keytab
+// that it has.
+func (a *Logins) content(v inventory.Server, setup authplan.Setup) (authplan.Content, error) {
+	c := authplan.Content{Setup: setup, Clients: a.Clients, Kerberos: a.Kerberos[v.Name]}
+	if c.Kerberos.Keytab == nil {
+		c.Kerberos = a.Found[v.Name].Kerberos
+	}
+	if c.NeedsKerberos() && c.Kerberos.Keytab == nil {
+		return c, &problem.Problem{Op: "write the logins of", On: v.Name, Err: errors.New("the other servers still use Kerberos, and it has no keytab"),
+			Do: "keep auth.kerberos in the inventory until zkctl install has changed auth.servers on all hosts"}
+	}
+	return c, nil
+}
+
+// installedAccounts returns the accounts of all servers, except those in files that were edited by hand.
+func (a *Logins) installedAccounts() (users []authplan.User) {
+	for _, f := range a.Found {
+		if !f.Edited {
+			users = append(users, accounts(f.Clients, f.Setup.Servers)...)
+		}
+	}
+	return users
+}
+
+// RetiredAfter returns the hashes of the retired passwords after the plan, sorted. a may be nil.
+func (a *Logins) RetiredAfter(before []string) []string {
+	if a != nil {
+		before = slices.Clone(before)
+		for _, p := range a.Passwords.Replaced {
+			before = append(before, a.Hashes[p])
+		}
+		for _, p := range a.Passwords.Set {
+			before = slices.DeleteFunc(before, func(hash string) bool { return hash == a.Hashes[p] })
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(before)))
+}
+
+// accounts returns all logins with a password.
+func accounts(clients authplan.Clients, servers authplan.Peering) []authplan.User {
+	users := slices.Clone(clients.Users)
+	if servers.Uses.User == authplan.ServerUser {
+		users = append(users, authplan.User{Name: gather.ServersAccount, Password: servers.Uses.Password})
+	}
+	return users
+}
+
+// DifferentLogins compares the passwords that zkctl has installed. It leaves out the files that it cannot read.
+func (es *Ensemble) DifferentLogins() []string {
+	users := make(map[string][]authplan.User)
+	es.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
+		var f authplan.Found
+		if conf := es.Found[v.Name].Conf; spec.AuthMark(conf.Settings) != "" && m.Try(func() { f = m.ReadLogins(conf) }) == nil && f.Readable {
+			users[v.Name] = accounts(f.Clients, f.Setup.Servers)
+		}
+	})
+	return effect.DifferentLogins(users)
+}

@@ -1,0 +1,299 @@
+package gather
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// A Fleet has the servers of the inventory and their machines. It does not change once the session is open.
+type Fleet struct {
+	*store
+	events   *event.Sender
+	Servers  []inventory.Server // all of the inventory
+	All      []*Machine         // in inventory order, including those that are away
+	Machines []*Machine         // machines with chosen servers, in inventory order
+	Others   []*Machine         // other machines, which are only read
+	Away     []Unreachable      // hosts without a connection
+	Only     []string           // names of the chosen servers, without those that are away; empty for all
+}
+
+// NewFleet returns the fleet of an inventory, without connections.
+func NewFleet(opts *spec.Options, events *event.Sender) (fl *Fleet, err error) {
+	fl = &Fleet{store: &store{parallel: opts.Parallel}, events: events, Only: opts.Only}
+	if fl.Servers, err = opts.Inventory.Resolve(nil); err != nil {
+		return nil, err
+	}
+	fl.All = fl.group()
+	return fl, fl.checkOnly()
+}
+
+// An Unreachable is a host to which no connection could be opened.
+type Unreachable struct {
+	Host    string   `json:"host"`    // the machine
+	Servers []string `json:"servers"` // its servers; they may still run
+	Error   string   `json:"error"`
+}
+
+// ChosenOfZkctl returns the chosen servers that are not Apache's.
+func (fl *Fleet) ChosenOfZkctl() []inventory.Server {
+	return slices.DeleteFunc(spec.OfZkctl(fl.Servers), func(v inventory.Server) bool { return !fl.Chosen(v) })
+}
+
+func (fl *Fleet) checkOnly() error {
+	for _, name := range fl.Only {
+		if !slices.ContainsFunc(fl.Servers, func(v inventory.Server) bool { return v.Name == name }) {
+			var names []string
+			for _, v := range fl.Servers {
+				names = append(names, v.Name)
+			}
+			return &problem.Problem{Op: "choose hosts", Err: fmt.Errorf("the inventory has no host %q", name),
+				Do: "name one of " + strings.Join(names, ", ")}
+		}
+	}
+	return nil
+}
+
+// Chosen reports whether the run works on a server.
+func (fl *Fleet) Chosen(v inventory.Server) bool {
+	return len(fl.Only) == 0 || slices.Contains(fl.Only, v.Name)
+}
+
+// ChosenNames returns the names of the servers to work on.
+func (fl *Fleet) ChosenNames() []string {
+	var out []string
+	for _, v := range fl.Servers {
+		if fl.Chosen(v) {
+			out = append(out, v.Name)
+		}
+	}
+	return out
+}
+
+// Voters returns the number of participants in the inventory.
+func (fl *Fleet) Voters() int {
+	n := 0
+	for _, v := range fl.Servers {
+		n += spec.Count(v.Role == inventory.Participant)
+	}
+	return n
+}
+
+// group groups the servers by machine. Machines with a chosen server go to fl.machines, the rest to fl.others.
+func (fl *Fleet) group() []*Machine {
+	var all []*Machine
+	index := make(map[string]*Machine)
+	for _, v := range fl.Servers {
+		m := index[v.Machine()]
+		if m == nil {
+			m = &Machine{store: fl.store, Events: fl.events, Local: v.Connection == inventory.ConnectLocal, current: make(map[string]inventory.Server),
+				Renamed: make(map[string]inventory.Server), LockDirs: make(lock.Dirs)}
+			index[v.Machine()] = m
+			all = append(all, m)
+		}
+		m.Servers = append(m.Servers, v)
+	}
+	for _, m := range all {
+		m.Name = m.Servers[0].Name
+		if m.Local && len(m.Servers) > 1 {
+			m.Name = "this machine"
+		} else if len(m.Servers) > 1 {
+			m.Name = m.Servers[0].SSH.Address
+		}
+		if slices.ContainsFunc(m.Servers, fl.Chosen) {
+			fl.Machines = append(fl.Machines, m)
+		} else {
+			fl.Others = append(fl.Others, m)
+		}
+	}
+	return all
+}
+
+// Each runs do for every machine, at most Parallel at the same time, and joins the errors in the order of the machines.
+func (fl *Fleet) Each(ctx context.Context, machines []*Machine, do func(context.Context, *Machine) error) error {
+	return parallel.Each(ctx, fl.parallel, machines, func(m *Machine) string { return m.Name }, do)
+}
+
+// Connected returns all machines with a connection, in an order that is the same for every run. Of two runs that start
+// at the same time, one therefore gets all locks.
+func (fl *Fleet) Connected() []*Machine {
+	all := slices.Concat(fl.Machines, fl.Others)
+	slices.SortStableFunc(all, func(a, b *Machine) int { return cmp.Compare(a.Servers[0].Machine(), b.Servers[0].Machine()) })
+	return all
+}
+
+// Reached returns the machines with a connection.
+func (fl *Fleet) Reached() []*Machine {
+	return slices.DeleteFunc(fl.Connected(), func(m *Machine) bool { return m.Host == nil })
+}
+
+// ServersOn returns the servers of the inventory on a machine, chosen or not.
+func (fl *Fleet) ServersOn(m *Machine) []inventory.Server {
+	return slices.DeleteFunc(slices.Clone(fl.Servers), func(v inventory.Server) bool { return v.Machine() != m.Servers[0].Machine() })
+}
+
+// MachineOf returns the machine of a server, or nil if there is no connection to it.
+func (fl *Fleet) MachineOf(name string) *Machine {
+	for _, m := range slices.Concat(fl.Machines, fl.Others) {
+		for _, v := range m.Servers {
+			if v.Name == name {
+				return m
+			}
+		}
+	}
+	return nil
+}
+
+// ConnectedTo returns the machine of a server, chosen or not, or nil if there is no connection to it.
+func (fl *Fleet) ConnectedTo(v inventory.Server) *Machine {
+	for _, m := range slices.Concat(fl.Machines, fl.Others) {
+		if m.Host != nil && m.Servers[0].Machine() == v.Machine() {
+			return m
+		}
+	}
+	return nil
+}
+
+// reaches reports whether the session has a connection to a server's host.
+func (fl *Fleet) reaches(v inventory.Server) bool {
+	return slices.ContainsFunc(fl.Machines, func(m *Machine) bool { return m.Servers[0].Machine() == v.Machine() })
+}
+
+// Reachable returns the names of the servers of an inventory whose hosts can be reached, or nil if this is true for all.
+// Others are the names of the rest.
+func (fl *Fleet) Reachable(servers []inventory.Server) (names, others []string) {
+	for _, v := range servers {
+		known := slices.ContainsFunc(fl.Servers, func(o inventory.Server) bool { return o.Machine() == v.Machine() })
+		if known && !fl.reaches(v) {
+			others = append(others, v.Name)
+		} else {
+			names = append(names, v.Name)
+		}
+	}
+	if len(others) == 0 {
+		names = nil
+	}
+	return names, others
+}
+
+// LogFiles says where the chosen servers write their messages.
+func (fl *Fleet) LogFiles() string {
+	var files []string
+	for _, v := range fl.Servers {
+		if f := driver.LogPlace(v); fl.Chosen(v) && !slices.Contains(files, f) {
+			files = append(files, f)
+		}
+	}
+	return strings.Join(files, ", ")
+}
+
+// Prefetch reads the files of each machine's servers with one command, and keeps them and all other facts until forget is called.
+func (fl *Fleet) Prefetch(ctx context.Context) (forget func()) {
+	machines := fl.Reached()
+	fl.answers, fl.keeps = make(map[question]answer), true
+	_ = fl.Each(ctx, machines, func(ctx context.Context, m *Machine) error { // files that could not be read are read later, one by one
+		var files []string
+		for _, v := range fl.ServersOn(m) {
+			files = append(files, spec.FilesOf(v)...)
+		}
+		if dir := m.RecordDir(); dir != "" {
+			files = append(files, dir)
+		}
+		m.Host.Refresh(ctx, files...)
+		return nil
+	})
+	return func() {
+		fl.answers, fl.keeps = nil, false
+		for _, m := range machines {
+			m.Host.Forget()
+		}
+	}
+}
+
+// EachReached calls think for every server whose host has a connection, chosen or not, and joins the failures.
+func (fl *Fleet) EachReached(think func(*Machine, inventory.Server)) {
+	var errs []error
+	for _, v := range fl.Servers {
+		if m := fl.ConnectedTo(v); m != nil {
+			errs = append(errs, fl.Try(func() { think(m, v) }))
+		}
+	}
+	fl.Fail(errors.Join(errs...))
+}
+
+// Index returns the position of a server in the inventory, or -1.
+func (fl *Fleet) Index(name string) int {
+	return slices.IndexFunc(fl.Servers, func(v inventory.Server) bool { return v.Name == name })
+}
+
+// LostConfig reports whether a chosen server with managed TLS or logins has no zoo.cfg, beside which their files were.
+func (fl *Fleet) LostConfig() (lost bool) {
+	if fl.ManagedTLS() || fl.Servers[0].Auth.IsSet() {
+		fl.EachReached(func(m *Machine, v inventory.Server) { lost = lost || fl.Chosen(v) && !m.AnyExists(v.ConfigFile()) })
+	}
+	return lost
+}
+
+// GrowsByRestart reports whether a server is the only one, and needs a restart to get other members.
+func (fl *Fleet) GrowsByRestart(v inventory.Server) bool {
+	return len(fl.Servers) == 1 && !(spec.NeverStandalone(v) && spec.Reconfigures(v))
+}
+
+// ManagedTLS reports whether the inventory says that zkctl installs the certificates: its own or the operator's.
+func (fl *Fleet) ManagedTLS() bool { return fl.Servers[0].TLS.ByZkctl() }
+
+// IsAway reports whether a server's host cannot be reached.
+func (fl *Fleet) IsAway(v inventory.Server) bool {
+	return slices.ContainsFunc(fl.Away, func(u Unreachable) bool { return slices.Contains(u.Servers, v.Name) })
+}
+
+// WithoutUnreachable removes the machines without a connection from the session. It fails if one of them has a chosen
+// server, unless skip allows to leave that server out.
+func (fl *Fleet) WithoutUnreachable(all []*Machine, skip bool) error {
+	isAway := func(m *Machine) bool { return m.ConnectErr != nil }
+	var reached, left []string
+	var errs []error
+	for _, m := range all {
+		var names []string
+		for _, v := range m.Servers {
+			names = append(names, v.Name)
+			if !isAway(m) && fl.Chosen(v) {
+				reached = append(reached, v.Name)
+			}
+		}
+		if !isAway(m) {
+			continue
+		}
+		fl.Away = append(fl.Away, Unreachable{m.Name, names, m.ConnectErr.Error()})
+		if slices.Contains(fl.Machines, m) {
+			left = append(left, names...)
+			errs = append(errs, m.ConnectErr)
+		}
+	}
+	fl.Others = slices.DeleteFunc(fl.Others, isAway)
+	switch {
+	case len(errs) == 0:
+		return nil
+	case len(reached) == 0:
+		return errors.Join(errs...)
+	case !skip:
+		return &problem.Problem{Err: errors.Join(errs...), Do: "to go on without " + strings.Join(left, ", ") + ", which an installed ensemble allows, add --only " + strings.Join(reached, " --only ")}
+	}
+	fl.Machines = slices.DeleteFunc(fl.Machines, isAway)
+	fl.Only = reached
+	return nil
+}
+
+// Grace limits a cleanup that does not end with the run.
+const Grace = lock.Grace

@@ -1,0 +1,135 @@
+package gather
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// A HistoryEntry is one line of changes.log, the file in which each host records who changed it. The file has one JSON
+// object per line and lies in the directory of the server's log. Its format is stable: later versions only add fields.
+type HistoryEntry struct {
+	Time     time.Time `json:"time"` // UTC
+	Run      string    `json:"run"`  // the same for all entries of a run, on all hosts
+	Ensemble string    `json:"ensemble"`
+	Host     string    `json:"host"` // the server, or the machine if the change concerns all its servers
+	User     string    `json:"user"` // on the machine where zkctl ran
+	From     string    `json:"from"` // that machine
+	Version  string    `json:"version,omitempty"`
+	Command  string    `json:"command,omitempty"` // without secrets
+	Result   string    `json:"result"`
+	Change   string    `json:"change,omitempty"`
+	Error    string    `json:"error,omitempty"`
+}
+
+// The values of [HistoryEntry].Result. A run has an entry HistoryBegin on each host that it changes, one entry for each
+// change, and HistoryEnd. If the last one is missing, zkctl was killed or lost the connection.
+const (
+	HistoryBegin       = "begin"
+	HistoryDone        = "done"
+	HistoryFailed      = "failed"
+	HistoryInterrupted = "interrupted"
+	HistoryEnd         = "end"
+)
+
+// HistoryFile returns the path of a server's changes.log.
+func HistoryFile(v inventory.Server) string { return changelog.File(v) }
+
+// Environment returns the value of [install.RunOf] for commands that belong to this run.
+func (e HistoryEntry) Environment() string { return strings.TrimSpace(string(Line(e))) }
+
+// Line returns the entry as a line of changes.log.
+func Line(e HistoryEntry) []byte {
+	var line bytes.Buffer
+	enc := json.NewEncoder(&line)
+	enc.SetEscapeHTML(false)
+	_ = enc.Encode(e) // strings and times always have a JSON form
+	return line.Bytes()
+}
+
+// isOf reports whether one of these commands has written the entry.
+func (e HistoryEntry) isOf(commands ...string) bool {
+	name, _, _ := strings.Cut(strings.TrimPrefix(e.Command, "zkctl "), " ")
+	return slices.Contains(commands, name)
+}
+
+// ReadHistory returns the last entries of a server's changes.log, oldest first. Lines that are not complete, as after a
+// full disk, are skipped.
+func ReadHistory(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]HistoryEntry, error) {
+	text, err := changelog.Tail(ctx, host, v, last)
+	if err != nil {
+		return nil, err
+	}
+	var out []HistoryEntry
+	for line := range bytes.Lines(text) {
+		var e HistoryEntry
+		if json.Unmarshal(line, &e) == nil && e.Run != "" {
+			out = append(out, e)
+		}
+	}
+	return out, nil
+}
+
+// RecentChanges returns the last entries of a server's changes.log. zkctl history reports one that cannot be read.
+func (m *Machine) RecentChanges(v inventory.Server) []HistoryEntry {
+	return Ask(m, "changes "+v.Name, func(ctx context.Context) ([]HistoryEntry, error) {
+		entries, _ := ReadHistory(ctx, m.Host, v, 200)
+		return entries, nil
+	})
+}
+
+// UnfinishedRun returns the first entry of the last run if that was killed or interrupted, and is one of those that take
+// several steps and make no revision. Otherwise it returns the zero entry.
+func UnfinishedRun(log []HistoryEntry) (last HistoryEntry) {
+	for _, e := range log {
+		if e.Result == HistoryBegin && !e.isOf("purge", "server") && e.Time.After(last.Time) {
+			last = e
+		}
+	}
+	has := func(result string) bool {
+		return slices.ContainsFunc(log, func(e HistoryEntry) bool { return e.Run == last.Run && e.Result == result })
+	}
+	if !last.isOf("restore", "upgrade", "rollback", "restart", "tls") || has(HistoryEnd) && !has(HistoryInterrupted) {
+		return HistoryEntry{}
+	}
+	return last
+}
+
+// WasNamed reports whether the changes that were recorded on the host of a server include some under a former name, or
+// its rename: with the name, the server may have got another directory for this record.
+func (fl *Fleet) WasNamed(ctx context.Context, name, former string) bool {
+	at := fl.Index(name)
+	m := fl.MachineOf(name)
+	if at < 0 || m == nil {
+		return false
+	}
+	record, err := hostfile.Read(ctx, m.Host, HistoryFile(fl.Servers[at]))
+	if err != nil {
+		return false
+	}
+	for line := range strings.Lines(string(record)) {
+		if strings.Contains(line, fmt.Sprintf(`"host":%q`, former)) || strings.Contains(line, " rename ") && strings.Contains(line, " "+former+" ") {
+			return true
+		}
+	}
+	return false
+}
+
+// LastWords returns the error output of a command on a host as an error.
+func LastWords(err error) error {
+	var exit *transport.ExitError
+	if errors.As(err, &exit) && len(exit.Stderr) > 0 {
+		return errors.New(strings.TrimSpace(string(exit.Stderr)))
+	}
+	return err
+}

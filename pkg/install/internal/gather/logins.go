@@ -1,0 +1,140 @@
+package gather
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path"
+
+	"github.com/zkctl/zkctl/internal/kerberos"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/effect"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// WantedAuth is the section auth of the inventory, with its secrets.
+type WantedAuth struct {
+	Goal     authplan.Setup
+	Clients  authplan.Clients
+	Kerberos map[string]authplan.Kerberos // of the chosen servers
+}
+
+// ServersAccount stands for the login between the servers in lists of users.
+const ServersAccount = "the servers"
+
+// OutlineOf returns what the section auth asks for, without the passwords.
+func OutlineOf(a inventory.Auth) (w WantedAuth) {
+	w.Clients = authplan.Clients{SuperUser: a.SuperUser, Kerberos: a.Kerberos.IsSet()}
+	for _, u := range a.Users {
+		w.Clients.Users = append(w.Clients.Users, authplan.User{Name: u.Name})
+	}
+	if a.IsRequired() {
+		w.Goal.Clients = authplan.Required
+	} else if len(a.Users) > 0 || a.Kerberos.IsSet() {
+		w.Goal.Clients = authplan.Offered
+	}
+	if a.Servers.IsSet() {
+		w.Goal.Servers.Level = authplan.Required
+	}
+	return w
+}
+
+// Secrets returns the result of [Fleet.readAuth] as a fact.
+func (fl *Fleet) Secrets(kept []authplan.User) WantedAuth {
+	return AskFleet(fl, fmt.Sprint("secrets ", len(kept)), func(ctx context.Context) (WantedAuth, error) { return fl.readAuth(ctx, kept) })
+}
+
+// readAuth reads the passwords of the inventory and the keytabs of the chosen servers. The error joins all that are unfit.
+// Passwords on which the accounts in kept agree are taken from there.
+func (fl *Fleet) readAuth(ctx context.Context, kept []authplan.User) (WantedAuth, error) {
+	a := fl.Servers[0].Auth
+	w := OutlineOf(a)
+	var errs []error
+	unfit := func(what string, err error, do string) {
+		errs = append(errs, &problem.Problem{Op: "read auth on", On: "this machine", Err: fmt.Errorf("%s: %w", what, err), Do: do})
+	}
+	read := func(whose string, ref inventory.Secret) string {
+		if !ref.IsSet() {
+			return ""
+		}
+		password, err := ref.Read(ctx)
+		if err != nil {
+			unfit("the "+whose, err, "")
+		} else if err := authplan.CheckPassword(password); err != nil {
+			unfit("the "+whose, err, "choose another password")
+		}
+		return password
+	}
+	for i, u := range a.Users {
+		if has, ok := effect.Agreed(kept, u.Name); ok {
+			w.Clients.Users[i] = has
+			continue
+		}
+		w.Clients.Users[i].Password = read("password of "+u.Name, u.Password)
+		w.Clients.Users[i].Previous = read("previous password of "+u.Name, u.PreviousPassword)
+	}
+	if a.Servers.UsesKerberos() {
+		principal, err := authplan.ServicePrincipal(fl.Servers)
+		if w.Goal.Servers.Uses.Kerberos = principal; err != nil {
+			unfit("Kerberos between the servers", err, "give auth.kerberos.principal the form SERVICE/{address}@REALM")
+		}
+	} else if a.Servers.IsSet() {
+		has, ok := effect.Agreed(kept, ServersAccount)
+		if !ok {
+			has.Password = read("password of the servers", a.Servers.Password)
+		}
+		w.Goal.Servers.Uses = authplan.Login{User: authplan.ServerUser, Password: has.Password}
+	}
+	w.Kerberos = make(map[string]authplan.Kerberos)
+	for _, v := range fl.Servers {
+		if !a.Kerberos.IsSet() || !fl.Chosen(v) {
+			continue
+		}
+		k, err := readKerberos(v.Auth.Kerberos)
+		if w.Kerberos[v.Name] = k; err != nil {
+			unfit("Kerberos for "+v.Name, err, "check auth.kerberos; klist -k shows the principals in a keytab")
+		}
+	}
+	return w, errors.Join(errs...)
+}
+
+// readKerberos reads the files of a server on this machine, and checks that the keytab has a key of its principal.
+func readKerberos(k inventory.Kerberos) (out authplan.Kerberos, err error) {
+	out.Principal = k.Principal
+	conf, err := kerberos.LoadConfig(k.Config)
+	if err != nil {
+		return out, err
+	}
+	if _, err := kerberos.NewAcceptor(conf, k.Principal, k.Keytab, nil); err != nil {
+		return out, err
+	}
+	if out.Keytab, err = os.ReadFile(k.Keytab); err == nil && k.Config != "" {
+		out.Config, err = os.ReadFile(k.Config)
+	}
+	return out, err
+}
+
+// ReadLogins reads the logins that a zoo.cfg on the host sets up.
+func (m *Machine) ReadLogins(conf Config) authplan.Found {
+	read := func(file string, _ bool) []byte {
+		if !path.IsAbs(file) {
+			return nil
+		}
+		return m.Read(file)
+	}
+	f := authplan.Read(conf.Settings, read(conf.Settings.Get(authplan.KeyJAAS)))
+	f.Kerberos.Keytab, f.Kerberos.Config = read(f.Keytab, true), read(conf.Settings.Get(authplan.KeyKrb5))
+	return f
+}
+
+// AuthFiles returns the paths of the files in a server's directory for logins.
+func (m *Machine) AuthFiles(v inventory.Server) []string {
+	var files []string
+	for _, e := range m.List(spec.AuthDir(v)) {
+		files = append(files, path.Join(spec.AuthDir(v), e.Name))
+	}
+	return files
+}

@@ -1,0 +1,248 @@
+package gather
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// traits are facts about a machine that an installation needs in addition to transport.Facts.
+type traits struct {
+	Addresses HostAddresses
+	systemd   int  // version, such as 219; 0 if unknown
+	selinux   bool // SELinux is enabled
+}
+
+// SystemScript prints the version of systemd, and whether SELinux is enabled.
+const SystemScript = `systemctl --version 2>/dev/null | awk '$1 == "systemd" {print; exit}'
+command -v selinuxenabled >/dev/null && selinuxenabled && echo selinux on
+`
+
+func parseTraits(out string) *traits {
+	t := &traits{Addresses: ParseAddresses(out)}
+	for line := range strings.Lines(out) {
+		f := strings.Fields(line)
+		switch {
+		case len(f) < 2:
+		case f[0] == "systemd": // "systemd 252 (252.31-1~deb12u1)"
+			t.systemd, _ = strconv.Atoi(f[1])
+		case f[0] == "selinux":
+			t.selinux = f[1] == "on"
+		}
+	}
+	return t
+}
+
+// ReadTraits reads the traits of the machines once per session. It skips machines without systemd whose servers have no
+// peers on other machines, because nothing depends on their traits.
+func (fl *Fleet) ReadTraits() {
+	for _, m := range fl.Machines {
+		remote := slices.ContainsFunc(m.Servers, fl.HasRemotePeer)
+		if m.Traits != nil || !remote && !m.Facts.Systemd {
+			continue
+		}
+		var names []string
+		for _, o := range fl.Servers {
+			if _, err := netip.ParseAddr(o.Address); err != nil && remote && !slices.Contains(names, o.Address) {
+				names = append(names, o.Address)
+			}
+		}
+		if out := m.Script(SystemScript+AddressScript, names...); m.Sure() {
+			m.Traits = parseTraits(out)
+		}
+	}
+}
+
+// HasRemotePeer reports whether a server on another machine connects to this one.
+func (fl *Fleet) HasRemotePeer(v inventory.Server) bool {
+	return slices.ContainsFunc(fl.Servers, func(o inventory.Server) bool { return spec.Apart(v, o) })
+}
+
+// HostAddresses are the addresses that a machine knows.
+type HostAddresses struct {
+	names map[string][]netip.Addr // by host name, as a server on the machine resolves it; no entry if unknown
+	Own   []netip.Addr            // of its network interfaces; empty if unknown
+}
+
+// Of returns the address that a server on the machine uses for a host: the first IPv4 address, or the first address if
+// there is no IPv4 one. ok is false if the result is unknown. The address is invalid if the machine cannot resolve the
+// name.
+func (h HostAddresses) Of(host string) (a netip.Addr, ok bool) {
+	if a, err := netip.ParseAddr(host); err == nil {
+		return a.Unmap(), true
+	}
+	all, ok := h.names[host]
+	if at := slices.IndexFunc(all, netip.Addr.Is4); at >= 0 {
+		return all[at], ok
+	}
+	if len(all) > 0 {
+		return all[0], ok
+	}
+	return netip.Addr{}, ok
+}
+
+// Has reports whether an address belongs to one of the machine's interfaces. It is true as well if the interfaces are
+// unknown.
+func (h HostAddresses) Has(a netip.Addr) bool {
+	sameKind := func(o netip.Addr) bool { return o.Is4() == a.Is4() }
+	return a.IsLoopback() || slices.Contains(h.Own, a.WithZone("")) || !slices.ContainsFunc(h.Own, sameKind)
+}
+
+// AddressScript prints the addresses of each name in its arguments, from /etc/hosts if the name is there and else from
+// the host's resolver, and the addresses of the host's own interfaces. That is the order in which a server resolves.
+const AddressScript = `for n; do (
+  a=$(awk -v n="$n" '{sub(/#.*/, ""); for (i = 2; i <= NF; i++) if (tolower($i) == tolower(n)) {print $1; next}}' /etc/hosts 2>/dev/null)
+  [ -n "$a" ] || { command -v getent >/dev/null || exit 0; a=$(getent ahosts "$n" | awk '{print $1}'); }
+  echo "name $n" $a
+) & done; wait
+awk '/32 host LOCAL/ {print "own", last} {last = $2}' /proc/net/fib_trie 2>/dev/null | sort -u
+awk '{print "own6", $1}' /proc/net/if_inet6 2>/dev/null; :`
+
+// ParseAddresses parses the output of [AddressScript].
+func ParseAddresses(out string) HostAddresses {
+	known := HostAddresses{names: make(map[string][]netip.Addr)}
+	for line := range strings.Lines(out) {
+		f := strings.Fields(line)
+		switch {
+		case len(f) < 2:
+		case f[0] == "name":
+			known.names[f[1]] = []netip.Addr{}
+			for _, text := range f[2:] {
+				if a, err := netip.ParseAddr(text); err == nil {
+					known.names[f[1]] = append(known.names[f[1]], a.Unmap())
+				}
+			}
+		case f[0] == "own":
+			if a, err := netip.ParseAddr(f[1]); err == nil {
+				known.Own = append(known.Own, a)
+			}
+		case f[0] == "own6":
+			if b, err := hex.DecodeString(f[1]); err == nil && len(b) == 16 {
+				known.Own = append(known.Own, netip.AddrFrom16([16]byte(b)))
+			}
+		}
+	}
+	return known
+}
+
+// ListensOnAll reports whether a server must listen on every address of its host. This is so if the host resolves the
+// server's name to an address at which the other servers cannot reach it. Debian's installer gives a host's own name
+// 127.0.1.1, and in many clouds a host does not have its public address. A value in the inventory takes precedence.
+func (fl *Fleet) ListensOnAll(v inventory.Server) bool {
+	m := fl.MachineOf(v.Name)
+	if _, set := v.Config.Get(spec.ListenOnAllKey); set || m == nil || m.Traits == nil || !fl.HasRemotePeer(v) {
+		return false
+	}
+	known := m.Traits.Addresses
+	a, _ := known.Of(v.Address)
+	return a.IsValid() && (a.IsLoopback() || !known.Has(a))
+}
+
+// ResolveOld resolves the names of the old and the new members on a machine, and returns its own addresses.
+func (m *Machine) ResolveOld(servers []inventory.Server, h takeover.Host) (map[string][]netip.Addr, []netip.Addr) {
+	var members []config.Server
+	for _, v := range servers {
+		members = append(members, spec.Member(v))
+	}
+	for _, c := range h.Configs {
+		members = append(members, c.Members()...)
+	}
+	for _, d := range h.Dirs {
+		members = append(members, d.Members...)
+	}
+	var names []string
+	for _, member := range members {
+		for _, a := range member.Addresses {
+			if _, err := netip.ParseAddr(a.Host); err != nil && !slices.Contains(names, a.Host) {
+				names = append(names, a.Host)
+			}
+		}
+	}
+	known := ParseAddresses(m.Script(AddressScript, names...))
+	return known.names, known.Own
+}
+
+// A Listener is a listening TCP socket and its process.
+type Listener struct {
+	Address net.IP
+	Port    int
+	PID     int    // 0 if the process is unknown
+	Command string // the command line of the process
+}
+
+// Listeners returns the sockets that listen on these ports of a host.
+func Listeners(ctx context.Context, host transport.Host, ports []int) ([]Listener, error) {
+	if len(ports) == 0 {
+		return nil, nil
+	}
+	out, err := driver.Host{Conn: host}.Output(ctx, listenersCommand(ports)...)
+	return ParseListening(out), err
+}
+
+// Listeners returns the sockets that listen on these ports.
+func (m *Machine) Listeners(ports []int) []Listener {
+	return ParseListening(m.Output(listenersCommand(ports)...))
+}
+
+func listenersCommand(ports []int) []string {
+	var patterns []string
+	for _, p := range ports {
+		patterns = append(patterns, fmt.Sprintf("%04X", p))
+	}
+	return Shell(Listening, strings.Join(patterns, "|"))
+}
+
+// Listening prints the kernel's table of listening sockets, and the processes that hold those on the ports given in hex
+// as $1 (a pattern such as 0885|0B48). It does not start a program for each process of the host, because there may be
+// thousands.
+const Listening = `t=$(cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | awk -v p="^($1)$" '$4=="0A" {n=split($2,a,":"); if (a[n] ~ p) print "socket", a[1], a[n], $10}' | sort -u)
+[ -n "$t" ] || exit 0
+echo "$t"
+ls -ln /proc/[0-9]*/fd 2>/dev/null | awk -v wanted="$(echo "$t" | awk '{printf "%s ", $4}')" '
+  BEGIN {n=split(wanted, a, " "); for (i=1; i<=n; i++) w[a[i]]=1}
+  /^\/proc\/[0-9]+\/fd:$/ {split($0, p, "/"); next}
+  match($0, /socket:\[[0-9]+\]$/) {i=substr($0, RSTART+8, RLENGTH-9); if (i in w) print i, p[3]}' |
+while read -r i p; do echo "holder $i $p $(tr '\0' ' ' <"/proc/$p/cmdline")"; done; :`
+
+// ParseListening parses the output of the script listening.
+func ParseListening(out string) (all []Listener) {
+	byInode := make(map[string]int) // all sockets come before their holders
+	for line := range strings.Lines(out) {
+		f := strings.Fields(line)
+		if len(f) < 3 {
+			continue
+		}
+		if at, ok := byInode[f[1]]; ok && f[0] == "holder" {
+			all[at].PID, _ = strconv.Atoi(f[2]) // 0 stands for an unknown process
+			all[at].Command = strings.Join(f[3:], " ")
+		} else if port, err := strconv.ParseUint(f[2], 16, 16); err == nil && len(f) == 4 && f[0] == "socket" {
+			byInode[f[3]] = len(all)
+			all = append(all, Listener{Address: kernelIP(f[1]), Port: int(port)})
+		}
+	}
+	return all
+}
+
+// kernelIP parses an address in /proc/net/tcp: 32-bit words in the host's byte order (little-endian).
+func kernelIP(text string) net.IP {
+	b, err := hex.DecodeString(text)
+	if err != nil || len(b)%4 != 0 {
+		return nil
+	}
+	for w := 0; w < len(b); w += 4 {
+		slices.Reverse(b[w : w+4])
+	}
+	return net.IP(b)
+}

@@ -1,0 +1,166 @@
+package live
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/clients"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+const (
+	loginGrace     = 2 * time.Second        // a client that has just connected may take this long to log in
+	returnPatience = 45 * time.Second       // for sessions without a connection; by default they expire sooner
+	lockoutPoll    = 250 * time.Millisecond // between two looks at the clients
+	namedClients   = 20                     // the most clients that a message names
+)
+
+// A LockedOut is a connected client that could not connect again after a plan.
+type LockedOut struct {
+	Server  string `json:"server"`  // to which it is connected
+	Address string `json:"address"` // of the client
+	Session string `json:"session"` // hexadecimal
+	Login   string `json:"login"`   // what it has logged in as, such as sasl:kafka; "none" if it has not
+	Why     string `json:"why"`
+}
+
+// Describe returns one line for each of the first clients.
+func Describe(all []LockedOut) []string {
+	var lines []string
+	for _, c := range all[:min(len(all), namedClients)] {
+		lines = append(lines, fmt.Sprintf("%s (session %s on %s, login: %s): %s", c.Address, c.Session, c.Server, c.Login, c.Why))
+	}
+	if len(all) > namedClients {
+		lines = append(lines, fmt.Sprintf("and %d more; zkctl plan -o json lists all", len(all)-namedClients))
+	}
+	return lines
+}
+
+// A LockoutCheck finds the clients that a change of the logins or of the ports would lock out.
+type LockoutCheck struct {
+	Prober  *Prober
+	Changes map[string]authplan.Change // by server name
+	Closing map[string]int             // see closingPorts
+}
+
+// present returns a server with a client port that it has before the plan.
+func (lc LockoutCheck) present(v inventory.Server) inventory.Server {
+	if port := lc.Closing[v.Name]; port != 0 {
+		v.Ports = inventory.Ports{Client: port}
+	}
+	return v
+}
+
+// look asks the servers that serve. It returns the clients that would be locked out, and all sessions that are connected.
+func (lc LockoutCheck) look(ctx context.Context) (out []LockedOut, connected map[fourletter.SessionID]bool, err error) {
+	connected = make(map[fourletter.SessionID]bool)
+	servers, statuses := lc.Prober.Statuses(ctx)
+	for i, v := range servers {
+		change, reached := lc.Changes[v.Name]
+		closes := lc.Closing[v.Name] != 0
+		if !reached && !closes || statuses[i].State != fourletter.Serving {
+			continue
+		}
+		logins, askErr := probe.Logins(ctx, lc.Prober.Hosts.ConnectedTo(v).Probed(), lc.present(v))
+		if askErr != nil {
+			err = cmp.Or(err, fmt.Errorf("ask %s for its clients: %w", v.Name, askErr))
+		}
+		for _, c := range logins {
+			id := fourletter.SessionID(c.Session)
+			connected[id] = true
+			why := change.LocksOut(c.Login)
+			if closes && !c.Secure && c.X509 == "" {
+				why = "it does not use TLS"
+			}
+			if why != "" {
+				out = append(out, LockedOut{Server: v.Name, Address: c.Address, Session: id.String(), Login: clients.Client{Login: &c.Login}.LoginText(), Why: why})
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b LockedOut) int { return strings.Compare(a.Address, b.Address) })
+	return out, connected, err
+}
+
+// sessions returns the sessions of the ensemble, or none if no server tells them.
+func (lc LockoutCheck) sessions(ctx context.Context) map[fourletter.SessionID]bool {
+	servers, statuses := lc.Prober.Statuses(ctx)
+	for i, v := range servers {
+		if statuses[i].State != fourletter.Serving {
+			continue
+		}
+		if all, err := probe.Sessions(ctx, lc.Prober.Hosts.ConnectedTo(v).Probed(), lc.present(v)); err == nil {
+			return all
+		}
+	}
+	return nil
+}
+
+// Refuse returns an error if clients would be locked out. After a restart some clients are between two servers, so it waits
+// until each session has connected or expired.
+func (lc LockoutCheck) Refuse(ctx context.Context) error {
+	const what = "check the logins of the clients"
+	pr := lc.Prober
+	wait, cancel := context.WithTimeout(ctx, returnPatience)
+	defer cancel()
+	pr.Events.Report(event.Event{Phase: event.PhaseVerify, Kind: event.Begin, What: what, Deadline: event.DeadlineOf(wait)})
+	unseen, since := lc.sessions(ctx), make(map[string]time.Time)
+	var found []LockedOut
+	var err error
+	_ = probe.Until(wait, lockoutPoll, func() bool { // after the time limit, the last look counts
+		var connected map[fourletter.SessionID]bool
+		found, connected, err = lc.look(ctx)
+		if maps.DeleteFunc(unseen, func(id fourletter.SessionID, _ bool) bool { return connected[id] }); len(unseen) > 0 {
+			alive := lc.sessions(ctx)
+			maps.DeleteFunc(unseen, func(id fourletter.SessionID, _ bool) bool { return alive != nil && !alive[id] })
+		}
+		settled := len(found) == 0
+		for _, c := range found {
+			since[c.Session] = cmp.Or(since[c.Session], time.Now())
+			settled = settled || time.Since(since[c.Session]) >= loginGrace
+		}
+		return err != nil || settled && len(unseen) == 0
+	})
+	switch {
+	case ctx.Err() != nil:
+		err = &problem.Problem{Op: what, Err: context.Cause(ctx)}
+	case err != nil:
+		err = &problem.Problem{Op: what, Err: err, Do: "the servers must answer the word cons (4lw.commands.whitelist); to go on without the check, run zkctl install --allow-lockout"}
+	case len(found) > 0:
+		op, do := "change the logins", "give them a login that the inventory has, and run the command again; a user's previousPassword keeps its former password valid"
+		if len(lc.Closing) > 0 {
+			op, do = "close the port without TLS", "move them to the port with TLS, with a login if one is needed, and run the command again"
+		}
+		err = &problem.Problem{Op: op, Err: errors.New("stopped, because these clients would be locked out:\n  " + strings.Join(Describe(found), "\n  ")),
+			Do: do + ". To lock them out, run zkctl install --allow-lockout"}
+	default:
+		pr.Events.Report(event.Event{Phase: event.PhaseVerify, Kind: event.Done, What: "no connected client is locked out"})
+		return nil
+	}
+	pr.Events.ReportFailure(event.PhaseVerify, "", what, err)
+	return err
+}
+
+// Find returns, as a fact, the clients that would be locked out. With an error, they are those of the other servers.
+func (lc LockoutCheck) Find() ([]LockedOut, error) {
+	type result struct {
+		found []LockedOut
+		err   error
+	}
+	r := gather.AskFleet(lc.Prober.Hosts, "locked out", func(ctx context.Context) (r result, _ error) {
+		r.found, _, r.err = lc.look(ctx)
+		return r, nil
+	})
+	return r.found, r.err
+}

@@ -1,0 +1,250 @@
+// Package live asks the running servers, and waits for them. A method without a context looks a fact up, as those of package gather do.
+package live
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// A Prober asks the servers of a session for their state, and waits for them.
+type Prober struct {
+	Events  *event.Sender
+	Hosts   *gather.Fleet
+	State   *facts.Ensemble
+	Timeout time.Duration // see spec.Options.Timeout
+	Poll    time.Duration // interval in which servers are asked while waiting
+}
+
+// leaderOutside reports whether all servers serve and follow a leader that is not among them.
+func leaderOutside(e fourletter.Ensemble) bool {
+	return e.Leader < 0 && len(e.Members) > 0 && !slices.ContainsFunc(e.Members, func(m fourletter.Member) bool {
+		return m.State != fourletter.Serving || m.Role != fourletter.ModeFollower && m.Role != fourletter.ModeObserver
+	})
+}
+
+// Survey completes the state with what package safety needs to know of each server. A server on a host without a connection is only asked
+// over the network.
+func (pr *Prober) Survey(ctx context.Context, identity *gate.Identity, startEmpty bool) {
+	servers, statuses := pr.Statuses(ctx)
+	es := pr.State
+	es.Servers, es.Serving = nil, make(map[string]bool)
+	for i, v := range servers {
+		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
+		if h, ok := es.Found[v.Name]; ok {
+			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.MayFound, h.Runs, h.Zxid
+			f.Started = (es.Records[v.Name].Started != nil || identity.Started(v.Name)) && !startEmpty
+			f.Members, f.Alone, f.History = h.Conf.Voters(v.ID), h.StandaloneData || h.Standalone, h.History
+			f.Restored, f.VotesEmpty = h.Restored, h.Apache
+			if h.Standalone {
+				f.Members = []int{v.ID}
+			}
+		}
+		if st := statuses[i]; st.State == fourletter.Serving {
+			es.Serving[v.Name] = true
+			f.Serves, f.Mode, f.Zxid = true, st.Role, max(f.Zxid, int64(st.Zxid))
+		}
+		if m := pr.InMemoryOf(ctx, v, statuses[i]); m != nil {
+			f.InMemory, f.Zxid = true, m.Zxid
+		}
+		es.Servers = append(es.Servers, f)
+	}
+}
+
+// WaitLeader waits until a server other than the one that was stopped leads. It does not wait if the others are too few
+// to elect a leader before they know the new members.
+func (pr *Prober) WaitLeader(ctx context.Context, before []safety.Server, stopped string) error {
+	if !hostchange.QuorumWithout(before, stopped) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pr.Timeout)
+	defer cancel()
+	const what = "wait until another server leads"
+	pr.Events.Report(event.Event{Phase: event.PhaseStart, Kind: event.Begin, What: what})
+	leader := ""
+	err := pr.Until(ctx, func() bool {
+		_, statuses := pr.Statuses(ctx)
+		at := slices.IndexFunc(statuses, func(st fourletter.Status) bool {
+			return st.State == fourletter.Serving && st.Role == fourletter.ModeLeader
+		})
+		if at >= 0 {
+			leader = pr.Hosts.Servers[at].Name
+		}
+		return at >= 0
+	})
+	if err != nil {
+		pr.Events.ReportFailure(event.PhaseStart, "", what, err)
+		return &problem.Problem{Op: what, Err: err, Do: "run the command again, or start " + stopped + " again: zkctl start --only " + stopped}
+	}
+	pr.Events.Report(event.Event{Phase: event.PhaseStart, Kind: event.Done, What: leader + " leads"})
+	return nil
+}
+
+// Verify waits until there is a leader and the servers serve: see [install.Session.Verify].
+func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
+	var ensemble fourletter.Ensemble
+	wait, cancel := context.WithTimeout(ctx, pr.Timeout)
+	defer cancel()
+	whole := "every server serves"
+	if len(pr.Hosts.Only) > 0 {
+		whole = "the chosen servers serve"
+	}
+	pr.Events.Report(event.Event{Phase: event.PhaseVerify, Kind: event.Begin, What: "wait until " + whole, Deadline: event.DeadlineOf(wait)})
+	last := ""
+	err := pr.Until(wait, func() bool {
+		_, statuses := pr.Statuses(wait)
+		if wait.Err() != nil && ensemble.Members != nil {
+			return false // keep the last complete status
+		}
+		ensemble = fourletter.Evaluate(statuses, pr.Hosts.Voters())
+		pr.Events.Waits(event.PhaseVerify, "", waitsFor(pr.State, ensemble), &last)
+		return ensemble.Verdict == fourletter.Healthy || leaderOutside(ensemble) || len(pr.Hosts.Only) > 0 && pr.chosenServersServe(ensemble)
+	})
+	seen, shut := pr.ForClients(ctx, ensemble.Statuses())
+	ensemble = fourletter.Evaluate(seen, pr.Hosts.Voters())
+	if err == nil && shut != nil {
+		pr.Events.ReportFailure(event.PhaseVerify, "", "wait until "+whole, shut)
+		return ensemble, &problem.Problem{Op: "verify the ensemble", Err: shut}
+	}
+	if err != nil {
+		why := append(slices.Clone(ensemble.Reasons), pr.Complaints(ctx, ensemble)...)
+		err = &problem.Problem{Op: "verify the ensemble", Err: fmt.Errorf("%w: %s", err, strings.Join(why, "; ")),
+			Do: "see the servers' logs (" + pr.Hosts.LogFiles() + ")"}
+		pr.Events.ReportFailure(event.PhaseVerify, "", "wait until "+whole, err)
+		return ensemble, err
+	}
+	pr.Events.Report(event.Event{Phase: event.PhaseVerify, Kind: event.Done, What: whole})
+	return ensemble, nil
+}
+
+// Complaints implements [install.Session.Complaints].
+func (pr *Prober) Complaints(ctx context.Context, e fourletter.Ensemble) []string {
+	said := make([]string, len(pr.Hosts.Servers))
+	var wg sync.WaitGroup
+	for i, v := range pr.Hosts.Servers {
+		m := pr.Hosts.MachineOf(v.Name)
+		if m == nil || i >= len(e.Members) || e.Members[i].State == fourletter.Serving {
+			continue
+		}
+		wg.Go(func() {
+			if line := m.Driver(v, m.Systemd(v)).LastComplaint(ctx); line != "" {
+				said[i] = fmt.Sprintf("%s logged last: %s", v.Name, line)
+			}
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(said, func(line string) bool { return line == "" })
+}
+
+// chosenServersServe reports whether there is a leader and the chosen servers serve.
+func (pr *Prober) chosenServersServe(e fourletter.Ensemble) bool {
+	for i, v := range pr.Hosts.Servers {
+		if pr.Hosts.Chosen(v) && e.Members[i].State != fourletter.Serving {
+			return false
+		}
+	}
+	return e.Verdict != fourletter.Down
+}
+
+// Until polls until is returns true or ctx ends.
+func (pr *Prober) Until(ctx context.Context, is func() bool) error {
+	return probe.Until(ctx, pr.Poll, is)
+}
+
+// Statuses asks all servers of the inventory in parallel.
+func (pr *Prober) Statuses(ctx context.Context) ([]inventory.Server, []fourletter.Status) {
+	out := make([]fourletter.Status, len(pr.Hosts.Servers))
+	var wg sync.WaitGroup
+	for i, v := range pr.Hosts.Servers {
+		wg.Go(func() {
+			out[i] = pr.Status(ctx, v)
+			out[i].Address = fmt.Sprintf("%s (%s)", v.Name, out[i].Address) // for messages
+		})
+	}
+	wg.Wait()
+	return pr.Hosts.Servers, out
+}
+
+// Status returns the state of a server in the ensemble. Clients may be unable to connect to it: see [Prober.CheckClients].
+func (pr *Prober) Status(ctx context.Context, v inventory.Server) fourletter.Status {
+	status := probe.Status(ctx, pr.Hosts.MachineOf(v.Name).Probed(), v)
+	m := pr.Hosts.ConnectedTo(v)
+	if status.State != fourletter.Unreachable || m == nil || !pr.State.ListensElsewhere(v) || pr.State.Found[v.Name].Apache {
+		return status
+	}
+	former := m.Probed().StatusByConfig(ctx, v.Paths.Binary, m.Installed(v).ConfigFile(), status.Address)
+	if former.State == fourletter.Serving {
+		return former
+	}
+	return status
+}
+
+// WaitServing waits until a server serves clients.
+func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) (fourletter.Status, error) {
+	var status fourletter.Status
+	what, last := "wait until "+v.Name+" serves", ""
+	pr.Events.Report(event.Event{Phase: event.PhaseStart, Host: v.Name, Kind: event.Begin, What: what, Deadline: event.DeadlineOf(ctx)})
+	err := pr.Until(ctx, func() bool {
+		if now := pr.Status(ctx, v); ctx.Err() == nil { // keep the last complete status
+			status = now
+		}
+		pr.Events.Waits(event.PhaseStart, v.Name, StateOf(pr.State, v, status), &last)
+		return status.State == fourletter.Serving
+	})
+	if err != nil {
+		err = fmt.Errorf("it does not serve (%s): %w", status.State, err)
+		pr.Events.ReportFailure(event.PhaseStart, v.Name, what, err)
+		return status, err
+	}
+	pr.Events.Report(event.Event{Phase: event.PhaseStart, Host: v.Name, Kind: event.Done, What: "serves as " + status.Role})
+	return status, nil
+}
+
+// UsesInvalidCertificate reports, as a fact, whether a running server says that a certificate in use is not valid.
+func (pr *Prober) UsesInvalidCertificate(v inventory.Server) bool {
+	return gather.AskFleet(pr.Hosts, "invalid certificate "+v.Name, func(ctx context.Context) (bool, error) {
+		return tlsplan.HasInvalidCertificate(pr.Status(ctx, v)), nil
+	})
+}
+
+// waitsFor describes which of the chosen servers do not serve yet, and their state. It returns "" if all serve.
+func waitsFor(es *facts.Ensemble, e fourletter.Ensemble) string {
+	var out []string
+	for i, v := range es.Hosts.Servers {
+		if es.Hosts.Chosen(v) && e.Members[i].State != fourletter.Serving {
+			out = append(out, v.Name+" "+StateOf(es, v, e.Members[i].Status))
+		}
+	}
+	return strings.Join(out, ", ")
+}
+
+// StateOf describes the state of a server for which a step waits.
+func StateOf(es *facts.Ensemble, v inventory.Server, status fourletter.Status) string {
+	h, ok := es.Found[v.Name]
+	switch {
+	case status.State == fourletter.Serving:
+		return "serves"
+	case status.State == fourletter.NotServing && ok && h.Data == safety.None && !es.MayFound(v):
+		return "copies the data from the leader"
+	case status.State == fourletter.NotServing:
+		return "has no leader yet"
+	case status.State == fourletter.Unreachable:
+		return "does not answer"
+	}
+	return "is " + status.State.String()
+}

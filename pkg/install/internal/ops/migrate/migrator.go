@@ -1,0 +1,170 @@
+// Package migrate plans the move between Apache ZooKeeper and zkctl's server.
+package migrate
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/handover"
+	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+)
+
+// A Migrator has what the plan of a migration knows beyond a session.
+type Migrator struct {
+	spec.MigrationOptions
+	plan.Migrants
+	outdated map[string]bool // servers whose engine in the user's file is not the new one
+	mu       sync.Mutex      // for Record
+}
+
+// Read finds the state of each server.
+func (mg *Migrator) Read(in plan.Inputs) {
+	written, err := cmp.Or(in.Opts.Unedited, in.Opts.Inventory).Resolve(nil)
+	if in.Fail(cmp.Or(err, in.State.Migrations.Err)) || !in.Hosts.Sure() {
+		return
+	}
+	mg.Servers, mg.outdated = make(map[string]*plan.Migrant), make(map[string]bool)
+	for _, v := range written {
+		mg.outdated[v.Name] = v.Engine != mg.To
+	}
+	in.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
+		one := &plan.Migrant{Record: in.State.Migrations.Records[v.Name]}
+		m.During("read the state of", v.Name, func() {
+			one.State = gather.Ask(m, "engines "+v.Name, action.Engines{Machine: m, Server: v, Record: one.Record}.State)
+		})
+		mg.Servers[v.Name] = one
+	})
+}
+
+// Decide finds the action of each chosen server, and reads the old servers that are to be replaced.
+func (mg *Migrator) Decide(in plan.Inputs) {
+	in.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
+		if one := mg.Servers[v.Name]; in.Hosts.Chosen(v) {
+			todo, err := migration.Decide(one.State, mg.To)
+			if one.Action = todo; !m.Fail(err) && !mg.Back && todo.HandsOver() {
+				inspect(one, m, v, in.State.Migrations.Records[v.Name])
+			}
+		}
+	})
+}
+
+// States returns the states of the servers on connected hosts.
+func (mg *Migrator) States(servers []inventory.Server) (out []migration.State) {
+	for _, v := range servers {
+		if one := mg.Servers[v.Name]; one != nil {
+			out = append(out, one.State)
+		}
+	}
+	return out
+}
+
+// Actions returns what is left to do for each server.
+func (mg *Migrator) Actions() (out []migration.Action) {
+	for _, one := range mg.Servers {
+		out = append(out, one.Action)
+	}
+	return out
+}
+
+// Settings returns the settings of the old servers that are replaced.
+func (mg *Migrator) Settings(servers []inventory.Server) (all []migration.Setting) {
+	for _, v := range servers {
+		if one := mg.Servers[v.Name]; one != nil {
+			all = migration.Merge(all, v.Name, one.Settings, mg.Accept)
+		}
+	}
+	return all
+}
+
+// Doubts returns a check for each doubt, which fails unless it is accepted, and the accepted keys that are not those of doubts.
+func (mg *Migrator) Doubts(servers []inventory.Server) (checks []preflight.Finding, others []string) {
+	others = slices.Clone(mg.Accept)
+	for _, v := range servers {
+		for _, d := range cmp.Or(mg.Servers[v.Name], &plan.Migrant{}).Doubts {
+			f := preflight.Finding{Host: v.Name, Check: "old installation", Outcome: preflight.Fail, Detail: d.What, Remedy: d.Do + "; or go on with --accept " + quote.Word(d.Key)}
+			if slices.Contains(mg.Accept, d.Key) {
+				f.Outcome, f.Detail, f.Remedy = preflight.Warn, d.What+" (accepted)", d.Do
+			}
+			checks, others = append(checks, f), slices.DeleteFunc(others, func(key string) bool { return key == d.Key })
+		}
+	}
+	return checks, others
+}
+
+// Effects returns what the run does around the old servers. Each line begins with the servers for which it holds.
+func (mg *Migrator) Effects(servers []inventory.Server) (lines []string) {
+	names := make(map[string][]string)
+	for _, v := range servers {
+		one := mg.Servers[v.Name]
+		if one == nil || !one.Action.HandsOver() {
+			continue
+		}
+		own := migration.Surroundings(one.Record.Old)
+		if mg.Back {
+			own = migration.ReturnWarnings(v)
+		}
+		for _, line := range own {
+			if names[line] = append(names[line], v.Name); len(names[line]) == 1 {
+				lines = append(lines, line)
+			}
+		}
+	}
+	for i, line := range lines {
+		lines[i] = strings.Join(names[line], ", ") + ": " + line
+	}
+	return lines
+}
+
+// Notes returns what the operator should know about the old servers.
+func (mg *Migrator) Notes(servers []inventory.Server) (notes []string) {
+	jmx := false
+	for _, v := range servers {
+		if one := mg.Servers[v.Name]; one != nil && one.Settings != nil {
+			notes = append(notes, one.Notes...)
+			jmx = jmx || takeover.UsesJMX(one.Record.Old.Config(), one.Record.Old.JVM)
+		}
+	}
+	if jmx {
+		notes = append(notes, "the old servers offer JMX, and zkctl's do not; "+takeover.JMXTable+" has the metric for each attribute")
+	}
+	return notes
+}
+
+// HandsOver reports whether a server of the machine has yet to get its data.
+func (mg *Migrator) HandsOver(m *gather.Machine) bool {
+	return slices.ContainsFunc(m.Servers, func(v inventory.Server) bool { return mg.Servers[v.Name].Action.HandsOver() })
+}
+
+// inspect makes the record of a server that is to become zkctl's, from the one on its host.
+func inspect(one *plan.Migrant, m *gather.Machine, v inventory.Server, has migration.Record) {
+	r := has.In(migration.Prepared)
+	if one.State.Runs {
+		m.During("read the old server of", v.Name, func() { r.Old = r.Refresh(m.RunningApache(v)) })
+	}
+	if !m.Sure() {
+		return
+	}
+	var err error
+	if one.Notes, err = migration.Check(v, r.Old); m.Fail(err) {
+		return
+	}
+	mounts := gather.Ask(m, "mounts "+v.Name, handover.Copy{Host: m.On(), Server: v}.Mounts)
+	if one.Copies, r.Paths = m.OldFiles(v, r.Old); m.Sure() && !has.HasOld() { // otherwise the run that wrote the record has settled them
+		one.Doubts = migration.Doubts(v, r.Old, mounts)
+	}
+	r.Apache, r.Secrets = v.Apache, migration.Secrets(r.Old)
+	if r.Logins = r.Old.PortableLogins(); r.Paths[r.Logins] == "" {
+		r.Logins = ""
+	}
+	one.Record = r
+}

@@ -1,0 +1,283 @@
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/handover"
+	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/retire"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// ForwardSteps returns the steps from Apache ZooKeeper to zkctl's server. None before "start" disturbs the old server.
+func (mg *Migrator) ForwardSteps() []ops.Step {
+	machine := func(do func(*ops.Planner)) func(*ops.Planner) {
+		return func(p *ops.Planner) {
+			if mg.HandsOver(p.Machine) {
+				do(p)
+			}
+		}
+	}
+	return []ops.Step{
+		{Name: "settings", Plan: mg.before(mg.compare)},
+		{Name: "binary", Plan: machine(setup.Binary)},
+		{Name: "SELinux label", Plan: machine(setup.Label)},
+		{Name: "account", Plan: mg.before(setup.Account)},
+		{Name: "directories", Plan: mg.before(setup.Directories)},
+		{Name: spec.MigrationStep, Plan: mg.before(mg.begin)},
+		{Name: "files", Plan: mg.before(mg.copyFiles)},
+		{Name: spec.CertificateStep, Plan: mg.before(migrantCertificate)},
+		{Name: spec.AuthStep, Plan: mg.before(secure.Logins)},
+		{Name: spec.ConfigurationStep, Plan: mg.before(standby)},
+		{Name: "id", Plan: mg.before(setup.ID)},
+		{Name: "old server", Plan: mg.before(mg.retire("guard", retire.Guard))},
+		{Name: "service", Plan: mg.before(service.Service)},
+		{Name: "systemd", Plan: machine(service.DaemonReload)},
+		{Name: "check", Plan: mg.before(checkStandby)},
+		{Name: "check", Plan: mg.before(mg.checkApache)},
+		{Name: "start", Plan: ops.EachServer(mg.turn)},
+		{Name: "inventory", Plan: ops.EachServer(mg.editInventory)},
+		{Name: "old server", Plan: mg.after(mg.retire("retire", retire.Plan))},
+		{Name: "purge schedule", Plan: mg.after(service.Purge)},
+		{Name: spec.BackupStep, Plan: mg.after(service.Backup)},
+		{Name: "systemd", Plan: mg.after(service.ReloadSchedules)},
+		{Name: "profile", Plan: mg.after(once(setup.Profile))},
+		{Name: spec.MigrationStep, Plan: mg.after(func(p *ops.Planner, v inventory.Server) {
+			setup.WriteMigration(p, v, mg.Servers[v.Name].Record.In(migration.Migrated), "note the end of its turn")
+		})},
+	}
+}
+
+// BackSteps returns the steps from zkctl's server to Apache ZooKeeper.
+func (mg *Migrator) BackSteps() []ops.Step {
+	return []ops.Step{
+		{Name: spec.ConfigurationStep, Plan: mg.before(mg.returnFiles)},
+		{Name: "old server", Plan: mg.before(mg.retire("undo", retire.Undo))},
+		{Name: "profile", Plan: mg.before(once(setup.RemoveProfile))},
+		{Name: "check", Plan: mg.before(mg.checkApache)},
+		{Name: "start", Plan: ops.EachServer(mg.turn)},
+		{Name: "inventory", Plan: ops.EachServer(mg.editInventory)},
+		{Name: "purge schedule", Plan: mg.after(service.Purge)},
+		{Name: spec.BackupStep, Plan: mg.after(service.Backup)},
+		{Name: "service", Plan: mg.after(removeOwnService)},
+		{Name: "old server", Plan: mg.after(mg.retire("unguard", retire.Unguard))},
+		{Name: spec.MigrationStep, Plan: mg.after(setup.RemoveMigration)},
+	}
+}
+
+// before returns a step for the servers that have yet to get their data. Its changes are made before any server stops.
+func (mg *Migrator) before(do ops.ServerStep) func(*ops.Planner) {
+	return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+		if mg.Servers[v.Name].Action.HandsOver() {
+			do(p, v)
+		}
+	})
+}
+
+// after returns a step whose changes are made at the end of a server's turn.
+func (mg *Migrator) after(do ops.ServerStep) func(*ops.Planner) {
+	return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+		first := len(p.Out.Changes)
+		if mg.Servers[v.Name].Action != migration.Nothing {
+			do(p, v)
+		}
+		for i := first; i < len(p.Out.Changes); i++ {
+			p.Out.Changes[i].Server, p.Out.Changes[i].Late = v.Name, true
+		}
+	})
+}
+
+// once makes a step of a machine into one that only the first of its servers has.
+func once(do func(*ops.Planner)) ops.ServerStep {
+	return func(p *ops.Planner, _ inventory.Server) {
+		if !slices.ContainsFunc(p.Out.Changes, func(c plan.Change) bool { return c.Step == p.Step }) {
+			do(p)
+		}
+	}
+}
+
+// compare compares the old server with the one that the inventory describes.
+func (mg *Migrator) compare(p *ops.Planner, v inventory.Server) {
+	one := mg.Servers[v.Name]
+	old := one.Record.Old
+	if p.State.Stages() > 1 {
+		p.Fail(&problem.Problem{Op: "migrate", On: v.Name, Err: errors.New("the inventory also changes TLS or the logins, which takes several restarts"),
+			Do: "migrate with the old settings, and then switch these on with zkctl tls enable or zkctl install"})
+		return
+	}
+	named := v
+	named.Config = one.Record.WithOldPaths(v.Config)
+	text := p.ZooCfg(named, 0)
+	one.Settings = takeover.Settings(old.Config(), old.JVM, old.Version, text)
+	dir := takeover.Dir{Path: old.DataDir, Snapshots: true, MyID: strconv.Itoa(old.ID)}
+	host := takeover.Host{Configs: []takeover.Config{old.Config()}, Dirs: map[string]takeover.Dir{dir.Path: dir}}
+	host.Names, host.Own = p.Machine.ResolveOld(p.Hosts.Servers, host)
+	errs := []error{checkHandover(p, v, false)} // a failed turn starts it again
+	for _, d := range takeover.Members(host, takeover.Wanted{Server: v, Servers: p.Hosts.Servers, ZooCfg: text}, old.Config()) {
+		if d.Refuse {
+			errs = append(errs, &problem.Problem{Op: "migrate", On: v.Name, Err: errors.New(d.What), Do: d.Do})
+		}
+	}
+	p.Fail(errors.Join(errs...))
+}
+
+// begin plans the record, which comes before every change that the way back must undo.
+func (mg *Migrator) begin(p *ops.Planner, v inventory.Server) {
+	setup.WriteMigration(p, v, mg.Servers[v.Name].Record, "describe the old server")
+}
+
+// copyFiles plans the copies of the files that the settings name. The plan does not show their content.
+func (mg *Migrator) copyFiles(p *ops.Planner, v inventory.Server) {
+	setup.WriteCopies(p, v, mg.Servers[v.Name].Copies...)
+}
+
+// migrantCertificate plans a certificate if zkctl installs them. Otherwise the server keeps the stores of the old one.
+func migrantCertificate(p *ops.Planner, v inventory.Server) {
+	if !v.TLS.ByZkctl() {
+		return
+	}
+	secure.Certificate(p, v)
+}
+
+// standby plans zoo.cfg under the name that it has until the server's turn.
+func standby(p *ops.Planner, v inventory.Server) {
+	p.File(v.Name, migration.Standby(v), p.ZooCfg(v, 0), p.ConfigMeta(v))
+}
+
+// checkHandover returns why the data cannot be copied, and why Apache's server cannot be started.
+func checkHandover(p *ops.Planner, v inventory.Server, back bool) error {
+	return errors.Join(
+		p.Machine.Try(func() {
+			p.Machine.Verify("copy "+v.Name, handover.Copy{Host: p.Machine.On(), Server: v, Back: back}.Check)
+		}),
+		p.Machine.Try(func() { p.Machine.Verify("command "+v.Name, p.Machine.Apache(v).CheckCommand) }))
+}
+
+// checkStandby plans to let zkctl on the host check the files that its server will start with.
+func checkStandby(p *ops.Planner, v inventory.Server) {
+	c := gather.Candidate{Server: v, Config: p.ZooCfg(v, 0), Program: v.Paths.Binary, NewUnit: true}
+	p.Add(v.Name, "check that zkctl's server can start with these files", action.Afresh(func(m *gather.Machine) action.Action {
+		if m.ReadOwnReadiness(&c); c.Report.Fault != "" {
+			m.Fail(&problem.Problem{On: v.Name, Err: errors.New(c.Report.Fault), Do: "correct the inventory, or the file that it names; no server was stopped"})
+		}
+		return action.All()
+	}))
+}
+
+// checkApache plans a check that the old server can be started, and that no other unit stops with it. The changes before it may
+// be needed for that.
+func (mg *Migrator) checkApache(p *ops.Planner, v inventory.Server) {
+	p.Add(v.Name, "check that zkctl can start and stop Apache ZooKeeper", action.Call(action.Engines{Machine: p.Machine, Server: v, Record: mg.Servers[v.Name].Record}.Apache().Check))
+}
+
+// retire returns the step for a function of package retire.
+func (mg *Migrator) retire(name string, find gather.RetireFunc) ops.ServerStep {
+	return func(p *ops.Planner, v inventory.Server) { planRetirement(p, v, mg.Servers[v.Name].Record, name, find) }
+}
+
+// planRetirement plans changes around the old server. Changes before them may edit the same files, so the first one reads the host
+// again, and makes all that are needed then.
+func planRetirement(p *ops.Planner, v inventory.Server, r migration.Record, name string, find gather.RetireFunc) {
+	if !r.HasOld() {
+		return
+	}
+	do := action.Afresh(func(m *gather.Machine) action.Action {
+		var all []action.Action
+		for _, c := range m.Retirement(name, find, r.Old, v) {
+			all = append(all, action.Call(c.Apply))
+		}
+		return action.All(all...)
+	})
+	planned := p.Machine.Retirement(name, find, r.Old, v)
+	for i, c := range planned {
+		if i < len(planned)-1 && slices.ContainsFunc(p.Out.Changes, func(o plan.Change) bool { return o.Server == v.Name && o.What == c.What }) {
+			continue // an earlier step of this run makes it
+		}
+		p.Add(v.Name, c.What, do)
+		do = action.All()
+	}
+}
+
+// returnFiles plans the files of Apache ZooKeeper for today's members and settings, or refuses the way back.
+func (mg *Migrator) returnFiles(p *ops.Planner, v inventory.Server) {
+	r, text := mg.Servers[v.Name].Record, p.Machine.Read(v.ConfigFile())
+	files := gather.AskAbout(p.Machine, "return "+v.Name+spec.Digest(text), handover.Config, handover.Return{Host: p.Machine.On(), Old: r.Old, Server: v, Servers: p.Hosts.Servers, ZooCfg: text, Paths: r.Paths})
+	p.Fail(checkHandover(p, v, true))
+	setup.WriteMigration(p, v, r.In(migration.Returning), "note the start of the way back")
+	for _, f := range files {
+		p.File(v.Name, f.Path, f.Data, f.Meta)
+	}
+}
+
+// removeOwnService plans the removal of what starts zkctl's server.
+func removeOwnService(p *ops.Planner, v inventory.Server) {
+	v.Engine, p.Reload = inventory.EngineZkctl, false
+	if service.RemoveService(p, v); p.Machine.AnyExists(spec.RecordFile(v)) {
+		p.Add(v.Name, "remove "+spec.RecordFile(v), action.Remove(spec.RecordFile(v)))
+	}
+	service.DaemonReload(p)
+}
+
+// turn plans the start of the new server, or the restart that replaces the old one.
+func (mg *Migrator) turn(p *ops.Planner, v inventory.Server) {
+	one := mg.Servers[v.Name]
+	if one.Action >= migration.Start {
+		start := plan.Start{Server: v.Name, Restart: one.Action == migration.Replace, Empty: p.State.Found[v.Name].Data == safety.None}
+		if start.Restart {
+			start.Why = fmt.Sprintf("%s takes the place of %s, with a copy of the data", migration.Name(mg.To), migration.Name(one.State.Engine))
+		}
+		start.Do = plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Turn: &plan.Turn{}}
+		start.Do.Server.Engine = inventory.EngineZkctl
+		if !mg.Back && one.Action.HandsOver() { // otherwise the host has the record for its files
+			rec := setup.RecordAt(p, v, 0)
+			start.Do.Rec = rec
+		}
+		p.Out.Starts = append(p.Out.Starts, start)
+	}
+	if one.Action != migration.Nothing { // the roll makes this change, because a failure puts the old server back
+		what := "check that it serves, with the same tree as any other server"
+		if one.Action != migration.Confirm {
+			what = "after its start, " + what
+		}
+		p.Out.Changes = append(p.Out.Changes, plan.Change{Server: v.Name, Step: p.Step, What: what, Late: true})
+	}
+}
+
+// editInventory plans the change of a server's engine in the inventory's file.
+func (mg *Migrator) editInventory(p *ops.Planner, v inventory.Server) {
+	if mg.outdated[v.Name] && mg.Record != nil {
+		p.Add(v.Name, "write engine: "+string(mg.To)+" into the inventory", action.Here(func() error {
+			mg.mu.Lock()
+			defer mg.mu.Unlock()
+			return mg.Record(v.Name, mg.To)
+		})).Late = mg.Servers[v.Name].Action != migration.Nothing
+	}
+}
+
+// FinishMigration plans to forget the way back. The record says so first, so that an interrupted run cannot be followed by a
+// return.
+func FinishMigration(p *ops.Planner, v inventory.Server) {
+	r := p.State.Migrations.Records[v.Name]
+	if !r.HasOld() {
+		return
+	}
+	setup.WriteMigration(p, v, r.In(migration.Finished), "close the way back")
+	planRetirement(p, v, r, "finish", retire.Finish)
+	r.Old = oldinstall.Installation{Package: r.Old.Package}
+	setup.WriteMigration(p, v, r.In(migration.Finished), "forget the old server")
+}

@@ -1,0 +1,111 @@
+package repair
+
+import (
+	"errors"
+	"math/rand/v2"
+	"path"
+	"slices"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/restore"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// A Backup is a file that zkctl server restore reads.
+type Backup struct {
+	File   string
+	Bytes  int64  // size of its data without compression
+	SHA256 string // of the file; hex, lower case
+	Epoch  int64  // of its last transaction
+}
+
+// RestoreJob returns the operation that replaces the data by a backup, whose file has this size.
+func RestoreJob(fl *gather.Fleet, b Backup, size int64) ops.Job {
+	history, epoch := rand.Uint64()>>1+1, &action.SharedEpoch{Hosts: fl, Known: b.Epoch}
+	return ops.Job{Asks: []safety.Kind{safety.Restore}, Steps: []ops.Step{
+		{Name: spec.StepCopy, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { copyBackup(p, p.Machine.Installed(v), b, size) })},
+		{Name: spec.StepStop, Plan: ops.EachServer(setup.Stop)},
+		{Name: spec.StepRestore, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+			st := target(p, v).Replace(history, epoch.Get)
+			p.Add(v.Name, st.What, action.Call(st.Apply)).Risk = event.RiskLoss
+		})},
+		{Name: spec.StepStart, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { // it is only shown, and planned again when the data are there
+			p.Add(v.Name, plan.Start{Server: v.Name}.What(), action.Here(func() error { return errors.New("a restore is carried out by Session.Restore") }))
+		})},
+	}}
+}
+
+// RecoveryJob returns the operation that makes the data of the source those of the ensemble. after is for the new members.
+func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mode) ops.Job {
+	epoch := &action.SharedEpoch{Hosts: fl}
+	on := func(isSource bool, do ops.ServerStep) func(*ops.Planner) {
+		return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+			if isSource == (v.Name == source) {
+				do(p, v)
+			}
+		})
+	}
+	return ops.Job{Mode: how, Asks: []safety.Kind{safety.Stop}, Steps: []ops.Step{
+		{Name: spec.StepCopy, Plan: on(true, func(p *ops.Planner, v inventory.Server) {
+			p.Add(v.Name, "check that "+v.Name+" has this version of zkctl, or copy it", action.BringProgram(target(p, v)))
+		})},
+		{Name: spec.StepStop, Plan: ops.EachServer(setup.Stop)},
+		{Name: spec.StepNewHistory, Plan: on(true, func(p *ops.Planner, v inventory.Server) {
+			p.Add(v.Name, "start a new history with the data of "+v.Name, action.NewHistory(target(p, v), epoch)).Risk = event.RiskLoss
+		})},
+		{Name: spec.StepSetAside, Plan: on(false, giveUpData)},
+		{Name: spec.StepMembers, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { newMembers(p, v, after) })},
+	}}
+}
+
+func target(p *ops.Planner, v inventory.Server) restore.Target {
+	return action.RestoreTarget(p.Machine, p.Machine.Executable(p.Opts), p.Machine.Installed(v))
+}
+
+// copyBackup plans the copy of the backup to the server's data directory.
+func copyBackup(p *ops.Planner, v inventory.Server, b Backup, size int64) {
+	if p.Machine.Read(v.ConfigFile()) == nil {
+		p.Refuse("restore", v, "it is not installed: "+v.ConfigFile()+" does not exist", "zkctl install with this inventory, then restore the backup")
+	}
+	p.Machine.NeedSpace(v, size+b.Bytes)
+	p.Out.Files = append(p.Out.Files, target(p, v).BackupFile())
+	st := target(p, v).Copy(restore.Backup{File: b.File, Size: size, SHA256: b.SHA256}, func(sent int64) {
+		p.Events.Report(event.Event{Phase: event.PhaseCopy, Host: v.Name, Kind: event.Progress, What: "copy the backup", Sent: sent, Size: size})
+	})
+	p.Add(v.Name, st.What, action.Call(st.Apply))
+}
+
+// giveUpData plans that a server other than the source gives up whatever it has in version-2.
+func giveUpData(p *ops.Planner, v inventory.Server) {
+	v = p.Machine.Installed(v)
+	if p.State.Found[v.Name].Conf.File != "" && slices.ContainsFunc(datadir.Of(v), func(dir string) bool { return len(p.Machine.List(path.Join(dir, "version-2"))) > 0 }) {
+		setup.ID(p, v) // rejoin needs it
+		setup.SetAside(p, v)
+	}
+}
+
+// newMembers plans the zoo.cfg with the new members. It replaces a list that the server kept itself, with reconfigEnabled.
+// The ids of the lost servers are recorded first: they stay reserved, and a later run finds them there.
+func newMembers(p *ops.Planner, was inventory.Server, after plan.Inputs) {
+	conf, rec := p.State.Found[was.Name].Conf, p.State.Records[was.Name]
+	if conf.File == "" {
+		return
+	}
+	v := after.Hosts.Servers[after.Hosts.Index(was.Name)]
+	v.Paths = p.Machine.Installed(was).Paths // the installation moves the data if the inventory says so
+	if rec.Former = serverid.Former(rec.Former, conf.Members, after.Hosts.Servers); rec.Former != nil {
+		p.Add(v.Name, "reserve the ids of the lost servers in "+spec.RecordFile(v), action.Record(v, rec))
+	}
+	if text, err := after.State.ZooCfgAt(v, 0); !p.Fail(err) {
+		p.File(v.Name, v.ConfigFile(), text, p.ConfigMeta(v))
+	}
+}

@@ -1,0 +1,224 @@
+// Package service plans what starts a server, its purge and its backups: units, timers, init scripts and jobs for cron.
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/templates"
+)
+
+// Service plans the systemd unit of a server, or its boot hook if the host has no systemd.
+func Service(p *ops.Planner, v inventory.Server) {
+	p.Fail(p.Machine.Driver(v, p.Machine.Systemd(v)).PlanService(serverPlan{p, v}))
+}
+
+// serverPlan is the part of a machine's plan that a driver adds to. It implements [driver.Plan].
+type serverPlan struct {
+	p *ops.Planner
+	v inventory.Server
+}
+
+func (s serverPlan) Write(file string, data []byte, mode fs.FileMode) bool {
+	changes := s.p.File(s.v.Name, file, data, transport.FileMeta{Mode: mode})
+	if file == driver.UnitFile(s.v.Service.Name+".service") {
+		s.p.Units[s.v.Name] = string(data)
+	}
+	s.p.Reload = s.p.Reload || changes && path.Dir(file) == driver.UnitDir
+	return changes
+}
+
+func (s serverPlan) Output(argv ...string) string { return s.p.Machine.Output(argv...) }
+
+func (s serverPlan) Run(argv ...string) {
+	s.p.Add(s.v.Name, strings.Join(argv, " "), action.Run(argv...))
+}
+
+func (s serverPlan) Remove(r driver.Removal) {
+	p, after := s.p, action.All()
+	if r.After != nil {
+		after = action.Call(r.After)
+	}
+	gone := p.RemoveManaged(s.v.Name, r.File, after)
+	if gone && r.Before != nil {
+		p.Out.Changes = slices.Insert(p.Out.Changes, len(p.Out.Changes)-1, plan.Change{Server: s.v.Name, Step: p.Step, What: r.First, Apply: action.Call(r.Before)})
+	}
+	p.Reload = p.Reload || gone && path.Dir(r.File) == driver.UnitDir
+}
+
+func (s serverPlan) Crontab(words []string, line string) { crontab(s.p, s.v, words, line) }
+
+// Purge plans the schedule of the purge: a systemd timer, or a line for cron.
+func Purge(p *ops.Planner, v inventory.Server) {
+	if !*v.Purge.Enabled {
+		RemovePurge(p, v)
+		return
+	}
+	if v.IsApache() {
+		var err error
+		v, err = gather.ForApachePurge(p.Machine.StoppedApache(v), v)
+		p.Fail(err)
+	}
+	if other := v; !p.Machine.Systemd(v) && p.Machine.On().CronHook() == driver.HookCrontab {
+		chownPurgeFiles(p, v)
+		if other.Engine = spec.EngineOf(!v.IsApache()); v.Apache.IsSet() { // the line for the engine that it does not have
+			crontab(p, other, spec.PurgeWords(other), "")
+		}
+	}
+	calendar, cron := times(p, v.Purge.Schedule)
+	schedule(p, v, spec.PurgeName(v), spec.PurgeWords(v), templates.Purge{
+		Name: spec.PurgeName(v), Description: "Purge of ZooKeeper server " + v.Name + " (zkctl)",
+		Binary: v.Paths.Binary, ConfigFile: spec.ConfigOf(v), Keep: v.Purge.Keep, User: v.Service.User, Group: v.Service.Group,
+		Writable: slices.Compact(append(datadir.Of(v), v.Paths.LogDir)), OnCalendar: calendar, Cron: cron, RandomDelay: time.Duration(v.Purge.RandomDelay),
+		LogFile: path.Join(v.Paths.LogDir, "purge.log"), KeepFor: time.Duration(v.Purge.KeepFor),
+	})
+}
+
+// times returns a schedule for systemd and for cron.
+func times(p *ops.Planner, s inventory.Schedule) (calendar, cron string) {
+	calendar, err1 := s.OnCalendar()
+	cron, err2 := s.Cron()
+	p.Fail(cmp.Or(err1, err2))
+	return calendar, cron
+}
+
+// A scheduledJob renders the files that run a command on a schedule.
+type scheduledJob interface {
+	Service() ([]byte, error)
+	Timer() ([]byte, error)
+	CronFile() ([]byte, error)
+	CrontabLine() (string, error)
+	RootCrontabLine() (string, error)
+}
+
+// schedule plans a systemd timer or a file for cron with a name, or else the line of a user's crontab that has the words.
+func schedule(p *ops.Planner, v inventory.Server, name string, words []string, job scheduledJob) {
+	switch hook := p.Machine.On().CronHook(); { // preflight reports a host without any
+	case p.Machine.Systemd(v):
+		timer(p, v, name, job)
+	case hook == driver.HookCron:
+		p.Render(v.Name, driver.CronFile(name), job.CronFile)
+	case hook == driver.HookCrontab:
+		line, err := p.Machine.On().CrontabLine(v, job)
+		p.Fail(err)
+		crontab(p, v, words, line)
+	}
+}
+
+func timer(p *ops.Planner, v inventory.Server, unit string, job scheduledJob) {
+	name := unit + ".timer"
+	newService, newTimer := p.Render(v.Name, driver.UnitFile(unit+".service"), job.Service), p.Render(v.Name, driver.UnitFile(name), job.Timer)
+	p.Reload = p.Reload || newService || newTimer
+	out := p.Machine.Output("systemctl", "show", "-p", "ActiveState", "-p", "UnitFileState", name)
+	if newTimer || !strings.Contains(out, "ActiveState=active") || !strings.Contains(out, "UnitFileState=enabled") {
+		p.Add(v.Name, "systemctl enable and restart "+name,
+			action.All(action.Run("systemctl", "daemon-reload"), action.Run("systemctl", "enable", name), action.Run("systemctl", "restart", name))).Is(plan.RestartsTimer, name)
+	}
+}
+
+// ReloadSchedules plans a daemon-reload if the service of a timer changes, and the timer does not. systemd would otherwise go
+// on running the former command, as the former account.
+func ReloadSchedules(p *ops.Planner, v inventory.Server) {
+	stale := false
+	for _, c := range p.Out.Changes {
+		if c.Server == v.Name && (c.Step == "purge schedule" || c.Step == spec.BackupStep) {
+			stale = c.Kind == plan.WritesFile && path.Dir(c.Target) == driver.UnitDir || stale && c.Kind != plan.RestartsTimer
+		}
+	}
+	if stale {
+		p.Add(v.Name, plan.ReloadUnits+" for the schedules", action.Run("systemctl", "daemon-reload"))
+	}
+}
+
+// DaemonReload plans a daemon-reload if units changed, in this run or in an interrupted one.
+func DaemonReload(p *ops.Planner) {
+	if !p.Machine.Facts.Systemd {
+		return
+	}
+	for _, v := range p.Machine.Servers {
+		if !p.Machine.Systemd(v) || p.Reload {
+			continue
+		}
+		out := p.Machine.Output("systemctl", "show", "-p", "NeedDaemonReload", v.Service.Name+".service")
+		p.Reload = strings.Contains(out, "NeedDaemonReload=yes")
+	}
+	if p.Reload {
+		p.Add("", plan.ReloadUnits, action.Run("systemctl", "daemon-reload"))
+	}
+}
+
+// RemoveFormerCrontab plans the removal of the lines for a zoo.cfg that the server leaves.
+func RemoveFormerCrontab(p *ops.Planner, v inventory.Server) {
+	for _, was := range p.Machine.InFormerConfDirs(v) {
+		crontab(p, v, driver.BootWords(was), "")
+		crontab(p, v, spec.PurgeWords(was), "")
+	}
+}
+
+// crontab plans the login user's crontab, in which line becomes the only one with all these words. If line is empty,
+// such lines are removed.
+func crontab(p *ops.Planner, v inventory.Server, words []string, line string) {
+	if p.Machine.Facts.Tools["crontab"] == "" {
+		return
+	}
+	before, user := p.Machine.Output("crontab", "-l"), p.Machine.Facts.User
+	if diff, added, removed := plan.UnifiedDiff(plan.CrontabOf+user, before, driver.WithLine(before, words, line)); diff != "" {
+		p.Add(v.Name, fmt.Sprintf("change the crontab of %s (+%d -%d lines)", user, added, removed), action.Crontab(words, line)).Is(plan.EditsCrontab, user).Diff = diff
+	}
+}
+
+// chownPurgeFiles gives the server's account the files that the purge of an earlier release wrote as root. The account
+// could not write them otherwise.
+func chownPurgeFiles(p *ops.Planner, v inventory.Server) {
+	if user, _ := p.Machine.Owner(v); user == "" {
+		return
+	}
+	for _, file := range []string{path.Join(v.Paths.LogDir, "purge.log"), path.Join(v.Paths.DataDir, "purge.lock")} {
+		if info := p.Machine.Stat(file); info != nil && info.Owner == "root" {
+			p.Meta(v.Name, file, p.Machine.MetaFor(v, info.Mode.Perm()))
+		}
+	}
+}
+
+// RemoveService plans the removal of what starts a server.
+func RemoveService(p *ops.Planner, v inventory.Server) {
+	p.Machine.Driver(v, p.Machine.Systemd(v)).PlanRemoval(serverPlan{p, v})
+}
+
+// RemovePurge plans the removal of the schedule of the purge.
+func RemovePurge(p *ops.Planner, v inventory.Server) {
+	unschedule(p, v, spec.PurgeName(v), spec.PurgeWords(v))
+}
+
+// unschedule plans the removal of all that [schedule] may have written.
+func unschedule(p *ops.Planner, v inventory.Server, name string, words []string) {
+	var removals []driver.Removal
+	if p.Machine.Facts.Systemd {
+		removals = []driver.Removal{p.Machine.On().UnitRemoval(name + ".timer"), {File: driver.UnitFile(name + ".service")}}
+	}
+	for _, r := range append(removals, driver.Removal{File: driver.CronFile(name)}) {
+		(serverPlan{p, v}).Remove(r)
+	}
+	crontab(p, v, words, "")
+}
+
+// RemoveNamed plans the removal of all that has the name of a server's service.
+func RemoveNamed(p *ops.Planner, v inventory.Server) {
+	RemovePurge(p, v)
+	removeBackupSchedule(p, v)
+	RemoveService(p, v)
+}

@@ -1,0 +1,128 @@
+package setup
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// An Action is an operation on installed servers.
+type Action int
+
+// The actions.
+const (
+	StartServers   Action = iota // start those that are down
+	StopServers                  // stop those that run
+	RestartServers               // restart those that run, one after another, and start the others
+	RestartAtOnce                // the same for a caller that stops all and then starts all
+)
+
+// StartInstalled plans the start of a server with the files that are on its host. A running server is restarted only if
+// again is true. It returns nil if there is no start.
+func StartInstalled(p *ops.Planner, v inventory.Server, again bool) *plan.Start {
+	if v.IsApache() {
+		return startApache(p, v, again)
+	}
+	text := p.Machine.Read(v.ConfigFile())
+	if !hostfile.WrittenByZkctl(text) {
+		p.Machine.CheckAdopted(v)
+	}
+	if text == nil {
+		p.Refuse("start", v, "it is not installed: "+v.ConfigFile()+" does not exist", "zkctl install with this inventory, or choose other hosts with --only")
+		return nil
+	}
+	return StartWith(p, v, text, again)
+}
+
+// StartWith is StartInstalled for a server whose zoo.cfg has this text by the time of its start.
+func StartWith(p *ops.Planner, v inventory.Server, text []byte, again bool) *plan.Start {
+	st := p.Machine.Process(v)
+	if st.PID != 0 && !again {
+		return nil
+	}
+	initialize(p, v)
+	now := map[string]string{"zoo.cfg": spec.Digest(startedOnHost(p, v, text))}
+	if p.Find(plan.InstallsProgram, v.Paths.Binary) == nil { // else a rescue adds it
+		now["zkctl"] = p.Machine.Sum(v.Paths.Binary)
+	}
+	c := plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Turn: &plan.Turn{Managed: st.Managed || st.PID == 0 && p.Machine.Systemd(v)}}
+	if c.Systemd {
+		now["unit"] = spec.Digest(p.Machine.Read(driver.UnitFile(v.Service.Name + ".service")))
+	}
+	c.Rec = p.State.NewRecord(v, now)
+	c.Rec.Auth = spec.AuthMarkOf(text)
+	if found := p.State.Found[v.Name]; found.UsesManaged() {
+		c.Rec.TLS = found.Conf.TLS.Level
+	}
+	c.Stray = st.PID != 0 && c.Systemd && !st.Managed
+	return requested(p, c, st.PID != 0)
+}
+
+// ActionJob returns the operation for an action.
+func ActionJob(a Action) ops.Job {
+	if a == StopServers {
+		return ops.Job{Mode: spec.Mode{WithApache: true}, Steps: []ops.Step{{Name: "stop", Plan: ops.EachServer(stopChosen)}}, Asks: []safety.Kind{safety.Stop}}
+	}
+	return ops.Job{Mode: spec.Mode{WithApache: true, MayInterrupt: a == RestartAtOnce, AtOnce: a == RestartAtOnce},
+		Steps: []ops.Step{{Name: "start", Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { StartInstalled(p, v, a != StartServers) })}}}
+}
+
+// HandOverJob returns the operation with which the leader hands its role to another server.
+func HandOverJob(leader string, next inventory.Server) ops.Job {
+	return ops.Job{Steps: []ops.Step{{Name: "leader", Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+		if v.Name == leader && v.Name != next.Name {
+			p.Add(v.Name, fmt.Sprintf("hand over the lead to %s (server %d)", next.Name, next.ID),
+				action.ServerCommand(p.Machine.Installed(v), "hand over the lead from", "hand-over", "--to", strconv.Itoa(next.ID)))
+		}
+	})}}}
+}
+
+// Stop plans the stop of a server that runs.
+func Stop(p *ops.Planner, v inventory.Server) {
+	if st := p.Machine.Process(v); st.PID != 0 {
+		p.Add(v.Name, "stop server "+v.Name, action.Stop(v, st.Managed)).Risk = event.RiskDisruption
+		p.Out.Stops = append(p.Out.Stops, v.Name)
+	}
+}
+
+// startApache is StartInstalled for Apache's server.
+func startApache(p *ops.Planner, v inventory.Server, again bool) *plan.Start {
+	runs := p.State.Found[v.Name].Runs
+	if runs && !again {
+		return nil
+	}
+	if fault := p.Machine.ApacheFault(v); fault != "" {
+		p.Refuse("start", v, fault, gather.ApacheRepair)
+	}
+	p.Machine.CheckApache(v)
+	return requested(p, plan.Launch{Machine: p.Machine, Server: v, Turn: &plan.Turn{}}, runs)
+}
+
+// requested adds a start, or a restart that the user has asked for.
+func requested(p *ops.Planner, c plan.Launch, runs bool) *plan.Start {
+	start := p.AddStart(plan.Start{Server: c.Server.Name, Restart: runs, Empty: startsEmpty(p, c.Server), Do: c})
+	if runs {
+		start.Why = "requested"
+	}
+	return start
+}
+
+// stopChosen is the step of zkctl stop.
+func stopChosen(p *ops.Planner, v inventory.Server) {
+	if !p.State.Found[v.Name].Runs {
+		p.Machine.CheckAdopted(v)
+	} else if v.IsApache() {
+		p.Machine.CheckApache(v)
+	}
+	Stop(p, v)
+}

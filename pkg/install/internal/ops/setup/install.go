@@ -1,0 +1,210 @@
+// Package setup plans the installation of servers, their starts and stops, their upgrade and their removal.
+package setup
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/templates"
+)
+
+// Installation returns the job of [install.Session.Plan].
+func Installation(how spec.Mode) ops.Job {
+	return ops.Job{Steps: InstallSteps(), Asks: []safety.Kind{safety.Members}, Mode: how}
+}
+
+// InstallationWithout returns an installation that lacks some steps. It is not checked for a change of the members.
+func InstallationWithout(how spec.Mode, names ...string) ops.Job {
+	return ops.Job{Steps: slices.DeleteFunc(InstallSteps(), func(st ops.Step) bool { return slices.Contains(names, st.Name) }), Mode: how}
+}
+
+// InstallSteps returns the steps of an installation, in their order.
+func InstallSteps() []ops.Step {
+	return []ops.Step{
+		{Name: spec.StepSetAside, Plan: ops.EachServer(givenUp)},
+		{Name: "binary", Plan: Binary},
+		{Name: "SELinux label", Plan: Label},
+		{Name: "account", Plan: ops.EachServer(Account)},
+		{Name: "directories", Plan: ops.EachServer(Directories)},
+		{Name: "data", Plan: ops.EachServer(moveData)},
+		{Name: spec.MigrationStep, Plan: ops.EachServer(migrationRecord)},
+		{Name: spec.CertificateStep, Plan: ops.EachServer(secure.Certificate)},
+		{Name: spec.AuthStep, Plan: ops.EachServer(secure.Logins)},
+		{Name: spec.ConfigurationStep, Plan: ops.EachServer(configuration)},
+		{Name: "id", Plan: ops.EachServer(ID)},
+		{Name: "new ensemble", Plan: ops.EachServer(initialize)},
+		{Name: "profile", Plan: Profile},
+		{Name: "service", Plan: ops.EachServer(service.Service)},
+		{Name: "service", Plan: ops.EachServer(service.RemoveFormerCrontab)},
+		{Name: "purge schedule", Plan: ops.EachServer(service.Purge)},
+		{Name: spec.BackupStep, Plan: ops.EachServer(service.Backup)},
+		{Name: "systemd", Plan: service.DaemonReload},
+		{Name: "former name", Plan: ops.EachServer(formerName)},
+		{Name: "start", Plan: ops.EachServer(planStart)},
+		{Name: spec.LaterStep, Plan: ops.EachServer(later)},
+		{Name: "ACLs", Plan: secure.ACLs},
+	}
+}
+
+// Account plans the system user and group that the server runs as.
+func Account(p *ops.Planner, v inventory.Server) {
+	user, group := p.Machine.Owner(v)
+	if user == "" {
+		return
+	}
+	hasUser, hasGroup := p.Machine.HasAccount(v)
+	if !hasGroup && p.Find(plan.CreatesGroup, group) == nil {
+		p.Add("", "create group "+group, action.Run(gather.Shell(gather.AddGroupScript, group)...)).Is(plan.CreatesGroup, group)
+	}
+	if !hasUser && p.Find(plan.CreatesUser, user) == nil {
+		p.Add("", "create user "+user, action.Run(gather.Shell(gather.AddUserScript, user, group)...)).Is(plan.CreatesUser, user)
+	}
+}
+
+// Directories plans the server's directories, and marks those for data with the server's name.
+func Directories(p *ops.Planner, v inventory.Server) {
+	p.Directory(v, v.Paths.ConfDir, p.ConfMeta(v))
+	for _, dir := range append([]string{v.Paths.LogDir}, datadir.Of(v)...) {
+		p.Directory(v, dir, p.Machine.MetaFor(v, 0o750))
+	}
+	for _, dir := range datadir.Of(v) {
+		markData(p, v, dir)
+	}
+	auditFolder(p, v)
+}
+
+// markData plans a file in a data directory that names its server. A later run recognizes the data by it if the
+// configuration is gone. Existing files of another owner are given to the server's account.
+func markData(p *ops.Planner, v inventory.Server, dir string) {
+	defer markLater(p, v, dir, len(p.Out.Changes))
+	mark := datadir.MarkFile(dir)
+	user, group := p.Machine.Owner(v)
+	foreign := func(e transport.FileInfo) bool { return e.Owner != user && e.Name != path.Base(mark) }
+	if p.File(v.Name, mark, datadir.Mark(v), transport.FileMeta{Mode: 0o644}) && user != "" && slices.ContainsFunc(p.Machine.List(dir), foreign) {
+		p.Add(v.Name, fmt.Sprintf("give the files in %s to %s:%s", dir, user, group), action.Run("chown", "-RH", user+":"+group, dir))
+	}
+}
+
+// configuration plans zoo.cfg.
+func configuration(p *ops.Planner, v inventory.Server) {
+	p.Rewritten[v.Name] = p.File(v.Name, v.ConfigFile(), serverVersion(p, v, p.ZooCfg(v, 0)), p.ConfigMeta(v))
+}
+
+// ID plans the file myid.
+func ID(p *ops.Planner, v inventory.Server) {
+	p.File(v.Name, path.Join(v.Paths.DataDir, "myid"), templates.MyID(v.ID), p.Machine.MetaFor(v, 0o644))
+}
+
+// Profile plans that file, unless it is that of another ensemble on the host.
+func Profile(p *ops.Planner) {
+	var servers []inventory.Paths
+	for _, v := range p.Machine.Servers {
+		if *v.Service.Profile {
+			servers = append(servers, v.Paths)
+		}
+	}
+	if len(servers) == 0 {
+		return
+	}
+	text := p.Machine.Read(spec.ProfileFile)
+	for _, in := range p.Gate.Neighbours(p.Machine) {
+		if strings.Contains(string(text), in.ConfDir+"/zoo.cfg") {
+			return
+		}
+	}
+	writeProfile(p, servers)
+}
+
+// writeProfile plans a profile with the programs of the servers, and the zoo.cfg of the first one.
+func writeProfile(p *ops.Planner, servers []inventory.Paths) {
+	// Apache's scripts join ZOOCFG to ZOOCFGDIR. The path in Config shows to which ensemble the file belongs.
+	profile := templates.Profile{Config: path.Join(servers[0].ConfDir, "zoo.cfg"), Environment: []templates.Variable{
+		{Name: "ZOOCFGDIR", Value: servers[0].ConfDir}, {Name: "ZOOCFG", Value: "zoo.cfg"},
+	}}
+	if slices.ContainsFunc(p.Machine.Servers, p.State.HadApache) { // its zkServer.sh would start the old program on zkctl's data
+		profile.Environment = []templates.Variable{{Name: "ZKCTL_ZOOCFG", Value: profile.Config}}
+	}
+	for _, paths := range servers {
+		if dir := path.Dir(paths.Binary); !slices.Contains(profile.Dirs, dir) {
+			profile.Dirs = append(profile.Dirs, dir)
+		}
+	}
+	p.Render("", spec.ProfileFile, profile.Render)
+}
+
+// auditFolder creates the directory of the audit log if it is missing. An existing one is the administrator's and is
+// not changed.
+func auditFolder(p *ops.Planner, v inventory.Server) {
+	file := spec.AuditFile(v)
+	if dir := path.Dir(file); file != "" && !slices.Contains(append(datadir.Of(v), v.Paths.LogDir, v.Paths.ConfDir), dir) && !p.Machine.AnyExists(dir) {
+		p.Directory(v, dir, p.Machine.MetaFor(v, 0o750))
+	}
+}
+
+// initialize plans the file initialize: it is created if the ensemble is new, and removed otherwise.
+func initialize(p *ops.Planner, v inventory.Server) {
+	h, file := p.State.Found[v.Name], spec.InitializeFile(v)
+	wanted := p.State.MayFound(v) && v.Role != inventory.Observer
+	switch {
+	case h.Data != safety.None || h.Runs || wanted == h.MayFound: // a server that has data removes the file itself
+	case wanted:
+		p.Out.Files = append(p.Out.Files, file)
+		p.Add(v.Name, fmt.Sprintf("create %s: the ensemble is new", file), action.Write(file, nil, p.Machine.MetaFor(v, 0o644)))
+	default:
+		p.Add(v.Name, fmt.Sprintf("remove %s: the ensemble is not new", file), action.Remove(file))
+	}
+}
+
+// givenUp plans the stop of such a server, and sets its data aside.
+func givenUp(p *ops.Planner, v inventory.Server) {
+	if p.State.Found[v.Name].GivenUp {
+		Stop(p, v)
+		SetAside(p, v)
+	}
+}
+
+// SetAside plans that a stopped server gives up whatever it has in version-2.
+func SetAside(p *ops.Planner, v inventory.Server) {
+	p.Add(v.Name, fmt.Sprintf("set the data of %s aside in %s", v.Name, path.Join(v.Paths.DataDir, "damaged-<time>")),
+		action.ServerCommand(v, "set aside the data of", "rejoin", "--force", "--yes", "--wait", "100ms")).Risk = event.RiskLoss
+}
+
+// serverVersion returns zoo.cfg as the server changes it after the start, when it has a member list of its own. A
+// stopped server that was removed from its list gets the original text, like a new server.
+func serverVersion(p *ops.Planner, v inventory.Server, text []byte) []byte {
+	f, ok := p.State.Members.Files[v.Name]
+	if !ok || !f.Listed && p.Machine.Process(v).PID == 0 {
+		return text
+	}
+	return config.NameDynamicFile(text, f.Path, f.Clients)
+}
+
+// startedOnHost returns [spec.StartedWith] for the zoo.cfg on the host. The server may have moved the client port from there
+// to its member list. If the file differs from the planned one only in this, the planned one is used.
+func startedOnHost(p *ops.Planner, v inventory.Server, text []byte) []byte {
+	if !spec.Reconfigures(v) {
+		return text
+	}
+	f, _ := p.Machine.Membership(v)
+	wanted := p.ZooCfg(v, 0)
+	if bytes.Equal(config.NameDynamicFile(wanted, f.Path, f.Clients), text) {
+		text = wanted
+	}
+	return spec.StartedWith(v, text)
+}

@@ -1,0 +1,137 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// Binary plans the installation of zkctl itself, once for each path. The previous version is kept.
+func Binary(p *ops.Planner) {
+	for _, dst := range p.Machine.ProgramPaths() {
+		installed := p.Machine.AnyExists(dst)
+		// While its digest is unknown, the program is taken to be the right one, so that nothing else is read for it.
+		if installed && cmp.Or(p.Machine.Sum(dst), p.Machine.Executable(p.Opts).SHA256) == p.Machine.Executable(p.Opts).SHA256 {
+			p.Meta("", dst, transport.FileMeta{Mode: 0o755})
+			continue
+		}
+		r := uploaded(p, dst, installed)
+		p.Programs[dst] = r
+		addProgram(p, r, action.All(action.Call(r.Bring), action.Call(r.Place)))
+	}
+}
+
+// Label gives the program an SELinux type that systemd may start, if SELinux is enabled.
+func Label(p *ops.Planner) {
+	for _, dst := range p.Machine.ProgramPaths() {
+		looked := dst
+		if slices.Contains(p.Out.Files, dst) { // the program is going to be replaced
+			looked = path.Dir(dst)
+		}
+		if p.Machine.NeedsLabel(dst) && !p.Machine.Labelled(looked) {
+			p.Add("", "give "+dst+" the SELinux type "+gather.ProgramType+", so that systemd can start it", action.Label(dst))
+		}
+	}
+}
+
+// uploaded returns the replacement of a program with the session's Binary.
+func uploaded(p *ops.Planner, dst string, installed bool) *action.Replacement {
+	b := p.Machine.Executable(p.Opts)
+	r := &action.Replacement{MayDowngrade: p.Opts.AllowDowngrade, Machine: p.Machine, Dst: dst, Source: spec.Staged(dst), Upload: b, Sum: b.SHA256, Installed: installed, Next: b.Program}
+	r.Has = p.Machine.VersionOf(dst) // a program that does not run can be replaced
+	r.What = r.Describe()
+	checkVersions(p, r)
+	return r
+}
+
+// checkVersions reads the format of the machine's data, and fails if the new program must not replace the installed one.
+func checkVersions(p *ops.Planner, r *action.Replacement) {
+	for _, v := range p.Machine.Servers {
+		r.Format = max(r.Format, gather.AskFiles(p.Machine, "format "+v.Name, datadir.Format, p.Machine.Installed(v)))
+	}
+	p.Fail(r.Check())
+}
+
+// addProgram plans the change that puts a program in its place.
+func addProgram(p *ops.Planner, r *action.Replacement, do action.Action) {
+	p.Out.Files = append(p.Out.Files, r.Dst, spec.Staged(r.Dst))
+	p.Add("", r.What, do).Is(map[bool]plan.Kind{false: plan.InstallsProgram, true: plan.ReplacesProgram}[r.Installed], r.Dst).Risk = r.Risk()
+}
+
+// replace plans the replacement of a program, and the restart of the servers that do not run with the new one yet. It
+// also starts servers that are down, because an interrupted run may have stopped them.
+//
+// The new program is uploaded and tried on every machine before the first server stops. It is put in its place right
+// before the machine's first server restarts.
+func replace(p *ops.Planner, r *action.Replacement) {
+	stale := slices.DeleteFunc(slices.Clone(p.Machine.Servers), func(v inventory.Server) bool {
+		// A server whose program is replaced restarts: somebody may have put another program there and restarted it.
+		return v.Paths.Binary != r.Dst || p.Machine.Process(v).PID != 0 && r.Placed && p.State.Records[v.Name].Started["zkctl"] == r.Sum
+	})
+	if !r.Placed {
+		if r.Upload != nil {
+			p.Add("", fmt.Sprintf("upload zkctl %s and check that it runs", cmp.Or(r.Next.Version, r.Upload.Path)), action.Call(r.Bring))
+		}
+		addProgram(p, r, action.Call(r.Place))
+		r.Late, p.Last().Late = len(stale) > 0, len(stale) > 0
+	}
+	for _, v := range stale {
+		if start := StartInstalled(p, v, true); start != nil {
+			if start.Do.Rec.Started["zkctl"], start.Do.Program = r.Sum, r; start.Restart {
+				start.Why = "changed: zkctl"
+			}
+		}
+	}
+}
+
+// programJob returns the operation that replaces the programs with what find returns, and restarts their servers.
+func programJob(find func(p *ops.Planner, dst string) *action.Replacement) ops.Job {
+	return ops.Job{Steps: []ops.Step{{Name: "program", Plan: func(p *ops.Planner) {
+		for _, dst := range slices.Sorted(slices.Values(p.Machine.ProgramPaths())) {
+			replace(p, find(p, dst))
+		}
+	}}}}
+}
+
+// UpgradeJob returns the operation that installs the session's program.
+func UpgradeJob() ops.Job {
+	return programJob(func(p *ops.Planner, dst string) *action.Replacement {
+		if sum := p.Machine.ProgramSum(dst); sum == p.Machine.Executable(p.Opts).SHA256 {
+			return &action.Replacement{Dst: dst, Sum: sum, Placed: true}
+		}
+		return uploaded(p, dst, true)
+	})
+}
+
+// RollbackJob returns the operation that brings back the program that [gather.GoBack] has chosen.
+func RollbackJob(target string) ops.Job {
+	return programJob(func(p *ops.Planner, dst string) *action.Replacement {
+		switch h := p.Machine.Program(dst); {
+		case target == "" || p.Machine.Sum(dst) == target:
+			if target != "" && h.Previous != nil { // a second rollback must not go back further
+				p.Out.Files = append(p.Out.Files, dst, spec.Staged(dst))
+				p.Add("", fmt.Sprintf("remove %s %s, because this host goes back no further", spec.Previous(dst), h.Previous), action.Remove(spec.Previous(dst)))
+			}
+		case h.Previous == nil || p.Machine.Sum(spec.Previous(dst)) != target:
+			p.Fail(plan.ChangedMeanwhile(p.Machine.Name, "another version of zkctl"))
+		default:
+			r := &action.Replacement{Machine: p.Machine, Dst: dst, Source: spec.Previous(dst), Sum: target, Installed: true, Has: h.Installed, Next: *h.Previous}
+			r.What = fmt.Sprintf("replace %s %s with the previous %s", dst, r.Has, r.Next)
+			service.NoteBackupsEnd(p, dst, r.Source)
+			checkVersions(p, r)
+			return r
+		}
+		return &action.Replacement{Dst: dst, Sum: p.Machine.Sum(dst), Placed: true}
+	})
+}

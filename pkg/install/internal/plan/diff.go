@@ -1,0 +1,176 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/harmless"
+	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/server/config"
+)
+
+// diffContext is the number of unchanged lines around a change in a diff.
+const diffContext = 3
+
+// edit is one line of a diff. Its op is ' ' for an unchanged line, '-' for a removed one and '+' for an added one.
+type edit struct {
+	Op   byte
+	Text string
+}
+
+// UnifiedDiff returns the difference between before and after in the format of diff -u, and the number of lines added
+// and removed. Values that may be secret are hidden. The text is "" if both are equal.
+func UnifiedDiff(path, before, after string) (text string, added, removed int) {
+	if before == after {
+		return "", 0, 0
+	}
+	edits := DiffLines(spec.SplitLines(before), spec.SplitLines(after))
+	for _, e := range edits {
+		switch e.Op {
+		case '+':
+			added++
+		case '-':
+			removed++
+		}
+	}
+	var b strings.Builder
+	old := path
+	if before == "" {
+		old = "/dev/null"
+	}
+	updated := path
+	if after == "" {
+		updated = "/dev/null"
+	}
+	fmt.Fprintf(&b, "--- %s\n+++ %s\n", old, updated)
+	mask(edits, path, before, after)
+	writeHunks(&b, edits)
+	return b.String(), added, removed
+}
+
+// mask replaces the secrets in the edits from before to after. It masks the whole texts, because a secret may have several
+// lines.
+func mask(edits []edit, path, before, after string) {
+	was, is := shownLines(path, before, after), shownLines(path, after, after)
+	for i, e := range edits {
+		if e.Op != '+' {
+			edits[i].Text, was = was[0], was[1:]
+		}
+		if e.Op != '-' {
+			if edits[i].Text == e.Text {
+				edits[i].Text = is[0]
+			}
+			is = is[1:]
+		}
+		// Lines that others may have written.
+		switch {
+		case e.Op == '-' && strings.HasSuffix(path, ".service"):
+			edits[i].Text = strings.TrimSpace(new(harmless.Filter).Unit(e.Text))
+		case e.Op == ' ' && strings.HasPrefix(path, CrontabOf):
+			edits[i].Text = strings.TrimSpace(new(harmless.Filter).Shell(e.Text))
+		}
+	}
+}
+
+// CrontabOf and the name of a user are the path of a crontab in a diff.
+const CrontabOf = "crontab of "
+
+// shownLines returns the lines of a file without secrets. Of the comments in a zoo.cfg, only those in own are left, which is
+// the text that zkctl writes.
+func shownLines(path, text, own string) []string {
+	if !strings.HasSuffix(path, ".cfg") && !strings.Contains(path, ".cfg.dynamic") {
+		return spec.SplitLines(secret.Text(secret.YAML, text))
+	}
+	masked, _ := config.ShownText(text)
+	lines, shown := spec.SplitLines(text), strings.Split(masked, "\n")
+	for i, line := range lines {
+		switch {
+		case strings.HasPrefix(line, "#") && slices.Contains(spec.SplitLines(own), line):
+		case i >= len(shown): // in UTF-16, other characters contain the byte of a line feed
+			lines[i] = ""
+		case shown[i] == "" && strings.HasPrefix(line, "#"):
+			lines[i] = "# " + secret.Masked
+		default:
+			lines[i] = shown[i]
+		}
+	}
+	return lines
+}
+
+// DiffLines returns a shortest edit script. It computes the longest common subsequence in quadratic time, which is fine
+// for files with tens of lines.
+func DiffLines(a, b []string) []edit {
+	longest := make([][]int, len(a)+1) // of a[i:] and b[j:]
+	for i := range longest {
+		longest[i] = make([]int, len(b)+1)
+	}
+	for i := len(a) - 1; i >= 0; i-- {
+		for j := len(b) - 1; j >= 0; j-- {
+			if a[i] == b[j] {
+				longest[i][j] = longest[i+1][j+1] + 1
+			} else {
+				longest[i][j] = max(longest[i+1][j], longest[i][j+1])
+			}
+		}
+	}
+	var out []edit
+	i, j := 0, 0
+	for i < len(a) || j < len(b) {
+		switch {
+		case i < len(a) && j < len(b) && a[i] == b[j]:
+			out = append(out, edit{' ', a[i]})
+			i, j = i+1, j+1
+		case j == len(b) || i < len(a) && longest[i+1][j] >= longest[i][j+1]:
+			out = append(out, edit{'-', a[i]})
+			i++
+		default:
+			out = append(out, edit{'+', b[j]})
+			j++
+		}
+	}
+	return out
+}
+
+// writeHunks writes the changes with their context.
+func writeHunks(b *strings.Builder, edits []edit) {
+	for start := 0; start < len(edits); {
+		if edits[start].Op == ' ' {
+			start++
+			continue
+		}
+		from, to := max(0, start-diffContext), hunkEnd(edits, start)
+		oldLine, newLine := 1, 1
+		for _, e := range edits[:from] {
+			oldLine, newLine = oldLine+spec.Count(e.Op != '+'), newLine+spec.Count(e.Op != '-')
+		}
+		oldCount, newCount := 0, 0
+		for _, e := range edits[from:to] {
+			oldCount, newCount = oldCount+spec.Count(e.Op != '+'), newCount+spec.Count(e.Op != '-')
+		}
+		if oldCount == 0 {
+			oldLine--
+		}
+		if newCount == 0 {
+			newLine--
+		}
+		fmt.Fprintf(b, "@@ -%d,%d +%d,%d @@\n", oldLine, oldCount, newLine, newCount)
+		for _, e := range edits[from:to] {
+			fmt.Fprintf(b, "%c%s\n", e.Op, e.Text)
+		}
+		start = to
+	}
+}
+
+// hunkEnd returns the end of the hunk whose first change is at start. Changes belong to one hunk if their contexts
+// touch.
+func hunkEnd(edits []edit, start int) int {
+	end := start + 1
+	for i := start + 1; i < len(edits) && i-end <= 2*diffContext; i++ {
+		if edits[i].Op != ' ' {
+			end = i + 1
+		}
+	}
+	return min(len(edits), end+diffContext)
+}

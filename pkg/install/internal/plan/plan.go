@@ -1,0 +1,207 @@
+// Package plan has the steps of an operation as data: their kind, target, risk and action. Their text is for the user,
+// and is never parsed.
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// Inputs has what operations, rules and executions work with.
+type Inputs struct {
+	Opts   *spec.Options
+	Events *event.Sender
+	Hosts  *gather.Fleet
+	Gate   *admit.Admission
+	State  *facts.Ensemble
+	Prober *live.Prober
+}
+
+// Fail is short for [gather.store.Fail].
+func (in Inputs) Fail(err error) bool { return in.Hosts.Fail(err) }
+
+// ZooCfg returns the zoo.cfg of a server in a stage of the plan, before the server changes it.
+func (in Inputs) ZooCfg(v inventory.Server, stage int) []byte {
+	text, err := in.State.ZooCfgAt(v, stage)
+	in.Fail(err)
+	return text
+}
+
+// A Plan is an install.Plan with what the rules and the execution need. That type and its parts describe the other fields.
+type Plan struct {
+	Here      []Change
+	Hosts     []HostPlan
+	Then      []Stage
+	Notes     []string
+	Outage    string
+	LockedOut []live.LockedOut
+	Guard     action.Action // may refuse the first stage right before it begins; nil for none
+	Checked   bool          // it has passed the rules
+	Migration *Migrants     // nil unless the engines change
+	Job       spec.Intent   // the operation that the plan is for
+}
+
+// A Stage has changes that are only safe after those before them are in force on all machines.
+type Stage struct {
+	Hosts []HostPlan
+
+	Guard action.Action // as in [Plan]
+}
+
+// A HostPlan lists the changes on one machine, in their order, and the servers to start after them.
+type HostPlan struct {
+	Host    string
+	Servers []string
+	Changes []Change
+	Starts  []Start
+
+	// Files are those beside which an interrupted run may have left temporary files. They include all
+	// files of the locked servers. Of files that ensembles share, only those that change are included.
+	Files []string
+
+	Notes []event.Event // for the user, while the plan is made
+	Stops []string      // the running servers that its changes stop
+
+	Then []HostPlan // the parts of this machine in Plan.Then
+}
+
+// A Change is one action on a machine. It is idempotent.
+type Change struct {
+	Server, Step, What, Diff string
+	Risk                     event.Risk
+
+	Kind    Kind
+	Target  string // the path or the name that Kind applies to
+	Apply   action.Action
+	Late    bool          // it is made in the turn of its server: see [Turn]
+	Alone   bool          // a late change that needs no restart: see [execute.Roller.renewInTurn]
+	Prepare action.Action // the part of a late change that is made before the first turn; may be nil
+}
+
+// A Kind tells other steps and the rules what a change does to its target. They never read its text.
+type Kind int
+
+// The kinds that matter to others. All other changes have 0.
+const (
+	WritesFile Kind = iota + 1
+	GivesMeta       // it sets only the mode or the owner
+	CreatesDir
+	CreatesUser
+	CreatesGroup
+	InstallsProgram
+	ReplacesProgram
+	EditsCrontab
+	RestartsTimer // which also lets systemd read the units again
+)
+
+// Is sets the kind and the target of a change, and returns it.
+func (c *Change) Is(kind Kind, target string) *Change {
+	c.Kind, c.Target = kind, target
+	return c
+}
+
+// FileChange returns the change that gives a file another content.
+func FileChange(server, step, file string, before, after []byte, do action.Action) Change {
+	diff, added, removed := UnifiedDiff(file, string(before), string(after))
+	return Change{Server: server, Step: step, What: fmt.Sprintf("write %s (+%d -%d lines)", file, added, removed), Diff: diff, Kind: WritesFile, Target: file, Apply: do}
+}
+
+// A Start is a server to start or to restart.
+type Start struct {
+	Server, Why, Moves string
+	Restart, Empty     bool
+
+	Do       Launch
+	Unlisted bool // only a reconfig adds it to the member list
+}
+
+// What describes the start in the same form as [Change].What.
+func (s Start) What() string {
+	moves := ""
+	if s.Moves != "" {
+		moves = ", moving its " + s.Moves
+	}
+	switch {
+	case s.Restart:
+		return fmt.Sprintf("restart server %s (%s)%s", s.Server, s.Why, moves)
+	case s.Empty && s.Do.Server.IsApache():
+		return fmt.Sprintf("start server %s (it is empty, and copies the data from the ensemble)", s.Server)
+	case s.Empty && s.Unlisted:
+		return fmt.Sprintf("start server %s (it is empty: it copies the data from the ensemble, and is no member until zkctl reconfig adds it)", s.Server)
+	case s.Empty:
+		return fmt.Sprintf("start server %s (it is empty: it copies the data from the ensemble before it votes)", s.Server)
+	default:
+		return "start server " + s.Server + moves
+	}
+}
+
+// Stops reports whether the plan stops a server that runs.
+func (p Plan) Stops() bool {
+	return slices.ContainsFunc(p.Job.Asks, func(k safety.Kind) bool {
+		return slices.Contains([]safety.Kind{safety.Stop, safety.Restart, safety.Move, safety.Uninstall, safety.Delete}, k)
+	}) || len(p.Then) > 0 || p.RestartsAny()
+}
+
+// RestartsAny reports whether the first stage of the plan restarts a running server.
+func (p Plan) RestartsAny() bool {
+	return slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
+		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart })
+	})
+}
+
+// Empty reports whether there is nothing to do.
+func (p Plan) Empty() bool { return p.Len() == 0 }
+
+// Len returns the number of changes and starts.
+func (p Plan) Len() int {
+	n := len(p.Here)
+	for _, hosts := range p.Stages() {
+		for _, h := range hosts {
+			n += len(h.Changes) + len(h.Starts)
+		}
+	}
+	return n
+}
+
+// Stages returns the changes on the machines, stage by stage.
+func (p Plan) Stages() [][]HostPlan {
+	out := [][]HostPlan{p.Hosts}
+	for _, st := range p.Then {
+		out = append(out, st.Hosts)
+	}
+	return out
+}
+
+// Restarts reports whether the plan restarts a server.
+func (p Plan) Restarts(server string) bool {
+	return slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
+		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart && st.Server == server })
+	})
+}
+
+// Concerns reports whether the plan changes a server or the whole machine.
+func (p HostPlan) Concerns(server string) bool {
+	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Server == server || c.Server == "" }) ||
+		slices.ContainsFunc(p.Starts, func(st Start) bool { return st.Server == server }) ||
+		slices.ContainsFunc(p.Then, func(later HostPlan) bool { return later.Concerns(server) })
+}
+
+// ReloadUnits is the name of the change that lets systemd read the units again.
+const ReloadUnits = "systemctl daemon-reload"
+
+// ChangedMeanwhile returns the error for a plan that is no longer complete.
+func ChangedMeanwhile(host, what string) error {
+	return &problem.Problem{Op: "apply", On: host, Err: fmt.Errorf("the host changed after the plan was made, and now needs %q too", what),
+		Do: "run the command again to see the new plan"}
+}

@@ -1,0 +1,104 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/retire"
+	"github.com/zkctl/zkctl/pkg/install/internal/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+)
+
+// Launch starts and stops one server.
+type Launch struct {
+	Machine  *gather.Machine
+	Server   inventory.Server
+	Systemd  bool
+	Stray    bool // it runs, but systemd did not start it although it should
+	Rec      gather.Record
+	Move     *datamove.Move // of its data before the start; nil for none
+	Rename   *Rename        // nil if the server keeps its name
+	ForceNew bool           // it needs force-new-ensemble: see setup.needsForceNew
+	Demotion *Demotion      // nil if the server keeps its vote, or has none
+
+	Program *action.Replacement // of the program before the start; nil for none
+	Turn    *Turn               // nil if the controller is not part of a Start
+}
+
+// A Turn is the part of a roll in which one installed server is changed. The files that the server reads when it starts
+// are written only then, so a host that reboots earlier starts its server as before. If the server fails with the new
+// files, the former ones are put back.
+type Turn struct {
+	Changes []Change // the late changes of the server, in their order
+	Config  []byte   // the new zoo.cfg; nil if it stays
+	Reload  bool     // systemd must read the units again
+	Managed bool     // systemd started the server, or would start it at boot
+
+	Leaves []inventory.Server // the server with the directories of zoo.cfg that it no longer uses
+	Before inventory.Paths    // see setup.lastStart
+
+	Former *driver.Kept // nil until the turn has begun
+	Placed bool         // the server counts as a user of the new program
+	Moved  bool         // the data moved in this turn
+	roll.Progress
+}
+
+// A Demotion makes an observer of a voter, by a change of zoo.cfg. The others may need its vote until they have restarted
+// with the new member list, so it restarts last. If its host reboots before its turn, the server still votes.
+type Demotion struct {
+	Voters []int // ids of the voters in its zoo.cfg now
+}
+
+// Rename has the changes that a server with a new name needs between its stop and its next start: the service with the
+// former name goes, and its data is marked with the new name. The mark is written last, because the next run recognizes
+// an interrupted change by it.
+type Rename struct {
+	Leave, Marks []Change
+	Done         bool
+}
+
+// Changes returns all changes. r may be nil.
+func (r *Rename) Changes() []Change {
+	if r == nil {
+		return nil
+	}
+	return slices.Concat(r.Leave, r.Marks)
+}
+
+// Migrants are the servers of a migration.
+type Migrants struct {
+	To      inventory.Engine
+	Servers map[string]*Migrant // those on connected hosts
+}
+
+// A Migrant is one server in a migration.
+type Migrant struct {
+	State  migration.State
+	Action migration.Action
+	Record migration.Record // as it will be written
+	Copies []retire.File
+	Notes  []string
+	Doubts []oldinstall.Doubt
+
+	Settings []takeover.Setting // set by the plan
+}
+
+// FormerVoters returns the participants except those that are started for the first time. Restarts must leave a quorum
+// of them.
+func FormerVoters(es *facts.Ensemble, starts []Start) []inventory.Server {
+	var out []inventory.Server
+	for _, v := range es.Hosts.Servers {
+		isNew := slices.ContainsFunc(starts, func(st Start) bool { return st.Server == v.Name }) && es.Records[v.Name].Started == nil
+		if v.Role == inventory.Participant && !isNew {
+			out = append(out, v)
+		}
+	}
+	return out
+}

@@ -1,0 +1,26 @@
+package snapshot
+
+import (
+	"testing"
+
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+)
+
+func TestSourceRank(t *testing.T) {
+	for _, tc := range []struct {
+		name             string
+		leader, follower fourletter.Zxid
+		fromFollower     bool
+	}{
+		{"level", 0x200000005, 0x200000005, true},
+		{"a little behind", 0x200000005, 0x100000009, true},
+		{"no write in this epoch", 0x200000000, 0x200000000, true},
+		{"no write in this epoch, Apache", 0x200000000, 0x100000009, false},
+		{"no write at all, Apache", 0x100000000, 0, false},
+	} {
+		all := []fourletter.Status{{Role: fourletter.ModeLeader, Zxid: tc.leader}, {Role: fourletter.ModeFollower, Zxid: tc.follower}}
+		if got := sourceRank(all[1], all) < sourceRank(all[0], all); got != tc.fromFollower {
+			t.Errorf("%s: the follower comes first: %t", tc.name, got)
+		}
+	}
+}

@@ -1,0 +1,220 @@
+package spec
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/clientaddr"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/server/tlsconf"
+)
+
+// ClientEndpoint returns the host:port at which this machine reaches a server.
+func ClientEndpoint(v inventory.Server) string {
+	address, _ := v.ClientEndpoint()
+	return address
+}
+
+// SecureEndpoint returns the host:port for clients with TLS.
+func SecureEndpoint(v inventory.Server) string {
+	return net.JoinHostPort(v.ClientAddress, strconv.Itoa(v.Ports.SecureClient))
+}
+
+// PlainPort returns the client port without TLS, or 0 if there is none.
+func PlainPort(v inventory.Server) int {
+	if v.Ports.OnlySecure() {
+		return 0
+	}
+	return v.Ports.Client
+}
+
+// TLSFiles returns the TLS settings for requests to a server. The server's certificate must be valid for the address
+// that clients use, even if the request comes from the server's own machine.
+func TLSFiles(v inventory.Server) tlsconf.Files { return probe.TLSFiles(v) }
+
+// WantedPort is a port that a server needs.
+type WantedPort struct {
+	Server inventory.Server
+	What   string
+	Port   int
+}
+
+// PortsOf returns the ports of a server with their names.
+func PortsOf(v inventory.Server) []WantedPort {
+	var ports []WantedPort
+	if p := PlainPort(v); p != 0 {
+		ports = append(ports, WantedPort{v, "client", p})
+	}
+	ports = append(ports, WantedPort{v, "quorum", v.Ports.Quorum}, WantedPort{v, "election", v.Ports.Election})
+	for _, key := range []string{"secureClientPort", "admin.serverPort", "metricsProvider.httpPort"} {
+		if text, ok := v.Config.Get(key); ok {
+			if port, err := strconv.Atoi(text); err == nil && port > 0 {
+				ports = append(ports, WantedPort{v, key, port})
+			}
+		}
+	}
+	return ports
+}
+
+// PortNumbers returns all ports on which a server listens.
+func PortNumbers(v inventory.Server) []int {
+	var ports []int
+	for _, p := range PortsOf(v) {
+		ports = append(ports, p.Port)
+	}
+	return ports
+}
+
+// ListenOnAllKey makes a server listen on every address of its host for the other servers.
+const ListenOnAllKey = "quorumListenOnAllIPs"
+
+// Apart reports whether two servers run on different machines and talk over the network.
+func Apart(a, b inventory.Server) bool {
+	return a.Machine() != b.Machine() && !probe.IsLoopback(a.Address) && !probe.IsLoopback(b.Address)
+}
+
+// Reconfigures reports whether a server has reconfigEnabled.
+func Reconfigures(v inventory.Server) bool {
+	value, _ := v.Config.Get("reconfigEnabled")
+	return strings.EqualFold(strings.TrimSpace(value), "true")
+}
+
+// NeverStandalone reports whether a server has standaloneEnabled=false. It then needs a member list even if it is the only
+// server, as it may be after a recovery.
+func NeverStandalone(v inventory.Server) bool {
+	value, _ := v.Config.Get("standaloneEnabled")
+	return strings.EqualFold(strings.TrimSpace(value), "false")
+}
+
+// Member returns a server of an inventory as an entry of a member list, without the client port.
+func Member(v inventory.Server) config.Server {
+	role := config.Participant
+	if v.Role == inventory.Observer {
+		role = config.Observer
+	}
+	return config.Server{ID: int64(v.ID), Role: role, Addresses: []config.Address{{Host: v.Address, QuorumPort: v.Ports.Quorum, ElectionPort: v.Ports.Election}}}
+}
+
+// MembershipDiff describes how an ensemble's member list differs from the servers of an inventory. It compares client
+// ports only where the list has one.
+func MembershipDiff(list config.Membership, servers []inventory.Server) []string {
+	var out []string
+	for _, v := range servers {
+		has, ok := list.Server(int64(v.ID))
+		want := Member(v)
+		switch {
+		case !ok:
+			out = append(out, fmt.Sprintf("server %d (%s) is not in it", v.ID, v.Name))
+		case has.ClientPort != 0 && has.ClientPort != PlainPort(v):
+			out = append(out, fmt.Sprintf("server %d (%s) has client port %d, not %d", v.ID, v.Name, has.ClientPort, PlainPort(v)))
+		default:
+			has.ClientHost, has.ClientPort = "", 0
+			if has.String() != want.String() {
+				out = append(out, fmt.Sprintf("server %d (%s) is %s, not %s", v.ID, v.Name, has, want))
+			}
+		}
+	}
+	for _, has := range list.Servers {
+		if !slices.ContainsFunc(servers, func(v inventory.Server) bool { return int64(v.ID) == has.ID }) {
+			out = append(out, fmt.Sprintf("server %d (%s) is in it, but not in the inventory", has.ID, has))
+		}
+	}
+	return out
+}
+
+// SettingsOf returns the settings of a zoo.cfg.
+func SettingsOf(props []config.Property) inventory.Config {
+	var all inventory.Config
+	for _, p := range props { // the last line with a key is valid
+		key := strings.TrimPrefix(strings.TrimSpace(p.Key), "zookeeper.")
+		all = all.With(inventory.Config{{Key: key, Value: strings.TrimSpace(p.Value)}})
+	}
+	return all
+}
+
+// AuthMark returns a digest of the settings for logins that zkctl has put into a zoo.cfg, or "". They contain no secret.
+func AuthMark(settings inventory.Config) string {
+	managed := authplan.Managed(settings)
+	if managed == nil {
+		return ""
+	}
+	return Digest(fmt.Append(nil, managed))
+}
+
+// AuthMarkOf is AuthMark for the text of a zoo.cfg.
+func AuthMarkOf(text []byte) string {
+	props, _ := config.ParseProperties(text) // invalid lines do not matter for these keys
+	return AuthMark(SettingsOf(props))
+}
+
+// StartedWith returns the part of zoo.cfg that needs a restart when it changes. For servers with reconfigEnabled this
+// excludes the member list.
+func StartedWith(v inventory.Server, text []byte) []byte {
+	if Reconfigures(v) {
+		return config.NameDynamicFile(text, "", false)
+	}
+	return text
+}
+
+// ClientBook returns where the servers listen for clients. It returns nil if each server can tell that from its own
+// zoo.cfg, because all have the same ports at their addresses in the member list.
+func ClientBook(servers []inventory.Server) clientaddr.Book {
+	book, needed := make(clientaddr.Book), false
+	for _, v := range servers {
+		l := clientaddr.Listener{
+			Host: boundHost(v, "clientPortAddress"), Port: PlainPort(v),
+			SecureHost: boundHost(v, "secureClientPortAddress"), SecurePort: v.Ports.SecureClient,
+		}
+		book[int64(v.ID)] = l
+		needed = needed || l != clientaddr.Listener{Host: v.Address, Port: PlainPort(servers[0]), SecureHost: v.Address, SecurePort: servers[0].Ports.SecureClient}
+	}
+	if !needed || len(servers) == 1 {
+		return nil
+	}
+	return book
+}
+
+// boundHost returns the host at which other servers reach a port that key binds to an address.
+func boundHost(v inventory.Server, key string) string {
+	host, _ := v.Config.Get(key)
+	if clientaddr.IsWildcard(host) || probe.NamesLoopback(host) && !probe.NamesLoopback(v.Address) {
+		return v.Address
+	}
+	return host
+}
+
+// OfZkctl returns the servers that are not Apache's.
+func OfZkctl(servers []inventory.Server) []inventory.Server {
+	return slices.DeleteFunc(slices.Clone(servers), inventory.Server.IsApache)
+}
+
+// ForBackup returns a server with the account of its backup, and with the directory of the record as its LogDir.
+func ForBackup(v inventory.Server) inventory.Server {
+	if v.IsApache() {
+		v = driver.AsApache(v)
+		v.Paths.LogDir = v.Paths.DataDir // the account can write there
+	}
+	return v
+}
+
+// EngineOf returns the engine of a host with or without Apache's server.
+func EngineOf(apache bool) inventory.Engine {
+	if apache {
+		return inventory.EngineApache
+	}
+	return inventory.EngineZkctl
+}
+
+// UsesPortOf reports whether the client port of a server is a port of a recorded one.
+func UsesPortOf(v inventory.Server, o hostrecord.Server) bool {
+	client, _ := v.ClientPort()
+	return slices.Contains(o.Ports, client)
+}

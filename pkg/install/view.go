@@ -1,0 +1,116 @@
+package install
+
+import (
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+)
+
+// A Plan lists the changes that bring the hosts to the state in the inventory.
+type Plan struct {
+	Here  []Change    `json:"here,omitempty"`  // changes on this machine, which are made first
+	Hosts []HostPlan  `json:"hosts"`           // in inventory order, including those without changes
+	Then  []PlanStage `json:"then,omitempty"`  // further changes; each stage begins when all servers serve
+	Notes []string    `json:"notes,omitempty"` // the risks, and what the changes mean for clients
+
+	// Outage says that the plan stops so many servers that the ensemble does not serve. It is empty otherwise.
+	Outage string `json:"outage,omitempty"`
+
+	// LockedOut lists the connected clients that could not log in after the plan. Unless [Options].AllowLockout is set,
+	// [Session.Apply] stops before the stage that would lock out a client.
+	LockedOut []LockedOut `json:"lockedOut,omitempty"`
+
+	of   plan.Plan // an alias would make all its fields part of the API
+	job  ops.Job
+	made time.Time
+}
+
+// A PlanStage has changes that are only safe after those before them are in force on all machines.
+type PlanStage struct {
+	Hosts []HostPlan `json:"hosts"` // as in [Plan]
+	guard action.Action
+}
+
+// A HostPlan lists the changes on one machine, in their order, and the servers to start after them.
+type HostPlan struct {
+	Host    string   `json:"host"`
+	Servers []string `json:"servers"`
+	Changes []Change `json:"changes"`
+	Starts  []Start  `json:"starts,omitempty"`
+	of      plan.HostPlan
+}
+
+// A Change is one action on a machine. It is idempotent.
+type Change struct {
+	Server string `json:"server,omitempty"` // empty if the change concerns the whole machine
+	Step   string `json:"step"`
+	What   string `json:"what"`           // such as "write /etc/zkctl/zoo.cfg (+2 -1 lines)"
+	Diff   string `json:"diff,omitempty"` // of a file, in the format of diff -u; values that may be secret are hidden
+	Risk   Risk   `json:"risk,omitempty"`
+	of     plan.Change
+}
+
+// A Start is a server to start or to restart.
+type Start struct {
+	Server  string `json:"server"`
+	Restart bool   `json:"restart"`         // the server runs now
+	Why     string `json:"why,omitempty"`   // the reason for a restart
+	Empty   bool   `json:"empty,omitempty"` // it has no data and must copy the ensemble's before it can vote
+	Moves   string `json:"moves,omitempty"` // the data that moves, with its former and its new directory
+	of      plan.Start
+}
+
+// What describes the start in the same form as [Change].What.
+func (s Start) What() string { return s.whole().What() }
+
+// Empty reports whether there is nothing to do.
+func (p Plan) Empty() bool { return p.Len() == 0 }
+
+// Len returns the number of changes and starts.
+func (p Plan) Len() int { return p.whole().Len() }
+
+func viewOf(p plan.Plan) Plan {
+	then := convert(p.Then, func(st plan.Stage) PlanStage { return PlanStage{convert(st.Hosts, hostView), st.Guard} })
+	return Plan{Here: convert(p.Here, changeView), Hosts: convert(p.Hosts, hostView), Then: then, Notes: p.Notes, Outage: p.Outage, LockedOut: p.LockedOut, of: p}
+}
+
+func hostView(h plan.HostPlan) HostPlan {
+	starts := convert(h.Starts, func(s plan.Start) Start { return Start{s.Server, s.Restart, s.Why, s.Empty, s.Moves, s} })
+	return HostPlan{h.Host, h.Servers, convert(h.Changes, changeView), starts, h}
+}
+
+func changeView(c plan.Change) Change { return Change{c.Server, c.Step, c.What, c.Diff, c.Risk, c} }
+
+// whole returns the plan for its execution, without the steps that the caller has taken out.
+func (p Plan) whole() plan.Plan {
+	p.of.Here, p.of.Hosts = convert(p.Here, Change.whole), convert(p.Hosts, HostPlan.whole)
+	p.of.Then = convert(p.Then, func(st PlanStage) plan.Stage {
+		return plan.Stage{Hosts: convert(st.Hosts, HostPlan.whole), Guard: st.guard}
+	})
+	return p.of
+}
+
+func (h HostPlan) whole() plan.HostPlan {
+	h.of.Host, h.of.Servers, h.of.Changes, h.of.Starts = h.Host, h.Servers, convert(h.Changes, Change.whole), convert(h.Starts, Start.whole)
+	return h.of
+}
+
+func (c Change) whole() plan.Change { return c.of }
+
+func (s Start) whole() plan.Start {
+	s.of.Server, s.of.Restart, s.of.Why, s.of.Empty, s.of.Moves = s.Server, s.Restart, s.Why, s.Empty, s.Moves
+	return s.of
+}
+
+// convert converts each element. Only nil becomes nil, because JSON tells it from an empty list.
+func convert[From, To any](all []From, one func(From) To) (out []To) {
+	if all != nil {
+		out = make([]To, len(all))
+	}
+	for i := range all {
+		out[i] = one(all[i])
+	}
+	return out
+}
