@@ -114,6 +114,9 @@ func (c Client) exchange(ctx context.Context, address, word, request string, log
 	if c.TLS != nil && dialing.Err() == nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
 		return nil, ErrEmpty // a port without TLS closes the connection during the handshake
 	}
+	if errors.Is(err, os.ErrDeadlineExceeded) { // the socket has noticed the deadline before the context
+		return nil, fmt.Errorf("%w: %w", err, context.DeadlineExceeded)
+	}
 	if err != nil {
 		return nil, err
 	}
