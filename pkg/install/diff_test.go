@@ -1,34 +1,9 @@
 package install
 
 import (
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
-
-func FuzzDiff(f *testing.F) {
-	f.Add("a\nb\n", "b\nc\n")
-	f.Fuzz(func(t *testing.T, before, after string) {
-		if len(before)+len(after) > 2000 {
-			return
-		}
-		var was, is []string
-		for _, e := range plan.DiffLines(spec.SplitLines(before), spec.SplitLines(after)) {
-			if e.Op != '+' {
-				was = append(was, e.Text)
-			}
-			if e.Op != '-' {
-				is = append(is, e.Text)
-			}
-		}
-		if !slices.Equal(was, spec.SplitLines(before)) || !slices.Equal(is, spec.SplitLines(after)) {
-			t.Errorf("the diff of %q and %q leads from %q to %q", before, after, was, is)
-		}
-	})
-}
 
 // Apply must do exactly what the plan showed. If a host has changed since then, it must not be modified.
 func TestHostChangedSinceThePlan(t *testing.T) {

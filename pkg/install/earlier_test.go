@@ -1,7 +1,10 @@
 package install
 
 import (
+	"context"
 	"encoding/binary"
+	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,7 +12,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // logText returns a transaction log in the format of Apache ZooKeeper, with the given zxids and preallocated space at
@@ -117,5 +122,29 @@ func TestNewestLog(t *testing.T) {
 	}
 	if out, err := exec.Command("/bin/sh", "-n", "-c", oldinstall.SearchScript).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// privateHost has a directory of another user.
+type privateHost struct{ *fakeHost }
+
+func (h privateHost) ReadFile(ctx context.Context, file string) ([]byte, error) {
+	if strings.HasPrefix(file, "/home/bob/") {
+		return nil, fs.ErrPermission
+	}
+	return h.fakeHost.ReadFile(ctx, file)
+}
+
+// The server of another user must not stop an installation without root. Root must not overlook what it cannot read.
+func TestUnreadableEarlierInstallation(t *testing.T) {
+	for uid, want := range map[int]error{1000: nil, 0: fs.ErrPermission} {
+		h := newFakeHost(t, "zk1", false)
+		h.facts.UID, h.leads = uid, "conf\t/home/bob/zoo.cfg\t\n"
+		s := fakeSession(t, h, remoteInventory(t, ""), func(o *Options) {
+			o.Connect = func(context.Context, inventory.Server, string) (transport.Host, error) { return privateHost{h}, nil }
+		})
+		if _, err := s.Preflight(t.Context()); !errors.Is(err, want) {
+			t.Errorf("as user %d: %v", uid, err)
+		}
 	}
 }

@@ -32,7 +32,9 @@ func AsInstalled(ctx context.Context, host transport.Host, v inventory.Server) i
 	if apache, err := gather.HasApache(ctx, driver.Host{Conn: host}, v); err == nil && apache != v.IsApache() {
 		v.Engine = spec.EngineOf(apache)
 	}
-	v.Config = withCopies(ctx, host, v)
+	if r, err := migration.Read(ctx, host, v); err == nil && !v.IsApache() {
+		v.Config = r.WithCopies(v.Config)
+	}
 	records, _, _ := hostrecord.Read(ctx, host, hostrecord.SystemDir)
 	for _, e := range records {
 		for _, o := range e.Servers {
@@ -42,14 +44,6 @@ func AsInstalled(ctx context.Context, host transport.Host, v inventory.Server) i
 		}
 	}
 	return v
-}
-
-// withCopies returns the settings of a server with the paths that its zoo.cfg has after a migration.
-func withCopies(ctx context.Context, host transport.Host, v inventory.Server) inventory.Config {
-	if r, err := migration.Read(ctx, host, v); err == nil && !v.IsApache() {
-		return r.WithCopies(v.Config)
-	}
-	return v.Config
 }
 
 // ApachePID returns the process id of the server that v.Apache describes, or 0 if it does not run.

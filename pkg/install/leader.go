@@ -9,7 +9,6 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -115,8 +114,7 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	}
 	wait, cancel := context.WithTimeout(ctx, s.opts.Timeout)
 	defer cancel()
-	what, leader, last := "wait until "+move.To+" leads", "", ""
-	s.events.Report(Event{Phase: PhaseVerify, Kind: Begin, What: what, Deadline: event.DeadlineOf(wait)})
+	end, leader, last := s.events.Begin(wait, PhaseVerify, "", "wait until "+move.To+" leads"), "", ""
 	err = s.prober.Until(wait, func() bool {
 		servers, statuses := s.prober.Statuses(wait)
 		leader = ""
@@ -140,10 +138,5 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	case leader != move.To:
 		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("the servers elected %s instead", leader), Do: "see " + s.hosts.LogFiles() + ", then try again"}
 	}
-	if err != nil {
-		s.events.ReportFailure(PhaseVerify, "", what, err)
-		return result, leader, err
-	}
-	s.events.Report(Event{Phase: PhaseVerify, Kind: Done, What: leader + " leads"})
-	return result, leader, nil
+	return result, leader, end(leader+" leads", err)
 }

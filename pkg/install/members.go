@@ -54,15 +54,8 @@ func (c *HostChange) reconfigure(ctx context.Context, creds Credentials) error {
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.Inventory, creds Credentials) (*HostChange, error) {
 	c := &HostChange{}
-	facts, err := s.look(ctx, after)
+	facts, at, err := s.lookAt(ctx, "remove", name, after)
 	if err != nil {
-		return c, err
-	}
-	at := s.hosts.Index(name)
-	if at < 0 {
-		return c, &problem.Problem{Op: "remove", On: name, Err: errors.New("the inventory has no such host")}
-	}
-	if err := s.state.AllInstalled(name); err != nil {
 		return c, err
 	}
 	byReconfig := slices.ContainsFunc(s.hosts.Servers, spec.Reconfigures)
@@ -147,15 +140,8 @@ func (c *HostChange) checkHost(ctx context.Context, s *Session, name string) err
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory.Inventory) (*HostChange, error) {
 	c := &HostChange{}
-	facts, err := s.look(ctx, after)
+	facts, at, err := s.lookAt(ctx, "replace", name, after)
 	if err != nil {
-		return c, err
-	}
-	at := s.hosts.Index(name)
-	if at < 0 {
-		return c, &problem.Problem{Op: "replace", On: name, Err: errors.New("the inventory has no such host")}
-	}
-	if err := s.state.AllInstalled(name); err != nil {
 		return c, err
 	}
 	servers, err := after.Resolve(nil)
@@ -252,4 +238,13 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	c.add(stage{s: old, plan: rest})
 	c.note("the former logs of %s stay in %s", name, was.Paths.LogDir)
 	return c, err
+}
+
+// lookAt reads the state of all servers for a change of one, and returns its position. The others must be installed.
+func (s *Session) lookAt(ctx context.Context, op, name string, after *inventory.Inventory) (all []safety.Server, at int, err error) {
+	all, err = s.look(ctx, after)
+	if at = s.hosts.Index(name); at < 0 && err == nil {
+		err = &problem.Problem{Op: op, On: name, Err: errors.New("the inventory has no such host")}
+	}
+	return all, at, cmp.Or(err, s.state.AllInstalled(name))
 }

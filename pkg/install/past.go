@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -56,12 +57,10 @@ func (p *Past) Hosts(ctx context.Context) ([]past.Host, error) {
 
 // Close removes the temporary copies of zkctl, also if ctx has ended.
 func (p *Past) Close(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
-	defer cancel()
 	var errs []error
 	for _, from := range p.senders {
 		if from.copied {
-			errs = append(errs, from.Machine.Host.RemoveAll(ctx, from.Work))
+			errs = append(errs, action.Discard(ctx, from.Machine.Host, from.Work))
 		}
 	}
 	return errors.Join(errs...)
@@ -131,7 +130,7 @@ func (s *Session) Past(ctx context.Context) (*Past, error) {
 	if err := s.gate.AdmitLocked(ctx, spec.Intent{}); err != nil {
 		return nil, err
 	}
-	p := &Past{files: snapshot.Snapshotter{Events: s.events, Hosts: s.hosts, State: s.state, Prober: s.prober, Binary: s.opts.Binary}, senders: map[string]*sender{}}
+	p := &Past{files: snapshot.Snapshotter{Inputs: s.inputs()}, senders: map[string]*sender{}}
 	for _, v := range s.hosts.Servers {
 		if m := s.hosts.MachineOf(v.Name); s.hosts.Chosen(v) && m != nil && m.Host != nil {
 			p.senders[v.Name] = &sender{Source: p.files.SourceOn(m), listed: v}

@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -80,5 +81,23 @@ func TestPlanAsJSON(t *testing.T) {
 	want := `{"hosts":[{"host":"zk1","servers":["zk1"],"changes":[{"server":"zk1","step":"id","what":"write x","diff":"d"}],"starts":[{"server":"zk1","restart":true,"why":"w"}]}]}`
 	if err != nil || string(text) != want {
 		t.Errorf("%s %v\nwant %s", text, err, want)
+	}
+}
+
+// A refused plan is returned so that it can be shown. It must not be carried out.
+func TestRefusedPlanIsNotApplied(t *testing.T) {
+	f := newFakes(t, 3)
+	installFakes(t, f, 3)
+	for _, h := range f {
+		h.write("5")
+	}
+	before := f["zk1"].state()
+	s := f.session(t, f.inventory(t, 3), func(o *Options) { o.Only = []string{"zk1", "zk2"} })
+	plan, err := s.PlanUninstall(t.Context(), true)
+	if _, unsafe := errors.AsType[*UnsafeError](err); !unsafe || plan.Empty() {
+		t.Fatalf("got %d changes, %v", plan.Len(), err)
+	}
+	if _, err := s.Apply(t.Context(), plan); err == nil || f["zk1"].state() != before {
+		t.Errorf("it was applied: %v", err)
 	}
 }

@@ -34,7 +34,7 @@ func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	return s.plan(ctx, repair.RestoreJob(s.hosts, b, info.Size()))
+	return s.plan(ctx, repair.RestoreJob(s.inputs(), b, info.Size()))
 }
 
 // Restore carries out a plan of [Session.PlanRestore]. It first copies the backup to all hosts, then stops all servers,
@@ -92,15 +92,9 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	if s.gate.Identity.ID == "" { // it is not new, although zkctl may not have installed it
 		s.gate.ID, s.gate.Revision = s.gate.DerivedID(), nil
 	}
-	b := snapshot.Snapshotter{Events: s.events, Hosts: s.hosts, State: s.state, Prober: s.prober, Binary: s.opts.Binary, Dir: dir}
+	b := snapshot.Snapshotter{Inputs: s.inputs(), Dir: dir}
 	servers, err := b.Sources(ctx)
-	if err != nil {
-		if snap, found, err := b.SnapshotFromMemory(ctx); found {
-			return snap, err
-		}
-		return Snapshot{}, err
-	}
-	var errs []error
+	errs := []error{err}
 	for _, v := range servers {
 		m := s.hosts.MachineOf(v.Name)
 		snap, err := b.SnapshotFrom(ctx, m, v)

@@ -121,15 +121,10 @@ func (s *Session) Servers() []inventory.Server { return s.hosts.Servers }
 // connectAll connects to all machines. Some may be unreachable: see withoutUnreachable.
 func (s *Session) connectAll(ctx context.Context, all []*gather.Machine) error {
 	return s.hosts.Each(ctx, all, func(ctx context.Context, m *gather.Machine) error {
-		s.events.Report(Event{Phase: PhaseConnect, Host: m.Name, Kind: Begin, What: "connect"})
-		if m.ConnectErr = s.connectOne(ctx, m); m.ConnectErr != nil {
-			s.events.ReportFailure(PhaseConnect, m.Name, "connect", m.ConnectErr)
-			if ctx.Err() != nil {
-				return m.ConnectErr
-			}
-			return nil
+		end := s.events.Begin(ctx, PhaseConnect, m.Name, "connect")
+		if m.ConnectErr = end("connected", s.connectOne(ctx, m)); ctx.Err() != nil {
+			return m.ConnectErr
 		}
-		s.events.Report(Event{Phase: PhaseConnect, Host: m.Name, Kind: Done, What: "connected"})
 		return nil
 	})
 }

@@ -109,9 +109,6 @@ func may() map[string][]string {
 		"pkg/install/internal/recovery": {
 			"internal/epoch", "inventory", "pkg/four-letter", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 		},
-		"pkg/install/internal/restore": {
-			"pkg/install/internal/driver", "pkg/install/problem", "pkg/install/transport",
-		},
 		"pkg/install/internal/parallel": {
 			"pkg/install/problem",
 		},

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -112,11 +111,7 @@ func LeaveConfDir(v inventory.Server) Action {
 // Crontab edits the login user's crontab as it is then: see [driver.WithLine].
 func Crontab(words []string, line string) Action {
 	return func(ctx context.Context, m *gather.Machine) error {
-		now, err := m.On().Output(ctx, "crontab", "-l")
-		if err == nil {
-			_, err = m.Host.Run(ctx, transport.Command{Argv: []string{"crontab", "-"}, Stdin: strings.NewReader(driver.WithLine(now, words, line))})
-		}
-		return err
+		return m.On().EditCrontab(ctx, func(text string) string { return driver.WithLine(text, words, line) })
 	}
 }
 
@@ -144,4 +139,11 @@ func clear(ctx context.Context, m *gather.Machine, v inventory.Server, dir strin
 		}
 	}
 	return m.RemoveFolders(ctx, v, dir)
+}
+
+// Discard removes temporary files, even if the run was cancelled.
+func Discard(ctx context.Context, h transport.Host, file string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
+	defer cancel()
+	return h.RemoveAll(ctx, file)
 }

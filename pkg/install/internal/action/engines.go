@@ -10,8 +10,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/handover"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
-	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // Engines has the two servers of a migration on their host. It implements [migration.Host].
@@ -78,18 +76,12 @@ func (e Engines) Runs(ctx context.Context, engine inventory.Engine) (bool, error
 
 // Prepare implements [migration.Host].
 func (e Engines) Prepare(ctx context.Context, to inventory.Engine) error {
-	const what = "copy the data"
-	e.Events.Report(event.Event{Phase: event.PhaseCopy, Host: e.Server.Name, Kind: event.Begin, What: what})
+	end := e.Events.Begin(ctx, event.PhaseCopy, e.Server.Name, "copy the data")
 	err := e.copyTo(to).Prepare(ctx)
 	if err == nil && e.Started.Server != "" { // now, because the host may start the server after a reboot
-		err = e.Machine.Host.WriteFile(ctx, spec.RecordFile(e.Server), e.Started.Text(), transport.FileMeta{Mode: 0o644})
+		err = Record(e.Server, e.Started)(ctx, e.Machine)
 	}
-	if err != nil {
-		e.Events.ReportFailure(event.PhaseCopy, e.Server.Name, what, err)
-		return err
-	}
-	e.Events.Report(event.Event{Phase: event.PhaseCopy, Host: e.Server.Name, Kind: event.Done})
-	return nil
+	return end("", err)
 }
 
 // Complete implements [migration.Host].

@@ -100,10 +100,8 @@ func (r *Replacement) Bring(ctx context.Context) error {
 	if err := r.Machine.Host.MkdirAll(ctx, path.Dir(r.Dst), transport.FileMeta{Mode: 0o755}); err != nil {
 		return err
 	}
-	err := r.Machine.Host.Upload(ctx, r.Source, spec.Source(r.Upload), transport.FileMeta{Mode: 0o755}, func(sent int64) {
-		r.Machine.Events.Report(event.Event{Phase: event.PhaseApply, Host: r.Machine.Name, Kind: event.Progress, What: "upload zkctl", Sent: sent, Size: r.Upload.Size})
-	})
-	if err != nil {
+	progress := r.Machine.Events.Progress(event.PhaseApply, r.Machine.Name, "upload zkctl", r.Upload.Size)
+	if err := r.Machine.Host.Upload(ctx, r.Source, spec.Source(r.Upload), transport.FileMeta{Mode: 0o755}, progress); err != nil {
 		return err
 	}
 	next, err := r.Machine.Version(ctx, r.Source)
@@ -122,13 +120,8 @@ func (r *Replacement) Bring(ctx context.Context) error {
 
 // Place puts the new program in its place. Running servers continue with the old one.
 func (r *Replacement) Place(ctx context.Context) error {
-	if r.Installed && r.Upload != nil {
-		if err := r.Machine.Run(ctx, gather.Shell(KeepScript, r.Dst, spec.Previous(r.Dst))...); err != nil {
-			return err
-		}
-	}
-	if r.Upload == nil { // a rollback keeps the program that it replaces until the end of the run
-		if err := r.Machine.Run(ctx, "/bin/sh", "-c", KeepScript, "sh", r.Dst, spec.Staged(r.Dst)); err != nil {
+	if r.Installed {
+		if err := keep(r.Dst, r.kept())(ctx, r.Machine); err != nil {
 			return err
 		}
 	}
@@ -150,14 +143,8 @@ func (r *Replacement) Newest(dst string) string {
 // PutBack undoes place. After an upgrade, the previous program is then the same as the installed one, which tells a
 // rollback that it must not go back any further.
 func (r *Replacement) PutBack(ctx context.Context) error {
-	kept := spec.Previous(r.Dst)
-	if r.Upload == nil {
-		kept = spec.Staged(r.Dst)
-	}
-	for _, files := range [][2]string{{r.Dst, r.Source}, {kept, r.Dst}} {
-		if err := r.Machine.Run(ctx, "/bin/sh", "-c", KeepScript, "sh", files[0], files[1]); err != nil {
-			return err
-		}
+	if err := All(keep(r.Dst, r.Source), keep(r.kept(), r.Dst))(ctx, r.Machine); err != nil {
+		return err
 	}
 	r.Placed = false
 	return relabel(ctx, r.Machine, r.Dst)
@@ -168,9 +155,7 @@ func (r *Replacement) Discard(ctx context.Context) error {
 	if r.Source == "" || r.Upload != nil && r.Placed {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
-	defer cancel()
-	return hostfile.Remove(ctx, r.Machine.Host, spec.Staged(r.Dst))
+	return Discard(ctx, r.Machine.Host, spec.Staged(r.Dst))
 }
 
 const KeepScript = `cp -p "$1" "$2.tmp" && sync "$2.tmp" && mv -f "$2.tmp" "$2"`
@@ -244,9 +229,7 @@ func CopyProgramTo(ctx context.Context, m *gather.Machine, b *spec.Binary, v inv
 			Do: "name a zkctl for the host with --binary"}
 	}
 	to := path.Join(dir, "zkctl")
-	return to, m.Host.Upload(ctx, to, spec.Source(b), transport.FileMeta{Mode: 0o755}, func(sent int64) {
-		m.Events.Report(event.Event{Phase: event.PhaseCopy, Host: v.Name, Kind: event.Progress, What: "copy zkctl to the host", Sent: sent, Size: b.Size})
-	})
+	return to, m.Host.Upload(ctx, to, spec.Source(b), transport.FileMeta{Mode: 0o755}, m.Events.Progress(event.PhaseCopy, v.Name, "copy zkctl to the host", b.Size))
 }
 
 // roomScript creates a directory in the first of its further arguments that has $1 KiB free and may have programs, and prints
@@ -281,9 +264,16 @@ func LendProgram(ctx context.Context, h driver.Host, v inventory.Server, program
 		return "", nil, fail(gather.LastWords(cmp.Or(err, fmt.Errorf("unexpected output %.200q", dir))))
 	}
 	file = path.Join(dir, "zkctl")
-	return file, func() error {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
-		defer cancel()
-		return h.Conn.RemoveAll(ctx, dir)
-	}, h.Conn.Upload(ctx, file, spec.Source(use), transport.FileMeta{Mode: 0o755}, func(int64) {})
+	return file, func() error { return Discard(ctx, h.Conn, dir) },
+		h.Conn.Upload(ctx, file, spec.Source(use), transport.FileMeta{Mode: 0o755}, func(int64) {})
 }
+
+// kept returns where the replaced program stays. A rollback keeps it only until the end of the run.
+func (r *Replacement) kept() string {
+	if r.Upload == nil {
+		return spec.Staged(r.Dst)
+	}
+	return spec.Previous(r.Dst)
+}
+
+func keep(from, to string) Action { return Run(gather.Shell(KeepScript, from, to)...) }

@@ -2,6 +2,7 @@
 package check
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -158,16 +159,14 @@ func (j judge) history() error {
 		return unsafeStep(answer, safety.Members, nil)
 	}
 	names := make(map[safety.Kind][]string)
-	for _, h := range plan.Hosts {
-		for _, st := range h.Starts {
-			kind := safety.Start
-			if st.Restart {
-				kind = safety.Restart
-			}
-			names[kind] = append(names[kind], st.Server)
-			if st.Moves != "" {
-				names[safety.Move] = append(names[safety.Move], st.Server)
-			}
+	for _, st := range j.plan.Starts() {
+		kind := safety.Start
+		if st.Restart {
+			kind = safety.Restart
+		}
+		names[kind] = append(names[kind], st.Server)
+		if st.Moves != "" {
+			names[safety.Move] = append(names[safety.Move], st.Server)
 		}
 	}
 	var errs []error
@@ -198,7 +197,9 @@ func unsafeStep(answer safety.Answer, kind safety.Kind, names []string) error {
 	if answer.Safe() {
 		return nil
 	}
-	return &problem.Problem{Op: opOf(kind), On: strings.Join(names, ", "), Err: &UnsafeError{Kind: kind, Why: answer.Why}, Do: answer.Do}
+	op := cmp.Or(map[safety.Kind]string{safety.Found: "create a new ensemble with", safety.Members: "change the members",
+		safety.Move: "move the data of", safety.Delete: "delete the data of"}[kind], string(kind))
+	return &problem.Problem{Op: op, On: strings.Join(names, ", "), Err: &UnsafeError{Kind: kind, Why: answer.Why}, Do: answer.Do}
 }
 
 // An UnsafeError means that a step was refused because it could lose acknowledged data.
@@ -212,23 +213,6 @@ func (e *UnsafeError) Error() string {
 	return "refused because acknowledged data could be lost: " + e.Why
 }
 
-// opOf returns the name of a step for messages.
-func opOf(kind safety.Kind) string {
-	switch kind {
-	case safety.Found:
-		return "create a new ensemble with"
-	case safety.Members:
-		return "change the members"
-	case safety.Join:
-		return "add"
-	case safety.Move:
-		return "move the data of"
-	case safety.Delete:
-		return "delete the data of"
-	}
-	return string(kind)
-}
-
 // quorum refuses restarts that would interrupt the service: see [roll.CheckQuorum].
 func (j judge) quorum() error {
 	es, facts, pl := j.State, j.State.Servers, j.plan
@@ -237,13 +221,11 @@ func (j judge) quorum() error {
 	}
 	var starts []plan.Start
 	var started, restarted []string
-	for _, h := range pl.Hosts {
-		for _, st := range h.Starts {
-			if st.Restart {
-				restarted = append(restarted, st.Server)
-			} else {
-				starts, started = append(starts, st), append(started, st.Server)
-			}
+	for _, st := range j.plan.Starts() {
+		if st.Restart {
+			restarted = append(restarted, st.Server)
+		} else {
+			starts, started = append(starts, st), append(started, st.Server)
 		}
 	}
 	return roll.CheckQuorum(facts, plan.FormerVoters(es, starts), started, restarted)

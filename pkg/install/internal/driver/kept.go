@@ -168,15 +168,20 @@ func (f *Kept) restoreCrontab(ctx context.Context) error {
 	if len(f.crontab) == 0 {
 		return nil
 	}
-	now, err := f.h.Output(ctx, "crontab", "-l")
-	text := now
-	for _, kept := range f.crontab {
-		text = WithLine(text, kept.words, kept.line)
+	return f.h.EditCrontab(ctx, func(text string) string {
+		for _, kept := range f.crontab {
+			text = WithLine(text, kept.words, kept.line)
+		}
+		return text
+	})
+}
+
+// EditCrontab changes the login user's crontab.
+func (h Host) EditCrontab(ctx context.Context, change func(string) string) error {
+	now, err := h.Output(ctx, "crontab", "-l")
+	if text := change(now); err == nil && text != now {
+		_, err = h.Conn.Run(ctx, transport.Command{Argv: []string{"crontab", "-"}, Stdin: strings.NewReader(text)})
 	}
-	if err != nil || text == now {
-		return err
-	}
-	_, err = f.h.Conn.Run(ctx, transport.Command{Argv: []string{"crontab", "-"}, Stdin: strings.NewReader(text)})
 	return err
 }
 

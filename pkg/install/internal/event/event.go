@@ -144,3 +144,24 @@ type Sender struct {
 	To  Reporter // may be nil
 	Now func() time.Time
 }
+
+// Begin reports the beginning of a step that ends with ctx at the latest. end reports its failure, or else its result, and
+// returns err.
+func (t *Sender) Begin(ctx context.Context, phase Phase, host, what string) (end func(result string, err error) error) {
+	t.Report(Event{Phase: phase, Host: host, Kind: Begin, What: what, Deadline: DeadlineOf(ctx)})
+	return func(result string, err error) error {
+		if err != nil {
+			t.ReportFailure(phase, host, what, err)
+		} else {
+			t.Report(Event{Phase: phase, Host: host, Kind: Done, What: result})
+		}
+		return err
+	}
+}
+
+// Progress returns a function that reports how much of a copy was sent.
+func (t *Sender) Progress(phase Phase, host, what string, size int64) func(sent int64) {
+	return func(sent int64) {
+		t.Report(Event{Phase: phase, Host: host, Kind: Progress, What: what, Sent: sent, Size: size})
+	}
+}

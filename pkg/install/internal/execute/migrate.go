@@ -2,7 +2,6 @@ package execute
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
-	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
 // ownServer is the driver of zkctl's server in a migration. It stops the server however it was started.
@@ -133,11 +131,10 @@ func (tc *treeCheck) close() {
 
 // compare compares the trees of the servers that serve. name is the server that was just replaced, or "".
 func (tc *treeCheck) compare(ctx context.Context, name string) error {
-	const what = "compare the trees"
 	if len(tc.Hosts.Servers) < 2 {
 		return nil
 	}
-	tc.Events.Report(event.Event{Phase: event.PhaseVerify, Host: name, Kind: event.Begin, What: what})
+	end := tc.Events.Begin(ctx, event.PhaseVerify, name, "compare the trees")
 	summary, err := handover.CompareTrees(ctx, func(ctx context.Context, failure error) ([]handover.Tree, error) {
 		if failure != nil {
 			reason, _, _ := strings.Cut(failure.Error(), "\n")
@@ -150,12 +147,7 @@ func (tc *treeCheck) compare(ctx context.Context, name string) error {
 		}
 		return trees, err
 	})
-	if err != nil {
-		tc.Events.ReportFailure(event.PhaseVerify, name, what, err)
-		return err
-	}
-	tc.Events.Report(event.Event{Phase: event.PhaseVerify, Host: name, Kind: event.Done, What: summary})
-	return nil
+	return end(summary, err)
 }
 
 // serving returns the servers that serve. It waits for the one with that name, and for those that served before and still
@@ -188,12 +180,10 @@ func (tc *treeCheck) tree(ctx context.Context, v inventory.Server) (handover.Tre
 	pr, creds := tc.Prober, tc.Opts.Credentials
 	t := handover.Tree{Server: v, Connect: func(ctx context.Context) (c *client.Client, err error) {
 		logins, err := pr.Logins(ctx, v, creds)
-		for _, sasl := range logins {
-			if c, err = pr.OpenAs(ctx, v, creds, sasl); !errors.Is(err, proto.ErrAuthFailed) {
-				break
-			}
+		if err != nil {
+			return nil, err
 		}
-		return c, err
+		return pr.OpenAs(ctx, v, creds, logins)
 	}}
 	m := tc.Hosts.ConnectedTo(v)
 	if m == nil {

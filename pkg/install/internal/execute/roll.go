@@ -256,25 +256,18 @@ func (r *Roller) controlled(ctx context.Context, server, what string, do func(co
 
 // discardPrograms removes the uploads that a roll did not use.
 func (r *Roller) discardPrograms(ctx context.Context, plan plan.Plan) {
-	for _, h := range plan.Hosts {
-		for _, st := range h.Starts {
-			if st.Do.Program == nil {
-				continue
-			}
-			if err := st.Do.Program.Discard(ctx); err != nil {
-				r.Events.Note(event.PhaseStart, st.Server, "the next run removes the upload: "+err.Error())
-			}
+	for _, st := range plan.Starts() {
+		if st.Do.Program == nil {
+			continue
+		}
+		if err := st.Do.Program.Discard(ctx); err != nil {
+			r.Events.Note(event.PhaseStart, st.Server, "the next run removes the upload: "+err.Error())
 		}
 	}
 }
 
 func (r *Roller) result(server string) *HostResult {
-	for i, m := range r.Hosts.Machines {
-		if slices.ContainsFunc(m.Servers, func(v inventory.Server) bool { return v.Name == server }) {
-			return &r.Results[i]
-		}
-	}
-	return &HostResult{} // not reached: every start belongs to a machine
+	return &r.Results[slices.Index(r.Hosts.Machines, r.Hosts.MachineOf(server))]
 }
 
 // record changes the result of a server's machine.
@@ -303,10 +296,6 @@ func (r *Roller) ended(st plan.Start, err error) {
 // back, or if a machine could not be prepared. The programs of the remaining servers are not replaced.
 func (r *Roller) rollPrograms(ctx context.Context, pl plan.Plan) {
 	run := r.newRoll(pl)
-	var starts []plan.Start
-	for _, h := range pl.Hosts {
-		starts = append(starts, h.Starts...)
-	}
 	if slices.ContainsFunc(r.Results, func(r HostResult) bool { return r.err != nil }) {
 		r.Events.Note(event.PhaseStart, "", "no program was replaced and no server was restarted, because a host could not be prepared")
 		return
@@ -316,5 +305,5 @@ func (r *Roller) rollPrograms(ctx context.Context, pl plan.Plan) {
 			run.Base = append(run.Base, v)
 		}
 	}
-	r.restartAll(ctx, pl, run, r.steps(pl, starts))
+	r.restartAll(ctx, pl, run, r.steps(pl, pl.Starts()))
 }

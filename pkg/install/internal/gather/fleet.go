@@ -140,7 +140,7 @@ func (fl *Fleet) Reached() []*Machine {
 
 // ServersOn returns the servers of the inventory on a machine, chosen or not.
 func (fl *Fleet) ServersOn(m *Machine) []inventory.Server {
-	return slices.DeleteFunc(slices.Clone(fl.Servers), func(v inventory.Server) bool { return v.Machine() != m.Servers[0].Machine() })
+	return slices.DeleteFunc(slices.Clone(fl.Servers), func(v inventory.Server) bool { return !m.Has(v) })
 }
 
 // MachineOf returns the machine of a server, or nil if there is no connection to it.
@@ -158,24 +158,18 @@ func (fl *Fleet) MachineOf(name string) *Machine {
 // ConnectedTo returns the machine of a server, chosen or not, or nil if there is no connection to it.
 func (fl *Fleet) ConnectedTo(v inventory.Server) *Machine {
 	for _, m := range slices.Concat(fl.Machines, fl.Others) {
-		if m.Host != nil && m.Servers[0].Machine() == v.Machine() {
+		if m.Host != nil && m.Has(v) {
 			return m
 		}
 	}
 	return nil
 }
 
-// reaches reports whether the session has a connection to a server's host.
-func (fl *Fleet) reaches(v inventory.Server) bool {
-	return slices.ContainsFunc(fl.Machines, func(m *Machine) bool { return m.Servers[0].Machine() == v.Machine() })
-}
-
 // Reachable returns the names of the servers of an inventory whose hosts can be reached, or nil if this is true for all.
 // Others are the names of the rest.
 func (fl *Fleet) Reachable(servers []inventory.Server) (names, others []string) {
 	for _, v := range servers {
-		known := slices.ContainsFunc(fl.Servers, func(o inventory.Server) bool { return o.Machine() == v.Machine() })
-		if known && !fl.reaches(v) {
+		if at := slices.IndexFunc(fl.All, func(m *Machine) bool { return m.Has(v) }); at >= 0 && !slices.Contains(fl.Machines, fl.All[at]) {
 			others = append(others, v.Name)
 		} else {
 			names = append(names, v.Name)

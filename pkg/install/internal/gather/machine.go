@@ -166,3 +166,6 @@ func (m *Machine) ProgramPaths() (paths []string) {
 func (m *Machine) HasKnownIDs(installed map[string]int) bool {
 	return !slices.ContainsFunc(m.Servers, func(v inventory.Server) bool { return v.ID == 0 && installed[v.Name] == 0 })
 }
+
+// Has reports whether this is the machine of a server, chosen or not.
+func (m *Machine) Has(v inventory.Server) bool { return m.Servers[0].Machine() == v.Machine() }

@@ -1,12 +1,12 @@
 package gather
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
@@ -87,35 +87,18 @@ func (m *Machine) ReadHostConfig(file string) Config {
 	if text == nil {
 		return Config{}
 	}
-	c := Config{File: file}
 	props, _ := config.ParseProperties(text) // invalid lines do not matter for these keys
 	if name, _ := config.DynamicFile(text); name != "" {
-		dynamic := m.Read(name)
-		more, _ := config.ParseProperties(dynamic)
+		more, _ := config.ParseProperties(m.Read(name))
 		props = append(props, more...)
 	}
+	c := Config{File: file, Settings: spec.SettingsOf(props), Members: spec.MembersOf(props)}
 	for _, p := range props {
-		key, value := strings.TrimSpace(p.Key), strings.TrimSpace(p.Value)
-		switch {
-		case key == "dataDir":
-			c.DataDir = path.Clean(value)
-		case key == "dataLogDir":
-			c.DataLogDir = path.Clean(value)
-		case strings.HasPrefix(key, "server."):
-			id, err := strconv.ParseInt(strings.TrimPrefix(key, "server."), 10, 64)
-			if err != nil {
-				continue
-			}
-			if member, err := config.ParseServer(id, value); err == nil {
-				c.Members = append(c.Members, member)
-			}
+		if to := map[string]*string{"dataDir": &c.DataDir, "dataLogDir": &c.DataLogDir}[strings.TrimSpace(p.Key)]; to != nil {
+			*to = path.Clean(strings.TrimSpace(p.Value))
 		}
 	}
-	if c.DataLogDir == "" {
-		c.DataLogDir = c.DataDir
-	}
-	c.Settings = spec.SettingsOf(props)
-	c.TLS = tlsplan.Read(c.Settings)
+	c.DataLogDir, c.TLS = cmp.Or(c.DataLogDir, c.DataDir), tlsplan.Read(c.Settings)
 	return c
 }
 

@@ -114,7 +114,7 @@ func (lc LockoutCheck) Refuse(ctx context.Context) error {
 	pr := lc.Prober
 	wait, cancel := context.WithTimeout(ctx, returnPatience)
 	defer cancel()
-	pr.Events.Report(event.Event{Phase: event.PhaseVerify, Kind: event.Begin, What: what, Deadline: event.DeadlineOf(wait)})
+	end := pr.Events.Begin(wait, event.PhaseVerify, "", what)
 	unseen, since := lc.sessions(ctx), make(map[string]time.Time)
 	var found []LockedOut
 	var err error
@@ -144,12 +144,8 @@ func (lc LockoutCheck) Refuse(ctx context.Context) error {
 		}
 		err = &problem.Problem{Op: op, Err: errors.New("stopped, because these clients would be locked out:\n  " + strings.Join(Describe(found), "\n  ")),
 			Do: do + ". To lock them out, run zkctl install --allow-lockout"}
-	default:
-		pr.Events.Report(event.Event{Phase: event.PhaseVerify, Kind: event.Done, What: "no connected client is locked out"})
-		return nil
 	}
-	pr.Events.ReportFailure(event.PhaseVerify, "", what, err)
-	return err
+	return end("no connected client is locked out", err)
 }
 
 // Find returns, as a fact, the clients that would be locked out. With an error, they are those of the other servers.

@@ -66,18 +66,10 @@ func (pr *Prober) ForClients(ctx context.Context, statuses []fourletter.Status) 
 // MovedSince returns the servers that another one lists with other addresses in its answer to the word conf.
 func MovedSince(conf string, asked inventory.Server, servers []inventory.Server) []string {
 	var out []string
-	for line := range strings.Lines(conf) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		id, err := strconv.ParseInt(strings.TrimPrefix(key, "server."), 10, 64)
-		if err != nil || !strings.HasPrefix(key, "server.") {
-			continue
-		}
-		listed, err := config.ParseServer(id, value)
-		at := slices.IndexFunc(servers, func(v inventory.Server) bool { return int64(v.ID) == id })
-		if err != nil || at < 0 || int(id) == asked.ID {
-			continue
-		}
-		if !slices.ContainsFunc(listed.Addresses, func(a config.Address) bool {
+	props, _ := config.ParseProperties([]byte(conf)) // other lines do not matter
+	for _, listed := range spec.MembersOf(props) {
+		at := slices.IndexFunc(servers, func(v inventory.Server) bool { return int64(v.ID) == listed.ID })
+		if at >= 0 && int(listed.ID) != asked.ID && !slices.ContainsFunc(listed.Addresses, func(a config.Address) bool {
 			return serverid.Address(a.Host, a.QuorumPort) == serverid.AddressOf(servers[at])
 		}) {
 			out = append(out, servers[at].Name)

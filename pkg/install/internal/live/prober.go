@@ -75,7 +75,7 @@ func (pr *Prober) WaitLeader(ctx context.Context, before []safety.Server, stoppe
 	ctx, cancel := context.WithTimeout(ctx, pr.Timeout)
 	defer cancel()
 	const what = "wait until another server leads"
-	pr.Events.Report(event.Event{Phase: event.PhaseStart, Kind: event.Begin, What: what})
+	end := pr.Events.Begin(ctx, event.PhaseStart, "", what)
 	leader := ""
 	err := pr.Until(ctx, func() bool {
 		_, statuses := pr.Statuses(ctx)
@@ -87,11 +87,9 @@ func (pr *Prober) WaitLeader(ctx context.Context, before []safety.Server, stoppe
 		}
 		return at >= 0
 	})
-	if err != nil {
-		pr.Events.ReportFailure(event.PhaseStart, "", what, err)
+	if end(leader+" leads", err) != nil {
 		return &problem.Problem{Op: what, Err: err, Do: "run the command again, or start " + stopped + " again: zkctl start --only " + stopped}
 	}
-	pr.Events.Report(event.Event{Phase: event.PhaseStart, Kind: event.Done, What: leader + " leads"})
 	return nil
 }
 
@@ -104,8 +102,7 @@ func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 	if len(pr.Hosts.Only) > 0 {
 		whole = "the chosen servers serve"
 	}
-	pr.Events.Report(event.Event{Phase: event.PhaseVerify, Kind: event.Begin, What: "wait until " + whole, Deadline: event.DeadlineOf(wait)})
-	last := ""
+	end, last := pr.Events.Begin(wait, event.PhaseVerify, "", "wait until "+whole), ""
 	err := pr.Until(wait, func() bool {
 		_, statuses := pr.Statuses(wait)
 		if wait.Err() != nil && ensemble.Members != nil {
@@ -118,18 +115,14 @@ func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 	seen, shut := pr.ForClients(ctx, ensemble.Statuses())
 	ensemble = fourletter.Evaluate(seen, pr.Hosts.Voters())
 	if err == nil && shut != nil {
-		pr.Events.ReportFailure(event.PhaseVerify, "", "wait until "+whole, shut)
-		return ensemble, &problem.Problem{Op: "verify the ensemble", Err: shut}
+		return ensemble, &problem.Problem{Op: "verify the ensemble", Err: end("", shut)}
 	}
 	if err != nil {
 		why := append(slices.Clone(ensemble.Reasons), pr.Complaints(ctx, ensemble)...)
 		err = &problem.Problem{Op: "verify the ensemble", Err: fmt.Errorf("%w: %s", err, strings.Join(why, "; ")),
 			Do: "see the servers' logs (" + pr.Hosts.LogFiles() + ")"}
-		pr.Events.ReportFailure(event.PhaseVerify, "", "wait until "+whole, err)
-		return ensemble, err
 	}
-	pr.Events.Report(event.Event{Phase: event.PhaseVerify, Kind: event.Done, What: whole})
-	return ensemble, nil
+	return ensemble, end(whole, err)
 }
 
 // Complaints implements [install.Session.Complaints].
@@ -197,8 +190,7 @@ func (pr *Prober) Status(ctx context.Context, v inventory.Server) fourletter.Sta
 // WaitServing waits until a server serves clients.
 func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) (fourletter.Status, error) {
 	var status fourletter.Status
-	what, last := "wait until "+v.Name+" serves", ""
-	pr.Events.Report(event.Event{Phase: event.PhaseStart, Host: v.Name, Kind: event.Begin, What: what, Deadline: event.DeadlineOf(ctx)})
+	end, last := pr.Events.Begin(ctx, event.PhaseStart, v.Name, "wait until "+v.Name+" serves"), ""
 	err := pr.Until(ctx, func() bool {
 		if now := pr.Status(ctx, v); ctx.Err() == nil { // keep the last complete status
 			status = now
@@ -208,11 +200,8 @@ func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) (fourlett
 	})
 	if err != nil {
 		err = fmt.Errorf("it does not serve (%s): %w", status.State, err)
-		pr.Events.ReportFailure(event.PhaseStart, v.Name, what, err)
-		return status, err
 	}
-	pr.Events.Report(event.Event{Phase: event.PhaseStart, Host: v.Name, Kind: event.Done, What: "serves as " + status.Role})
-	return status, nil
+	return status, end("serves as "+status.Role, err)
 }
 
 // UsesInvalidCertificate reports, as a fact, whether a running server says that a certificate in use is not valid.

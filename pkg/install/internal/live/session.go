@@ -127,12 +127,7 @@ func (pr *Prober) Client(ctx context.Context, creds spec.Credentials) (c *client
 			if err != nil {
 				return nil, v.Name, err
 			}
-			for _, sasl := range logins {
-				if c, err = pr.OpenAs(ctx, v, creds, sasl); !errors.Is(err, proto.ErrAuthFailed) {
-					break
-				}
-			}
-			if errors.Is(err, proto.ErrAuthFailed) {
+			if c, err = pr.OpenAs(ctx, v, creds, logins); errors.Is(err, proto.ErrAuthFailed) {
 				do := "check the credentials in the file given with --auth-file"
 				if creds.Scheme == "" && creds.SASL == nil {
 					do = "check auth.superUser and auth.login in the inventory; zkctl install gives the servers new passwords"
@@ -151,8 +146,8 @@ func (pr *Prober) Client(ctx context.Context, creds spec.Credentials) (c *client
 	return nil, "", &problem.Problem{Op: "connect to the ensemble as a client", Err: errors.Join(errs...), Do: "zkctl status -i shows which servers serve; their client ports must be reachable from here"}
 }
 
-// OpenAs opens a session with one server. sasl may be nil.
-func (pr *Prober) OpenAs(ctx context.Context, v inventory.Server, creds spec.Credentials, sasl *client.SASL) (*client.Client, error) {
+// OpenAs opens a session with one server. It tries the logins, which may be nil, until one is not refused.
+func (pr *Prober) OpenAs(ctx context.Context, v inventory.Server, creds spec.Credentials, logins []*client.SASL) (*client.Client, error) {
 	var conn net.Conn
 	conf, err := probe.ClientTLS(v)
 	switch {
@@ -167,7 +162,11 @@ func (pr *Prober) OpenAs(ctx context.Context, v inventory.Server, creds spec.Cre
 	if err != nil {
 		return nil, err
 	}
-	return LogIn(ctx, conn, v.ClientAddress, creds, sasl)
+	c, err := LogIn(ctx, conn, v.ClientAddress, creds, logins[0])
+	if errors.Is(err, proto.ErrAuthFailed) && len(logins) > 1 {
+		return pr.OpenAs(ctx, v, creds, logins[1:])
+	}
+	return c, err
 }
 
 // Logins returns the logins to try at a server, in their order. ACLs and the member list need the super user. The server

@@ -16,8 +16,8 @@ const diffContext = 3
 
 // edit is one line of a diff. Its op is ' ' for an unchanged line, '-' for a removed one and '+' for an added one.
 type edit struct {
-	Op   byte
-	Text string
+	op   byte
+	text string
 }
 
 // UnifiedDiff returns the difference between before and after in the format of diff -u, and the number of lines added
@@ -26,9 +26,9 @@ func UnifiedDiff(path, before, after string) (text string, added, removed int) {
 	if before == after {
 		return "", 0, 0
 	}
-	edits := DiffLines(spec.SplitLines(before), spec.SplitLines(after))
+	edits := diffLines(spec.SplitLines(before), spec.SplitLines(after))
 	for _, e := range edits {
-		switch e.Op {
+		switch e.op {
 		case '+':
 			added++
 		case '-':
@@ -55,21 +55,21 @@ func UnifiedDiff(path, before, after string) (text string, added, removed int) {
 func mask(edits []edit, path, before, after string) {
 	was, is := shownLines(path, before, after), shownLines(path, after, after)
 	for i, e := range edits {
-		if e.Op != '+' {
-			edits[i].Text, was = was[0], was[1:]
+		if e.op != '+' {
+			edits[i].text, was = was[0], was[1:]
 		}
-		if e.Op != '-' {
-			if edits[i].Text == e.Text {
-				edits[i].Text = is[0]
+		if e.op != '-' {
+			if edits[i].text == e.text {
+				edits[i].text = is[0]
 			}
 			is = is[1:]
 		}
 		// Lines that others may have written.
 		switch {
-		case e.Op == '-' && strings.HasSuffix(path, ".service"):
-			edits[i].Text = strings.TrimSpace(new(harmless.Filter).Unit(e.Text))
-		case e.Op == ' ' && strings.HasPrefix(path, CrontabOf):
-			edits[i].Text = strings.TrimSpace(new(harmless.Filter).Shell(e.Text))
+		case e.op == '-' && strings.HasSuffix(path, ".service"):
+			edits[i].text = strings.TrimSpace(new(harmless.Filter).Unit(e.text))
+		case e.op == ' ' && strings.HasPrefix(path, CrontabOf):
+			edits[i].text = strings.TrimSpace(new(harmless.Filter).Shell(e.text))
 		}
 	}
 }
@@ -99,9 +99,9 @@ func shownLines(path, text, own string) []string {
 	return lines
 }
 
-// DiffLines returns a shortest edit script. It computes the longest common subsequence in quadratic time, which is fine
+// diffLines returns a shortest edit script. It computes the longest common subsequence in quadratic time, which is fine
 // for files with tens of lines.
-func DiffLines(a, b []string) []edit {
+func diffLines(a, b []string) []edit {
 	longest := make([][]int, len(a)+1) // of a[i:] and b[j:]
 	for i := range longest {
 		longest[i] = make([]int, len(b)+1)
@@ -136,18 +136,18 @@ func DiffLines(a, b []string) []edit {
 // writeHunks writes the changes with their context.
 func writeHunks(b *strings.Builder, edits []edit) {
 	for start := 0; start < len(edits); {
-		if edits[start].Op == ' ' {
+		if edits[start].op == ' ' {
 			start++
 			continue
 		}
 		from, to := max(0, start-diffContext), hunkEnd(edits, start)
 		oldLine, newLine := 1, 1
 		for _, e := range edits[:from] {
-			oldLine, newLine = oldLine+spec.Count(e.Op != '+'), newLine+spec.Count(e.Op != '-')
+			oldLine, newLine = oldLine+spec.Count(e.op != '+'), newLine+spec.Count(e.op != '-')
 		}
 		oldCount, newCount := 0, 0
 		for _, e := range edits[from:to] {
-			oldCount, newCount = oldCount+spec.Count(e.Op != '+'), newCount+spec.Count(e.Op != '-')
+			oldCount, newCount = oldCount+spec.Count(e.op != '+'), newCount+spec.Count(e.op != '-')
 		}
 		if oldCount == 0 {
 			oldLine--
@@ -157,7 +157,7 @@ func writeHunks(b *strings.Builder, edits []edit) {
 		}
 		fmt.Fprintf(b, "@@ -%d,%d +%d,%d @@\n", oldLine, oldCount, newLine, newCount)
 		for _, e := range edits[from:to] {
-			fmt.Fprintf(b, "%c%s\n", e.Op, e.Text)
+			fmt.Fprintf(b, "%c%s\n", e.op, e.text)
 		}
 		start = to
 	}
@@ -168,7 +168,7 @@ func writeHunks(b *strings.Builder, edits []edit) {
 func hunkEnd(edits []edit, start int) int {
 	end := start + 1
 	for i := start + 1; i < len(edits) && i-end <= 2*diffContext; i++ {
-		if edits[i].Op != ' ' {
+		if edits[i].op != ' ' {
 			end = i + 1
 		}
 	}

@@ -1,8 +1,11 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 func TestUnifiedDiff(t *testing.T) {
@@ -37,4 +40,25 @@ func TestDiffOfForeignFiles(t *testing.T) {
 			t.Error(got)
 		}
 	}
+}
+
+func FuzzDiff(f *testing.F) {
+	f.Add("a\nb\n", "b\nc\n")
+	f.Fuzz(func(t *testing.T, before, after string) {
+		if len(before)+len(after) > 2000 {
+			return
+		}
+		var was, is []string
+		for _, e := range diffLines(spec.SplitLines(before), spec.SplitLines(after)) {
+			if e.op != '+' {
+				was = append(was, e.text)
+			}
+			if e.op != '-' {
+				is = append(is, e.text)
+			}
+		}
+		if !slices.Equal(was, spec.SplitLines(before)) || !slices.Equal(is, spec.SplitLines(after)) {
+			t.Errorf("the diff of %q and %q leads from %q to %q", before, after, was, is)
+		}
+	})
 }

@@ -155,9 +155,15 @@ func (p Plan) Stops() bool {
 
 // RestartsAny reports whether the first stage of the plan restarts a running server.
 func (p Plan) RestartsAny() bool {
-	return slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
-		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart })
-	})
+	return slices.ContainsFunc(p.Starts(), func(st Start) bool { return st.Restart })
+}
+
+// Starts returns the starts and the restarts of the first stage.
+func (p Plan) Starts() (all []Start) {
+	for _, h := range p.Hosts {
+		all = append(all, h.Starts...)
+	}
+	return all
 }
 
 // Empty reports whether there is nothing to do.
@@ -185,9 +191,7 @@ func (p Plan) Stages() [][]HostPlan {
 
 // Restarts reports whether the plan restarts a server.
 func (p Plan) Restarts(server string) bool {
-	return slices.ContainsFunc(p.Hosts, func(h HostPlan) bool {
-		return slices.ContainsFunc(h.Starts, func(st Start) bool { return st.Restart && st.Server == server })
-	})
+	return slices.ContainsFunc(p.Starts(), func(st Start) bool { return st.Restart && st.Server == server })
 }
 
 // Concerns reports whether the plan changes a server or the whole machine.

@@ -25,9 +25,10 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -42,12 +43,8 @@ type Snapshot struct {
 
 // Snapshotter makes one snapshot of a session's ensemble.
 type Snapshotter struct {
-	Events *event.Sender
-	Hosts  *gather.Fleet
-	State  *facts.Ensemble
-	Prober *live.Prober
-	Binary *spec.Binary
-	Dir    string // on this machine
+	plan.Inputs
+	Dir string // on this machine
 }
 
 // sourceRank returns a lower number for a better source, and -1 for a server that is none. Until the first write of an epoch,
@@ -122,17 +119,11 @@ func (src *Source) prepare(ctx context.Context, v inventory.Server) error {
 // complete now have only transactions that are committed now. Those of Apache ZooKeeper that are written later may have
 // more than their name says.
 func (src *Source) Begin(ctx context.Context) error {
-	user, group := src.Machine.Owner(src.Server)
-	if err := src.Machine.Run(ctx, "/bin/sh", "-c", sweepWork, "sh", src.Server.Paths.DataDir); err != nil {
+	err := action.All(action.Run(gather.Shell(sweepWork, src.Server.Paths.DataDir)...), action.MakeDir(src.Work, src.Machine.MetaFor(src.Server, 0o700)),
+		action.Write(path.Join(src.Work, "begun"), nil, transport.FileMeta{Mode: 0o644}))(ctx, src.Machine)
+	if err != nil {
 		return err
 	}
-	if err := src.Machine.Host.MkdirAll(ctx, src.Work, transport.FileMeta{Mode: 0o700, Owner: user, Group: group}); err != nil {
-		return err
-	}
-	if err := src.Machine.Host.WriteFile(ctx, path.Join(src.Work, "begun"), nil, transport.FileMeta{Mode: 0o644}); err != nil {
-		return err
-	}
-	var err error
 	src.Program, err = action.CopyProgramTo(ctx, src.Machine, src.Binary, src.Server, src.Work)
 	return err
 }
@@ -151,40 +142,29 @@ const createAttempts = 5
 // create creates the snapshot on the host.
 func (src *Source) create(ctx context.Context, zxid uint64) (out created, err error) {
 	what := fmt.Sprintf("make a snapshot of 0x%x", zxid)
-	src.Events.Report(event.Event{Phase: event.PhaseCopy, Host: src.Server.Name, Kind: event.Begin, What: what})
+	end := src.Events.Begin(ctx, event.PhaseCopy, src.Server.Name, what)
 	argv := append([]string{"nice", src.Program, "snapshot", "create", "--zxid", fmt.Sprintf("0x%x", zxid), "--to", src.Work,
 		"--before", path.Join(src.Work, "begun"), "--output", "json"}, datadir.Of(src.Server)...)
-	for attempt := range createAttempts {
-		if err := src.caughtUp(ctx, zxid); err != nil {
-			return out, err
+	var res transport.Result
+	attempts := 0
+	ended := probe.Until(ctx, 500*time.Millisecond, func() bool {
+		attempts++
+		if err = src.caughtUp(ctx, zxid); err == nil {
+			res, err = src.Machine.Host.Run(ctx, transport.Command{Argv: src.Machine.As(src.Server, argv), Dir: "/"})
 		}
-		var res transport.Result
-		res, err = src.Machine.Host.Run(ctx, transport.Command{Argv: src.Machine.As(src.Server, argv), Dir: "/"})
-		var exit *transport.ExitError
-		if errors.As(err, &exit) && exit.Code == 3 { // the end of the log is torn, because the server writes to it
+		exit, failed := errors.AsType[*transport.ExitError](err)
+		if failed && exit.Code == 3 { // the end of the log is torn, because the server writes to it
 			err = nil
 		}
-		if err == nil {
-			if err = json.Unmarshal(res.Stdout, &out); err == nil && path.Dir(out.File) == src.Work {
-				break
-			}
-			return out, &problem.Problem{Op: "make a snapshot on", On: src.Server.Name, Err: fmt.Errorf("unexpected output %.200q", res.Stdout)}
-		}
-		if !errors.As(err, &exit) {
-			return out, err
-		}
-		if attempt < createAttempts-1 {
-			wait(ctx, time.Duration(attempt+1)*200*time.Millisecond)
-		}
-	}
-	if err != nil {
-		return out, src.Machine.Zkctl(src.Server).Failed("make a snapshot on", err)
+		return err == nil || !failed || attempts == createAttempts
+	})
+	if out, err = src.parse(res, cmp.Or(ended, err)); err != nil {
+		return out, err
 	}
 	if out.Mismatches > 0 {
 		src.Events.Note(event.PhaseCopy, src.Server.Name, fmt.Sprintf("after %d transactions the digest of the data differed from the one in the log; zkctl txnlog verify on that host shows more", out.Mismatches))
 	}
-	src.Events.Report(event.Event{Phase: event.PhaseCopy, Host: src.Server.Name, Kind: event.Done, What: what})
-	return out, nil
+	return out, end(what, nil)
 }
 
 // caughtUp waits until the server has applied a transaction.
@@ -202,16 +182,6 @@ func (src *Source) caughtUp(ctx context.Context, zxid uint64) error {
 		return &problem.Problem{Op: "make a snapshot on", On: src.Server.Name, Err: fmt.Errorf("it is %s and has 0x%x, not 0x%x yet: %w", st.State, uint64(st.Zxid), zxid, err)}
 	}
 	return nil
-}
-
-// wait waits for a time, or until ctx ends.
-func wait(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }
 
 // readPart prints a part of a file: $3 MiB after the first $2 MiB.
@@ -294,23 +264,15 @@ func (b Snapshotter) copyMemory(ctx context.Context, m *gather.Machine, v invent
 	if err := m.Run(ctx, "mkdir", "-m", "700", src.Work); err != nil {
 		return snap, err
 	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
-		defer cancel()
-		err = errors.Join(err, m.Host.RemoveAll(ctx, src.Work))
-	}()
+	defer func() { err = errors.Join(err, action.Discard(ctx, m.Host, src.Work)) }()
 	snap = Snapshot{Server: v.Name, Time: b.Events.Now().UTC()}
 	cmd, err := b.Prober.CommandFor(ctx, m, src.Server, "snapshot", "create", "--to", src.Work, "--output", "json", "--from-memory")
 	if err != nil {
 		return snap, err
 	}
-	res, err := m.Host.Run(ctx, cmd)
+	made, err := src.parse(m.Host.Run(ctx, cmd))
 	if err != nil {
-		return snap, m.Zkctl(src.Server).Failed("make a snapshot on", err)
-	}
-	var made created
-	if err := json.Unmarshal(res.Stdout, &made); err != nil || path.Dir(made.File) != src.Work {
-		return snap, &problem.Problem{Op: "make a snapshot on", On: v.Name, Err: fmt.Errorf("unexpected output %.200q", res.Stdout)}
+		return snap, err
 	}
 	snap.File = filepath.Join(b.Dir, path.Base(made.File))
 	return snap, src.fetch(ctx, made, snap.File)
@@ -357,7 +319,7 @@ func (b Snapshotter) committed(ctx context.Context) (zxid uint64, err error) {
 
 // SourceOn returns a source whose server is not known yet.
 func (b Snapshotter) SourceOn(m *gather.Machine) Source {
-	return Source{Events: b.Events, prober: b.Prober, Binary: spec.ForArch(b.Binary, m.Facts.Arch), Machine: m}
+	return Source{Events: b.Events, prober: b.Prober, Binary: spec.ForArch(b.Opts.Binary, m.Facts.Arch), Machine: m}
 }
 
 // SnapshotFrom makes the snapshot from the files of one server.
@@ -366,11 +328,7 @@ func (b Snapshotter) SnapshotFrom(ctx context.Context, m *gather.Machine, v inve
 	if err := src.prepare(ctx, v); err != nil {
 		return snap, err
 	}
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
-		defer cancel()
-		err = errors.Join(err, m.Host.RemoveAll(ctx, src.Work))
-	}()
+	defer func() { err = errors.Join(err, action.Discard(ctx, m.Host, src.Work)) }()
 	if err := src.Begin(ctx); err != nil {
 		return snap, err
 	}
@@ -385,4 +343,12 @@ func (b Snapshotter) SnapshotFrom(ctx context.Context, m *gather.Machine, v inve
 	}
 	snap.File = filepath.Join(b.Dir, path.Base(made.File))
 	return snap, src.fetch(ctx, made, snap.File)
+}
+
+// parse returns the result of zkctl snapshot create.
+func (src *Source) parse(res transport.Result, err error) (out created, _ error) {
+	if err == nil && (json.Unmarshal(res.Stdout, &out) != nil || path.Dir(out.File) != src.Work) {
+		err = &problem.Problem{Op: "make a snapshot on", On: src.Server.Name, Err: fmt.Errorf("unexpected output %.200q", res.Stdout)}
+	}
+	return out, src.Machine.Zkctl(src.Server).Failed("make a snapshot on", err)
 }

@@ -218,3 +218,16 @@ func UsesPortOf(v inventory.Server, o hostrecord.Server) bool {
 	client, _ := v.ClientPort()
 	return slices.Contains(o.Ports, client)
 }
+
+// MembersOf returns the valid lines server.N of a configuration.
+func MembersOf(props []config.Property) (members []config.Server) {
+	for _, p := range props {
+		number, ok := strings.CutPrefix(strings.TrimSpace(p.Key), "server.")
+		if id, err := strconv.ParseInt(number, 10, 64); ok && err == nil {
+			if member, err := config.ParseServer(id, strings.TrimSpace(p.Value)); err == nil {
+				members = append(members, member)
+			}
+		}
+	}
+	return members
+}

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -14,7 +15,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/restore"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -29,14 +29,15 @@ type Backup struct {
 }
 
 // RestoreJob returns the operation that replaces the data by a backup, whose file has this size.
-func RestoreJob(fl *gather.Fleet, b Backup, size int64) ops.Job {
-	history, epoch := rand.Uint64()>>1+1, &action.SharedEpoch{Hosts: fl, Known: b.Epoch}
+func RestoreJob(in plan.Inputs, b Backup, size int64) ops.Job {
+	number, history := rand.Uint64()>>1+1, &action.NewHistory{Hosts: in.Hosts, Binary: in.Opts.Binary, Above: b.Epoch}
 	return ops.Job{Asks: []safety.Kind{safety.Restore}, Steps: []ops.Step{
-		{Name: spec.StepCopy, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { copyBackup(p, p.Machine.Installed(v), b, size) })},
+		{Name: spec.StepCopy, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { copyBackup(p, p.Machine.Installed(v), history, b, size) })},
 		{Name: spec.StepStop, Plan: ops.EachServer(setup.Stop)},
 		{Name: spec.StepRestore, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) {
-			st := target(p, v).Replace(history, epoch.Get)
-			p.Add(v.Name, st.What, action.Call(st.Apply)).Risk = event.RiskLoss
+			v = p.Machine.Installed(v)
+			what := fmt.Sprintf("restore the backup on %s; the present data move to %s", v.Name, path.Join(v.Paths.DataDir, "replaced-<time>"))
+			p.Add(v.Name, what, history.FromBackup(v, number)).Risk = event.RiskLoss
 		})},
 		{Name: spec.StepStart, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { // it is only shown, and planned again when the data are there
 			p.Add(v.Name, plan.Start{Server: v.Name}.What(), action.Here(func() error { return errors.New("a restore is carried out by Session.Restore") }))
@@ -46,7 +47,7 @@ func RestoreJob(fl *gather.Fleet, b Backup, size int64) ops.Job {
 
 // RecoveryJob returns the operation that makes the data of the source those of the ensemble. after is for the new members.
 func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mode) ops.Job {
-	epoch := &action.SharedEpoch{Hosts: fl}
+	history := &action.NewHistory{Hosts: fl, Binary: after.Opts.Binary}
 	on := func(isSource bool, do ops.ServerStep) func(*ops.Planner) {
 		return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
 			if isSource == (v.Name == source) {
@@ -56,32 +57,25 @@ func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mo
 	}
 	return ops.Job{Mode: how, Asks: []safety.Kind{safety.Stop}, Steps: []ops.Step{
 		{Name: spec.StepCopy, Plan: on(true, func(p *ops.Planner, v inventory.Server) {
-			p.Add(v.Name, "check that "+v.Name+" has this version of zkctl, or copy it", action.BringProgram(target(p, v)))
+			p.Add(v.Name, "check that "+v.Name+" has this version of zkctl, or copy it", history.Prepare(p.Machine.Installed(v)))
 		})},
 		{Name: spec.StepStop, Plan: ops.EachServer(setup.Stop)},
 		{Name: spec.StepNewHistory, Plan: on(true, func(p *ops.Planner, v inventory.Server) {
-			p.Add(v.Name, "start a new history with the data of "+v.Name, action.NewHistory(target(p, v), epoch)).Risk = event.RiskLoss
+			p.Add(v.Name, "start a new history with the data of "+v.Name, history.FromOwnData(p.Machine.Installed(v))).Risk = event.RiskLoss
 		})},
 		{Name: spec.StepSetAside, Plan: on(false, giveUpData)},
 		{Name: spec.StepMembers, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { newMembers(p, v, after) })},
 	}}
 }
 
-func target(p *ops.Planner, v inventory.Server) restore.Target {
-	return action.RestoreTarget(p.Machine, p.Machine.Executable(p.Opts), p.Machine.Installed(v))
-}
-
 // copyBackup plans the copy of the backup to the server's data directory.
-func copyBackup(p *ops.Planner, v inventory.Server, b Backup, size int64) {
+func copyBackup(p *ops.Planner, v inventory.Server, history *action.NewHistory, b Backup, size int64) {
 	if p.Machine.Read(v.ConfigFile()) == nil {
 		p.Refuse("restore", v, "it is not installed: "+v.ConfigFile()+" does not exist", "zkctl install with this inventory, then restore the backup")
 	}
 	p.Machine.NeedSpace(v, size+b.Bytes)
-	p.Out.Files = append(p.Out.Files, target(p, v).BackupFile())
-	st := target(p, v).Copy(restore.Backup{File: b.File, Size: size, SHA256: b.SHA256}, func(sent int64) {
-		p.Events.Report(event.Event{Phase: event.PhaseCopy, Host: v.Name, Kind: event.Progress, What: "copy the backup", Sent: sent, Size: size})
-	})
-	p.Add(v.Name, st.What, action.Call(st.Apply))
+	p.Out.Files = append(p.Out.Files, action.BackupCopy(v))
+	p.Add(v.Name, "copy the backup to "+v.Name, action.All(history.Prepare(v), action.CopyBackup(v, b.File, b.SHA256, size)))
 }
 
 // giveUpData plans that a server other than the source gives up whatever it has in version-2.
