@@ -142,18 +142,19 @@ func (e *engine) problem(cmd Command, err error, do string) error {
 	return &problem.Problem{Op: cmd.name() + " on", On: e.host, Err: err, Do: do}
 }
 
-// stop terminates the process group, and kills it if it does not end. It works even if ctx has ended.
+// stopScript terminates the process group $g, and kills it after killGrace. The kill of busybox does not know "--".
+const stopScript = `kill -TERM -$g || exit 0; n=0
+while kill -0 -$g && [ $n -lt 20 ]; do sleep 0.1 || sleep 1; n=$((n+1)); done; kill -KILL -$g; :`
+
+// stop runs stopScript. It works even if ctx has ended.
 func (e *engine) stop(ctx context.Context, group string) error {
 	if group == "" || group == "0" || group == "1" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithValue(context.WithoutCancel(ctx), stopping{}, true), killLimit)
 	defer cancel()
-	script := fmt.Sprintf(`kill -s TERM -- -%[1]s || exit 0; n=0; `+
-		`while kill -s 0 -- -%[1]s && [ $n -lt %[2]d ]; do sleep 0.1 || sleep 1; n=$((n+1)); done; kill -s KILL -- -%[1]s; :`,
-		group, int(killGrace/(100*time.Millisecond)))
 	r := e.newRunning()
-	cmd := shell("stop the command", script)
+	cmd := shell("stop the command", "g="+group+"; "+stopScript)
 	p, err := e.starter.start(ctx, e.script(cmd, r.mark), true)
 	if err != nil {
 		return err
@@ -214,7 +215,7 @@ func (c Command) name() string {
 
 // shell returns a command that runs a script. args are its $1, $2 and so on.
 func shell(op, script string, args ...string) Command {
-	return Command{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...), op: op, brief: true}
+	return Command{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...), op: op, Brief: true}
 }
 
 const searchPath = `PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin; export PATH; `
@@ -224,7 +225,7 @@ func (e *engine) script(cmd Command, mark string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `read -r a b c d g e </proc/$$/stat; printf '%%s %%s\n' %s "$g"; printf '%%s\n' %[1]s >&2; `, mark)
 	b.WriteString(`umask 022; ` + searchPath + `LC_ALL=C; LANG=C; export LC_ALL LANG; `)
-	script := b.String() + cmd.line()
+	script := b.String() + cmd.line("")
 	if e.sudo != nil {
 		// The option -p would replace the text of every question of PAM.
 		script = searchPath + `LC_ALL=C; SUDO_PROMPT=` + promptOf(mark) + `; export LC_ALL SUDO_PROMPT; printf %s ` + Quote(sudoBegins(mark)) +
@@ -233,8 +234,8 @@ func (e *engine) script(cmd Command, mark string) string {
 	return script
 }
 
-// line returns shell commands that replace the shell with the command.
-func (c Command) line() string {
+// line returns shell commands that replace the shell with the command. prefix precedes the program.
+func (c Command) line(prefix string) string {
 	var b strings.Builder
 	for _, k := range slices.Sorted(maps.Keys(c.Env)) {
 		fmt.Fprintf(&b, "%s=%s; export %[1]s; ", k, Quote(c.Env[k]))
@@ -242,7 +243,7 @@ func (c Command) line() string {
 	if c.Dir != "" {
 		fmt.Fprintf(&b, "cd -- %s || exit 1; ", Quote(c.Dir))
 	}
-	return b.String() + "exec " + QuoteAll(c.Argv...)
+	return b.String() + "exec " + prefix + QuoteAll(c.Argv...)
 }
 
 func newMark() string {

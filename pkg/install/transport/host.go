@@ -113,14 +113,13 @@ type Command struct {
 	Env   map[string]string // added to the host's environment; LC_ALL is C by default
 	Dir   string            // working directory; empty for the login directory
 	Reads bool              // the command changes nothing on the host, and leaves no process behind: see [Recall]
+	Brief bool              // it may change the host, but leaves no process behind and prints little, so it needs no SSH session of its own
 
 	// Stdout receives the output while the command runs, for output that is too large for the memory. Result.Stdout is
 	// empty then. If Stdout fails, the command is stopped. nil: the output is in Result.Stdout.
 	Stdout io.Writer
 
-	op    string // name for messages; empty for the first words of Argv
-	brief bool   // it leaves no process behind
-	input []byte // all of Stdin, if the kept shell can send it
+	op string // name for messages; empty for the first words of Argv
 }
 
 // A Result is the output and exit status of a command.

@@ -2,172 +2,254 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"sync"
+	"time"
 )
 
 // A command in its own SSH session takes three or four round trips, and starts a login shell and sudo. So commands that
-// only read, and the scripts for files, run in one shell that stays open. There they take one round trip. Other commands
-// keep their own session, because they may start a daemon.
+// leave no process behind are background jobs of one shell that stays open. There they take one round trip, and none
+// waits for another.
 
-// keptTrial succeeds if the shell is usable. printf must be built in, because its arguments can have secrets.
-const keptTrial = `dd ibs=1 obs=2 </dev/null && (PATH=/dev/null; printf '')`
+// keptStart starts the shell if it is usable. printf must be built in, because its arguments can have secrets. Descriptor 4
+// is a pipe with one line in it. The job that has taken the line may write its answer.
+const keptStart = `setsid dd ibs=1 obs=2 </dev/null && (PATH=/dev/null; printf '') && read -r p x </proc/self/stat && [ "$p" = $$ ] &&
+echo | (exec 4<>/proc/self/fd/0) || exit 47
+exec 5<&0; echo | /bin/sh -s 4<>/proc/self/fd/0 <&5 5<&- 2>/dev/null`
 
-// keptCommand takes a command line and a mark. It prints the output, the mark, the standard error, the exit status and
-// the mark again. dd sends all that at once: sshd holds a second packet back until the first is acknowledged. The shell
-// runs no part of a line that was cut off, because of the braces.
-const keptCommand = `{ { e=$({ %s; } 2>&1 >&3 3>&-; echo " $?"); printf '%[2]s:%%s%[2]s.' "$e"; } 3>&1 | dd ibs=32768 obs=65536 || exit; } </dev/null 2>/dev/null` + "\n"
+// exitUnusable is the exit status of keptStart on a host that lacks something.
+const exitUnusable = 47
 
-// keptInput limits the input of a command in the kept shell.
-const keptInput = 64 << 10
+// keptFunctions takes the shell's mark and the size of a buffer.
+//
+// job runs the command line $2 with the input $1. It prints the process id, the output, the mark, the standard error and
+// the exit status.
+//
+// answer passes that through the filter $2, and adds the job's number $1 and the mark. dd holds the answer back until it is
+// whole, so a command that hangs does not block the output. SIGURG stops the command; that signal does no harm if it comes
+// too early or too late. If an answer is lost, as when the host has no more processes, the shell ends.
+const keptFunctions = `trap wait EXIT
+lost() { [ /proc/$$/fd/4 -ef /proc/self/fd/4 ] && kill -s KILL $$; }
+job() {
+  e=$(printf %%b "$1" | (read -r p x </proc/self/stat; echo "$p"; eval "$2") 2>&1 >&3 3>&- 4>&-; echo " $?")
+  printf '%[1]s:%%s' "$e"
+} 3>&1
+answer() {
+  trap lost EXIT; read -r g; trap '(` + stopScript + `)' URG
+  (
+    trap lost EXIT
+    { echo; $2 <&3; printf ' %%s%[1]s.' "$1"; } | dd ibs=32768 obs=%[2]d |
+      (read -r x && read -r x <&4 && trap 'echo >&4' EXIT && cat) && trap - EXIT
+  ) &
+  exec 3<&- <&-; until wait; do :; done; trap - EXIT
+}
+`
 
-// errOwnSession means that a command has not run, and needs its own session.
+// keptCommand takes the arguments of job and answer. The shell runs no part of a line that was cut off, because of the
+// braces. jobs lets it forget those that have ended.
+const keptCommand = `{ job '%s' %s </dev/null | { exec 3<&0; answer %d '%s'; } & j%[3]d=$!; jobs >/dev/null; }` + "\n"
+
+// Commands with more input, and reads with more output, get their own session. They would delay the others.
+const (
+	keptInput  = 64 << 10
+	keptOutput = 512 << 10
+)
+
+// errOwnSession means that a command has changed nothing, and needs its own session.
 var errOwnSession = errors.New("the kept shell is not available")
 
-// A keeper opens the kept shell of an engine when it is needed, and lends it to one command at a time.
+// A keeper opens the kept shell of an engine when it is needed.
 type keeper struct {
 	crowded <-chan struct{} // closed if the host has no session to spare
-	idle    chan *keptShell // empty while a command runs, and after a failed trial; nil stands for a shell that is not open
+	shell   chan *keptShell // empty while it is opened; nil stands for a shell that is not open
 }
 
 func newKeeper(crowded <-chan struct{}) *keeper {
-	k := &keeper{crowded: crowded, idle: make(chan *keptShell, 1)}
-	k.idle <- nil
+	k := &keeper{crowded: crowded, shell: make(chan *keptShell, 1)}
+	k.shell <- nil
 	return k
 }
 
 // run runs a command in the kept shell, or returns errOwnSession.
 func (k *keeper) run(ctx context.Context, e *engine, cmd Command) (Result, error) {
-	if k == nil || !cmd.Reads && !cmd.brief || cmd.Stdin != nil && cmd.input == nil || cmd.Stdout != nil || isClosed(k.crowded) {
+	if k == nil || !cmd.Reads && !cmd.Brief || cmd.Stdout != nil || isClosed(k.crowded) {
+		return Result{}, errOwnSession
+	}
+	input, ok := shortText(cmd.Stdin)
+	if !ok {
 		return Result{}, errOwnSession
 	}
 	var s *keptShell
 	select {
-	case s = <-k.idle:
-	default:
-		return Result{}, errOwnSession
+	case s = <-k.shell:
+	case <-ctx.Done():
+		return Result{}, e.problem(cmd, context.Cause(ctx), "")
 	}
-	if s == nil || isClosed(s.gone) {
-		var err error
-		if s, err = k.open(ctx, e, cmd); err != nil {
-			k.idle <- nil
-			return Result{}, err
-		}
+	var err error
+	if s == nil || isClosed(s.gone) && s.status.code != exitUnusable {
+		s, err = k.open(ctx, e, cmd)
 	}
-	res, err := s.run(ctx, e, cmd)
-	switch {
-	case errors.Is(err, errOwnSession) && s.status.code == exitUnusable:
-	case err == nil || errors.As(err, new(*ExitError)):
-		k.idle <- s
-	default:
-		s.process.hangup()
-		k.idle <- nil
+	if k.shell <- s; err != nil {
+		return Result{}, err
 	}
-	return res, err
+	return s.run(ctx, e, cmd, input)
+}
+
+// shortText returns the rest of a reader without consuming it, if the kept shell can send it.
+func shortText(r io.Reader) (string, bool) {
+	memory, ok := r.(interface {
+		io.ReaderAt
+		Len() int
+		Size() int64
+	})
+	if !ok || memory.Len() > keptInput {
+		return "", r == nil
+	}
+	text := make([]byte, memory.Len())
+	n, _ := memory.ReadAt(text, memory.Size()-int64(len(text)))
+	return string(text), n == len(text) && bytes.IndexByte(text, 0) < 0 // not every printf prints a NUL
 }
 
 // open starts a shell. Its errors name the command that needs it.
 func (k *keeper) open(ctx context.Context, e *engine, first Command) (*keptShell, error) {
-	s := &keptShell{answered: make(chan []byte, 1)}
+	s := &keptShell{mark: newMark(), waiting: make(map[int]chan []byte)}
 	var err error
-	script := keptTrial + " || exit " + strconv.Itoa(exitUnusable) + "; exec /bin/sh -s"
-	if s.openShell, err = e.openShell(ctx, shell(first.name(), script), s.hear); err != nil {
+	if s.openShell, err = e.openShell(ctx, shell(first.name(), keptStart), s.hear); err != nil {
 		return nil, err
 	}
+	fmt.Fprintf(s.requests, keptFunctions, s.mark, 2*keptOutput) // if this fails, so does the first command
 	go func() {
 		select {
 		case <-k.crowded:
-			_ = s.requests.Close() // the shell ends after its current command
+			s.inUse.Lock()
+			defer s.inUse.Unlock()
+			_ = s.requests.Close()
 		case <-s.gone:
 		}
 	}()
 	return s, nil
 }
 
-// exitUnusable is the exit status of a shell that has failed keptTrial.
-const exitUnusable = 47
-
-// A keptShell runs one command after the other.
+// A keptShell runs many commands at the same time.
 type keptShell struct {
 	*openShell
-	answered chan []byte
+	mark  string
+	inUse sync.RWMutex // shared by the commands, which need the shell's input if they have to be stopped
+	heard []byte       // an incomplete answer
 
-	mu     sync.Mutex
-	end    []byte // the end of the current answer
-	answer []byte
+	mu      sync.Mutex
+	jobs    int                 // how many were started
+	waiting map[int]chan []byte // for the answers, by the number of the job
 }
 
-// hear collects the output of the shell.
+// hear passes the answers in the shell's output to their commands.
 func (s *keptShell) hear(b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answer = append(s.answer, b...)
-	if answer, whole := bytes.CutSuffix(s.answer, s.end); whole && s.end != nil {
-		s.answer, s.end = nil, nil
-		s.answered <- answer
+	s.heard = append(s.heard, b...)
+	for {
+		answer, rest, whole := bytes.Cut(s.heard, []byte(s.mark+"."))
+		if !whole {
+			return
+		}
+		s.heard = rest
+		if answer, job := cutNumber(answer); s.waiting[job] != nil {
+			s.waiting[job] <- answer
+			delete(s.waiting, job)
+		}
 	}
 }
 
-// run runs a command. If ctx ends first, it stops the command together with the shell.
-func (s *keptShell) run(ctx context.Context, e *engine, cmd Command) (Result, error) {
-	mark, line := newMark(), "("+cmd.line()+")"
-	if cmd.input != nil {
-		line = "printf %b '" + escape(string(cmd.input)) + "' 2>/dev/null | " + line
+// cutNumber cuts a space and a number off the end of b. It returns -1 if there is none.
+func cutNumber(b []byte) ([]byte, int) {
+	i := bytes.LastIndexByte(b, ' ')
+	if i < 0 {
+		return b, -1
+	}
+	return b[:i], number(string(b[i+1:]))
+}
+
+// run runs a command, and stops it if ctx ends first.
+func (s *keptShell) run(ctx context.Context, e *engine, cmd Command, input string) (Result, error) {
+	if !s.inUse.TryRLock() {
+		return Result{}, errOwnSession
+	}
+	defer s.inUse.RUnlock()
+	answered, unsent, filter := make(chan []byte, 1), make(chan bool, 1), "cat"
+	if cmd.Reads {
+		filter = "head -c " + strconv.Itoa(keptOutput)
 	}
 	s.mu.Lock()
-	s.end = []byte(mark + ".")
+	s.jobs++
+	job := s.jobs
+	s.waiting[job] = answered
 	s.mu.Unlock()
-	unsent := make(chan bool, 1)
 	go func() {
-		_, err := fmt.Fprintf(s.requests, keptCommand, line, mark)
+		_, err := fmt.Fprintf(s.requests, keptCommand, escape(input), Quote(cmd.line(inOwnGroup(cmd))), job, filter)
 		unsent <- err != nil
 	}()
 	select {
-	case answer := <-s.answered:
-		return e.outcome(cmd, answer, mark)
+	case answer := <-answered:
+		return e.outcome(cmd, answer, s.mark)
 	case <-ctx.Done():
-		return Result{}, e.stopped(cmd, context.Cause(ctx), e.stop(ctx, s.group))
+		return Result{}, e.stopped(cmd, context.Cause(ctx), s.stop(job, answered))
 	case <-s.gone:
 	}
-	if len(s.answered) > 0 {
-		return e.outcome(cmd, <-s.answered, mark)
+	if len(answered) > 0 {
+		return e.outcome(cmd, <-answered, s.mark)
 	}
 	if <-unsent || s.status.code == exitUnusable {
 		return Result{}, errOwnSession
 	}
-	why := s.status.err
-	if why == nil {
-		why = errors.New("its shell on the host was ended")
-	}
-	return Result{ExitCode: -1}, e.problem(cmd, why, runAgain)
+	return Result{ExitCode: -1}, e.problem(cmd, s.whyGone(), runAgain)
 }
 
-// outcome converts what keptCommand has printed to the result of Run.
+// inOwnGroup returns the words that give a command its own process group. A shell looks for the program, because setsid has
+// other messages if it is missing, and in older versions another exit status.
+func inOwnGroup(cmd Command) string {
+	if cmd.Argv[0] == "/bin/sh" {
+		return "setsid "
+	}
+	return `setsid /bin/sh -c 'exec "$@"' sh `
+}
+
+func (s *keptShell) whyGone() error {
+	return cmp.Or(s.status.err, errors.New("its shell on the host was ended"))
+}
+
+// stop signals a job until it has ended. It misses signals while it starts.
+func (s *keptShell) stop(job int, answered <-chan []byte) error {
+	const pause = 200 * time.Millisecond
+	for range killLimit / pause {
+		go fmt.Fprintf(s.requests, "{ kill -s URG $j%d; }\n", job)
+		select {
+		case <-answered:
+			return nil
+		case <-s.gone:
+			return s.whyGone()
+		case <-time.After(pause):
+		}
+	}
+	return errTimeout{killLimit}
+}
+
+// outcome converts what a job has printed to the result of Run.
 func (e *engine) outcome(cmd Command, answer []byte, mark string) (Result, error) {
+	if cmd.Reads && len(answer) >= keptOutput {
+		return Result{}, errOwnSession
+	}
 	stdout, rest, _ := bytes.Cut(answer, []byte(mark+":"))
-	i := bytes.LastIndexByte(rest, ' ')
-	code, err := strconv.Atoi(string(rest[i+1:]))
-	if i < 0 || err != nil {
+	stderr, code := cutNumber(rest)
+	if code < 0 {
 		return Result{ExitCode: -1}, e.problem(cmd, errors.New("it ended without an exit status"), runAgain)
 	}
-	res := Result{Stdout: append([]byte(nil), stdout...), Stderr: append([]byte(nil), rest[:i]...), ExitCode: code}
+	res := Result{Stdout: append([]byte(nil), stdout...), Stderr: append([]byte(nil), stderr...), ExitCode: code}
 	return res, e.exitError(cmd, res, "")
-}
-
-// withInput sets the input of a command, which has the given size. Short texts can be sent to the kept shell.
-func (c Command) withInput(r io.Reader, size int64) (Command, error) {
-	if c.Stdin = r; size > keptInput {
-		return c, nil
-	}
-	text, err := io.ReadAll(r)
-	if c.Stdin = bytes.NewReader(text); bytes.IndexByte(text, 0) < 0 { // not every printf prints a NUL
-		c.input = text
-	}
-	return c, err
 }
 
 func isClosed(c <-chan struct{}) bool {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -55,11 +56,15 @@ func TestReadsAndFilesShareOneSession(t *testing.T) {
 
 func TestKeptShellGivesTheSameResults(t *testing.T) {
 	hosts(t, func(t *testing.T, h Host) {
+		if res, err := h.Run(t.Context(), Command{Argv: []string{"no-such-program"}, Brief: true}); res.ExitCode != 127 || !bytes.Contains(res.Stderr, []byte("not found")) {
+			t.Errorf("a program that is missing: %v", err)
+		}
 		elsewhere := reading(`pwd; echo "$A"`)
 		elsewhere.Dir, elsewhere.Env = "/etc", map[string]string{"A": "b 'c'"}
 		for _, cmd := range []Command{
 			elsewhere, reading(`pwd; echo "$A|$LC_ALL"; umask`), reading(`cat`), reading(`printf 'a\0b'; printf '. 1\n\n' >&2; exit 7`),
 			reading(`printf %s "$1"`, "}) it's\n\xff\x81 $(x) %d"), reading(`head -c 300000 /dev/zero`), reading(`exit 47`),
+			reading(`head -c 3000000 /dev/zero`), reading(`ls /proc/self/fd`),
 		} {
 			got, gotErr := h.Run(t.Context(), cmd)
 			cmd.Reads = false
@@ -83,35 +88,36 @@ func TestHungRead(t *testing.T) {
 			done <- err
 		}()
 		pid := waitForPid(t, file)
-		if !strings.Contains(t.Name(), "one_session") {
-			_, err := h.Stat(ctx, file)
-			must(t, err)
-		}
+		_, err := h.Stat(ctx, file)
+		must(t, err)
 		cancel()
 		if err := <-done; !errors.Is(err, context.Canceled) || strings.Contains(err.Error(), "may still run") {
 			t.Errorf("Run = %v", err)
 		}
 		waitUntil(t, "the command is gone", func() bool { return !running1(pid) })
-		_, err := h.Stat(testContext(t), file)
+		_, err = h.Stat(testContext(t), file)
 		must(t, err)
 	})
 }
 
 func TestKeptShellIsKilled(t *testing.T) {
 	h, _ := withKeptShell(t)
-	if _, err := h.Run(t.Context(), reading(`kill -s KILL 0`)); err == nil || !strings.Contains(err.Error(), "zk1: its shell on the host was ended") {
+	current := func() *keptShell {
+		_, err := h.Stat(t.Context(), "/")
+		must(t, err)
+		k := h.(*machine).engine.keeper
+		s := <-k.shell
+		k.shell <- s
+		return s
+	}
+	if _, err := h.Run(t.Context(), reading(`kill -s KILL -- "-$1"`, current().group)); err == nil || !strings.Contains(err.Error(), "zk1: its shell on the host was ended") {
 		t.Errorf("killed during a command: %v", err)
 	}
-	_, err := h.Stat(t.Context(), "/")
-	must(t, err)
-
-	idle := h.(*machine).engine.keeper.idle
-	s := <-idle
+	s := current()
 	pid, err := strconv.Atoi(s.group)
 	must(t, err)
-	must(t, syscall.Kill(pid, syscall.SIGKILL))
+	must(t, syscall.Kill(-pid, syscall.SIGKILL))
 	<-s.gone
-	idle <- s
 	_, err = h.Stat(t.Context(), "/")
 	must(t, err)
 }
@@ -127,5 +133,54 @@ func TestHostWithoutWorkingDD(t *testing.T) {
 	}
 	if n := sessions.n.Load(); n != 4 {
 		t.Errorf("%d sessions, want one trial and three commands", n)
+	}
+}
+
+// No command ends before all have started. Their answers are larger than a pipe, and must not mix.
+func TestConcurrentCommandsShareOneSession(t *testing.T) {
+	h, sessions := withKeptShell(t)
+	dir := t.TempDir()
+	var all sync.WaitGroup
+	for i := range 20 {
+		all.Go(func() {
+			text := strings.Repeat(strconv.Itoa(i)+"'", 1000)
+			cmd := reading(`t=$(cat); : >"$1"; until set -- *; [ $# = 20 ]; do sleep 0.2; done; t=$t$t$t$t$t$t; printf %s "$t$t$t$t$t$t"`, strconv.Itoa(i))
+			cmd.Dir, cmd.Stdin, cmd.Reads, cmd.Brief = dir, strings.NewReader(text), i%2 == 0, i%2 == 1
+			if res, err := h.Run(testContext(t), cmd); err != nil || string(res.Stdout) != strings.Repeat(text, 36) {
+				t.Errorf("command %d: %d bytes, %v", i, len(res.Stdout), err)
+			}
+		})
+	}
+	all.Wait()
+	if n := sessions.n.Load(); n != 1 {
+		t.Errorf("%d sessions, want 1", n)
+	}
+}
+
+func TestStoppingOneCommandSparesOthers(t *testing.T) {
+	h, sessions := withKeptShell(t)
+	start := func(ctx context.Context, script string) (int, <-chan error) {
+		file, done := filepath.Join(t.TempDir(), "pid"), make(chan error, 1)
+		go func() {
+			_, err := h.Run(ctx, reading(script+`; echo $$ >"$1.tmp"; mv "$1.tmp" "$1"; while [ -e "$1" ]; do sleep 0.2; done`, file))
+			done <- err
+		}()
+		return waitForPid(t, file), done
+	}
+	ctx, cancel := context.WithCancel(testContext(t))
+	defer cancel()
+	stubborn, stopped := start(ctx, `trap "" TERM; head -c 200000 /dev/zero`)
+	other, ended := start(testContext(t), `trap "exit 0" USR1`)
+	_, err := h.Stat(ctx, "/")
+	must(t, err)
+	cancel()
+	if err := <-stopped; !errors.Is(err, context.Canceled) {
+		t.Errorf("Run = %v", err)
+	}
+	waitUntil(t, "the command is gone", func() bool { return !running1(stubborn) })
+	must(t, syscall.Kill(other, syscall.SIGUSR1))
+	must(t, <-ended)
+	if n := sessions.n.Load(); n != 1 {
+		t.Errorf("%d sessions, want 1", n)
 	}
 }

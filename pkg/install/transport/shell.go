@@ -59,7 +59,9 @@ var errNoUpload = errors.New("not sent by sftp")
 const exitChecksum = 46
 
 func (s *shellStore) do(ctx context.Context, op, path, script string, args ...string) ([]byte, error) {
-	return s.run(ctx, op, path, shell(op+" "+path, script, args...))
+	cmd := shell(op+" "+path, script, args...)
+	cmd.Reads = op == "read"
+	return s.run(ctx, op, path, cmd)
 }
 
 func (s *shellStore) run(ctx context.Context, op, path string, cmd Command) ([]byte, error) {
@@ -248,13 +250,17 @@ func (s *shellStore) put(ctx context.Context, f newFile) error {
 		}
 	}
 	cmd := shell("write "+f.path, putScript, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how, f.salt)
-	var err error
 	if how == "stdin" {
-		cmd, err = cmd.withInput(f.open(), f.size)
+		cmd.Stdin = f.open()
 	}
-	if err == nil {
-		_, err = s.run(ctx, "write", f.path, cmd)
+	if f.size <= keptInput {
+		text, err := io.ReadAll(f.open())
+		if err != nil {
+			return err
+		}
+		cmd.Stdin = bytes.NewReader(text)
 	}
+	_, err := s.run(ctx, "write", f.path, cmd)
 	return err
 }
 
