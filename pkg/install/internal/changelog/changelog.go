@@ -127,7 +127,7 @@ func Append(ctx context.Context, h driver.Host, v inventory.Server, text []byte,
 	}
 	argv := []string{"/bin/sh", "-c", Script, "sh", dir, missing, appendScript, size}
 	argv = append(argv, h.As(v, []string{"/bin/sh", "-c", appendScript, "sh", dir, size})...)
-	_, err := h.Conn.Run(ctx, transport.Command{Argv: argv, Stdin: bytes.NewReader(text), Dir: "/"})
+	_, err := h.Conn.Run(ctx, transport.Command{Argv: argv, Stdin: bytes.NewReader(text), Dir: "/", Brief: true})
 	return err
 }
 
