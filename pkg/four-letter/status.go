@@ -133,7 +133,7 @@ func StatusFrom(address string, ask func(word string) ([]byte, error)) Status {
 	if s.State == Unreachable {
 		return s
 	}
-	if envi, err := from.envi(); err != nil {
+	if envi, err := parsed(from, Envi, ParseEnvi); err != nil {
 		s.EnviErr = err
 	} else {
 		s.takeEnvi(envi)
@@ -147,13 +147,17 @@ type asker struct {
 	ask     func(word string) ([]byte, error)
 }
 
-func (a asker) envi() (EnviAnswer, error) {
-	answer, err := a.ask(Envi)
+// parsed returns the answer to a word.
+func parsed[A SrvrAnswer | StatAnswer | MntrAnswer | EnviAnswer](a asker, word string, parse func([]byte) (A, error)) (answer A, err error) {
+	text, err := a.ask(word)
 	if err != nil {
-		return EnviAnswer{}, err
+		return answer, err
 	}
-	parsed, err := ParseEnvi(answer)
-	return parsed, asAskError(Envi, a.address, err)
+	if err := refusal(string(text)); err != nil {
+		return answer, &AskError{word, a.address, err, Client{}.advice(word, a.address, err)}
+	}
+	answer, err = parse(text)
+	return answer, asAskError(word, a.address, err)
 }
 
 // takeEnvi replaces the conditions, of which mntr has only the codes.
@@ -225,7 +229,7 @@ func (a asker) figuresOnce() Status {
 	}
 	s.State = Serving
 	s.takeSrvr(srvr)
-	mntr, err := a.mntr()
+	mntr, err := parsed(a, Mntr, ParseMntr)
 	if err != nil {
 		s.MntrErr = err
 		return s
@@ -235,32 +239,13 @@ func (a asker) figuresOnce() Status {
 }
 
 func (a asker) srvrOrStat() (SrvrAnswer, error) {
-	answer, err := a.ask(Srvr)
-	if err == nil {
-		parsed, err := ParseSrvr(answer)
-		return parsed, asAskError(Srvr, a.address, err)
-	}
-	if !errors.Is(err, ErrNotWhitelisted) {
-		return SrvrAnswer{}, err
-	}
-	answer, statErr := a.ask(Stat)
-	if statErr != nil {
-		if errors.Is(statErr, ErrNotWhitelisted) {
-			return SrvrAnswer{}, err
+	srvr, err := parsed(a, Srvr, ParseSrvr)
+	if errors.Is(err, ErrNotWhitelisted) {
+		if stat, err := parsed(a, Stat, ParseStat); !errors.Is(err, ErrNotWhitelisted) {
+			return stat.SrvrAnswer, err
 		}
-		return SrvrAnswer{}, statErr
 	}
-	parsed, err := ParseStat(answer)
-	return parsed.SrvrAnswer, asAskError(Stat, a.address, err)
-}
-
-func (a asker) mntr() (MntrAnswer, error) {
-	answer, err := a.ask(Mntr)
-	if err != nil {
-		return MntrAnswer{}, err
-	}
-	parsed, err := ParseMntr(answer)
-	return parsed, asAskError(Mntr, a.address, err)
+	return srvr, err
 }
 
 func asAskError(word, address string, err error) error {

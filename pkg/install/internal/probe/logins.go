@@ -66,16 +66,25 @@ func ask[A any](ctx context.Context, m *Host, v inventory.Server, word string, p
 	if err != nil {
 		return none, err
 	}
+	text, err := exchange(ctx, conn, word)
+	if err != nil {
+		return none, err
+	}
+	return parse(text)
+}
+
+// exchange sends a word, reads the answer, and closes the connection.
+func exchange(ctx context.Context, conn net.Conn, word string) ([]byte, error) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	if _, err := io.WriteString(conn, word); err != nil {
-		return none, err
+		return nil, err
 	}
 	text, err := io.ReadAll(io.LimitReader(conn, limit.Answer))
 	if err != nil && len(text) > 0 || ctx.Err() != nil { // a server that does not know the word may reset the connection
-		return none, errors.Join(context.Cause(ctx), err)
+		return nil, errors.Join(context.Cause(ctx), err)
 	}
-	return parse(text)
+	return text, nil
 }
 
 // Logins returns the clients of a server. If it runs a release that does not tell their logins, they have none.

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -46,8 +45,8 @@ func Status(ctx context.Context, m *Host, v inventory.Server) fourletter.Status 
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	if inside, err := m.statusFromHost(ctx, v); err == nil && inside.State != fourletter.Unreachable {
-		inside.Address = status.Address
+	inside := fourletter.StatusFrom(status.Address, func(word string) ([]byte, error) { return m.askOnHost(ctx, v, word) })
+	if inside.State != fourletter.Unreachable {
 		return inside
 	}
 	return status
@@ -58,8 +57,7 @@ func (m *Host) StatusByConfig(ctx context.Context, program, config, address stri
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	return fourletter.StatusFrom(address, func(word string) ([]byte, error) {
-		res, err := m.Conn.Run(ctx, transport.Command{Argv: []string{program, "4lw", "--config", config, word}, Reads: true})
-		return res.Stdout, err
+		return m.askWith(ctx, []string{program, "4lw", "--config", config, word})
 	})
 }
 
@@ -71,71 +69,48 @@ func Ask(ctx context.Context, timeout time.Duration, v inventory.Server, address
 	if err != nil {
 		return fourletter.Unasked(address, err)
 	}
-	return fourletter.Client{TLS: conf}.Status(ctx, address)
+	address = fourletter.WithPort(address)
+	return statusFrom(address, func(word string) ([]byte, error) { return fourletter.Client{TLS: conf}.Ask(ctx, address, word) })
 }
 
-// statusFromHost asks a server on its own machine with `zkctl 4lw`. This works if the network permits only SSH. It
-// opens a listener on the loopback interface that forwards each request to that command.
-func (m *Host) statusFromHost(ctx context.Context, v inventory.Server) (fourletter.Status, error) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return fourletter.Status{}, err
+// headStart is how long the other words wait for the answer to srvr, which would count their connections as clients.
+const headStart = 30 * time.Millisecond
+
+// statusFrom is [fourletter.StatusFrom], but the words for a distant server are on their way at the same time.
+func statusFrom(address string, ask func(word string) ([]byte, error)) fourletter.Status {
+	early := make(map[string]func() ([]byte, error))
+	for _, word := range []string{fourletter.Mntr, fourletter.Envi} {
+		answer := sync.OnceValues(func() ([]byte, error) { return ask(word) })
+		defer time.AfterFunc(headStart, func() { _, _ = answer() }).Stop()
+		early[word] = answer
 	}
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for {
-			conn, err := lis.Accept()
-			if err != nil {
-				return
-			}
-			wg.Go(func() { m.answer(ctx, v, conn) })
+	return fourletter.StatusFrom(address, func(word string) ([]byte, error) {
+		if answer := early[word]; answer != nil {
+			delete(early, word) // a repeated word needs a new answer
+			return answer()
 		}
+		return ask(word)
 	})
-	status := fourletter.Client{}.Status(ctx, lis.Addr().String())
-	err = lis.Close()
-	wg.Wait()
-	return status, err
 }
 
-// answer reads a four-letter word from conn, sends it to the server on its machine, and writes the answer to conn.
-func (m *Host) answer(ctx context.Context, v inventory.Server, conn net.Conn) {
-	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	defer stop()
-	word := make([]byte, 4)
-	if n, err := conn.Read(word); err != nil || n != len(word) {
-		return
+// askOnHost asks a server on its own machine. This works if the network permits only SSH.
+func (m *Host) askOnHost(ctx context.Context, v inventory.Server, word string) ([]byte, error) {
+	if _, secure := v.ClientPort(); v.IsApache() && !secure && m.Connect != nil { // the host may have no zkctl
+		if conn, err := m.Connect(ctx, LocalEndpoint(v)); err == nil {
+			return exchange(ctx, conn, word)
+		}
 	}
-	if _, secure := v.ClientPort(); v.IsApache() && !secure && m.forward(ctx, LocalEndpoint(v), word, conn) { // the host may have no zkctl
-		return
-	}
-	res, err := m.Conn.Run(ctx, transport.Command{Argv: Command(v, string(word)), Reads: true})
+	return m.askWith(ctx, Command(v, word))
+}
+
+// askWith returns the answer that a command `zkctl 4lw` gets.
+func (m *Host) askWith(ctx context.Context, argv []string) ([]byte, error) {
+	res, err := m.Conn.Run(ctx, transport.Command{Argv: argv, Reads: true})
 	var exit *transport.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		return
+	if errors.As(err, &exit) && bytes.Contains(exit.Stderr, []byte(fourletter.ErrNotServing.Error())) { // it prints this answer as an error
+		return []byte(fourletter.NotServingAnswer), nil
 	}
-	if exit != nil && bytes.Contains(exit.Stderr, []byte(fourletter.ErrNotServing.Error())) { // zkctl 4lw prints this answer as an error
-		res.Stdout = []byte(fourletter.NotServingAnswer)
-	}
-	_, _ = conn.Write(res.Stdout) // if this fails, the client gets an incomplete answer and reports that
-}
-
-// forward sends a word from the machine to an address, and copies the answer to w. It reports whether it could connect.
-func (m *Host) forward(ctx context.Context, address string, word []byte, w io.Writer) bool {
-	if m.Connect == nil {
-		return false
-	}
-	server, err := m.Connect(ctx, address)
-	if err != nil {
-		return false
-	}
-	hangUp := func() { _ = server.Close() }
-	defer hangUp()
-	defer context.AfterFunc(ctx, hangUp)()
-	if _, err := server.Write(word); err == nil {
-		_, _ = io.Copy(w, server) // the client reports an incomplete answer
-	}
-	return true
+	return res.Stdout, err
 }
 
 // Until calls is at every interval until it returns true or ctx ends.
