@@ -49,26 +49,25 @@ func (r *Roll) endsQuorum(st *Step) bool {
 	return !same && stay < len(former)/2+1
 }
 
-// standsAlone reports whether a server runs standalone. The others cannot serve before it restarts as a member. Its zoo.cfg
-// may have them already, if an earlier run was interrupted.
-func (r *Roll) standsAlone(ctx context.Context, server string) bool {
-	servers, statuses := r.Servers, r.Ensemble.Statuses(ctx)
-	at := slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Name == server })
-	return at >= 0 && statuses[at].Role == fourletter.ModeStandalone
-}
-
 // waitQuorumWithout waits until the participants other than the given one are a quorum and serve. If the leader still uses
 // the former member list, they must be a quorum of that one, too. It does not wait in ensembles of one or two servers, where
-// that is impossible.
-func (r *Roll) waitQuorumWithout(ctx context.Context, server string) error {
-	if len(r.Base) <= 2 && len(r.leaderVoters("")) <= 2 || r.MayInterrupt || r.standsAlone(ctx, server) {
+// that is impossible. statuses must be from this moment.
+func (r *Roll) waitQuorumWithout(ctx context.Context, server string, statuses []fourletter.Status) error {
+	// The others cannot serve before a standalone server restarts as a member. Its zoo.cfg may have them already, if an earlier
+	// run was interrupted.
+	alone := r.statusOf(server, statuses).Role == fourletter.ModeStandalone
+	if len(r.Base) <= 2 && len(r.leaderVoters("")) <= 2 || r.MayInterrupt || alone {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	quorum, serving := 0, 0
 	err := r.Ensemble.Wait(ctx, server, "wait for a quorum of the others before the restart", func() (string, bool) {
-		serving, quorum = r.others(server, r.Servers, r.Ensemble.Statuses(ctx))
+		if statuses == nil {
+			statuses = r.Ensemble.Statuses(ctx)
+		}
+		serving, quorum = r.others(server, r.Servers, statuses)
+		statuses = nil
 		return fmt.Sprintf("%d of %d serve", serving, quorum), serving >= quorum
 	})
 	if err != nil {

@@ -6,6 +6,7 @@ package roll
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -17,6 +18,9 @@ import (
 
 // joinPatience limits how long servers that were just started may take to join before running ones are restarted.
 const joinPatience = 20 * time.Second
+
+// clientPatience limits the wait for clients after a restart. Apache's client pauses up to 2 s before it connects again.
+const clientPatience = 3 * time.Second
 
 // A Roll has the facts that all steps share.
 type Roll struct {
@@ -165,24 +169,51 @@ func (r *Roll) Restart(ctx context.Context, restarts []*Step) {
 	wasUp := slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving })
 	for len(restarts) > 0 {
 		r.pending = slices.Clone(restarts)
-		next := r.next(ctx, restarts)
+		next := r.next(restarts, statuses)
 		st := restarts[next]
 		restarts = slices.Delete(restarts, next, next+1)
-		err := r.restart(ctx, st, wasUp)
-		if st.Done(err); err != nil {
+		err := r.restart(ctx, st, wasUp, statuses)
+		if st.Done(err); err != nil || len(restarts) == 0 {
 			return
 		}
+		statuses = r.waitForClients(ctx, st.Server.Name, statuses)
 	}
 }
 
+// waitForClients gives the clients that the restart of a server has disconnected some time to connect again, to any server.
+// It takes the statuses from before the restart, and returns the present ones.
+func (r *Roll) waitForClients(ctx context.Context, server string, before []fourletter.Status) []fourletter.Status {
+	now, own := r.Ensemble.Statuses(ctx), r.statusOf(server, before)
+	if clients(now...) >= clients(before...) || clients(own) == 0 && own.Role != fourletter.ModeLeader {
+		return now
+	}
+	wait, cancel := context.WithTimeout(ctx, min(clientPatience, r.Timeout))
+	defer cancel()
+	_ = r.Ensemble.Wait(wait, server, "wait for the clients to reconnect", func() (string, bool) { // some may have ended
+		now = r.Ensemble.Statuses(ctx)
+		return fmt.Sprintf("%d of %d are connected", clients(now...), clients(before...)), clients(now...) >= clients(before...)
+	})
+	return now
+}
+
+// clients returns the number of connections, without those that have asked for the statuses.
+func clients(statuses ...fourletter.Status) (n int64) {
+	for _, st := range statuses {
+		n += max(st.Connections-1, 0)
+	}
+	return n
+}
+
+func (r *Roll) statusOf(server string, statuses []fourletter.Status) fourletter.Status {
+	return statuses[slices.IndexFunc(r.Servers, func(v inventory.Server) bool { return v.Name == server })]
+}
+
 // next returns the index of the server to restart next: see [Roll.Restart] for the order.
-func (r *Roll) next(ctx context.Context, restarts []*Step) int {
-	servers, statuses := r.Servers, r.Ensemble.Statuses(ctx)
+func (r *Roll) next(restarts []*Step, statuses []fourletter.Status) int {
 	best, lowest := 0, 6
 	for i, st := range restarts {
-		at := slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Name == st.Server.Name })
 		cost := 2
-		switch status := statuses[at]; {
+		switch status := r.statusOf(st.Server.Name, statuses); {
 		case status.State != fourletter.Serving || r.Readdressed[st.Server.Name] || tlsplan.HasInvalidCertificate(status):
 			cost = 0
 		case status.Role == fourletter.ModeObserver:

@@ -121,3 +121,57 @@ func TestRestart(t *testing.T) {
 		}
 	}
 }
+
+// crowd is a world with clients on zk2. When that has restarted, one of them connects to zk1 with each poll, if they return.
+type crowd struct {
+	*world
+	clients, back int64
+	returns       bool
+}
+
+func (c *crowd) Statuses(ctx context.Context) []fourletter.Status {
+	all := c.world.Statuses(ctx)
+	all[0].Connections, all[1].Connections, all[2].Connections = 1+c.back, 1, 1
+	if len(c.did) == 0 {
+		all[1].Connections += c.clients
+	} else if c.returns && c.back < c.clients {
+		c.back++
+	}
+	c.did = append(c.did, "poll")
+	return all
+}
+
+// Wait gives up after five polls.
+func (c *crowd) Wait(ctx context.Context, server, what string, is func() (string, bool)) (err error) {
+	for range 5 {
+		if err = c.world.Wait(ctx, server, what, is); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+func TestRestartWaitsForClients(t *testing.T) {
+	for name, tc := range map[string]struct {
+		crowd
+		polls int
+	}{
+		"no clients":      {crowd{}, 1},
+		"they return":     {crowd{clients: 3, returns: true}, 4},
+		"they have ended": {crowd{clients: 3}, 6},
+	} {
+		w := &world{down: make(map[string]bool)}
+		tc.world = w
+		var steps []*Step
+		for i, server := range []string{"zk1", "zk2", "zk3"} {
+			v, f := inventory.Server{Name: server, ID: i + 1, Role: inventory.Participant}, fake{w: w, server: server, kind: "it"}
+			w.servers = append(w.servers, v)
+			steps = append(steps, &Step{Server: v, Restart: true, Progress: new(Progress), From: f, To: f, Change: f, Done: func(error) {}})
+		}
+		(&Roll{Ensemble: &tc.crowd, Servers: w.servers, Base: w.servers, Timeout: time.Minute}).Restart(t.Context(), steps)
+		got, want := strings.Join(w.did, ", "), "start it zk2, "+strings.Repeat("poll, ", tc.polls)+"write zk3"
+		if !strings.Contains(got, want) || !strings.HasSuffix(got, "start it zk1") {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
+		}
+	}
+}

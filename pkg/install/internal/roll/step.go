@@ -78,14 +78,14 @@ func (r *Roll) start(ctx context.Context, st *Step) error {
 	if err != nil || !st.NewConfig && st.Installed {
 		return err
 	}
-	return r.admitsClients(ctx, "start", st)
+	return r.admitsClients(ctx, "start", st, r.Ensemble.Status(ctx, st.Server).State)
 }
 
 // restart restarts one server and waits until it serves again. If the ensemble served before, the others must have a
 // quorum first, so that never two servers of a quorum are down.
-func (r *Roll) restart(ctx context.Context, st *Step, wasUp bool) error {
+func (r *Roll) restart(ctx context.Context, st *Step, wasUp bool, statuses []fourletter.Status) error {
 	if wasUp && (st.Server.Role == inventory.Participant || st.Demoted != nil) {
-		if err := r.waitQuorumWithout(ctx, st.Server.Name); err != nil {
+		if err := r.waitQuorumWithout(ctx, st.Server.Name, statuses); err != nil {
 			return err
 		}
 	}
@@ -102,7 +102,9 @@ func (r *Roll) restart(ctx context.Context, st *Step, wasUp bool) error {
 		})
 	}
 	if err == nil && forClients {
-		err = r.admitsClients(ctx, "restart", st)
+		state := r.Ensemble.Status(ctx, v).State
+		err = r.admitsClients(ctx, "restart", st, state)
+		forClients = state != fourletter.Serving // its ports may change until then
 	}
 	if err == nil && wasUp && !r.Readdressed[st.Server.Name] && !r.endsQuorum(st) {
 		err = r.servesAgain(ctx, st, forClients)
@@ -149,8 +151,8 @@ func (r *Roll) launch(ctx context.Context, st *Step) error {
 }
 
 // admitsClients returns an error if a server answers on its host, but clients cannot connect to it.
-func (r *Roll) admitsClients(ctx context.Context, op string, st *Step) error {
-	if r.Ensemble.Status(ctx, st.Server).State == fourletter.Unreachable {
+func (r *Roll) admitsClients(ctx context.Context, op string, st *Step, state fourletter.State) error {
+	if state == fourletter.Unreachable {
 		return nil // it has not opened its ports yet; Verify checks it later
 	}
 	if err := r.Ensemble.CheckClients(ctx, st.Server); err != nil {
@@ -170,7 +172,7 @@ func (r *Roll) servesAgain(ctx context.Context, st *Step, forClients bool) error
 	if !forClients {
 		return nil
 	}
-	return r.admitsClients(ctx, "restart", st)
+	return r.admitsClients(ctx, "restart", st, fourletter.Serving)
 }
 
 // failed handles a turn that ended with cause: it puts the server back, if the turn has changed it. It returns the error
