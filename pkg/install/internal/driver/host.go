@@ -15,9 +15,9 @@ type Host struct {
 	Facts transport.Facts
 }
 
-// Run runs a command on the machine as the login user, or as root if the inventory says so.
+// Run runs a command on the machine as the login user, or as root if the inventory says so. It must leave no process behind.
 func (h Host) Run(ctx context.Context, argv ...string) error {
-	_, err := h.Conn.Run(ctx, transport.Command{Argv: argv})
+	_, err := h.Conn.Run(ctx, transport.Command{Argv: argv, Brief: true})
 	return err
 }
 

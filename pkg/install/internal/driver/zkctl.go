@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -48,8 +50,15 @@ n=0; while runs "$1"; do n=$((n+1)); [ $n -ne 300 ] || kill -9 "$1"; sleep 0.1 2
 // Process implements [Driver]. A process counts only if it was started with this server's zoo.cfg.
 func (z Zkctl) Process(ctx context.Context) (Process, error) {
 	h, v := z.Host, z.Server
+	var unit string
+	var unitErr error
+	var asked sync.WaitGroup
+	if h.Systemd(v) && h.Facts.Systemd { // --value needs systemd 230
+		asked.Go(func() { unit, unitErr = h.Output(ctx, "systemctl", "show", "-p", "MainPID", v.Service.Name+".service") })
+	}
 	out, err := h.Output(ctx, "/bin/sh", "-c", StateScript, "sh", path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())
-	if err != nil {
+	asked.Wait()
+	if err := cmp.Or(err, unitErr); err != nil {
 		return Process{}, err
 	}
 	lost := !strings.HasPrefix(out, "pid file\n")
@@ -58,14 +67,7 @@ func (z Zkctl) Process(ctx context.Context) (Process, error) {
 		rest, _, _ = strings.Cut(rest, "\nprocess ")
 		st.Argv = strings.Split(rest, "\n")
 	}
-	if !h.Systemd(v) || !h.Facts.Systemd {
-		return st, nil
-	}
-	out, err = h.Output(ctx, "systemctl", "show", "-p", "MainPID", v.Service.Name+".service") // --value needs systemd 230
-	if err != nil {
-		return Process{}, err
-	}
-	if pid, err := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(out), "MainPID=")); err == nil && pid > 0 {
+	if pid, err := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(unit), "MainPID=")); err == nil && pid > 0 {
 		return Process{PID: pid, Managed: true, Lost: lost}, nil
 	}
 	return st, nil
@@ -174,7 +176,7 @@ func (z Zkctl) StartedEdited(ctx context.Context) (bool, error) {
 // Command runs a `zkctl server` command on the host as the server's account.
 func (z Zkctl) Command(ctx context.Context, verb string, args ...string) error {
 	argv := append([]string{z.Server.Paths.Binary, "server", verb, "--config", z.Server.ConfigFile()}, args...)
-	_, err := z.Host.Conn.Run(ctx, transport.Command{Argv: z.Host.As(z.Server, argv), Dir: "/", Env: map[string]string{PartOfRun: "1"}})
+	_, err := z.Host.Conn.Run(ctx, transport.Command{Argv: z.Host.As(z.Server, argv), Dir: "/", Env: map[string]string{PartOfRun: "1"}, Brief: verb == "stop"})
 	return err
 }
 
