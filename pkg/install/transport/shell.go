@@ -49,11 +49,7 @@ type newFile struct {
 // and output.
 type shellStore struct {
 	engine *engine
-	upload func(ctx context.Context, f newFile) error // writes f.temp faster than the script; if it is nil or returns errNoUpload, the script does it
 }
-
-// errNoUpload means that the file must be sent with the script.
-var errNoUpload = errors.New("not sent by sftp")
 
 // exitChecksum is the exit status of putScript if the checksum differs.
 const exitChecksum = 46
@@ -226,35 +222,23 @@ func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
 	return strings.TrimPrefix(digest, `\`), nil // the backslash means that the name after it is escaped
 }
 
-// putScript takes path, temp, sha256, mode and ownership. If $6 is "stdin", it first writes its standard input to temp. $7 is
-// the salt.
+// putScript takes path, temp, sha256, mode, ownership and salt. The content is its standard input.
 const putScript = `t=$2; trap 'rm -f -- "$t"' EXIT; trap 'exit 1' HUP INT TERM
 if [ -d "$1" ] && ! [ -L "$1" ]; then echo "Is a directory" >&2; exit 1; fi
 d=${1%/*}
-if [ "$6" = stdin ]; then stat -- "${d:-/}/." >/dev/null || exit; rm -f -- "$t"; (umask 077; set -C; exec cat >"$t") || exit; fi
+stat -- "${d:-/}/." >/dev/null || exit; rm -f -- "$t"; (umask 077; set -C; exec cat >"$t") || exit
 sync "$t" 2>/dev/null || sync
-if [ -n "$7" ]; then s=$({ printf %s "$7"; cat -- "$t"; } | sha256sum); else s=$(sha256sum <"$t"); fi || exit
+if [ -n "$6" ]; then s=$({ printf %s "$6"; cat -- "$t"; } | sha256sum); else s=$(sha256sum <"$t"); fi || exit
 if [ "${s%% *}" != "$3" ]; then exit 46; fi
 if [ -n "$5" ]; then chown -- "$5" "$t" || exit; fi
 chmod -- "$4" "$t" && mv -f -T -- "$t" "$1" || exit
 trap - EXIT; sync "${d:-/}" 2>/dev/null || sync`
 
 func (s *shellStore) put(ctx context.Context, f newFile) error {
-	how := "stdin"
-	if s.upload != nil {
-		switch err := s.upload(ctx, f); {
-		case err == nil:
-			how = "there"
-		case !errors.Is(err, errNoUpload):
-			return err
-		}
-	}
-	cmd := shell("write "+f.path, putScript, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how, f.salt)
-	if how == "stdin" {
-		cmd.Stdin = f.open()
-	}
+	cmd := shell("write "+f.path, putScript, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), f.salt)
+	cmd.Stdin = f.open()
 	if f.size <= keptInput {
-		text, err := io.ReadAll(f.open())
+		text, err := io.ReadAll(cmd.Stdin)
 		if err != nil {
 			return err
 		}
