@@ -110,7 +110,7 @@ func TestInstallWithoutTerminal(t *testing.T) {
 		t.Error("escape sequences in a pipe")
 	}
 	out, _ = r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe)
-	match(t, "second install", out, `^nothing to do$`, `HEALTHY`)
+	match(t, "second install", out, `^nothing to do$`, `HEALTHY`, `^Connect string: ([\d.]+:\d+,){2}[\d.]+:\d+$`, `: zkctl doctor -i \S+$`)
 	out, _ = r.zkctl(cmdutil.ExitOK, "upgrade", "-i", inv, "--binary", exe)
 	match(t, "upgrade", out, `^nothing to do: every host has zkctl [^ ]+`, `HEALTHY`)
 	out, _ = r.zkctl(cmdutil.ExitOK, "rollback", "-i", inv, "--dry-run", "-o", "json")

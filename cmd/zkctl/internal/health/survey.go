@@ -26,6 +26,7 @@ import (
 // never rename or remove them.
 type EnsembleReport struct {
 	Ensemble   string            `json:"ensemble"`   // the inventory's name; "" with --servers
+	Connect    string            `json:"connect"`    // the connect string for clients: the addresses of Servers
 	Conditions []conditionReport `json:"conditions"` // problems that servers report
 	Verdict    string            `json:"verdict"`    // healthy, degraded or not_serving
 	Reasons    []string          `json:"reasons"`    // why it is not healthy, the gravest first
@@ -198,6 +199,14 @@ func (s *Survey) TakeConf(i int, conf fourletter.ConfAnswer) {
 	}
 }
 
+func (s *Survey) connectString() string {
+	addresses := make([]string, len(s.Targets))
+	for i, t := range s.Targets {
+		addresses[i] = t.Address
+	}
+	return strings.Join(addresses, ",")
+}
+
 // Exit is the error that ends the command with the status of the verdict.
 func (s *Survey) Exit() error {
 	if s.Verdict == fourletter.Healthy {
@@ -313,7 +322,7 @@ func token(phrase string) string { return strings.ReplaceAll(phrase, " ", "_") }
 func (s *Survey) Report() EnsembleReport {
 	r := EnsembleReport{
 		Ensemble: s.Name, Conditions: s.conditions(), Verdict: token(s.Verdict.String()), Reasons: s.Reasons, Try: s.try(), Notes: s.notes(),
-		Servers: make([]serverReport, len(s.Members)), Findings: []FindingReport{},
+		Servers: make([]serverReport, len(s.Members)), Findings: []FindingReport{}, Connect: s.connectString(),
 	}
 	for _, f := range s.Findings() {
 		r.Findings = append(r.Findings, ReportFinding(f))

@@ -73,7 +73,22 @@ func (o *installOptions) run(ctx context.Context) error {
 		o.Downgrade = true // a program that was named is meant
 	}
 	report := &InstallReport{}
-	return o.Options.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, report) })
+	return o.Options.Run(ctx, report, func(s *hostrun.Session) error {
+		err := o.steps(ctx, s, report)
+		if err == nil && report.Status != nil && o.Output == cmdutil.OutputTable {
+			o.showNext(s, report.Status.Connect)
+		}
+		return err
+	})
+}
+
+// showNext ends a run that succeeded with the connect string and the next command.
+func (o *installOptions) showNext(s *hostrun.Session, connect string) {
+	if _, secure := s.Servers()[0].ClientEndpoint(); secure {
+		connect += " (TLS)"
+	}
+	fmt.Fprintf(o.Env.Stdout, "\nConnect string: %s\nTo check the hosts and settings: zkctl doctor %s\n",
+		connect, cmdutil.InventoryArgs(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())))
 }
 
 func (o *installOptions) steps(ctx context.Context, s *hostrun.Session, report *InstallReport) (err error) {

@@ -1,4 +1,5 @@
 ensemble: ""
+connect: 10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181
 conditions:
   - server: 10.0.0.2:2181
     code: tree-differs

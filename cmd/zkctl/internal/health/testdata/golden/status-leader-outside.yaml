@@ -1,4 +1,5 @@
 ensemble: shop
+connect: 10.0.0.1:2181
 conditions: []
 verdict: degraded
 reasons:
