@@ -145,6 +145,10 @@ soak: ## changing values, sessions, watches and leaders for DURATION (1h): do me
 findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
 	go test -timeout 0 -count=1 -v ./test/findings -findings.all
 
+.PHONY: applications
+applications: test-deps ## Kafka, HBase and Dubbo through operations, failures and migrations, and their speed beside Apache ZooKeeper (root)
+	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -parallel 2 ./test/applications
+
 .PHONY: faults stability
 faults: test-deps ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
 	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -parallel 4 -run TestFaults ./test/internal/halfdead

@@ -28,6 +28,7 @@ func longSuites() []suite {
 	return []suite{
 		{"test/e2e", 1, true},
 		{"test/interop", 2, false},
+		{"test/applications", 1, false},
 		{"test/migration", 1, true},
 		{"test/findings", 1, true},
 		{"test/operations", 1, true},

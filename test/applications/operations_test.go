@@ -1,0 +1,89 @@
+package applications
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/test/harness"
+)
+
+// unnoticed checks that an application works after an operation, and that all its members have kept their roles.
+func (w *world) unnoticed(t *testing.T, driver *process, what string, operation func()) {
+	t.Helper()
+	before := w.ephemerals(t)
+	if len(before) == 0 {
+		t.Fatalf("before %s, the application has no ephemeral znodes", what)
+	}
+	operation()
+	t.Logf("%s: %s", what, driver.do(t, "work"))
+	eventually(t, "the ephemeral znodes after "+what, func() error {
+		w.requireNoCrash(t)
+		after := w.ephemerals(t)
+		for path, was := range before {
+			if is, exists := after[path]; !exists {
+				return fmt.Errorf("%s is gone", path)
+			} else if is != was {
+				t.Fatalf("%s has replaced %s: %#x became %#x", what, path, was, is)
+			}
+		}
+		return nil
+	})
+}
+
+// run runs commands of zkctl, which the application must not notice.
+func (w *world) run(t *testing.T, driver *process, commands ...string) {
+	t.Helper()
+	for _, command := range commands {
+		w.unnoticed(t, driver, command, func() { w.zkctl(t, command+" --yes") })
+	}
+}
+
+// operate takes an installed ensemble through its operations. The restart is last, so that it reads what the purge has left.
+func (w *world) operate(t *testing.T, driver *process) {
+	t.Helper()
+	w.run(t, driver, "leader move")
+	w.unnoticed(t, driver, "a silent leader", func() { w.silenceLeader(t, driver) })
+	w.MustOperate(t, "cp /usr/local/bin/zkctl next && echo >>next") // any change makes it another program
+	w.run(t, driver, "upgrade --binary ./next")
+	snapshots := func() []string {
+		return strings.Fields(harness.Exec(t, w.Servers[0], "ls -tr /var/lib/zkctl/zkdata/version-2/snapshot.*"))
+	}
+	oldest := snapshots()[0]
+	if w.run(t, driver, "purge --keep-for 0"); slices.Contains(snapshots(), oldest) {
+		t.Errorf("the purge has left %s", oldest)
+	}
+	w.run(t, driver, "restart")
+}
+
+// silenceLeader freezes the leader's host until an abandoned session has expired. By then, any session that failed to move has, too.
+func (w *world) silenceLeader(t *testing.T, driver *process) {
+	t.Helper()
+	abandoned := w.session(t)
+	parent, err := abandoned.Create(t.Context(), "/abandoned", nil)
+	must(t, err)
+	_, err = abandoned.Create(t.Context(), parent+"/session", nil, client.Ephemeral)
+	must(t, err)
+	abandoned.Leave()
+	leader := w.Servers[slices.IndexFunc(w.healthy(t).Servers, func(s struct{ Leader bool }) bool { return s.Leader })]
+	must(t, leader.Pause(t.Context()))
+	driver.do(t, "work")
+	w.awaitChildren(t, parent, 0)
+	must(t, leader.Resume(t.Context()))
+	w.healthy(t)
+}
+
+// migrate replaces Apache's servers, goes back, and replaces them for good.
+func (w *world) migrate(t *testing.T, driver *process) {
+	t.Helper()
+	w.run(t, driver, "migrate", "migrate --back", "migrate", "migrate --finish")
+}
+
+// verify ends the load, and checks that nothing was lost.
+func verify(t *testing.T, driver *process) {
+	t.Helper()
+	t.Log(driver.do(t, "verify"))
+	driver.site.requireNoCrash(t)
+}

@@ -1,0 +1,185 @@
+package applications
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/test/apachebed"
+	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// patience limits each wait. HBase needs minutes to start on a busy machine.
+const patience = 10 * time.Minute
+
+var (
+	logLevel = flag.String("applications.log", "warn", "the log level of the applications")
+
+	must       = harness.Must
+	eventually = harness.Within(patience)
+)
+
+func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+
+// A world has three servers, the operator's host, and the site of an application.
+type world struct {
+	*apachebed.Bed
+	*site
+	tls *tls.Config // nil for an open ensemble
+}
+
+func newWorld(t *testing.T, b *apachebed.Bed) *world {
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(harness.Logs(b.Servers, "tail -n 40 /var/log/zkctl/zookeeper.log"))
+		}
+	})
+	return &world{Bed: b, site: &site{dir: t.TempDir(), address: b.Controller().Addr.String(), command: b.Controller().Command}}
+}
+
+// installed runs zkctl init with flags, edits the inventory with a script for sed, and installs it.
+func installed(t *testing.T, flags, edit string) *world {
+	t.Helper()
+	tb := harness.Boot(t, testbed.Options{Hosts: 4, NoSync: true, BootTimeout: patience})
+	w := newWorld(t, &apachebed.Bed{Testbed: tb, Servers: tb.Hosts()[:3], Operator: tb.Host(3)})
+	for _, h := range w.Servers {
+		flags += " " + h.Addr.String()
+	}
+	w.MustOperate(t, "zkctl init -f hosts.yaml "+flags+" && sed -i '"+edit+"' hosts.yaml")
+	out := w.zkctl(t, "install --yes")
+	if connect := w.learnServers(t); !strings.Contains(out, "Connect string: "+connect) {
+		t.Errorf("install did not print the connect string %s:\n%s", connect, out)
+	}
+	return w
+}
+
+// manySnapshots edits an inventory, so that a purge has something to delete.
+const manySnapshots = `s/^config:/&\n  snapCount: 10\n  preAllocSize: 64/`
+
+// steady returns an ensemble in which a stall of the machine ends neither a leader's term nor a session.
+func steady(t *testing.T) *world {
+	t.Helper()
+	w := installed(t, "", `s/syncLimit: 5/syncLimit: 15/; s/^config:/&\n  fastFailover: false\n  minSessionTimeout: 120000\n  maxSessionTimeout: 120000/`)
+	w.steady = true
+	return w
+}
+
+// secured returns an ensemble with TLS and logins, in which a user owns the path with its name. The site has ca.pem.
+func secured(t *testing.T, user string) (w *world, password string) {
+	t.Helper()
+	w = installed(t, "--secure", manySnapshots+`; /hosts-secrets/!s/\bapp\b/`+user+"/")
+	read := func(file string) string { return harness.Exec(t, w.Operator, "cat /root/"+file) }
+	ca := read("hosts-tls/ca.pem")
+	w.write(t, "ca.pem", ca)
+	w.tls = &tls.Config{RootCAs: x509.NewCertPool()}
+	w.tls.RootCAs.AppendCertsFromPEM([]byte(ca))
+	w.Login = &client.SASL{User: "admin", Password: read("hosts-secrets/admin")}
+	return w, read("hosts-secrets/app")
+}
+
+// adopted returns an ensemble of Apache's servers with an inventory.
+func adopted(t *testing.T, layout apachebed.Layout) *world {
+	t.Helper()
+	w := newWorld(t, apachebed.Start(t, apachebed.Options{Layout: layout, ByAddress: true, Config: []string{"tickTime=2000"}}))
+	w.MustOperate(t, "zkctl adopt root@"+w.Servers[0].Addr.String()+" >hosts.yaml")
+	w.learnServers(t)
+	return w
+}
+
+func (w *world) zkctl(t *testing.T, args string) string {
+	t.Helper()
+	return w.MustOperate(t, "zkctl "+args+" -i hosts.yaml")
+}
+
+type status struct {
+	Connect string
+	Servers []struct{ Leader bool }
+}
+
+// healthy waits until the ensemble is healthy.
+func (w *world) healthy(t *testing.T) (s status) {
+	t.Helper()
+	eventually(t, "a healthy ensemble", func() error {
+		out, err := w.Operate(t, "zkctl status -i hosts.yaml -o json 2>/dev/null")
+		if err != nil {
+			return fmt.Errorf("%w\n%s", err, out)
+		}
+		return json.Unmarshal([]byte(out), &s)
+	})
+	return s
+}
+
+// learnServers gives the site the connect string of zkctl status, and returns it.
+func (w *world) learnServers(t *testing.T) string {
+	t.Helper()
+	connect := w.healthy(t).Connect
+	w.servers = strings.Split(connect, ",")
+	return connect
+}
+
+// session opens a session with the longest timeout that servers allow by default. It has seen all earlier writes.
+func (w *world) session(t *testing.T) *client.Client {
+	t.Helper()
+	cfg := w.ClientConfig()
+	cfg.Servers, cfg.TLS, cfg.Timeout = w.servers, w.tls, 40*time.Second
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	c, err := client.Open(ctx, cfg)
+	must(t, err)
+	t.Cleanup(c.Leave)
+	must(t, c.Sync(ctx, "/"))
+	return c
+}
+
+// ephemerals returns the zxids that created the ephemeral znodes, by path. For Dubbo's instances it returns the session,
+// because Curator deletes and creates them after each reconnection.
+func (w *world) ephemerals(t *testing.T) map[string]int64 {
+	t.Helper()
+	c, found := w.session(t), map[string]int64{}
+	for paths := []string{"/"}; len(paths) > 0; paths = paths[1:] {
+		names, stat, err := c.Children(t.Context(), paths[0])
+		if errors.Is(err, client.ErrNoNode) {
+			continue
+		}
+		must(t, err)
+		switch {
+		case stat.EphemeralOwner == 0:
+		case strings.HasPrefix(paths[0], "/services/"):
+			found[paths[0]] = stat.EphemeralOwner
+		default:
+			found[paths[0]] = stat.Czxid
+		}
+		for _, name := range names {
+			paths = append(paths, path.Join(paths[0], name))
+		}
+	}
+	must(t, c.Close())
+	return found
+}
+
+// awaitChildren waits until a znode has n children.
+func (w *world) awaitChildren(t *testing.T, path string, n int) {
+	t.Helper()
+	c := w.session(t)
+	eventually(t, fmt.Sprintf("%d children of %s", n, path), func() error {
+		w.requireNoCrash(t)
+		names, _, err := c.Children(t.Context(), path)
+		if err == nil && len(names) != n {
+			return fmt.Errorf("it has %q", names)
+		}
+		return err
+	})
+	must(t, c.Close())
+}
