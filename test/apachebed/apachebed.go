@@ -37,9 +37,9 @@ type Layout string
 const (
 	// Debian is the packages zookeeper and zookeeperd. The host's apt-get can remove them. kafka.service requires the server.
 	Debian Layout = "debian"
-	// Tarball34 is 3.4.13 in /opt/zookeeper. /etc/rc.local starts it, and a cron job removes its old snapshots.
+	// Tarball34 is 3.4 in /opt/zookeeper. /etc/rc.local starts it, and a cron job removes its old snapshots.
 	Tarball34 Layout = "tarball34"
-	// Kafka39 is 3.9.3 in /opt/kafka, with config/zookeeper.properties and the unit kafka-zookeeper.service.
+	// Kafka39 is 3.9 in /opt/kafka, with config/zookeeper.properties and the unit kafka-zookeeper.service.
 	Kafka39 Layout = "kafka39"
 )
 
@@ -57,8 +57,9 @@ const patience = 2 * time.Minute
 // Options describe an ensemble.
 type Options struct {
 	Layout  Layout
-	Servers int // 0 is 3; 1 is a standalone server
-	Empty   int // the number of further hosts, without a server
+	Release string // of Apache ZooKeeper, in the place of the layout's own; not for Debian
+	Servers int    // 0 is 3; 1 is a standalone server
+	Empty   int    // the number of further hosts, without a server
 
 	Plain    bool // hosts without systemd; not for Kafka39
 	SASL     bool // clients must log in with DIGEST-MD5; only for Debian
@@ -121,6 +122,8 @@ func (o Options) check(t *testing.T) {
 		t.Fatalf("there is no layout %q: use %s, %s or %s", o.Layout, Debian, Tarball34, Kafka39)
 	case o.Plain && o.Layout == Kafka39, o.SASL && o.Layout != Debian, o.Kerberos && o.Layout != Kafka39:
 		t.Fatalf("%+v: Kafka39 needs systemd, SASL needs Debian, and Kerberos needs Kafka39", o)
+	case o.Release != "" && o.Layout == Debian:
+		t.Fatalf("Debian's packages do not have the release %s: use %s or %s", o.Release, Tarball34, Kafka39)
 	}
 }
 
@@ -142,7 +145,7 @@ func (b *Bed) start(t *testing.T) {
 	if o.Kerberos {
 		b.startKerberos(t)
 	}
-	b.install(t, software(t, o.Layout))
+	b.install(t, software(t, o))
 	b.WaitServing(t)
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -25,9 +26,9 @@ func TestLayouts(t *testing.T) {
 		version string
 	}{
 		"Debian":     {Options{Layout: Debian, SASL: true}, "3."},
-		"Tarball34":  {Options{Layout: Tarball34}, "3.4.13"},
-		"Kafka39":    {Options{Layout: Kafka39, Kerberos: true}, "3.9.3"},
-		"PlainOne34": {Options{Layout: Tarball34, Plain: true, Servers: 1}, "3.4.13"},
+		"Tarball34":  {Options{Layout: Tarball34}, ensemble.Line34},
+		"Kafka39":    {Options{Layout: Kafka39, Kerberos: true}, ensemble.Line39},
+		"PlainOne34": {Options{Layout: Tarball34, Plain: true, Servers: 1}, ensemble.Line34},
 		"PlainOne38": {Options{Layout: Debian, Plain: true, Servers: 1}, "3."},
 	} {
 		t.Run(name, func(t *testing.T) {

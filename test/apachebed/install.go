@@ -2,6 +2,7 @@ package apachebed
 
 import (
 	"bytes"
+	"cmp"
 	"embed"
 	"fmt"
 	"io"
@@ -56,24 +57,22 @@ func sites() map[Layout]Site {
 const cheapJVM = "-Xmx96m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData"
 
 // software returns a tar archive with the packages or jars of a layout.
-func software(t *testing.T, layout Layout) []byte {
+func software(t *testing.T, o Options) []byte {
 	t.Helper()
 	ensemble.ClassPath(t)
 	need.File(t, "/usr/share/zookeeper/bin/zkServer.sh", "zookeeper")
-	var dir, pattern string
-	switch layout {
+	var files []string
+	switch o.Layout {
 	case Debian:
-		dir, pattern = debianPackages(t), "*.deb"
+		files, _ = filepath.Glob(filepath.Join(debianPackages(t), "*.deb")) // tar refuses an empty list
 	case Tarball34:
-		dir, pattern = ensemble.ReleaseJars(t, ensemble.Line34), "zookeeper-3*.jar"
+		files = ensemble.ReleaseJars(t, cmp.Or(o.Release, ensemble.Line34))
 	case Kafka39:
-		dir, pattern = ensemble.ReleaseJars(t, ensemble.Line39), "zookeeper-3*.jar zookeeper-jute-3*.jar"
+		files = ensemble.ReleaseJars(t, cmp.Or(o.Release, ensemble.Line39))
 	}
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", "tar -c "+pattern)
-	cmd.Dir = dir
-	archive, err := cmd.Output()
+	archive, err := exec.CommandContext(t.Context(), "tar", append([]string{"-c", "--mode=644", "--transform=s,.*/,,"}, files...)...).Output()
 	if err != nil {
-		t.Fatalf("pack %s in %s: %v", pattern, dir, err)
+		t.Fatalf("pack %v: %v", files, err)
 	}
 	return archive
 }

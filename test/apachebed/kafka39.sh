@@ -4,14 +4,13 @@ unit=/etc/systemd/system/kafka-zookeeper.service
 groupadd --system streaming
 useradd --system --gid streaming --home-dir /var/lib/kafka --shell /usr/sbin/nologin kafka
 mkdir -p $home/bin $home/config $home/libs "$DATA" $unit.d
-cp zookeeper-*.jar $home/libs
-for jar in slf4j-log4j12 log4j-1.2; do cp /usr/share/java/$jar.jar $home/libs; done
+cp ./*.jar $home/libs
+for jar in slf4j-api slf4j-log4j12 log4j-1.2 metrics-core snappy-java; do cp /usr/share/java/$jar.jar $home/libs; done
 
-# The jar of jute comes first, because the server's jar names the machine's.
 install -m 755 /dev/stdin $home/bin/zookeeper-server-start.sh <<'END'
 #!/bin/bash
 base=$(dirname "$0")/..
-jars=$(printf %s: "$base"/libs/zookeeper-jute-*.jar "$base"/libs/zookeeper-3*.jar "$base"/libs/*log4j*.jar)
+jars=$(printf %s: "$base"/libs/*.jar)
 exec java $KAFKA_HEAP_OPTS -Djava.awt.headless=true -Dkafka.logs.dir="$base/logs" \
 	-Dlog4j.configuration="file:$base/config/log4j.properties" -cp "${jars%:}" $KAFKA_OPTS \
 	org.apache.zookeeper.server.quorum.QuorumPeerMain "$@"

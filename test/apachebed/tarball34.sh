@@ -1,9 +1,10 @@
 # An unpacked release of 3.4. install.go sets the variables.
-home=/opt/zookeeper-3.4.13
+home=/opt/$(basename zookeeper-3*.jar .jar)
 useradd --system --user-group --home-dir /srv/zk --shell /bin/bash zk
 mkdir -p $home/bin $home/conf $home/lib $home/logs "$DATA" /srv/zk/txlog
 ln -s $home /opt/zookeeper
-cp zookeeper-3*.jar $home
+mv zookeeper-3*.jar $home
+cp ./*.jar $home/lib
 for jar in slf4j-api slf4j-log4j12 log4j-1.2; do cp /usr/share/java/$jar.jar $home/lib; done
 for script in zkServer zkCleanup zkCli; do cp /usr/share/zookeeper/bin/$script.sh $home/bin; done
 

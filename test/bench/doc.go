@@ -12,7 +12,7 @@
 // zkctl bench. They alternate between both kinds of servers in short rounds, so
 // that other work on the machine slows down both. Apache's server comes from
 // Debian's packages (default-jre-headless, libzookeeper-java) and is skipped if
-// they are not installed. Version 3.9 is fetched from Debian's archive, unless
+// they are not installed. Version 3.9 is fetched with Maven, unless
 // -apache installed is given. The floor (./floor) is the least that a server
 // can do. The files are written after each part, so a run that is cut off keeps
 // its figures. No test depends on them.

@@ -94,7 +94,7 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.StringVar(&o.json, "json", "", "write the figures to this file")
 	f.StringVar(&o.from, "from", "", "read the figures from this file instead of measuring")
 	f.BoolVar(&o.withJava, "java", true, "measure Apache's server too")
-	f.StringVar(&o.apache, "apache", apache39, "the version of Apache's server: 3.9, which is fetched from Debian's archive, or installed")
+	f.StringVar(&o.apache, "apache", apache39, "the version of Apache's server: 3.9, which is fetched with Maven, or installed")
 	f.StringVar(&o.binary, "zkctl", "", "measure this executable instead of building the checkout")
 	f.StringVar(&o.floor, "floor", "", "use this executable instead of building test/bench/floor")
 	if err := f.Parse(args); err != nil {

@@ -65,7 +65,7 @@ const (
 	apacheInstalled = "installed"
 )
 
-// java returns a launcher for a version of Apache's server from Debian's jars. It reads heapGB at each start.
+// java returns a launcher for a version of Apache's server. It reads heapGB at each start.
 func java(version string, heapGB *int) (launcher, error) {
 	const dir = "/usr/share/java/"
 	if _, err := exec.LookPath("java"); err != nil {

@@ -50,7 +50,7 @@ func configNames() []string { return slices.Sorted(maps.Keys(configs())) }
 func launcher(t *testing.T, target string, properties []string) ensemble.Launcher {
 	switch target {
 	case apache39:
-		return ensemble.JavaOf(t, ensemble.Line39, properties...)
+		return ensemble.JavaOf(t, ensemble.Reference, properties...)
 	case apache38:
 		return ensemble.JavaOf(t, "", properties...)
 	}

@@ -69,3 +69,8 @@ func archiveName(classPath string) string {
 	}
 	return fmt.Sprintf("%.8x.jsa", sum.Sum(nil))
 }
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}

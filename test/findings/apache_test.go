@@ -13,8 +13,8 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// release is a version of Apache ZooKeeper, and the Debian release that has it; "" is the one of this machine.
-type release struct{ version, debian string }
+// release is a line of Apache ZooKeeper, and its exact version; "" is Debian's.
+type release struct{ version, exact string }
 
 func releases() []release {
 	return []release{{"3.8", ""}, {"3.9", ensemble.Line39}, {"3.4", ensemble.Line34}}
@@ -34,7 +34,7 @@ func TestApache(t *testing.T) {
 	}
 	t.Parallel()
 	for _, r := range releases() {
-		if r.debian != "" && !*all {
+		if r.exact != "" && !*all {
 			continue
 		}
 		t.Run(r.version, func(t *testing.T) {
@@ -53,23 +53,18 @@ func TestApache(t *testing.T) {
 func newApache(t *testing.T, r release) *world {
 	t.Helper()
 	ensemble.ClassPath(t) // or skip
-	jars := "/usr/share/java"
-	if r.debian != "" {
-		jars = ensemble.ReleaseJars(t, r.debian)
-	}
 	w := newWorld(t, 3)
 	w.place = place{
 		config: "/etc/zookeeper/conf/zoo.cfg", data: "/var/lib/zookeeper", txns: "/var/lib/zookeeper", logFile: "/var/log/zookeeper/zookeeper.log",
 		unit: func(*testbed.Host) string { return "zookeeper" },
 	}
 	w.apache = true
-	if r.debian != "" {
+	if r.exact != "" {
 		for _, h := range w.servers() {
-			for _, jar := range []string{"zookeeper.jar", "zookeeper-jute.jar"} {
-				if files, _ := filepath.Glob(jars + "/" + jar); len(files) > 0 { // 3.4 has one jar
-					harness.CopyIn(t, h, files[0], "/usr/share/java/"+jar, "644")
-				}
+			for _, jar := range ensemble.ReleaseJars(t, r.exact) {
+				harness.CopyIn(t, h, jar, "/opt/release/"+filepath.Base(jar), "644")
 			}
+			harness.Exec(t, h, "cd /usr/share/java && rm zookeeper*.jar && cp metrics-core.jar snappy-java.jar /opt/release")
 		}
 	}
 	return w
@@ -94,7 +89,7 @@ ZOO_LOG_DIR=/var/log/zookeeper
 JAVA=/usr/bin/java
 JMXDISABLE=true
 JVMFLAGS="-Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
-CLASSPATH="/etc/zookeeper/conf:/usr/share/java/slf4j-api.jar:/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar:/usr/share/java/zookeeper.jar"
+CLASSPATH="/etc/zookeeper/conf:/usr/share/java/slf4j-api.jar:/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar:/usr/share/java/zookeeper.jar:/opt/release/*"
 `
 
 const apacheLogging = `log4j.rootLogger=INFO, FILE

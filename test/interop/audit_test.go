@@ -19,7 +19,7 @@ import (
 // by line after the same requests. It uses the logs of the follower that the
 // client is connected to, and of the leader.
 func TestAudit(t *testing.T) {
-	apache := ensemble.JavaOf(t, ensemble.Line39, "zookeeper.audit.enable=true", "zookeeper.extendedTypesEnabled=true",
+	apache := ensemble.JavaOf(t, ensemble.Reference, "zookeeper.audit.enable=true", "zookeeper.extendedTypesEnabled=true",
 		"org.slf4j.simpleLogger.log.org.apache.zookeeper.audit=info")
 	o := ensemble.Options{Servers: 2, Config: map[string]string{"tickTime": "1000", "initLimit": "8"}}
 	theirs := o

@@ -43,7 +43,7 @@ func newerWrites(t *testing.T, address string) string {
 	return answers.String()
 }
 
-// answersOf34 are the answers of Apache ZooKeeper 3.4.13 to newerWrites. TestCompatibleWith34 checks that.
+// answersOf34 are the answers of Apache ZooKeeper 3.4 to newerWrites. TestCompatibleWith34 checks that.
 const answersOf34 = "create2: -6\ncreateContainer: -6\ncreateTTL: -6\ndeleteContainer: -6\nreconfig: -6\nmulti: -5\nmulti: -5\nmulti: -5\n"
 
 func wantAnswersOf34(t *testing.T, who, address string) {
@@ -58,7 +58,7 @@ func TestCompatibleWith34(t *testing.T) {
 	t.Parallel()
 	k := newKinds(t, []kind{ours}, apache34)
 	o := k.options(0)
-	o.Config["compatibleWith"], o.Config["snapshot.compression.method"] = "3.4.13", "gz"
+	o.Config["compatibleWith"], o.Config["snapshot.compression.method"] = ensemble.Line34, "gz"
 	e := ensemble.Start(t, o)
 	e.RestartAll()
 	r := openRaw(t, e.Addr(1), rawTimeout)

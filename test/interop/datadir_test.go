@@ -32,20 +32,22 @@ func TestDataDirectories(t *testing.T) {
 		if !x.sampled && !*matrix {
 			continue
 		}
-		t.Run(string(x.line)+" "+x.method, func(t *testing.T) {
-			d := newDirectories(t, x.line, x.method)
-			for i, to := range []kind{ours, x.line, ours} {
-				d.fill(fmt.Sprintf("/fill-%d", i), x.suffix)
-				d.remember(i%2 == 0)
-				d.become(to)
-				d.look()
-			}
-			before := sameTrees(t, d.e)
-			d.become(x.line)
-			compareTrees(t, "the same disks before and as "+string(x.line), before, sameTrees(t, d.e))
-			checkDigests(t, d.e)
-		})
+		t.Run(string(x.line)+" "+x.method, func(t *testing.T) { exchangeDirectories(t, x.line, x.method, x.suffix) })
 	}
+}
+
+func exchangeDirectories(t *testing.T, line kind, method, suffix string) {
+	d := newDirectories(t, line, method)
+	for i, to := range []kind{ours, line, ours} {
+		d.fill(fmt.Sprintf("/fill-%d", i), suffix)
+		d.remember(i%2 == 0)
+		d.become(to)
+		d.look()
+	}
+	before := sameTrees(t, d.e)
+	d.become(line)
+	compareTrees(t, "the same disks before and as "+string(line), before, sameTrees(t, d.e))
+	checkDigests(t, d.e)
 }
 
 // directories holds an ensemble whose servers all change their kind at the same
@@ -63,7 +65,7 @@ type directories struct {
 
 func newDirectories(t *testing.T, line kind, method string) *directories {
 	t.Helper()
-	d := &directories{t: t, dynamic: line != apache34}
+	d := &directories{t: t, dynamic: !before(line.version(), 5)}
 	of := []kind{line}
 	if !d.dynamic {
 		of = []kind{line, line}

@@ -37,7 +37,7 @@ func checkDigests(t *testing.T, e *ensemble.Ensemble) {
 				t.Errorf("server %d: %s\nin its log:\n%s", sid, line, strings.Join(lines[max(0, i-40):min(len(lines), i+20)], "\n"))
 			}
 		}
-		if st := e.Status(sid); st.State != fourletter.Serving || strings.HasPrefix(st.Version, "3.4") { // 3.4 has no digests
+		if st := e.Status(sid); st.State != fourletter.Serving || before(st.Version, 6) { // these have no digests
 			continue
 		}
 		answer, err := fourletter.Client{}.Ask(context.Background(), e.Addr(sid), fourletter.Mntr)

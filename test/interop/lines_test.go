@@ -1,29 +1,13 @@
 package interop
 
 import (
+	"fmt"
 	"os/exec"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
 )
-
-// A line is a release line of Apache's server, with the Debian release that has
-// it.
-type line struct{ version, suite string }
-
-var (
-	line34 = line{"3.4", "bullseye"}
-	line39 = line{"3.9", "trixie"}
-)
-
-// jars returns the class path for the client of a release line.
-func (l line) jars(t *testing.T) string {
-	t.Helper()
-	path, err := ensemble.ReleaseClassPath(l.suite, ensemble.ClassPath(t))
-	need.Installed(t, err, "libzookeeper-java of Debian "+l.suite)
-	return path
-}
 
 // compile compiles a Java program in testdata with a class path and returns the
 // command that runs it. Source files in the class path are ignored, as 3.4 has
@@ -41,14 +25,30 @@ func compile(t *testing.T, name, path, class string, others ...string) program {
 	return program{name: name, args: javaProgram(classes+":"+path, class)}
 }
 
+// before reports whether a version is older than the line 3.minor.
+func before(version string, minor int) bool {
+	var line int
+	_, err := fmt.Sscanf(version, "3.%d", &line)
+	return err == nil && line < minor
+}
+
+// clientOf compiles a program for the Java client of a release.
+func clientOf(t *testing.T, release string) program {
+	t.Helper()
+	name, path := "the Java client of "+release, ensemble.ClassPathOf(t, release)
+	switch {
+	case release == ensemble.Line34:
+		return compile(t, name, path, "OldClient", "StaticHostProvider")
+	case before(release, 7): // JavaClient calls whoAmI
+		return compile(t, name, path, "OldClient")
+	}
+	return compile(t, name, path, "JavaClient")
+}
+
 // A client of 3.4 has neither create2 nor today's watches, and uses older
 // formats for the handshake, for setting watches and for closing a session.
-func TestJavaClient34(t *testing.T) {
-	compile(t, "the Java client of 3.4", line34.jars(t), "OldClient", "StaticHostProvider").compare(t)
-}
+func TestJavaClient34(t *testing.T) { clientOf(t, ensemble.Line34).compare(t) }
 
 // The client of the newest release line runs the same program as any other Java
 // client.
-func TestJavaClient39(t *testing.T) {
-	compile(t, "the Java client of 3.9", line39.jars(t), "JavaClient").compare(t)
-}
+func TestJavaClient39(t *testing.T) { clientOf(t, ensemble.Line39).compare(t) }

@@ -22,9 +22,9 @@ type kind string
 
 const (
 	ours     kind = "zkctl"
-	apache   kind = "Apache's 3.8"
-	apache34 kind = "Apache's 3.4"
-	apache39 kind = "Apache's 3.9"
+	apache   kind = "Apache's 3.8" // Debian's
+	apache34 kind = "Apache's " + ensemble.Line34
+	apache39 kind = "Apache's " + ensemble.Line39
 )
 
 // version returns the start of the version that an Apache server reports, or ""
@@ -42,12 +42,10 @@ func (k kind) launcher(t *testing.T) ensemble.Launcher {
 	switch k {
 	case ours:
 		return ensemble.Zkctl(t)
-	case apache34:
-		start = ensemble.JavaOf(t, ensemble.Line34)
-	case apache39:
-		start = ensemble.JavaOf(t, ensemble.Line39, "org.slf4j.simpleLogger.log."+commitProcessor+"=info")
-	default:
+	case apache:
 		start = ensemble.Java(t)
+	default:
+		start = ensemble.JavaOf(t, k.version(), "org.slf4j.simpleLogger.log."+commitProcessor+"=info")
 	}
 	return func(config string) *exec.Cmd {
 		removeEmptyLogs(t, filepath.Join(filepath.Dir(config), "zkdatalog", "version-2"))
@@ -101,10 +99,10 @@ func newKinds(t *testing.T, of []kind, spare ...kind) *kinds {
 	return k
 }
 
-// any reports whether any server is of a kind.
-func (k *kinds) any(of kind) bool {
+// has34 reports whether any server is of the line 3.4.
+func (k *kinds) has34() bool {
 	for sid := range k.kind {
-		if k.of(sid) == of {
+		if before(k.of(sid).version(), 5) {
 			return true
 		}
 	}
@@ -134,7 +132,7 @@ func (k *kinds) start(t *testing.T) *ensemble.Ensemble {
 	e := ensemble.Start(t, k.options(0))
 	removeRelays(t, e)
 	e.RestartAll()
-	createCommonZnodes(t, dial(t, e.Addr(1)), !k.any(apache34))
+	createCommonZnodes(t, dial(t, e.Addr(1)), !k.has34())
 	return e
 }
 
@@ -149,7 +147,7 @@ func (k *kinds) startRelayed(t *testing.T, observers int, silence bool) *ensembl
 	}
 	e := ensemble.Start(t, o)
 	e.RestartAll()
-	createCommonZnodes(t, dial(t, e.Addr(1)), !k.any(apache34))
+	createCommonZnodes(t, dial(t, e.Addr(1)), !k.has34())
 	return e
 }
 

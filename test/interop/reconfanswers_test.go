@@ -180,9 +180,9 @@ func TestReconfigAnswers(t *testing.T) {
 		cases               []reconfigCase
 	}{
 		{"3.8", "", "false", reconfigCases},
-		{"3.9", ensemble.Line39, "false", reconfigCases},
+		{"3.9", ensemble.Reference, "false", reconfigCases},
 		{"3.8, several addresses", "", "true", addressCases},
-		{"3.9, several addresses", ensemble.Line39, "true", addressCases},
+		{"3.9, several addresses", ensemble.Reference, "true", addressCases},
 	} {
 		if x.name != "3.8" && !*matrix {
 			continue

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,9 +28,9 @@ func TestWords(t *testing.T) {
 		o      ensemble.Options
 	}{
 		{"3.8 standalone", func() ensemble.Launcher { return apache38 }, ensemble.Options{Servers: 1}},
-		{"3.9 standalone", func() ensemble.Launcher { return java39(t) }, ensemble.Options{Servers: 1}},
-		{"3.9 ensemble", func() ensemble.Launcher { return java39(t) }, ensemble.Options{Servers: 2, Observers: 1, Config: map[string]string{"tickTime": "1000", "initLimit": "8"}}},
-		{"3.9 local sessions", func() ensemble.Launcher { return java39(t) },
+		{"3.9 standalone", func() ensemble.Launcher { return ensemble.JavaOf(t, ensemble.Reference) }, ensemble.Options{Servers: 1}},
+		{"3.9 ensemble", func() ensemble.Launcher { return ensemble.JavaOf(t, ensemble.Reference) }, ensemble.Options{Servers: 2, Observers: 1, Config: map[string]string{"tickTime": "1000", "initLimit": "8"}}},
+		{"3.9 local sessions", func() ensemble.Launcher { return ensemble.JavaOf(t, ensemble.Reference) },
 			ensemble.Options{Servers: 2, Observers: 1, Config: map[string]string{"tickTime": "1000", "initLimit": "8", "localSessionsEnabled": "true"}}},
 	}
 	for _, tt := range tests {
@@ -50,16 +49,6 @@ func TestWords(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// java39 returns a launcher for Apache's server 3.9.
-func java39(t *testing.T) ensemble.Launcher {
-	t.Helper()
-	jars := line39.jars(t)
-	return func(config string) *exec.Cmd {
-		return exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false",
-			"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", jars, "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
 	}
 }
 

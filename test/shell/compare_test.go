@@ -44,7 +44,7 @@ func differences() map[string]string {
 // TestSameAsZkCli runs the same commands with zkCli.sh and zkctl shell, each on an ensemble of its own.
 func TestSameAsZkCli(t *testing.T) {
 	type version struct{ name, release string }
-	own, java38, java39 := version{"zkctl", ""}, version{"3.8", ""}, version{"3.9", ensemble.Line39}
+	own, java38, java39 := version{"zkctl", ""}, version{"3.8", ""}, version{"3.9", ensemble.Reference}
 	for _, c := range []struct{ cli, server version }{{java38, own}, {java38, java38}, {java39, own}, {java39, java39}} {
 		if !*everyVersion && c != (struct{ cli, server version }{java38, own}) {
 			continue
@@ -98,18 +98,11 @@ func commands(t *testing.T) (lines []string, script string) {
 
 func zkCli(t *testing.T, release, servers string) *exec.Cmd {
 	t.Helper()
-	path := ensemble.ClassPath(t)
 	var jars []string
-	for jar := range strings.SplitSeq(path, ":") {
-		if name := filepath.Base(jar); release != "" && strings.HasPrefix(name, "zookeeper") {
-			jar = filepath.Join(ensemble.ReleaseJars(t, release), name)
-		}
+	for jar := range strings.SplitSeq(ensemble.ClassPathOf(t, release), ":") {
 		if filepath.Base(jar) != "jline.jar" { // without it, zkCli.sh prints no prompts
 			jars = append(jars, jar)
 		}
-	}
-	if release != "" { // the Class-Path of zookeeper.jar names the machine's zookeeper-jute.jar
-		jars = append([]string{filepath.Join(ensemble.ReleaseJars(t, release), "zookeeper-jute.jar")}, jars...)
 	}
 	return exec.Command("java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=off",
 		"-cp", strings.Join(jars, ":"), "org.apache.zookeeper.ZooKeeperMain", "-server", servers)

@@ -1,0 +1,21 @@
+package ensemble
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/sample"
+)
+
+// TestJars gets the releases that the tier runs. make test-jars runs it ahead of the other tests.
+func TestJars(t *testing.T) {
+	releases := []string{Line34, Line39, Reference}
+	if sample.All() {
+		releases = append(ApacheReleases(), Reference)
+	}
+	for _, release := range releases {
+		if jars := ReleaseJars(t, release); filepath.Base(jars[0]) != "zookeeper-"+release+".jar" {
+			t.Errorf("the jars of %s are %v", release, jars)
+		}
+	}
+}
