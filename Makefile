@@ -39,7 +39,7 @@ build: ## bin/zkctl, static and stamped with its version
 	$(FAST) go build -trimpath -ldflags "$(LDFLAGS)" -o bin/zkctl ./cmd/zkctl
 
 package: ## dist/: archives for each of SYSTEMS and ARCHS, deb and rpm for Linux; one commit gives the same bytes anywhere
-	@VERSION='$(VERSION)' LDFLAGS="$(LDFLAGS)" SOURCE_DATE_EPOCH='$(SOURCE_DATE_EPOCH)' SYSTEMS='$(SYSTEMS)' ARCHS='$(ARCHS)' DIST='$(DIST)' tools/package.sh
+	@$(FAST) VERSION='$(VERSION)' LDFLAGS="$(LDFLAGS)" SOURCE_DATE_EPOCH='$(SOURCE_DATE_EPOCH)' SYSTEMS='$(SYSTEMS)' ARCHS='$(ARCHS)' DIST='$(DIST)' tools/package.sh
 
 .PHONY: cross
 cross: ## check that zkctl builds for macOS, for each of ARCHS
@@ -72,44 +72,55 @@ test-binary:
 test-deps: ## install the Debian packages that the integration tier needs (root)
 	@bash test/deps.sh
 
+.PHONY: test-jars
+test-jars: test-deps ## download the Java programs of the integration tier now, and not during its tests
+	ZKCTL_TEST_TIER=integration $(FAST) go test $(TESTFLAGS) -p 1 -timeout 30m -run '^TestJars$$' $$(grep -rl --include='*_test.go' '^func TestJars(' ./test | xargs dirname)
+
 # These tests repeat one operation many times, on a single goroutine or with other processes. The tiers run them.
 REPEATING := Interrupt(ion|ed|edRest.*)$$|^Test(Every(Crash|Operation|Step|Byte|Bit|Length).*|DiskFullAtEveryByte|Simulation|Operators|Histories.*|DataMove|GrowAndShrink|ReinstallWithNewAddresses)$$
 
-# These tests compute for long on a single goroutine, or wait for Java's tools. The tiers run them.
+# These tests compute for long on a single goroutine, or wait for other programs. The tiers run them.
 SERIAL := ^Test(Compaction|CompactionEnds|ReplayOverFuzzySnapshot|ReplayAll|ChildrenAreSorted|Sizes|Capacity|LongBatch|MembersAfterCut)$$
 SERIAL := $(SERIAL)|^Test(JavaReadsOurFiles|ReadJavaFiles|StoresOfKeytool|EncryptedKeys|PassphraseOnlyWhenTheKeyIsWanted|WrongPassphraseGoesOnToTheNextKey)$$
+SERIAL := $(SERIAL)|^Test(RandomHistories|Allocator|UserCertificate|LoginGraceTime|DaemonDoesNotHang)$$
+
+# These tests of pkg/install use the same goroutines as its shorter ones. The tiers run them.
+ALIKE := ^Test(Reconfig|RenameByHand|OtherPaths|ChangeHostsWhileClientWrites|AddressChanges)$$
 
 # The race detector finds nothing in a package whose code and tests have no sign of concurrency.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
   '^[[:space:]]*go |\.Go\b|sync\.|atomic\.|parallel\.|AfterFunc|http\.|chan ' ./pkg ./internal ./inventory ./templates)))
 
 race-binary:
-	CGO_ENABLED=1 $(FAST) go build -race -o bin/zkctl-race ./cmd/zkctl
+	CGO_ENABLED=1 $(FAST) go build -race -ldflags '-s -w' -o bin/zkctl-race ./cmd/zkctl
 
 .PHONY: race-packages race-servers
 race: race-packages race-servers ## the packages, and servers under kills, under the race detector (root on Debian)
 
 race-packages: test-deps race-binary test-binary
-	@CGO_ENABLED=1 $(RUNNER) -name race $(CONCURRENT) -- $(TESTFLAGS) -race -short -skip '$(REPEATING)|$(SERIAL)' -timeout 40m
+	@CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(RUNNER) -name race $(CONCURRENT) -- $(TESTFLAGS) -race -short -skip '$(REPEATING)|$(SERIAL)|$(ALIKE)' -timeout 40m
 
 race-servers: race-binary test-binary
 	rm -f bin/race.*
-	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race bin/test/runner -name race-servers ./test/checker -- $(TESTFLAGS) -timeout 10m -skip TestNemesis
+	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race bin/test/runner -name race-servers ./test/checker -- $(TESTFLAGS) -timeout 10m -skip 'TestNemesis|TestRegistersOnThree'
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
 
 # golangci-lint leaves out the lines that this commit had.
 LINT_SINCE := bddf668
+# golangci-lint contains staticcheck, so with one module and the same flags it is compiled once.
+BUILD_LINTER := $(FAST) go build -modfile=tools/golangci/go.mod -buildvcs=false -gcflags='github.com/...=-N -l -dwarf=false' -ldflags='-s -w' -o bin/
 
 lint: ## gofmt, vet, staticcheck; golangci-lint on code that is new since bddf668
 	@files=$$(gofmt -l cmd internal pkg inventory templates test); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	$(FAST) go vet ./...
-	$(FAST) go tool -modfile=tools/go.mod staticcheck ./...
+	$(BUILD_LINTER) honnef.co/go/tools/cmd/staticcheck
+	$(FAST) bin/staticcheck ./...
 	@if git cat-file -e '$(LINT_SINCE)^{commit}' 2>/dev/null; then $(MAKE) --no-print-directory lint-new; \
 	else echo "golangci-lint is skipped: the history has no commit $(LINT_SINCE); clone the whole repository"; fi
 
 .PHONY: lint-new
 lint-new:
-	$(FAST) go build -modfile=tools/golangci/go.mod -buildvcs=false -gcflags='github.com/...=-N -l -dwarf=false' -ldflags='-s -w' -o bin/ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	$(BUILD_LINTER) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	$(FAST) bin/golangci-lint run --allow-parallel-runners --issues-exit-code=0 --show-stats=false --output.json.path=bin/lint.json
 	go run ./test/lint $(LINT_SINCE) bin/lint.json
 
@@ -128,7 +139,7 @@ nemesis: test-deps ## hosts that lose power, network, disk space and the right t
 undo: test-deps ## delete 100,000 znodes on real hosts under load, find the delete and undo it within a minute (root)
 	go test -count=1 -v -run '^TestPlain$$/^undo$$' ./test/e2e -undo.znodes=100000
 
-migration: test-deps ## adopt, migrate, reboot and go back under load, for each layout of Apache ZooKeeper (root)
+migration: test-deps ## adopt, migrate, reboot and go back under load, for each layout and release of Apache ZooKeeper (root)
 	go test -timeout 0 -count=1 -v ./test/migration -migration.all
 
 operations: test-deps ## install, remove, upgrade, restore, migrate and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
@@ -161,8 +172,8 @@ stability: test-deps ## no election for DURATION (20m; root) in CASE: busy, slow
 simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS
 	go test -timeout 0 -count=1 ./test/simulation/... -simulation.seeds $(SEEDS)
 
-matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, about 90 minutes
-	go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|TestSessionKinds' ./test/interop -interop.matrix
+matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, each release since 3.4.6, and Curator's tests; about two hours
+	go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|TestSessionKinds|TestAlternating|TestReleases|TestCuratorSuite' ./test/interop -interop.matrix
 
 mutants: test-deps ## break the code on purpose, one way after the other: do the tests notice?
 	go run ./test/mutants
@@ -184,7 +195,7 @@ golden: ## rewrite the golden files and docs/reference from what the code does n
 	go test ./templates ./cmd/zkctl $(patsubst %/testdata/golden,./%,$(wildcard cmd/zkctl/internal/*/testdata/golden)) -update
 	go test ./test/manual -update
 	go test ./pkg/server/zab -rewrite
-	go test ./test/conformance -update # needs Java, and the archive for 3.9
+	go test ./test/conformance -update # needs Java, and Maven for 3.9
 
 cover: test-binary ## statement coverage of make test, without what runs in installed or started copies of zkctl
 	rm -rf bin/cover && mkdir bin/cover

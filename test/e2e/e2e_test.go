@@ -14,7 +14,7 @@ import (
 
 var (
 	given  = flag.String("zkctl", "", "test this zkctl `binary` instead of building one")
-	both   = flag.Bool("both", sample.All(), "run scenes both with and without systemd, even if they hardly depend on it")
+	both   = flag.Bool("both", sample.All(), "run the scenes outside the sample, and run scenes both with and without systemd")
 	chatty = flag.Bool("transcript", false, "print what zkctl and the hosts said in scenes that pass, too")
 )
 

@@ -53,6 +53,7 @@ func boot(t *testing.T, flavour testbed.Flavour) *world {
 
 func bootHosts(t *testing.T, flavour testbed.Flavour, n int) *world {
 	t.Helper()
+	skipOutsideSample(t)
 	tb := harness.Boot(t, testbed.Options{Hosts: n, Flavour: flavour, DiskSize: 4 << 30})
 	return &world{tb: tb, flavour: flavour, bin: binary(t), home: tb.Home()}
 }
@@ -60,6 +61,7 @@ func bootHosts(t *testing.T, flavour testbed.Flavour, n int) *world {
 // scene returns the world for one scene. When the scene ends, its network
 // faults are reverted, and if it failed, its transcript is printed.
 func (w *world) scene(t *testing.T) *world {
+	skipOutsideSample(t)
 	s := *w
 	s.dir, s.log = t.TempDir(), &harness.Transcript{}
 	t.Cleanup(func() {

@@ -32,16 +32,16 @@ func TestApache(t *testing.T) {
 	if testing.Short() {
 		t.Skip("boots hosts")
 	}
+	if !*all {
+		t.Skip("not in the sample, which has TestOperate of test/migration: run make findings")
+	}
 	t.Parallel()
 	for _, r := range releases() {
-		if r.exact != "" && !*all {
-			continue
-		}
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
 			w := newApache(t, r)
 			for _, f := range faults() {
-				if f.apache && !r.hides(f.code) && (*all || f.code == doctor.DataCorrupt && f.usual) {
+				if f.apache && !r.hides(f.code) {
 					t.Run(strings.TrimSpace(string(f.code)+" "+f.name), func(t *testing.T) { w.play(t, f) })
 				}
 			}

@@ -34,7 +34,10 @@ func javaProgram(path, class string) []string {
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=info", "-cp", path, class}
 }
 
-func TestJavaClient(t *testing.T) { javaClient(t, "JavaClient").compare(t) }
+func TestJavaClient(t *testing.T) {
+	needMatrix(t) // the sample has TestJavaClient39
+	javaClient(t, "JavaClient").compare(t)
+}
 
 // cClient compiles the C client program.
 func cClient(t *testing.T) program {

@@ -47,15 +47,14 @@ func (l lineup) String() string {
 }
 
 // sampleLineups covers the following cases: each Apache release line leads and follows
-// zkctl servers, each way to lose a leader occurs in both directions, and there
-// are observers of both kinds.
+// zkctl servers, and each way to lose a leader occurs in both directions.
+// TestLearnersOfOtherKind has observers of both kinds.
 func sampleLineups() []lineup {
 	how := losses()
 	there := func(to kind, l loss) []step { return []step{{to, l}, {ours, l}} }
 	return []lineup{
 		{voters: []kind{ours, apache39, ours}, steps: slices.Concat(there(apache39, how[3]), there(apache39, how[2]))},
 		{voters: []kind{apache, ours, apache34}, steps: slices.Concat(there(apache, how[0]), there(apache34, how[1]))},
-		{voters: []kind{apache39, ours, ours}, observers: []kind{ours, apache}, steps: there(apache39, how[0])},
 	}
 }
 

@@ -258,7 +258,10 @@ func TestQuorumTLS(t *testing.T) {
 // first it accepts both, then it dials with TLS, then it accepts only TLS.
 func TestQuorumTLSRollingSwitch(t *testing.T) {
 	for name, of := range map[string][]kind{"ours": {ours, ours, ours}, "mixed": {ours, apache, ours}} {
-		t.Run(name, func(t *testing.T) { rollingSwitch(t, of) })
+		t.Run(name, func(t *testing.T) {
+			needMatrixFor(t, "TestQuorumTLSRollingSwitch/mixed")
+			rollingSwitch(t, of)
+		})
 	}
 }
 

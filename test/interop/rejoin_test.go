@@ -19,7 +19,7 @@ func TestRejoinMixed(t *testing.T) {
 		leads, other kind
 		sampled      bool
 	}{
-		{apache, apache, true}, {ours, apache39, true},
+		{apache, apache, true}, {ours, apache39, false},
 		{apache34, apache34, false}, {apache39, apache39, false}, {ours, apache34, false}, {ours, apache, false},
 	} {
 		if x.sampled || *matrix {

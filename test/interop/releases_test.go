@@ -21,11 +21,3 @@ func TestReleases(t *testing.T) {
 		})
 	}
 }
-
-// needMatrix skips a case that is not in the sample.
-func needMatrix(t *testing.T) {
-	t.Helper()
-	if !*matrix {
-		t.Skip("not in the sample: run make test-all, or add -interop.matrix")
-	}
-}

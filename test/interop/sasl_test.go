@@ -36,6 +36,7 @@ func compareSASL(t *testing.T, p func(file string) program) {
 		p(file).sameAs(t, o, ours)
 	})
 	t.Run("mixed", func(t *testing.T) { // each kind of server leads in turn, and trusts what the others report about clients
+		needMatrixFor(t, "TestJavaClientSASL/mixed")
 		o, java, file := saslOptions(t, 3, nil)
 		launch := java()
 		o.Launch = func(sid int) ensemble.Launcher {

@@ -21,10 +21,11 @@ func TestSessionKinds(t *testing.T) {
 	for _, kind := range []struct {
 		name                     string
 		local, upgrade, readOnly bool
+		sampled                  int // which server is ours in the mixed ensemble of the sample
 	}{
-		{name: "local", local: true},
-		{name: "local and read-only", local: true, upgrade: true, readOnly: true},
-		{name: "read-only", readOnly: true},
+		{name: "local", local: true, sampled: 1},
+		{name: "local and read-only", local: true, upgrade: true, readOnly: true, sampled: 3},
+		{name: "read-only", readOnly: true, sampled: 1},
 	} {
 		t.Run(kind.name, func(t *testing.T) {
 			o := options(3)
@@ -65,6 +66,9 @@ func TestSessionKinds(t *testing.T) {
 			for _, line := range sessionLines() {
 				for _, our := range []int{3, 1} { // usually, the last one leads
 					t.Run(fmt.Sprintf("with %s, server %d is ours", line, our), func(t *testing.T) {
+						if our != kind.sampled {
+							needMatrix(t)
+						}
 						o := o
 						zk, java := flagged(ensemble.Zkctl(t), "-D", readOnly)(0), javaFlagged(line.launcher(t), "-D"+readOnly)(0)
 						o.Launch = func(sid int) ensemble.Launcher {

@@ -82,7 +82,7 @@ func operations() []operation {
 		// Each of the three stages restarts the leader.
 		{name: "secure", from: members{voters: three}, to: to(members{voters: three, secured: true}), run: install, secures: true, elects: 3},
 		{name: "remove a follower", from: members{voters: three}, run: follower("remove", ""), elects: 2},
-		{name: "remove the leader", from: members{voters: three}, run: leader("remove", ""), elects: 3, usual: operatorCut},
+		{name: "remove the leader", from: members{voters: three}, run: leader("remove", ""), elects: 3},
 		{name: "replace", from: members{voters: three}, prepare: loseDisk, run: follower("replace", "")},
 		{name: "rename a follower", from: members{voters: three}, run: follower("rename", " other"), silent: 5},
 		{name: "rename the leader", from: members{voters: three}, run: leader("rename", " other"), silent: 5, elects: 1},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand"
 	"path"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -49,6 +50,8 @@ func TestSimulation(t *testing.T) {
 	if seeds == defaultSeeds {
 		need.Integration(t)
 	}
+	gc := debug.SetGCPercent(800) // the heap is small, and nearly all of it is garbage
+	t.Cleanup(func() { debug.SetGCPercent(gc) })
 	var reached coverage
 	t.Cleanup(func() { reached.report(t) })
 	const workers = 2
