@@ -165,14 +165,20 @@ AcceptEnv LANG LC_*
 Subsystem sftp /usr/lib/openssh/sftp-server
 `
 
-// rememberingSum is the hosts' sha256sum. It runs the real one once for each size and CRC of a file above 1 MB, and then
+// sshdEnvironment is read by sshd's init script and by its unit. During an upload, sshd replaces its buffers all the time.
+// If malloc returns them to the kernel, page faults take most of its CPU time.
+const sshdEnvironment = `GLIBC_TUNABLES=glibc.malloc.mmap_threshold=33554432:glibc.malloc.trim_threshold=67108864
+export GLIBC_TUNABLES
+`
+
+// rememberingSum is the hosts' sha256sum. It runs openssl once for each size and CRC of a file above 1 MB, and then
 // repeats the result. Without SHA instructions, the sums of the zkctl binary take a fifth of the CPU time of a test.
 const rememberingSum = `#!/bin/sh
 case $#$1 in 0) file=/dev/stdin ;; 2--) file=$2 ;; *) file= ;; esac
 [ -f "$file" ] && [ -r "$file" ] && crc=$(cksum <"$file") && [ "${crc#* }" -gt 1000000 ] || exec /usr/bin/sha256sum "$@"
 known=/dev/shm/sha256.${crc% *}.${crc#* }
 if ! read -r sum 2>/dev/null <"$known"; then
-	sum=$(/usr/bin/sha256sum <"$file") || exit
+	sum=$(openssl dgst -sha256 -r <"$file") || exit
 	(umask 022; echo "${sum%% *}" >"$known") 2>/dev/null
 fi
 printf '%s  %s\n' "${sum%% *}" "${2:--}"
@@ -204,6 +210,7 @@ func fill(ctx context.Context, root string, flavour Flavour, key string) error {
 		"etc/fstab":           "",
 		"etc/environment":     "",
 		"etc/ssh/sshd_config": sshdConfig,
+		"etc/default/ssh":     sshdEnvironment,
 		"etc/ssh/ssh_config":  "Host *\n    SendEnv LANG LC_*\n",
 	}
 	if flavour == Systemd {

@@ -29,6 +29,7 @@ func requirements() []requirement {
 		{"useradd", "passwd"},
 		{"ps", "procps"},
 		{"sudo", "sudo"},
+		{"openssl", "openssl"},
 		{"systemctl", "systemd"},
 		{"systemd-nspawn", "systemd-container"},
 		{"mount", "mount"},
