@@ -209,6 +209,9 @@ type znode struct {
 func readTree(c *goClient, at string, tree map[string]znode) {
 	c.t.Helper()
 	data, stat := c.get(at)
+	if at == "/common/container" { // 3.4.6 shows the digest in its ACL to anyone, later servers only to its owner
+		wantErr(c.t, "log in", c.AddAuth("digest", []byte("u:p")), nil)
+	}
 	acl, _, err := c.GetACL(at)
 	wantErr(c.t, "getACL "+at, err, nil)
 	if at == "/zookeeper" {
