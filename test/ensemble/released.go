@@ -12,11 +12,11 @@ import (
 func Releases() []string { return []string{"82bbaf7", "bddf668", "39cc7d85"} }
 
 // buildRelease compiles commit $1 in directory $2. With -trimpath, the build
-// cache does not depend on that directory. Only its dependencies are optimized, because the cache has them.
+// cache does not depend on that directory.
 const buildRelease = `set -e; cd "$(git rev-parse --show-toplevel)"
 date=$(TZ=UTC git log -1 --format=%cd --date=format-local:'%Y-%m-%d %H:%M UTC' "$1")
 git archive "$1" | tar -x -C "$2"; cd "$2"
-CGO_ENABLED=0 GOGC=400 exec go build -gcflags="./...=-N -l -dwarf=false" -trimpath -buildvcs=false -ldflags "-s -w -X main.commit=$1 -X 'main.date=$date'" -o zkctl ./cmd/zkctl`
+CGO_ENABLED=0 GOGC=400 exec go build -trimpath -buildvcs=false -ldflags "-s -w -X main.commit=$1 -X 'main.date=$date'" -o zkctl ./cmd/zkctl`
 
 // Released builds the zkctl of a commit from the project's history and returns
 // its path, which is valid until the test ends. It fails the test if the history
