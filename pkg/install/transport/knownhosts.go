@@ -1,7 +1,7 @@
 package transport
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha1"
@@ -48,18 +48,10 @@ type hostKeys struct {
 
 // newHostKeys returns the checks for a host at host:port. alias is its HostKeyAlias, if it has one.
 func newHostKeys(on, host, port, alias string) *hostKeys {
-	k := &hostKeys{on: on}
-	switch {
-	case alias != "":
-		k.name = strings.ToLower(alias)
-		k.principal = k.name
-	case port == "22":
-		k.name = strings.ToLower(host)
-		k.principal = k.name
-	default:
-		k.bare = strings.ToLower(host)
-		k.name = "[" + k.bare + "]:" + port
-		k.principal = k.bare
+	name := strings.ToLower(cmp.Or(alias, host))
+	k := &hostKeys{on: on, name: name, principal: name}
+	if alias == "" && port != "22" {
+		k.name, k.bare = "["+name+"]:"+port, name
 	}
 	return k
 }
@@ -251,9 +243,8 @@ func (h *hostKeys) check(ctx context.Context, key ssh.PublicKey) error {
 }
 
 func findKey(keys []knownKey, key ssh.PublicKey) *knownKey {
-	blob := key.Marshal()
 	for i := range keys {
-		if bytes.Equal(keys[i].key.Marshal(), blob) {
+		if sameKey(keys[i].key, key) {
 			return &keys[i]
 		}
 	}
@@ -323,7 +314,7 @@ func (h *hostKeys) record(key ssh.PublicKey) error {
 	if h.add == "" {
 		return h.problem(fmt.Errorf("%w, and there is no known_hosts file of your own to add it to", ErrHostKeyUnknown), "add one under ssh.knownHosts, before the others")
 	}
-	if first := h.accepted.first(h.name, key); !bytes.Equal(first.Marshal(), key.Marshal()) {
+	if first := h.accepted.first(h.name, key); !sameKey(first, key) {
 		return h.problem(fmt.Errorf("%w: it shows %s %s, but %s %s a moment ago; this may be an attack",
 			ErrHostKeyChanged, key.Type(), ssh.FingerprintSHA256(key), first.Type(), ssh.FingerprintSHA256(first)), "compare the fingerprints on the host's console")
 	}
@@ -331,12 +322,13 @@ func (h *hostKeys) record(key ssh.PublicKey) error {
 		return nil
 	}
 	file := h.add
+	failed := func(err error) error { return h.problem(fmt.Errorf("record the key: %w", err), "") }
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return h.problem(fmt.Errorf("record the key: %w", err), "")
+		return failed(err)
 	}
 	f, err := os.OpenFile(file, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
-		return h.problem(fmt.Errorf("record the key: %w", err), "")
+		return failed(err)
 	}
 	defer f.Close()
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
@@ -344,7 +336,7 @@ func (h *hostKeys) record(key ssh.PublicKey) error {
 	}
 	lines, plain, err := readLines(file)
 	if err != nil {
-		return h.problem(fmt.Errorf("record the key: %w", err), "")
+		return failed(err)
 	}
 	known, _ := parseKnownHosts(lines, file)
 	if exact, _, _, _ := h.sort(known); len(exact) > 0 {
@@ -356,33 +348,28 @@ func (h *hostKeys) record(key ssh.PublicKey) error {
 	if !plain {
 		return h.problem(fmt.Errorf("record the key: %s is in UTF-16, which ssh does not read", file), "save the file as UTF-8")
 	}
-	line, err := h.line(key)
-	if err != nil {
-		return h.problem(fmt.Errorf("record the key: %w", err), "")
-	}
+	line := h.line(key)
 	if open, err := endsOpen(f); err != nil {
-		return h.problem(fmt.Errorf("record the key: %w", err), "")
+		return failed(err)
 	} else if open {
 		line = "\n" + line
 	}
 	_, err = f.WriteString(line) // a single write in append mode
 	if err = errors.Join(err, f.Sync()); err != nil {
-		return h.problem(fmt.Errorf("record the key: %w", err), "")
+		return failed(err)
 	}
 	return nil
 }
 
 // line returns the line of known_hosts for the key.
-func (h *hostKeys) line(key ssh.PublicKey) (string, error) {
+func (h *hostKeys) line(key ssh.PublicKey) string {
 	name := h.name
 	if h.hash {
 		salt := make([]byte, sha1.Size)
-		if _, err := rand.Read(salt); err != nil {
-			return "", err
-		}
+		_, _ = rand.Read(salt) // it never fails
 		name = hashName(salt, name)
 	}
-	return name + " " + string(ssh.MarshalAuthorizedKey(key)), nil
+	return name + " " + string(ssh.MarshalAuthorizedKey(key))
 }
 
 // endsOpen reports whether the file's last line has no newline.

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,12 +98,7 @@ func sshVersion(ctx context.Context) (string, error) {
 	return version, err
 }
 
-func userShell() string {
-	if shell := os.Getenv("SHELL"); shell != "" {
-		return shell
-	}
-	return "/bin/sh"
-}
+func userShell() string { return cmp.Or(os.Getenv("SHELL"), "/bin/sh") }
 
 // onNetwork reports whether this machine has an address in one of the networks.
 func onNetwork(networks string) (bool, error) {

@@ -177,7 +177,7 @@ func hasOwnKey(key string) bool {
 }
 
 func (list *entries) config(m *member) {
-	kept := keptSettings(m.in)
+	kept := m.in.Kept()
 	open := !requiresLogin(m.in) && !strings.EqualFold(m.in.Setting("enforce.auth.enabled"), "true") // in any scheme
 	for _, s := range kept {
 		if !secret.In(s.Key, s.Value) && !hasOwnKey(s.Key) && (m.assumed == nil || !strings.HasSuffix(s.Key, "Address") || isWildcard(s.Value)) {

@@ -5,24 +5,14 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/secret"
-	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 )
 
-// keptSettings returns the settings that zkctl's server keeps, with their secrets.
-func keptSettings(in oldinstall.Installation) inventory.Config {
-	var kept inventory.Config
-	for _, p := range takeover.Keep(in.Config(), in.Version) {
-		kept = append(kept, inventory.Setting{Key: p.Key, Value: p.Value})
-	}
-	return kept
-}
-
 // secrets returns the keys that are kept, but not printed.
 func secrets(m *member) []string {
 	var out []string
-	for _, s := range keptSettings(m.in) {
+	for _, s := range m.in.Kept() {
 		if secret.In(s.Key, s.Value) {
 			out = append(out, s.Key)
 		}

@@ -151,8 +151,8 @@ func Leftovers(ctx context.Context, h driver.Host, v inventory.Server) ([]string
 	apache, zkctl := sides(h, v)
 	var out []string
 	for _, dir := range append(versionDirs(apache), versionDirs(zkctl)...) {
-		entries, err := h.Conn.ReadDir(ctx, dir)
-		if err != nil && !hostfile.IsNotExist(err) {
+		entries, err := hostfile.List(ctx, h.Conn, dir)
+		if err != nil {
 			return nil, err
 		}
 		for _, e := range entries {

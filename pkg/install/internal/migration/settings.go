@@ -15,9 +15,9 @@ import (
 
 // Secrets returns the settings of an old server that zkctl keeps, and that adopt leaves out of the inventory.
 func Secrets(old oldinstall.Installation) (out inventory.Config) {
-	for _, p := range takeover.Keep(old.Config(), old.Version) {
+	for _, p := range old.Kept() {
 		if secret.In(p.Key, p.Value) {
-			out = out.With(inventory.Config{{Key: p.Key, Value: p.Value}})
+			out = out.With(inventory.Config{p})
 		}
 	}
 	return out

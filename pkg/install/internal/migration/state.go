@@ -4,7 +4,7 @@
 // zkctl's server cannot start. A [Switch] renames it when both servers are down and the new one has the data. So a host that
 // reboots at any time starts one server, with current data.
 //
-// Files: record.go has what a host keeps, state.go decides what is left to do, settings.go, check.go and doubts.go refuse, switch.go hands
+// Files: record.go has what a host keeps, state.go decides what is left to do, settings.go and doubts.go refuse, switch.go hands
 // one server over, and run.go puts the turns in order.
 package migration
 

@@ -46,13 +46,17 @@ func (i *inspection) isData(file string) bool {
 	return dir == i.in.DataDir || dir == i.in.DataLogDir
 }
 
+// captured returns the text that the group of a pattern captures, or "".
+func captured(pattern *regexp.Regexp, text string) string {
+	if m := pattern.FindStringSubmatch(text); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
 // numberIn returns the number that a pattern captures, or 0.
 func numberIn(pattern *regexp.Regexp, text string) int {
-	m := pattern.FindStringSubmatch(text)
-	if m == nil {
-		return 0
-	}
-	n, _ := strconv.Atoi(m[1])
+	n, _ := strconv.Atoi(captured(pattern, text))
 	return n
 }
 

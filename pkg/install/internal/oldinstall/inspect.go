@@ -95,9 +95,7 @@ func process(s *source, pid string) *inspection {
 	in.Argv, in.Env = words("cmdline"), words("environ")
 	in.WorkDir, in.Program = strings.TrimSuffix(s.get("cwd", pid), " (deleted)"), strings.TrimSuffix(s.get("exe", pid), " (deleted)")
 	in.User, in.Group, _ = strings.Cut(s.get("account", pid), " ")
-	if m := openFilesLimit.FindStringSubmatch(s.get("limits", pid)); m != nil {
-		in.MaxOpenFiles, _ = strconv.Atoi(m[1])
-	}
+	in.MaxOpenFiles = numberIn(openFilesLimit, s.get("limits", pid))
 	if !strings.Contains(path.Base(in.Program), "java") && (len(in.Argv) == 0 || path.Base(in.Argv[0]) != "java") {
 		return i // such as su, or a shell, with the server's command line in its own
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -105,6 +106,14 @@ type File struct {
 // Config returns the configuration as package takeover reads it.
 func (in Installation) Config() takeover.Config {
 	return takeover.Config{File: in.ConfigFile, Properties: in.Properties, Flags: in.Flags, WorkingDir: in.WorkDir, ID: in.ID}
+}
+
+// Kept returns the settings that zkctl's server keeps, with their secrets.
+func (in Installation) Kept() (kept inventory.Config) {
+	for _, p := range takeover.Keep(in.Config(), in.Version) {
+		kept = append(kept, inventory.Setting{Key: p.Key, Value: p.Value})
+	}
+	return kept
 }
 
 // Flag returns the value of a -D option, or "".

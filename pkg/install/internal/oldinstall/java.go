@@ -182,9 +182,4 @@ func jarOf(files []openFile, classPath []string) string {
 }
 
 // releaseIn returns the first version of ZooKeeper in a text, without the additions of a vendor, or "".
-func releaseIn(text string) string {
-	if m := release.FindStringSubmatch(text); m != nil {
-		return m[1]
-	}
-	return ""
-}
+func releaseIn(text string) string { return captured(release, text) }

@@ -27,12 +27,7 @@ var (
 )
 
 // unitOf returns the service in whose control group a process is, or "".
-func (s *source) unitOf(pid string) string {
-	if m := serviceGroup.FindStringSubmatch(s.raw("cgroup", pid)); m != nil {
-		return m[1]
-	}
-	return ""
-}
+func (s *source) unitOf(pid string) string { return captured(serviceGroup, s.raw("cgroup", pid)) }
 
 // ownUnit returns the unit of the process, unless that also runs other programs.
 func (i *inspection) ownUnit() string {

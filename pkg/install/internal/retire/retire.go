@@ -33,7 +33,7 @@ type Change struct {
 }
 
 // Guard lets zkctl's zoo.cfg decide which server the host starts. Units that depend on the old server no longer stop with it,
-// and start after zkctl's server. The old server may run.
+// and start after zkctl's server. The old server may run. Guard also undoes [Plan].
 func Guard(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server) ([]Change, error) {
 	return reach(ctx, h, in, v, guarded)
 }
@@ -44,19 +44,9 @@ func Plan(ctx context.Context, h driver.Host, in oldinstall.Installation, v inve
 	return reach(ctx, h, in, v, retired)
 }
 
-// Undo undoes [Plan]. [Guard] stays in force.
-func Undo(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server) ([]Change, error) {
-	return reach(ctx, h, in, v, guarded)
-}
-
 // Unguard undoes [Guard] and [Plan].
 func Unguard(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server) ([]Change, error) {
 	return reach(ctx, h, in, v, untouched)
-}
-
-// Finish makes what is left of [Plan], before the caller forgets the installation.
-func Finish(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server) ([]Change, error) {
-	return reach(ctx, h, in, v, retired)
 }
 
 type state int

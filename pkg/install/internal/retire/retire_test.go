@@ -36,7 +36,7 @@ func TestEditFollowsLinks(t *testing.T) {
 	for _, c := range []struct {
 		find  func(context.Context, driver.Host, oldinstall.Installation, inventory.Server) ([]Change, error)
 		start string
-	}{{Guard, "{ : guarded"}, {Plan, "{ : retired"}, {Undo, "{ : guarded"}, {Finish, "{ : retired"}, {Unguard, line}} {
+	}{{Guard, "{ : guarded"}, {Plan, "{ : retired"}, {Guard, "{ : guarded"}, {Plan, "{ : retired"}, {Unguard, line}} {
 		changes, err := c.find(t.Context(), h, in, v)
 		if err != nil || len(changes) != 1 {
 			t.Fatalf("got %v: %v", changes, err)

@@ -42,7 +42,7 @@ func isJMXAgent(option string) bool {
 
 // javaFlag describes a -D option that is for Java or a library, and reports whether it is one.
 func (o *oldServer) javaFlag(l line) (Setting, bool) {
-	s := Setting{Key: l.name, Value: secret.Text(secret.Settings, secret.Value(l.name, l.value)), Source: FromFlag, Fate: Meaningless, Note: onlyJVM}
+	s := Setting{Key: l.name, Value: shown(l.name, l.value), Source: FromFlag, Fate: Meaningless, Note: onlyJVM}
 	usesDefaultStore := o.TLS.Enabled && o.TLS.TrustStore.Location == "" || o.QuorumTLS.Enabled && o.QuorumTLS.TrustStore.Location == ""
 	switch {
 	case l.source != FromFlag || l.key != "":

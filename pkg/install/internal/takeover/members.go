@@ -11,6 +11,10 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
+// Members returns the differences between the members of the inventory and those in the zoo.cfg of a known server. h needs only
+// the names, and the data directory of that server.
+func Members(h Host, w Wanted, old Config) []Difference { return comparison{h, w}.membersOf(old) }
+
 // membersOf compares the servers with those in a zoo.cfg.
 func (c comparison) membersOf(old Config) []Difference {
 	dataPath, _ := old.Dirs()

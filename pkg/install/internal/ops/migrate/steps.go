@@ -67,7 +67,7 @@ func (mg *Migrator) ForwardSteps() []ops.Step {
 func (mg *Migrator) BackSteps() []ops.Step {
 	return []ops.Step{
 		{Name: spec.ConfigurationStep, Plan: mg.before(mg.returnFiles)},
-		{Name: "old server", Plan: mg.before(mg.retire("undo", retire.Undo))},
+		{Name: "old server", Plan: mg.before(mg.retire("undo", retire.Guard))},
 		{Name: "profile", Plan: mg.before(once(setup.RemoveProfile))},
 		{Name: "check", Plan: mg.before(mg.checkApache)},
 		{Name: "start", Plan: ops.EachServer(mg.turn)},
@@ -277,7 +277,7 @@ func FinishMigration(p *ops.Planner, v inventory.Server) {
 		return
 	}
 	setup.WriteMigration(p, v, r.In(migration.Finished), "close the way back")
-	planRetirement(p, v, r, "finish", retire.Finish)
+	planRetirement(p, v, r, "finish", retire.Plan)
 	r.Old = oldinstall.Installation{Package: r.Old.Package}
 	setup.WriteMigration(p, v, r.In(migration.Finished), "forget the old server")
 }
