@@ -8,8 +8,8 @@ import (
 )
 
 type finding struct {
-	Code, On, What string
-	Commands       []string
+	Code, On, What, Advice string
+	Commands               []string
 }
 
 var (
@@ -30,8 +30,8 @@ func (w *world) worthTyping(line string) bool {
 	return changesHost.MatchString(line) || name == "inventory pull" || name != "" && w.tools.knows(name, "--dry-run")
 }
 
-// followAdvice runs zkctl doctor and types the commands of at most limit findings. The result is that of the last command.
-func (w *world) followAdvice(c *cluster, s *sheet, limit int) outcome {
+// doctor returns the findings of zkctl doctor, and whether it could look for them.
+func (w *world) doctor(c *cluster, s *sheet) ([]finding, bool) {
 	file := w.save(c, s)
 	r := w.run("zkctl doctor -o json --timeout 2s -i " + file)
 	var report struct{ Findings []finding }
@@ -44,10 +44,30 @@ func (w *world) followAdvice(c *cluster, s *sheet, limit int) outcome {
 	}
 	w.tell("$ zkctl doctor -i %s    # exit status %d, %q", file, r.status, codes)
 	w.quote(r.text)
-	if r.status == 1 {
+	return report.Findings, r.status != 1
+}
+
+// decide takes a step that doctor names only in words, because it may give up writes.
+func (w *world) decide(c *cluster) {
+	findings, _ := w.doctor(c, c.current())
+	advises := func(words string) bool {
+		return slices.ContainsFunc(findings, func(f finding) bool { return strings.Contains(f.Advice, words) })
+	}
+	switch {
+	case c.unfinished != nil && advises("run it again"):
+		w.enter(*c.unfinished)
+	case advises("zkctl recover -i"):
+		w.reach.step("advice to recover", w.zkctl(c, c.current(), "recover").outcome)
+	}
+}
+
+// followAdvice runs zkctl doctor and types the commands of at most limit findings. The result is that of the last command.
+func (w *world) followAdvice(c *cluster, s *sheet, limit int) outcome {
+	findings, ok := w.doctor(c, s)
+	if !ok {
 		return refused
 	}
-	useful := where(report.Findings, func(f finding) bool { return slices.ContainsFunc(f.Commands, w.worthTyping) })
+	useful := where(findings, func(f finding) bool { return slices.ContainsFunc(f.Commands, w.worthTyping) })
 	w.rand.Shuffle(len(useful), func(i, j int) { useful[i], useful[j] = useful[j], useful[i] })
 	last := done
 	for _, f := range useful[:min(limit, len(useful))] {
@@ -68,7 +88,7 @@ func (w *world) typeAdvice(c *cluster, s *sheet, f finding) (*sheet, outcome) {
 		}
 		r := w.enter(command{c, s, w.confirmed(line)})
 		w.reach.step("advice for "+f.Code, r.outcome)
-		if r.outcome == refused && strings.Contains(r.text, "--revert") {
+		if r.asksForRevert() {
 			w.complain("zkctl refuses what doctor has advised, because the inventory is outdated")
 		}
 		if r.outcome != done {

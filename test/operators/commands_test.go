@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // commandKinds returns the steps in which an operator types something.
@@ -127,7 +126,7 @@ func (w *world) dropHost(c *cluster) {
 	w.tell("%s/hosts.yaml loses the host %v", c.label, dropped)
 	s := w.edit(c.current(), func(d *document) { d.Hosts = where(d.Hosts, func(e entry) bool { return e.member != dropped }) })
 	// Without the host that came last, the file is an earlier one.
-	if r := w.operate(c, s, "install"); r.outcome == refused && strings.Contains(r.text, "--revert") {
+	if r := w.operate(c, s, "install"); r.asksForRevert() {
 		w.kind = "install --revert"
 		w.operate(c, s, "install", "--revert")
 	}

@@ -20,10 +20,7 @@ func faultKinds() []kind {
 	}
 	return []kind{
 		{"a host dies", calm(9), func(w *world, c *cluster) { w.kill(w.victim(c)) }},
-		{"most hosts die", calm(2), func(w *world, c *cluster) {
-			survivor := w.victim(c)
-			w.kill(where(w.members(c), func(h *host) bool { return h != survivor && h.On() })...)
-		}},
+		{"most hosts die", calm(2), (*world).killMost},
 		{"a host returns", func(w *world, c *cluster) int { return some(weigh(w.justChanged(c), 30, 18), (*world).dead)(w, c) },
 			func(w *world, c *cluster) { w.bringBack(pick(w, w.dead(c))) }},
 		{"a host is cloned", func(w *world, c *cluster) int { // Apache ZooKeeper does not keep a clone out
@@ -57,6 +54,11 @@ func (w *world) kill(hosts ...*host) {
 	w.tell("power off: %s", names(hosts))
 	w.each(hosts, func(h *host) error { return h.Kill(w.t.Context()) })
 	w.afterFault(hosts...)
+}
+
+func (w *world) killMost(c *cluster) {
+	survivor := w.victim(c)
+	w.kill(where(w.members(c), func(h *host) bool { return h != survivor && h.On() })...)
 }
 
 // dead returns the hosts that are off and are or were members.

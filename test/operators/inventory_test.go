@@ -47,6 +47,9 @@ func (w *world) firstSheet(c *cluster, hosts []*host) *sheet {
 		fmt.Fprintf(&b, "name: %s\n", c.name)
 	}
 	b.WriteString("ssh: {user: root, connectTimeout: 3s}\n")
+	if c.secured {
+		b.WriteString(security)
+	}
 	if c.portOffset != 0 {
 		fmt.Fprintf(&b, "ports: {client: %d, quorum: %d, election: %d}\n", c.port(), 2888+c.portOffset, 3888+c.portOffset)
 		fmt.Fprintf(&b, "paths: {binary: %s, confDir: %s, dataDir: %s, dataLogDir: %s, logDir: %s}\n",

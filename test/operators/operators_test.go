@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 
@@ -16,6 +17,7 @@ var (
 	first    = flag.Uint64("operators.first", 1, "the first seed")
 	seeds    = flag.Uint64("operators.seeds", sample.Or[uint64](1, 2), "number of seeds")
 	adopted  = flag.Uint64("operators.adopted", 0, "number of further seeds that begin with Apache ZooKeeper")
+	secured  = flag.Uint64("operators.secured", 0, "number of further seeds with TLS, logins and hosts that return with older data")
 	steps    = flag.Int("operators.steps", 15, "steps of a seed")
 	parallel = flag.Int("operators.parallel", 4, "seeds that run at the same time")
 	chatty   = flag.Bool("operators.chatty", false, "print the steps of all seeds, with the output of all commands")
@@ -29,11 +31,7 @@ func TestOperators(t *testing.T) {
 	total := newReach()
 	slots := make(chan struct{}, max(*parallel, 1))
 	var running sync.WaitGroup
-	for n := range *seeds + *adopted {
-		seed := *first + n
-		if n >= *seeds {
-			seed = firstAdopted + n - *seeds
-		}
+	for _, seed := range slices.Concat(series(*first, *seeds), series(firstSecured, *secured), series(firstAdopted, *adopted)) {
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()
@@ -42,6 +40,13 @@ func TestOperators(t *testing.T) {
 	}
 	running.Wait()
 	total.report(t)
+}
+
+func series(first, count uint64) (all []uint64) {
+	for n := range count {
+		all = append(all, first+n)
+	}
+	return all
 }
 
 // play runs one seed.

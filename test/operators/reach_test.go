@@ -58,8 +58,8 @@ func (r *reach) ended(seed uint64, failed bool) {
 	}
 }
 
-// manySeeds is the number of seeds from which every kind of step must be done at least once. The steps of a migration need
-// a fifth as many.
+// manySeeds is the number of seeds from which every kind of step must be done at least once. The steps of a migration,
+// and those of the seeds with logins, need a fifth as many.
 const manySeeds = 100
 
 // report logs the counts. A long run fails if a kind of step was never done.
@@ -81,6 +81,9 @@ func (r *reach) report(t *testing.T) {
 	}
 	if *adopted >= manySeeds/5 {
 		expected = append(expected, migrationKinds()...)
+	}
+	if *secured >= manySeeds/5 {
+		expected = slices.Concat(expected, secretKinds(), disasterKinds())
 	}
 	for _, k := range expected {
 		if r.steps[k.name][done] == 0 {

@@ -35,7 +35,11 @@ func (w *world) bringUp(c *cluster) {
 	start := func() { w.zkctl(c, c.current(), "start") }
 	advice := func() { w.followAdvice(c, c.current(), 5) }
 	wait := func() { w.check(c) }
-	for _, remedy := range []func(){wait, again, install, start, advice, wait, advice, wait} {
+	remedies := []func(){wait, again, install, start, advice, wait, advice, wait}
+	if c.secured && !c.removed { // this operator does only what doctor says
+		remedies = []func(){wait, advice, wait, advice, wait, func() { w.decide(c) }, advice, wait}
+	}
+	for _, remedy := range remedies {
 		if w.serves(c) {
 			break
 		}

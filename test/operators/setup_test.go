@@ -54,6 +54,9 @@ func (w *world) setUp() {
 	if w.adopted() {
 		choices = w.tools.adopted
 	}
+	if w.secured() {
+		choices = w.tools.secured
+	}
 	l := pick(w, choices)
 	// ssh does not look for its files in $HOME.
 	w.write("bin/ssh", "#!/bin/sh\nexec /usr/bin/ssh -F ~/.ssh/config -o BatchMode=yes -o ConnectTimeout=3 \"$@\"\n")
@@ -63,7 +66,13 @@ func (w *world) setUp() {
 	for _, c := range w.clusters {
 		w.tell("%s has the inventory %s", c.label, c.current().oneLine())
 	}
-	for deadline := time.Now().Add(patience); !w.clusters[0].view.whole || !w.clusters[1].view.whole; w.check(w.clusters[:]...) {
+	w.awaitWhole(w.clusters[:]...)
+}
+
+// awaitWhole waits until all members serve.
+func (w *world) awaitWhole(clusters ...*cluster) {
+	deadline := time.Now().Add(patience)
+	for w.check(clusters...); slices.ContainsFunc(clusters, func(c *cluster) bool { return !c.view.whole }); w.check(clusters...) {
 		if time.Now().After(deadline) {
 			w.fail("the ensembles do not serve after their hosts have booted")
 		}
@@ -75,8 +84,10 @@ func (w *world) installed(l *layout) *testbed.Saved {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.saved != nil {
+		w.copySecrets(l.dir, w.dir)
 		return l.saved
 	}
+	w.createSecrets()
 	w.boot(l, nil)
 	order := w.clusters
 	if w.adopted() { // install refuses a host with the data of Apache ZooKeeper
@@ -93,6 +104,7 @@ func (w *world) installed(l *layout) *testbed.Saved {
 		}
 	}
 	w.stopWriters()
+	w.copySecrets(w.dir, l.dir)
 	var err error
 	l.saved, err = w.tb.Save(w.t.Context(), l.dir)
 	must(w.t, errors.Join(err, w.tb.Close()))

@@ -32,6 +32,9 @@ func (w *world) takeStep() {
 			c = w.clusters[0]
 		}
 	}
+	if w.secured() {
+		c, choices = w.clusters[0], slices.Concat(choices, secretKinds(), disasterKinds())
+	}
 	// Each kind draws a time, and the earliest one wins. So a changed weight of one kind seldom changes the choice.
 	var next kind
 	var earliest float64

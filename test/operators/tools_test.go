@@ -26,6 +26,7 @@ type tools struct {
 
 	layouts []*layout
 	adopted []*layout // for the seeds that begin with Apache ZooKeeper
+	secured []*layout // for those with TLS and logins
 
 	written atomic.Int64 // numbers the znodes; seeds start with those of the installation
 	help    sync.Map     // from the words of a command to its help
@@ -40,8 +41,8 @@ func newTools(t *testing.T) *tools {
 	}
 	program, err := os.ReadFile(source)
 	must(t, err)
-	tl := &tools{layouts: layouts(), adopted: adoptedLayouts()}
-	for _, l := range slices.Concat(tl.layouts, tl.adopted) {
+	tl := &tools{layouts: layouts(), adopted: adoptedLayouts(), secured: securedLayouts()}
+	for _, l := range slices.Concat(tl.layouts, tl.adopted, tl.secured) {
 		l.dir = t.TempDir()
 	}
 	var known strings.Builder

@@ -33,6 +33,11 @@ type result struct {
 	inventory string // the text of its inventory afterwards
 }
 
+// asksForRevert reports whether a command has refused an inventory that it takes for an earlier one.
+func (r result) asksForRevert() bool {
+	return r.outcome == refused && strings.Contains(r.text, "--revert")
+}
+
 var (
 	reportsChange = regexp.MustCompile(`(?m)^(apply|start)  +\S+: `)
 	reportsPanic  = regexp.MustCompile(`(?m)^(panic|fatal error): `)
@@ -135,6 +140,7 @@ func (w *world) enter(cmd command) result {
 	r.inventory = string(text)
 	w.note(cmd, r, owed)
 	w.check(c)
+	w.checkSecrets(cmd, r)
 	if strings.Contains(r.text, ": HEALTHY") {
 		w.checkClaim(c, w.parse(r.inventory))
 	}

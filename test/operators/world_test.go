@@ -38,6 +38,7 @@ type world struct {
 
 	dir     string // the operator's working directory
 	release int    // index of the operator's zkctl in tools.releases
+	secrets secrets
 }
 
 // A host is a host of the testbed, and what has happened to it.
@@ -73,6 +74,7 @@ type settings struct {
 	binary     string
 	portOffset int
 	listenAll  bool             // quorumListenOnAllIPs, with which the server of a clone can start
+	secured    bool             // it has TLS and logins from the start
 	apache     apachebed.Layout // with which it begins; "" if zkctl installs it
 }
 
@@ -85,7 +87,7 @@ func (s settings) logDir() string  { return "/var/log/" + s.dir }
 func (c *cluster) current() *sheet { return c.versions[len(c.versions)-1] }
 
 func newWorld(t *testing.T, seed uint64, tools *tools, total *reach) *world {
-	w := &world{t: t, seed: seed, tools: tools, reach: total, dir: t.TempDir()}
+	w := &world{t: t, seed: seed, tools: tools, reach: total, dir: t.TempDir(), secrets: secrets{current: firstPassword}}
 	w.begin(0)
 	return w
 }

@@ -57,6 +57,21 @@ func (h *Host) CloneTo(ctx context.Context, clone *Host) (err error) {
 	return clone.takeDisk(ctx, h.image(), h.machineID)
 }
 
+// Snapshot powers the host off and keeps a copy of its disk in the place of an
+// earlier one. revert powers the host off and puts that copy back.
+func (h *Host) Snapshot(ctx context.Context) (revert func(context.Context) error, err error) {
+	if err := h.Kill(ctx); err != nil {
+		return nil, err
+	}
+	image, id := h.image()+".snapshot", h.machineID
+	return func(ctx context.Context) error {
+		if err := h.Kill(ctx); err != nil {
+			return err
+		}
+		return h.takeDisk(ctx, image, id)
+	}, copyImage(ctx, h.image(), image)
+}
+
 // flush writes the changed files of a running host to its disk image.
 func (h *Host) flush() error {
 	dir := h.mounted.Load()
