@@ -169,15 +169,16 @@ func majority(n int) int { return n/2 + 1 }
 
 // found allows a new ensemble only if no earlier ensemble can have written anything.
 func (e ensemble) found() Answer {
+	const keep = "zkctl install without --start-empty keeps the data"
 	away := e.filter(func(s Server) bool { return !s.Reached || s.Data == Unknown })
 	held := e.filter(func(s Server) bool { return s.Data == Held || s.onlyInMemory() })
 	gone := e.filter(func(s Server) bool { return s.Data == None && s.Started && !s.Founding })
 	serve := e.filter(func(s Server) bool { return s.Serves || s.Runs && s.single() }) // these may acknowledge writes at any time
 	switch {
 	case len(held) > 0:
-		return refuse("", "%s %s data", names(held), humanize.Plural(len(held), "has", "have"))
+		return refuse(keep, "%s %s data", names(held), humanize.Plural(len(held), "has", "have"))
 	case len(serve) > 0:
-		return refuse("", "%s already %s clients", names(serve), humanize.Plural(len(serve), "serves", "serve"))
+		return refuse(keep, "%s already %s clients", names(serve), humanize.Plural(len(serve), "serves", "serve"))
 	case len(away) > 0:
 		return refuse("make "+names(away)+" reachable: every host must be checked before a new ensemble is created",
 			"%s could not be checked and may have data", names(away))
