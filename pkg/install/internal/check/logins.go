@@ -7,8 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
@@ -16,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
 // clients names the clients that the plan would lock out. Unless that is allowed, it makes the plan check them again
@@ -152,4 +155,19 @@ func formerLogin(a *facts.Logins, serving map[string]bool) (creds spec.Credentia
 		return creds, true
 	}
 	return creds, false
+}
+
+// reconnects says how many clients the restarts disconnect. That of the leader may disconnect all.
+func (j judge) reconnects() error {
+	leader := slices.ContainsFunc(j.State.Servers, func(s safety.Server) bool { return s.Mode == fourletter.ModeLeader && j.plan.Restarts(s.Name) })
+	n := 0
+	for _, v := range j.Hosts.Servers {
+		if j.State.Busy && j.State.Serving[v.Name] && (leader || j.plan.Restarts(v.Name)) {
+			n += j.Prober.Clients(v)
+		}
+	}
+	if n > 0 {
+		j.plan.Notes = append(j.plan.Notes, humanize.Count(n, "client")+" will have to reconnect, possibly more than once")
+	}
+	return nil
 }

@@ -40,6 +40,7 @@ func rules() []func(judge) error {
 		judge.history,
 		judge.quorum, // restart --at-once
 		judge.forming,
+		judge.reconnects,
 		judge.clients, // --allow-lockout
 		judge.znodes,  // --allow-lockout
 	}

@@ -31,6 +31,7 @@ type Ensemble struct {
 	Members Membership               // of servers with reconfigEnabled
 	Found   map[string]gather.Server // by server name; without servers on hosts that are not connected
 	Servers []safety.Server          // all of the inventory, as package safety sees them
+	Busy    bool                     // a server had another connection than that of the last check
 	Serving map[string]bool          // servers that served at the last check, by name
 	IsNew   bool                     // the ensemble has never had data
 	Levels  tlsplan.Stages           // see planLevels

@@ -160,3 +160,11 @@ func (lc LockoutCheck) Find() ([]LockedOut, error) {
 	})
 	return r.found, r.err
 }
+
+// Clients returns, as a fact, the number of sessions that are connected to a server, or 0 if it does not tell.
+func (pr *Prober) Clients(v inventory.Server) int {
+	return gather.AskFleet(pr.Hosts, "clients "+v.Name, func(ctx context.Context) (int, error) {
+		all, _ := probe.Logins(ctx, pr.Hosts.ConnectedTo(v).Probed(), v)
+		return len(all), nil
+	})
+}

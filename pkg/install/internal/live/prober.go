@@ -43,7 +43,7 @@ func leaderOutside(e fourletter.Ensemble) bool {
 func (pr *Prober) Survey(ctx context.Context, identity *gate.Identity, startEmpty bool) {
 	servers, statuses := pr.Statuses(ctx)
 	es := pr.State
-	es.Servers, es.Serving = nil, make(map[string]bool)
+	es.Servers, es.Serving, es.Busy = nil, make(map[string]bool), false
 	for i, v := range servers {
 		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
 		if h, ok := es.Found[v.Name]; ok {
@@ -56,7 +56,7 @@ func (pr *Prober) Survey(ctx context.Context, identity *gate.Identity, startEmpt
 			}
 		}
 		if st := statuses[i]; st.State == fourletter.Serving {
-			es.Serving[v.Name] = true
+			es.Serving[v.Name], es.Busy = true, es.Busy || st.Connections > 1
 			f.Serves, f.Mode, f.Zxid = true, st.Role, max(f.Zxid, int64(st.Zxid))
 		}
 		if m := pr.InMemoryOf(ctx, v, statuses[i]); m != nil {
