@@ -28,6 +28,7 @@ type connection struct {
 	crowded  <-chan struct{} // closed when the host has refused a session
 	crowd    func()          // closes crowded
 	worked   atomic.Bool     // the host has opened a session before
+	noSFTP   atomic.Bool     // the host does not accept files over sftp
 	// again opens a second connection to the host. It is used to stop commands if the host allows no more sessions on
 	// this one. It is nil for bastions, on which no commands run.
 	again func(context.Context) (*connection, error)

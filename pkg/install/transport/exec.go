@@ -20,17 +20,28 @@ import (
 // could not be stopped keeps its session until it ends.
 const refusalLimit = 10 * time.Second
 
-// start implements [starter]. Each script waits for a session of its own.
+// start implements [starter]. Each script has its own session.
 func (c *connection) start(ctx context.Context, script string, urgent bool) (*process, error) {
+	return c.begin(ctx, request{"exec", commandLine(script)}, urgent)
+}
+
+// request is the command line or subsystem that a session is opened for (RFC 4254, section 6.5).
+type request struct {
+	kind string // "exec" or "subsystem"
+	what string
+}
+
+// begin waits for a free session and sends the request in it.
+func (c *connection) begin(ctx context.Context, want request, urgent bool) (*process, error) {
 	var alone time.Time // when the host first refused although no other session was about to end
 	for refusals := 0; ; refusals++ {
 		if urgent && c.again != nil && c.sessions.full() {
-			return c.beginElsewhere(ctx, script)
+			return c.beginElsewhere(ctx, want)
 		}
 		if err := c.sessions.take(ctx, urgent); err != nil {
 			return nil, err
 		}
-		p, err := c.session(ctx, script, urgent)
+		p, err := c.session(ctx, want, urgent)
 		var refused *ssh.OpenChannelError
 		if !errors.As(err, &refused) {
 			return p, err
@@ -57,12 +68,12 @@ func (c *connection) start(ctx context.Context, script string, urgent bool) (*pr
 }
 
 // beginElsewhere sends the request over a second connection to the host, which is kept for later requests.
-func (c *connection) beginElsewhere(ctx context.Context, script string) (*process, error) {
+func (c *connection) beginElsewhere(ctx context.Context, want request) (*process, error) {
 	second, err := c.secondConnection(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("the host allows no further session on this connection, and a second connection failed: %w", err)
 	}
-	return second.start(ctx, script, true)
+	return second.begin(ctx, want, true)
 }
 
 func (c *connection) secondConnection(ctx context.Context) (*connection, error) {
@@ -92,9 +103,9 @@ type opened struct {
 
 // session sends a request in a session that was taken. The session is released when the process is released or if it
 // cannot start. Only if the host refuses to open it, the caller must release it.
-func (c *connection) session(ctx context.Context, script string, urgent bool) (*process, error) {
+func (c *connection) session(ctx context.Context, want request, urgent bool) (*process, error) {
 	got := make(chan opened, 1)
-	go func() { got <- c.open(script) }()
+	go func() { got <- c.open(want) }()
 	gone := func() (*process, error) { // package ssh may wait forever for an answer on a lost connection
 		go func() { c.discard(<-got, urgent) }()
 		return nil, c.failure(net.ErrClosed)
@@ -136,14 +147,14 @@ func (c *connection) session(ctx context.Context, script string, urgent bool) (*
 }
 
 // open opens a session and sends the request (RFC 4254, sections 6.1 and 6.5).
-func (c *connection) open(script string) opened {
+func (c *connection) open(want request) opened {
 	var o opened
 	if o.ch, o.reqs, o.err = c.client.OpenChannel("session", nil); o.err != nil {
 		return opened{err: o.err}
 	}
 	c.sessions.opened()
 	c.worked.Store(true)
-	ok, err := o.ch.SendRequest("exec", true, ssh.Marshal(struct{ What string }{commandLine(script)}))
+	ok, err := o.ch.SendRequest(want.kind, true, ssh.Marshal(struct{ What string }{want.what}))
 	if err == nil && !ok {
 		err = errRefused
 	}

@@ -30,6 +30,7 @@ func TestResetWhileWriting(t *testing.T) {
 	for name, use := range map[string]func(*connection) error{
 		"command": func(c *connection) error { _, err := c.start(t.Context(), "true", false); return err },
 		"tunnel":  func(c *connection) error { _, err := c.tunnel(t.Context(), address); return err },
+		"upload":  func(c *connection) error { return c.upload(t.Context(), newFile{size: sftpFrom}) },
 	} {
 		conn, err := net.Dial("tcp", address)
 		must(t, err)
@@ -40,7 +41,7 @@ func TestResetWhileWriting(t *testing.T) {
 		c := newConnection("zk1", watched, ssh.NewClient(sc, chans, reqs), time.Hour, time.Hour)
 		wire.reset.Store(true)
 		_, _, _ = sc.SendRequest("any", false, nil) // package ssh returns the error of a write from the next one
-		if err := use(c); !errors.Is(err, ErrConnectionLost) {
+		if err := use(c); !errors.Is(err, ErrConnectionLost) || errors.Is(err, errNoUpload) {
 			t.Errorf("%s: %v, want a lost connection", name, err)
 		}
 		must(t, c.Close())

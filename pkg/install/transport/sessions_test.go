@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // throughBastion returns a host behind a bastion. The extra lines are added to the configuration of both.
@@ -93,20 +94,29 @@ func TestNoSessions(t *testing.T) {
 	}
 }
 
-// Files of any size can be written, also with one session and without sftp.
+// Files can be written to hosts with and without sftp. Large files use sftp if it is available.
 func TestLargeFiles(t *testing.T) {
-	for _, sessions := range []string{"MaxSessions 1", "MaxSessions 10"} {
-		h, _ := connected(t, "Subsystem sftp /bin/false", sessions)
-		dir := t.TempDir()
-		p := filepath.Join(dir, "f")
-		for _, size := range []int{1, keptInput + 1, 3<<20 + 1} {
-			want := noise(size)
-			if err := h.WriteFile(testContext(t), p, want, FileMeta{Mode: 0o600}); err != nil || !bytes.Equal(mustRead(t, p), want) {
-				t.Errorf("%d bytes with %s: %v", size, sessions, err)
+	server := need.File(t, "/usr/lib/openssh/sftp-server", "openssh-sftp-server")
+	used := filepath.Join(t.TempDir(), "used")
+	noted := filepath.Join(t.TempDir(), "sftp")
+	must(t, os.WriteFile(noted, []byte("#!/bin/sh\necho >>"+used+"\nexec "+server+"\n"), 0o755))
+	for _, subsystem := range []string{noted, server + " -R", server + " -P open,write,setstat", server + " -P setstat,remove", "/bin/false"} {
+		for _, sessions := range []string{"MaxSessions 1", "MaxSessions 10"} {
+			h, _ := connected(t, "Subsystem sftp "+subsystem, sessions)
+			dir := t.TempDir()
+			p := filepath.Join(dir, "f")
+			for _, size := range []int{1, sftpFrom, 3*sftpFrom + 1} {
+				want := noise(size)
+				if err := h.WriteFile(testContext(t), p, want, FileMeta{Mode: 0o600}); err != nil || !bytes.Equal(mustRead(t, p), want) {
+					t.Errorf("%d bytes with %s and %s: %v", size, subsystem, sessions, err)
+				}
+			}
+			if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
+				t.Errorf("with %s and %s there are %v, %v", subsystem, sessions, entries, err)
 			}
 		}
-		if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
-			t.Errorf("with %s there are %v, %v", sessions, entries, err)
-		}
+	}
+	if text, err := os.ReadFile(used); err != nil || len(text) != 4 {
+		t.Errorf("sftp was used %d times, want 4 (%v)", len(text), err)
 	}
 }

@@ -49,7 +49,11 @@ type newFile struct {
 // and output.
 type shellStore struct {
 	engine *engine
+	upload func(ctx context.Context, f newFile) error // writes f.temp faster than the script; if it is nil or returns errNoUpload, the script does it
 }
+
+// errNoUpload means that the file must be sent with the script.
+var errNoUpload = errors.New("not sent by sftp")
 
 // exitChecksum is the exit status of putScript if the checksum differs.
 const exitChecksum = 46
@@ -222,23 +226,35 @@ func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
 	return strings.TrimPrefix(digest, `\`), nil // the backslash means that the name after it is escaped
 }
 
-// putScript takes path, temp, sha256, mode, ownership and salt. The content is its standard input.
+// putScript takes path, temp, sha256, mode and ownership. If $6 is "stdin", it first writes its standard input to temp. $7 is
+// the salt.
 const putScript = `t=$2; trap 'rm -f -- "$t"' EXIT; trap 'exit 1' HUP INT TERM
 if [ -d "$1" ] && ! [ -L "$1" ]; then echo "Is a directory" >&2; exit 1; fi
 d=${1%/*}
-stat -- "${d:-/}/." >/dev/null || exit; rm -f -- "$t"; (umask 077; set -C; exec cat >"$t") || exit
+if [ "$6" = stdin ]; then stat -- "${d:-/}/." >/dev/null || exit; rm -f -- "$t"; (umask 077; set -C; exec cat >"$t") || exit; fi
 sync "$t" 2>/dev/null || sync
-if [ -n "$6" ]; then s=$({ printf %s "$6"; cat -- "$t"; } | sha256sum); else s=$(sha256sum <"$t"); fi || exit
+if [ -n "$7" ]; then s=$({ printf %s "$7"; cat -- "$t"; } | sha256sum); else s=$(sha256sum <"$t"); fi || exit
 if [ "${s%% *}" != "$3" ]; then exit 46; fi
 if [ -n "$5" ]; then chown -- "$5" "$t" || exit; fi
 chmod -- "$4" "$t" && mv -f -T -- "$t" "$1" || exit
 trap - EXIT; sync "${d:-/}" 2>/dev/null || sync`
 
 func (s *shellStore) put(ctx context.Context, f newFile) error {
-	cmd := shell("write "+f.path, putScript, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), f.salt)
-	cmd.Stdin = f.open()
+	how := "stdin"
+	if s.upload != nil {
+		switch err := s.upload(ctx, f); {
+		case err == nil:
+			how = "there"
+		case !errors.Is(err, errNoUpload):
+			return err
+		}
+	}
+	cmd := shell("write "+f.path, putScript, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how, f.salt)
+	if how == "stdin" {
+		cmd.Stdin = f.open()
+	}
 	if f.size <= keptInput {
-		text, err := io.ReadAll(cmd.Stdin)
+		text, err := io.ReadAll(f.open())
 		if err != nil {
 			return err
 		}
