@@ -59,7 +59,8 @@ func (c *HostChange) note(format string, args ...any) {
 
 // add adds a stage. Hosts without changes are not shown.
 func (c *HostChange) add(st stage) {
-	c.stages = append(c.stages, st)
+	c.stages, c.Plan.LockedOut = append(c.stages, st), append(c.Plan.LockedOut, st.plan.LockedOut...)
+	c.Notes = append(c.Notes, st.plan.of.ForClients...)
 	if len(st.plan.Here) > 0 {
 		c.Plan.Hosts = append(c.Plan.Hosts, HostPlan{Host: "this machine", Servers: []string{}, Changes: st.plan.Here})
 	}

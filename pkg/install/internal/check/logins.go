@@ -50,7 +50,7 @@ func (j judge) clients() error {
 	}
 	found, err := live.LockoutCheck{Prober: j.Prober, Changes: whole, Closing: closing}.Find()
 	plan.LockedOut = found
-	plan.Notes = append(plan.Notes, lockoutNotes(found, err, j.Opts.AllowLockout)...)
+	plan.ForClients = append(plan.ForClients, lockoutNotes(found, err, j.Opts.AllowLockout)...)
 	if j.Opts.AllowLockout {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (j judge) znodes() error {
 	default:
 		return nil
 	}
-	if plan.Notes = append(plan.Notes, what); !j.Opts.AllowLockout {
+	if plan.ForClients = append(plan.ForClients, what); !j.Opts.AllowLockout {
 		plan.Guard = action.Here(func() error {
 			return &problem.Problem{Op: "change the logins", Err: errors.New("stopped, because " + what),
 				Do: "keep the logins and auth.superUser, and first install auth.acls that open these znodes, such as world:anyone:cdrwa. To go on anyway, run zkctl install --allow-lockout"}
@@ -167,7 +167,7 @@ func (j judge) reconnects() error {
 		}
 	}
 	if n > 0 {
-		j.plan.Notes = append(j.plan.Notes, humanize.Count(n, "client")+" will have to reconnect, possibly more than once")
+		j.plan.ForClients = append(j.plan.ForClients, humanize.Count(n, "client")+" will have to reconnect, possibly more than once")
 	}
 	return nil
 }

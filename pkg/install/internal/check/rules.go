@@ -81,7 +81,7 @@ func (j judge) formerPasswords() error {
 // risks says what the plan means for clients and for other ensembles.
 func (j judge) risks() error {
 	p, es := j.plan, j.State
-	p.Notes = slices.Concat(hostchange.Risks(es.Servers, p.Restarts, slices.ContainsFunc(j.Hosts.Servers, spec.Reconfigures)), sharingNotes(j.Gate, *p), p.Notes, es.Auth.Notes())
+	p.Notes = slices.Concat(hostchange.Risks(es.Servers, p.Restarts, slices.ContainsFunc(j.Hosts.Servers, spec.Reconfigures)), sharingNotes(j.Gate, *p))
 	p.Outage = outageOf(es, es.Servers, *p)
 	return nil
 }
@@ -120,13 +120,13 @@ func (j judge) mounts() error {
 // Plan returns the plan with its risks and its guards. The first refusal makes the pass fail. Only the result of a pass that
 // has succeeded can be carried out.
 func Plan(in plan.Inputs, p plan.Plan) plan.Plan {
-	p.Then = slices.Clone(p.Then)
+	p.Then, p.ForClients, p.Notes = slices.Clone(p.Then), slices.Concat(p.Notes, in.State.Auth.Notes()), nil
 	for _, rule := range rules() {
 		if in.Fail(rule(judge{in, &p})) || !in.Hosts.Sure() {
-			return p
+			break
 		}
 	}
-	p.Checked = true
+	p.Notes, p.Checked = append(p.Notes, p.ForClients...), in.Hosts.Sure()
 	return p
 }
 

@@ -40,16 +40,17 @@ func (in Inputs) ZooCfg(v inventory.Server, stage int) []byte {
 
 // A Plan is an install.Plan with what the rules and the execution need. That type and its parts describe the other fields.
 type Plan struct {
-	Here      []Change
-	Hosts     []HostPlan
-	Then      []Stage
-	Notes     []string
-	Outage    string
-	LockedOut []live.LockedOut
-	Guard     action.Action // may refuse the first stage right before it begins; nil for none
-	Checked   bool          // it has passed the rules
-	Migration *Migrants     // nil unless the engines change
-	Job       spec.Intent   // the operation that the plan is for
+	Here       []Change
+	Hosts      []HostPlan
+	Then       []Stage
+	Notes      []string
+	Outage     string
+	LockedOut  []live.LockedOut
+	Guard      action.Action // may refuse the first stage right before it begins; nil for none
+	ForClients []string      // the notes on who can connect and log in, which also hold if the plan is a stage of another
+	Checked    bool          // it has passed the rules
+	Migration  *Migrants     // nil unless the engines change
+	Job        spec.Intent   // the operation that the plan is for
 }
 
 // A Stage has changes that are only safe after those before them are in force on all machines.
