@@ -67,7 +67,7 @@ const (
 	changes = client.PermWrite | client.PermCreate | client.PermDelete | client.PermAdmin
 )
 
-// Walk reads the ACLs, from the top down. It does not descend into a subtree that everybody may change, except for the root.
+// Walk reads the ACLs, from the top down. Below a znode that everybody may change, except for the root, it only looks for digests.
 func Walk(ctx context.Context, cfg client.Config, timeout time.Duration) Tree {
 	cfg.Chroot = ""
 	ctx, cancel := context.WithTimeout(ctx, timeout+walkTime)
@@ -82,7 +82,11 @@ func Walk(ctx context.Context, cfg client.Config, timeout time.Duration) Tree {
 	var t Tree
 	list, _, _ := c.ACL(ctx, "/zookeeper/config") // Apache ZooKeeper 3.4 does not have it
 	t.Reconfig = acl.Everybody(list, client.PermWrite|client.PermAdmin)
-	for queue := []pending{{path: "/"}}; len(queue) > 0; queue = queue[1:] {
+	var open []pending // they come last, so that they do not use up the limits
+	for queue := []pending{{path: "/"}}; len(queue)+len(open) > 0; queue = queue[1:] {
+		if len(queue) == 0 {
+			queue, open = open, nil
+		}
 		below, err := t.visit(ctx, c, queue[0])
 		switch {
 		case errors.Is(err, client.ErrNoAuth):
@@ -94,10 +98,14 @@ func Walk(ctx context.Context, cfg client.Config, timeout time.Duration) Tree {
 			t.Err = err
 			return t
 		}
-		if room := maxZnodes - t.Seen - len(queue); len(below) > room {
+		to := &queue
+		if len(below) > 0 && below[0].writable && !queue[0].writable {
+			to = &open
+		}
+		if room := maxZnodes - t.Seen - len(*to); len(below) > room {
 			below, t.Cut = below[:max(room, 0)], true
 		}
-		queue = append(queue, below...)
+		*to = append(*to, below...)
 	}
 	return t
 }
@@ -109,6 +117,7 @@ func isSystem(znode string) bool { return strings.HasPrefix(znode+"/", "/zookeep
 type pending struct {
 	path     string
 	readable bool // a znode above it is listed as readable
+	writable bool // likewise
 }
 
 // visit judges a znode, and returns the children to read.
@@ -117,14 +126,19 @@ func (t *Tree) visit(ctx context.Context, c *client.Client, z pending) ([]pendin
 	if err != nil {
 		return nil, err
 	}
-	if t.Seen++; stat.EphemeralOwner != 0 && acl.Everybody(list, client.PermAll) {
+	if t.Seen++; stat.EphemeralOwner != 0 && !z.writable && acl.Everybody(list, client.PermAll) {
 		t.Ephemeral = append(t.Ephemeral, z.path)
 	}
-	switch {
-	case acl.Everybody(list, changes):
-		if t.Writable = append(t.Writable, z.path); z.path != "/" {
-			return nil, nil
+	for _, e := range list {
+		if user, hash, _ := strings.Cut(e.ID.ID, ":"); e.ID.Scheme == "digest" && hash != "x" { // x: the server hides it from this login
+			both := slices.ContainsFunc(list, func(o client.ACL) bool { return o.ID.Scheme == "sasl" && o.ID.ID == user })
+			t.Digests = append(t.Digests, DigestEntry{Path: z.path, User: user, ID: e.ID.ID, WithSASL: both})
 		}
+	}
+	switch {
+	case z.writable:
+	case acl.Everybody(list, changes):
+		t.Writable, z.writable = append(t.Writable, z.path), z.path != "/"
 	case acl.Everybody(list, client.PermRead) && !z.readable && z.path != "/" && !isSystem(z.path):
 		t.Readable, z.readable = append(t.Readable, z.path), true
 	}
@@ -136,7 +150,7 @@ func (t *Tree) visit(ctx context.Context, c *client.Client, z pending) ([]pendin
 	var below []pending
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		if child := path.Join(z.path, name); child != "/zookeeper/config" {
-			below = append(below, pending{child, z.readable})
+			below = append(below, pending{child, z.readable, z.writable})
 		}
 	}
 	return below, err

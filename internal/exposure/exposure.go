@@ -34,11 +34,12 @@ type Server struct {
 
 // Host is what the host of a server shows.
 type Host struct {
-	Config   *config.Config // with the options of the process; nil if it is unknown
-	Err      error          // why Config is nil; nil if nobody tried to read it
-	Changed  bool           // zoo.cfg was written after the server had started
-	Readable []string       // files with secrets that every account can read
-	Previous []string       // the users that have a previous password
+	Config   *config.Config      // with the options of the process; nil if it is unknown
+	Err      error               // why Config is nil; nil if nobody tried to read it
+	Changed  bool                // zoo.cfg was written after the server had started
+	Readable []string            // files with secrets that every account can read
+	Previous []string            // the users that have a previous password
+	Digests  map[string][]string // by user: the ids that the scheme digest gives its passwords; nil if it does not check them
 }
 
 // Door is what a server answered to a stranger.
@@ -59,6 +60,14 @@ type Tree struct {
 	Seen               int      // znodes
 	Denied             int      // znodes whose ACL or children could not be read
 	Cut                bool     // there are more znodes than the walk reads
+
+	Digests []DigestEntry
+}
+
+// A DigestEntry is an entry with the scheme digest in the ACL of a znode.
+type DigestEntry struct {
+	Path, User, ID string
+	WithSASL       bool // the ACL has the same user with the scheme sasl
 }
 
 // The codes. Each has an entry in docs/reference/findings.md.
@@ -78,6 +87,7 @@ const (
 	wordsNamePaths   doctor.Code = "words-name-paths"
 	secretReadable   doctor.Code = "secret-readable"
 	previousPassword doctor.Code = "previous-password"
+	removedPassword  doctor.Code = "removed-password"
 )
 
 // reasons says why each code matters.
@@ -98,6 +108,7 @@ func reasons() map[doctor.Code]string {
 		wordsNamePaths:   "four-letter words need no login, and paths tell what runs where",
 		secretReadable:   "whoever has an account on the machine can log in as a user or act as a server",
 		previousPassword: "a password is not replaced until the old one is refused",
+		removedPassword:  "an entry with the scheme digest holds the hash of a password, and does not change with it",
 	}
 }
 

@@ -33,6 +33,7 @@ func hostWith(more string) Host {
 
 func TestJudge(t *testing.T) {
 	const hosts = "hosts: [{name: a, address: 10.0.0.1}, {name: b, address: 10.0.0.2}]\n"
+	app := Server{Host: Host{Digests: map[string][]string{"app": {"app:new"}}}}
 	covered := make(map[doctor.Code]bool)
 	for name, c := range map[string]struct {
 		server    Server
@@ -62,6 +63,9 @@ func TestJudge(t *testing.T) {
 		"metrics":                   {server: Server{Host: hostWith("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider")}, want: []doctor.Code{httpExposed}, line: "httpHost"},
 		"words":                     {server: Server{Host: hostWith("4lw.commands.whitelist=srvr,wchp,mntr")}, want: []doctor.Code{wordsNamePaths}, line: "4lw.checkACL"},
 		"only as a client":          {server: Server{Door: Door{Tried: true, Plain: true}}, want: []doctor.Code{plainPort}, line: "managed: true"},
+		"a removed password":        {server: app, tree: Tree{Digests: []DigestEntry{{User: "app", ID: "app:old"}}}, want: []doctor.Code{removedPassword}},
+		"a removed user":            {server: app, tree: Tree{Digests: []DigestEntry{{User: "gone", ID: "gone:old", WithSASL: true}}}, want: []doctor.Code{removedPassword}},
+		"digests in use":            {server: app, tree: Tree{Digests: []DigestEntry{{User: "app", ID: "app:new"}, {User: "other", ID: "other:any"}}}},
 		"files":                     {server: Server{Host: Host{Readable: []string{"/k"}, Previous: []string{"app"}}}, want: []doctor.Code{secretReadable, previousPassword}},
 	} {
 		t.Run(name, func(t *testing.T) {

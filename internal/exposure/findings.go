@@ -29,7 +29,7 @@ type judge struct {
 // Judge returns what is open.
 func Judge(f Facts) Report {
 	j := &judge{Facts: f}
-	for _, check := range []func(){j.betweenServers, j.logins, j.acls, j.clientPorts, j.http, j.words, j.secrets} {
+	for _, check := range []func(){j.betweenServers, j.logins, j.acls, j.digests, j.clientPorts, j.http, j.words, j.secrets} {
 		check()
 	}
 	return Report{Findings: j.found, Notes: f.notes(), Lines: j.lines.text(f.Servers)}
@@ -144,6 +144,26 @@ func (j *judge) acls() {
 	}
 	// An entry of auth.acls would create them again, and for good.
 	j.lines.paths = slices.DeleteFunc(j.lines.paths, func(p string) bool { return slices.Contains(j.Tree.Ephemeral, p) })
+}
+
+// digests finds entries for a present or removed user whose password no server has.
+func (j *judge) digests() {
+	var users, paths []string
+	for _, e := range j.Tree.Digests {
+		ours, valid := false, false
+		for _, s := range j.Servers {
+			ids := s.Host.Digests[e.User]
+			ours = ours || ids != nil || e.WithSASL && s.Host.Digests != nil
+			valid = valid || slices.Contains(ids, e.ID)
+		}
+		if ours && !valid {
+			users, paths = append(users, e.User), append(paths, e.Path)
+		}
+	}
+	if slices.Sort(users); len(paths) > 0 {
+		j.add(removedPassword, "", "a removed password of "+some(slices.Compact(users))+" still opens "+some(slices.Compact(paths)),
+			"replace the digest entries by sasl:USER, with zkctl znode setAcl or auth.acls")
+	}
 }
 
 // some lists the first paths.

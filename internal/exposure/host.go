@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/auth/jaas"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -52,6 +53,7 @@ func ReadHost(ctx context.Context, h transport.Host, found *doctor.Host) Host {
 		text, _ := h.ReadFile(ctx, login) // a server that runs could read it
 		var keytabs []string
 		out.Previous, keytabs = readJAAS(text, cfg)
+		out.Digests = digestsOf(text, cfg)
 		files = append(append(files, login), keytabs...)
 	}
 	files = slices.Compact(slices.Sorted(slices.Values(files)))
@@ -131,6 +133,24 @@ func readJAAS(text []byte, c *config.Config) (previous, keytabs []string) {
 		}
 	}
 	return previous, keytabs
+}
+
+// digestsOf returns [Host].Digests for a JAAS file.
+func digestsOf(text []byte, c *config.Config) map[string][]string {
+	file, err := jaas.Parse("", text)
+	if err != nil || !c.SASL.AcceptDigestLogin {
+		return nil
+	}
+	section, _ := file.Section(c.SASL.ServerContext)
+	users, _ := section.Users() // the server has accepted them
+	previous, _ := section.Previous()
+	out := make(map[string][]string)
+	for _, passwords := range []map[string]string{users, previous} {
+		for user, password := range passwords {
+			out[user] = append(out[user], auth.Digest(c.DigestAlg, user+":"+password))
+		}
+	}
+	return out
 }
 
 // ReadLocal returns the files with secrets that an inventory names on this machine, and that every account can read.

@@ -64,7 +64,7 @@ func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.
 		return c, err
 	}
 	c.Notes = outlook.Notes
-	others, err := c.planOthers(ctx, s, after, spec.Mode{MayInterrupt: outlook.NoSpare})
+	others, err := c.planOthers(ctx, s, after, spec.Mode{Repairs: true, MayInterrupt: outlook.NoSpare})
 	if err != nil {
 		return c, err
 	}

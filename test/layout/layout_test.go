@@ -31,7 +31,7 @@ func may() map[string][]string {
 		"internal/datacopy":     {"internal/apache", "internal/logwalk", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
 		"internal/logwalk":      {"pkg/server/txn"},
 		"internal/epoch":        {},
-		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth/jaas", "pkg/server/config"},
+		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth", "pkg/server/auth/jaas", "pkg/server/config"},
 		"internal/guard":        {"pkg/recipes/process"},
 		"internal/login":        {"inventory", "pkg/client", "pkg/server/auth/jaas", "pkg/server/config", "pkg/textfile"},
 		"internal/harmless":     {"pkg/server/config", "pkg/textfile"},
@@ -119,7 +119,7 @@ func may() map[string][]string {
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/lock", "pkg/install/problem", "pkg/install/transport",
 		},
 		"pkg/install/internal/probe": {
-			"internal/limit", "inventory", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/roll", "pkg/install/transport", "pkg/server/tlsconf",
+			"internal/limit", "inventory", "pkg/authority", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/roll", "pkg/install/transport", "pkg/server/tlsconf",
 		},
 		"pkg/install/internal/oldinstall": {
 			"internal/kerberos", "pkg/server/auth/jaas",

@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io/fs"
@@ -32,6 +33,9 @@ type Target struct {
 	// Server is its entry in the inventory; nil with --servers.
 	Server    *inventory.Server
 	Inventory *inventory.Inventory // that has the entry
+
+	Lacks  error                                                  // a file for TLS that is not on this machine; see TargetFlags.OnHosts
+	OnHost func(ctx context.Context, word string) ([]byte, error) // asks it on its host; nil: it is asked from here
 }
 
 // Title names the target in messages and headings.
@@ -45,6 +49,29 @@ func (t Target) Title() string {
 // Client asks the target, for at most timeout.
 func (t Target) Client(timeout time.Duration) fourletter.Client {
 	return fourletter.Client{Timeout: timeout, TLS: t.TLS}
+}
+
+// Ask sends a word to the target, from here or on its host.
+func (t Target) Ask(ctx context.Context, timeout time.Duration, word string) ([]byte, error) {
+	switch {
+	case t.OnHost != nil:
+		return t.OnHost(ctx, word)
+	case t.Lacks != nil:
+		return nil, t.Lacks
+	}
+	return t.Client(timeout).Ask(ctx, t.Address, word)
+}
+
+// Status returns the status of the target, by way of [Target.Ask].
+func (t Target) Status(ctx context.Context, timeout time.Duration) fourletter.Status {
+	return fourletter.StatusFrom(fourletter.WithPort(t.Address), func(word string) ([]byte, error) { return t.Ask(ctx, timeout, word) })
+}
+
+// MayAskOnHosts reports whether servers may be asked on their hosts. That runs a program which the inventory names, and ignores
+// the flags for TLS.
+func (f *TargetFlags) MayAskOnHosts() bool {
+	_, given := f.TLS.wanted()
+	return f.OnHosts && f.noCommands == nil && !given
 }
 
 // parallelAsks limits the number of servers that are asked at the same time.
@@ -70,6 +97,7 @@ type TargetFlags struct {
 	Servers     cli.StringSlice
 	Timeout     time.Duration
 	TLS         TLSFlags
+	OnHosts     bool // the command can ask servers on their hosts, so files for TLS may be missing here
 
 	noCommands error // why the commands for passwords in the inventory must not run; nil if they may
 	namesOnly  bool  // the servers of an inventory are not asked from here
@@ -193,7 +221,10 @@ func (f *TargetFlags) inventoryTargets(env Environment) (string, []Target, error
 		if f.namesOnly {
 			continue
 		}
-		if targets[i].Address, targets[i].TLS, err = f.TLS.Endpoint(s); err != nil {
+		targets[i].Address, targets[i].TLS, err = f.TLS.Endpoint(s)
+		if errors.Is(err, fs.ErrNotExist) && s.TLS.ByZkctl() && f.MayAskOnHosts() {
+			targets[i].Lacks = err
+		} else if err != nil {
 			return "", nil, err
 		}
 	}

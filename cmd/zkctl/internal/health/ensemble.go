@@ -21,6 +21,8 @@ func SurveyOf(ctx context.Context, servers []inventory.Server, e fourletter.Ense
 		t := cmdutil.Target{Name: servers[i].Name, Address: install.ClientEndpoint(servers[i]), Server: &servers[i]}
 		if address, conf, err := new(cmdutil.TLSFlags).Endpoint(t.Server); err == nil {
 			t.Address, t.TLS = address, conf
+		} else {
+			t.Lacks = err
 		}
 		s.Targets = append(s.Targets, t)
 	}

@@ -100,7 +100,7 @@ type Survey struct {
 
 	engineTry []string // see JudgeEngines
 	treeTry   []string // see CompareTrees
-	treeNotes []string // likewise
+	moreNotes []string // see Note
 	noList    []string // by target: why it did not tell its member list; nil if they were not asked
 }
 
@@ -114,7 +114,7 @@ func Ask(ctx context.Context, name string, targets []cmdutil.Target, timeout tim
 			var confErr error
 			var wg sync.WaitGroup
 			wg.Go(func() { confErr = s.askConf(ctx, i, timeout) })
-			statuses[i] = t.Client(timeout).Status(ctx, t.Address)
+			statuses[i] = t.Status(ctx, timeout)
 			if wg.Wait(); !statuses[i].Contradicts(confErr) {
 				break
 			}
@@ -124,6 +124,9 @@ func Ask(ctx context.Context, name string, targets []cmdutil.Target, timeout tim
 	s.Judge(statuses)
 	return s
 }
+
+// Note adds a note to the report.
+func (s *Survey) Note(text string) { s.moreNotes = append(s.moreNotes, text) }
 
 // Judge evaluates the ensemble. The voters are those of the leader's member list: an inventory
 // may have servers that were never added, and --servers may name only some.
@@ -177,7 +180,7 @@ func (s *Survey) askConf(ctx context.Context, i int, timeout time.Duration) erro
 	if t.Server != nil {
 		s.IDs[i] = t.Server.ID
 	}
-	answer, err := t.Client(timeout).Ask(ctx, t.Address, fourletter.Conf)
+	answer, err := t.Ask(ctx, timeout, fourletter.Conf)
 	if errors.Is(err, fourletter.ErrNotWhitelisted) {
 		s.noList[i] = "conf is not in 4lw.commands.whitelist of " + t.Name
 	}
@@ -312,7 +315,7 @@ func (s *Survey) notes() []string {
 	if len(blind) > 0 {
 		out = append(out, "mntr is not in 4lw.commands.whitelist of "+strings.Join(blind, ", ")+": data size and uptime are not known")
 	}
-	out = append(out, s.treeNotes...)
+	out = append(out, s.moreNotes...)
 	return append(out, s.memberNotes()...)
 }
 

@@ -25,7 +25,7 @@ func (s *Survey) CompareTrees(ctx context.Context, timeout time.Duration) {
 		if _, ok := s.Members[i].Mntr.Int(mismatchesKey); !ok {
 			return // before 3.6, hash is logged as a malformed request
 		}
-		if answer, err := t.Client(timeout).Ask(ctx, t.Address, fourletter.Hash); err == nil {
+		if answer, err := t.Ask(ctx, timeout, fourletter.Hash); err == nil {
 			digests[i], _ = fourletter.ParseHash(answer) // the lines before an error are valid
 		}
 	})
@@ -42,7 +42,7 @@ func (s *Survey) judgeTrees(digests []fourletter.HashAnswer) {
 			s.Reasons = append(s.Reasons, fmt.Sprintf("%s has another tree than the leader: their digests differ after transaction %s", m.Address, at))
 			s.treeTry = append(s.treeTry, "compare the znodes of these servers; stop the one that is wrong, move its version-2 directories away, and start it again")
 		case at == 0 && mismatches > 0 && !strings.Contains(m.Version, zkctlMark): // Apache also counts false alarms, at its start
-			s.treeNotes = append(s.treeNotes, fmt.Sprintf("%s may have another tree: its %s is %d; to compare the trees, status needs hash in 4lw.commands.whitelist and 128 writes",
+			s.moreNotes = append(s.moreNotes, fmt.Sprintf("%s may have another tree: its %s is %d; to compare the trees, status needs hash in 4lw.commands.whitelist and 128 writes",
 				s.Targets[i].Name, mismatchesKey, mismatches))
 		}
 	}

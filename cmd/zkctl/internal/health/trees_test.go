@@ -27,8 +27,8 @@ func TestJudgeTrees(t *testing.T) {
 		}
 		s := Survey{Targets: make([]cmdutil.Target, 2), Ensemble: fourletter.Ensemble{Members: make([]fourletter.Member, 2)}}
 		s.Members[1].Mntr.Pairs = []fourletter.Pair{{Key: mismatchesKey, Value: c.mismatches}}
-		if s.judgeTrees([]fourletter.HashAnswer{leader, hash}); s.Verdict != c.verdict || len(s.treeNotes) != c.notes {
-			t.Errorf("%s: %s, reasons %q, notes %q", name, s.Verdict, s.Reasons, s.treeNotes)
+		if s.judgeTrees([]fourletter.HashAnswer{leader, hash}); s.Verdict != c.verdict || len(s.moreNotes) != c.notes {
+			t.Errorf("%s: %s, reasons %q, notes %q", name, s.Verdict, s.Reasons, s.moreNotes)
 		}
 	}
 }

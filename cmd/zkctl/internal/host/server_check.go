@@ -14,8 +14,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/pkg/server"
+	"github.com/zkctl/zkctl/pkg/server/auth/jaas"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
@@ -36,12 +38,16 @@ func serverCheck(env cmdutil.Environment) *cli.Command {
 			if usage := (cmdutil.UsageError{}); errors.As(err, &usage) {
 				return err
 			}
+			present := cfg
 			if stdin {
 				cfg, _, err = config.Parse(o.config, env.Stdin)
 			}
 			report := readiness.Report{Now: time.Now()}
 			if err == nil {
 				err = checkFiles(c.Context, cfg, &report)
+			}
+			if err == nil {
+				err = checkKeytabs(c.Context, cfg, present)
 			}
 			if err != nil {
 				report.Fault = err.Error()
@@ -83,6 +89,46 @@ func checkFiles(ctx context.Context, cfg *config.Config, report *readiness.Repor
 		}
 	}
 	return nil
+}
+
+// checkKeytabs tries the keytab with which the server logs in to the others. The ensemble forms without the one for clients,
+// so that is only tried if the present configuration has other logins.
+func checkKeytabs(ctx context.Context, cfg, present *config.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if cfg.Distributed() && cfg.QuorumAuth.LearnerRequireSasl {
+		if err := checkKeytab(ctx, cfg, cfg.QuorumAuth.LearnerContext, false); err != nil {
+			return err
+		}
+	}
+	if present != nil && present.SASL.JAASFile != cfg.SASL.JAASFile {
+		return checkKeytab(ctx, cfg, cfg.SASL.ServerContext, true)
+	}
+	return nil
+}
+
+// checkKeytab tries the keytab in a section of the JAAS file, if there is one.
+func checkKeytab(ctx context.Context, cfg *config.Config, name string, onlyKey bool) error {
+	var section jaas.Section
+	if file, err := jaas.Load(cfg.SASL.JAASFile); err == nil { // server.Check reports a file that is needed
+		section, _ = file.Section(name)
+	}
+	if !section.Kerberos() {
+		return nil
+	}
+	login, err := section.KerberosLogin()
+	if err != nil || login.Keytab == "" {
+		return err
+	}
+	realms, err := kerberos.LoadConfig(cfg.SASL.KerberosFile)
+	if err != nil {
+		return err
+	}
+	in, err := kerberos.NewInitiator(realms, kerberos.Credentials(login))
+	if err != nil {
+		return err
+	}
+	return in.Verify(ctx, onlyKey)
 }
 
 func readStore(prefix string, c config.TLS) (*readiness.Store, error) {

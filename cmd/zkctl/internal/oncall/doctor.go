@@ -75,6 +75,7 @@ func DoctorCommand(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *doctorOptions) run(ctx context.Context) error {
+	o.targets.OnHosts = !o.security
 	chosen, err := o.targets.Selected(o.Env)
 	if err != nil {
 		return err
@@ -124,6 +125,10 @@ func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) do
 	wg.Go(func() {
 		defer close(asked)
 		cmdutil.Each(chosen.Targets, func(i int, t cmdutil.Target) {
+			if t.Lacks != nil {
+				facts.Servers[i] = examineBy(ctx, t, o.targets.Timeout)
+				return
+			}
 			facts.Servers[i] = gather.Network(ctx, gather.Target{Name: t.Name, Address: t.Address, TLS: t.TLS}, o.targets.Timeout)
 		})
 	})
@@ -138,7 +143,9 @@ func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) do
 					o.examine(i, host, hosts[i])
 				}
 				<-asked
-				if s := &facts.Servers[i]; s.Status.State == fourletter.Unreachable {
+				if s, t := &facts.Servers[i], chosen.Targets[i]; t.Lacks != nil {
+					*s = examineBy(ctx, onHost(t, host, o.targets.Timeout), o.targets.Timeout)
+				} else if s.Status.State == fourletter.Unreachable {
 					if inside, ok := gather.Inside(ctx, host, s.Name, hosts[i]); ok {
 						*s, s.Inside = inside, true
 					}
@@ -182,7 +189,7 @@ func (o *doctorOptions) askAgain(ctx context.Context, targets []cmdutil.Target, 
 			return
 		}
 		before := s.Status
-		s.Before, s.Status = &before, t.Client(o.targets.Timeout).Status(ctx, t.Address)
+		s.Before, s.Status = &before, t.Status(ctx, o.targets.Timeout)
 	})
 }
 

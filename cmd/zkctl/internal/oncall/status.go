@@ -25,7 +25,7 @@ const verdictStatuses = "Exits 0 when the ensemble is healthy, 3 when it serves 
 
 // StatusCommand returns zkctl status.
 func StatusCommand(env cmdutil.Environment) *cli.Command {
-	o := &statusOptions{env: env}
+	o := &statusOptions{env: env, targets: cmdutil.TargetFlags{OnHosts: true}}
 	return &cli.Command{
 		Name: "status", Usage: "show every server, and whether the ensemble is healthy",
 		Description: verdictStatuses + ". Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.",
@@ -46,8 +46,10 @@ func (o *statusOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	hosts := &hostSurvey{statusOptions: o}
+	defer hosts.close()
 	survey := func(ctx context.Context) *health.Survey {
-		s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
+		s := hosts.ask(ctx, chosen)
 		s.Flag = chosen.Flag
 		s.JudgeEngines()
 		s.CompareTrees(ctx, o.targets.Timeout)

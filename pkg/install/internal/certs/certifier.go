@@ -2,6 +2,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
@@ -88,6 +90,30 @@ func (cf *Certifier) CanSign() error {
 		return &problem.Problem{Op: "sign certificates", Err: err, Do: do}
 	}
 	return nil
+}
+
+// NextSigner returns the signer for a repair of v without the key of the authority. That is the authority which will replace it,
+// if the other servers trust that.
+func (cf *Certifier) NextSigner(v inventory.Server) (*action.Signer, error) {
+	a := cf.Authority
+	next, err := authority.Open(filepath.Join(a.Dir, authority.NextDir))
+	if err == nil {
+		_, err = os.Stat(next.KeyPath())
+	}
+	var others []string
+	for _, s := range cf.holders(false) {
+		if s.Name != v.Name {
+			if others = append(others, s.Name); !tlsplan.Has(s.Trusted, a.Next) {
+				err = fs.ErrNotExist
+			}
+		}
+	}
+	if err != nil || a.Next == nil {
+		return cf.Signer, &problem.Problem{Op: "sign the certificate of", On: v.Name, Err: fmt.Errorf("%s is missing", a.KeyPath()),
+			Do: "copy the directory of the authority to this machine. Or add a new authority, and then run this command again: " +
+				tlsplan.StepCommand(authority.Add) + " --only " + cmp.Or(strings.Join(others, ","), v.Name)}
+	}
+	return &action.Signer{Live: cf.Prober, Authority: next}, nil
 }
 
 // ChangesHere returns the changes on this machine: of the authority, and of the inventory if edit is not nil.

@@ -71,11 +71,12 @@ func (es *Ensemble) readAuthPlan(managed bool, how spec.Mode) *Logins {
 		})
 	}
 	var kept []authplan.User
+	var hosts map[string]authplan.Found
 	if how.Repairs && managed {
-		kept = a.installedAccounts()
+		kept, hosts = a.installedAccounts(), a.Found
 	}
 	if es.Hosts.Sure() {
-		a.WantedAuth = es.Hosts.Secrets(kept)
+		a.WantedAuth = es.Hosts.Secrets(kept, hosts)
 	}
 	return a
 }

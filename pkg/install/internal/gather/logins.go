@@ -43,13 +43,13 @@ func OutlineOf(a inventory.Auth) (w WantedAuth) {
 }
 
 // Secrets returns the result of [Fleet.readAuth] as a fact.
-func (fl *Fleet) Secrets(kept []authplan.User) WantedAuth {
-	return AskFleet(fl, fmt.Sprint("secrets ", len(kept)), func(ctx context.Context) (WantedAuth, error) { return fl.readAuth(ctx, kept) })
+func (fl *Fleet) Secrets(kept []authplan.User, hosts map[string]authplan.Found) WantedAuth {
+	return AskFleet(fl, fmt.Sprint("secrets ", len(kept), len(hosts)), func(ctx context.Context) (WantedAuth, error) { return fl.readAuth(ctx, kept, hosts) })
 }
 
 // readAuth reads the passwords of the inventory and the keytabs of the chosen servers. The error joins all that are unfit.
-// Passwords on which the accounts in kept agree are taken from there.
-func (fl *Fleet) readAuth(ctx context.Context, kept []authplan.User) (WantedAuth, error) {
+// Passwords on which the accounts in kept agree are taken from there, and keytabs that this machine lacks from hosts.
+func (fl *Fleet) readAuth(ctx context.Context, kept []authplan.User, hosts map[string]authplan.Found) (WantedAuth, error) {
 	a := fl.Servers[0].Auth
 	w := OutlineOf(a)
 	var errs []error
@@ -94,6 +94,9 @@ func (fl *Fleet) readAuth(ctx context.Context, kept []authplan.User) (WantedAuth
 			continue
 		}
 		k, err := readKerberos(v.Auth.Kerberos)
+		if has := hosts[v.Name].Kerberos; errors.Is(err, os.ErrNotExist) && has.Keytab != nil && has.Principal == k.Principal {
+			k, err = has, nil
+		}
 		if w.Kerberos[v.Name] = k; err != nil {
 			unfit("Kerberos for "+v.Name, err, "check auth.kerberos; klist -k shows the principals in a keytab")
 		}

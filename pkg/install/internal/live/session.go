@@ -151,8 +151,7 @@ func (pr *Prober) OpenAs(ctx context.Context, v inventory.Server, creds spec.Cre
 	var conn net.Conn
 	conf, err := probe.ClientTLS(v)
 	switch {
-	case err != nil:
-	case conf == nil && v.TLS.ByZkctl() && creds.Scheme != "": // do not send the password without TLS
+	case err == nil && conf == nil && v.TLS.ByZkctl() && creds.Scheme != "": // do not send the password without TLS
 		if conf, err = spec.TLSFiles(v).Config(); err == nil {
 			conn, err = DialClient(ctx, spec.SecureEndpoint(v), conf)
 		}

@@ -274,7 +274,7 @@ func (i *inspector) logins() {
 	if i.m != i.Hosts.Machines[0] || !i.Hosts.Servers[0].Auth.IsSet() {
 		return
 	}
-	err := i.Hosts.Try(func() { i.Hosts.Secrets(nil) })
+	err := i.Hosts.Try(func() { i.Hosts.Secrets(nil, nil) })
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, err := range joined.Unwrap() {
 			i.find("this machine", Fail, problem.Remedy(err), "%v", errors.Unwrap(err))

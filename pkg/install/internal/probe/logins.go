@@ -3,19 +3,29 @@ package probe
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
+	"path"
 
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/authority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
 // Dial connects to the client port of a server. If that fails, it connects from the server's machine m, which may be nil.
 func Dial(ctx context.Context, m *Host, v inventory.Server) (net.Conn, error) {
 	conf, err := ClientTLS(v)
+	if errors.Is(err, fs.ErrNotExist) && m != nil && v.TLS.ByZkctl() { // trust what the server trusts, and show no certificate
+		var text []byte
+		text, err = m.Conn.ReadFile(ctx, path.Join(v.ManagedTLSDir(), authority.CertFile))
+		conf = &tls.Config{MinVersion: tls.VersionTLS12, ServerName: TLSFiles(v).ServerName, RootCAs: x509.NewCertPool()}
+		conf.RootCAs.AppendCertsFromPEM(text)
+	}
 	if err != nil {
 		return nil, err
 	}

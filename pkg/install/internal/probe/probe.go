@@ -30,6 +30,9 @@ type Host struct {
 // Status asks one server over the network, at the port in the inventory. If that fails, it asks on the server's
 // own machine m, which is nil if there is no connection to it.
 func Status(ctx context.Context, m *Host, v inventory.Server) fourletter.Status {
+	if _, err := ClientTLS(v); err != nil && m != nil {
+		return m.StatusByConfig(ctx, v.Paths.Binary, v.ConfigFile(), clientEndpoint(v))
+	}
 	if v.Connection == inventory.ConnectLocal {
 		return Ask(ctx, Timeout, v, LocalEndpoint(v))
 	}

@@ -137,6 +137,10 @@ func ACLs(p *ops.Planner) {
 			p.Note("", "it is unknown how many ACLs change: "+unknown.Error())
 		}
 	}
+	if counts == nil && p.Mode.Repairs { // a repair must not fail for lack of a client's certificate or login
+		p.Note("", "the ACLs stay as they are; zkctl install compares them with auth.acls")
+		return
+	}
 	for i, rule := range rules {
 		risk, what := event.RiskDisruption, fmt.Sprintf("set the ACL of %s and below to %s", rule.Path, aclText(rule.ACL))
 		switch {

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"strings"
 
@@ -53,8 +54,13 @@ func Certificate(p *ops.Planner, v inventory.Server) {
 		p.Note(v.Name, "a new certificate is needed soon ("+why+"): run "+certs.RenewCommand+" where the key of the authority is")
 		return
 	}
+	signer := p.Certs.Signer
+	if p.Mode.Repairs && errors.Is(cannot, fs.ErrNotExist) {
+		signer, cannot = p.Certs.NextSigner(v)
+		p.Note(v.Name, "the new authority signs its certificate, so clients with TLS cannot use this server until they have "+v.TLS.CA)
+	}
 	p.Fail(cannot)
-	newCertificate(p, v, fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why), p.Certs.Create)
+	newCertificate(p, v, fmt.Sprintf("create a key and a certificate for server %s (%s)", v.Name, why), signer.Create)
 }
 
 // newCertificate plans that a server gets a new key and certificate. Running servers get theirs one after another.

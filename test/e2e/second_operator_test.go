@@ -1,0 +1,109 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/server/auth"
+	"github.com/zkctl/zkctl/test/kdc"
+	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// An operator who has only the inventory repairs an ensemble with logins, ACLs, and no port without TLS.
+func TestSecondOperator(t *testing.T) {
+	sample.Omit(t)
+	for clientAuth, lacks := range map[string][]string{"want": {"hosts-tls"}, "need": {"hosts-tls/ca.key", "hosts-tls/operator.pem"}} {
+		t.Run(clientAuth, func(t *testing.T) {
+			t.Parallel()
+			keys := "  ssl.clientAuth: " + clientAuth + "\ntls: {managed: true}\nports: {secureOnly: true}\n" +
+				"auth: {required: true, superUser: admin, servers: {password: {file: servers}}, users: [{name: admin, password: {file: admin}}], acls: [{path: /app, acl: ['sasl:admin:cdrwa']}]}"
+			d := newDesk(t, 3)
+			forget := func(names ...string) {
+				for _, name := range names {
+					must(t, os.RemoveAll(filepath.Join(filepath.Dir(d.file), name)))
+				}
+			}
+			d.write(keys, "")
+			writePasswords(t, d.file, "1", "admin", "servers")
+			d.run(0, "install --yes")
+			forget(append(lacks, "admin", "servers")...)
+			says(t, d.run(0, "status"), "HEALTHY", "asked on their hosts")
+			says(t, d.try("doctor", "-i", d.file), "the client port of zk3 is not reachable from here")
+			d.run(0, "restart --yes")
+
+			d.server("stop", 3)
+			must(t, os.RemoveAll(d.path(3, "")))
+			d.await("status", "DEGRADED")
+			const add = "tls rotate --authority --only zk1,zk2"
+			says(t, d.run(1, "replace zk3 --yes"), add)
+			d.write(keys, "3")
+			d.run(0, add+" --yes")
+			d.write(keys, "")
+			says(t, d.run(0, "replace zk3 --yes"), "the new authority signs", "3 of 3 servers serve")
+
+			forget("hosts-tls")
+			d.run(0, "remove zk3 --yes")
+			d.server("stop", 2)
+			d.ports = d.ports[:2]
+			d.write(keys, "2")
+			d.await("status", "NOT SERVING")
+			d.run(0, "recover --yes")
+			d.run(0, "status")
+		})
+	}
+}
+
+func TestStatusOverSSHAlone(t *testing.T) {
+	sample.Omit(t)
+	t.Parallel()
+	w := boot(t, testbed.Plain).scene(t)
+	inv := w.installed(t)
+	for _, h := range w.hosts() {
+		execIn(t, h, "ip rule add ipproto tcp sport 2181 blackhole")
+		defer execIn(t, h, "ip rule del ipproto tcp sport 2181 blackhole")
+	}
+	says(t, w.ok(t, "status", "-i", inv).stdout, "HEALTHY", "asked on their hosts")
+}
+
+func TestKeytabIsTriedBeforeRestarts(t *testing.T) {
+	sample.Omit(t)
+	t.Parallel()
+	const principal = "zookeeper/127.0.0.1"
+	d, k := newDesk(t, 3), kdc.Start(t, kdc.Options{})
+	use := func(keytab string) {
+		d.write(fmt.Sprintf("auth: {servers: {kerberos: true}, kerberos: {principal: 'zookeeper/{address}@ZK.TEST', keytab: %s, config: %s}}", keytab, k.Config), "")
+	}
+	outdated := k.Keytab(principal)
+	current := k.NewKeys(principal)
+	use(current)
+	d.run(0, "install --yes")
+	use(outdated)
+	says(t, d.run(1, "install --yes"), "might not form again", "wrong keytab")
+	d.run(0, "status")
+	use(current)
+	d.run(0, "install --yes --revert")
+
+	must(t, os.Remove(current)) // a repair keeps the keytabs of the hosts
+	d.run(0, "remove zk3 --yes")
+	k.Stop()
+	d.server("check", 1)
+}
+
+func TestDoctorFindsRemovedPasswords(t *testing.T) {
+	sample.Omit(t)
+	t.Parallel()
+	d := newDesk(t, 1)
+	d.write(deskLogins, "")
+	writePasswords(t, d.file, "2", "admin", "app")
+	d.run(0, "install --yes")
+	d.run(0, "znode create /open x world:anyone:cdrwa")
+	for path, version := range map[string]string{"/open/former": "1", "/present": "2"} {
+		d.run(0, "znode create "+path+" x sasl:app:cdrwa,digest:"+auth.Digest("", "app:"+passwordOf("app", version))+":cdrwa")
+	}
+	found := d.run(3, "doctor --security")
+	says(t, found, "a removed password of app still opens /open/former")
+	saysNot(t, found, "/present")
+}
