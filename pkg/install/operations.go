@@ -81,7 +81,12 @@ func (s *Session) Preflight(ctx context.Context) (findings []Finding, err error)
 		s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }, s.hosts.ReadTraits, s.state.ReadMembership, s.state.ReadHosts)); err != nil {
 		return nil, err
 	}
-	if err = s.hosts.Decide(ctx, func() { findings = preflight.All(s.inputs()) }); ctx.Err() != nil {
+	think := []func(){func() { findings = preflight.All(s.inputs()) }}
+	if !s.opts.Lock && s.parent == nil { // a plan without locks may follow
+		think = append(think, s.hosts.ReadPrograms)
+		defer s.hosts.PassOn()
+	}
+	if err = s.hosts.Decide(ctx, think...); ctx.Err() != nil {
 		return nil, cmp.Or(err, context.Cause(ctx))
 	}
 	for _, f := range findings {

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -20,6 +22,9 @@ import (
 // A Fleet has the servers of the inventory and their machines. It does not change once the session is open.
 type Fleet struct {
 	*store
+	passed   map[question]answer // see PassOn
+	passedAt time.Time
+
 	events   *event.Sender
 	Servers  []inventory.Server // all of the inventory
 	All      []*Machine         // in inventory order, including those that are away
@@ -195,7 +200,10 @@ func (fl *Fleet) LogFiles() string {
 // Prefetch reads the files of each machine's servers with one command, and keeps them and all other facts until forget is called.
 func (fl *Fleet) Prefetch(ctx context.Context) (forget func()) {
 	machines := fl.Reached()
-	fl.answers, fl.keeps = make(map[question]answer), true
+	if fl.answers, fl.keeps = make(map[question]answer), true; time.Since(fl.passedAt) < time.Second {
+		maps.Copy(fl.answers, fl.passed)
+	}
+	fl.passed = nil
 	_ = fl.Each(ctx, machines, func(ctx context.Context, m *Machine) error { // files that could not be read are read later, one by one
 		var files []string
 		for _, v := range fl.ServersOn(m) {
@@ -291,3 +299,21 @@ func (fl *Fleet) WithoutUnreachable(all []*Machine, skip bool) error {
 
 // Grace limits a cleanup that does not end with the run.
 const Grace = lock.Grace
+
+// PassOn lets the next Prefetch begin with the present facts, if it follows within a second.
+func (fl *Fleet) PassOn() {
+	fl.passed, fl.passedAt = maps.Clone(fl.answers), time.Now()
+	maps.DeleteFunc(fl.passed, func(_ question, a answer) bool { return a.err != nil })
+}
+
+// DropPassed takes that back.
+func (fl *Fleet) DropPassed() { fl.passed = nil }
+
+// ReadPrograms reads the digests of the installed programs, which takes longest. A later lookup reports the errors.
+func (fl *Fleet) ReadPrograms() {
+	for _, m := range fl.Machines {
+		for _, file := range m.ProgramPaths() {
+			_ = m.Try(func() { m.Sum(file) })
+		}
+	}
+}
