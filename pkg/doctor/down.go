@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -100,7 +101,7 @@ func (f Facts) lostMajority() bool {
 	left := f.names(func(s Server) bool {
 		return s.Voter && (!isDown(s) || s.Host == nil || s.Host.Err == nil || s.Host.Refused)
 	})
-	return f.judge().Verdict == fourletter.Down && len(left) <= f.Voters/2 && len(f.Servers) > 1
+	return f.judge().Verdict == fourletter.Down && len(left) < majority.Of(f.Voters) && len(f.Servers) > 1
 }
 
 // unknownHost: the server does not answer, and nothing is known about its host.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
@@ -165,16 +166,16 @@ func (e *Ensemble) pickLeader() {
 // judgeQuorum checks whether the leader has a majority of the voters.
 func (e *Ensemble) judgeQuorum(voters int) {
 	leader := e.Members[e.Leader]
-	majority := voters/2 + 1
-	if leader.SyncedFollowers != Unknown && int(leader.SyncedFollowers)+1 < majority {
+	quorum := majority.Of(voters)
+	if leader.SyncedFollowers != Unknown && int(leader.SyncedFollowers)+1 < quorum {
 		e.Verdict = Down
 		e.reason("the leader %s has %d synchronised followers, and %d of %d voters make a quorum",
-			leader.Address, leader.SyncedFollowers, majority, voters)
+			leader.Address, leader.SyncedFollowers, quorum, voters)
 		return
 	}
 	seen := 1 + e.count(func(m Member) bool { return hasRole(ModeFollower)(m) && !m.NoVote })
-	if seen < majority {
-		e.reason("only %d of %d voters answered as leader or follower, fewer than the quorum of %d", seen, voters, majority)
+	if seen < quorum {
+		e.reason("only %d of %d voters answered as leader or follower, fewer than the quorum of %d", seen, voters, quorum)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/admit"
@@ -213,7 +214,7 @@ func (s *Session) CanServe() bool {
 	for _, v := range s.hosts.Servers {
 		n += spec.Count(v.Role == inventory.Participant && (s.hosts.Chosen(v) || s.state.Found[v.Name].Runs || s.state.Serving[v.Name]))
 	}
-	return n > s.hosts.Voters()/2
+	return n >= majority.Of(s.hosts.Voters())
 }
 
 // Status returns the current status of every server of the inventory.

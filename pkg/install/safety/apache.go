@@ -1,6 +1,9 @@
 package safety
 
-import "github.com/zkctl/zkctl/internal/humanize"
+import (
+	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
+)
 
 // emptyVotes refuses a start after which empty servers of Apache ZooKeeper could help to elect a leader that lacks acknowledged
 // writes. They cannot if there is a leader, or if the running servers with data are a majority by themselves.
@@ -10,7 +13,7 @@ func (e ensemble) emptyVotes() Answer {
 	held := e.filter(func(s Server) bool { return s.votes() && (s.Data == Held || !s.Reached) })
 	able := e.filter(func(s Server) bool { return up(s) && s.Data == Held })
 	serving := e.filter(func(s Server) bool { return s.Serves })
-	quorum := majority(len(e.filter(Server.votes)))
+	quorum := majority.Of(len(e.filter(Server.votes)))
 	if len(empty) == 0 || len(held) == 0 || len(serving) > 0 || len(able) >= quorum || len(e.filter(up)) < quorum {
 		return Answer{}
 	}

@@ -2,6 +2,7 @@ package safety
 
 import (
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -24,7 +25,7 @@ func (e ensemble) remove() Answer {
 		return Answer{}
 	case len(stuck) > 0:
 		return refuse("make its host reachable, or stop the server there", "%s leads the ensemble, and its host cannot be reached to stop it", names(stuck))
-	case len(able) >= majority(len(voters)) || len(voters) == 2 && len(able) == 1:
+	case len(able) >= majority.Of(len(voters)) || len(voters) == 2 && len(able) == 1:
 		return ensemble{all: e.filter(func(s Server) bool { return !e.chosen(s) })}.leaveAtOnce()
 	}
 	do := "start " + names(down) + " first, or remove " + humanize.Plural(len(down), "it", "one of them") + " first"
@@ -32,7 +33,7 @@ func (e ensemble) remove() Answer {
 		do = "start " + names(down) + " first" + orRecover
 	}
 	return refuse(do,
-		"without %s, %d of %d voters must serve, and %s %s not", names(leave), majority(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
+		"without %s, %d of %d voters must serve, and %s %s not", names(leave), majority.Of(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
 }
 
 // orRecover ends the advice for an ensemble that may have lost its majority.
@@ -41,5 +42,5 @@ const orRecover = "; if a majority is lost for good, zkctl recover continues wit
 // lacksQuorum reports whether too few voters are known to serve or to have data.
 func (e ensemble) lacksQuorum() bool {
 	able := e.filter(func(s Server) bool { return s.votes() && (s.Serves || s.hasData()) })
-	return len(able) < majority(len(e.filter(Server.votes)))
+	return len(able) < majority.Of(len(e.filter(Server.votes)))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 )
 
 // replace allows a server to start empty in the place of one that lost its machine or its disk. The others must be able to
@@ -14,7 +15,7 @@ func (e ensemble) replace() Answer {
 	down := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && !e.canServe(s) })
 	gone := e.filter(e.chosen)
 	switch {
-	case len(able) >= majority(len(voters)):
+	case len(able) >= majority.Of(len(voters)):
 		return Answer{}
 	case len(e.all) == 1:
 		return refuse("restore a backup (docs/backup.md), or run zkctl install to start without data", "no other server has its data")
@@ -27,7 +28,7 @@ func (e ensemble) replace() Answer {
 		otherwise = orRecover
 	}
 	return refuse("start "+names(down)+" first"+otherwise,
-		"%d of %d voters must serve, and %s %s not", majority(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
+		"%d of %d voters must serve, and %s %s not", majority.Of(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
 }
 
 // canServe reports whether a server serves, or has data with which it could join those that do.

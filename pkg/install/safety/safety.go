@@ -12,9 +12,9 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -154,18 +154,8 @@ func names(servers []Server) string {
 	for _, s := range servers {
 		out = append(out, s.Name)
 	}
-	return joinWords(out)
+	return humanize.List(out)
 }
-
-// joinWords joins words with commas and "and".
-func joinWords(words []string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
-}
-
-func majority(n int) int { return n/2 + 1 }
 
 // found allows a new ensemble only if no earlier ensemble can have written anything.
 func (e ensemble) found() Answer {
@@ -212,7 +202,7 @@ func (e ensemble) start() Answer {
 	})
 	alone := slices.ContainsFunc(able, func(s Server) bool { return s.Alone })
 	down := e.filter(func(s Server) bool { return s.votes() && !up(s) })
-	quorum := majority(len(voters))
+	quorum := majority.Of(len(voters))
 	if len(serving) > 0 || len(able) >= quorum || alone && len(down) == 0 {
 		return Answer{}
 	}
@@ -285,8 +275,8 @@ func (e ensemble) restored(snapshot string) Answer {
 	case len(away) > 0:
 		return refuse("make "+names(away)+" reachable; to give up data that only "+humanize.Plural(len(away), "it has", "they have")+", start each server on its own host",
 			"%s, but %s could not be checked and may have later writes", same, names(away))
-	case len(copies) < majority(len(voters)):
-		return refuse(fmt.Sprintf("copy the snapshot to %d voters, or keep it on one of them", majority(len(voters))),
+	case len(copies) < majority.Of(len(voters)):
+		return refuse(fmt.Sprintf("copy the snapshot to %d voters, or keep it on one of them", majority.Of(len(voters))),
 			"%s, but they are only %d of %d voters", same, len(copies), len(voters))
 	}
 	return Answer{}
@@ -361,20 +351,20 @@ func (e ensemble) leaveAtOnce() Answer {
 				lost = append(lost, s.Name)
 			}
 		}
-		if len(leave) == 0 || len(leave)+len(lost) < majority(len(old)) {
+		if len(leave) == 0 || len(leave)+len(lost) < majority.Of(len(old)) {
 			continue
 		}
 		lostToo := ""
 		if len(lost) > 0 {
-			lostToo = ", and " + joinWords(lost) + humanize.Plural(len(lost), " has", " have") + " no data"
+			lostToo = ", and " + humanize.List(lost) + humanize.Plural(len(lost), " has", " have") + " no data"
 		}
-		atOnce := max(1, len(old)-majority(len(old))-len(lost))
+		atOnce := max(1, len(old)-majority.Of(len(old))-len(lost))
 		do := fmt.Sprintf("keep all but %d of them in the inventory, run zkctl install, and remove the next ones when all servers serve", atOnce)
 		if !slices.ContainsFunc(e.all, func(s Server) bool { return s.Serves }) {
 			do += orRecover
 		}
 		return refuse(do,
-			"the ensemble has %d voters, and %s would leave it at once%s: data that only they have would be lost", len(old), joinWords(leave), lostToo)
+			"the ensemble has %d voters, and %s would leave it at once%s: data that only they have would be lost", len(old), humanize.List(leave), lostToo)
 	}
 	return Answer{}
 }
@@ -404,15 +394,15 @@ func (e ensemble) delete() Answer {
 				left = append(left, s.Name)
 			}
 		}
-		if len(gone) == 0 || len(members)-len(left) < majority(len(members)) {
+		if len(gone) == 0 || len(members)-len(left) < majority.Of(len(members)) {
 			continue
 		}
 		others := "no other server is known to have data"
 		if len(left) > 0 {
-			others = fmt.Sprintf("only %s of the %d voters %s also known to have data", joinWords(left), len(members), humanize.Plural(len(left), "is", "are"))
+			others = fmt.Sprintf("only %s of the %d voters %s also known to have data", humanize.List(left), len(members), humanize.Plural(len(left), "is", "are"))
 		}
 		return refuse("make the other servers available first, or uninstall without --delete-data; deleting the data of all servers at once is allowed",
-			"the data of %s may contain writes that no other server has: %s", joinWords(gone), others)
+			"the data of %s may contain writes that no other server has: %s", humanize.List(gone), others)
 	}
 	return Answer{}
 }

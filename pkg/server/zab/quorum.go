@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/zkctl/zkctl/internal/majority"
 )
 
 // Ensemble is the set of servers and the rule by which some of them form a
@@ -34,7 +36,7 @@ func (e Ensemble) HasQuorum(in func(Sid) bool) bool {
 			n++
 		}
 	}
-	return n > len(e.Voters)/2
+	return n >= majority.Of(len(e.Voters))
 }
 
 // hasGroupQuorum implements the hierarchical rule. Groups without weight do not count.
@@ -56,11 +58,11 @@ func (e Ensemble) hasGroupQuorum(in func(Sid) bool) bool {
 			continue
 		}
 		groups++
-		if present[group] > weight/2 {
+		if present[group] >= majority.Of(weight) {
 			won++
 		}
 	}
-	return won > groups/2
+	return won >= majority.Of(groups)
 }
 
 // weight returns the weight of sid's vote; a server of weight 0 is never elected.

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
-
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -261,7 +261,7 @@ func (o *rejoinOptions) checkOthers(ctx context.Context, cfg *config.Config, r *
 	if err != nil {
 		return err
 	}
-	need := len(voters)/2 + 1
+	need := majority.Of(len(voters))
 	if len(m.Groups) > 0 {
 		need = len(list) // with groups, only all of them are surely a quorum
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
@@ -84,7 +85,7 @@ func (lk *Locker) LockHosts() []*lock.Host {
 // could stop one of the others at the same time. stops says whether the plan does so.
 func (lk *Locker) CheckReach(stops bool) error {
 	held := lk.Held.Held()
-	if len(held) > len(lk.Hosts.Servers)/2 || lk.Opts.BreakLock || !stops {
+	if len(held) >= majority.Of(len(lk.Hosts.Servers)) || lk.Opts.BreakLock || !stops {
 		return nil
 	}
 	var away []string

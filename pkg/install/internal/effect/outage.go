@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -38,7 +39,7 @@ func Outage(facts []safety.Server, votes Votes, plan Stops) string {
 	if !stopsVoter || votes.QuorumWithout(voters, during) {
 		return rollOutage(facts, votes, plan.Rolled, after)
 	}
-	when, need := "after", fmt.Sprintf("a quorum needs %d", len(voters)/2+1)
+	when, need := "after", fmt.Sprintf("a quorum needs %d", majority.Of(len(voters)))
 	if votes.QuorumWithout(voters, after) {
 		when = "during"
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
@@ -154,7 +155,7 @@ func (a *Logins) findStrangers(es *Ensemble) error {
 	switch {
 	case slices.ContainsFunc(es.Hosts.Servers, spec.Reconfigures):
 		p.Do = "reconfig adds only servers that follow already: first install auth.servers.password with the present hosts, then change the hosts, and then go back to auth.servers.kerberos"
-	case voters <= es.Hosts.Voters()/2:
+	case voters < majority.Of(es.Hosts.Voters()):
 		p.Do = "add fewer hosts at once, so that the present ones are a majority"
 	default:
 		return nil

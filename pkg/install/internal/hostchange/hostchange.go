@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -75,7 +76,7 @@ func (o *Outlook) noteRestarts(facts []safety.Server, name string, stays bool) {
 			serve = append(serve, f.Name)
 		}
 	}
-	if len(serve) == 0 || len(serve)-1 >= voters/2+1 {
+	if len(serve) == 0 || len(serve)-1 >= majority.Of(voters) {
 		return
 	}
 	o.NoSpare = true
@@ -89,7 +90,7 @@ func QuorumWithout(facts []safety.Server, name string) bool {
 		voters += b2i(f.Role != inventory.Observer)
 		serving += b2i(f.Role != inventory.Observer && f.Serves && f.Name != name)
 	}
-	return serving >= voters/2+1
+	return serving >= majority.Of(voters)
 }
 
 // Rename returns the outlook of the restart of facts[at] under a new name.
@@ -154,7 +155,7 @@ func (o *Outlook) noteReplaced(facts []safety.Server, name string) {
 			serve = append(serve, f.Name)
 		}
 	}
-	if len(serve) <= voters/2+1 && slices.ContainsFunc(facts, func(f safety.Server) bool { return f.Name == name && f.Role != inventory.Observer }) {
+	if len(serve) <= majority.Of(voters) && slices.ContainsFunc(facts, func(f safety.Server) bool { return f.Name == name && f.Role != inventory.Observer }) {
 		o.note("only %s can vote until %s has copied the data: if one of them fails, the ensemble does not serve", humanize.List(serve), name)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -54,7 +55,7 @@ func interrupts(v safety.Server, facts []safety.Server) bool {
 		next += b2i(votes)
 		demotes = demotes || leaves
 	}
-	return stay < len(v.Members)/2+1 || demotes && stayNext < next/2+1
+	return stay < majority.Of(len(v.Members)) || demotes && stayNext < majority.Of(next)
 }
 
 func onlyTheseVote(names []string) string {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
@@ -151,7 +152,7 @@ func Take(ctx context.Context, r Run, hosts []*Host, servers int) (*Set, error) 
 		l.Release(ctx)
 		return nil, err
 	}
-	l.need = min(servers/2+1, len(l.Held()))
+	l.need = min(majority.Of(servers), len(l.Held()))
 	l.keepFresh(ctx, hosts)
 	return l, nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -140,7 +141,7 @@ func needsRecovery(all []Survivor) error {
 		with := namesOf(all, func(o Survivor) bool {
 			return o.usable() && !o.Outdated && slices.Contains(s.Members, o.ID) && (o.History == s.History || o.History == 0 || s.History == 0)
 		})
-		if len(with) > len(s.Members)/2 {
+		if len(with) >= majority.Of(len(s.Members)) {
 			start := "zkctl start"
 			if slices.ContainsFunc(all, s.DiffersFrom) { // a start of all servers would be refused
 				start = "after an interrupted zkctl restore, run that again; else zkctl start --only " + strings.Join(with, " --only ")
@@ -157,7 +158,7 @@ func needsRecovery(all []Survivor) error {
 func MinorityServes(all []Survivor) bool {
 	return slices.ContainsFunc(all, func(s Survivor) bool {
 		with := namesOf(all, func(o Survivor) bool { return o.InQuorum() && slices.Contains(s.Members, o.ID) })
-		return s.Reached && s.InQuorum() && len(with) <= len(s.Members)/2
+		return s.Reached && s.InQuorum() && len(with) < majority.Of(len(s.Members))
 	})
 }
 
@@ -217,7 +218,7 @@ func Notes(all []Survivor, c Choice) []string {
 	if len(lost) > 0 {
 		note("this ensemble keeps %s out from now on. Take these addresses out of the clients' settings", humanize.List(lost))
 	}
-	if quorum := len(namesOf(all, func(s Survivor) bool { return !s.observes() }))/2 + 1; len(lostVoters) >= quorum {
+	if quorum := majority.Of(len(namesOf(all, func(s Survivor) bool { return !s.observes() }))); len(lostVoters) >= quorum {
 		note("if %d of them start again, they elect their own leader, and serve the old data to clients that have their addresses. "+
 			"Writes there never reach this ensemble, and locks there do not exclude its locks. Keep these hosts off, or wipe them", quorum)
 	}

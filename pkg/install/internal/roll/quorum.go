@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -46,7 +47,7 @@ func (r *Roll) endsQuorum(st *Step) bool {
 		}
 		same = same && (listed || o.Role == inventory.Observer)
 	}
-	return !same && stay < len(former)/2+1
+	return !same && stay < majority.Of(len(former))
 }
 
 // waitQuorumWithout waits until the participants other than the given one are a quorum and serve. If the leader still uses
@@ -101,7 +102,7 @@ func (r *Roll) others(server string, servers []inventory.Server, statuses []four
 				serve--
 			}
 		}
-		if need := len(voters)/2 + 1; quorum == 0 || serve-need <= serving-quorum {
+		if need := majority.Of(len(voters)); quorum == 0 || serve-need <= serving-quorum {
 			serving, quorum = serve, need
 		}
 	}
@@ -140,7 +141,7 @@ func CheckQuorum(facts []safety.Server, voters []inventory.Server, starts, resta
 			down = append(down, v.Name)
 		}
 	}
-	quorum := len(voters)/2 + 1
+	quorum := majority.Of(len(voters))
 	stop := ""
 	for _, name := range restarts {
 		stop += " --only " + name

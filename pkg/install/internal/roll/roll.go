@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -105,7 +106,7 @@ func (r *Roll) mayElect(empty []*Step) bool {
 			}
 		}
 	}
-	return voters-down > voters/2
+	return voters-down >= majority.Of(voters)
 }
 
 // includesStandalone reports whether one of the servers was standalone until now. Such a server leads only when all
