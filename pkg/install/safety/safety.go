@@ -347,7 +347,7 @@ func (e ensemble) leaveAtOnce() Answer {
 			switch {
 			case !listed || !s.votes():
 				leave = append(leave, "server "+strconv.Itoa(id))
-			case s.Reached && s.Data == None || s.InMemory:
+			case s.Reached && s.Data == None || s.InMemory || s.hasData() && !e.canServe(s):
 				lost = append(lost, s.Name)
 			}
 		}
@@ -390,7 +390,7 @@ func (e ensemble) delete() Answer {
 			switch {
 			case listed && e.chosen(s) && (s.Data != None || s.InMemory):
 				gone = append(gone, s.Name)
-			case listed && !e.chosen(s) && !s.InMemory && (s.Data == Held || s.Data == Fresh || s.Serves):
+			case listed && !e.chosen(s) && !s.InMemory && e.canServe(s):
 				left = append(left, s.Name)
 			}
 		}
