@@ -211,7 +211,7 @@ func simDescribeHosts(b *strings.Builder, hosts []HostPlan) {
 	for _, h := range hosts {
 		text := ""
 		for _, c := range h.Changes {
-			text += "  " + c.Step + ": " + c.What + "\n"
+			text += "  " + c.Step + ": " + strings.TrimSuffix(c.What+" ["+string(c.Risk)+"]", " []") + "\n"
 		}
 		for _, st := range h.Starts {
 			text += "  " + st.What() + "\n"

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -106,9 +105,6 @@ func TestGeneratedPlans(t *testing.T) {
 	}
 }
 
-// simKnownBug matches a bug of the installer: the plan of a HostChange lacks the notes of its stages.
-var simKnownBug = regexp.MustCompile(`\| (remove|replace|rename) .*: the plan locks out a client`)
-
 // judge checks the answer to a case, counts what it has seen, and returns the answer.
 func (s *simulation) judge(name, text string, counts map[string]int) string {
 	w, line := s.parseCase(text)
@@ -133,8 +129,6 @@ func (s *simulation) judge(name, text string, counts map[string]int) string {
 	answer := s.describe(a)
 	for _, fault := range slices.Compact(faults) {
 		switch fault = name + ": " + text + ": " + fault; {
-		case simKnownBug.MatchString(fault):
-			s.t.Log("known bug:", fault)
 		case s.stalled:
 			s.t.Log("not counted, because the machine stalled:", fault)
 		default:

@@ -148,7 +148,7 @@ func TestThereAndBack(t *testing.T) {
 	for _, x := range []struct {
 		line, version string
 		servers       int
-	}{{ensemble.Line34, "3.4.13", 3}, {"", "3.8.0", 1}, {ensemble.Line39, "3.9.3", 1}} {
+	}{{ensemble.Line34, "3.4.14", 3}, {"", "3.8.0", 1}, {ensemble.Line39, "3.9.7", 1}} {
 		for _, servers := range []int{1, 3} {
 			if servers == x.servers || *matrix {
 				t.Run(fmt.Sprintf("%d of %s", servers, x.version), func(t *testing.T) { thereAndBack(t, x.line, x.version, servers) })
