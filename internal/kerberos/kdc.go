@@ -79,6 +79,9 @@ func (c *Config) logIn(ctx context.Context, own keys) (*ticket, error) {
 			answer, err = ask()
 		}
 	}
+	if r, ok := errors.AsType[*refusal](err); ok && r.code == errorcode.KDC_ERR_PREAUTH_FAILED && len(own.former()) > 0 {
+		return c.logIn(ctx, own.former()) // the newest keys may be wrong, or not at this KDC yet
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -91,6 +94,17 @@ func (c *Config) logIn(ctx context.Context, own keys) (*ticket, error) {
 		return nil, errWrongKey
 	}
 	return issued(client, request.ReqBody, reply.Ticket, plain)
+}
+
+// former returns the second key of each type. Older ones are left out, because failed logins may lock an account.
+func (list keys) former() (second keys) {
+	seen := make(map[int32]int)
+	for _, k := range list {
+		if seen[k.secret.KeyType]++; seen[k.secret.KeyType] == 2 {
+			second = append(second, k)
+		}
+	}
+	return second
 }
 
 // proof returns the encrypted time, with a key of a type that the KDC has named in its hints.

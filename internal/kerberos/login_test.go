@@ -176,3 +176,23 @@ func parseConfig(text string) (*Config, error) {
 	}
 	return r.finish()
 }
+
+// An installation adds new keys to the keytab in use before it has tried them. Wrong ones must not end the logins.
+func TestWrongNewKeys(t *testing.T) {
+	t.Parallel()
+	k, c, a := realm(t)
+	other, _, _ := realm(t)
+	file := k.Keytab("alice")
+	right, err := os.ReadFile(file)
+	check(t, err)
+	for _, name := range []string{other.Keytab("alice"), other.NewKeys("alice")} { // of the same version, and of a higher one
+		wrong, err := os.ReadFile(name)
+		check(t, err)
+		check(t, os.WriteFile(file, append(wrong, right[2:]...), 0o600))
+		in, err := NewInitiator(c, Credentials{Keytab: file})
+		check(t, err)
+		l, err := in.Begin(t.Context(), "zookeeper/h1")
+		check(t, err)
+		check(t, converse(l, a.Begin()))
+	}
+}
