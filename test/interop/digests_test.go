@@ -31,7 +31,7 @@ func checkDigests(t *testing.T, e *ensemble.Ensemble) {
 			low := strings.ToLower(line)
 			switch {
 			case !strings.Contains(low, "digest") || !strings.Contains(low, "match") && !strings.Contains(low, "differ"):
-			case racedWithShutdown(lines[:i+1]), ahead(t, e.Dir(sid), mismatchZxid(line)):
+			case racedWithShutdown(lines[:i+1]), ofOverwrittenSnapshot(lines, i), ahead(t, e.Dir(sid), mismatchZxid(line)):
 				excused++
 			default:
 				t.Errorf("server %d: %s\nin its log:\n%s", sid, line, strings.Join(lines[max(0, i-40):min(len(lines), i+20)], "\n"))
@@ -88,6 +88,29 @@ func ahead(t *testing.T, dir string, zxid int64) bool {
 		}
 	}
 	return false
+}
+
+// ofOverwrittenSnapshot reports whether line i is such a mismatch in a snapshot that Apache's server has read, and has later
+// written again under the same name. ahead cannot examine that file. If the tree was really different, the server also
+// reports the next transaction, which is not excused.
+func ofOverwrittenSnapshot(lines []string, i int) bool {
+	if i < 2 || !strings.Contains(lines[i], "Digests are not matching") || !strings.Contains(lines[i-1], "The digest in the snapshot") {
+		return false
+	}
+	_, file, read := strings.Cut(lines[i-2], "Reading snapshot ")
+	return read && slices.ContainsFunc(lines[i:], func(line string) bool {
+		return strings.Contains(line, "Snapshotting: ") && strings.HasSuffix(line, " to "+file)
+	})
+}
+
+func TestOverwrittenSnapshot(t *testing.T) {
+	for written, want := range map[string]bool{"/d/snapshot.3d": true, "/d/snapshot.3d0": false} {
+		lines := []string{"FileSnap - Reading snapshot /d/snapshot.3d", "DataTree - The digest in the snapshot has digest version of 2",
+			"Message:Digests are not matching. Value is Zxid. Value:61", "First digest mismatch on txn: 1,1,62", "Snapshotting: 0x3d to " + written}
+		if ofOverwrittenSnapshot(lines, 2) != want || ofOverwrittenSnapshot(lines, 3) {
+			t.Errorf("wrong answer after %s was written", written)
+		}
+	}
 }
 
 // matchesDigest replays the server's log over a snapshot. It reports whether
