@@ -1,5 +1,5 @@
-// Package majority has the size of a quorum without weights, for the servers and for all tools that judge them.
+// Package majority has the size of a quorum without weights, for all tools that judge the servers.
 package majority
 
 // Of returns how many of n are more than half.
-func Of[N int | int64](n N) N { return n/2 + 1 }
+func Of(n int) int { return n/2 + 1 }

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/zkctl/zkctl/internal/majority"
 )
 
 // Ensemble is the set of servers and the rule by which some of them form a
@@ -36,7 +34,7 @@ func (e Ensemble) HasQuorum(in func(Sid) bool) bool {
 			n++
 		}
 	}
-	return n >= majority.Of(len(e.Voters))
+	return n > len(e.Voters)/2
 }
 
 // hasGroupQuorum implements the hierarchical rule. Groups without weight do not count.
@@ -58,11 +56,11 @@ func (e Ensemble) hasGroupQuorum(in func(Sid) bool) bool {
 			continue
 		}
 		groups++
-		if present[group] >= majority.Of(weight) {
+		if present[group] > weight/2 {
 			won++
 		}
 	}
-	return won >= majority.Of(groups)
+	return won > groups/2
 }
 
 // weight returns the weight of sid's vote; a server of weight 0 is never elected.
