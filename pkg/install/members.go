@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -64,7 +65,9 @@ func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.
 		return c, err
 	}
 	c.Notes = outlook.Notes
-	others, err := c.planOthers(ctx, s, after, spec.Mode{Repairs: true, MayInterrupt: outlook.NoSpare})
+	_, noFiles := probe.ClientTLS(s.hosts.Servers[at])
+	lacksSecrets := noFiles != nil || s.hosts.Decide(ctx, func() { s.hosts.Secrets(nil, nil) }) != nil
+	others, err := c.planOthers(ctx, s, after, spec.Mode{Repairs: lacksSecrets, MayInterrupt: outlook.NoSpare})
 	if err != nil {
 		return c, err
 	}
