@@ -120,6 +120,9 @@ func (w *world) standIn(c *cluster) {
 
 var namesSecrets = regexp.MustCompile(`hosts-(secrets|tls)`)
 
+// addsAuthority matches the advice for a repair without the key of the authority.
+var addsAuthority = regexp.MustCompile(`zkctl tls rotate --authority --only \S+`)
+
 // checkSecrets checks that a repair has not failed for lack of secrets, and that no command has brought a password back.
 func (w *world) checkSecrets(cmd command, r result) {
 	if !cmd.c.secured {
@@ -128,7 +131,12 @@ func (w *world) checkSecrets(cmd command, r result) {
 	if cmd.c.removed { // the next installation may be a new ensemble
 		w.secrets.retired = nil
 	}
-	if w.secrets.missing && verb(cmd.line) != "install" && r.outcome != done && namesSecrets.MatchString(r.text) {
+	if step := addsAuthority.FindString(r.text); w.secrets.missing && r.outcome == refused && step != "" {
+		// A new host needs a certificate. The step is only planned, because the other operator would need its result.
+		if planned := w.run(step + " --dry-run -i " + w.save(cmd.c, cmd.c.current())); planned.status != 0 {
+			w.complain("zkctl refuses the way to a certificate that it has advised")
+		}
+	} else if w.secrets.missing && verb(cmd.line) != "install" && r.outcome != done && namesSecrets.MatchString(r.text) {
 		w.complain("a repair needs secrets that only another operator has")
 	}
 	w.checkPasswords(cmd.c)
