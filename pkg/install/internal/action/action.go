@@ -75,7 +75,9 @@ func MakeDir(dir string, meta transport.FileMeta) Action {
 		if err := m.Host.MkdirAll(ctx, dir, meta); err != nil {
 			return err
 		}
-		delete(m.LockDirs, dir)
+		if m.LockDirs.Has(dir) { // copies of data create their directories concurrently, and must only read the map
+			delete(m.LockDirs, dir)
+		}
 		return m.Host.SetMeta(ctx, dir, meta)
 	}
 }

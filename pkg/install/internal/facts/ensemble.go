@@ -53,7 +53,7 @@ func (es *Ensemble) HasDropped(server string, id int) bool {
 }
 
 // WithoutGivenUp lets a plan treat servers as stopped and empty if they return with the history from before a recovery. It
-// returns a note on that. If the plan cannot set all their data aside, it changes nothing, and checkSafety refuses the plan.
+// returns a note on that. If the plan cannot set all their data aside, it changes nothing, and package check refuses the plan.
 func (es *Ensemble) WithoutGivenUp(facts []safety.Server) (notes []string) {
 	kept, old := effect.Displacing(facts, es.HasDropped)
 	unfit := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
