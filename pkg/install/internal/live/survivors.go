@@ -57,7 +57,7 @@ func (r *SurvivorSearch) Survivors(ctx context.Context, readLogs bool) ([]recove
 	readLogs = readLogs && !slices.ContainsFunc(all, recovery.Survivor.InQuorum)
 	return all, r.Hosts.Each(ctx, r.Hosts.Machines, func(ctx context.Context, m *gather.Machine) error {
 		for _, v := range m.Servers {
-			at := slices.IndexFunc(all, func(o recovery.Survivor) bool { return o.Name == v.Name })
+			at := r.Hosts.Index(v.Name)
 			h := r.State.Found[v.Name]
 			if h.Data == safety.None || all[at].InMemory {
 				continue
