@@ -85,7 +85,7 @@ SERIAL := $(SERIAL)|^Test(JavaReadsOurFiles|ReadJavaFiles|StoresOfKeytool|Encryp
 SERIAL := $(SERIAL)|^Test(RandomHistories|Allocator|UserCertificate|LoginGraceTime|DaemonDoesNotHang)$$
 
 # These tests of pkg/install use the same goroutines as its shorter ones. The tiers run them.
-ALIKE := ^Test(Reconfig|RenameByHand|OtherPaths|ChangeHostsWhileClientWrites|AddressChanges)$$
+ALIKE := ^Test(Reconfig|RenameByHand|OtherPaths|ChangeHostsWhileClientWrites|AddressChanges|GeneratedPlans)$$
 
 # The race detector finds nothing in a package whose code and tests have no sign of concurrency.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
