@@ -33,8 +33,7 @@ type connection struct {
 	// this one. It is nil for bastions, on which no commands run.
 	again func(context.Context) (*connection, error)
 
-	mu   sync.Mutex
-	lost error // why the connection was lost; nil after Close
+	lost error // why the connection was lost; nil after Close; valid after gone is closed
 
 	second struct {
 		sync.Mutex
@@ -102,9 +101,7 @@ func (c *connection) broken() error {
 // end closes the connection. Only the reason of the first call is kept.
 func (c *connection) end(why error) {
 	c.once.Do(func() {
-		c.mu.Lock()
 		c.lost = why
-		c.mu.Unlock()
 		close(c.gone)
 		c.client.Close()
 	})
@@ -141,8 +138,6 @@ func (c *connection) failure(err error) error {
 			c.end(broke)
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	if c.lost == nil {
 		return fmt.Errorf("%w: it was closed", ErrConnectionLost)
 	}

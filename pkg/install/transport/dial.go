@@ -52,7 +52,7 @@ type Target struct {
 // concurrent use.
 type Dialer struct {
 	opts     Options
-	accepted acceptedKeys
+	accepted sync.Map     // the first key that was accepted for the name of a host, even if it was not written to a file
 	agent    sync.RWMutex // held while an agent signs
 
 	mu       sync.Mutex

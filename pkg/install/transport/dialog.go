@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,15 +163,8 @@ func (d *dialog) explain(status exitStatus, res Result) error {
 	case d.passwords > 0:
 		p.Err, p.Do = fmt.Errorf("%w: %s's was refused", ErrSudoPassword, user), "try again with the right password"
 	default:
-		p.Err = errors.New(lastOr(said, fmt.Sprintf("exit status %d", status.code)))
+		p.Err = errors.New(cmp.Or(lastLine([]byte(said)), fmt.Sprintf("exit status %d", status.code)))
 		p.Do = "run sudo -v on the host to see the reason"
 	}
 	return p
-}
-
-func lastOr(said, otherwise string) string {
-	if last := lastLine([]byte(said)); last != "" {
-		return last
-	}
-	return otherwise
 }

@@ -41,16 +41,15 @@ echo "os=$(uname -s)"; echo "machine=$(uname -m)"; echo "hostname=$(uname -n)"; 
 [ -d /etc/cron.d ] && echo crondir=1
 echo "nofile=$(ulimit -H -n)"
 while read -r k v u; do [ "$k" = MemTotal: ] && echo "memory=$v"; done </proc/meminfo
-for t in ` + tools + `; do p=$(command -v $t) && echo "tool=$t=$p"; done; :`
+for t in ` + tools + `; do command -v $t >/dev/null && printf 'tool=%s=' $t && command -v $t; done; :`
 
 func (m *machine) Facts(ctx context.Context) (Facts, error) {
-	res, err := m.engine.run(ctx, shell("gather facts", factsScript))
+	f, err := m.readFacts(ctx)
 	if err != nil {
 		return Facts{}, err
 	}
-	f := parseFacts(string(res.Stdout))
 	before := time.Now()
-	res, err = m.engine.run(ctx, shell("read the clock", "exec date +%s.%N"))
+	res, err := m.engine.run(ctx, shell("read the clock", "exec date +%s.%N"))
 	if err != nil {
 		return Facts{}, err
 	}
@@ -61,44 +60,30 @@ func (m *machine) Facts(ctx context.Context) (Facts, error) {
 	return f, nil
 }
 
+// readFacts returns the facts without the clock. It uses those that Root has read once, which saves a round trip.
+func (m *machine) readFacts(ctx context.Context) (Facts, error) {
+	if f := m.early.Swap(nil); f != nil {
+		return *f, nil
+	}
+	res, err := m.engine.run(ctx, shell("gather facts", factsScript))
+	return parseFacts(string(res.Stdout)), err
+}
+
 func parseFacts(out string) Facts {
-	f := Facts{UID: -1, GID: -1, Tools: make(map[string]string)}
+	f := Facts{Tools: make(map[string]string)}
+	v := make(map[string]string)
 	for line := range strings.Lines(out) {
 		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
-		switch key {
-		case "user":
-			f.User = value
-		case "uid":
-			f.UID = number(value)
-		case "gid":
-			f.GID = number(value)
-		case "home":
-			f.Home = value
-		case "os":
-			f.OS = strings.ToLower(value)
-		case "machine":
-			f.Arch = goArch(value)
-		case "hostname":
-			f.Hostname = value
-		case "kernel":
-			f.Kernel = value
-		case "distribution":
-			f.Distribution = value
-		case "init":
-			f.Init = value
-		case "systemd":
-			f.Systemd = true
-		case "crondir":
-			f.CronDir = true
-		case "nofile":
-			f.MaxOpenFiles = int64(number(value))
-		case "memory":
-			f.Memory = int64(max(number(value), 0)) << 10
-		case "tool":
-			tool, where, _ := strings.Cut(value, "=")
+		v[key] = value
+		if tool, where, _ := strings.Cut(value, "="); key == "tool" {
 			f.Tools[tool] = where
 		}
 	}
+	f.User, f.UID, f.GID, f.Home = v["user"], number(v["uid"]), number(v["gid"]), v["home"]
+	f.OS, f.Arch, f.Kernel = strings.ToLower(v["os"]), goArch(v["machine"]), v["kernel"]
+	f.Hostname, f.Distribution, f.Init = v["hostname"], v["distribution"], v["init"]
+	f.Systemd, f.CronDir = v["systemd"] != "", v["crondir"] != ""
+	f.MaxOpenFiles, f.Memory = int64(number(v["nofile"])), int64(max(number(v["memory"]), 0))<<10
 	return f
 }
 

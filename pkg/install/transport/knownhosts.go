@@ -43,7 +43,7 @@ type hostKeys struct {
 	supported    []string           // algorithms of keys, in order
 	unused       []string           // unsupported settings of the ssh config that would accept a key
 	acceptNew    bool
-	accepted     *acceptedKeys
+	accepted     *sync.Map // see Dialer
 }
 
 // newHostKeys returns the checks for a host at host:port. alias is its HostKeyAlias, if it has one.
@@ -54,26 +54,6 @@ func newHostKeys(on, host, port, alias string) *hostKeys {
 		k.name, k.bare = "["+name+"]:"+port, name
 	}
 	return k
-}
-
-// acceptedKeys are host keys that were accepted during this run, by name of the host. They apply to all connections of
-// a [Dialer], even if they were not written to a file.
-type acceptedKeys struct {
-	mu   sync.Mutex
-	keys map[string]ssh.PublicKey // by name of the host
-}
-
-// first returns the first key that was accepted for a host. If there is none, it accepts key.
-func (a *acceptedKeys) first(name string, key ssh.PublicKey) ssh.PublicKey {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.keys == nil {
-		a.keys = make(map[string]ssh.PublicKey)
-	}
-	if a.keys[name] == nil {
-		a.keys[name] = key
-	}
-	return a.keys[name]
 }
 
 // knownHostsCommand is a KnownHostsCommand of the ssh config. It prints lines in the format of known_hosts.
@@ -314,7 +294,8 @@ func (h *hostKeys) record(key ssh.PublicKey) error {
 	if h.add == "" {
 		return h.problem(fmt.Errorf("%w, and there is no known_hosts file of your own to add it to", ErrHostKeyUnknown), "add one under ssh.knownHosts, before the others")
 	}
-	if first := h.accepted.first(h.name, key); !sameKey(first, key) {
+	stored, _ := h.accepted.LoadOrStore(h.name, key)
+	if first, _ := stored.(ssh.PublicKey); !sameKey(first, key) {
 		return h.problem(fmt.Errorf("%w: it shows %s %s, but %s %s a moment ago; this may be an attack",
 			ErrHostKeyChanged, key.Type(), ssh.FingerprintSHA256(key), first.Type(), ssh.FingerprintSHA256(first)), "compare the fingerprints on the host's console")
 	}

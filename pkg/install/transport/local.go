@@ -1,14 +1,18 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os/exec"
 	"runtime"
+	"strings"
 	"sync"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -48,37 +52,18 @@ func (localStarter) start(_ context.Context, script string, _ bool) (*process, e
 		if err == nil {
 			status.code = state.ExitCode()
 			if ws, ok := state.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
-				status.signal = signalName(ws.Signal())
+				status.signal = cmp.Or(strings.TrimPrefix(unix.SignalName(ws.Signal()), "SIG"), ws.Signal().String()) // as SSH names it
 			}
 		}
 		exit <- status
 	}()
-	var once sync.Once
-	hangup := func() {
-		once.Do(func() {
-			select {
-			case <-gone:
-			default:
-				_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // fails for commands under sudo, which the engine has stopped
-			}
-			stdin.Close()
-			stdout.Close()
-			stderr.Close()
-		})
-	}
-	return &process{stdin: stdin, stdout: stdout, stderr: stderr, exit: exit, hangup: hangup}, nil
-}
-
-// signalName returns a signal's name in SSH (RFC 4254, section 6.10), without SIG.
-func signalName(s syscall.Signal) string {
-	for name, sig := range map[string]syscall.Signal{
-		"ABRT": syscall.SIGABRT, "ALRM": syscall.SIGALRM, "FPE": syscall.SIGFPE, "HUP": syscall.SIGHUP,
-		"ILL": syscall.SIGILL, "INT": syscall.SIGINT, "KILL": syscall.SIGKILL, "PIPE": syscall.SIGPIPE,
-		"QUIT": syscall.SIGQUIT, "SEGV": syscall.SIGSEGV, "TERM": syscall.SIGTERM,
-	} {
-		if s == sig {
-			return name
+	hangup := sync.OnceFunc(func() {
+		if !isClosed(gone) {
+			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // fails for commands under sudo, which the engine has stopped
 		}
-	}
-	return s.String()
+		stdin.Close()
+		stdout.Close()
+		stderr.Close()
+	})
+	return &process{stdin: stdin, stdout: stdout, stderr: stderr, exit: exit, hangup: hangup}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -25,6 +26,8 @@ type machine struct {
 	ask    Prompter // for sudo; may be nil
 	close  func() error
 	dial   func(ctx context.Context, addr string) (net.Conn, error) // connects from the host
+
+	early atomic.Pointer[Facts] // see readFacts
 
 	mu   sync.Mutex
 	root Host // nil before the first call of Root
@@ -46,16 +49,16 @@ func (m *machine) Root(ctx context.Context) (Host, error) {
 	if m.root != nil {
 		return m.root, nil
 	}
-	res, err := m.engine.run(ctx, shell("learn the user", `id -u && id -un`))
+	facts, err := m.readFacts(ctx)
 	if err != nil {
 		return nil, err
 	}
-	uid, name, _ := strings.Cut(strings.TrimSpace(string(res.Stdout)), "\n")
-	if uid == "0" {
+	if facts.UID == 0 {
+		m.early.Store(&facts)
 		m.root = m
 		return m, nil
 	}
-	su := &sudo{user: name, host: m.name, prompter: m.ask}
+	su := &sudo{user: facts.User, host: m.name, prompter: m.ask}
 	e := &engine{host: m.name, starter: m.engine.starter, sudo: su}
 	kept, err := startRootShell(ctx, e)
 	if err != nil {
@@ -101,37 +104,30 @@ func (m *machine) check(op string, paths ...*string) error {
 	return nil
 }
 
-func (m *machine) Stat(ctx context.Context, p string) (FileInfo, error) {
-	if err := m.check("stat", &p); err != nil {
-		return FileInfo{}, err
+// query checks a path, calls a function of the store, and adds the host to its error.
+func query[T any](ctx context.Context, m *machine, op, p string, read func(context.Context, string) (T, error)) (out T, err error) {
+	if err = m.check(op, &p); err == nil {
+		out, err = read(ctx, p)
 	}
-	info, err := m.store.stat(ctx, p)
-	return info, m.on("stat", p, err)
+	return out, m.on(op, p, err)
+}
+
+func (m *machine) Stat(ctx context.Context, p string) (FileInfo, error) {
+	return query(ctx, m, "stat", p, m.store.stat)
 }
 
 func (m *machine) ReadFile(ctx context.Context, p string) ([]byte, error) {
-	if err := m.check("read", &p); err != nil {
-		return nil, err
-	}
-	b, err := m.store.readFile(ctx, p)
-	return b, m.on("read", p, err)
+	return query(ctx, m, "read", p, m.store.readFile)
 }
 
 func (m *machine) ReadDir(ctx context.Context, p string) ([]FileInfo, error) {
-	if err := m.check("read", &p); err != nil {
-		return nil, err
-	}
-	infos, err := m.store.readDir(ctx, p)
+	infos, err := query(ctx, m, "read", p, m.store.readDir)
 	slices.SortFunc(infos, func(a, b FileInfo) int { return strings.Compare(a.Name, b.Name) })
-	return infos, m.on("read", p, err)
+	return infos, err
 }
 
 func (m *machine) SHA256(ctx context.Context, p string) (string, error) {
-	if err := m.check("read", &p); err != nil {
-		return "", err
-	}
-	sum, err := m.store.sum(ctx, p)
-	return sum, m.on("read", p, err)
+	return query(ctx, m, "read", p, m.store.sum)
 }
 
 func (m *machine) WriteFile(ctx context.Context, p string, data []byte, meta FileMeta) error {

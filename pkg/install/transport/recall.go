@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,6 +74,15 @@ func (r *Recall) Refresh(ctx context.Context, files ...string) {
 	defer r.mu.Unlock()
 	if err == nil && r.active {
 		r.known = known
+	}
+}
+
+// Expect adds a path to those that Refresh looks at, without reading its content.
+func (r *Recall) Expect(p string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p = path.Clean(p); !r.wanted[p] {
+		r.wanted[p] = false
 	}
 }
 
@@ -257,9 +267,9 @@ func (s *shellStore) fetch(ctx context.Context, wanted map[string]bool) (map[str
 
 // parseFetch parses the output of fetchScript. It skips incomplete sections.
 func parseFetch(out, mark string, paths []string, kinds string) (map[string]remembered, error) {
-	stats, rest, _ := strings.Cut(out, mark+" ")
+	sections := strings.Split(out, mark+" ")
 	known := make(map[string]remembered)
-	infos, err := parseStats(stats)
+	infos, err := parseStats(sections[0])
 	if err != nil {
 		return nil, err
 	}
@@ -269,18 +279,11 @@ func parseFetch(out, mark string, paths []string, kinds string) (map[string]reme
 			known[full] = remembered{info: &info}
 		}
 	}
-	for rest != "" {
-		var head, body string
-		head, rest, _ = strings.Cut(rest, "\n")
-		end := strings.Index(rest, mark+" ")
-		if end < 0 {
-			break // cut off
+	for n := 2; n < len(sections); n++ {
+		if !strings.HasPrefix(sections[n], "end\n") {
+			continue
 		}
-		body, rest = rest[:end], rest[end+len(mark)+1:]
-		if !strings.HasPrefix(rest, "end\n") {
-			continue // the section is incomplete, and the next one follows
-		}
-		_, rest, _ = strings.Cut(rest, mark+" ")
+		head, body, _ := strings.Cut(sections[n-1], "\n")
 		if head == "dirs" {
 			if err := addDirs(known, body, paths, kinds); err != nil {
 				return nil, err
@@ -332,10 +335,7 @@ func addDirs(known map[string]remembered, body string, paths []string, kinds str
 		if !ok {
 			return fmt.Errorf("unexpected entry %q", shorten(e.Name, 80)) // a name that starts with a newline
 		}
-		if dir == "" {
-			dir = "/"
-		}
-		e.Name = name
+		dir, e.Name = cmp.Or(dir, "/"), name
 		in[dir] = append(in[dir], e)
 	}
 	for i, p := range paths {

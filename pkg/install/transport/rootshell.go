@@ -100,10 +100,8 @@ func (s *rootShell) hear(b []byte) {
 
 // start implements [starter].
 func (s *rootShell) start(ctx context.Context, script string, urgent bool) (*process, error) {
-	select {
-	case <-s.gone:
+	if isClosed(s.gone) {
 		return nil, s.ended()
-	default:
 	}
 	name := newMark()
 	p, err := s.user.start(ctx, fmt.Sprintf(holdScript, name), urgent)

@@ -101,10 +101,7 @@ func (s *shellStore) stat(ctx context.Context, p string) (FileInfo, error) {
 	if err != nil {
 		return FileInfo{}, err
 	}
-	record, target, ok := strings.Cut(string(out), "/\n")
-	if !ok {
-		return FileInfo{}, &fs.PathError{Op: "stat", Path: p, Err: fmt.Errorf("stat printed %q", shorten(string(out), 80))}
-	}
+	record, target, _ := strings.Cut(string(out), "/\n")
 	info, err := parseStat(record)
 	if err != nil {
 		return FileInfo{}, &fs.PathError{Op: "stat", Path: p, Err: err}
@@ -137,31 +134,22 @@ func nameOr(name string, id int) string {
 	return name
 }
 
+// The types of files and the special bits in st_mode.
+var (
+	fileTypes = map[uint32]fs.FileMode{
+		syscall.S_IFDIR: fs.ModeDir, syscall.S_IFLNK: fs.ModeSymlink, syscall.S_IFIFO: fs.ModeNamedPipe,
+		syscall.S_IFSOCK: fs.ModeSocket, syscall.S_IFCHR: fs.ModeDevice | fs.ModeCharDevice, syscall.S_IFBLK: fs.ModeDevice,
+	}
+	specialBits = map[uint32]fs.FileMode{syscall.S_ISUID: fs.ModeSetuid, syscall.S_ISGID: fs.ModeSetgid, syscall.S_ISVTX: fs.ModeSticky}
+)
+
 // fileMode converts st_mode to an fs.FileMode.
 func fileMode(st uint32) fs.FileMode {
-	mode := fs.FileMode(st & 0o777)
-	switch st & syscall.S_IFMT {
-	case syscall.S_IFDIR:
-		mode |= fs.ModeDir
-	case syscall.S_IFLNK:
-		mode |= fs.ModeSymlink
-	case syscall.S_IFIFO:
-		mode |= fs.ModeNamedPipe
-	case syscall.S_IFSOCK:
-		mode |= fs.ModeSocket
-	case syscall.S_IFCHR:
-		mode |= fs.ModeDevice | fs.ModeCharDevice
-	case syscall.S_IFBLK:
-		mode |= fs.ModeDevice
-	}
-	if st&syscall.S_ISUID != 0 {
-		mode |= fs.ModeSetuid
-	}
-	if st&syscall.S_ISGID != 0 {
-		mode |= fs.ModeSetgid
-	}
-	if st&syscall.S_ISVTX != 0 {
-		mode |= fs.ModeSticky
+	mode := fs.FileMode(st&0o777) | fileTypes[st&syscall.S_IFMT]
+	for bit, flag := range specialBits {
+		if st&bit != 0 {
+			mode |= flag
+		}
 	}
 	return mode
 }
@@ -169,14 +157,10 @@ func fileMode(st uint32) fs.FileMode {
 // octal returns the mode for chmod.
 func octal(mode fs.FileMode) string {
 	m := uint32(mode.Perm())
-	if mode&fs.ModeSetuid != 0 {
-		m |= syscall.S_ISUID
-	}
-	if mode&fs.ModeSetgid != 0 {
-		m |= syscall.S_ISGID
-	}
-	if mode&fs.ModeSticky != 0 {
-		m |= syscall.S_ISVTX
+	for bit, flag := range specialBits {
+		if mode&flag != 0 {
+			m |= bit
+		}
 	}
 	return fmt.Sprintf("%04o", m)
 }
@@ -200,25 +184,16 @@ func (s *shellStore) readDir(ctx context.Context, p string) ([]FileInfo, error) 
 	if err != nil {
 		return nil, err
 	}
-	var infos []FileInfo
-	for rest := string(out); rest != ""; {
-		var record string
-		record, rest, _ = strings.Cut(rest, "/\n")
-		dot, name, _ := strings.Cut(record, " ./") // the cut may be right after the dot of "./name"
-		if name == "" {
-			return nil, &fs.PathError{Op: "read", Path: p, Err: fmt.Errorf("stat printed %q", shorten(record, 80))}
-		}
-		info, err := parseStat(dot + " " + name)
-		if err != nil {
-			return nil, &fs.PathError{Op: "read", Path: p, Err: err}
-		}
-		infos = append(infos, info)
-	}
-	return infos, nil
+	return parseStats(string(out))
 }
 
+// sumFunction prints the SHA-256 of the file $1. openssl uses the processor's instructions for that, and is then five times
+// as fast as sha256sum.
+const sumFunction = `sum() { { openssl dgst -sha256 -r <"$1"; } 2>/dev/null | grep '^[0-9a-f]\{64\} ' || sha256sum -- "$1"; }
+`
+
 func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
-	out, err := s.do(ctx, "read", p, `if [ -d "$1" ]; then echo "Is a directory" >&2; exit 1; fi; exec sha256sum -- "$1"`, p)
+	out, err := s.do(ctx, "read", p, sumFunction+`if [ -d "$1" ]; then echo "Is a directory" >&2; exit 1; fi; sum "$1"`, p)
 	if err != nil {
 		return "", err
 	}
@@ -228,12 +203,13 @@ func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
 
 // putScript takes path, temp, sha256, mode and ownership. If $6 is "stdin", it first writes its standard input to temp. $7 is
 // the salt.
-const putScript = `t=$2; trap 'rm -f -- "$t"' EXIT; trap 'exit 1' HUP INT TERM
+const putScript = sumFunction + `t=$2; trap 'rm -f -- "$t"' EXIT; trap 'exit 1' HUP INT TERM
 if [ -d "$1" ] && ! [ -L "$1" ]; then echo "Is a directory" >&2; exit 1; fi
 d=${1%/*}
 if [ "$6" = stdin ]; then stat -- "${d:-/}/." >/dev/null || exit; rm -f -- "$t"; (umask 077; set -C; exec cat >"$t") || exit; fi
 sync "$t" 2>/dev/null || sync
-if [ -n "$7" ]; then s=$({ printf %s "$7"; cat -- "$t"; } | sha256sum); else s=$(sha256sum <"$t"); fi || exit
+if [ -n "$7" ]; then s=$({ printf %s "$7"; cat -- "$t"; } | sha256sum)
+elif [ "$6" = stdin ]; then s=$(sha256sum <"$t"); else s=$(sum "$t") && s=${s#\\}; fi || exit
 if [ "${s%% *}" != "$3" ]; then exit 46; fi
 if [ -n "$5" ]; then chown -- "$5" "$t" || exit; fi
 chmod -- "$4" "$t" && mv -f -T -- "$t" "$1" || exit
@@ -295,7 +271,7 @@ func (s *shellStore) removeAll(ctx context.Context, p string) error {
 }
 
 func (s *shellStore) rename(ctx context.Context, oldPath, newPath string) error {
-	_, err := s.do(ctx, "rename", oldPath, `exec mv -f -T -- "$1" "$2"`, oldPath, newPath)
+	_, err := s.do(ctx, "rename", oldPath, `mv -f -T -- "$1" "$2" || exit; sync "${2%/*}/" 2>/dev/null || sync`, oldPath, newPath)
 	return err
 }
 
