@@ -2,7 +2,6 @@ package action
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -130,7 +129,10 @@ func (n *NewHistory) FromBackup(v inventory.Server, number uint64) Action {
 // FromOwnData gives the data of the source of a recovery a new number and epoch.
 func (n *NewHistory) FromOwnData(v inventory.Server) Action {
 	return n.begin(v, func(ctx context.Context, z driver.Zkctl, epoch string) error {
-		if err := cmp.Or(UnmarkSource(ctx, n.Hosts), z.Host.Conn.WriteFile(ctx, recovery.SourceMark(v), nil, transport.FileMeta{Mode: 0o644})); err != nil {
+		if err := UnmarkSource(ctx, n.Hosts); err != nil {
+			return err
+		}
+		if err := z.Host.Conn.WriteFile(ctx, recovery.SourceMark(v), nil, transport.FileMeta{Mode: 0o644}); err != nil {
 			return err
 		}
 		if err := z.Command(ctx, "force-new-ensemble", "--expire-sessions", "--epoch", epoch, "--yes"); err != nil {

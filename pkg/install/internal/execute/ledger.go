@@ -120,7 +120,10 @@ func (r recorder) writeRecords(ctx context.Context, results []HostResult) (writt
 		if updates[m].empty() {
 			return nil
 		}
-		err := cmp.Or(r.Locks.Held.Check(ctx, m.Name), r.writeRecord(ctx, m, updates[m]))
+		err := r.Locks.Held.Check(ctx, m.Name)
+		if err == nil {
+			err = r.writeRecord(ctx, m, updates[m])
+		}
 		if err != nil && !slices.Contains(r.Hosts.Machines, m) {
 			r.Events.Note(event.PhaseApply, m.Name, "warning: "+err.Error())
 			return nil
