@@ -1,6 +1,7 @@
 package install
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -244,5 +245,46 @@ func TestLostLock(t *testing.T) {
 		if h.running["zkctl-"+name+".service"] || h.files["/etc/zkctl/.zkctl.lock"] == nil {
 			t.Errorf("%s was changed: %q", name, h.commands)
 		}
+	}
+}
+
+// A run that loses its locks after its last change must not write the records, which belong to the other run by then.
+func TestLostLockLeavesRecords(t *testing.T) {
+	hosts := newFakes(t, 3)
+	alice := operator(t, hosts.inventory(t, 3), "alice", func(o *Options) { o.Connect = hosts.connect })
+	jump := clock(alice)
+	mustPlan(t, alice)
+	file, before := "/var/lib/zkctl-host/"+alice.EnsembleID()+".json", ""
+	err := alice.recorded(t.Context(), "a long change", func(context.Context) error {
+		jump(2 * lock.Stale)
+		h := hosts["zk1"]
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.files["/etc/zkctl/.zkctl.lock"].data, before = `{"user":"bob","run":"BBB"}`, h.files[file].data
+		return nil
+	})
+	if !errors.Is(err, ErrLockLost) {
+		t.Errorf("after the loss of the lock: %v", err)
+	}
+	if after := hosts["zk1"].files[file].data; after != before {
+		t.Errorf("the record changed from\n%s\nto\n%s", before, after)
+	}
+}
+
+// Facts from before the lock do not count, because another run may have changed the hosts since.
+func TestLockDiscardsKeptFacts(t *testing.T) {
+	hosts := newFakes(t, 3)
+	inv := hosts.inventory(t, 3)
+	first := hosts.session(t, inv, nil)
+	mustApply(t, first, mustPlan(t, first))
+	s := hosts.session(t, inv, func(o *Options) { o.KeepFacts = true })
+	mustPlan(t, s)
+	delete(hosts["zk1"].files, "/etc/profile.d/zkctl.sh")
+	if !mustPlan(t, s).Empty() {
+		t.Fatal("the facts were not kept")
+	}
+	s.opts.Lock = true
+	if mustPlan(t, s).Empty() {
+		t.Error("the plan under the lock does not write the missing file")
 	}
 }

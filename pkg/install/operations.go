@@ -82,9 +82,8 @@ func (s *Session) Preflight(ctx context.Context) (findings []Finding, err error)
 		return nil, err
 	}
 	think := []func(){func() { findings = preflight.All(s.inputs()) }}
-	if !s.opts.Lock && s.parent == nil { // a plan without locks may follow
+	if !s.opts.Lock && s.opts.KeepFacts { // the plan needs them next
 		think = append(think, s.hosts.ReadPrograms)
-		defer s.hosts.PassOn()
 	}
 	if err = s.hosts.Decide(ctx, think...); ctx.Err() != nil {
 		return nil, cmp.Or(err, context.Cause(ctx))

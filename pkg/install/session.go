@@ -155,7 +155,9 @@ func (s *Session) connectOne(ctx context.Context, m *gather.Machine) error {
 // resolve sets the ids of all servers, and then removes the servers that were not chosen from each machine.
 func (s *Session) resolve(ctx context.Context, all []*gather.Machine) error {
 	defer s.events.Quietly(PhaseConnect, "", "read the ids of the servers")()
-	defer s.hosts.Prefetch(ctx)()
+	if forget := s.hosts.Prefetch(ctx); !s.opts.KeepFacts || s.parent != nil {
+		defer forget()
+	}
 	err := s.gate.Identify(ctx)
 	if err == nil && s.parent == nil {
 		err = s.gate.Compare(spec.Intent{})

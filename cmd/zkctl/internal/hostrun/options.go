@@ -38,6 +38,7 @@ type Options struct {
 	TakeOver    bool            // install and plan
 	IgnoreData  cli.StringSlice // install and plan
 	Downgrade   bool            // install, plan and upgrade
+	KeepFacts   bool            // install and plan
 	Lockout     bool            // install and plan
 	Yes         bool
 	DryRun      bool

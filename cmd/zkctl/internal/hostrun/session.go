@@ -166,7 +166,7 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 		Reporter: install.Reporters{s.Console, install.LogReporter{Logger: logger}},
 		Lock:     cmdutil.Invoked(ctx).ChangesHosts(o.Command), Command: cmdutil.Invoked(ctx).String(), Version: o.Env.Build.Version,
 		AllowDowngrade: o.Downgrade, AllowLockout: o.Lockout, Credentials: o.SuperUser, Edit: o.Edit,
-		Revert: o.revert, Unedited: unedited, Edited: o.Edited,
+		Revert: o.revert, Unedited: unedited, Edited: o.Edited, KeepFacts: o.KeepFacts,
 	}
 	if o.Routine {
 		opts.FollowMembers = o.Warner(s.Console)

@@ -72,6 +72,7 @@ func (o *installOptions) run(ctx context.Context) error {
 	} else {
 		o.Downgrade = true // a program that was named is meant
 	}
+	o.KeepFacts = true
 	report := &InstallReport{}
 	return o.Options.Run(ctx, report, func(s *hostrun.Session) error {
 		err := o.steps(ctx, s, report)

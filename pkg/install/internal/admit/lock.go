@@ -47,7 +47,7 @@ func (lk *Locker) CheckLocked(ctx context.Context) error {
 
 // LockAll takes the locks of all servers on connected machines, or none, and confirms them until UnlockAll is called.
 func (lk *Locker) LockAll(ctx context.Context) (err error) {
-	lk.Hosts.DropPassed() // another run may have changed the hosts until now
+	lk.Hosts.Forget() // another run may have changed the hosts until now
 	lk.Held, err = lock.Take(ctx, lk.lockRun(), lk.LockHosts(), len(lk.Hosts.Servers))
 	return err
 }

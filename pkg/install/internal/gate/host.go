@@ -22,6 +22,7 @@ type reader interface {
 	SHA256(ctx context.Context, path string) (string, error)
 	Facts(ctx context.Context) (transport.Facts, error)
 	Refresh(ctx context.Context, files ...string)
+	Expect(path string)
 	Forget()
 	Close() error
 }

@@ -5,10 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -22,9 +20,6 @@ import (
 // A Fleet has the servers of the inventory and their machines. It does not change once the session is open.
 type Fleet struct {
 	*store
-	passed   map[question]answer // see PassOn
-	passedAt time.Time
-
 	events   *event.Sender
 	Servers  []inventory.Server // all of the inventory
 	All      []*Machine         // in inventory order, including those that are away
@@ -199,15 +194,15 @@ func (fl *Fleet) LogFiles() string {
 
 // Prefetch reads the files of each machine's servers with one command, and keeps them and all other facts until forget is called.
 func (fl *Fleet) Prefetch(ctx context.Context) (forget func()) {
-	machines := fl.Reached()
-	if fl.answers, fl.keeps = make(map[question]answer), true; time.Since(fl.passedAt) < time.Second {
-		maps.Copy(fl.answers, fl.passed)
+	if fl.keeps {
+		return func() {} // they are kept for longer
 	}
-	fl.passed = nil
-	_ = fl.Each(ctx, machines, func(ctx context.Context, m *Machine) error { // files that could not be read are read later, one by one
+	fl.answers, fl.keeps = make(map[question]answer), true
+	_ = fl.Each(ctx, fl.Reached(), func(ctx context.Context, m *Machine) error { // files that could not be read are read later, one by one
 		var files []string
 		for _, v := range fl.ServersOn(m) {
 			files = append(files, spec.FilesOf(v)...)
+			m.Host.Expect(v.Paths.Binary)
 		}
 		if dir := m.RecordDir(); dir != "" {
 			files = append(files, dir)
@@ -215,11 +210,14 @@ func (fl *Fleet) Prefetch(ctx context.Context) (forget func()) {
 		m.Host.Refresh(ctx, files...)
 		return nil
 	})
-	return func() {
-		fl.answers, fl.keeps = nil, false
-		for _, m := range machines {
-			m.Host.Forget()
-		}
+	return fl.Forget
+}
+
+// Forget discards all facts.
+func (fl *Fleet) Forget() {
+	fl.answers, fl.keeps = nil, false
+	for _, m := range fl.Reached() {
+		m.Host.Forget()
 	}
 }
 
@@ -299,15 +297,6 @@ func (fl *Fleet) WithoutUnreachable(all []*Machine, skip bool) error {
 
 // Grace limits a cleanup that does not end with the run.
 const Grace = lock.Grace
-
-// PassOn lets the next Prefetch begin with the present facts, if it follows within a second.
-func (fl *Fleet) PassOn() {
-	fl.passed, fl.passedAt = maps.Clone(fl.answers), time.Now()
-	maps.DeleteFunc(fl.passed, func(_ question, a answer) bool { return a.err != nil })
-}
-
-// DropPassed takes that back.
-func (fl *Fleet) DropPassed() { fl.passed = nil }
 
 // ReadPrograms reads the digests of the installed programs, which takes longest. A later lookup reports the errors.
 func (fl *Fleet) ReadPrograms() {

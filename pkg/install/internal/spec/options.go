@@ -43,6 +43,7 @@ type Options struct {
 	BreakLock  bool           // take the hosts' locks even if another zkctl holds them
 	Owner      Owner          // noted in the locks and in changes.log
 	Lock       bool           // hold the locks from the first plan until Close, and not only during Apply
+	KeepFacts  bool           // read each fact only once until the hosts are locked; for a session that plans right after Open
 	Command    string         // the command line without secrets; noted like Owner
 	Version    string         // of zkctl; noted like Owner
 	Reporter   event.Reporter // may be nil
