@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 )
@@ -72,28 +73,28 @@ func (p Plan) Empty() bool { return p.Len() == 0 }
 func (p Plan) Len() int { return p.whole().Len() }
 
 func viewOf(p plan.Plan) Plan {
-	then := convert(p.Then, func(st plan.Stage) PlanStage { return PlanStage{convert(st.Hosts, hostView), st.Guard} })
-	return Plan{Here: convert(p.Here, changeView), Hosts: convert(p.Hosts, hostView), Then: then, Notes: p.Notes, Outage: p.Outage, LockedOut: p.LockedOut, of: p}
+	then := lists.Map(p.Then, func(st plan.Stage) PlanStage { return PlanStage{lists.Map(st.Hosts, hostView), st.Guard} })
+	return Plan{Here: lists.Map(p.Here, changeView), Hosts: lists.Map(p.Hosts, hostView), Then: then, Notes: p.Notes, Outage: p.Outage, LockedOut: p.LockedOut, of: p}
 }
 
 func hostView(h plan.HostPlan) HostPlan {
-	starts := convert(h.Starts, func(s plan.Start) Start { return Start{s.Server, s.Restart, s.Why, s.Empty, s.Moves, s} })
-	return HostPlan{h.Host, h.Servers, convert(h.Changes, changeView), starts, h}
+	starts := lists.Map(h.Starts, func(s plan.Start) Start { return Start{s.Server, s.Restart, s.Why, s.Empty, s.Moves, s} })
+	return HostPlan{h.Host, h.Servers, lists.Map(h.Changes, changeView), starts, h}
 }
 
 func changeView(c plan.Change) Change { return Change{c.Server, c.Step, c.What, c.Diff, c.Risk, c} }
 
 // whole returns the plan for its execution, without the steps that the caller has taken out.
 func (p Plan) whole() plan.Plan {
-	p.of.Here, p.of.Hosts = convert(p.Here, Change.whole), convert(p.Hosts, HostPlan.whole)
-	p.of.Then = convert(p.Then, func(st PlanStage) plan.Stage {
-		return plan.Stage{Hosts: convert(st.Hosts, HostPlan.whole), Guard: st.guard}
+	p.of.Here, p.of.Hosts = lists.Map(p.Here, Change.whole), lists.Map(p.Hosts, HostPlan.whole)
+	p.of.Then = lists.Map(p.Then, func(st PlanStage) plan.Stage {
+		return plan.Stage{Hosts: lists.Map(st.Hosts, HostPlan.whole), Guard: st.guard}
 	})
 	return p.of
 }
 
 func (h HostPlan) whole() plan.HostPlan {
-	h.of.Host, h.of.Servers, h.of.Changes, h.of.Starts = h.Host, h.Servers, convert(h.Changes, Change.whole), convert(h.Starts, Start.whole)
+	h.of.Host, h.of.Servers, h.of.Changes, h.of.Starts = h.Host, h.Servers, lists.Map(h.Changes, Change.whole), lists.Map(h.Starts, Start.whole)
 	return h.of
 }
 
@@ -102,15 +103,4 @@ func (c Change) whole() plan.Change { return c.of }
 func (s Start) whole() plan.Start {
 	s.of.Server, s.of.Restart, s.of.Why, s.of.Empty, s.of.Moves = s.Server, s.Restart, s.Why, s.Empty, s.Moves
 	return s.of
-}
-
-// convert converts each element. Only nil becomes nil, because JSON tells it from an empty list.
-func convert[From, To any](all []From, one func(From) To) (out []To) {
-	if all != nil {
-		out = make([]To, len(all))
-	}
-	for i := range all {
-		out[i] = one(all[i])
-	}
-	return out
 }

@@ -17,7 +17,7 @@ const module = "github.com/zkctl/zkctl/"
 
 // common returns the packages that all others may import.
 func common() []string {
-	return []string{"internal/apache", "internal/humanize", "internal/limit", "internal/majority", "internal/quote", "internal/secret", "internal/userfile"}
+	return []string{"internal/apache", "internal/humanize", "internal/limit", "internal/majority", "internal/quote", "internal/secret", "internal/userfile", "pkg/install/internal/lists"}
 }
 
 // may lists, for each package, which packages of this module it may import. A

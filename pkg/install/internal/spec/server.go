@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -189,6 +190,11 @@ func boundHost(v inventory.Server, key string) string {
 		return v.Address
 	}
 	return host
+}
+
+// Names returns the names of servers.
+func Names(servers []inventory.Server) []string {
+	return lists.Map(servers, func(v inventory.Server) string { return v.Name })
 }
 
 // OfZkctl returns the servers that are not Apache's.

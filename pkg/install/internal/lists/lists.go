@@ -1,0 +1,51 @@
+// Package lists has the operations on slices that package slices lacks. None of them changes the elements that it gets.
+package lists
+
+import "slices"
+
+// Map converts each element. Only nil becomes nil, because JSON tells it from an empty list.
+func Map[From, To any](all []From, convert func(From) To) (out []To) {
+	if all != nil {
+		out = make([]To, len(all))
+	}
+	for i := range all {
+		out[i] = convert(all[i])
+	}
+	return out
+}
+
+// Flat joins the parts of all elements.
+func Flat[From, To any](all []From, parts func(From) []To) []To {
+	return slices.Concat(Map(all, parts)...)
+}
+
+// Filter returns the elements that match, or nil.
+func Filter[T any](all []T, match func(T) bool) (out []T) {
+	for _, e := range all {
+		if match(e) {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// First returns the first element that matches, or the zero value.
+func First[T any](all []T, match func(T) bool) (found T) {
+	if at := slices.IndexFunc(all, match); at >= 0 {
+		found = all[at]
+	}
+	return found
+}
+
+// Add appends the elements that the list does not have yet.
+func Add[T comparable](list []T, more ...T) []T {
+	for _, e := range more {
+		if !slices.Contains(list, e) {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// Unique returns each element once, at its first position.
+func Unique[T comparable](all []T) []T { return Add(nil, all...) }
