@@ -52,7 +52,7 @@ func newDecoder(r *report) *decoder {
 		r:        r,
 		places:   &places{values: make(map[string]*node), keys: make(map[string]*node)},
 		keyPaths: make(map[string][]string),
-		zoo:      newKeySet(),
+		zoo:      zooKeys(),
 	}
 	d.addKeyPaths(reflect.TypeFor[Inventory](), "")
 	return d

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // keyType is the type of a zoo.cfg key's value.
@@ -95,6 +96,9 @@ type keySet struct {
 	families *regexp.Regexp
 	spelling *regexp.Regexp
 }
+
+// zooKeys returns the set that all decoders share. It does not change.
+var zooKeys = sync.OnceValue(newKeySet)
 
 func newKeySet() *keySet {
 	k := &keySet{

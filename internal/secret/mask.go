@@ -204,7 +204,7 @@ func (m *Masker) outside(line string) string {
 	}
 	// A regular expression is slow, and most lines of a log have no secret.
 	lower := strings.ToLower(line)
-	if slices.ContainsFunc(hints, func(word string) bool { return strings.Contains(lower, word) }) {
+	if hasHint(lower) {
 		if m.form == Prose {
 			line = m.replace(inProse, line)
 		}
@@ -235,6 +235,11 @@ func (m *Masker) outside(line string) string {
 		}
 	}
 	return line
+}
+
+// hasHint reports whether a text in lower case may have the name of a secret.
+func hasHint(lower string) bool {
+	return slices.ContainsFunc(hints, func(word string) bool { return strings.Contains(lower, word) })
 }
 
 // hasDigest reports whether a line may have the hash of a password, which is 27 characters and "=".
@@ -270,6 +275,9 @@ func (m *Masker) settings(line *string) (all bool) {
 			return true
 		}
 		m.deeper = -1
+	}
+	if !hasHint(strings.ToLower(text)) {
+		return false
 	}
 	masked := m.replace(leading, m.replace(setting, text))
 	if masked != text {

@@ -28,7 +28,9 @@ var (
 )
 
 // Key reports whether the value of a setting, variable or flag with this name is a secret.
-func Key(name string) bool { return hasWord.MatchString(name) && !harmless.MatchString(name) }
+func Key(name string) bool {
+	return hasHint(strings.ToLower(name)) && hasWord.MatchString(name) && !harmless.MatchString(name)
+}
 
 // In reports whether a setting is a secret or has one: the login in a URL.
 func In(key, value string) bool { return Key(key) || inURL.MatchString(value) }
