@@ -128,6 +128,18 @@ func warningsOf(inv, unedited *inventory.Inventory) []inventory.Problem {
 	return out
 }
 
+// absolute returns the absolute paths of files, or nil if one of them is a pipe.
+func absolute(files []string) (paths []string) {
+	for _, file := range files {
+		path, err := filepath.Abs(file)
+		if info, missing := os.Stat(file); err != nil || missing != nil || !info.Mode().IsRegular() || path == "/dev/stdin" {
+			return nil
+		}
+		paths = append(paths, path)
+	}
+	return paths
+}
+
 // open loads the inventory, opens the log and connects to the hosts.
 func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	inv, servers, err := o.load()
@@ -167,6 +179,9 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 		Lock:     cmdutil.Invoked(ctx).ChangesHosts(o.Command), Command: cmdutil.Invoked(ctx).String(), Version: o.Env.Build.Version,
 		AllowDowngrade: o.Downgrade, AllowLockout: o.Lockout, Credentials: o.SuperUser, Edit: o.Edit,
 		Revert: o.revert, Unedited: unedited, Edited: o.Edited, KeepFacts: o.KeepFacts,
+	}
+	if slices.Contains([]string{"install", "plan", "remove"}, o.Command) { // not recover, whose lost hosts have another history
+		opts.InventoryFiles = absolute(cmdutil.InventoryPaths(o.Env, o.Inventories.Value()))
 	}
 	if o.Routine {
 		opts.FollowMembers = o.Warner(s.Console)

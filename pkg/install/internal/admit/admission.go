@@ -155,7 +155,7 @@ func (ad *Admission) RevisionOf(inv *inventory.Inventory) (hostrecord.Revision, 
 		return hostrecord.Revision{}, err
 	}
 	r, err := hostrecord.NewRevision(ad.ID, inv, servers)
-	r.Author, r.Command = ad.Opts.Owner.User+"@"+ad.Opts.Owner.Host, ad.Opts.Command
+	r.Author, r.Command, r.Files = ad.Opts.Owner.User+"@"+ad.Opts.Owner.Host, ad.Opts.Command, ad.Opts.InventoryFiles
 	if err == nil && inv == ad.Opts.Inventory {
 		ad.Revision = &r
 	}

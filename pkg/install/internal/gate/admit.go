@@ -50,6 +50,11 @@ func (id *Identity) repeats(r Request) bool {
 	return same && err == nil
 }
 
+// KnowsFiles reports whether the last revision names its files. A host that then returns in an admitted inventory is meant to.
+func (id *Identity) KnowsFiles() bool {
+	return len(id.Revisions) > 0 && id.Revisions[len(id.Revisions)-1].Files != nil
+}
+
 func unreadable(err error) error {
 	if err == nil {
 		return nil

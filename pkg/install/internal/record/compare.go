@@ -158,6 +158,9 @@ func topicOf(key string) Topic {
 
 // Same reports whether two revisions have the same settings.
 func Same(a, b Revision) (bool, error) {
+	if a.Inventory == b.Inventory && maps.Equal(a.Secrets, b.Secrets) { // the usual case needs no parsing
+		return true, nil
+	}
 	first, err1 := settingsOf(a, b)
 	second, err2 := settingsOf(b, a)
 	return maps.Equal(first, second), cmp.Or(err1, err2)
@@ -175,7 +178,8 @@ type Undo struct {
 // Each setting is compared on its own, so that an old file is also recognized after it was edited. A setting undoes a
 // change if it has a value that an earlier revision had. That is taken as intended if next also has a value that was new
 // in the same or a later revision, because then it was made from such a revision. This does not apply to an address, to
-// a host that returns and to tls.managed: commands change these, and two files may get the same edit.
+// a host that returns and to tls.managed: commands change these, and two files may get the same edit. A host
+// returns on purpose only in the files from which it was removed.
 func Undone(list []Revision, next Revision) ([]Undo, error) {
 	if len(list) == 0 {
 		return nil, nil
@@ -195,7 +199,7 @@ func Undone(list []Revision, next Revision) ([]Undo, error) {
 		c.past = append(c.past, s)
 	}
 	c.past, c.next = c.past[:len(c.list)], c.past[len(c.list)]
-	return c.undone(), nil
+	return c.undone(next), nil
 }
 
 // comparison compares an inventory with the revisions of an ensemble.
@@ -205,7 +209,7 @@ type comparison struct {
 	next settings
 }
 
-func (c comparison) undone() []Undo {
+func (c comparison) undone(next Revision) []Undo {
 	now, base := c.past[len(c.past)-1], c.base()
 	all := maps.Clone(now)
 	maps.Copy(all, c.next)
@@ -214,8 +218,9 @@ func (c comparison) undone() []Undo {
 		if now[s] == c.next[s] || s.key == sourcesKey || s.key == engineKey || s.key != memberKey && !(now.has(s.host) && c.next.has(s.host)) {
 			continue
 		}
-		always := s.key == addressKey || s.key == managedKey || s.key == memberKey && c.next.has(s.host)
-		if at := c.changedIn(s); at >= 0 && (always || at > base) {
+		returns := s.key == memberKey && c.next.has(s.host)
+		always := s.key == addressKey || s.key == managedKey || returns
+		if at := c.changedIn(s); at >= 0 && (always || at > base) && !(returns && c.list[at].Done && c.list[at].sameFiles(next)) {
 			lost[at] = append(lost[at], s)
 		}
 	}

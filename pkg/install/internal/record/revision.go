@@ -24,7 +24,8 @@ type Revision struct {
 	Time    time.Time `json:"time"`   // UTC
 	Author  string    `json:"author"` // user@machine
 	Command string    `json:"command,omitempty"`
-	Done    bool      `json:"done"` // false while the run lasts, and after it failed
+	Files   []string  `json:"files,omitempty"` // of the inventory, on the author's machine; nil if unknown
+	Done    bool      `json:"done"`            // false while the run lasts, and after it failed
 	// EarlierUnknown means that the ensemble had inventories before this one that are not recorded.
 	EarlierUnknown bool `json:"earlierUnknown,omitempty"`
 
@@ -204,6 +205,10 @@ func Newest(lists ...[]Revision) []Revision {
 	return best
 }
 
+func (r Revision) sameFiles(o Revision) bool {
+	return r.Files != nil && r.Author == o.Author && slices.Equal(r.Files, o.Files)
+}
+
 func (r Revision) after(o Revision) bool {
 	switch {
 	case r.Number != o.Number:
@@ -228,6 +233,9 @@ func Add(list []Revision, next Revision) ([]Revision, error) {
 		return nil, err
 	}
 	if same {
+		if !last.Done && !last.sameFiles(next) { // the interrupted run may not have edited its files
+			last.Files = nil
+		}
 		last.Done = last.Done || next.Done
 		return list, nil
 	}

@@ -59,6 +59,8 @@ type Options struct {
 	AllowLockout bool
 	// Revert goes on although the inventory is outdated: see [admit.ErrOutdated].
 	Revert bool
+	// InventoryFiles has absolute paths. Files from which their owner has removed a host may have it again without Revert.
+	InventoryFiles []string
 	// FollowMembers lets a routine job go on with the current members if the inventory lacks a change of them. It is called
 	// with a warning then. If it is nil, such an inventory is refused.
 	FollowMembers func(warning string)
