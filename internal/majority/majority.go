@@ -1,4 +1,4 @@
-// Package majority has the size of a quorum without weights, for all tools that judge the servers.
+// Package majority says which servers are a quorum, for all tools that judge the servers.
 package majority
 
 // Of returns how many of n are more than half.

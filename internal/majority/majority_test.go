@@ -18,3 +18,10 @@ func TestOfIsTheQuorumOfTheServers(t *testing.T) {
 		}
 	}
 }
+
+func TestWeights(t *testing.T) {
+	votes := VotesOf([]struct{ Key, Value string }{{"group.1", "1:2:3"}, {"weight.1", "3"}, {"server.1", "a:2:3"}})
+	if all := []int{1, 2, 3}; votes.Spares(all, 1) || !votes.Quorum(all, func(id int) bool { return id == 1 }) {
+		t.Errorf("server 1 alone must decide: %+v", votes)
+	}
+}

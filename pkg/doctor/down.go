@@ -96,12 +96,40 @@ func hostDown(f Facts, s Server) (Finding, bool) {
 	return found, true
 }
 
+// quorum reports whether the servers that match are a quorum.
+func (f Facts) quorum(match func(Server) bool) bool {
+	if votes := f.votes(); votes.Weighted() {
+		var ids []int
+		for _, s := range f.Servers {
+			if s.Voter && match(s) {
+				ids = append(ids, s.ID)
+			}
+		}
+		return votes.Quorum(ids, func(int) bool { return true }) // the groups say what is missing
+	}
+	return len(f.names(match)) >= majority.Of(cmp.Or(f.Voters, len(f.Servers)))
+}
+
+// votes returns the groups and weights in the first member list that was read on a host.
+func (f Facts) votes() majority.Votes {
+	var list []struct{ Key, Value string }
+	for _, s := range f.Servers {
+		if s.Host != nil && list == nil {
+			for line := range strings.Lines(s.Host.Config.Members) {
+				key, value, _ := strings.Cut(line, "=")
+				list = append(list, struct{ Key, Value string }{key, value})
+			}
+		}
+	}
+	return majority.VotesOf(list)
+}
+
 // lostMajority reports whether no quorum can form without the hosts that cannot be reached.
 func (f Facts) lostMajority() bool {
-	left := f.names(func(s Server) bool {
+	left := f.quorum(func(s Server) bool {
 		return s.Voter && (!isDown(s) || s.Host == nil || s.Host.Err == nil || s.Host.Refused)
 	})
-	return f.judge().Verdict == fourletter.Down && len(left) < majority.Of(f.Voters) && len(f.Servers) > 1
+	return f.judge().Verdict == fourletter.Down && !left && len(f.Servers) > 1
 }
 
 // unknownHost: the server does not answer, and nothing is known about its host.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/internal/majority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -53,8 +52,8 @@ func noQuorum(f Facts) []Finding {
 		voters = len(f.Servers)
 	}
 	away := f.names(func(s Server) bool { return isDown(s) && s.Voter })
-	running := f.names(func(s Server) bool { return seeks(s) && !s.reports(condition.WaitsForVoters) && !s.lostID() })
-	found := Finding{Code: NoQuorum, What: fmt.Sprintf("no server serves clients: the quorum is %d of %d voters", majority.Of(voters), voters)}
+	enough := f.quorum(func(s Server) bool { return seeks(s) && !s.reports(condition.WaitsForVoters) && !s.lostID() })
+	found := Finding{Code: NoQuorum, What: fmt.Sprintf("no server serves clients: the quorum is %s of %d voters", f.votes().Need(voters), voters)}
 	if len(away) > 0 {
 		found.What += ", and " + strings.Join(away, ", ") + " " + isAre(away) + " down"
 	}
@@ -74,10 +73,10 @@ func noQuorum(f Facts) []Finding {
 			found.Commands = append(found.Commands, f.start(s))
 		}
 	}
-	if f.Inventory != "" && !f.adopted() && (f.lostMajority() || len(f.names(func(s Server) bool { return s.Voter && !s.reports(condition.WaitsForVoters) && !s.lostID() })) < majority.Of(voters)) {
+	if f.Inventory != "" && !f.adopted() && (f.lostMajority() || !f.quorum(func(s Server) bool { return s.Voter && !s.reports(condition.WaitsForVoters) && !s.lostID() })) {
 		found.Advice += ". If a majority has lost its hosts or its data for good, zkctl recover " + f.Inventory + " continues with the data that are left"
 	}
-	if len(running) >= majority.Of(voters) {
+	if enough {
 		found.Advice = "enough voters run. If a server has just stopped, the others elect a leader: look again in a few seconds. " +
 			"Else open the quorum and election ports between them"
 		found.Commands = []string{strings.TrimSpace("zkctl doctor " + f.Network)}

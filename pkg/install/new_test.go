@@ -115,11 +115,11 @@ func TestNewEnsemble(t *testing.T) {
 		{name: "all are bare", want: []string{"zk1: create " + fakeData + founds, "zk2: create " + fakeData + founds, "zk3: create " + fakeData + founds}},
 		{name: "one of bare ones", only: []string{"zk2"}, want: []string{"zk2: create " + fakeData + founds}},
 		{name: "one of three has data, and was a member", prepare: func(_ *testing.T, f fakes) { f["zk1"].write("5") },
-			refused: "a leader needs 2 running servers with data, and there is only zk1"},
+			refused: "a leader needs 2 of 3 voters running with data, and there is only zk1"},
 		{name: "one stood alone, two are bare", prepare: func(_ *testing.T, f fakes) { f["zk1"].writeAlone("5") },
 			want: []string{"zk2: start server zk2 (it is empty: " + copies + ")", "zk3: start server zk3 (it is empty: " + copies + ")"}},
 		{name: "the same, and one is not started", only: []string{"zk1", "zk2"}, prepare: func(_ *testing.T, f fakes) { f["zk1"].writeAlone("5") },
-			refused: "zk2 is empty and must copy the data from a leader, but a leader needs 2 running servers with data, and there is only zk1"},
+			refused: "zk2 is empty and must copy the data from a leader, but a leader needs 2 of 3 voters running with data, and there is only zk1"},
 		{name: "two have data, one is bare", prepare: func(_ *testing.T, f fakes) { f["zk1"].write("5"); f["zk2"].write("5") },
 			want: []string{"zk3: start server zk3 (it is empty: " + copies + ")"}},
 		{name: "one is away", only: []string{"zk1"}, prepare: func(_ *testing.T, f fakes) { delete(f, "zk3") }, refused: "zk1 is empty"},
@@ -135,7 +135,7 @@ func TestNewEnsemble(t *testing.T) {
 			f["zk1"].running["zkctl-zk1.service"] = false
 			f["zk3"].write("3")
 			f["zk2"].lose(t)
-		}, refused: "a leader needs 2 running servers with data, and there is only zk3"},
+		}, refused: "a leader needs 2 of 3 voters running with data, and there is only zk3"},
 		{name: "all lost their disks", prepare: func(t *testing.T, f fakes) {
 			installFakes(t, f, 3)
 			for _, h := range f {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -81,9 +82,7 @@ func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
 			voters = append(voters, v.Name)
 		}
 	}
-	if text := hostchange.Survives(before, voters); text != "" {
-		r.Notes = []string{text}
-	}
+	r.Notes = hostchange.Survives(majority.Votes{}, before, voters)
 	return r
 }
 

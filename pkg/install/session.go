@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/admit"
@@ -22,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -212,11 +212,9 @@ func (s *Session) Unreachable() []Unreachable { return s.hosts.Away }
 
 // CanServe reports whether enough voters for a quorum run, after the servers of the last plan were started.
 func (s *Session) CanServe() bool {
-	n := 0
-	for _, v := range s.hosts.Servers {
-		n += spec.Count(v.Role == inventory.Participant && (s.hosts.Chosen(v) || s.state.Found[v.Name].Runs || s.state.Serving[v.Name]))
-	}
-	return n >= majority.Of(s.hosts.Voters())
+	return safety.Quorum(s.state.Servers, func(f safety.Server) bool {
+		return f.Runs || f.Serves || slices.Contains(s.hosts.ChosenNames(), f.Name)
+	})
 }
 
 // Status returns the current status of every server of the inventory.

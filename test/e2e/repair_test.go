@@ -142,6 +142,50 @@ func TestHostsReturnWithoutWrites(t *testing.T) {
 	says(t, d.run(0, "znode get /after"), "kept")
 }
 
+// The lost hosts have their own member list, in which they are a quorum.
+func TestHostsReturnWithReconfig(t *testing.T) {
+	for name, alone := range map[string]string{"standalone": "true", "leader": "false"} {
+		t.Run(name, func(t *testing.T) {
+			if alone == "true" {
+				sample.Omit(t)
+			}
+			keys := "  reconfigEnabled: true\n  standaloneEnabled: " + alone + "\n" + deskLogins
+			d := newDesk(t, 3)
+			d.write(keys, "")
+			writePasswords(t, d.file, "1", "admin", "app")
+			d.run(0, "install --yes")
+			d.server("stop", 2, 3)
+			d.write(keys, "23")
+			d.run(0, "recover --yes")
+			d.run(0, "znode create /after kept")
+			d.server("start", 2, 3)
+			d.write(keys, "")
+			says(t, d.run(1, "install --yes"), "--revert")
+			says(t, d.run(0, "install --yes --revert"), "the data of zk2 were given up")
+			d.run(0, "reconfig --yes")
+			d.server("stop", 1)
+			d.await("znode get /after", "kept")
+		})
+	}
+}
+
+// The file from which a host was removed may get it again. A copy with the same text is outdated.
+func TestRemovedHostIsAddedAgain(t *testing.T) {
+	d := newDesk(t, 2)
+	stale := *d
+	stale.file = filepath.Join(t.TempDir(), "hosts.yaml")
+	stale.write("", "")
+	d.write("", "")
+	d.run(0, "install --yes")
+	d.run(0, "znode create /before x")
+	d.run(0, "remove zk2 --yes")
+	d.run(0, "znode create /after x")
+	says(t, stale.run(1, "install --yes"), "would be a member again", "--revert")
+	d.write("", "")
+	saysNot(t, d.run(0, "install --yes"), "outdated")
+	says(t, d.exits(0, "znode", "ls", "/", "--servers", fmt.Sprint("127.0.0.1:", d.ports[1][0])), "before", "after")
+}
+
 func TestRepairRevertedMachines(t *testing.T) {
 	sample.Omit(t)
 	d := newDesk(t, 3)

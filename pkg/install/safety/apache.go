@@ -2,7 +2,6 @@ package safety
 
 import (
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/majority"
 )
 
 // emptyVotes refuses a start after which empty servers of Apache ZooKeeper could help to elect a leader that lacks acknowledged
@@ -13,8 +12,7 @@ func (e ensemble) emptyVotes() Answer {
 	held := e.filter(func(s Server) bool { return s.votes() && (s.Data == Held || !s.Reached) })
 	able := e.filter(func(s Server) bool { return up(s) && s.Data == Held })
 	serving := e.filter(func(s Server) bool { return s.Serves })
-	quorum := majority.Of(len(e.filter(Server.votes)))
-	if len(empty) == 0 || len(held) == 0 || len(serving) > 0 || len(able) >= quorum || len(e.filter(up)) < quorum {
+	if len(empty) == 0 || len(held) == 0 || len(serving) > 0 || e.quorum(able) || !Quorum(e.all, up) {
 		return Answer{}
 	}
 	return refuse("start a majority of servers with data first, while "+names(empty)+humanize.Plural(len(empty), " is", " are")+" stopped; or copy version-2 there from the server with the newest data",

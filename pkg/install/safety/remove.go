@@ -2,7 +2,6 @@ package safety
 
 import (
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -25,22 +24,22 @@ func (e ensemble) remove() Answer {
 		return Answer{}
 	case len(stuck) > 0:
 		return refuse("make its host reachable, or stop the server there", "%s leads the ensemble, and its host cannot be reached to stop it", names(stuck))
-	case len(able) >= majority.Of(len(voters)) || len(voters) == 2 && len(able) == 1:
-		return ensemble{all: e.filter(func(s Server) bool { return !e.chosen(s) })}.leaveAtOnce()
+	case e.quorum(able) || len(voters) == 2 && len(able) == 1 && !e.quorum(leave):
+		return ensemble{votes: e.votes, all: e.filter(func(s Server) bool { return !e.chosen(s) })}.leaveAtOnce()
+	case e.votes.Weighted() && !e.quorum(stay):
+		return refuse(reweigh+e.orRecover(""), "the others have too little weight for a quorum without %s", names(leave))
 	}
-	do := "start " + names(down) + " first, or remove " + humanize.Plural(len(down), "it", "one of them") + " first"
-	if e.lacksQuorum() {
-		do = "start " + names(down) + " first" + orRecover
-	}
-	return refuse(do,
-		"without %s, %d of %d voters must serve, and %s %s not", names(leave), majority.Of(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
+	return refuse("start "+names(down)+" first"+e.orRecover(", or remove "+humanize.Plural(len(down), "it", "one of them")+" first"),
+		"without %s, %s must serve, and %s %s not", names(leave), e.need(), names(down), humanize.Plural(len(down), "does", "do"))
 }
 
 // orRecover ends the advice for an ensemble that may have lost its majority.
 const orRecover = "; if a majority is lost for good, zkctl recover continues with the data that are left"
 
-// lacksQuorum reports whether too few voters are known to serve or to have data.
-func (e ensemble) lacksQuorum() bool {
-	able := e.filter(func(s Server) bool { return s.votes() && (s.Serves || s.hasData()) })
-	return len(able) < majority.Of(len(e.filter(Server.votes)))
+// orRecover returns that advice if too few voters are known to serve or to have data, and else the other one.
+func (e ensemble) orRecover(otherwise string) string {
+	if Quorum(e.all, func(s Server) bool { return s.Serves || s.hasData() }) {
+		return otherwise
+	}
+	return orRecover
 }

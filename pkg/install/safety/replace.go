@@ -4,31 +4,28 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/majority"
 )
 
 // replace allows a server to start empty in the place of one that lost its machine or its disk. The others must be able to
 // lead without it, because an empty server copies the data before it votes.
 func (e ensemble) replace() Answer {
-	voters := e.filter(Server.votes)
 	able := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && e.canServe(s) })
 	down := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && !e.canServe(s) })
 	gone := e.filter(e.chosen)
 	switch {
-	case len(able) >= majority.Of(len(voters)):
+	case e.quorum(able):
 		return Answer{}
 	case len(e.all) == 1:
 		return refuse("restore a backup (docs/backup.md), or run zkctl install to start without data", "no other server has its data")
+	case len(down) == 0 && e.votes.Weighted():
+		return refuse(reweigh+e.orRecover(""), "the others have too little weight to lead without %s", names(gone))
 	case len(down) == 0:
 		return refuse("run zkctl remove "+names(gone)+", add the host to the inventory again, and run zkctl install",
 			"%s cannot lead without %s, which has no vote until it has copied the data", names(able), names(gone))
 	}
 	otherwise := "; if " + humanize.Plural(len(down), "it is", "they are") + " lost, replace or remove " + humanize.Plural(len(down), "it", "them") + " first"
-	if e.lacksQuorum() {
-		otherwise = orRecover
-	}
-	return refuse("start "+names(down)+" first"+otherwise,
-		"%d of %d voters must serve, and %s %s not", majority.Of(len(voters)), len(voters), names(down), humanize.Plural(len(down), "does", "do"))
+	return refuse("start "+names(down)+" first"+e.orRecover(otherwise),
+		"%s must serve, and %s %s not", e.need(), names(down), humanize.Plural(len(down), "does", "do"))
 }
 
 // canServe reports whether a server serves, or has data with which it could join those that do.

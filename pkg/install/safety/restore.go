@@ -1,18 +1,12 @@
 package safety
 
-import (
-	"github.com/zkctl/zkctl/internal/majority"
-)
-
 // restore requires a majority of the voters, so that the others cannot serve with the former data. These data must be on
 // disk, where they are kept.
 func (e ensemble) restore() Answer {
-	voters := e.filter(Server.votes)
-	taken := e.filter(func(s Server) bool { return s.votes() && e.chosen(s) && s.Reached })
-	if len(taken) < majority.Of(len(voters)) {
+	if !Quorum(e.all, func(s Server) bool { return e.chosen(s) && s.Reached }) {
 		left := e.filter(func(s Server) bool { return s.votes() && !(e.chosen(s) && s.Reached) })
 		return refuse("make more of these hosts reachable, and run the command without --only; if they are lost for good, run zkctl recover first, or replace them in the inventory",
-			"%s would keep the present data, but %d of %d voters must get the backup", names(left), majority.Of(len(voters)), len(voters))
+			"%s would keep the present data, but %s must get the backup", names(left), e.need())
 	}
 	return e.stop()
 }

@@ -55,6 +55,7 @@ type Server struct {
 	// Members has the ids of the voters in the server's own configuration. A standalone server lists only itself. It is
 	// nil if the list is unknown.
 	Members []int
+	Votes   majority.Votes // the groups and weights in force; the same for all servers
 
 	Alone   bool   // it wrote its data without an ensemble, so no other server has more: it may lead empty servers
 	History uint64 // number of its history, 0 if unknown; servers with different histories never follow each other
@@ -107,6 +108,9 @@ func refuse(do, why string, args ...any) Answer {
 // Check decides whether a step is safe. servers must contain all servers of the inventory.
 func Check(servers []Server, step Step) Answer {
 	e := ensemble{all: servers, step: step}
+	if len(servers) > 0 {
+		e.votes = servers[0].Votes
+	}
 	switch step.Kind {
 	case Found:
 		return e.found()
@@ -132,8 +136,9 @@ func Check(servers []Server, step Step) Answer {
 
 // ensemble is the input of a decision.
 type ensemble struct {
-	all  []Server
-	step Step
+	all   []Server
+	step  Step
+	votes majority.Votes
 }
 
 func (e ensemble) chosen(s Server) bool { return slices.Contains(e.step.Servers, s.Name) }
@@ -191,7 +196,6 @@ func (e ensemble) start() Answer {
 	if len(empty) == 0 {
 		return Answer{}
 	}
-	voters := e.filter(Server.votes)
 	up := func(s Server) bool { return s.Runs || s.Serves || e.chosen(s) }
 	serving := e.filter(func(s Server) bool { return s.Serves })
 	able := e.filter(func(s Server) bool {
@@ -202,13 +206,12 @@ func (e ensemble) start() Answer {
 	})
 	alone := slices.ContainsFunc(able, func(s Server) bool { return s.Alone })
 	down := e.filter(func(s Server) bool { return s.votes() && !up(s) })
-	quorum := majority.Of(len(voters))
-	if len(serving) > 0 || len(able) >= quorum || alone && len(down) == 0 {
+	if len(serving) > 0 || e.quorum(able) || alone && len(down) == 0 {
 		return Answer{}
 	}
 	missing := "no running server has data"
 	if len(able) > 0 {
-		missing = fmt.Sprintf("a leader needs %d running servers with data, and there %s only %s", quorum, humanize.Plural(len(able), "is", "are"), names(able))
+		missing = fmt.Sprintf("a leader needs %s running with data, and there %s only %s", e.need(), humanize.Plural(len(able), "is", "are"), names(able))
 	}
 	do := "start " + names(down) + " first (zkctl start --only NAME)"
 	away := e.filter(func(s Server) bool { return s.votes() && !s.Reached && !s.Serves })
@@ -275,8 +278,8 @@ func (e ensemble) restored(snapshot string) Answer {
 	case len(away) > 0:
 		return refuse("make "+names(away)+" reachable; to give up data that only "+humanize.Plural(len(away), "it has", "they have")+", start each server on its own host",
 			"%s, but %s could not be checked and may have later writes", same, names(away))
-	case len(copies) < majority.Of(len(voters)):
-		return refuse(fmt.Sprintf("copy the snapshot to %d voters, or keep it on one of them", majority.Of(len(voters))),
+	case !e.quorum(copies):
+		return refuse("copy the snapshot to "+e.need()+", or keep it on one of them",
 			"%s, but they are only %d of %d voters", same, len(copies), len(voters))
 	}
 	return Answer{}
@@ -342,6 +345,7 @@ func (e ensemble) members() Answer {
 func (e ensemble) leaveAtOnce() Answer {
 	for _, old := range e.memberLists() {
 		var leave, lost []string
+		keeps := make(map[int]bool)
 		for _, id := range old {
 			s, listed := e.byID(id)
 			switch {
@@ -349,9 +353,11 @@ func (e ensemble) leaveAtOnce() Answer {
 				leave = append(leave, "server "+strconv.Itoa(id))
 			case s.Reached && s.Data == None || s.InMemory || s.hasData() && !e.canServe(s):
 				lost = append(lost, s.Name)
+			default:
+				keeps[id] = true
 			}
 		}
-		if len(leave) == 0 || len(leave)+len(lost) < majority.Of(len(old)) {
+		if len(leave) == 0 || !e.votes.Quorum(old, func(id int) bool { return !keeps[id] }) {
 			continue
 		}
 		lostToo := ""
@@ -385,16 +391,17 @@ func (e ensemble) delete() Answer {
 	}
 	for _, members := range e.memberLists() {
 		var gone, left []string
+		keeps := make(map[int]bool)
 		for _, id := range members {
 			s, listed := e.byID(id)
 			switch {
 			case listed && e.chosen(s) && (s.Data != None || s.InMemory):
 				gone = append(gone, s.Name)
 			case listed && !e.chosen(s) && !s.InMemory && e.canServe(s):
-				left = append(left, s.Name)
+				left, keeps[id] = append(left, s.Name), true
 			}
 		}
-		if len(gone) == 0 || len(members)-len(left) < majority.Of(len(members)) {
+		if len(gone) == 0 || !e.votes.Quorum(members, func(id int) bool { return !keeps[id] }) {
 			continue
 		}
 		others := "no other server is known to have data"

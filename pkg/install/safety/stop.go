@@ -2,7 +2,6 @@ package safety
 
 import (
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/majority"
 )
 
 const rescueAdvice = "zkctl restart --rescue writes the data to disk again, and zkctl backup copies them"
@@ -21,7 +20,7 @@ func (e ensemble) stop() Answer {
 	others := e.filter(func(s Server) bool {
 		return s.votes() && s.Data == Held && !s.InMemory && (s.Serves || s.Runs) && !e.chosen(s)
 	})
-	if len(others) >= majority.Of(len(e.filter(Server.votes))) {
+	if e.quorum(others) {
 		bare = e.filter(func(s Server) bool {
 			return e.chosen(s) && s.InMemory && s.Data != None && (e.step.Kind == Restart || e.step.Kind == Move)
 		})

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/admit"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
-	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
@@ -35,6 +35,7 @@ func rules() []func(judge) error {
 	return []func(judge) error{
 		judge.ids,
 		judge.formerPasswords, // --revert
+		judge.weights,
 		judge.risks,
 		judge.mounts, // --start-empty
 		judge.history,
@@ -78,11 +79,20 @@ func (j judge) formerPasswords() error {
 		Do: "get the current secrets from whoever changed them, which zkctl history shows; to go back on purpose, add --revert"}
 }
 
+// weights refuses a zoo.cfg with which all voters together are no quorum. A server that has left still counts in its group.
+func (j judge) weights() error {
+	if !j.plan.Job.Has(spec.ConfigurationStep) || majority.VotesOf(j.Hosts.Servers[0].Config).Spares(roll.VoterIDs(j.Hosts.Servers), 0) {
+		return nil
+	}
+	return &problem.Problem{Err: errors.New("the voters that stay would have too little weight for a quorum"),
+		Do: "give them most of the weight (group.N and weight.N in the inventory), and run the command again"}
+}
+
 // risks says what the plan means for clients and for other ensembles.
 func (j judge) risks() error {
 	p, es := j.plan, j.State
 	p.Notes = slices.Concat(hostchange.Risks(es.Servers, p.Restarts, slices.ContainsFunc(j.Hosts.Servers, spec.Reconfigures)), sharingNotes(j.Gate, *p))
-	p.Outage = outageOf(es, es.Servers, *p)
+	p.Outage = outageOf(es.Servers, *p)
 	return nil
 }
 
@@ -233,7 +243,7 @@ func (j judge) quorum() error {
 }
 
 // outageOf returns [plan.Plan.Outage].
-func outageOf(es *facts.Ensemble, facts []safety.Server, plan plan.Plan) string {
+func outageOf(facts []safety.Server, plan plan.Plan) string {
 	var stopped, started, rolled []string
 	for _, h := range plan.Hosts {
 		stopped = append(stopped, h.Stops...)
@@ -251,5 +261,5 @@ func outageOf(es *facts.Ensemble, facts []safety.Server, plan plan.Plan) string 
 			}
 		}
 	}
-	return effect.Outage(facts, es.Votes(), effect.Stops{Stopped: stopped, Started: started, Rolled: rolled})
+	return effect.Outage(facts, effect.Stops{Stopped: stopped, Started: started, Rolled: rolled})
 }

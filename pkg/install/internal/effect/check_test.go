@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -48,13 +47,6 @@ func TestPasswords(t *testing.T) {
 		if got := fmt.Sprint(Passwords(tc.have, tc.wanted)); got != tc.want || agreed != tc.agreed {
 			t.Errorf("%+v: got %s, agreed: %t", tc, got, agreed)
 		}
-	}
-}
-
-func TestWeights(t *testing.T) {
-	votes := VotesOf(inventory.Config{{Key: "group.1", Value: "1:2:3"}, {Key: "weight.1", Value: "3"}, {Key: "server.1", Value: "a:2:3"}})
-	if all := []int{1, 2, 3}; votes.QuorumWithout(all, all[:1]) || !votes.QuorumWithout(all, all[1:]) {
-		t.Errorf("server 1 alone must decide: %+v", votes)
 	}
 }
 

@@ -19,7 +19,7 @@ type Stops struct {
 
 // Outage describes the loss of the quorum during or after a plan. It returns "" if a quorum stays, or if no voter is stopped.
 // Rolling restarts count only with weights: package roll keeps a majority.
-func Outage(facts []safety.Server, votes Votes, plan Stops) string {
+func Outage(facts []safety.Server, plan Stops) string {
 	voters := presentVoters(facts)
 	serves := slices.ContainsFunc(facts, func(f safety.Server) bool { return f.Serves })
 	var during, after []int // the absent voters; those that are not in the inventory are taken to run
@@ -36,26 +36,30 @@ func Outage(facts []safety.Server, votes Votes, plan Stops) string {
 			}
 		}
 	}
-	if !stopsVoter || votes.QuorumWithout(voters, during) {
-		return rollOutage(facts, votes, plan.Rolled, after)
+	if !stopsVoter || quorumWithout(facts, during) {
+		return rollOutage(facts, plan.Rolled, after)
 	}
 	when, need := "after", fmt.Sprintf("a quorum needs %d", majority.Of(len(voters)))
-	if votes.QuorumWithout(voters, after) {
+	if quorumWithout(facts, after) {
 		when = "during"
 	}
-	if votes.weighted() {
+	if facts[0].Votes.Weighted() {
 		need = tooLight
 	}
 	return fmt.Sprintf("the ensemble does not serve %s this plan (voters that stay: %d of %d; %s)", when, len(voters)-len(during), len(voters), need)
 }
 
+func quorumWithout(facts []safety.Server, absent []int) bool {
+	return facts[0].Votes.Quorum(presentVoters(facts), func(id int) bool { return !slices.Contains(absent, id) })
+}
+
 const tooLight = "by their groups and weights, the others are no quorum"
 
 // rollOutage names the restarts during which the other voters have too little weight.
-func rollOutage(facts []safety.Server, votes Votes, rolled []string, absent []int) string {
+func rollOutage(facts []safety.Server, rolled []string, absent []int) string {
 	var needed []string
 	for _, f := range facts {
-		if votes.weighted() && slices.Contains(rolled, f.Name) && !votes.QuorumWithout(presentVoters(facts), append([]int{f.ID}, absent...)) {
+		if f.Votes.Weighted() && slices.Contains(rolled, f.Name) && !quorumWithout(facts, append([]int{f.ID}, absent...)) {
 			needed = append(needed, f.Name)
 		}
 	}

@@ -23,7 +23,7 @@ func TestOutage(t *testing.T) {
 			facts = append(facts, safety.Server{Name: name, ID: i + 1, Runs: true, Serves: !strings.Contains(tc.cutOff, name), Members: []int{1, 2, 3}})
 		}
 		facts[3].Role = inventory.Observer
-		if got := Outage(facts, Votes{}, Stops{Stopped: strings.Fields(tc.stopped), Started: strings.Fields(tc.started)}); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+		if got := Outage(facts, Stops{Stopped: strings.Fields(tc.stopped), Started: strings.Fields(tc.started)}); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 			t.Errorf("%s: %q, want %q", tc.name, got, tc.want)
 		}
 	}

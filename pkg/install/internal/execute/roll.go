@@ -215,7 +215,7 @@ func (r *Roller) renewInTurn(ctx context.Context, plan plan.Plan) {
 }
 
 func (r *Roller) newRoll(plan plan.Plan) *roll.Roll {
-	return &roll.Roll{Ensemble: rolled{r.Execution}, Servers: r.Hosts.Servers, MayInterrupt: plan.Job.MayInterrupt, Parallel: r.Opts.Parallel, Timeout: r.Opts.Timeout}
+	return &roll.Roll{Ensemble: rolled{r.Execution}, Servers: r.Hosts.Servers, Votes: r.State.Votes(), MayInterrupt: plan.Job.MayInterrupt, Parallel: r.Opts.Parallel, Timeout: r.Opts.Timeout}
 }
 
 // steps returns the steps of a roll for starts of a plan.

@@ -47,7 +47,9 @@ func (es *Ensemble) ZooCfgAt(v inventory.Server, stage int) ([]byte, error) {
 
 // PlanStages decides on the stages of an operation.
 func (es *Ensemble) PlanStages(j spec.Intent, ensembleID string) {
-	es.PlanLevels()
+	if es.PlanLevels(); j.SetsAside {
+		es.ReadMembership() // without the lists that were given up
+	}
 	if es.Auth = nil; j.Has(spec.AuthStep) {
 		es.Auth = es.planAuth(j.Mode)
 	}
@@ -138,7 +140,7 @@ type Membership struct {
 func (es *Ensemble) ReadMembership() {
 	found := Membership{Files: make(map[string]gather.DynamicFile)}
 	es.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
-		if !spec.Reconfigures(v) {
+		if !spec.Reconfigures(v) || es.Found[v.Name].GivenUp {
 			return
 		}
 		if file, list := m.Membership(v); file.Path != "" {

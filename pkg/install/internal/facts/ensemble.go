@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
@@ -58,7 +59,7 @@ func (es *Ensemble) WithoutGivenUp(facts []safety.Server) (notes []string) {
 	kept, old := effect.Displacing(facts, es.HasDropped)
 	unfit := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
 		h := es.Found[v.Name]
-		return spec.Reconfigures(v) || slices.Contains(old, v.Name) && (!es.Hosts.Chosen(v) || h.Apache || h.Conf.File == "" || h.Current.Paths != v.Paths)
+		return slices.Contains(old, v.Name) && (!es.Hosts.Chosen(v) || h.Apache || h.Conf.File == "" || h.Current.Paths != v.Paths)
 	})
 	if unfit || !kept.Serves {
 		return nil
@@ -69,7 +70,7 @@ func (es *Ensemble) WithoutGivenUp(facts []safety.Server) (notes []string) {
 		}
 		h := es.Found[f.Name]
 		es.Found[f.Name] = gather.Server{Files: datadir.Files{Data: safety.None}, Conf: h.Conf, Current: h.Current, GivenUp: true}
-		facts[i] = safety.Server{Name: f.Name, ID: f.ID, Role: f.Role, Reached: true, Data: safety.None, Started: f.Started, Members: f.Members}
+		facts[i] = safety.Server{Name: f.Name, ID: f.ID, Role: f.Role, Reached: true, Data: safety.None, Started: f.Started, Members: f.Members, Votes: f.Votes}
 		delete(es.Serving, f.Name)
 		notes = append(notes, fmt.Sprintf("the data of %s were given up, and it copies those of %s: writes that only it has are no longer served", f.Name, kept.Name))
 	}
@@ -136,14 +137,15 @@ func (es *Ensemble) NewEnsemble(facts []safety.Server) {
 	}
 }
 
-// Votes returns the groups and weights of a server that serves, or else those of the inventory.
-func (es *Ensemble) Votes() effect.Votes {
+// Votes returns the groups and weights of a server that serves, or else of one that is installed, or else of the inventory.
+func (es *Ensemble) Votes() majority.Votes {
+	settings := es.Hosts.Servers[0].Config
 	for _, v := range es.Hosts.Servers {
-		if conf := es.Found[v.Name].Conf; es.Serving[v.Name] && conf.File != "" {
-			return effect.VotesOf(conf.Settings)
+		if conf := es.Found[v.Name].Conf; conf.File != "" && (es.Serving[v.Name] || len(es.Serving) == 0) {
+			settings = conf.Settings
 		}
 	}
-	return effect.VotesOf(es.Hosts.Servers[0].Config)
+	return majority.VotesOf(settings)
 }
 
 // ListensElsewhere reports whether the zoo.cfg on the host of a server has other ports or addresses for clients than the

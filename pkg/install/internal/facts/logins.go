@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
@@ -140,12 +139,9 @@ func (a *Logins) findStrangers(es *Ensemble) error {
 			}
 		}
 	}
-	voters := 0
 	for _, v := range es.Hosts.Servers {
 		if refuses && !listed[strings.ToLower(v.Address)] {
 			a.Strangers = append(a.Strangers, v.Name)
-		} else if v.Role == inventory.Participant {
-			voters++
 		}
 	}
 	if len(a.Strangers) == 0 {
@@ -155,7 +151,7 @@ func (a *Logins) findStrangers(es *Ensemble) error {
 	switch {
 	case slices.ContainsFunc(es.Hosts.Servers, spec.Reconfigures):
 		p.Do = "reconfig adds only servers that follow already: first install auth.servers.password with the present hosts, then change the hosts, and then go back to auth.servers.kerberos"
-	case voters < majority.Of(es.Hosts.Voters()):
+	case !safety.Quorum(es.Servers, func(s safety.Server) bool { return !slices.Contains(a.Strangers, s.Name) }):
 		p.Do = "add fewer hosts at once, so that the present ones are a majority"
 	default:
 		return nil

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -57,40 +56,33 @@ func (o *Outlook) removalNotes(facts []safety.Server, at int, byReconfig bool) {
 	if !byReconfig {
 		o.noteRestarts(facts, leaves.Name, false)
 	}
-	if text := Survives(len(stay)+1, stay); text != "" {
-		o.Notes = append(o.Notes, text)
-	}
+	o.Notes = append(o.Notes, Survives(leaves.Votes, len(stay)+1, stay)...)
 }
 
 // noteRestarts warns if the ensemble has no quorum while one of the others restarts. These restarts do not wait for one.
 // stays reports whether the given server remains a voter.
 func (o *Outlook) noteRestarts(facts []safety.Server, name string, stays bool) {
-	var serve []string
-	voters := 0
-	for _, f := range facts {
-		if f.Role == inventory.Observer {
-			continue
-		}
-		voters += b2i(stays || f.Name != name)
-		if f.Serves && f.Name != name {
-			serve = append(serve, f.Name)
-		}
+	if !stays {
+		facts = slices.DeleteFunc(slices.Clone(facts), func(f safety.Server) bool { return f.Name == name })
 	}
-	if len(serve) == 0 || len(serve)-1 >= majority.Of(voters) {
-		return
+	if serve, needed := othersThatVote(facts, name); needed {
+		o.NoSpare, o.Notes = true, append(o.Notes, onlyTheseVote(serve))
 	}
-	o.NoSpare = true
-	o.Notes = append(o.Notes, onlyTheseVote(serve))
 }
 
-// QuorumWithout reports whether the voters that serve are a quorum without the given server.
-func QuorumWithout(facts []safety.Server, name string) bool {
-	voters, serving := 0, 0
+// othersThatVote returns the voters that serve, except the given one. needed tells that there is no quorum without one of them.
+func othersThatVote(facts []safety.Server, name string) (serve []string, needed bool) {
 	for _, f := range facts {
-		voters += b2i(f.Role != inventory.Observer)
-		serving += b2i(f.Role != inventory.Observer && f.Serves && f.Name != name)
+		if f.Role != inventory.Observer && f.Serves && f.Name != name {
+			serve, needed = append(serve, f.Name), needed || !QuorumWithout(facts, name, f.Name)
+		}
 	}
-	return serving >= majority.Of(voters)
+	return serve, needed
+}
+
+// QuorumWithout reports whether the voters that serve are a quorum without the given servers.
+func QuorumWithout(facts []safety.Server, names ...string) bool {
+	return safety.Quorum(facts, func(f safety.Server) bool { return f.Serves && !slices.Contains(names, f.Name) })
 }
 
 // Rename returns the outlook of the restart of facts[at] under a new name.
@@ -137,25 +129,10 @@ func Replace(facts []safety.Server, at int, byReconfig bool) (o Outlook) {
 	if !facts[at].Reached {
 		o.note("the former machine of %s could not be reached: its id %d goes to the new one. Servers of this zkctl keep it out if it returns, but those of Apache ZooKeeper and of earlier releases do not", name, facts[at].ID)
 	}
-	if byReconfig {
-		o.noteReplaced(facts, name)
-	} else {
+	if !byReconfig {
 		o.noteRestarts(facts, name, true)
-	}
-	return o
-}
-
-// noteReplaced warns if the ensemble has no quorum without one of the others while the new server copies the data.
-func (o *Outlook) noteReplaced(facts []safety.Server, name string) {
-	var serve []string
-	voters := 0
-	for _, f := range facts {
-		voters += b2i(f.Role != inventory.Observer)
-		if f.Role != inventory.Observer && f.Serves && f.Name != name {
-			serve = append(serve, f.Name)
-		}
-	}
-	if len(serve) <= majority.Of(voters) && slices.ContainsFunc(facts, func(f safety.Server) bool { return f.Name == name && f.Role != inventory.Observer }) {
+	} else if serve, needed := othersThatVote(facts, name); needed && facts[at].Role != inventory.Observer {
 		o.note("only %s can vote until %s has copied the data: if one of them fails, the ensemble does not serve", humanize.List(serve), name)
 	}
+	return o
 }

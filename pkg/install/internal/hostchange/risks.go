@@ -34,8 +34,8 @@ func Risks(facts []safety.Server, restarts func(server string) bool, byReconfig 
 	if slices.ContainsFunc(facts, func(f safety.Server) bool { return restarts(f.Name) && interrupts(f, facts) }) {
 		out = append(out, onlyTheseVote(vote))
 	}
-	if text := Survives(before, voters); text != "" && !byReconfig {
-		out = append(out, text)
+	if !byReconfig {
+		out = append(out, Survives(facts[0].Votes, before, voters)...)
 	}
 	return out
 }
@@ -43,45 +43,35 @@ func Risks(facts []safety.Server, restarts func(server string) bool, byReconfig 
 // interrupts reports whether there is no quorum while a server restarts: too few of the voters in its present list stay. A
 // voter that becomes an observer votes until the others have restarted, but not in the new list.
 func interrupts(v safety.Server, facts []safety.Server) bool {
-	if v.Role == inventory.Observer || len(v.Members) == 0 {
+	if v.Role == inventory.Observer || len(v.Members) == 0 || v.Votes.Weighted() { // package effect names those restarts
 		return false
 	}
-	stay, stayNext, next, demotes := 0, 0, 0, false
+	stays, demotes := make(map[int]bool), false
 	for _, f := range facts {
-		votes, other := f.Role != inventory.Observer, f.Serves && f.Name != v.Name
-		leaves := !votes && slices.Contains(f.Members, f.ID)
-		stay += b2i(other && (votes || leaves) && slices.Contains(v.Members, f.ID))
-		stayNext += b2i(other && votes)
-		next += b2i(votes)
+		leaves := f.Role == inventory.Observer && slices.Contains(f.Members, f.ID)
+		stays[f.ID] = f.Serves && f.Name != v.Name && (f.Role != inventory.Observer || leaves)
 		demotes = demotes || leaves
 	}
-	return stay < majority.Of(len(v.Members)) || demotes && stayNext < majority.Of(next)
+	return !v.Votes.Quorum(v.Members, func(id int) bool { return stays[id] }) || demotes && !QuorumWithout(facts, v.Name)
 }
 
 func onlyTheseVote(names []string) string {
 	return fmt.Sprintf("only %s can vote during this change: clients wait for a moment at each restart", humanize.List(names))
 }
 
-// Survives describes what an ensemble survives less when it has only the given voters. It returns "" if there is no
+// Survives describes what an ensemble survives less when it has only the given voters. It returns no note if there is no
 // difference.
-func Survives(before int, voters []string) string {
-	switch was, is := (before-1)/2, (len(voters)-1)/2; {
+func Survives(votes majority.Votes, before int, voters []string) []string {
+	switch was, is := before-majority.Of(before), len(voters)-majority.Of(len(voters)); {
 	case before <= len(voters):
-		return ""
 	case len(voters) == 1:
-		return fmt.Sprintf("afterwards, %s serves alone, and no other server has a copy of its data", voters[0])
-	case is == was:
-		return ""
-	case is == 0:
-		return fmt.Sprintf("afterwards, both %s must run: the ensemble does not survive the failure of a server", humanize.List(voters))
-	default:
-		return fmt.Sprintf("afterwards, the ensemble survives the failure of %d of its servers instead of %d", is, was)
+		return []string{fmt.Sprintf("afterwards, %s serves alone, and no other server has a copy of its data", voters[0])}
+	case votes.Weighted():
+		return []string{"a server that has left counts like one that is down, as long as group.N and weight.N give it a weight"}
+	case is < was && is == 0:
+		return []string{fmt.Sprintf("afterwards, both %s must run: the ensemble does not survive the failure of a server", humanize.List(voters))}
+	case is < was:
+		return []string{fmt.Sprintf("afterwards, the ensemble survives the failure of %d of its servers instead of %d", is, was)}
 	}
-}
-
-func b2i(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
+	return nil
 }

@@ -64,6 +64,9 @@ func (pr *Prober) Survey(ctx context.Context, identity *gate.Identity, startEmpt
 		}
 		es.Servers = append(es.Servers, f)
 	}
+	for i := range es.Servers {
+		es.Servers[i].Votes = es.Votes()
+	}
 }
 
 // WaitLeader waits until a server other than the one that was stopped leads. It does not wait if the others are too few

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -76,6 +75,17 @@ func namesOf(all []Survivor, match func(Survivor) bool) []string {
 	return out
 }
 
+// quorumOf returns the voters in the list of s that match, and whether they are a quorum of it.
+func (s Survivor) quorumOf(all []Survivor, match func(Survivor) bool) (names []string, quorum bool) {
+	in := make(map[int]bool)
+	for _, o := range all {
+		if match(o) && slices.Contains(s.Members, o.ID) {
+			names, in[o.ID] = append(names, o.Name), true
+		}
+	}
+	return names, s.Votes.Quorum(s.Members, func(id int) bool { return in[id] })
+}
+
 // Refuse returns the error for a recovery that is not made, with the advice do.
 func Refuse(do, format string, args ...any) error {
 	return &problem.Problem{Op: "recover", Err: fmt.Errorf(format, args...), Do: do}
@@ -138,10 +148,10 @@ func needsRecovery(all []Survivor) error {
 		if !s.usable() || s.Recovered {
 			continue
 		}
-		with := namesOf(all, func(o Survivor) bool {
-			return o.usable() && !o.Outdated && slices.Contains(s.Members, o.ID) && (o.History == s.History || o.History == 0 || s.History == 0)
+		with, quorum := s.quorumOf(all, func(o Survivor) bool {
+			return o.usable() && !o.Outdated && (o.History == s.History || o.History == 0 || s.History == 0)
 		})
-		if len(with) >= majority.Of(len(s.Members)) {
+		if quorum {
 			start := "zkctl start"
 			if slices.ContainsFunc(all, s.DiffersFrom) { // a start of all servers would be refused
 				start = "after an interrupted zkctl restore, run that again; else zkctl start --only " + strings.Join(with, " --only ")
@@ -157,8 +167,8 @@ func needsRecovery(all []Survivor) error {
 // MinorityServes reports whether servers claim a quorum, but are too few for one. They may not have noticed the loss yet.
 func MinorityServes(all []Survivor) bool {
 	return slices.ContainsFunc(all, func(s Survivor) bool {
-		with := namesOf(all, func(o Survivor) bool { return o.InQuorum() && slices.Contains(s.Members, o.ID) })
-		return s.Reached && s.InQuorum() && len(with) < majority.Of(len(s.Members))
+		_, quorum := s.quorumOf(all, Survivor.InQuorum)
+		return s.Reached && s.InQuorum() && !quorum
 	})
 }
 
@@ -200,7 +210,9 @@ func Notes(all []Survivor, c Choice) []string {
 		note("writes after %s may be lost, even if they were acknowledged: only the lost data could tell whether there were any", c.Source.end())
 		note("all clients get \"session expired\" and lose their locks. Zxids and lock tokens continue above all earlier ones")
 	}
+	var servers []safety.Server
 	for _, s := range all {
+		servers = append(servers, s.Server)
 		switch {
 		case c.Serves || s.Name == c.Source.Name:
 		case !s.Reached && s.Answers:
@@ -214,13 +226,12 @@ func Notes(all []Survivor, c Choice) []string {
 		}
 	}
 	lost := namesOf(all, func(s Survivor) bool { return !s.Reached })
-	lostVoters := namesOf(all, func(s Survivor) bool { return !s.Reached && !s.observes() })
 	if len(lost) > 0 {
 		note("this ensemble keeps %s out from now on. Take these addresses out of the clients' settings", humanize.List(lost))
 	}
-	if quorum := majority.Of(len(namesOf(all, func(s Survivor) bool { return !s.observes() }))); len(lostVoters) >= quorum {
-		note("if %d of them start again, they elect their own leader, and serve the old data to clients that have their addresses. "+
-			"Writes there never reach this ensemble, and locks there do not exclude its locks. Keep these hosts off, or wipe them", quorum)
+	if safety.Quorum(servers, func(s safety.Server) bool { return !s.Reached }) {
+		note("if enough of them start again, they elect their own leader, and serve the old data to clients that have their addresses. " +
+			"Writes there never reach this ensemble, and locks there do not exclude its locks. Keep these hosts off, or wipe them")
 	}
 	return notes
 }

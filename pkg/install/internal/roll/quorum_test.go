@@ -1,6 +1,7 @@
 package roll
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -12,8 +13,8 @@ import (
 // servers run: there is nothing to wait for.
 func TestMayElectWithoutEmptyServers(t *testing.T) {
 	r := &Roll{Servers: []inventory.Server{
-		{Name: "zk1", Role: inventory.Participant}, {Name: "zk2", Role: inventory.Participant},
-		{Name: "zk3", Role: inventory.Participant}, {Name: "far", Role: inventory.Observer},
+		{Name: "zk1", ID: 1, Role: inventory.Participant}, {Name: "zk2", ID: 2, Role: inventory.Participant},
+		{Name: "zk3", ID: 3, Role: inventory.Participant}, {Name: "far", ID: 4, Role: inventory.Observer},
 	}}
 	for _, c := range []struct {
 		empty []string
@@ -25,8 +26,10 @@ func TestMayElectWithoutEmptyServers(t *testing.T) {
 		{[]string{"zk2", "zk3"}, false},
 	} {
 		var empty []*Step
-		for _, name := range c.empty {
-			empty = append(empty, &Step{Server: inventory.Server{Name: name}, Empty: true})
+		for _, v := range r.Servers {
+			if slices.Contains(c.empty, v.Name) {
+				empty = append(empty, &Step{Server: v, Empty: true})
+			}
 		}
 		if got := r.mayElect(empty); got != c.want {
 			t.Errorf("without %v: %v", c.empty, got)
@@ -58,7 +61,7 @@ func TestQuorumOfBothLists(t *testing.T) {
 		{"the future observer follows", "zk3", []string{"zk1"}, []string{"zk4"}, "zk4", 2, 2},
 		{"no voter leaves", "zk3", nil, []string{"zk1", "zk2", "zk3"}, "zk1", 2, 2},
 	} {
-		r := &Roll{Base: servers[:3]}
+		r := &Roll{Servers: servers, Base: servers[:3]}
 		for _, name := range tc.pending {
 			st := &Step{Server: inventory.Server{Name: name}}
 			if name == "zk4" {
@@ -75,8 +78,12 @@ func TestQuorumOfBothLists(t *testing.T) {
 				now[i] = fourletter.Status{State: fourletter.Unreachable}
 			}
 		}
-		if serving, quorum := r.others(tc.restart, servers, now); serving != tc.serving || quorum != tc.quorum {
-			t.Errorf("%s: %d others serve of %d, want %d of %d", tc.name, serving, quorum, tc.serving, tc.quorum)
+		want := ""
+		if tc.serving < tc.quorum {
+			want = fmt.Sprintf("only %d other servers serve, but a quorum needs %d", tc.serving, tc.quorum)
+		}
+		if got := r.lackWithout(tc.restart, now); got != want {
+			t.Errorf("%s: %q, want %q", tc.name, got, want)
 		}
 	}
 }

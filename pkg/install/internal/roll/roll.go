@@ -28,6 +28,7 @@ type Roll struct {
 	Ensemble Ensemble
 	Servers  []inventory.Server // all of the inventory
 	Base     []inventory.Server // participants of the running ensemble, without new ones
+	Votes    majority.Votes     // of the running ensemble
 
 	// Readdressed has the names of servers that the others know at a former address. They cannot serve until the others have
 	// restarted.
@@ -97,16 +98,9 @@ func (r *Roll) Start(ctx context.Context, starts, restarts []*Step) {
 
 // mayElect reports whether the voters can elect a leader while the empty ones are down.
 func (r *Roll) mayElect(empty []*Step) bool {
-	voters, down := 0, 0
-	for _, v := range r.Servers {
-		if v.Role == inventory.Participant {
-			voters++
-			if slices.ContainsFunc(empty, func(st *Step) bool { return st.Server.Name == v.Name }) {
-				down++
-			}
-		}
-	}
-	return voters-down >= majority.Of(voters)
+	return r.Votes.Quorum(VoterIDs(r.Servers), func(id int) bool {
+		return !slices.ContainsFunc(empty, func(st *Step) bool { return st.Server.ID == id })
+	})
 }
 
 // includesStandalone reports whether one of the servers was standalone until now. Such a server leads only when all

@@ -1,11 +1,9 @@
-package effect
+package majority
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -13,9 +11,10 @@ import (
 type Votes struct{ groups, weights map[zab.Sid]int64 }
 
 // VotesOf reads the keys group.N and weight.N. It ignores invalid ones, with which no server starts.
-func VotesOf(settings inventory.Config) Votes {
+func VotesOf[S ~struct{ Key, Value string }](settings []S) Votes {
 	v := Votes{make(map[zab.Sid]int64), make(map[zab.Sid]int64)}
-	for _, s := range settings {
+	for _, setting := range settings {
+		s := struct{ Key, Value string }(setting)
 		kind, suffix, _ := strings.Cut(s.Key, ".")
 		number, err := strconv.ParseInt(suffix, 10, 64)
 		if err != nil {
@@ -34,13 +33,27 @@ func VotesOf(settings inventory.Config) Votes {
 	return v
 }
 
-func (v Votes) weighted() bool { return len(v.groups) > 0 }
+// Weighted reports whether groups and weights decide.
+func (v Votes) Weighted() bool { return len(v.groups) > 0 }
 
-// QuorumWithout reports whether the voters have a quorum while some are absent, by the rule of the servers.
-func (v Votes) QuorumWithout(voters, absent []int) bool {
+// Quorum reports whether those voters that are in are a quorum, by the rule of the servers.
+func (v Votes) Quorum(voters []int, in func(id int) bool) bool {
 	e := zab.Ensemble{Groups: v.groups, Weights: v.weights}
 	for _, id := range voters {
 		e.Voters = append(e.Voters, zab.Sid(id))
 	}
-	return e.HasQuorum(func(id zab.Sid) bool { return !slices.Contains(absent, int(id)) })
+	return e.HasQuorum(func(id zab.Sid) bool { return in(int(id)) })
+}
+
+// Spares reports whether the other voters can be a quorum without one.
+func (v Votes) Spares(voters []int, id int) bool {
+	return v.Quorum(voters, func(other int) bool { return other != id })
+}
+
+// Need says how many of the voters a quorum needs.
+func (v Votes) Need(voters int) string {
+	if v.Weighted() {
+		return "most of the weight"
+	}
+	return strconv.Itoa(Of(voters))
 }
