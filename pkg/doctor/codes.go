@@ -60,6 +60,7 @@ const (
 	WrongEngine       Code = "wrong-engine"
 	RunUnfinished     Code = "run-unfinished"
 	LoginsDiffer      Code = "logins-differ"
+	ClientsShutOut    Code = "clients-shut-out"
 )
 
 type about struct {
@@ -87,6 +88,7 @@ func catalogue() map[Code]about {
 		HostDown:       {Error, downWhy},
 		ServerDown:     {Error, downWhy},
 		CutOff:         {Error, downWhy},
+		ClientsShutOut: {Error, "applications probably cannot connect to this server either"},
 		Outside:        {Error, "its clients do not see the data of the ensemble"},
 		MembersDiffer:  {Error, "servers that disagree about the voters can elect two leaders"},
 		DiskFilling:    {Warning, "a server stops when its disk is full"},

@@ -39,6 +39,8 @@ type Server struct {
 	There  string
 	Inside bool  // it answers only on its own host, not here
 	Host   *Host // nil if the host was not read
+
+	ShutOut bool // the other hosts cannot connect to its client port either
 }
 
 // Busy reports whether a server may lag or have too many requests. One look does not tell, because the servers are not

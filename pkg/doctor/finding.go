@@ -49,7 +49,7 @@ func Diagnose(f Facts) []Finding {
 // checks are in the order in which findings of the same severity are shown: what an operator has to do first is first.
 func checks() []func(Facts) []Finding {
 	return []func(Facts) []Finding{
-		noQuorum, unfinished, gate, twoLeaders, wrongEngine, sameID, down, conditions, cutOff, outside, memberLists, missingVotes, logins,
+		noQuorum, unfinished, gate, twoLeaders, wrongEngine, sameID, down, conditions, cutOff, shutOut, outside, memberLists, missingVotes, logins,
 		fragile, flapping, diskFilling, diskSpace, slowSyncs, purge, backups,
 		expiredSessions, lag, requests, connections, openFiles, largeData, watches, ephemerals, counters,
 		clocks, certificates, versions, openPorts, inventory,

@@ -34,7 +34,23 @@ type Client struct {
 	// Timeout limits the connection and the answer, if ctx has no deadline; 0 means 5 s. It starts
 	// again with every 256 KiB of an answer.
 	Timeout time.Duration
+	// Via opens the connections; nil means TCP from this machine. It must limit its own time: Timeout
+	// starts when it has connected.
+	Via Dialer
 }
+
+// A Dialer opens a connection to an address, for example through a tunnel.
+type Dialer interface {
+	Dial(ctx context.Context, address string) (net.Conn, error)
+}
+
+// opened is a Dialer that has its result already.
+type opened struct {
+	conn net.Conn
+	err  error
+}
+
+func (o opened) Dial(context.Context, string) (net.Conn, error) { return o.conn, o.err }
 
 // AskError is the error of a word, with the server and a remedy.
 type AskError struct {
@@ -101,6 +117,10 @@ func WithPort(address string) string {
 }
 
 func (c Client) exchange(ctx context.Context, address, word, request string, login func(Step) error) ([]byte, error) {
+	if c.Via != nil {
+		conn, err := c.Via.Dial(ctx, address)
+		c.Via = opened{conn, err}
+	}
 	dialing, watch := ctx, func(r io.Reader) io.Reader { return r }
 	if _, ok := ctx.Deadline(); !ok {
 		timeout := cmp.Or(c.Timeout, defaultTimeout)
@@ -140,18 +160,30 @@ func (c Client) exchange(ctx context.Context, address, word, request string, log
 // Dial connects to a server, with TLS if the client has a TLS configuration. The server's
 // certificate must be valid for ServerName or, if that is empty, for the host of address.
 func (c Client) Dial(ctx context.Context, address string) (net.Conn, error) {
-	if c.TLS == nil {
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := c.connect(ctx, address)
+	if err != nil || c.TLS == nil {
+		return conn, err
 	}
-	conf := c.TLS
+	conf := c.TLS.Clone()
+	if conf.ServerName == "" {
+		conf.ServerName, _, _ = net.SplitHostPort(address)
+	}
 	if !conf.InsecureSkipVerify {
-		rule := certname.Rule{Roots: conf.RootCAs, Host: conf.ServerName, Now: conf.Time}
-		if rule.Host == "" {
-			rule.Host, _, _ = net.SplitHostPort(address)
-		}
-		conf = rule.Apply(conf)
+		conf = certname.Rule{Roots: conf.RootCAs, Host: conf.ServerName, Now: conf.Time}.Apply(conf)
 	}
-	return (&tls.Dialer{Config: conf}).DialContext(ctx, "tcp", address)
+	secure := tls.Client(conn, conf)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close() // the handshake has the error
+		return nil, err
+	}
+	return secure, nil
+}
+
+func (c Client) connect(ctx context.Context, address string) (net.Conn, error) {
+	if c.Via != nil {
+		return c.Via.Dial(ctx, address)
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 func converse(w io.Writer, r io.Reader, word, request string) ([]byte, error) {

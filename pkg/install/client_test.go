@@ -5,12 +5,13 @@ import (
 	"crypto/tls"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 )
 
 // openClient connects to a server and opens a session: see live.openSession.
 func openClient(ctx context.Context, address string, conf *tls.Config, creds Credentials) (*client.Client, error) {
-	conn, err := live.DialClient(ctx, address, conf)
+	conn, err := fourletter.Client{TLS: conf}.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -126,7 +126,7 @@ func TestGrowthInterrupted(t *testing.T) {
 		if _, err := s.Apply(t.Context(), mustPlan(t, s)); !errors.Is(err, errCut) {
 			t.Fatalf("it was not cut: %v", err)
 		}
-		if st := probe.Ask(t.Context(), probe.Timeout, serverOf(t, one, "zk1"), probe.LocalEndpoint(serverOf(t, one, "zk1"))); (st.State == fourletter.Serving) != (cut <= 5) {
+		if st := new(fourletter.Client).Status(t.Context(), probe.LocalEndpoint(serverOf(t, one, "zk1"))); (st.State == fourletter.Serving) != (cut <= 5) {
 			t.Errorf("cut after %d changes of the starts: zk1 is %v", cut, st.State)
 		}
 		install(t, three, nil)

@@ -19,7 +19,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -168,12 +167,12 @@ func TestNewEnsembleWithManagedTLS(t *testing.T) {
 		t.Errorf("after 250 days: %q, %v", status.Warnings, err)
 	}
 	s.events.Now = time.Now
-	before, _ := live.Handshake(t.Context(), s.hosts.Servers[0])
+	before, _ := s.prober.Handshake(t.Context(), s.hosts.Servers[0])
 	if plan, err = s.PlanCertificates(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	mustApply(t, s, plan)
-	if after, _ := live.Handshake(t.Context(), s.hosts.Servers[0]); before == nil || after == nil || before[0].PublicKey.(*ecdsa.PublicKey).Equal(after[0].PublicKey) {
+	if after, _ := s.prober.Handshake(t.Context(), s.hosts.Servers[0]); before == nil || after == nil || before[0].PublicKey.(*ecdsa.PublicKey).Equal(after[0].PublicKey) {
 		t.Errorf("the server has the same key as before, or shows none")
 	}
 	_ = s.Close()

@@ -22,7 +22,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/snapshot"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -164,7 +163,7 @@ func (p *Past) Clients(ctx context.Context) map[int64]SessionClient {
 			maps.Copy(logged, found)
 		})
 		wg.Go(func() {
-			list, _ := probe.Logins(ctx, from.Machine.Probed(), from.listed) // the server may be down, or hide them
+			list, _ := p.files.Prober.Connections(ctx, from.listed) // the server may be down, or hide them
 			mu.Lock()
 			defer mu.Unlock()
 			for _, c := range list {

@@ -77,7 +77,7 @@ func TestRestoreOnMajority(t *testing.T) {
 
 func waitServing(t *testing.T, v inventory.Server) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); probe.Ask(t.Context(), probe.Timeout, v, probe.LocalEndpoint(v)).State != fourletter.Serving; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(time.Minute); new(fourletter.Client).Status(t.Context(), probe.LocalEndpoint(v)).State != fourletter.Serving; time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%s does not serve", v.Name)
 		}

@@ -225,6 +225,12 @@ func (s *Session) Status(ctx context.Context) fourletter.Ensemble {
 	return fourletter.Evaluate(statuses, s.hosts.Voters())
 }
 
+// Via returns a dialer for the ports of a server. It uses the connection to its host if the network does not lead there.
+func (s *Session) Via(v inventory.Server) fourletter.Dialer {
+	way, _ := s.prober.Way(v)
+	return way
+}
+
 // Verify waits until there is a leader and every server of the inventory serves. The leader may be a server that was taken
 // out of the inventory and is still a member. Verify gives up after the session's timeout. It returns the last status of
 // the ensemble, also with an error.

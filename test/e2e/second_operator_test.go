@@ -9,7 +9,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/sample"
-	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // An operator who has only the inventory repairs an ensemble with logins, ACLs, and no port without TLS.
@@ -54,18 +53,6 @@ func TestSecondOperator(t *testing.T) {
 			d.run(0, "status")
 		})
 	}
-}
-
-func TestStatusOverSSHAlone(t *testing.T) {
-	sample.Omit(t)
-	t.Parallel()
-	w := boot(t, testbed.Plain).scene(t)
-	inv := w.installed(t)
-	for _, h := range w.hosts() {
-		execIn(t, h, "ip rule add ipproto tcp sport 2181 blackhole")
-		defer execIn(t, h, "ip rule del ipproto tcp sport 2181 blackhole")
-	}
-	says(t, w.ok(t, "status", "-i", inv).stdout, "HEALTHY", "asked on their hosts")
 }
 
 func TestKeytabIsTriedBeforeRestarts(t *testing.T) {

@@ -38,10 +38,11 @@ var (
 type world struct {
 	tb      *testbed.Testbed
 	flavour testbed.Flavour
-	bin     string // zkctl on the controller
-	home    string // home directory of the user who runs it
-	dir     string // for inventories
-	login   string // USER:PASSWORD of the clients; "" for none
+	bin     string   // zkctl on the controller
+	home    string   // home directory of the user who runs it
+	dir     string   // for inventories
+	login   string   // USER:PASSWORD of the clients; "" for none
+	env     []string // further variables of the commands
 	log     *harness.Transcript
 }
 
@@ -97,6 +98,7 @@ func (r result) all() string { return r.stdout + r.stderr }
 func (w *world) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := w.tb.Controller().Command(ctx, append([]string{w.bin}, args...)...)
 	cmd.Env = []string{"HOME=" + w.home, "PATH=" + os.Getenv("PATH"), "TERM=xterm", "LANG=C.UTF-8"}
+	cmd.Env = append(cmd.Env, w.env...)
 	cmd.Dir = w.dir
 	return cmd
 }

@@ -289,8 +289,9 @@ func notCaused() map[doctor.Code]string {
 
 		doctor.BackupOverdue: backups, doctor.BackupFails: backups,
 
-		doctor.LoginsDiffer:  "it needs an inventory with logins: TestDoctorAfterPartialRuns in test/e2e",
-		doctor.RunUnfinished: "it follows from a command, not from a fault: see TestRepairAfterHostsReturn in test/e2e",
+		doctor.LoginsDiffer:   "it needs an inventory with logins: TestDoctorAfterPartialRuns in test/e2e",
+		doctor.ClientsShutOut: "no command of zkctl repairs a firewall: see TestSSHAlone in test/e2e",
+		doctor.RunUnfinished:  "it follows from a command, not from a fault: see TestRepairAfterHostsReturn in test/e2e",
 
 		doctor.WrongEngine: "it needs both servers on one host, and these hosts have one: TestFindings in pkg/doctor has its facts",
 

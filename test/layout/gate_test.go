@@ -16,8 +16,9 @@ func TestCommandsPassTheGate(t *testing.T) {
 	allowed := []string{
 		"options.go", "session.go", "purge_hosts.go", "backups.go", // they hand the connections to package install
 		"adopt.go", "doctor.go", "history.go", "inventory_pull.go", "readers.go", // they read logs and settings, but no data
+		"reach.go", // it only opens tunnels
 	}
-	connects := regexp.MustCompile(`install\.Connector\b|\.Dialer\(|transport\.(NewDialer|Local)\(`)
+	connects := regexp.MustCompile(`install\.Connector\b|\.(SSH)?Dialer\(|transport\.(NewDialer|Local)\(`)
 	seen := 0
 	err := filepath.WalkDir("../../cmd", func(file string, d fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {

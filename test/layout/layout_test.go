@@ -30,6 +30,7 @@ func may() map[string][]string {
 		"internal/clientaddr":   {"pkg/server/config"},
 		"internal/datacopy":     {"internal/apache", "internal/logwalk", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
 		"internal/logwalk":      {"pkg/server/txn"},
+		"internal/route":        {"inventory", "pkg/four-letter", "pkg/install/problem", "pkg/install/transport"},
 		"internal/epoch":        {},
 		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth", "pkg/server/auth/jaas", "pkg/server/config"},
 		"internal/guard":        {"pkg/recipes/process"},
@@ -119,7 +120,7 @@ func may() map[string][]string {
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/lock", "pkg/install/problem", "pkg/install/transport",
 		},
 		"pkg/install/internal/probe": {
-			"internal/limit", "inventory", "pkg/authority", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/roll", "pkg/install/transport", "pkg/server/tlsconf",
+			"internal/route", "inventory", "pkg/server/tlsconf",
 		},
 		"pkg/install/internal/oldinstall": {
 			"internal/kerberos", "pkg/server/auth/jaas",
@@ -138,7 +139,7 @@ func may() map[string][]string {
 		"pkg/authority": {"pkg/server/storage/disk"},
 		"pkg/doctor":    {"pkg/four-letter", "pkg/server/condition", "pkg/server/config", "pkg/server/events", "pkg/server/zab"},
 		"pkg/doctor/gather": {
-			"internal/backupjob", "inventory", "pkg/doctor", "pkg/four-letter", "pkg/install", "pkg/install/problem", "pkg/install/transport",
+			"internal/backupjob", "internal/route", "inventory", "pkg/doctor", "pkg/four-letter", "pkg/install", "pkg/install/problem", "pkg/install/transport",
 			"pkg/server/config",
 		},
 		"pkg/support":                         {"internal/harmless", "pkg/install/transport", "pkg/server/config"},

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
@@ -56,14 +57,7 @@ func PlaceOf(v inventory.Server, all []inventory.Server) Place {
 
 // Unread returns the facts about a host that could not be read.
 func Unread(err error) *doctor.Host {
-	h := &doctor.Host{Err: err, Remedy: problem.Remedy(err)}
-	for _, e := range []error{
-		transport.ErrAuth, transport.ErrHostKeyUnknown, transport.ErrHostKeyChanged, transport.ErrHostKeyRevoked, transport.ErrNotAnswered,
-		transport.ErrSudoMissing, transport.ErrSudoDenied, transport.ErrSudoPassword, transport.ErrSudoTerminal,
-	} {
-		h.Refused = h.Refused || errors.Is(err, e)
-	}
-	return h
+	return &doctor.Host{Err: err, Remedy: problem.Remedy(err), Refused: route.Denied(err)}
 }
 
 // Host reads the facts about a server on its host.

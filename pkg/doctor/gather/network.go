@@ -16,8 +16,9 @@ import (
 // Target is a server to ask.
 type Target struct {
 	Name    string
-	Address string      // host:port
-	TLS     *tls.Config // nil: without TLS
+	Address string            // host:port
+	TLS     *tls.Config       // nil: without TLS
+	Via     fourletter.Dialer // nil: over the network
 }
 
 // Network asks a server for everything that it tells over its client port. Each answer may take at most timeout.
@@ -31,7 +32,7 @@ func Network(ctx context.Context, t Target, timeout time.Duration) doctor.Server
 
 // askOnce sends all words at the same time. It reports whether the answers agree on whether the server serves.
 func askOnce(ctx context.Context, t Target, timeout time.Duration) (s doctor.Server, agree bool) {
-	client := fourletter.Client{Timeout: timeout, TLS: t.TLS}
+	client := fourletter.Client{Timeout: timeout, TLS: t.TLS, Via: t.Via}
 	s.Name = t.Name
 	var conf fourletter.ConfAnswer
 	var metricsErr error

@@ -15,11 +15,16 @@ import (
 var ErrForwarding = errors.New("sshd on the host does not forward connections")
 
 // Connect opens a TCP connection from a host to addr, which may be a port that only the host itself can reach. The host
-// must come from [Local] or [Dialer.Dial], or from their method Root. It may be wrapped by [NewRecall] and [Shared].
+// must come from [Local] or [Dialer.Dial], or from their method Root. It may be wrapped by [NewRecall], [Shared] and
+// types with a method Connect.
 func Connect(ctx context.Context, h Host, addr string) (net.Conn, error) {
 	switch h := h.(type) {
 	case *machine:
 		return h.dial(ctx, addr)
+	case interface {
+		Connect(ctx context.Context, addr string) (net.Conn, error)
+	}:
+		return h.Connect(ctx, addr)
 	case *Recall:
 		return Connect(ctx, h.Host, addr)
 	case shared:

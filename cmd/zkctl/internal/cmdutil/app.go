@@ -63,6 +63,7 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 		hideHelpCommand(app.Commands)
 	}
 	err := app.RunContext(withCommand(ctx, command), FlagsFirst(app.Commands, args))
+	Invoked(ctx).close()
 	var code ExitError
 	var by Signaled
 	switch {

@@ -3,7 +3,6 @@ package cmdutil
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -70,7 +69,9 @@ func (f *ClientFlags) Open(ctx context.Context, env Environment, timeout time.Du
 		return nil, err
 	}
 	cfg.Timeout, cfg.OnState = timeout, onState
-	ctx, cancel := context.WithTimeout(ctx, f.Targets.Timeout)
+	logins := f.last.Load().logins
+	defer logins.StopAsking()
+	ctx, cancel := logins.WithTimeout(ctx, f.Targets.Timeout)
 	defer cancel()
 	c, err := client.Open(ctx, cfg)
 	switch {
@@ -119,8 +120,17 @@ func (f *ClientFlags) Config(ctx context.Context, env Environment) (client.Confi
 	return cfg, err
 }
 
+// ConfigToMeasure is Config with [Selection.SettleToMeasure].
+func (f *ClientFlags) ConfigToMeasure(ctx context.Context, env Environment) (client.Config, error) {
+	cfg, err := f.Config(ctx, env)
+	if err == nil {
+		f.last.Load().SettleToMeasure(ctx, env)
+	}
+	return cfg, err
+}
+
 func (f *ClientFlags) config(ctx context.Context, env Environment) (client.Config, Login, error) {
-	selected, err := f.Targets.Selected(env)
+	selected, err := f.Targets.Reach(ctx, env)
 	if err != nil {
 		return client.Config{}, Login{}, err
 	}
@@ -139,13 +149,13 @@ func (f *ClientFlags) config(ctx context.Context, env Environment) (client.Confi
 	if cfg.ACLs = f.acls; f.acls == nil {
 		cfg.ACLs = &acl.Warner{Warn: func(text string) { fmt.Fprintln(env.Stderr, "zkctl: warning: "+PlainText(text)) }}
 	}
-	settings := make(map[string]*tls.Config) // they differ in the name that is expected in the certificate
+	settings := make(map[string]fourletter.Client) // they differ in the way, and in the name that is expected in the certificate
 	for _, t := range selected.Targets {
 		cfg.Servers = append(cfg.Servers, t.Address)
-		settings[t.Address] = t.TLS
+		settings[t.Address] = t.Client(0)
 	}
 	cfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
-		return fourletter.Client{TLS: settings[address]}.Dial(ctx, address)
+		return settings[address].Dial(ctx, address)
 	}
 	return who.AddTo(cfg), who, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -31,7 +32,8 @@ type Selection struct {
 	Here     *config.Config // the zoo.cfg of a server on this host, if it selected the servers
 	Own      int            // the index of that server
 
-	noCommands error // see TargetFlags
+	noCommands error         // see TargetFlags
+	logins     *route.Logins // see TargetFlags.Reach; may be nil
 }
 
 // Selected returns the servers to ask. Without flags these are those of hosts.yaml in the current directory, or else

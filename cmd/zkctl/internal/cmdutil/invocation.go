@@ -3,10 +3,12 @@ package cmdutil
 import (
 	"context"
 	"strings"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/secret"
 )
 
@@ -14,12 +16,20 @@ import (
 type Invocation struct {
 	Args   []string // without the program
 	dryRun bool
+
+	// For the logins of [TargetFlags.Reach].
+	acceptNew, onePassword bool
+	onEnd                  func(func()) (stop func() bool) // calls a function when the command is interrupted; may be nil
+	mu                     sync.Mutex
+	logins                 map[string]*route.Logins // by the flags that name the inventory
+	closers                []func()
 }
 
 type invocationKey struct{}
 
 func withInvocation(ctx context.Context, args []string) context.Context {
-	return context.WithValue(ctx, invocationKey{}, &Invocation{Args: args[min(1, len(args)):]})
+	return context.WithValue(ctx, invocationKey{}, &Invocation{Args: args[min(1, len(args)):],
+		onEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) }})
 }
 
 // Invoked returns the invocation in a context, or an empty one.
@@ -31,7 +41,44 @@ func Invoked(ctx context.Context) *Invocation {
 }
 
 // parsed adds what the flags of the command say.
-func (i *Invocation) parsed(c *cli.Context) { i.dryRun = c.Bool("dry-run") }
+func (i *Invocation) parsed(c *cli.Context) {
+	i.dryRun, i.acceptNew, i.onePassword = c.Bool("dry-run"), c.Bool("accept-new-host-keys"), c.Bool("same-password")
+}
+
+// loginsFor returns the logins to the hosts of an inventory. All sessions of a command share them.
+func (i *Invocation) loginsFor(flag string, create func() *route.Logins) *route.Logins {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.logins == nil {
+		i.logins = make(map[string]*route.Logins)
+	}
+	if i.logins[flag] == nil {
+		i.logins[flag] = create()
+	}
+	return i.logins[flag]
+}
+
+// lasting returns a context that does not end with ctx, but with the command.
+func (i *Invocation) lasting(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	if i.onEnd == nil {
+		return ctx, cancel
+	}
+	stop := i.onEnd(cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+// close ends the logins.
+func (i *Invocation) close() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, f := range i.closers {
+		f()
+	}
+}
 
 // ChangesHosts reports whether a command that connects to hosts may change them.
 func (i *Invocation) ChangesHosts(command string) bool {

@@ -14,11 +14,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // InventoryEnv is the environment variable with the default inventory. Several files are
@@ -34,8 +36,8 @@ type Target struct {
 	Server    *inventory.Server
 	Inventory *inventory.Inventory // that has the entry
 
-	Lacks  error                                                  // a file for TLS that is not on this machine; see TargetFlags.OnHosts
-	OnHost func(ctx context.Context, word string) ([]byte, error) // asks it on its host; nil: it is asked from here
+	Lacks error      // a file for TLS that is not on this machine; see TargetFlags.OnHosts
+	Way   *route.Way // nil: it is asked only over the network
 }
 
 // Title names the target in messages and headings.
@@ -48,14 +50,20 @@ func (t Target) Title() string {
 
 // Client asks the target, for at most timeout.
 func (t Target) Client(timeout time.Duration) fourletter.Client {
-	return fourletter.Client{Timeout: timeout, TLS: t.TLS}
+	c := fourletter.Client{Timeout: timeout, TLS: t.TLS}
+	if t.Way != nil {
+		c.Via = t.Way
+	}
+	return c
 }
 
 // Ask sends a word to the target, from here or on its host.
 func (t Target) Ask(ctx context.Context, timeout time.Duration, word string) ([]byte, error) {
 	switch {
-	case t.OnHost != nil:
-		return t.OnHost(ctx, word)
+	case t.Way != nil && t.Lacks != nil:
+		return t.Way.AskByConfig(ctx, t.Server.ConfigFile(), word)
+	case t.Way != nil:
+		return t.Way.Ask(ctx, t.TLS, t.Address, word)
 	case t.Lacks != nil:
 		return nil, t.Lacks
 	}
@@ -98,6 +106,9 @@ type TargetFlags struct {
 	Timeout     time.Duration
 	TLS         TLSFlags
 	OnHosts     bool // the command can ask servers on their hosts, so files for TLS may be missing here
+
+	// Hosts returns the connection to a server's host, if the command logs in to the hosts anyway. It is nil otherwise.
+	Hosts func(context.Context, inventory.Server) (transport.Host, error)
 
 	noCommands error // why the commands for passwords in the inventory must not run; nil if they may
 	namesOnly  bool  // the servers of an inventory are not asked from here
@@ -297,6 +308,11 @@ func (t Target) Asked(timeout time.Duration, admin int) clients.Server {
 	s := clients.Server{Name: t.Name, Address: t.Address, Client: t.Client(timeout)}
 	if host, _, err := net.SplitHostPort(t.Address); err == nil && admin != 0 {
 		s.Admin = "http://" + net.JoinHostPort(host, strconv.Itoa(admin)) + "/commands"
+		if t.Way.Tunneled() { // see Selection.Settle
+			way := *t.Way
+			way.OnlySSH = true // it may get a password
+			s.Via = &way
+		}
 	}
 	return s
 }

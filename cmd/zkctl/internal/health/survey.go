@@ -14,7 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -100,7 +100,8 @@ type Survey struct {
 
 	engineTry []string // see JudgeEngines
 	treeTry   []string // see CompareTrees
-	moreNotes []string // see Note
+	routeTry  []string // see JudgeRoutes
+	moreNotes []string
 	noList    []string // by target: why it did not tell its member list; nil if they were not asked
 }
 
@@ -124,9 +125,6 @@ func Ask(ctx context.Context, name string, targets []cmdutil.Target, timeout tim
 	s.Judge(statuses)
 	return s
 }
-
-// Note adds a note to the report.
-func (s *Survey) Note(text string) { s.moreNotes = append(s.moreNotes, text) }
 
 // Judge evaluates the ensemble. The voters are those of the leader's member list: an inventory
 // may have servers that were never added, and --servers may name only some.
@@ -253,8 +251,8 @@ func (s *Survey) tryElse() []string {
 		out = append(out, "a replaced leader gives up within syncLimit. If this lasts, the servers have different member lists, and their data diverge: "+
 			"stop the clients' writes, back up both sides, and compare the lists")
 	}
-	out = slices.Concat(out, s.engineTry, s.treeTry)
-	var remote *inventory.Server // one that did not answer here
+	out = slices.Concat(out, s.engineTry, s.treeTry, s.routeTry)
+	remote := false // a server on another machine did not answer here
 	for i, m := range s.Members {
 		if m.State == fourletter.NotServing && len(m.Conditions) > 0 {
 			continue
@@ -265,8 +263,8 @@ func (s *Survey) tryElse() []string {
 			}
 		}
 		t := s.Targets[i]
-		if remote == nil && m.State == fourletter.Unreachable && t.Server != nil && t.Server.Connection == inventory.ConnectSSH && !t.Server.IsApache() {
-			remote = t.Server
+		if m.State == fourletter.Unreachable && t.Server != nil && t.Server.Connection == inventory.ConnectSSH {
+			remote = true
 		}
 	}
 	if s.Leads() < 0 && s.Verdict == fourletter.Degraded && len(s.Members) > 0 {
@@ -276,9 +274,8 @@ func (s *Survey) tryElse() []string {
 		}
 		out = append(out, do)
 	}
-	if remote != nil {
-		out = append(out, fmt.Sprintf("if only SSH gets through to it, ask there: ssh %s %s", quote.Operand(remote.SSH.Address),
-			quote.Remote(remote.Paths.Binary, "server", "status", "--config", remote.ConfigFile())))
+	if remote && !s.tunneled() {
+		out = append(out, "if only SSH gets through to it, set "+route.Env+"=ssh")
 	}
 	return out
 }

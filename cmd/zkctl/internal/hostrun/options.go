@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"os/user"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -132,16 +131,7 @@ func (o *Options) ShowPlan(plan install.Plan) error {
 
 // Dialer returns the dialer for SSH, which asks its questions on the console.
 func (o *Options) Dialer(c *cmdutil.Console, logger *slog.Logger) *transport.Dialer {
-	home := o.Env.Getenv("HOME")
-	opts := transport.Options{
-		Home: home, AgentSocket: o.Env.Getenv("SSH_AUTH_SOCK"),
-		ConfigFiles: []string{filepath.Join(home, ".ssh", "config"), "/etc/ssh/ssh_config"},
-		Prompter:    c.Prompter(o.OnePassword), AcceptNewHostKeys: o.AcceptNew, Logger: logger,
-	}
-	if u, err := user.Current(); err == nil {
-		opts.LocalUser = u.Username
-	}
-	return transport.NewDialer(opts)
+	return cmdutil.SSHDialer(o.Env, c.Prompter(o.OnePassword), o.AcceptNew, logger)
 }
 
 // Owner describes this process in the lock files of the hosts.

@@ -287,7 +287,7 @@ func (o *Options) Verify(ctx context.Context, s *Session) (*health.EnsembleRepor
 
 // showStatus prints the status table of the ensemble, except with -o json and -o yaml.
 func (o *Options) showStatus(ctx context.Context, s *Session, e fourletter.Ensemble) (*health.Survey, error) {
-	found := health.SurveyOf(ctx, s.Servers(), e)
+	found := health.SurveyOf(ctx, s.Session, e)
 	found.Flag = cmdutil.InventoryArgs(cmdutil.InventoryPaths(o.Env, o.Inventories.Value()))
 	if o.Output != cmdutil.OutputTable {
 		return found, nil

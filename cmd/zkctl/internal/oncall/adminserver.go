@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -118,7 +119,7 @@ func (o *usageOptions) askOnHosts(ctx context.Context, word string, missing []cl
 		}
 		found[i] = byName[v.Name].Asked(o.targets.Timeout, 0)
 		found[i].Admin = scheme + net.JoinHostPort(a.Address, strconv.Itoa(a.Port)) + a.CommandURL
-		found[i].Via, found[i].Credentials = hostDialer{host}, o.credentials
+		found[i].Via, found[i].Credentials = route.From{Host: host}, o.credentials
 		return nil
 	})
 	var reached []clients.Server
@@ -133,11 +134,4 @@ func (o *usageOptions) askOnHosts(ctx context.Context, word string, missing []cl
 		fail(*byName[m.Server].Server, m.Err)
 	}
 	return left
-}
-
-// hostDialer connects from a host.
-type hostDialer struct{ host transport.Host }
-
-func (d hostDialer) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return transport.Connect(ctx, d.host, address)
 }

@@ -3,11 +3,13 @@ package oncall
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
@@ -41,6 +44,7 @@ type doctorOptions struct {
 	hostrun.Options
 	targets   cmdutil.TargetFlags
 	connected *hostConnections // support-bundle: connections to the hosts; else nil
+	console   *cmdutil.Console
 	security  bool
 	auth      cmdutil.AuthFlags
 	examine   func(i int, host transport.Host, found *doctor.Host) // reads more of each host; may be nil
@@ -76,7 +80,8 @@ func DoctorCommand(env cmdutil.Environment) *cli.Command {
 
 func (o *doctorOptions) run(ctx context.Context) error {
 	o.targets.OnHosts = !o.security
-	chosen, err := o.targets.Selected(o.Env)
+	defer o.logIn(ctx)()
+	chosen, err := o.targets.Reach(ctx, o.Env)
 	if err != nil {
 		return err
 	}
@@ -127,9 +132,10 @@ func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) do
 		cmdutil.Each(chosen.Targets, func(i int, t cmdutil.Target) {
 			if t.Lacks != nil {
 				facts.Servers[i] = examineBy(ctx, t, o.targets.Timeout)
-				return
+			} else {
+				facts.Servers[i] = gather.Network(ctx, gather.Target{Name: t.Name, Address: t.Address, TLS: t.TLS, Via: t.Client(0).Via}, o.targets.Timeout)
 			}
-			facts.Servers[i] = gather.Network(ctx, gather.Target{Name: t.Name, Address: t.Address, TLS: t.TLS}, o.targets.Timeout)
+			facts.Servers[i].Inside = t.Way.Tunneled()
 		})
 	})
 	switch {
@@ -143,9 +149,7 @@ func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) do
 					o.examine(i, host, hosts[i])
 				}
 				<-asked
-				if s, t := &facts.Servers[i], chosen.Targets[i]; t.Lacks != nil {
-					*s = examineBy(ctx, onHost(t, host, o.targets.Timeout), o.targets.Timeout)
-				} else if s.Status.State == fourletter.Unreachable {
+				if s := &facts.Servers[i]; s.Status.State == fourletter.Unreachable {
 					if inside, ok := gather.Inside(ctx, host, s.Name, hosts[i]); ok {
 						*s, s.Inside = inside, true
 					}
@@ -155,8 +159,9 @@ func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) do
 	}
 	wg.Wait()
 	facts.Gate = gate
+	shut := cmdutil.ShutOut(ctx, chosen.Targets)
 	for i, t := range chosen.Targets {
-		facts.Servers[i].Host = hosts[i]
+		facts.Servers[i].Host, facts.Servers[i].ShutOut = hosts[i], shut[i]
 		if h := hosts[i]; h != nil && facts.Servers[i].ID == 0 {
 			facts.Servers[i].ID = h.MyID.Number()
 		}
@@ -176,6 +181,41 @@ func (o *doctorOptions) gather(ctx context.Context, chosen cmdutil.Selection) do
 	return facts
 }
 
+// examineBy is [gather.Network] for a target that cannot be asked from here. It leaves out the list of clients.
+func examineBy(ctx context.Context, t cmdutil.Target, timeout time.Duration) doctor.Server {
+	s := doctor.Server{Name: t.Name, Status: t.Status(ctx, timeout), ClientsErr: t.Lacks, Metrics: make(map[string]float64)}
+	for _, p := range s.Status.Mntr.Pairs {
+		if n, err := strconv.ParseFloat(p.Value, 64); err == nil {
+			s.Metrics[p.Key] = n
+		}
+	}
+	var answer []byte
+	answer, s.MembersErr = t.Ask(ctx, timeout, fourletter.Conf)
+	conf, _ := fourletter.ParseConf(answer) // without an answer, it is empty
+	gather.AddConf(&s, conf)
+	return s
+}
+
+// logIn lets the examination of the hosts and the tunnels to the servers share one login to each host. It returns the
+// function that ends them.
+func (o *doctorOptions) logIn(ctx context.Context) (end func()) {
+	o.console = cmdutil.NewConsole(o.Env, o.Output)
+	dialer := o.Dialer(o.console, slog.New(slog.DiscardHandler))
+	connect := install.Connector{Dialer: dialer, Prompter: o.console.Prompter(o.OnePassword)}.Connect
+	logins := &route.Logins{Certain: true, Connect: func(v inventory.Server, first bool) (transport.Host, error) {
+		if !first {
+			return nil, route.ErrNoHost
+		}
+		defer o.console.During(install.PhaseConnect, v.Name, "connect")()
+		return connect(ctx, v, v.Name)
+	}}
+	o.targets.Hosts = logins.Host
+	return func() {
+		logins.Close()
+		_ = errors.Join(dialer.Close(), o.console.Close()) // nothing was changed
+	}
+}
+
 // askAgain asks all servers for their status a second time, after a second.
 func (o *doctorOptions) askAgain(ctx context.Context, targets []cmdutil.Target, facts *doctor.Facts) {
 	select {
@@ -185,7 +225,7 @@ func (o *doctorOptions) askAgain(ctx context.Context, targets []cmdutil.Target, 
 	}
 	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
 		s := &facts.Servers[i]
-		if s.Inside { // its address here was that of a forwarder
+		if s.Inside && !t.Way.Tunneled() { // it has another port than in the inventory
 			return
 		}
 		before := s.Status
@@ -223,24 +263,12 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []cmdutil.Target,
 	for _, t := range targets {
 		servers = append(servers, *t.Server)
 	}
-	console := cmdutil.NewConsole(o.Env, o.Output)
-	defer console.Close()
-	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
-	defer dialer.Close()
-	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect
+	defer o.console.Say("")
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	defer func() {
-		for _, host := range connections {
-			_ = host.Close() // nothing was changed
-		}
-	}()
 	for _, group := range byMachine(servers) {
 		wg.Go(func() {
-			name := servers[group[0]].Name
-			connected := console.During(install.PhaseConnect, name, "connect")
-			host, err := connect(ctx, servers[group[0]], name)
-			connected()
+			host, err := o.targets.Hosts(ctx, servers[group[0]])
 			if err == nil {
 				mu.Lock()
 				connections[servers[group[0]].Machine()] = host
@@ -251,7 +279,7 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []cmdutil.Target,
 					hosts[i] = gather.Unread(err)
 					continue
 				}
-				examined := console.During(install.PhasePreflight, servers[i].Name, "examine the host")
+				examined := o.console.During(install.PhasePreflight, servers[i].Name, "examine the host")
 				if hosts[i] = gather.Host(ctx, host, gather.PlaceOf(servers[i], servers)); hosts[i].Err == nil {
 					then(i, host)
 				}

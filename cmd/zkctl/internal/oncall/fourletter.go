@@ -82,7 +82,7 @@ func parseWord(args []string) (string, error) {
 }
 
 func (o *wordOptions) run(ctx context.Context, word string) error {
-	targets, err := o.findTargets()
+	targets, err := o.findTargets(ctx)
 	if err != nil {
 		return err
 	}
@@ -104,9 +104,9 @@ func (o *wordOptions) run(ctx context.Context, word string) error {
 }
 
 // findTargets returns the servers to ask.
-func (o *wordOptions) findTargets() ([]cmdutil.Target, error) {
+func (o *wordOptions) findTargets(ctx context.Context) ([]cmdutil.Target, error) {
 	if o.config == "" {
-		chosen, err := o.targets.Selected(o.env)
+		chosen, err := o.targets.Reach(ctx, o.env)
 		return chosen.Targets, err
 	}
 	if o.targets.Servers.Value() != nil || o.targets.Inventories.Value() != nil {
@@ -127,7 +127,7 @@ func (o *wordOptions) findTargets() ([]cmdutil.Target, error) {
 func (o *wordOptions) ask(ctx context.Context, word string, targets []cmdutil.Target) (answers []string, errs []error) {
 	answers, errs = make([]string, len(targets)), make([]error, len(targets))
 	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
-		answer, err := t.Client(o.targets.Timeout).Ask(ctx, t.Address, word)
+		answer, err := t.Ask(ctx, o.targets.Timeout, word)
 		answers[i], errs[i] = string(answer), t.Explain(word, err)
 	})
 	return answers, errs

@@ -36,7 +36,7 @@ type leaderOptions struct {
 
 // LeaderCommand returns zkctl leader.
 func LeaderCommand(env cmdutil.Environment) *cli.Command {
-	o := &leaderOptions{env: env, move: hostrun.Options{Env: env, Command: "leader", SkipAway: true}}
+	o := &leaderOptions{env: env, targets: cmdutil.TargetFlags{OnHosts: true}, move: hostrun.Options{Env: env, Command: "leader", SkipAway: true}}
 	return &cli.Command{
 		Name: "leader", Usage: "print the leader, or make another server the leader",
 		ArgsUsage: "[move [HOST]]",
@@ -64,11 +64,12 @@ func LeaderCommand(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *leaderOptions) run(ctx context.Context) error {
-	chosen, err := o.targets.Selected(o.env)
+	chosen, err := o.targets.Reach(ctx, o.env)
 	if err != nil {
 		return err
 	}
 	s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
+	s.JudgeRoutes(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -72,7 +72,7 @@ func PingCommand(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *pingOptions) run(ctx context.Context) error {
-	chosen, err := o.targets.Selected(o.env)
+	chosen, err := o.targets.Reach(ctx, o.env)
 	if err != nil {
 		return err
 	}
@@ -80,10 +80,11 @@ func (o *pingOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	chosen.SettleToMeasure(ctx, o.env)
 	targets := chosen.Targets
 	reports, errs := make([]PingReport, len(targets)), make([]error, len(targets))
 	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
-		p := install.Ping{TLS: t.TLS, Credentials: cmdutil.ForInstall(who.Credentials), Parent: o.targets.Whole(o.path), Count: o.count, Timeout: o.targets.Timeout}
+		p := install.Ping{TLS: t.TLS, Via: t.Client(0).Via, Credentials: cmdutil.ForInstall(who.Credentials), Parent: o.targets.Whole(o.path), Count: o.count, Timeout: o.targets.Timeout}
 		times, err := p.Run(ctx, t.Address)
 		reports[i] = PingReport{Server: t.Name, Address: t.Address}
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -198,7 +199,7 @@ func (r *readers) keep(ctx context.Context, w io.Writer, errs []error) {
 		}
 		r.mu.Lock()
 		machine, err := r.servers[group[0]].Machine(), errs[group[0]]
-		lost := errors.Is(err, transport.ErrConnectionLost) || r.errs[group[0]] != nil && !refused(err)
+		lost := errors.Is(err, transport.ErrConnectionLost) || r.errs[group[0]] != nil && !route.Denied(err)
 		if lost && !r.trying[machine] {
 			for _, i := range group {
 				r.errs[i] = err
@@ -208,12 +209,6 @@ func (r *readers) keep(ctx context.Context, w io.Writer, errs []error) {
 		}
 		r.mu.Unlock()
 	}
-}
-
-// refused reports whether another attempt to connect would fail as well, or ask the user again.
-func refused(err error) bool {
-	return slices.ContainsFunc([]error{transport.ErrAuth, transport.ErrNotAnswered, transport.ErrHostKeyUnknown, transport.ErrHostKeyChanged, transport.ErrHostKeyRevoked,
-		transport.ErrSudoMissing, transport.ErrSudoDenied, transport.ErrSudoPassword, transport.ErrSudoTerminal}, func(final error) bool { return errors.Is(err, final) })
 }
 
 // reconnect connects to the machine of some servers as soon as that is possible.

@@ -42,16 +42,15 @@ func StatusCommand(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *statusOptions) run(ctx context.Context) error {
-	chosen, err := o.targets.Selected(o.env)
+	chosen, err := o.targets.Reach(ctx, o.env)
 	if err != nil {
 		return err
 	}
-	hosts := &hostSurvey{statusOptions: o}
-	defer hosts.close()
 	survey := func(ctx context.Context) *health.Survey {
-		s := hosts.ask(ctx, chosen)
+		s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
 		s.Flag = chosen.Flag
 		s.JudgeEngines()
+		s.JudgeRoutes(ctx)
 		s.CompareTrees(ctx, o.targets.Timeout)
 		return s
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
@@ -83,7 +84,8 @@ func SupportBundleCommand(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *supportOptions) run(ctx context.Context) (err error) {
-	chosen, err := o.targets.Selected(o.Env)
+	o.targets.Hosts = o.hostOf
+	chosen, err := o.targets.Reach(ctx, o.Env)
 	if err != nil {
 		return err
 	}
@@ -372,6 +374,7 @@ func (o *supportOptions) status(ctx context.Context, chosen cmdutil.Selection) e
 	s := health.Ask(ctx, chosen.Ensemble, chosen.Targets, o.targets.Timeout)
 	s.Flag = chosen.Flag
 	s.JudgeEngines()
+	s.JudgeRoutes(ctx)
 	return o.show("status", "the servers: zkctl status", s.Report(), func(w io.Writer) error { return s.Write(w, cmdutil.Screen{}) })
 }
 
@@ -387,6 +390,16 @@ func (o *supportOptions) events(ctx context.Context, r *readers) error {
 		}
 	}
 	return o.show("events", "what happened: zkctl events", list, func(w io.Writer) error { return writeTimeline(w, cmdutil.Screen{}, list, false) })
+}
+
+// hostOf returns the connection to the host of a server.
+func (o *supportOptions) hostOf(_ context.Context, v inventory.Server) (transport.Host, error) {
+	for i := 0; o.connected.readers != nil && i < len(o.connected.servers); i++ {
+		if o.connected.servers[i].Machine() == v.Machine() {
+			return o.connected.hosts[i], o.connected.errs[i]
+		}
+	}
+	return nil, route.ErrNoHost
 }
 
 // hostConnections are connections that doctor uses instead of its own.

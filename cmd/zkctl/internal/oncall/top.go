@@ -85,9 +85,10 @@ func (o *topOptions) check() error {
 
 func (o *topOptions) run(ctx context.Context) error {
 	var err error
-	if o.chosen, err = o.targets.Selected(o.env); err != nil {
+	if o.chosen, err = o.targets.Reach(ctx, o.env); err != nil {
 		return err
 	}
+	o.chosen.Settle(ctx)
 	servers := make([]clients.Server, len(o.chosen.Targets))
 	credentials := credentialsFor(ctx, o.env, &o.auth, o.chosen)
 	if credentials != nil && !o.batch {

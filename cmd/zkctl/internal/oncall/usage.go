@@ -70,9 +70,12 @@ func (o *usageOptions) flags(sorts []string) []cli.Flag {
 
 // servers returns the servers to ask.
 func (o *usageOptions) servers(ctx context.Context) ([]clients.Server, error) {
-	chosen, err := o.targets.Selected(o.env)
+	chosen, err := o.targets.Reach(ctx, o.env)
 	if err != nil {
 		return nil, err
+	}
+	if o.admin != 0 {
+		chosen.Settle(ctx)
 	}
 	o.asked = chosen.Targets
 	o.credentials = credentialsFor(ctx, o.env, &o.auth, chosen)

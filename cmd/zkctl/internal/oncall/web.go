@@ -20,6 +20,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -221,7 +222,7 @@ func (p webPage) get(ctx context.Context, path string, out any) (status int, err
 		Transport: &http.Transport{
 			DisableKeepAlives: true,
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-				return transport.Connect(ctx, p.host, p.address)
+				return route.From{Host: p.host}.Dial(ctx, p.address)
 			},
 			// The connection does not leave the host, and nothing secret is sent.
 			TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
@@ -298,7 +299,7 @@ func (f *webForward) connect(ctx context.Context) net.Conn {
 	f.mu.Unlock()
 	for i, p := range pages {
 		soon, cancel := context.WithTimeout(ctx, webPatience)
-		conn, err := transport.Connect(soon, p.host, p.address)
+		conn, err := route.From{Host: p.host}.Dial(soon, p.address)
 		cancel()
 		if err != nil {
 			continue

@@ -214,7 +214,7 @@ func (o *benchOptions) configs(ctx context.Context) ([]bench.Config, error) {
 	}
 	var out []bench.Config
 	for i, e := range ensembles {
-		cfg, err := e.Config(ctx, o.env)
+		cfg, err := e.ConfigToMeasure(ctx, o.env)
 		if err != nil {
 			return nil, err
 		}

@@ -73,7 +73,7 @@ func (cf *Signer) certify(ctx context.Context, m *gather.Machine, v inventory.Se
 }
 
 // waitCertificate waits until a running server shows its new certificate to clients. It does not wait if the port cannot
-// be reached from here.
+// be reached.
 func (cf *Signer) waitCertificate(ctx context.Context, v inventory.Server, text []byte) error {
 	want, err := authority.ParseCert(text)
 	if err != nil {
@@ -82,7 +82,7 @@ func (cf *Signer) waitCertificate(ctx context.Context, v inventory.Server, text 
 	ctx, cancel := context.WithTimeout(ctx, ReloadPatience)
 	defer cancel()
 	err = cf.Live.Until(ctx, func() bool {
-		shown, _ := live.Handshake(ctx, v)
+		shown, _ := cf.Live.Handshake(ctx, v)
 		return len(shown) == 0 || shown[0].Equal(want)
 	})
 	if err != nil {
@@ -169,7 +169,7 @@ func (cf *Signer) writeTrust(ctx context.Context, m *gather.Machine, v inventory
 	ctx, cancel := context.WithTimeout(ctx, ReloadPatience)
 	defer cancel()
 	err = cf.Live.Until(ctx, func() bool {
-		_, accepted := live.Handshake(ctx, v)
+		_, accepted := cf.Live.Handshake(ctx, v)
 		got := make(map[string]bool)
 		for _, name := range accepted {
 			got[string(name)] = true

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net/netip"
 	"path"
 	"slices"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -53,24 +51,6 @@ func (m *Machine) As(v inventory.Server, argv []string) []string { return m.On()
 
 // Systemd is short for [driver.Host.Systemd].
 func (m *Machine) Systemd(v inventory.Server) bool { return m.On().Systemd(v) }
-
-// Probed returns the machine as package probe sees it, or nil if m is nil or cannot be asked.
-func (m *Machine) Probed() *probe.Host {
-	if m == nil || m.Host == nil && !m.Local { // Judge keeps the machines that it cannot reach
-		return nil
-	}
-	h := &probe.Host{Host: m.On(), Local: m.Local}
-	if m.Host != nil {
-		h.Connect = m.Host.Connect
-	}
-	if t := m.Traits; t != nil {
-		h.Resolve = func(name string) netip.Addr {
-			a, _ := t.Addresses.Of(name)
-			return a
-		}
-	}
-	return h
-}
 
 // Installed returns a server with the engine and the paths that it currently uses on its host. They differ from the inventory if that
 // was changed.

@@ -73,7 +73,7 @@ func (lc LockoutCheck) look(ctx context.Context) (out []LockedOut, connected map
 		if !reached && !closes || statuses[i].State != fourletter.Serving {
 			continue
 		}
-		logins, askErr := probe.Logins(ctx, lc.Prober.Hosts.ConnectedTo(v).Probed(), lc.present(v))
+		logins, askErr := lc.Prober.Connections(ctx, lc.present(v))
 		if askErr != nil {
 			err = cmp.Or(err, fmt.Errorf("ask %s for its clients: %w", v.Name, askErr))
 		}
@@ -100,7 +100,7 @@ func (lc LockoutCheck) sessions(ctx context.Context) map[fourletter.SessionID]bo
 		if statuses[i].State != fourletter.Serving {
 			continue
 		}
-		if all, err := probe.Sessions(ctx, lc.Prober.Hosts.ConnectedTo(v).Probed(), lc.present(v)); err == nil {
+		if all, err := lc.Prober.sessions(ctx, lc.present(v)); err == nil {
 			return all
 		}
 	}
@@ -164,7 +164,7 @@ func (lc LockoutCheck) Find() ([]LockedOut, error) {
 // Clients returns, as a fact, the number of sessions that are connected to a server, or 0 if it does not tell.
 func (pr *Prober) Clients(v inventory.Server) int {
 	return gather.AskFleet(pr.Hosts, "clients "+v.Name, func(ctx context.Context) (int, error) {
-		all, _ := probe.Logins(ctx, pr.Hosts.ConnectedTo(v).Probed(), v)
+		all, _ := pr.Connections(ctx, v)
 		return len(all), nil
 	})
 }

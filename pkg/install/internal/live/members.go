@@ -3,14 +3,17 @@ package live
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -23,19 +26,67 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
-// CheckClients returns a [roll.ShutOutError] if clients cannot connect to a running server.
+// CheckClients returns a [roll.ShutOutError] if clients cannot connect to a running server. A firewall may allow only SSH from
+// this machine, so it is enough that a host reaches the server's client address.
 func (pr *Prober) CheckClients(ctx context.Context, v inventory.Server) error {
-	own := pr.Hosts.ConnectedTo(v)
-	if own == nil {
+	own, address := pr.Hosts.ConnectedTo(v), spec.ClientEndpoint(v)
+	if own == nil || !own.Local && route.NamesLoopback(v.ClientAddress) { // it was asked where its clients connect
 		return nil
 	}
-	var others []*probe.Host
-	for _, m := range slices.Concat(pr.Hosts.Machines, pr.Hosts.Others) {
-		if m != own && m.Host != nil {
-			others = append(others, m.Probed())
+	way, _ := pr.Way(v)
+	conf, err := probe.ClientTLS(v)
+	if err == nil {
+		asking, cancel := context.WithTimeout(ctx, probe.Timeout)
+		defer cancel()
+		_, err = way.Client(conf).Ask(asking, address, fourletter.Srvr)
+	}
+	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok && v.TLS.CA != "" {
+		return &roll.ShutOutError{Endpoint: address, Why: untrusted.Err.Error(), Do: "give the server a valid certificate for " + v.ClientAddress + " that the authority in " + v.TLS.CA + " has signed"}
+	}
+	if !way.Tunneled() && (err == nil || errors.Is(err, fourletter.ErrNotServing) || errors.Is(err, fourletter.ErrNotWhitelisted)) {
+		return nil
+	}
+	for range 2 { // one lost packet must not end a roll
+		if pr.openFromHosts(ctx, own, v) {
+			return nil
 		}
 	}
-	return probe.CheckClients(ctx, own.Probed(), others, v)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	key, bind := probe.ClientBinding(v)
+	if bind == "" {
+		return &roll.ShutOutError{Endpoint: address, Why: "the server answers only on its own host",
+			Do: "check clientAddress in the inventory, " + key + " in " + v.ConfigFile() + ", and the firewall"}
+	}
+	return &roll.ShutOutError{Endpoint: address, Why: fmt.Sprintf("with %s=%s, the server listens only there", key, bind),
+		Do: fmt.Sprintf("remove %s from the inventory; if clients are meant to use %s, set the host's clientAddress to that", key, bind)}
+}
+
+// openFromHosts reports whether one of the hosts can connect to the client port of a server at its client address.
+func (pr *Prober) openFromHosts(ctx context.Context, own *gather.Machine, v inventory.Server) bool {
+	_, bind := probe.ClientBinding(v)
+	port, _ := v.ClientPort()
+	pairs := []string{v.ClientAddress, strconv.Itoa(port)}
+	if bind == "" && v.Address != v.ClientAddress && !route.NamesLoopback(v.Address) {
+		pairs = append(pairs, v.Address, pairs[1]) // behind NAT, only the clients may reach the client address
+	}
+	connects := func(m *gather.Machine) bool {
+		var results map[string]string
+		err := m.Look(ctx, func(m *gather.Machine) { results = m.Knock(pairs...) })
+		unknown := results == nil && m == own // it lacks the programs to try
+		return err == nil && (unknown || slices.Contains(slices.Collect(maps.Values(results)), "open"))
+	}
+	if route.NamesLoopback(v.ClientAddress) {
+		return connects(own)
+	}
+	onlyLoopback := route.NamesLoopback(bind)
+	if own.Traits != nil { // Debian resolves a host's own name to 127.0.1.1
+		a, _ := own.Traits.Addresses.Of(bind)
+		onlyLoopback = onlyLoopback || a.IsLoopback()
+	}
+	others := slices.DeleteFunc(slices.Concat(pr.Hosts.Machines, pr.Hosts.Others), func(m *gather.Machine) bool { return m == own || m.Host == nil })
+	return !onlyLoopback && connects(own) || slices.ContainsFunc(others[:min(len(others), 2)], connects)
 }
 
 // ForClients returns the statuses as clients see them: a server to which they cannot connect is unreachable. It also
@@ -92,14 +143,13 @@ func (pr *Prober) Readdressed(ctx context.Context) map[string]bool {
 			if m.Installed(v).IsApache() { // its list may spell the addresses differently
 				continue
 			}
-			ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
-			conf, err := m.On().Output(ctx, probe.Command(m.Installed(v), "conf")...)
-			cancel()
+			way, _ := pr.Way(m.Installed(v))
+			conf, err := way.AskByConfig(ctx, way.Server.ConfigFile(), fourletter.Conf)
 			if err != nil {
 				continue
 			}
 			mu.Lock()
-			for _, name := range MovedSince(conf, v, pr.Hosts.Servers) {
+			for _, name := range MovedSince(string(conf), v, pr.Hosts.Servers) {
 				out[name] = true
 			}
 			mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
@@ -18,9 +19,10 @@ import (
 type Ping struct {
 	TLS         *tls.Config // nil: without TLS
 	Credentials spec.Credentials
-	Parent      string        // znode below which an ephemeral znode is created
-	Count       int           // requests of each kind, at least 1
-	Timeout     time.Duration // for each request
+	Parent      string            // znode below which an ephemeral znode is created
+	Count       int               // requests of each kind, at least 1
+	Timeout     time.Duration     // for each request
+	Via         fourletter.Dialer // nil: over the network
 }
 
 // Times are the durations of equal requests, sorted.
@@ -62,7 +64,7 @@ func (p Ping) run(ctx context.Context, address string, sasl *client.SASL) (t Pin
 	start := time.Now()
 	dialing, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	conn, err := DialClient(dialing, address, p.TLS)
+	conn, err := fourletter.Client{TLS: p.TLS, Via: p.Via}.Dial(dialing, address)
 	if err != nil {
 		return t, err
 	}

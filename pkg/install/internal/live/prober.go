@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
@@ -29,6 +30,8 @@ type Prober struct {
 	State   *facts.Ensemble
 	Timeout time.Duration // see spec.Options.Timeout
 	Poll    time.Duration // interval in which servers are asked while waiting
+
+	routes route.Memory
 }
 
 // leaderOutside reports whether all servers serve and follow a leader that is not among them.
@@ -174,20 +177,6 @@ func (pr *Prober) Statuses(ctx context.Context) ([]inventory.Server, []fourlette
 	}
 	wg.Wait()
 	return pr.Hosts.Servers, out
-}
-
-// Status returns the state of a server in the ensemble. Clients may be unable to connect to it: see [Prober.CheckClients].
-func (pr *Prober) Status(ctx context.Context, v inventory.Server) fourletter.Status {
-	status := probe.Status(ctx, pr.Hosts.MachineOf(v.Name).Probed(), v)
-	m := pr.Hosts.ConnectedTo(v)
-	if status.State != fourletter.Unreachable || m == nil || !pr.State.ListensElsewhere(v) || pr.State.Found[v.Name].Apache {
-		return status
-	}
-	former := m.Probed().StatusByConfig(ctx, v.Paths.Binary, m.Installed(v).ConfigFile(), status.Address)
-	if former.State == fourletter.Serving {
-		return former
-	}
-	return status
 }
 
 // WaitServing waits until a server serves clients.

@@ -43,13 +43,6 @@ func LogIn(ctx context.Context, conn net.Conn, server string, creds spec.Credent
 	return c, nil
 }
 
-// DialClient connects to a client port. conf is nil without TLS.
-func DialClient(ctx context.Context, address string, conf *tls.Config) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
-	defer cancel()
-	return fourletter.Client{TLS: conf}.Dial(ctx, address)
-}
-
 // openSession opens a session on a connection. The client ends with that connection or with ctx. It does not connect again,
 // because its callers examine one server, or choose the next one themselves. Kerberos finds the principal of the server by its
 // address. sasl may be nil.
@@ -143,21 +136,23 @@ func (pr *Prober) Client(ctx context.Context, creds spec.Credentials) (c *client
 	if len(errs) == 0 {
 		errs = append(errs, errors.New("no server serves"))
 	}
-	return nil, "", &problem.Problem{Op: "connect to the ensemble as a client", Err: errors.Join(errs...), Do: "zkctl status -i shows which servers serve; their client ports must be reachable from here"}
+	return nil, "", &problem.Problem{Op: "connect to the ensemble as a client", Err: errors.Join(errs...), Do: "zkctl status -i shows which servers serve"}
 }
 
 // OpenAs opens a session with one server. It tries the logins, which may be nil, until one is not refused.
 func (pr *Prober) OpenAs(ctx context.Context, v inventory.Server, creds spec.Credentials, logins []*client.SASL) (*client.Client, error) {
-	var conn net.Conn
-	conf, err := probe.ClientTLS(v)
-	switch {
-	case err == nil && conf == nil && v.TLS.ByZkctl() && creds.Scheme != "": // do not send the password without TLS
-		if conf, err = spec.TLSFiles(v).Config(); err == nil {
-			conn, err = DialClient(ctx, spec.SecureEndpoint(v), conf)
-		}
-	default:
-		conn, err = probe.Dial(ctx, pr.Hosts.ConnectedTo(v).Probed(), v)
+	way, address := pr.Way(v)
+	conf, err := pr.clientTLS(ctx, v)
+	if err == nil && conf == nil && v.TLS.ByZkctl() && creds.Scheme != "" { // do not send the password without TLS
+		address = spec.SecureEndpoint(v)
+		conf, err = spec.TLSFiles(v).Config()
 	}
+	if err != nil {
+		return nil, err
+	}
+	dialing, cancel := context.WithTimeout(ctx, 2*probe.Timeout)
+	defer cancel()
+	conn, err := way.Client(conf).Dial(dialing, address)
 	if err != nil {
 		return nil, err
 	}
@@ -261,14 +256,14 @@ func (pr *Prober) SetACLs(ctx context.Context, rule acltree.Rule, all []acltree.
 // ShownChain returns, as a fact, the certificates that a server shows to clients, or nil if its port cannot be reached.
 func (pr *Prober) ShownChain(v inventory.Server) []*x509.Certificate {
 	return gather.AskFleet(pr.Hosts, "certificates "+v.Name, func(ctx context.Context) ([]*x509.Certificate, error) {
-		chain, _ := Handshake(ctx, v)
+		chain, _ := pr.Handshake(ctx, v)
 		return chain, nil
 	})
 }
 
 // Handshake connects to a server as a client. It returns the server's certificates, and the names of the authorities that it
 // accepts if it asks for a certificate.
-func Handshake(ctx context.Context, v inventory.Server) (chain []*x509.Certificate, accepted [][]byte) {
+func (pr *Prober) Handshake(ctx context.Context, v inventory.Server) (chain []*x509.Certificate, accepted [][]byte) {
 	conf, err := spec.TLSFiles(v).Config()
 	if err != nil {
 		return nil, nil
@@ -287,7 +282,8 @@ func Handshake(ctx context.Context, v inventory.Server) (chain []*x509.Certifica
 	}
 	ctx, cancel := context.WithTimeout(ctx, probe.Timeout)
 	defer cancel()
-	conn, err := fourletter.Client{TLS: conf}.Dial(ctx, spec.SecureEndpoint(v))
+	way, _ := pr.Way(v)
+	conn, err := way.Client(conf).Dial(ctx, spec.SecureEndpoint(v))
 	if err == nil {
 		_ = conn.Close()
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -136,7 +135,8 @@ func (r *SurvivorSearch) unlisted(ctx context.Context) []recovery.Survivor {
 			other.Address, other.ClientAddress = at.Host, at.Host
 			other.Ports.Client, other.Ports.SecureClient = cmp.Or(m.ClientPort, recorded.Port, v.Ports.Client), cmp.Or(recorded.SecurePort, v.Ports.SecureClient)
 			if endpoint := spec.ClientEndpoint(other); !slices.Contains(endpoints, endpoint) {
-				st := probe.Ask(ctx, probe.DirectTimeout, other, endpoint)
+				other.Name, other.Connection, other.SSH = found.Name, inventory.ConnectSSH, inventory.Server{}.SSH // there is no login to its host
+				st := r.Prober.Status(ctx, other)
 				found.Answers, found.Serves, found.Mode = st.State != fourletter.Unreachable, st.State == fourletter.Serving, st.Role
 			}
 			out = append(out, found)

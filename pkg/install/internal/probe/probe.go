@@ -1,119 +1,68 @@
-// Package probe asks servers for their state, over the network or on their hosts, and checks that clients can connect to
-// them. It changes nothing.
+// Package probe has the addresses, TLS settings and time limits with which servers are asked.
 package probe
 
 import (
-	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
-	"net"
 	"net/netip"
-	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
 
-// A Host is a machine on which a server can be asked, or from which a port can be tried.
-type Host struct {
-	driver.Host
-	Local bool // it is this machine
-	// Resolve returns the address that a server on the machine uses for a name. It is nil if that is unknown.
-	Resolve func(name string) netip.Addr
-	// Connect opens a connection from the machine. It may be nil.
-	Connect func(ctx context.Context, address string) (net.Conn, error)
+// Timeout limits a request to a server. DirectTimeout is used instead if there is no connection to its host.
+const (
+	Timeout       = 3 * time.Second
+	DirectTimeout = time.Second
+)
+
+// LocalEndpoint returns the host:port at which a server is reached from its own machine.
+func LocalEndpoint(v inventory.Server) string {
+	port, _ := v.ClientPort()
+	return route.OnHost(v, port)
 }
 
-// Status asks one server over the network, at the port in the inventory. If that fails, it asks on the server's
-// own machine m, which is nil if there is no connection to it.
-func Status(ctx context.Context, m *Host, v inventory.Server) fourletter.Status {
-	if _, err := ClientTLS(v); err != nil && m != nil {
-		return m.StatusByConfig(ctx, v.Paths.Binary, v.ConfigFile(), clientEndpoint(v))
+// ClientBinding returns the key of zoo.cfg that binds the server's client port to an address, and that address. The
+// address is "" if the inventory lets the server listen on all.
+func ClientBinding(v inventory.Server) (key, address string) {
+	key = "clientPortAddress"
+	if port, _ := v.ClientPort(); port == v.Ports.SecureClient {
+		key = "secureClientPortAddress"
 	}
-	if v.Connection == inventory.ConnectLocal {
-		return Ask(ctx, Timeout, v, LocalEndpoint(v))
+	if address, _ = v.Config.Get(key); address == "0.0.0.0" || address == "::" {
+		address = ""
 	}
-	if m == nil {
-		return Ask(ctx, DirectTimeout, v, clientEndpoint(v))
-	}
-	if m.Local {
-		return Ask(ctx, Timeout, v, clientEndpoint(v))
-	}
-	status := Ask(ctx, DirectTimeout, v, clientEndpoint(v))
-	if status.State != fourletter.Unreachable || ctx.Err() != nil {
-		return status
-	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	inside := fourletter.StatusFrom(status.Address, func(word string) ([]byte, error) { return m.askOnHost(ctx, v, word) })
-	if inside.State != fourletter.Unreachable {
-		return inside
-	}
-	return status
+	return key, address
 }
 
-// StatusByConfig asks a server on its machine, at the port in a zoo.cfg there. address names it in the result.
-func (m *Host) StatusByConfig(ctx context.Context, program, config, address string) fourletter.Status {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	return fourletter.StatusFrom(address, func(word string) ([]byte, error) {
-		return m.askWith(ctx, []string{program, "4lw", "--config", config, word})
-	})
+// IsLoopback reports whether an address is one of the loopback interface.
+func IsLoopback(address string) bool {
+	a, err := netip.ParseAddr(address)
+	return err == nil && a.IsLoopback()
 }
 
-// Ask asks a server at an address, with TLS if the inventory says so.
-func Ask(ctx context.Context, timeout time.Duration, v inventory.Server, address string) fourletter.Status {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	conf, err := ClientTLS(v)
-	if err != nil {
-		return fourletter.Unasked(address, err)
+// TLSFiles returns the TLS settings for requests to a server. The server's certificate must be valid for the address
+// that clients use, even if the request comes from the server's own machine.
+func TLSFiles(v inventory.Server) tlsconf.Files {
+	t := v.TLS
+	name := t.ServerName
+	if name == "" {
+		name = v.ClientAddress
 	}
-	address = fourletter.WithPort(address)
-	return statusFrom(address, func(word string) ([]byte, error) { return fourletter.Client{TLS: conf}.Ask(ctx, address, word) })
+	return tlsconf.Files{
+		CA: t.CA, Cert: t.Cert, Key: t.Key, KeyPasswordFile: t.KeyPasswordFile, ServerName: name, Insecure: t.Insecure(),
+	}
 }
 
-// headStart is how long the other words wait for the answer to srvr, which would count their connections as clients.
-const headStart = 30 * time.Millisecond
-
-// statusFrom is [fourletter.StatusFrom], but the words for a distant server are on their way at the same time.
-func statusFrom(address string, ask func(word string) ([]byte, error)) fourletter.Status {
-	early := make(map[string]func() ([]byte, error))
-	for _, word := range []string{fourletter.Mntr, fourletter.Envi} {
-		answer := sync.OnceValues(func() ([]byte, error) { return ask(word) })
-		defer time.AfterFunc(headStart, func() { _, _ = answer() }).Stop()
-		early[word] = answer
+// ClientTLS returns the TLS configuration for requests to a server, or nil if they do not use TLS.
+func ClientTLS(v inventory.Server) (*tls.Config, error) {
+	if _, secure := v.ClientPort(); !secure {
+		return nil, nil
 	}
-	return fourletter.StatusFrom(address, func(word string) ([]byte, error) {
-		if answer := early[word]; answer != nil {
-			delete(early, word) // a repeated word needs a new answer
-			return answer()
-		}
-		return ask(word)
-	})
-}
-
-// askOnHost asks a server on its own machine. This works if the network permits only SSH.
-func (m *Host) askOnHost(ctx context.Context, v inventory.Server, word string) ([]byte, error) {
-	if _, secure := v.ClientPort(); v.IsApache() && !secure && m.Connect != nil { // the host may have no zkctl
-		if conn, err := m.Connect(ctx, LocalEndpoint(v)); err == nil {
-			return exchange(ctx, conn, word)
-		}
-	}
-	return m.askWith(ctx, Command(v, word))
-}
-
-// askWith returns the answer that a command `zkctl 4lw` gets.
-func (m *Host) askWith(ctx context.Context, argv []string) ([]byte, error) {
-	res, err := m.Conn.Run(ctx, transport.Command{Argv: argv, Reads: true})
-	var exit *transport.ExitError
-	if errors.As(err, &exit) && bytes.Contains(exit.Stderr, []byte(fourletter.ErrNotServing.Error())) { // it prints this answer as an error
-		return []byte(fourletter.NotServingAnswer), nil
-	}
-	return res.Stdout, err
+	return TLSFiles(v).Config()
 }
 
 // Until calls is at every interval until it returns true or ctx ends.
@@ -132,3 +81,14 @@ func Until(ctx context.Context, interval time.Duration, is func() bool) error {
 	}
 	return nil
 }
+
+// Script tries to connect to each "host port" of its arguments, all in parallel. Both "open" and "refused" mean that the
+// host can be reached.
+const Script = `command -v bash >/dev/null && command -v timeout >/dev/null || { echo unable; exit 0; }
+while [ $# -gt 1 ]; do
+  ( out=$(timeout 3 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1); s=$?
+    case "$s $out" in
+      "0 "*) r=open;; 124*) r="no answer within 3s";; *[Rr]"efused"*) r=refused;; *) r=${out##*: };;
+    esac; printf '%s %s %s\n' "$1" "$2" "$(printf %s "$r" | tr '\n' ' ')" ) &
+  shift 2
+done; wait`

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -186,7 +187,7 @@ func ClientBook(servers []inventory.Server) clientaddr.Book {
 // boundHost returns the host at which other servers reach a port that key binds to an address.
 func boundHost(v inventory.Server, key string) string {
 	host, _ := v.Config.Get(key)
-	if clientaddr.IsWildcard(host) || probe.NamesLoopback(host) && !probe.NamesLoopback(v.Address) {
+	if clientaddr.IsWildcard(host) || route.NamesLoopback(host) && !route.NamesLoopback(v.Address) {
 		return v.Address
 	}
 	return host

@@ -6,7 +6,7 @@ reasons:
   - zk3 (10.0.0.3:2181) is unreachable
 try:
   - check on 10.0.0.3 that the server runs
-  - 'if only SSH gets through to it, ask there: ssh bmc-zk3 /usr/local/bin/zkctl server status --config /etc/zkctl/zoo.cfg'
+  - if only SSH gets through to it, set ZKCTL_ROUTE=ssh
 notes: []
 leader: zk2
 servers:

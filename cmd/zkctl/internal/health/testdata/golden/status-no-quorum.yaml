@@ -11,7 +11,7 @@ try:
   - look at the other servers
   - check on 10.0.0.3 that the server runs
   - check that 10.0.0.3 is up
-  - 'if only SSH gets through to it, ask there: ssh bmc-zk2 /usr/local/bin/zkctl server status --config /etc/zkctl/zoo.cfg'
+  - if only SSH gets through to it, set ZKCTL_ROUTE=ssh
 notes: []
 leader: null
 servers:

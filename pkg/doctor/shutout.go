@@ -1,0 +1,13 @@
+package doctor
+
+// shutOut: a server serves, but its client port can be reached only from its own host.
+func shutOut(f Facts) (out []Finding) {
+	for _, s := range f.Servers {
+		if s.ShutOut && s.Serves() {
+			out = append(out, Finding{Code: ClientsShutOut, On: s.Name,
+				What:   "it serves, but answers only on its own host: the other hosts cannot connect to its client port",
+				Advice: "open that port in the firewall for applications and the other hosts, and check clientPortAddress"})
+		}
+	}
+	return out
+}

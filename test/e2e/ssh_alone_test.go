@@ -1,0 +1,151 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// firewall drops what the hosts send from their client port, until the test ends. to selects the receivers for ip-rule.
+func firewall(t *testing.T, hosts []*testbed.Host, to string) {
+	t.Helper()
+	rule := to + " ipproto tcp sport 2181 blackhole"
+	harness.ExecAll(t, hosts, "ip rule add "+rule)
+	undo(t, hosts, "ip rule del "+rule)
+}
+
+// toOperator selects the controller.
+const toOperator = "to 10.77.0.1"
+
+// undo runs a script on the hosts when the test ends.
+func undo(t *testing.T, hosts []*testbed.Host, script string) {
+	t.Cleanup(func() {
+		for _, h := range hosts {
+			_, err := h.Exec(context.WithoutCancel(t.Context()), "sh", "-c", script)
+			must(t, err)
+		}
+	})
+}
+
+// forbidForwarding keeps sshd from forwarding connections, until the test ends.
+func forbidForwarding(t *testing.T, hosts []*testbed.Host) {
+	t.Helper()
+	// sshd writes its pid file when it listens again.
+	const reload = ` /etc/ssh/sshd_config; p=$(cat /run/sshd.pid); rm /run/sshd.pid; kill -HUP $p; until [ -s /run/sshd.pid ]; do sleep 0.05; done`
+	harness.ExecAll(t, hosts, `sed -i '1i AllowTcpForwarding no'`+reload)
+	undo(t, hosts, `sed -i 1d`+reload)
+}
+
+// with returns a world whose commands use this inventory and these variables.
+func (w *world) with(t *testing.T, name, inventory string, env ...string) *world {
+	t.Helper()
+	s := *w
+	must(t, os.WriteFile(filepath.Join(w.dir, name), []byte(inventory), 0o600))
+	s.env = append(env, "ZKCTL_INVENTORY="+name, "EDITOR=true")
+	return &s
+}
+
+// The operator is behind a jump host, and only the hosts resolve the names of the servers. Clients must log in.
+func TestSSHAlone(t *testing.T) {
+	t.Parallel()
+	w := bootHosts(t, testbed.Plain, 4).scene(t)
+	hosts, jump := w.hosts()[:3], fmt.Sprintf("user: root, bastions: [root@%s]", w.hosts()[3].Addr)
+	spec := inventorySpec{ssh: jump, config: []string{"reconfigEnabled: true"},
+		extra: "auth: {required: true, superUser: admin, users: [{name: admin, password: {file: admin}}]}"}
+	named := spec.text(nil)
+	for _, h := range hosts {
+		named += fmt.Sprintf("  - {name: %s, address: %[1]s.test, ssh: {address: %s}}\n", h.Name, h.Addr)
+		harness.ExecAll(t, hosts, fmt.Sprintf("echo %s %s.test >>/etc/hosts", h.Addr, h.Name))
+	}
+	w = w.with(t, "hosts.yaml", named)
+	writePasswords(t, filepath.Join(w.dir, "hosts.yaml"), "1", "admin", "template")
+	must(t, os.Mkdir(filepath.Join(w.dir, "backups"), 0o700))
+	w.ok(t, "install", "--yes")
+	w.types(t, dailyCommands()...)
+
+	t.Run("all are shut out", func(t *testing.T) {
+		firewall(t, hosts[:1], "to all")
+		w.types(t, sshCommand{line: "status", says: "answers only on its own host", status: 3})
+		if sample.All() {
+			w.types(t, sshCommand{line: "doctor", says: "h1: clients-shut-out", status: 3})
+		}
+	})
+	if !sample.All() {
+		return
+	}
+	reads := []sshCommand{{line: "status", says: "asked on their hosts"}, {line: "znode get /a", says: "first"}}
+	t.Run("dropped", func(t *testing.T) {
+		firewall(t, hosts, toOperator)
+		w.with(t, "dropped.yaml", spec.text(hosts)).types(t, reads...)
+		w.with(t, "dropped.yaml", spec.text(hosts), "ZKCTL_ROUTE=network").exits(t, 4, "status", "--timeout", "1s")
+	})
+	t.Run("rejected", func(t *testing.T) {
+		for _, h := range hosts { // the controller takes the address, so that it refuses its own connections
+			w.onController(t, fmt.Sprintf("ip route add local %s dev lo", h.Addr))
+			defer w.onController(t, fmt.Sprintf("ip route del local %s dev lo", h.Addr))
+		}
+		w.with(t, "rejected.yaml", spec.text(hosts)).types(t, reads...)
+	})
+	t.Run("password", func(t *testing.T) {
+		spec := spec
+		spec.ssh = "user: " + testbed.SudoPasswordUser
+		passwordOnlyIfShutOut(t, w.userWithoutKey(t).with(t, "password.yaml", spec.text(hosts)), hosts)
+	})
+	t.Run("no forwarding", func(t *testing.T) {
+		forbidForwarding(t, hosts)
+		w.ok(t, "znode", "delete", "/a")
+		w.types(t, dailyCommands()...)
+		w.ok(t, "restart", "--yes")
+		eventually(t, "the relays to end", func() error {
+			_, err := hosts[0].Exec(t.Context(), "sh", "-c", `! grep -sa '/dev/tc[p]' /proc/[0-9]*/cmdline`)
+			return err
+		})
+	})
+	w.types(t, otherCommands()...)
+}
+
+func (w *world) onController(t *testing.T, line string) {
+	t.Helper()
+	if out, err := w.tb.Controller().Command(t.Context(), strings.Fields(line)...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", line, err, out)
+	}
+}
+
+// passwordOnlyIfShutOut has a user who needs a password for SSH. One silent server is reported without a login.
+func passwordOnlyIfShutOut(t *testing.T, w *world, hosts []*testbed.Host) {
+	firewall(t, hosts[:1], toOperator)
+	saysNot(t, w.terminal(t, "status").end(t, 3), "password of")
+	firewall(t, hosts[1:], toOperator)
+	s := w.terminal(t, "status")
+	for range hosts {
+		s.expect(t, "password of "+testbed.SudoPasswordUser)
+		s.send(t, testbed.SudoPasswordPassword)
+	}
+	says(t, s.end(t, 0), "asked on their hosts")
+}
+
+// The host has no zkctl at first, and its sshd does not forward.
+func TestMigrationOverSSHAlone(t *testing.T) {
+	sample.Omit(t)
+	t.Parallel()
+	jar := need.File(t, "/usr/share/java/zookeeper.jar", "libzookeeper-java")
+	w := bootHosts(t, testbed.Plain, 1).scene(t)
+	h := w.hosts()[0]
+	execIn(t, h, `mkdir -p /opt/zk/data; cd /opt/zk
+printf '%s\n' tickTime=2000 dataDir=/opt/zk/data clientPort=2181 admin.enableServer=false >zoo.cfg
+setsid java -Xmx128m -XX:TieredStopAtLevel=1 -cp "$1" org.apache.zookeeper.server.quorum.QuorumPeerMain /opt/zk/zoo.cfg >zookeeper.out 2>&1 </dev/null &`, jar)
+	eventually(t, "Apache ZooKeeper to serve", func() error {
+		return w.command(t.Context(), "status", "--servers", h.Addr.String()).Run()
+	})
+	firewall(t, w.hosts(), toOperator)
+	forbidForwarding(t, w.hosts())
+	w.with(t, "hosts.yaml", w.ok(t, "adopt", "root@"+h.Addr.String()).stdout).types(t, migrationCommands()...)
+}
