@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -527,6 +528,17 @@ func (c Config) Get(key string) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// Value returns the value of a key, or "" if it is not set.
+func (c Config) Value(key string) string {
+	value, _ := c.Get(key)
+	return value
+}
+
+// Is reports whether a key is set to a word such as "true", in any case.
+func (c Config) Is(key, word string) bool {
+	return strings.EqualFold(strings.TrimSpace(c.Value(key)), word)
 }
 
 // With returns a copy of c with the settings of over. Keys in both keep their position in c and get the value of

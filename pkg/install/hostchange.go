@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -64,13 +65,11 @@ func (c *HostChange) add(st stage) {
 	if len(st.plan.Here) > 0 {
 		c.Plan.Hosts = append(c.Plan.Hosts, HostPlan{Host: "this machine", Servers: []string{}, Changes: st.plan.Here})
 	}
-	for _, h := range slices.Concat(st.plan.whole().Stages()...) {
+	for _, h := range st.plan.whole().Parts() {
 		if slices.ContainsFunc(h.Changes, func(ch plan.Change) bool { return ch.Kind == plan.ReplacesProgram }) {
 			c.note("%s has another version of zkctl, which this command replaces; to keep it, name a copy of it with --binary", h.Host)
 		}
-		if len(h.Changes)+len(h.Starts) > 0 {
-			c.Plan.Hosts = append(c.Plan.Hosts, hostView(h))
-		}
+		c.Plan.Hosts = append(c.Plan.Hosts, hostView(h))
 	}
 }
 
@@ -94,7 +93,7 @@ func (c *HostChange) Apply(ctx context.Context) (out Result, err error) {
 	if c.after == nil {
 		return c.applyStages(ctx)
 	}
-	out = notDone(c.Plan)
+	out = Result{Hosts: notDone(c.Plan)}
 	err = c.after.ledger.Recording(ctx, execute.Applies, nil, func() error { // the first stages already depend on the new members
 		out, err = c.applyStages(ctx)
 		return err
@@ -111,34 +110,28 @@ func (c *HostChange) applyStages(ctx context.Context) (Result, error) {
 			err = st.after(ctx)
 		}
 		if err != nil {
-			for _, later := range c.stages[i+1:] {
-				out.Hosts = append(out.Hosts, notDone(later.plan).Hosts...)
-			}
-			return out, err
+			return out.without(c.stages[i+1:]), err
 		}
 	}
 	return out, nil
 }
 
-func notDone(p Plan) Result {
-	var out Result
-	for _, h := range slices.Concat(p.whole().Stages()...) {
-		if len(h.Changes)+len(h.Starts) > 0 {
-			out.Hosts = append(out.Hosts, execute.NewResult(h))
-		}
-	}
-	return out
+// without adds the changes of stages that were not begun.
+func (r Result) without(stages []stage) Result {
+	return Result{Hosts: append(r.Hosts, lists.Flat(stages, func(st stage) []HostResult { return notDone(st.plan) })...)}
 }
+
+func notDone(p Plan) []HostResult { return lists.Map(p.whole().Parts(), execute.NewResult) }
 
 func (st stage) apply(ctx context.Context) (Result, error) {
 	if !st.once {
 		res, err := st.s.Apply(ctx, st.plan)
 		if err != nil && len(res.Hosts) == 0 { // it was refused before the first change
-			res = notDone(st.plan)
+			res.Hosts = notDone(st.plan)
 		}
 		return res, err
 	}
-	res := notDone(st.plan)
+	res := Result{Hosts: notDone(st.plan)}
 	h := st.plan.Hosts[0]
 	if err := st.s.execution().ChangeOne(ctx, &gather.Machine{Name: h.Host}, h.Changes[0].of); err != nil {
 		execute.Fail(&res.Hosts[0], err)
@@ -151,11 +144,7 @@ func (st stage) apply(ctx context.Context) (Result, error) {
 // sibling opens a session for other hosts or another inventory. It uses the connections of s, and does not try again to
 // reach the hosts that s could not reach.
 func (c *HostChange) sibling(ctx context.Context, s *Session, inv *inventory.Inventory, only []string) (*Session, error) {
-	return c.siblingWith(ctx, s, s.opts, inv, only)
-}
-
-// siblingWith is sibling with other options than those of s.
-func (c *HostChange) siblingWith(ctx context.Context, s *Session, opts Options, inv *inventory.Inventory, only []string) (*Session, error) {
+	opts := s.opts
 	opts.Inventory, opts.Only, opts.SkipUnreachable, opts.Reporter = inv, only, false, withoutConnect{s.events}
 	if slices.ContainsFunc(only, func(name string) bool { return c.renamed[name] != "" }) {
 		opts.Renamed = c.renamed
@@ -197,10 +186,7 @@ func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.
 	if err = errors.Join(err, check.IDs(c.after.inputs())); err != nil {
 		return plan, err
 	}
-	if err := c.after.checkForming(ctx, how); err != nil { // a server leaves before the plan repairs anything
-		return plan, err
-	}
-	return plan.again(), nil
+	return plan.again(), c.after.checkForming(ctx, how) // a server leaves before the plan repairs anything
 }
 
 // again returns the plan so that it is checked again when it is applied, whatever its age. An installation is then also

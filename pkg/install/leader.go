@@ -26,16 +26,14 @@ type LeaderMove struct {
 
 // successor returns the server that is to lead.
 func successor(servers []inventory.Server, statuses []fourletter.Status, name string) (inventory.Server, error) {
-	best := -1
-	var names, followers []string
-	for i, v := range servers {
-		names = append(names, v.Name)
-		follows := v.Role == inventory.Participant && statuses[i].State == fourletter.Serving && statuses[i].Role == fourletter.ModeFollower
-		if follows {
+	var followers []string
+	i := slices.Index(spec.Names(servers), name)
+	for at, v := range servers {
+		if st := statuses[at]; v.Role == inventory.Participant && st.State == fourletter.Serving && st.Role == fourletter.ModeFollower {
 			followers = append(followers, v.Name)
-		}
-		if follows && (best < 0 || statuses[i].Zxid > statuses[best].Zxid) {
-			best = i
+			if name == "" && (i < 0 || st.Zxid > statuses[i].Zxid) {
+				i = at
+			}
 		}
 	}
 	fail := func(on, why string) (inventory.Server, error) {
@@ -45,14 +43,9 @@ func successor(servers []inventory.Server, statuses []fourletter.Status, name st
 		}
 		return inventory.Server{}, &problem.Problem{Op: "move the leader to", On: on, Err: errors.New(why), Do: do}
 	}
-	if name == "" {
-		if best < 0 {
-			return fail("another host", "no server with a vote follows the leader")
-		}
-		return servers[best], nil
-	}
-	i := slices.Index(names, name)
 	switch {
+	case i < 0 && name == "":
+		return fail("another host", "no server with a vote follows the leader")
 	case i < 0:
 		return fail(name, "the inventory has no such host")
 	case statuses[i].State == fourletter.Serving && statuses[i].Role == fourletter.ModeLeader:

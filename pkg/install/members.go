@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
@@ -23,12 +24,11 @@ import (
 // leaving returns the stages that stop a server and remove its installation, but not its data. After the stop, another
 // server must lead.
 func (c *HostChange) leaving(ctx context.Context, s *Session, name string, facts []safety.Server) (stop, uninstall stage, err error) {
-	opts := s.opts
-	opts.Binary = nil // as for zkctl uninstall
-	leaving, err := c.siblingWith(ctx, s, opts, s.opts.Inventory, []string{name})
+	leaving, err := c.sibling(ctx, s, s.opts.Inventory, []string{name})
 	if err != nil {
 		return stop, uninstall, err
 	}
+	leaving.opts.Binary = nil // as for zkctl uninstall
 	first, err1 := leaving.PlanAction(ctx, StopServers)
 	second, err2 := leaving.PlanUninstall(ctx, false)
 	for i := range second.Hosts { // the server is stopped then
@@ -68,13 +68,11 @@ func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.
 	_, noFiles := probe.ClientTLS(s.hosts.Servers[at])
 	lacksSecrets := noFiles != nil || s.hosts.Decide(ctx, func() { s.hosts.Secrets(nil, nil) }) != nil
 	others, err := c.planOthers(ctx, s, after, spec.Mode{Repairs: lacksSecrets, MayInterrupt: outlook.NoSpare})
+	if err == nil && byReconfig {
+		err = c.reconfigure(ctx, creds)
+	}
 	if err != nil {
 		return c, err
-	}
-	if byReconfig {
-		if err := c.reconfigure(ctx, creds); err != nil {
-			return c, err
-		}
 	}
 	if !facts[at].Reached {
 		c.add(stage{s: c.after, plan: others})
@@ -115,7 +113,7 @@ func (c *HostChange) checkHost(ctx context.Context, s *Session, name string) err
 		return err
 	}
 	_, away := s.hosts.Reachable(c.after.hosts.Servers)
-	concerns := func(f Finding) bool {
+	findings = lists.Filter(findings, func(f Finding) bool {
 		mentions := func(host string) bool { return strings.Contains(f.Detail, " ("+host+") ") }
 		switch f.Check {
 		case "ids": // the new machine gets the id of the former one
@@ -124,8 +122,7 @@ func (c *HostChange) checkHost(ctx context.Context, s *Session, name string) err
 			return (f.Host == name || mentions(name)) && !slices.ContainsFunc(away, mentions)
 		}
 		return f.Host == name
-	}
-	findings = slices.DeleteFunc(findings, func(f Finding) bool { return !concerns(f) })
+	})
 	for _, f := range findings {
 		if f.Outcome == Warn {
 			c.note("%s: %s", f.Host, f.Detail)
@@ -230,7 +227,7 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	}
 	c.add(stage{s: c.after, plan: plan})
 	was := s.hosts.Servers[at]
-	if i := slices.IndexFunc(c.after.hosts.Servers, func(v inventory.Server) bool { return v.Name == to }); c.after.hosts.Servers[i].Paths.ConfDir == was.Paths.ConfDir {
+	if c.after.hosts.Servers[c.after.hosts.Index(to)].Paths.ConfDir == was.Paths.ConfDir {
 		return c, nil
 	}
 	old, err := c.sibling(ctx, s, s.opts.Inventory, []string{name})

@@ -17,6 +17,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/snapshot"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -153,10 +155,10 @@ func ClientEndpoint(v inventory.Server) string { return spec.ClientEndpoint(v) }
 
 // TLSFiles returns the TLS settings for requests to a server. The server's certificate must be valid for the address
 // that clients use, even if the request comes from the server's own machine.
-func TLSFiles(v inventory.Server) tlsconf.Files { return spec.TLSFiles(v) }
+func TLSFiles(v inventory.Server) tlsconf.Files { return probe.TLSFiles(v) }
 
 // Member returns a server of an inventory as an entry of a member list, without the client port.
-func Member(v inventory.Server) config.Server { return spec.Member(v) }
+func Member(v inventory.Server) config.Server { return serverid.Member(v) }
 
 // MembershipDiff describes how an ensemble's member list differs from the servers of an inventory. It compares client
 // ports only where the list has one.

@@ -189,7 +189,7 @@ func (from *sender) loggedClients(ctx context.Context) map[int64]SessionClient {
 	if v.IsApache() && v.Apache.Log != "" {
 		files[1] = path.Join(path.Dir(v.Apache.Log), "zookeeper_audit.log")
 	}
-	res, _ := from.Machine.Host.Run(ctx, transport.Command{Argv: append([]string{"/bin/sh", "-c", sessionLines, "sh"}, files...), Dir: "/", Reads: true}) // without output nobody is found
+	res, _ := from.Machine.Host.Run(ctx, transport.Command{Argv: gather.Shell(sessionLines, files...), Dir: "/", Reads: true}) // without output nobody is found
 	return parseClients(string(res.Stdout))
 }
 
@@ -229,11 +229,5 @@ func loginOf(field, address string) string {
 	if plain, err := strconv.Unquote(field); err == nil {
 		field = plain
 	}
-	var names []string
-	for name := range strings.SplitSeq(field, ",") {
-		if name != address {
-			names = append(names, name)
-		}
-	}
-	return strings.Join(names, ",")
+	return strings.Join(slices.DeleteFunc(strings.Split(field, ","), func(name string) bool { return name == address }), ",")
 }

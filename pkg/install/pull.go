@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -38,10 +39,7 @@ func Pull(ctx context.Context, host transport.Host, ensemble string, revision in
 		return Applied{}, &problem.Problem{Op: "get the inventory from", On: host.Name(), Err: err, Do: do}
 	}
 	all, damaged, err := readAllRecords(ctx, host)
-	var names []string
-	for _, e := range all {
-		names = append(names, fmt.Sprintf("%s (id %s)", e.Name, e.ID))
-	}
+	names := lists.Map(all, func(e hostrecord.Ensemble) string { return fmt.Sprintf("%s (id %s)", e.Name, e.ID) })
 	found := slices.DeleteFunc(all, func(e hostrecord.Ensemble) bool { return ensemble != "" && e.Name != ensemble && e.ID != ensemble })
 	switch {
 	case len(found) > 1:

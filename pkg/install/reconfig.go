@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/majority"
@@ -15,7 +16,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -52,14 +55,12 @@ func (r Reconfig) Empty() bool { return len(r.Joining)+len(r.Leaving) == 0 }
 // the list keep it there.
 func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
 	r := Reconfig{Version: strconv.FormatInt(list.Version, 16), version: list.Version, Changes: MembershipDiff(list, servers), Joining: []string{}, Leaving: []string{}}
-	wanted := make(map[int64]bool)
 	for _, v := range servers {
 		want := Member(v)
-		wanted[want.ID] = true
 		has, ok := list.Server(want.ID)
 		switch {
 		case !ok:
-			want.ClientHost, want.ClientPort = clientHost(v), spec.PlainPort(v)
+			want.ClientHost, want.ClientPort = cmp.Or(v.Config.Value("clientPortAddress"), "0.0.0.0"), spec.PlainPort(v)
 		case has.ClientPort != 0:
 			want.ClientHost, want.ClientPort = has.ClientHost, spec.PlainPort(v)
 		}
@@ -69,29 +70,14 @@ func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
 			r.Joining = append(r.Joining, line)
 		}
 	}
-	before := 0
 	for _, has := range list.Servers {
-		before += spec.Count(has.Role != config.Observer)
-		if !wanted[has.ID] {
+		if !slices.ContainsFunc(servers, func(v inventory.Server) bool { return int64(v.ID) == has.ID }) {
 			r.Leaving = append(r.Leaving, strconv.FormatInt(has.ID, 10))
 		}
 	}
-	var voters []string
-	for _, v := range servers {
-		if v.Role != inventory.Observer {
-			voters = append(voters, v.Name)
-		}
-	}
-	r.Notes = hostchange.Survives(majority.Votes{}, before, voters)
+	voters := lists.Filter(servers, func(v inventory.Server) bool { return v.Role != inventory.Observer })
+	r.Notes = hostchange.Survives(majority.Votes{}, len(list.Voters()), spec.Names(voters))
 	return r
-}
-
-// clientHost returns the address at which a server listens for clients.
-func clientHost(v inventory.Server) string {
-	if host, ok := v.Config.Get("clientPortAddress"); ok && host != "" {
-		return host
-	}
-	return "0.0.0.0"
 }
 
 // checkJoiners checks that new members already follow the ensemble. They have its state then, and the ensemble does not
@@ -121,22 +107,16 @@ const (
 
 // untilFollowed repeats a request for a limited time while too few servers of the new list follow the leader. It calls
 // waits before it begins to wait.
-func untilFollowed(ctx context.Context, patience time.Duration, ask func() error, waits func()) error {
-	end := time.Now().Add(patience)
-	for first := true; ; first = false {
-		err := ask()
-		if !errors.Is(err, proto.ErrNewConfigNoQuorum) || time.Now().After(end) {
-			return err
+func untilFollowed(ctx context.Context, patience time.Duration, ask func() error, waits func()) (err error) {
+	end, waits := time.Now().Add(patience), sync.OnceFunc(waits)
+	_ = probe.Until(ctx, reconfigPause, func() bool { // the last answer says more than the end of ctx
+		if err = ask(); !errors.Is(err, proto.ErrNewConfigNoQuorum) || time.Now().After(end) {
+			return true
 		}
-		if first {
-			waits()
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(reconfigPause):
-		}
-	}
+		waits()
+		return false
+	})
+	return err
 }
 
 // apply requests the change. A server that loses its leader because of the change may close the connection before it
@@ -144,8 +124,7 @@ func untilFollowed(ctx context.Context, patience time.Duration, ask func() error
 // again. This is safe, because the request names the version that it replaces.
 func (r Reconfig) apply(ctx context.Context, ask func() error, look func() (Reconfig, error)) error {
 	err := ask()
-	var code proto.Code
-	if errors.As(err, &code) {
+	if _, answered := errors.AsType[proto.Code](err); answered {
 		return err
 	}
 	for err != nil {
@@ -222,11 +201,8 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	}
 	text, err := live.ReadMembers(ctx, c)
 	_ = c.Close() // only the reply matters
-	if err != nil {
-		return Reconfig{}, &problem.Problem{Op: "read " + live.ConfigNode + " of", On: asked, Err: err}
-	}
-	list, err := config.ParseMembership(text)
-	if err != nil {
+	list, invalid := config.ParseMembership(text)
+	if err := cmp.Or(err, invalid); err != nil {
 		return Reconfig{}, &problem.Problem{Op: "read " + live.ConfigNode + " of", On: asked, Err: err}
 	}
 	if len(list.Groups) > 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
@@ -119,10 +120,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 		r.stages[0].plan, err = r.after.plan(ctx, setup.Installation(r.mode())) // instead of the preview
 	}
 	if err != nil {
-		for _, st := range r.stages {
-			out.Hosts = append(out.Hosts, notDone(st.plan).Hosts...)
-		}
-		return out, err
+		return out.without(r.stages), err
 	}
 	rest, err := r.HostChange.Apply(ctx)
 	out.Hosts = append(out.Hosts, rest.Hosts...)
@@ -191,7 +189,7 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 		return r, err
 	}
 	r.data, err = s.plan(ctx, repair.RecoveryJob(s.hosts, r.Source, r.after.inputs(), spec.Mode{Edited: r.edited}))
-	r.Plan.Hosts = slices.DeleteFunc(slices.Clone(r.data.Hosts), func(h HostPlan) bool { return len(h.Changes) == 0 })
+	r.Plan.Hosts = lists.Filter(r.data.Hosts, func(h HostPlan) bool { return len(h.Changes) > 0 })
 	r.add(stage{s: r.after, plan: install})
 	return r, err
 }

@@ -96,8 +96,7 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	servers, err := b.Sources(ctx)
 	errs := []error{err}
 	for _, v := range servers {
-		m := s.hosts.MachineOf(v.Name)
-		snap, err := b.SnapshotFrom(ctx, m, v)
+		snap, err := b.SnapshotFrom(ctx, v)
 		if err == nil {
 			return snap, nil
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
@@ -88,9 +89,7 @@ func newSession(opts Options) (*Session, error) {
 	if opts.Timeout <= 0 {
 		opts.Timeout = 2 * time.Minute
 	}
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	events := &event.Sender{To: opts.Reporter, Now: time.Now}
 	hosts, err := gather.NewFleet(&opts, events)
 	if err != nil {
@@ -107,13 +106,7 @@ func newSession(opts Options) (*Session, error) {
 // Close releases the locks and closes the connections.
 func (s *Session) Close() error {
 	s.locks.UnlockAll(context.Background())
-	var errs []error
-	for _, m := range append(slices.Clone(s.hosts.Machines), s.hosts.Others...) {
-		if m.Host != nil {
-			errs = append(errs, m.Host.Close())
-		}
-	}
-	return errors.Join(errs...)
+	return errors.Join(lists.Map(s.hosts.Reached(), func(m *gather.Machine) error { return m.Host.Close() })...)
 }
 
 // Servers returns all servers of the inventory, with the ids that they have or will get.
@@ -131,12 +124,10 @@ func (s *Session) connectAll(ctx context.Context, all []*gather.Machine) error {
 }
 
 func (s *Session) connectOne(ctx context.Context, m *gather.Machine) error {
-	if p := s.parent; p != nil && slices.ContainsFunc(p.hosts.Servers, func(o inventory.Server) bool { return o.Machine() == m.Servers[0].Machine() }) {
-		for _, o := range p.hosts.Machines {
-			if o.Servers[0].Machine() == m.Servers[0].Machine() {
-				m.Host, m.Facts = o.Host.Share(), o.Facts
-				return nil
-			}
+	if p := s.parent; p != nil && slices.ContainsFunc(p.hosts.Servers, m.Has) {
+		if o := lists.First(p.hosts.Machines, func(o *gather.Machine) bool { return o.Has(m.Servers[0]) }); o != nil {
+			m.Host, m.Facts = o.Host.Share(), o.Facts
+			return nil
 		}
 		return &problem.Problem{Op: "connect to", On: m.Name, Err: errors.New("it could not be reached before")}
 	}
@@ -152,16 +143,21 @@ func (s *Session) connectOne(ctx context.Context, m *gather.Machine) error {
 	return nil
 }
 
+// identify finds the ensemble on the hosts, and what the user's inventory would undo.
+func (s *Session) identify(ctx context.Context) error {
+	if err := s.gate.Identify(ctx); err != nil || s.parent != nil {
+		return err
+	}
+	return s.gate.Compare(spec.Intent{})
+}
+
 // resolve sets the ids of all servers, and then removes the servers that were not chosen from each machine.
 func (s *Session) resolve(ctx context.Context, all []*gather.Machine) error {
 	defer s.events.Quietly(PhaseConnect, "", "read the ids of the servers")()
 	if forget := s.hosts.Prefetch(ctx); !s.opts.KeepFacts || s.parent != nil {
 		defer forget()
 	}
-	err := s.gate.Identify(ctx)
-	if err == nil && s.parent == nil {
-		err = s.gate.Compare(spec.Intent{})
-	}
+	err := s.identify(ctx)
 	if err != nil {
 		return err
 	}
@@ -194,7 +190,7 @@ func (s *Session) resolve(ctx context.Context, all []*gather.Machine) error {
 		return cmp.Or(refusal, err)
 	}
 	for _, m := range s.hosts.Machines {
-		m.Servers = slices.DeleteFunc(s.hosts.ServersOn(m), func(v inventory.Server) bool { return !s.hosts.Chosen(v) })
+		m.Servers = lists.Filter(s.hosts.ServersOn(m), s.hosts.Chosen)
 	}
 	s.state.Migrations.Plain = s.hosts.Servers
 	return s.hosts.Decide(ctx, s.state.ReadMigrations)
@@ -309,11 +305,8 @@ func (c Connector) Connect(ctx context.Context, s inventory.Server, name string)
 		return host, nil
 	}
 	host, err := c.Dialer.Dial(ctx, loginTarget(s, name))
-	if err != nil {
-		return nil, err
-	}
-	if s.SSH.Sudo != nil && !*s.SSH.Sudo {
-		return host, nil
+	if err != nil || s.SSH.Sudo != nil && !*s.SSH.Sudo {
+		return host, err
 	}
 	root, err := host.Root(ctx)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -24,21 +25,17 @@ func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, 
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	forget := s.hosts.Prefetch(ctx)
-	if err = s.gate.Identify(ctx); err == nil {
-		if err = s.gate.Compare(spec.Intent{}); err == nil {
-			err = cmp.Or(s.gate.Admit(ctx, spec.Intent{}), s.hosts.Decide(ctx, s.hosts.CheckEngines))
-		}
+	if err = s.identify(ctx); err == nil {
+		err = cmp.Or(s.gate.Admit(ctx, spec.Intent{}), s.hosts.Decide(ctx, s.hosts.CheckEngines))
 	}
 	if forget(); err != nil {
 		return err
 	}
 	return s.hosts.Each(ctx, s.hosts.Machines, func(ctx context.Context, m *gather.Machine) error {
-		for _, v := range m.Servers {
-			switch {
-			case !s.hosts.Chosen(v):
-			case m.Host == nil:
+		for _, v := range lists.Filter(m.Servers, s.hosts.Chosen) {
+			if m.Host == nil {
 				do(ctx, v, nil, m.ConnectErr)
-			default:
+			} else {
 				do(ctx, v, m.Host, nil)
 			}
 		}
@@ -54,11 +51,9 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	defer s.hosts.Prefetch(ctx)()
-	if err = s.gate.Identify(ctx); err == nil {
-		if err = s.gate.Compare(spec.Intent{}); err == nil {
-			_, err = s.gate.Verdict(spec.Intent{})
-			err = cmp.Or(err, s.hosts.Decide(ctx, s.hosts.CheckEngines))
-		}
+	if err = s.identify(ctx); err == nil {
+		_, err = s.gate.Verdict(spec.Intent{})
+		err = cmp.Or(err, s.hosts.Decide(ctx, s.hosts.CheckEngines))
 	}
 	if errors.Is(err, ErrMismatch) || errors.Is(err, ErrOutdated) {
 		v.Refusal, err = err, nil

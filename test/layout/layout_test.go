@@ -68,13 +68,13 @@ func may() map[string][]string {
 			"pkg/client", "pkg/server/jute", "pkg/server/proto",
 		},
 		"pkg/install/internal/takeover": {
-			"inventory", "pkg/server/config",
+			"internal/clientaddr", "inventory", "pkg/install/internal/serverid", "pkg/server/config",
 		},
 		"pkg/install/internal/record": {
-			"inventory", "pkg/install/problem", "pkg/install/transport", "pkg/server/config",
+			"inventory", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/config",
 		},
 		"pkg/install/internal/gate": {
-			"inventory", "pkg/install/internal/record", "pkg/install/problem", "pkg/install/transport",
+			"inventory", "pkg/install/internal/serverid", "pkg/install/internal/record", "pkg/install/problem", "pkg/install/transport",
 		},
 		"pkg/install/internal/hostfile": {
 			"pkg/install/transport",

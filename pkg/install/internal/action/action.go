@@ -97,9 +97,27 @@ func RemoveEmpty(dir string) Action {
 	return func(ctx context.Context, m *gather.Machine) error { return m.RemoveEmpty(ctx, dir) }
 }
 
-// Clear is [clear].
+// Clear removes the entries of dir for which ours is true. Then it removes dir and the server's base directory if they
+// are empty.
 func Clear(v inventory.Server, dir string, ours func(name string) bool) Action {
-	return func(ctx context.Context, m *gather.Machine) error { return clear(ctx, m, v, dir, ours) }
+	return func(ctx context.Context, m *gather.Machine) error {
+		entries, err := m.Host.ReadDir(ctx, dir)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		slices.SortStableFunc(entries, func(a, b transport.FileInfo) int { // the mark last
+			return spec.Count(a.Name == ".zkctl") - spec.Count(b.Name == ".zkctl")
+		})
+		for _, e := range entries {
+			if err == nil && (ours(e.Name) || transport.IsTemporary(e.Name)) {
+				err = m.Host.RemoveAll(ctx, path.Join(dir, e.Name))
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return m.RemoveFolders(ctx, v, dir)
+	}
 }
 
 // LeaveConfDir lets the directory of a server's zoo.cfg go with the lock in it, if it is empty by then.
@@ -119,29 +137,6 @@ func Crontab(words []string, line string) Action {
 
 // An Action makes one change on a machine. It is idempotent.
 type Action func(context.Context, *gather.Machine) error
-
-// clear removes the entries of dir for which ours is true. Then it removes dir and the server's base directory if they
-// are empty.
-func clear(ctx context.Context, m *gather.Machine, v inventory.Server, dir string, ours func(name string) bool) error {
-	entries, err := m.Host.ReadDir(ctx, dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	slices.SortStableFunc(entries, func(a, b transport.FileInfo) int { // the mark last
-		return spec.Count(a.Name == ".zkctl") - spec.Count(b.Name == ".zkctl")
-	})
-	for _, e := range entries {
-		if ours(e.Name) || transport.IsTemporary(e.Name) {
-			if err := m.Host.RemoveAll(ctx, path.Join(dir, e.Name)); err != nil {
-				return err
-			}
-		}
-	}
-	return m.RemoveFolders(ctx, v, dir)
-}
 
 // Discard removes temporary files, even if the run was cancelled.
 func Discard(ctx context.Context, h transport.Host, file string) error {

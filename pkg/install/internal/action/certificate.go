@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -40,13 +41,8 @@ func (cf *Signer) Create(ctx context.Context, m *gather.Machine, v inventory.Ser
 	if err != nil {
 		return nil, err
 	}
-	var others []string
-	for _, o := range cf.Live.Hosts.Servers {
-		if o.Machine() != v.Machine() {
-			others = append(others, tlsplan.Names(o)...)
-		}
-	}
-	cert, err := cf.Authority.Sign(request, v.Name, tlsplan.Names(v), others)
+	others := lists.Filter(cf.Live.Hosts.Servers, func(o inventory.Server) bool { return !m.Has(o) })
+	cert, err := cf.Authority.Sign(request, v.Name, tlsplan.Names(v), lists.Flat(others, tlsplan.Names))
 	if err != nil {
 		return nil, &problem.Problem{Op: "sign the certificate of", On: v.Name, Err: err}
 	}
@@ -104,13 +100,6 @@ func (cf *Signer) Giving(v inventory.Server, next *Replacement, inUse bool, put 
 	}
 }
 
-// Trusting returns the change that writes the authorities of a server, as they are when it is made.
-func (cf *Signer) Trusting(v inventory.Server, trusted func() []*x509.Certificate) Action {
-	return func(ctx context.Context, m *gather.Machine) error {
-		return cf.writeTrust(ctx, m, v, trusted(), m.MetaFor(v, 0o644))
-	}
-}
-
 // Copying returns the source for the operator's own key store. It fails if a running server would refuse the certificate,
 // because the run could not give that server a new authority.
 func (cf *Signer) Copying(store []byte, chain []*x509.Certificate) CertificateSource {
@@ -157,8 +146,8 @@ func (cf *Signer) recertify(ctx context.Context, m *gather.Machine, v inventory.
 
 // writeTrust writes the authorities of a server, and waits until it uses them. It does not wait if the port cannot be reached
 // from here, or if the server asks clients for no certificate.
-func (cf *Signer) writeTrust(ctx context.Context, m *gather.Machine, v inventory.Server, trusted []*x509.Certificate, meta transport.FileMeta) error {
-	err := m.Host.WriteFile(ctx, path.Join(v.ManagedTLSDir(), authority.CertFile), authority.EncodeCerts(trusted), meta)
+func (cf *Signer) writeTrust(ctx context.Context, m *gather.Machine, v inventory.Server, trusted []*x509.Certificate) error {
+	err := m.Host.WriteFile(ctx, path.Join(v.ManagedTLSDir(), authority.CertFile), authority.EncodeCerts(trusted), m.MetaFor(v, 0o644))
 	if err != nil || !cf.Live.State.Found[v.Name].Reloads(v) {
 		return err
 	}
@@ -188,8 +177,7 @@ func (cf *Signer) writeTrust(ctx context.Context, m *gather.Machine, v inventory
 func serverFiles(ctx context.Context, m *gather.Machine, v inventory.Server, verb string, input []byte) ([]byte, error) {
 	argv := []string{v.Paths.Binary, "server", verb, v.ManagedTLSDir()}
 	res, err := m.Host.Run(ctx, transport.Command{Argv: m.As(v, argv), Dir: "/", Stdin: bytes.NewReader(input)})
-	var exit *transport.ExitError
-	if errors.As(err, &exit) {
+	if exit, failed := errors.AsType[*transport.ExitError](err); failed {
 		reason := error(exit)
 		if line := driver.LastError(string(exit.Stderr)); line != "" {
 			reason = errors.New(line)
@@ -210,3 +198,8 @@ for f; do
     *) rm -f "$kept" ;;
   esac || exit 1
 done`
+
+// Trusting returns the change that writes the authorities of a server, as they are when it is made.
+func (cf *Signer) Trusting(v inventory.Server, trusted func() []*x509.Certificate) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return cf.writeTrust(ctx, m, v, trusted()) }
+}

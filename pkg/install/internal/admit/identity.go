@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -44,7 +45,7 @@ func complete(m *gather.Machine, in *gate.Installation) {
 	for _, member := range conf.Members {
 		if len(member.Addresses) > 0 {
 			a := member.Addresses[0]
-			in.Members = append(in.Members, gate.Member{ID: int(member.ID), Address: gate.Address(a.Host, a.QuorumPort), Voter: member.Role != config.Observer})
+			in.Members = append(in.Members, gate.Member{ID: int(member.ID), Address: serverid.Address(a.Host, a.QuorumPort), Voter: member.Role != config.Observer})
 		}
 	}
 	for i, d := range in.DataDirs {

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/auth/jaas"
 )
 
@@ -59,10 +60,7 @@ type Clients struct {
 
 // User returns the user with a name, or the zero user.
 func (c Clients) User(name string) User {
-	if at := slices.IndexFunc(c.Users, func(u User) bool { return u.Name == name }); at >= 0 {
-		return c.Users[at]
-	}
-	return User{}
+	return lists.First(c.Users, func(u User) bool { return u.Name == name })
 }
 
 // accepts reports whether a user can log in with a password.
@@ -129,9 +127,7 @@ func (c Content) Files(v Version) []File {
 	}
 	var who []string
 	if c.Setup.Clients != Off {
-		for _, u := range c.Clients.Users {
-			who = append(who, u.Name)
-		}
+		who = lists.Map(c.Clients.Users, func(u User) string { return u.Name })
 		if c.Clients.Kerberos {
 			who = append(who, "clients with Kerberos")
 		}
@@ -169,8 +165,7 @@ func (c Content) Settings(v Version) inventory.Config {
 // Managed returns those settings of a zoo.cfg that [Content.Settings] may have made, in their order. It returns nil if zkctl
 // does not manage the logins there.
 func Managed(all inventory.Config) inventory.Config {
-	file, _ := all.Get(KeyJAAS)
-	if _, ok := VersionOf(file); !ok {
+	if _, ok := VersionOf(all.Value(KeyJAAS)); !ok {
 		return nil
 	}
 	var out inventory.Config
@@ -278,23 +273,19 @@ type Found struct {
 
 // Read reads the settings of a zoo.cfg, and the text of the JAAS file that it names.
 func Read(all inventory.Config, text []byte) Found {
-	get := func(key string) string {
-		value, _ := all.Get(key)
-		return value
-	}
-	on := func(key string) bool { return strings.EqualFold(get(key), "true") }
+	on := func(key string) bool { return all.Is(key, "true") }
 	var f Found
-	if get(KeyJAAS) == "" {
+	if all.Value(KeyJAAS) == "" {
 		return Found{Readable: true}
 	}
-	file, err := jaas.Parse(get(KeyJAAS), text)
+	file, err := jaas.Parse(all.Value(KeyJAAS), text)
 	if err != nil || len(file.Names()) == 0 {
 		return f
 	}
 	_, body, _ := bytes.Cut(text, []byte("\n"))
 	f.Edited = Managed(all) != nil && !bytes.Equal(signed(body), text)
-	if section, ok := file.Section(cmp.Or(get("sasl.serverconfig"), "Server")); ok {
-		f.Clients = Clients{Users: f.read(section), SuperUser: get(keySuper), Kerberos: section.Kerberos()}
+	if section, ok := file.Section(cmp.Or(all.Value("sasl.serverconfig"), "Server")); ok {
+		f.Clients = Clients{Users: f.read(section), SuperUser: all.Value(keySuper), Kerberos: section.Kerberos()}
 		if f.Setup.Clients = Offered; on(keyEnforce) || on("sessionRequireClientSASLAuth") {
 			f.Setup.Clients = Required
 		}
@@ -308,9 +299,9 @@ func Read(all inventory.Config, text []byte) Found {
 	} else if on(keyUse) {
 		level = Used
 	}
-	server, _ := file.Section(cmp.Or(get("quorum.auth.server.saslLoginContext"), "QuorumServer"))
-	learner, _ := file.Section(cmp.Or(get("quorum.auth.learner.saslLoginContext"), "QuorumLearner"))
-	f.Setup.Servers, f.Readable = f.readPeering(level, server, learner, Login{Kerberos: cmp.Or(get(keyPrincipal), "zkquorum/localhost")})
+	server, _ := file.Section(cmp.Or(all.Value("quorum.auth.server.saslLoginContext"), "QuorumServer"))
+	learner, _ := file.Section(cmp.Or(all.Value("quorum.auth.learner.saslLoginContext"), "QuorumLearner"))
+	f.Setup.Servers, f.Readable = f.readPeering(level, server, learner, Login{Kerberos: cmp.Or(all.Value(keyPrincipal), "zkquorum/localhost")})
 	return f
 }
 

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // A Level says how far a server has switched logins on.
@@ -72,20 +74,18 @@ const maxStages = 12
 // current setups are the only stage. away tells that some hosts cannot be reached. Their setups are unknown, so the others
 // keep theirs.
 func Plan(servers []Server, goal Setup, away bool) Stages {
-	now := present(servers, away)
+	now, chosen := present(servers, away), lists.Filter(servers, func(v Server) bool { return v.Chosen })
 	if len(now) == 0 {
-		for _, v := range servers {
-			if v.Chosen {
-				now[v.Name] = goal
-			}
+		for _, v := range chosen {
+			now[v.Name] = goal
 		}
 		return Stages{now}
 	}
 	unsettled := func(v Server) bool { return v.Runs && (v.Pending || !v.Known) }
 	frozen := away || slices.ContainsFunc(servers, func(v Server) bool { return unsettled(v) && !v.Chosen })
-	model := now[servers[slices.IndexFunc(servers, func(v Server) bool { _, ok := now[v.Name]; return ok })].Name]
-	for _, v := range servers {
-		if _, ok := now[v.Name]; !ok && v.Chosen {
+	model := now[lists.First(servers, func(v Server) bool { _, ok := now[v.Name]; return ok }).Name]
+	for _, v := range chosen {
+		if _, ok := now[v.Name]; !ok {
 			now[v.Name] = model // it works with all that the model works with
 		}
 	}
@@ -206,11 +206,9 @@ func inUse(all []Peering) []Login {
 	var used []Login
 	count := make(map[Login]int)
 	for _, p := range all {
-		if p.Level < Used {
-			continue
-		}
-		if count[p.Uses]++; count[p.Uses] == 1 {
-			used = append(used, p.Uses)
+		if p.Level >= Used {
+			used = lists.Add(used, p.Uses)
+			count[p.Uses]++
 		}
 	}
 	slices.SortStableFunc(used, func(a, b Login) int { return count[b] - count[a] })

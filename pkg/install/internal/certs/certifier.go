@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -58,16 +59,17 @@ func (cf *Certifier) openAuthority() {
 		cf.Fail(&problem.Problem{Op: "read the certificate authority in", On: dir, Err: openErr, Do: "restore the directory from a backup. Without one, move it away; then zkctl tls rotate --authority gives installed servers a new authority"})
 		return
 	}
-	for _, v := range cf.Hosts.Servers {
-		if !cf.State.Found[v.Name].UsesManaged() {
-			continue
-		}
-		trusted := cf.TrustedBy(v)
-		if len(trusted) > 0 {
+	for _, v := range cf.users() {
+		if trusted := cf.TrustedBy(v); len(trusted) > 0 {
 			cf.Authority, cf.FromHost = authority.Trusting(dir, trusted), true
 			return
 		}
 	}
+}
+
+// users returns the servers that use the files of zkctl.
+func (cf *Certifier) users() []inventory.Server {
+	return lists.Filter(cf.Hosts.Servers, func(v inventory.Server) bool { return cf.State.Found[v.Name].UsesManaged() })
 }
 
 // CanSign returns an error if the key of the authority is not on this machine, or if the authority has expired. It
@@ -169,25 +171,17 @@ func (cf *Certifier) StoredCertificate(m *gather.Machine, v inventory.Server) (c
 }
 
 // CheckSameAuthority fails if the directory on this machine is not that of the authority which a server trusts.
-func (cf *Certifier) CheckSameAuthority(v inventory.Server) {
+func (cf *Certifier) CheckSameAuthority(v inventory.Server) error {
 	text := cf.Hosts.ConnectedTo(v).Read(path.Join(cf.State.Found[v.Name].Current.ManagedTLSDir(), authority.CertFile))
-	if text == nil {
-		return
+	switch has := authority.ParseCerts(text); {
+	case text != nil && cf.Authority != nil && !cf.FromHost && cf.Authority.Missed(has):
+		return &problem.Problem{Op: "check the certificates of", On: v.Name, Err: fmt.Errorf("its authority was replaced with another copy of %s", cf.Authority.Dir),
+			Do: "copy that directory to this machine. If it is lost, move this one away, and run " + tlsplan.StepCommand(authority.Add)}
+	case text == nil, cf.shares(has), cf.ownsEnsemble(): // a missing or damaged file is written again
+		return nil
 	}
-	has := authority.ParseCerts(text)
-	if cf.Authority != nil && !cf.FromHost && cf.Authority.Missed(has) {
-		cf.Fail(&problem.Problem{Op: "check the certificates of", On: v.Name, Err: fmt.Errorf("its authority was replaced with another copy of %s", cf.Authority.Dir),
-			Do: "copy that directory to this machine. If it is lost, move this one away, and run " + tlsplan.StepCommand(authority.Add)})
-		return
-	}
-	if cf.shares(has) {
-		return
-	}
-	if cf.ownsEnsemble() { // the file is damaged, and is written again
-		return
-	}
-	cf.Fail(&problem.Problem{Op: "check the certificates of", On: v.Name, Do: copyAuthority,
-		Err: fmt.Errorf("it trusts another certificate authority than the one in %s", v.TLS.AuthorityDir())})
+	return &problem.Problem{Op: "check the certificates of", On: v.Name, Do: copyAuthority,
+		Err: fmt.Errorf("it trusts another certificate authority than the one in %s", v.TLS.AuthorityDir())}
 }
 
 // shares reports whether a host trusts one of the authorities that it must trust.
@@ -197,20 +191,10 @@ func (cf *Certifier) shares(has []*x509.Certificate) bool {
 
 // ownsEnsemble reports whether the authority on this machine has signed the certificate of a server.
 func (cf *Certifier) ownsEnsemble() bool {
-	if cf.Authority == nil || cf.CanSign() != nil {
-		return false
-	}
-	for _, v := range cf.Hosts.Servers {
-		h := cf.State.Found[v.Name]
-		if !h.UsesManaged() {
-			continue
-		}
-		cert := cf.Hosts.ConnectedTo(v).Certificate(h.Current)
-		if cert != nil && cert.CheckSignatureFrom(cf.Authority.Cert) == nil {
-			return true
-		}
-	}
-	return false
+	return cf.Authority != nil && cf.CanSign() == nil && slices.ContainsFunc(cf.users(), func(v inventory.Server) bool {
+		cert := cf.Hosts.ConnectedTo(v).Certificate(cf.State.Found[v.Name].Current)
+		return cert != nil && cert.CheckSignatureFrom(cf.Authority.Cert) == nil
+	})
 }
 
 // NewCertifier returns a certifier that has not read the authority yet.

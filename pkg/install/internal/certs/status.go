@@ -134,8 +134,7 @@ func (cf *Certifier) checkManagedFiles(out *TLSStatus, row *ServerTLS, v invento
 	}
 	cert, fault := cf.StoredCertificate(m, v)
 	file := path.Join(v.ManagedTLSDir(), authority.CertFile)
-	trusted := m.Read(file)
-	has := authority.ParseCerts(trusted)
+	has := authority.ParseCerts(m.Read(file))
 	if cf.shares(has) && !cf.FromHost {
 		if cf.Authority.Missed(has) {
 			out.warn("the authority of %s was replaced with another copy of %s: copy that directory here", v.Name, cf.Authority.Dir)
@@ -257,7 +256,6 @@ func tlsOf(es *facts.Ensemble, v inventory.Server) ServerTLS {
 	case tlsplan.Required:
 		row.Between = "TLS"
 	}
-	port, _ := h.Conf.TLS.Settings.Get("secureClientPort")
-	row.Port, _ = strconv.Atoi(port)
+	row.Port, _ = strconv.Atoi(h.Conf.TLS.Settings.Value("secureClientPort"))
 	return row
 }

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -40,41 +42,36 @@ func OwnSteps(tls inventory.TLS) string {
 }
 
 // Prepare reads the source of the certificates, and refuses a plan after which servers would not trust each other.
-func (cf *Certifier) Prepare(how spec.Mode) {
+func (cf *Certifier) Prepare(how spec.Mode) error {
 	if !cf.Hosts.ManagedTLS() {
-		return
+		return nil
 	}
 	if cf.Hosts.Servers[0].TLS.IsOwn() {
-		cf.prepareOwn()
-		return
+		return cf.prepareOwn()
 	}
 	cf.openAuthority()
 	a := cf.Authority
 	switch {
 	case a == nil && how.Authority != 0:
-		cf.Fail(&problem.Problem{Op: "replace the certificate authority", Err: errors.New("there is none yet"), Do: "zkctl install"})
-		return
+		return &problem.Problem{Op: "replace the certificate authority", Err: errors.New("there is none yet"), Do: "zkctl install"}
 	case a == nil:
-		return
+		return nil
 	case cf.FromHost && how.Authority == 0 && !slices.ContainsFunc(a.Trusted(), authority.Created):
-		cf.Fail(&problem.Problem{Op: "use tls.managed", Err: errors.New("the servers trust only your own authority"), Do: "begin its replacement with " + tlsplan.StepCommand(authority.Add)})
-		return
+		return &problem.Problem{Op: "use tls.managed", Err: errors.New("the servers trust only your own authority"), Do: "begin its replacement with " + tlsplan.StepCommand(authority.Add)}
 	case cf.FromHost && how.Authority > authority.Add:
-		cf.Fail(&problem.Problem{Op: "replace the certificate authority", Err: fmt.Errorf("%s does not exist", a.Dir), Do: copyAuthority})
-		return
+		return &problem.Problem{Op: "replace the certificate authority", Err: fmt.Errorf("%s does not exist", a.Dir), Do: copyAuthority}
 	}
 	servers := cf.holders(how.Authority != 0)
 	if how.Authority != 0 {
-		if cf.Fail(tlsplan.CheckStep(how.Authority, a, servers, cf.awayServers())) {
-			return
+		if err := tlsplan.CheckStep(how.Authority, a, servers, cf.awayServers()); err != nil {
+			return err
 		}
 		cf.planStep(how.Authority)
 	}
 	if cf.FromHost || !slices.ContainsFunc(servers, func(s tlsplan.Holder) bool { return cf.drops(s.Trusted) }) {
-		return
+		return nil
 	}
-	servers = cf.holders(true)
-	cf.Fail(tlsplan.CheckTrust(servers, cf.Trusted(), copyAuthority, cf.Events.Now()))
+	return tlsplan.CheckTrust(cf.holders(true), cf.Trusted(), copyAuthority, cf.Events.Now())
 }
 
 // Trusted returns the authorities that the servers must trust, or nil if they do not exist yet.
@@ -116,11 +113,7 @@ func (cf *Certifier) planStep(step authority.Step) {
 }
 
 func (cf *Certifier) awayServers() []string {
-	var out []string
-	for _, u := range cf.Hosts.Away {
-		out = append(out, u.Servers...)
-	}
-	return out
+	return lists.Flat(cf.Hosts.Away, func(u gather.Unreachable) []string { return u.Servers })
 }
 
 // TrustedBy returns the authorities that zkctl has installed for a server.
@@ -133,20 +126,15 @@ func (cf *Certifier) holders(chains bool) []tlsplan.Holder {
 	var out []tlsplan.Holder
 	for _, v := range cf.Hosts.Servers {
 		h, reached := cf.State.Found[v.Name]
-		if !reached {
-			continue
-		}
 		s := tlsplan.Holder{Name: v.Name, Chosen: cf.Hosts.Chosen(v), Runs: h.Runs, Next: cf.Own[v.Name].Chain}
-		if !h.UsesManaged() {
-			if s.Next != nil {
-				out = append(out, s)
+		if h.UsesManaged() {
+			if s.Trusted = cf.TrustedBy(v); chains {
+				s.Chain = cf.chainInUse(v)
 			}
-			continue
 		}
-		if s.Trusted = cf.TrustedBy(v); chains {
-			s.Chain = cf.chainInUse(v)
+		if h.UsesManaged() || reached && s.Next != nil {
+			out = append(out, s)
 		}
-		out = append(out, s)
 	}
 	return out
 }
@@ -167,9 +155,7 @@ func (cf *Certifier) chainInUse(v inventory.Server) []*x509.Certificate {
 func (cf *Certifier) noteClients(servers []tlsplan.Holder) {
 	now := cf.Events.Now()
 	note := func(format string, cert *x509.Certificate) {
-		if text := fmt.Sprintf(format, certname.Subject(cert)); !slices.Contains(cf.Notes, text) {
-			cf.Notes = append(cf.Notes, text)
-		}
+		cf.Notes = lists.Add(cf.Notes, fmt.Sprintf(format, certname.Subject(cert)))
 	}
 	for _, s := range servers {
 		if !s.Chosen {
@@ -211,12 +197,9 @@ func (cf *Certifier) readOwn(v inventory.Server) (ownStore, error) {
 	if err != nil {
 		return fail(err)
 	}
-	chain, err := x509.ParseCertificates(slices.Concat(pair.Certificate...))
-	if err != nil {
-		return fail(err)
-	}
-	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
-	if err != nil {
+	chain, errChain := x509.ParseCertificates(slices.Concat(pair.Certificate...))
+	key, errKey := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	if err := cmp.Or(errChain, errKey); err != nil {
 		return fail(err)
 	}
 	text := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), authority.EncodeCerts(chain)...)
@@ -224,31 +207,28 @@ func (cf *Certifier) readOwn(v inventory.Server) (ownStore, error) {
 }
 
 // prepareOwn is [Certifier.Prepare] for the operator's own certificates. It reads only those of the chosen servers.
-func (cf *Certifier) prepareOwn() {
-	if cf.Fail(cf.readOwnAuthorities()) {
-		return
+func (cf *Certifier) prepareOwn() error {
+	if err := cf.readOwnAuthorities(); err != nil {
+		return err
 	}
 	cf.Own = make(map[string]ownStore)
 	var errs []error
 	now := cf.Events.Now()
-	for _, v := range cf.Hosts.Servers {
-		if !cf.Hosts.Chosen(v) {
-			continue
-		}
+	for _, v := range lists.Filter(cf.Hosts.Servers, cf.Hosts.Chosen) {
 		store, unfit := cf.readOwn(v)
 		if cf.Own[v.Name], errs = store, append(errs, unfit); unfit == nil && authority.Due(store.Chain[0], now) {
 			cf.Notes = append(cf.Notes, fmt.Sprintf("%s expires on %s: put a new certificate there, and run zkctl tls rotate", v.TLS.Servers.Cert, tlsplan.Day(store.Chain[0].NotAfter)))
 		}
 	}
-	if cf.Fail(errors.Join(errs...)) {
-		return
+	if err := errors.Join(errs...); err != nil {
+		return err
 	}
 	servers := cf.holders(true)
-	if cf.Fail(tlsplan.CheckTrust(servers, cf.ownAuthorities, OwnSteps(cf.Hosts.Servers[0].TLS), now)) {
-		return
+	if err := tlsplan.CheckTrust(servers, cf.ownAuthorities, OwnSteps(cf.Hosts.Servers[0].TLS), now); err != nil {
+		return err
 	}
 	cf.noteClients(servers)
-	cf.Fail(tlsplan.CheckAway(servers, cf.ownAuthorities, cf.awayServers(), now))
+	return tlsplan.CheckAway(servers, cf.ownAuthorities, cf.awayServers(), now)
 }
 
 // IsOn reports whether a server has this store on its host. It does not read the key from there.

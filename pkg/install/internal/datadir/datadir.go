@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,10 +20,7 @@ import (
 
 // Of returns the directories of a server's data without duplicates.
 func Of(v inventory.Server) []string {
-	if v.Paths.DataLogDir == v.Paths.DataDir {
-		return []string{v.Paths.DataDir}
-	}
-	return []string{v.Paths.DataDir, v.Paths.DataLogDir}
+	return slices.Compact([]string{v.Paths.DataDir, v.Paths.DataLogDir})
 }
 
 // Files describes the snapshots and logs in data directories.
@@ -54,10 +52,7 @@ func List(ctx context.Context, h transport.Host, dirs []string) (Files, error) {
 	files, logs := Files{Data: safety.None}, false
 	for _, dir := range dirs {
 		dir = path.Join(dir, "version-2")
-		entries, err := h.ReadDir(ctx, dir)
-		if hostfile.IsNotExist(err) {
-			continue
-		}
+		entries, err := hostfile.List(ctx, h, dir)
 		if err != nil {
 			return Files{}, err
 		}
@@ -111,10 +106,7 @@ func Origin(ctx context.Context, h transport.Host, dir string) (history uint64, 
 
 // NewestSnapshot returns the highest zxid in the names of a server's snapshots.
 func NewestSnapshot(ctx context.Context, h transport.Host, v inventory.Server) (zxid int64, err error) {
-	entries, err := h.ReadDir(ctx, path.Join(v.Paths.DataDir, "version-2"))
-	if hostfile.IsNotExist(err) {
-		return 0, nil
-	}
+	entries, err := hostfile.List(ctx, h, path.Join(v.Paths.DataDir, "version-2"))
 	for _, e := range entries {
 		if isLog, at, ok := ParseName(e.Name); ok && !isLog {
 			zxid = max(zxid, at)
@@ -144,8 +136,8 @@ func SnapshotSize(ctx context.Context, h transport.Host, v inventory.Server) (in
 	var newest, snapshot, logs int64
 	var files []transport.FileInfo
 	for _, dir := range Of(v) {
-		entries, err := h.ReadDir(ctx, path.Join(dir, "version-2"))
-		if err != nil && !hostfile.IsNotExist(err) {
+		entries, err := hostfile.List(ctx, h, path.Join(dir, "version-2"))
+		if err != nil {
 			return 0, err
 		}
 		files = append(files, entries...)

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -45,13 +46,8 @@ const (
 
 // Parts returns the directories that differ.
 func Parts(from, to inventory.Paths) []Part {
-	var out []Part
-	for _, p := range []Part{{kindRest, from.DataDir, to.DataDir}, {kindLogs, from.DataLogDir, to.DataLogDir}} {
-		if p.From != p.To {
-			out = append(out, p)
-		}
-	}
-	return out
+	all := []Part{{kindRest, from.DataDir, to.DataDir}, {kindLogs, from.DataLogDir, to.DataLogDir}}
+	return lists.Filter(all, func(p Part) bool { return p.From != p.To })
 }
 
 // NoteFile returns the path of the note about an unfinished move to the directories of a server.
@@ -77,18 +73,17 @@ func Find(ctx context.Context, host driver.Host, v, current inventory.Server, zo
 		if note == nil {
 			return nil, nil
 		}
-		m.Copied = true
+		former := v.Paths
 		for line := range strings.Lines(string(note)) {
-			kind, from, _ := strings.Cut(strings.TrimSpace(line), "=")
-			switch kind {
+			switch kind, from, _ := strings.Cut(strings.TrimSpace(line), "="); kind {
 			case kindRest:
-				m.parts = append(m.parts, Part{kind, from, v.Paths.DataDir})
+				former.DataDir = from
 			case kindLogs:
-				m.parts = append(m.parts, Part{kind, from, v.Paths.DataLogDir})
+				former.DataLogDir = from
 			}
 		}
 		// The move may have failed, and the inventory names the former directory again.
-		m.parts = slices.DeleteFunc(m.parts, func(p Part) bool { return p.From == p.To })
+		m.Copied, m.parts = true, Parts(former, v.Paths)
 		return m, nil
 	}
 	here, err := datadir.List(ctx, host.Conn, []string{current.Paths.DataDir, current.Paths.DataLogDir})
@@ -120,11 +115,7 @@ func Find(ctx context.Context, host driver.Host, v, current inventory.Server, zo
 
 // Where describes from where to where the data moves.
 func (m *Move) Where() string {
-	var out []string
-	for _, p := range m.parts {
-		out = append(out, fmt.Sprintf("%s from %s to %s", p.Kind, p.From, p.To))
-	}
-	return strings.Join(out, ", ")
+	return strings.Join(lists.Map(m.parts, func(p Part) string { return p.Kind + " from " + p.From + " to " + p.To }), ", ")
 }
 
 // copyScript copies the files of kind $3 from directory $1 to $2, and removes other files of that kind from $2. It
@@ -191,10 +182,7 @@ func (m *Move) Forward(ctx context.Context, write func() error) error {
 // new ones, so the former files are not enough. It calls restore when the copy is complete, to bring back the files that
 // name the former directories. It returns the paths to which it renamed the files in the new ones.
 func (m *Move) Back(ctx context.Context, restore func() error) (left []string, err error) {
-	var back []Part
-	for _, p := range m.parts {
-		back = append(back, Part{p.Kind, p.To, p.From})
-	}
+	back := lists.Map(m.parts, func(p Part) Part { return Part{p.Kind, p.To, p.From} })
 	if err := m.copyParts(ctx, back); err != nil {
 		return nil, err
 	}

@@ -19,6 +19,8 @@ const (
 	PhaseApply     Phase = "apply"
 	PhaseStart     Phase = "start"
 	PhaseVerify    Phase = "verify"
+
+	PhaseCopy Phase = "copy" // at any time: a snapshot is copied from or to a host
 )
 
 // A Kind is the type of an [Event].
@@ -134,9 +136,6 @@ const (
 	RiskLoss       Risk = "loss"       // it gives up data or a newer program
 	RiskDisruption Risk = "disruption" // it stops a server, or takes rights from clients
 )
-
-// PhaseCopy is the phase in which a snapshot is copied from or to a host.
-const PhaseCopy Phase = "copy"
 
 // Sender adds the time to events and passes them to a reporter, one at a time.
 type Sender struct {

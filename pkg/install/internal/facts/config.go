@@ -7,6 +7,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -27,17 +28,12 @@ func (es *Ensemble) ZooCfgAt(v inventory.Server, stage int) ([]byte, error) {
 	if v.Paths.DataLogDir != v.Paths.DataDir {
 		cfg.DataLogDir = v.Paths.DataLogDir
 	}
-	for _, c := range es.configAt(v, stage) {
-		cfg.Config = append(cfg.Config, templates.Setting(c))
-	}
+	cfg.Config = lists.Map(es.configAt(v, stage), func(c inventory.Setting) templates.Setting { return templates.Setting(c) })
 	if es.Hosts.ListensOnAll(v) {
 		cfg.Config = append(cfg.Config, templates.Setting{Key: spec.ListenOnAllKey, Value: "true"})
 	}
 	if len(es.Hosts.Servers) > 1 || spec.NeverStandalone(v) {
-		for _, o := range es.Hosts.Servers {
-			if !es.lists(v, o) {
-				continue
-			}
+		for _, o := range es.listedBy(v) {
 			cfg.Members = append(cfg.Members, templates.Member{ID: o.ID, Host: o.Address,
 				QuorumPort: o.Ports.Quorum, ElectionPort: o.Ports.Election, Observer: o.Role == inventory.Observer})
 		}
@@ -152,15 +148,14 @@ func (es *Ensemble) ReadMembership() {
 	es.Members = found
 }
 
-// lists reports whether the zoo.cfg of v lists another server of the inventory. A server that is not yet in the
+// listedBy returns the servers of the inventory that the zoo.cfg of v lists. A server that is not yet in the
 // ensemble lists itself and the members, but no other new servers. New servers could otherwise elect a leader without
 // any member.
-func (es *Ensemble) lists(v, other inventory.Server) bool {
-	if !spec.Reconfigures(v) || es.Members.From == "" || other.ID == v.ID {
-		return true
-	}
-	_, member := es.Members.List.Server(int64(other.ID))
-	return member
+func (es *Ensemble) listedBy(v inventory.Server) []inventory.Server {
+	return lists.Filter(es.Hosts.Servers, func(o inventory.Server) bool {
+		_, member := es.Members.List.Server(int64(o.ID))
+		return member || o.ID == v.ID || !spec.Reconfigures(v) || es.Members.From == ""
+	})
 }
 
 // AwaitsReconfig reports whether the ensemble keeps its own member list, and that list lacks the server.

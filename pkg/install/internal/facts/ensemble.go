@@ -91,7 +91,7 @@ func (es *Ensemble) ReadIDs() {
 		es.Records[v.Name] = m.Record(v)
 		es.Claims = append(es.Claims, serverid.Claims(v.Name, conf.File, conf.Members, es.Records[v.Name].Former)...)
 	})
-	es.Claims = serverid.Sorted(es.Claims)
+	slices.SortStableFunc(es.Claims, func(a, b serverid.Claim) int { return spec.Count(a.Former) - spec.Count(b.Former) }) // current lists count first
 }
 
 // compareRestored identifies the data of servers that may have been restored from the same backup. These have
@@ -157,10 +157,7 @@ func (es *Ensemble) ListensElsewhere(v inventory.Server) bool {
 	}
 	key, _ := probe.ClientBinding(v)
 	port, _ := v.ClientPort()
-	wanted, _ := v.Config.Get(key)
-	bind, _ := h.Conf.Settings.Get(key)
-	has, _ := h.Conf.Settings.Get(strings.TrimSuffix(key, "Address"))
-	return bind != wanted || has != strconv.Itoa(port)
+	return h.Conf.Settings.Value(key) != v.Config.Value(key) || h.Conf.Settings.Value(strings.TrimSuffix(key, "Address")) != strconv.Itoa(port)
 }
 
 // AllInstalled fails if a host other than the given one is not installed yet.
@@ -184,10 +181,8 @@ func (es *Ensemble) DescribesHosts() bool {
 		if h.Conf.File == "" || h.UsesManaged() != es.Hosts.Servers[0].TLS.ByZkctl() || max(len(h.Conf.Members), 1) != len(es.Hosts.Servers) {
 			return false
 		}
-		for _, c := range serverid.Claims("", h.Conf.File, h.Conf.Members, nil) {
-			if !slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool { return serverid.AddressOf(v) == c.Address }) {
-				return false
-			}
+		if slices.ContainsFunc(serverid.Claims("", h.Conf.File, h.Conf.Members, nil), func(c serverid.Claim) bool { return !slices.ContainsFunc(es.Hosts.Servers, c.IsFor) }) {
+			return false
 		}
 	}
 	return true

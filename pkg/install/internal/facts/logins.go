@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -164,10 +165,7 @@ func (a *Logins) Notes() []string {
 	if a == nil {
 		return nil
 	}
-	var out []string
-	for _, p := range a.Passwords.Set {
-		out = append(out, "the password of "+p.User+" changes")
-	}
+	out := lists.Map(a.Passwords.Set, func(p effect.Password) string { return "the password of " + p.User + " changes" })
 	if !a.Stages.Complete(a.Goal) {
 		out = append(out, "the change of the logins needs all hosts, and continues when zkctl install reaches them")
 	}
@@ -200,10 +198,9 @@ func (a *Logins) planVersions(m *gather.Machine, v inventory.Server, conf gather
 	for _, file := range paths {
 		has[file] = m.Read(file)
 	}
-	inUse, _ := conf.Settings.Get(authplan.KeyJAAS)
 	var known []authplan.Version // the one in use first
 	last := 0
-	for _, file := range append([]string{inUse}, paths...) {
+	for _, file := range append([]string{conf.Settings.Value(authplan.KeyJAAS)}, paths...) {
 		if ver, ok := authplan.VersionOf(file); ok && ver.Dir == spec.AuthDir(v) {
 			known, last = append(known, ver), max(last, ver.Number)
 		}
@@ -256,13 +253,9 @@ func (a *Logins) installedAccounts() (users []authplan.User) {
 // RetiredAfter returns the hashes of the retired passwords after the plan, sorted. a may be nil.
 func (a *Logins) RetiredAfter(before []string) []string {
 	if a != nil {
-		before = slices.Clone(before)
-		for _, p := range a.Passwords.Replaced {
-			before = append(before, a.Hashes[p])
-		}
-		for _, p := range a.Passwords.Set {
-			before = slices.DeleteFunc(before, func(hash string) bool { return hash == a.Hashes[p] })
-		}
+		hash := func(p effect.Password) string { return a.Hashes[p] }
+		replaced, set := lists.Map(a.Passwords.Replaced, hash), lists.Map(a.Passwords.Set, hash)
+		before = slices.DeleteFunc(append(replaced, before...), func(h string) bool { return slices.Contains(set, h) })
 	}
 	return slices.Compact(slices.Sorted(slices.Values(before)))
 }

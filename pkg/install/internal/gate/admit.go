@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -137,25 +139,14 @@ func (id *Identity) checkShare() error {
 	var refusal error
 	for _, v := range id.servers {
 		for _, in := range id.Own[v.Name] {
-			voters, listed := 0, 0
-			var missing []string
-			for _, m := range in.Members {
-				switch {
-				case !m.Voter:
-					continue
-				case id.lists(m):
-					listed++
-				default:
-					missing = append(missing, m.Address)
-				}
-				voters++
-			}
+			voters := lists.Filter(in.Members, func(m Member) bool { return m.Voter })
+			missing := lists.Map(slices.DeleteFunc(slices.Clone(voters), id.lists), Member.address)
 			switch {
-			case voters == 0:
-			case 2*listed >= voters:
+			case len(voters) == 0:
+			case 2*len(missing) <= len(voters):
 				return nil
 			case refusal == nil:
-				refusal = mismatch(wrongAddress, "%s belongs to an ensemble of %d voters, and the inventory lacks %s", v.host(), voters, strings.Join(missing, ", "))
+				refusal = mismatch(wrongAddress, "%s belongs to an ensemble of %d voters, and the inventory lacks %s", v.host(), len(voters), strings.Join(missing, ", "))
 			}
 		}
 	}
@@ -165,7 +156,7 @@ func (id *Identity) checkShare() error {
 // lists reports whether the inventory has a member: at its address, or at another address of its host.
 func (id *Identity) lists(m Member) bool {
 	return slices.ContainsFunc(id.servers, func(v Wanted) bool {
-		return addressOf(v.Server) == m.Address || slices.ContainsFunc(id.Own[v.Name], func(in Installation) bool { return in.ID == m.ID })
+		return serverid.AddressOf(v.Server) == m.Address || slices.ContainsFunc(id.Own[v.Name], func(in Installation) bool { return in.ID == m.ID })
 	})
 }
 
@@ -196,30 +187,15 @@ func (id *Identity) isApplied(v Wanted) bool {
 
 // number returns the id in the data of a server, or 0.
 func (id *Identity) number(v Wanted) int {
-	for _, in := range id.Own[v.Name] {
-		if in.HasData && in.ID != 0 {
-			return in.ID
-		}
-	}
-	return 0
+	return lists.First(id.Own[v.Name], func(in Installation) bool { return in.HasData && in.ID != 0 }).ID
 }
 
 func (id *Identity) ownList(v Wanted) []Member {
-	var out []Member
-	for _, in := range id.Own[v.Name] {
-		out = append(out, in.Members...)
-	}
-	return out
+	return lists.Flat(id.Own[v.Name], func(in Installation) []Member { return in.Members })
 }
 
 func (id *Identity) listedByOthers(v Wanted) []Member {
-	var out []Member
-	for _, o := range id.servers {
-		if o.Name != v.Name {
-			out = append(out, id.ownList(o)...)
-		}
-	}
-	return out
+	return lists.Flat(lists.Filter(id.servers, func(o Wanted) bool { return o.Name != v.Name }), id.ownList)
 }
 
 // replacedBy returns the address of the server that has taken over the id of v, or "". It does not need revisions, so it
@@ -229,7 +205,7 @@ func (id *Identity) replacedBy(v Wanted) string {
 	for _, m := range id.listedByOthers(v) {
 		switch {
 		case m.ID != number:
-		case m.Address == addressOf(v.Server) || slices.Contains(id.ownList(v), m):
+		case m.Address == serverid.AddressOf(v.Server) || slices.Contains(id.ownList(v), m):
 			return ""
 		default:
 			other = m.Address

@@ -6,6 +6,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 )
 
 // Follow returns the inventory with the current members and a warning, if it lacks a finished change of the members. In all
@@ -33,7 +34,7 @@ func (id *Identity) wasNeverMember(v Wanted) bool {
 // isIn reports whether a revision has the server at its address.
 func (v Wanted) isIn(r record.Revision) bool {
 	servers, _ := r.Servers() // Undone reports the error
-	return slices.ContainsFunc(servers, func(o inventory.Server) bool { return addressOf(o) == addressOf(v.Server) })
+	return slices.ContainsFunc(servers, func(o inventory.Server) bool { return serverid.AddressOf(o) == serverid.AddressOf(v.Server) })
 }
 
 // Confirm refuses a member that the record of another host has named, unless its own host has it in the same ensemble.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -64,7 +65,7 @@ func (s site) install(t *testing.T, id string, inventories ...string) site {
 	}
 	var members []Member
 	for _, v := range servers {
-		members = append(members, Member{v.ID, addressOf(v.Server), true})
+		members = append(members, Member{v.ID, serverid.AddressOf(v.Server), true})
 	}
 	for _, v := range servers {
 		s[v.Machine()] = []Installation{{Ensemble: v.Ensemble, EnsembleID: id, Revisions: revisions, Members: members, HasData: true,

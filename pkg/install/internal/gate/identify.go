@@ -19,7 +19,9 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -42,16 +44,11 @@ type Installation struct {
 // A Member is a line of a member list.
 type Member struct {
 	ID      int
-	Address string // of its quorum port: see [Address]
+	Address string // of its quorum port: see [serverid.Address]
 	Voter   bool
 }
 
-// Address returns the address of a quorum port, in the form in which addresses are compared.
-func Address(host string, port int) string {
-	return strings.ToLower(net.JoinHostPort(host, strconv.Itoa(port)))
-}
-
-func addressOf(v inventory.Server) string { return Address(v.Address, v.Ports.Quorum) }
+func (m Member) address() string { return m.Address }
 
 // A Wanted is a server of the inventory.
 type Wanted struct {
@@ -153,25 +150,21 @@ func (id *Identity) assignMoved(machine string, in Installation) (own bool, err 
 			// Both exist already, and it must stay possible to remove either.
 		case same && in.NoConfig && in.HasData && !installed:
 			return false, mismatch("run zkctl install with the former paths, which writes that file again, and then with the new ones",
-				"%s has server %s with its data in %s, which cannot move because %s is missing", v.host(), in.Name, in.dirs(), path.Join(in.ConfDir, "zoo.cfg"))
+				"%s has server %s with its data in %s, which cannot move because %s is missing", v.host(), in.Name, strings.Join(in.dirs(), " and "), path.Join(in.ConfDir, "zoo.cfg"))
 		case same:
 			id.Own[v.Name] = append(has, in)
 			return true, nil
 		case len(has) == 0 && !in.Gone && (in.Name == v.Name || in.ID == v.ID):
 			return false, mismatch("change the paths in another run than the address, and the name with zkctl rename; give a second ensemble its own name",
-				"%s has server %s of ensemble %s at %s with port %d, and its data are in %s", v.host(), in.Name, in.Ensemble, in.Address, client, in.dirs())
+				"%s has server %s of ensemble %s at %s with port %d, and its data are in %s", v.host(), in.Name, in.Ensemble, in.Address, client, strings.Join(in.dirs(), " and "))
 		}
 	}
 	return false, nil
 }
 
-// dirs names the data directories in messages.
-func (in Installation) dirs() string {
-	var dirs []string
-	for _, d := range in.DataDirs {
-		dirs = append(dirs, d.Path)
-	}
-	return strings.Join(dirs, " and ")
+// dirs returns the paths of the data directories.
+func (in Installation) dirs() []string {
+	return lists.Map(in.DataDirs, func(d record.Dir) string { return d.Path })
 }
 
 // host names the host of a server in messages.
@@ -184,21 +177,11 @@ func (v Wanted) host() string {
 
 // sharesData returns a data directory of the installation that the server would use too, or "".
 func (in Installation) sharesData(v Wanted) string {
-	for _, d := range in.DataDirs {
-		if d.Path == v.Paths.DataDir || d.Path == v.Paths.DataLogDir {
-			return d.Path
-		}
-	}
-	return ""
+	return lists.First(in.dirs(), func(dir string) bool { return dir == v.Paths.DataDir || dir == v.Paths.DataLogDir })
 }
 
 func sharedPort(a, b []int) int {
-	for _, port := range a {
-		if slices.Contains(b, port) {
-			return port
-		}
-	}
-	return 0
+	return lists.First(a, func(port int) bool { return slices.Contains(b, port) })
 }
 
 // checkName refuses a host that has another server of the inventory. A name that the inventory lacks is a former one.
@@ -213,10 +196,7 @@ func (id *Identity) checkName(v Wanted) error {
 }
 
 func (in Installation) howToClear() string {
-	var dirs []string
-	for _, d := range in.DataDirs {
-		dirs = append(dirs, d.Path)
-	}
+	dirs := in.dirs()
 	if in.Installed {
 		dirs = append(dirs, path.Join(in.ConfDir, "zoo.cfg"))
 	}
@@ -287,24 +267,17 @@ func (id *Identity) chooseID() error {
 			case in.EnsembleID == "":
 			case in.Founding:
 				tentative = append(tentative, in.EnsembleID)
-			case hosts[in.EnsembleID] == nil:
-				ids = append(ids, in.EnsembleID)
-				fallthrough
 			default:
+				ids = lists.Add(ids, in.EnsembleID)
 				hosts[in.EnsembleID] = append(hosts[in.EnsembleID], v.host())
 			}
 		}
 	}
 	if len(ids) > 1 {
-		var parts []string
-		for _, e := range ids {
-			parts = append(parts, fmt.Sprintf("%s on %s", e, strings.Join(slices.Compact(hosts[e]), ", ")))
-		}
+		parts := lists.Map(ids, func(e string) string { return e + " on " + strings.Join(slices.Compact(hosts[e]), ", ") })
 		return mismatch(wrongAddress, "they belong to different ensembles named %s: %s", id.servers[0].Ensemble, strings.Join(parts, "; "))
 	}
-	if ids = append(ids, tentative...); len(ids) > 0 {
-		id.ID = ids[0]
-	}
+	id.ID = cmp.Or(append(ids, tentative...)...)
 	for _, v := range id.servers {
 		for _, in := range id.Own[v.Name] {
 			if in.EnsembleID == id.ID {
@@ -343,11 +316,9 @@ func (id *Identity) addresses(v Wanted) []string {
 		if !in.Installed || in.Founding || !in.HasData {
 			continue
 		}
-		for _, m := range in.Members {
-			out = append(out, m.Address)
-		}
+		out = append(out, lists.Map(in.Members, Member.address)...)
 		if len(in.Members) == 0 {
-			out = append(out, addressOf(v.Server))
+			out = append(out, serverid.AddressOf(v.Server))
 		}
 	}
 	return out
@@ -360,13 +331,8 @@ func (id *Identity) Started(name string) bool {
 
 // Unmounted returns the data directories of a server whose file system is not there.
 func (id *Identity) Unmounted(name string) []record.Dir {
-	var out []record.Dir
-	for _, in := range id.Own[name] {
-		if in.Installed {
-			out = append(out, in.Unmounted...)
-		}
-	}
-	return out
+	installed := lists.Filter(id.Own[name], func(in Installation) bool { return in.Installed })
+	return lists.Flat(installed, func(in Installation) []record.Dir { return in.Unmounted })
 }
 
 // login returns the host of a server as zkctl inventory pull takes it.

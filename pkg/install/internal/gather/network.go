@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -154,7 +155,7 @@ func (fl *Fleet) ListensOnAll(v inventory.Server) bool {
 func (m *Machine) ResolveOld(servers []inventory.Server, h takeover.Host) (map[string][]netip.Addr, []netip.Addr) {
 	var members []config.Server
 	for _, v := range servers {
-		members = append(members, spec.Member(v))
+		members = append(members, serverid.Member(v))
 	}
 	for _, c := range h.Configs {
 		members = append(members, c.Members()...)

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -92,7 +93,7 @@ func (m *Machine) ReadHostConfig(file string) Config {
 		more, _ := config.ParseProperties(m.Read(name))
 		props = append(props, more...)
 	}
-	c := Config{File: file, Settings: spec.SettingsOf(props), Members: spec.MembersOf(props)}
+	c := Config{File: file, Settings: spec.SettingsOf(props), Members: serverid.MembersOf(props)}
 	for _, p := range props {
 		if to := map[string]*string{"dataDir": &c.DataDir, "dataLogDir": &c.DataLogDir}[strings.TrimSpace(p.Key)]; to != nil {
 			*to = path.Clean(strings.TrimSpace(p.Value))

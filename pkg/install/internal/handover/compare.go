@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -86,10 +88,7 @@ func CompareTrees(ctx context.Context, serving func(ctx context.Context, failure
 
 // compareOnce makes one attempt. It opens its own sessions, because an election can end those of an earlier one.
 func compareOnce(ctx context.Context, trees []Tree) (string, error) {
-	c := make(comparison, len(trees))
-	for i, t := range trees {
-		c[i] = &compared{Tree: t}
-	}
+	c := comparison(lists.Map(trees, func(t Tree) *compared { return &compared{Tree: t} }))
 	defer c.close()
 	if err := c.each(ctx, (*compared).open); err != nil {
 		return "", err
@@ -134,8 +133,7 @@ func (s *compared) open(ctx context.Context) (err error) {
 	}
 	program, errProgram := hostfile.Stat(ctx, s.Host.Conn, s.Server.Paths.Binary)
 	zooCfg, errConfig := hostfile.Stat(ctx, s.Host.Conn, s.Server.ConfigFile())
-	logging, _ := s.Server.Config.Get("syncEnabled")
-	if err := errors.Join(errProgram, errConfig); err != nil || program == nil || s.Server.Role == inventory.Observer && logging == "false" {
+	if err := errors.Join(errProgram, errConfig); err != nil || program == nil || s.Server.Role == inventory.Observer && s.Server.Config.Is("syncEnabled", "false") {
 		return err
 	}
 	apache, zkctl := sides(s.Host, s.Server)
@@ -174,13 +172,10 @@ func (c comparison) run(ctx context.Context) (string, error) {
 	}
 	var zxid int64
 	for _, s := range c {
-		zxid, s.wrong, s.request.List = max(zxid, s.client.LastZxid()), "", nil
+		zxid = max(zxid, s.client.LastZxid())
 	}
 	reference, err := readable.compareFiles(ctx, zxid)
-	if err == nil {
-		err = c.difference(zxid)
-	}
-	if err != nil {
+	if err := cmp.Or(err, c.difference(zxid)); err != nil {
 		return "", err
 	}
 	err = c.each(ctx, func(s *compared, ctx context.Context) (err error) {
@@ -190,10 +185,7 @@ func (c comparison) run(ctx context.Context) (string, error) {
 		s.wrong, err = memory(s.client.Stat).compare(ctx, zxid, reference.Recent)
 		return s.failed(err)
 	})
-	if err != nil {
-		return "", err
-	}
-	if err := c.difference(zxid); err != nil {
+	if err := cmp.Or(err, c.difference(zxid)); err != nil {
 		return "", err
 	}
 	summary := fmt.Sprintf("%d %s equal on %d servers at 0x%x", reference.Znodes, humanize.Plural(reference.Znodes, "znode is", "znodes are"), len(c), zxid)

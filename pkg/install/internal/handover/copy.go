@@ -49,9 +49,7 @@ func sides(h driver.Host, v inventory.Server) (apache, zkctl datacopy.Side) {
 
 func treeOptions(v inventory.Server) tree.Options {
 	on := func(key string) bool {
-		value, _ := v.Config.Get(key)
-		prefixed, _ := v.Config.Get("zookeeper." + key)
-		return strings.EqualFold(cmp.Or(value, prefixed), "true")
+		return strings.EqualFold(cmp.Or(v.Config.Value(key), v.Config.Value("zookeeper."+key)), "true")
 	}
 	return tree.Options{ExtendedTypes: on("extendedTypesEnabled"), Emulate353TTL: on("emulate353TTLNodes")}
 }

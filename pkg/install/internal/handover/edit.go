@@ -9,9 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 
+	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/textfile"
@@ -102,15 +103,13 @@ func (e *edit) members() {
 
 // checkInventory refuses if the host's member list is not that of the inventory. The servers could then elect two leaders.
 func (e *edit) checkInventory(lines map[string]string) {
-	var listed, wanted []string
+	var listed []string
 	for key := range lines {
 		if id, ok := strings.CutPrefix(key, "server."); ok {
 			listed = append(listed, id)
 		}
 	}
-	for _, v := range e.Servers {
-		wanted = append(wanted, strconv.Itoa(v.ID))
-	}
+	wanted := lists.Map(e.Servers, func(v inventory.Server) string { return strconv.Itoa(v.ID) })
 	slices.Sort(listed)
 	slices.Sort(wanted)
 	if !slices.Equal(listed, wanted) && (len(listed) > 0 || len(wanted) > 1) {
@@ -222,7 +221,7 @@ func (e *edit) text() []byte {
 		if delete(left, key); value == "" {
 			return ""
 		}
-		return key + "=" + escape(value) + end
+		return key + "=" + takeover.Escape(value, "") + end
 	}
 	lines := slices.Collect(strings.Lines(strings.TrimRight(text, "\r\n") + end))
 	properties, _ := config.ParseProperties([]byte(text))
@@ -239,21 +238,6 @@ func (e *edit) text() []byte {
 	if len(lines) > 0 && strings.HasSuffix(lines[len(lines)-1], `\`+end) {
 		lines = append(lines, end)
 	}
-	for _, key := range slices.Sorted(maps.Keys(left)) {
-		lines = append(lines, line(key))
-	}
+	lines = append(lines, lists.Map(slices.Sorted(maps.Keys(left)), line)...)
 	return []byte(strings.Join(lines, ""))
-}
-
-// escape returns a value as Java reads it from a properties file.
-func escape(value string) string {
-	var b strings.Builder
-	for _, unit := range utf16.Encode([]rune(value)) {
-		if unit < ' ' || unit > '~' || unit == '\\' {
-			fmt.Fprintf(&b, `\u%04x`, unit)
-		} else {
-			b.WriteByte(byte(unit))
-		}
-	}
-	return b.String()
 }

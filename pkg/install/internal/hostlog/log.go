@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -97,13 +98,10 @@ for f in $files; do case $f in *.gz) gzip -dc -- "$f" ;; *) cat -- "$f" ;; esac;
     if (t ~ /^[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9]T[0-9][0-9]:/) show = t >= from
   } show'; else cat; fi; } | tail -n "$lines"`
 
-// Patterns returns patterns of the shell for the names of the log file and of the rotated ones beside it.
-func (src LogSource) Patterns() []string { return logPatterns(src.File) }
-
-// logPatterns returns the name of a log file, and patterns for the names of its rotated files. Beside zookeeper.log, these
+// Patterns returns the name of the log file, and patterns of the shell for the names of its rotated files. Beside zookeeper.log, these
 // include the files of zkServer.sh and of Apache's logback.xml.
-func logPatterns(file string) []string {
-	name := path.Base(file)
+func (src LogSource) Patterns() []string {
+	name := path.Base(src.File)
 	stem := strings.TrimSuffix(name, path.Ext(name))
 	out := []string{name, name + ".*", stem + "-[0-9]*" + path.Ext(name) + "*"}
 	if name == "zookeeper.log" {
@@ -119,7 +117,7 @@ func ReadLog(ctx context.Context, host transport.Host, name string, src LogSourc
 	if !from.IsZero() {
 		epoch = strconv.FormatInt(from.Add(-time.Hour).Unix(), 10)
 	}
-	argv := append([]string{"/bin/sh", "-c", logScript, "sh", path.Dir(src.File), epoch, strconv.Itoa(lines)}, logPatterns(src.File)...)
+	argv := append([]string{"/bin/sh", "-c", logScript, "sh", path.Dir(src.File), epoch, strconv.Itoa(lines)}, src.Patterns()...)
 	res, err := host.Run(ctx, transport.Command{Argv: argv, Reads: true})
 	if err != nil {
 		return LogPart{}, &problem.Problem{Op: "read " + src.File + " on", On: name, Err: gather.LastWords(err), Do: readable(err)}
@@ -232,31 +230,15 @@ func (l *LogTail) Next(ctx context.Context, host transport.Host, name string) ([
 		l.offset = 0
 		return nil, nil
 	}
-	before, after, rotated := text, []byte(nil), false
-	if inode != l.inode {
-		if before, after, rotated = cutLine(text, "rotated from "+l.inode); rotated {
-			l.inode, l.offset = inode, 0
-		}
+	var former []byte // the end of a file that was rotated
+	mark := "\nrotated from " + l.inode + "\n"
+	if at := bytes.Index(res.Stdout[len(head):], []byte(mark)); inode != l.inode && at >= 0 {
+		former, text = text[:at], text[at+len(mark)-1:]
+		l.inode, l.offset = inode, 0
 	}
-	last := &before
-	if rotated {
-		last = &after
-	}
-	*last = (*last)[:bytes.LastIndexByte(*last, '\n')+1] // the rest comes next time
-	l.offset += int64(len(*last))
-	return append(before[:len(before):len(before)], after...), nil
-}
-
-// cutLine splits text at a line.
-func cutLine(text []byte, line string) (before, after []byte, found bool) {
-	if after, found = bytes.CutPrefix(text, []byte(line+"\n")); found {
-		return nil, after, true
-	}
-	before, after, found = bytes.Cut(text, []byte("\n"+line+"\n"))
-	if found {
-		before = append(before[:len(before):len(before)], '\n')
-	}
-	return before, after, found
+	text = text[:bytes.LastIndexByte(text, '\n')+1] // the rest comes next time
+	l.offset += int64(len(text))
+	return slices.Concat(former, text), nil
 }
 
 // journalScript runs journalctl with its arguments. A host without systemd has no journal.

@@ -118,7 +118,7 @@ func (pr *Prober) ForClients(ctx context.Context, statuses []fourletter.Status) 
 func MovedSince(conf string, asked inventory.Server, servers []inventory.Server) []string {
 	var out []string
 	props, _ := config.ParseProperties([]byte(conf)) // other lines do not matter
-	for _, listed := range spec.MembersOf(props) {
+	for _, listed := range serverid.MembersOf(props) {
 		at := slices.IndexFunc(servers, func(v inventory.Server) bool { return int64(v.ID) == listed.ID })
 		if at >= 0 && int(listed.ID) != asked.ID && !slices.ContainsFunc(listed.Addresses, func(a config.Address) bool {
 			return serverid.Address(a.Host, a.QuorumPort) == serverid.AddressOf(servers[at])

@@ -145,7 +145,7 @@ func (pr *Prober) OpenAs(ctx context.Context, v inventory.Server, creds spec.Cre
 	conf, err := pr.clientTLS(ctx, v)
 	if err == nil && conf == nil && v.TLS.ByZkctl() && creds.Scheme != "" { // do not send the password without TLS
 		address = spec.SecureEndpoint(v)
-		conf, err = spec.TLSFiles(v).Config()
+		conf, err = probe.TLSFiles(v).Config()
 	}
 	if err != nil {
 		return nil, err
@@ -264,7 +264,7 @@ func (pr *Prober) ShownChain(v inventory.Server) []*x509.Certificate {
 // Handshake connects to a server as a client. It returns the server's certificates, and the names of the authorities that it
 // accepts if it asks for a certificate.
 func (pr *Prober) Handshake(ctx context.Context, v inventory.Server) (chain []*x509.Certificate, accepted [][]byte) {
-	conf, err := spec.TLSFiles(v).Config()
+	conf, err := probe.TLSFiles(v).Config()
 	if err != nil {
 		return nil, nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -39,11 +40,7 @@ type Job struct {
 
 // Intent describes the job.
 func (j Job) Intent() spec.Intent {
-	out := spec.Intent{Mode: j.Mode, Asks: j.Asks}
-	for _, st := range j.Steps {
-		out.Steps = append(out.Steps, st.Name)
-	}
-	return out
+	return spec.Intent{Mode: j.Mode, Asks: j.Asks, Steps: lists.Map(j.Steps, func(st Step) string { return st.Name })}
 }
 
 // Planner collects the changes of one machine.
@@ -71,53 +68,46 @@ func Plan(in plan.Inputs, j Job) plan.Plan {
 	out := plan.Plan{Job: j.Intent()}
 	certs := certs.NewCertifier(in)
 	if out.Job.Has(spec.CertificateStep) {
-		certs.Prepare(j.Mode)
+		in.Fail(certs.Prepare(j.Mode))
 	}
 	if !in.Hosts.Sure() {
 		return out
 	}
 	var errs []error
 	for _, m := range in.Hosts.Machines {
-		p := &Planner{Inputs: in, Machine: m, Mode: j.Mode, Certs: certs, Out: plan.HostPlan{Host: m.Name, Changes: []plan.Change{}}, Units: make(map[string]string),
+		p := &Planner{Inputs: in, Machine: m, Mode: j.Mode, Certs: certs, Out: emptyPart(m), Units: make(map[string]string),
 			Moves: make(map[string]*datamove.Move), Renames: make(map[string]*plan.Rename), Rewritten: make(map[string]bool), Programs: make(map[string]*action.Replacement)}
-		for _, v := range m.Servers {
-			p.Out.Servers = append(p.Out.Servers, v.Name)
-		}
-		empty := p.Out
 		for _, st := range j.Steps {
 			p.Step = st.Name
 			if err := m.Try(func() { st.Plan(p) }); err != nil {
-				errs, p.Out = append(errs, err), empty
+				errs, p.Out = append(errs, err), emptyPart(m)
 				p.Out.Notes = []event.Event{{Phase: event.PhasePlan, Host: m.Name, Kind: event.Failed, What: "plan", Error: err.Error()}}
 				break
 			}
 		}
 		out.Hosts = append(out.Hosts, p.Out)
 	}
-	if out.Then = later(out.Hosts); !in.Fail(errors.Join(errs...)) && out.Job.Has(spec.CertificateStep) {
+	if out.Then = later(in.Hosts.Machines, out.Hosts); !in.Fail(errors.Join(errs...)) && out.Job.Has(spec.CertificateStep) {
 		out.Here, out.Notes = certs.ChangesHere(in.Opts.Edit, j.RenewAll), certs.Notes
 	}
 	return out
 }
 
 // later combines the later stages of all machines.
-func later(machines []plan.HostPlan) []plan.Stage {
-	var out []plan.Stage
-	for _, h := range machines {
-		for len(out) < len(h.Then) {
-			out = append(out, plan.Stage{})
-		}
-	}
-	for i := range out {
-		for _, h := range machines {
-			part := plan.HostPlan{Host: h.Host, Servers: h.Servers, Changes: []plan.Change{}}
-			if i < len(h.Then) {
-				part = h.Then[i]
+func later(machines []*gather.Machine, first []plan.HostPlan) (out []plan.Stage) {
+	for i, h := range first {
+		for stage, part := range h.Then {
+			if stage == len(out) {
+				out = append(out, plan.Stage{Hosts: lists.Map(machines, emptyPart)})
 			}
-			out[i].Hosts = append(out[i].Hosts, part)
+			out[stage].Hosts[i] = part
 		}
 	}
 	return out
+}
+
+func emptyPart(m *gather.Machine) plan.HostPlan {
+	return plan.HostPlan{Host: m.Name, Servers: spec.Names(m.Servers), Changes: []plan.Change{}}
 }
 
 // ServerStep is the part of a step for one server.
@@ -220,7 +210,7 @@ func (p *Planner) RemoveManaged(server, path string, after ...action.Action) boo
 // Stage returns the part of this machine in a later stage.
 func (p *Planner) Stage(n int) *plan.HostPlan {
 	for len(p.Out.Then) < n {
-		p.Out.Then = append(p.Out.Then, plan.HostPlan{Host: p.Out.Host, Servers: p.Out.Servers, Changes: []plan.Change{}})
+		p.Out.Then = append(p.Out.Then, emptyPart(p.Machine))
 	}
 	return &p.Out.Then[n-1]
 }

@@ -27,27 +27,23 @@ func UnifiedDiff(path, before, after string) (text string, added, removed int) {
 		return "", 0, 0
 	}
 	edits := diffLines(spec.SplitLines(before), spec.SplitLines(after))
-	for _, e := range edits {
-		switch e.op {
-		case '+':
-			added++
-		case '-':
-			removed++
-		}
-	}
-	var b strings.Builder
-	old := path
+	old, updated := path, path
 	if before == "" {
 		old = "/dev/null"
-	}
-	updated := path
-	if after == "" {
+	} else if after == "" {
 		updated = "/dev/null"
 	}
-	fmt.Fprintf(&b, "--- %s\n+++ %s\n", old, updated)
 	mask(edits, path, before, after)
-	writeHunks(&b, edits)
-	return b.String(), added, removed
+	was, is := lengths(edits)
+	return fmt.Sprintf("--- %s\n+++ %s\n%s", old, updated, hunks(edits)), len(edits) - was, len(edits) - is
+}
+
+// lengths returns the number of lines before and after the edits.
+func lengths(edits []edit) (was, is int) {
+	for _, e := range edits {
+		was, is = was+spec.Count(e.op != '+'), is+spec.Count(e.op != '-')
+	}
+	return was, is
 }
 
 // mask replaces the secrets in the edits from before to after. It masks the whole texts, because a secret may have several
@@ -133,34 +129,24 @@ func diffLines(a, b []string) []edit {
 	return out
 }
 
-// writeHunks writes the changes with their context.
-func writeHunks(b *strings.Builder, edits []edit) {
+// hunks returns the changes with their context.
+func hunks(edits []edit) string {
+	var b strings.Builder
 	for start := 0; start < len(edits); {
 		if edits[start].op == ' ' {
 			start++
 			continue
 		}
 		from, to := max(0, start-diffContext), hunkEnd(edits, start)
-		oldLine, newLine := 1, 1
-		for _, e := range edits[:from] {
-			oldLine, newLine = oldLine+spec.Count(e.op != '+'), newLine+spec.Count(e.op != '-')
-		}
-		oldCount, newCount := 0, 0
+		oldAbove, newAbove := lengths(edits[:from])
+		was, is := lengths(edits[from:to])
+		fmt.Fprintf(&b, "@@ -%d,%d +%d,%d @@\n", oldAbove+min(was, 1), was, newAbove+min(is, 1), is) // an empty range has the line above it
 		for _, e := range edits[from:to] {
-			oldCount, newCount = oldCount+spec.Count(e.op != '+'), newCount+spec.Count(e.op != '-')
-		}
-		if oldCount == 0 {
-			oldLine--
-		}
-		if newCount == 0 {
-			newLine--
-		}
-		fmt.Fprintf(b, "@@ -%d,%d +%d,%d @@\n", oldLine, oldCount, newLine, newCount)
-		for _, e := range edits[from:to] {
-			fmt.Fprintf(b, "%c%s\n", e.op, e.text)
+			fmt.Fprintf(&b, "%c%s\n", e.op, e.text)
 		}
 		start = to
 	}
+	return b.String()
 }
 
 // hunkEnd returns the end of the hunk whose first change is at start. Changes belong to one hunk if their contexts

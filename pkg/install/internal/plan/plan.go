@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -160,11 +161,8 @@ func (p Plan) RestartsAny() bool {
 }
 
 // Starts returns the starts and the restarts of the first stage.
-func (p Plan) Starts() (all []Start) {
-	for _, h := range p.Hosts {
-		all = append(all, h.Starts...)
-	}
-	return all
+func (p Plan) Starts() []Start {
+	return lists.Flat(p.Hosts, func(h HostPlan) []Start { return h.Starts })
 }
 
 // Empty reports whether there is nothing to do.
@@ -173,21 +171,16 @@ func (p Plan) Empty() bool { return p.Len() == 0 }
 // Len returns the number of changes and starts.
 func (p Plan) Len() int {
 	n := len(p.Here)
-	for _, hosts := range p.Stages() {
-		for _, h := range hosts {
-			n += len(h.Changes) + len(h.Starts)
-		}
+	for _, h := range p.Parts() {
+		n += len(h.Changes) + len(h.Starts)
 	}
 	return n
 }
 
-// Stages returns the changes on the machines, stage by stage.
-func (p Plan) Stages() [][]HostPlan {
-	out := [][]HostPlan{p.Hosts}
-	for _, st := range p.Then {
-		out = append(out, st.Hosts)
-	}
-	return out
+// Parts returns the parts of the machines that have something to do, stage by stage.
+func (p Plan) Parts() []HostPlan {
+	all := slices.Concat(p.Hosts, lists.Flat(p.Then, func(st Stage) []HostPlan { return st.Hosts }))
+	return lists.Filter(all, func(h HostPlan) bool { return len(h.Changes)+len(h.Starts) > 0 })
 }
 
 // Restarts reports whether the plan restarts a server.

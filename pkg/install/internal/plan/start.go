@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/retire"
@@ -93,12 +94,8 @@ type Migrant struct {
 // FormerVoters returns the participants except those that are started for the first time. Restarts must leave a quorum
 // of them.
 func FormerVoters(es *facts.Ensemble, starts []Start) []inventory.Server {
-	var out []inventory.Server
-	for _, v := range es.Hosts.Servers {
+	return lists.Filter(es.Hosts.Servers, func(v inventory.Server) bool {
 		isNew := slices.ContainsFunc(starts, func(st Start) bool { return st.Server == v.Name }) && es.Records[v.Name].Started == nil
-		if v.Role == inventory.Participant && !isNew {
-			out = append(out, v)
-		}
-	}
-	return out
+		return v.Role == inventory.Participant && !isNew
+	})
 }

@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -22,17 +23,15 @@ import (
 )
 
 // directories checks that data directories are empty or belong to this server, and that all directories are writable.
-func (i *inspector) directories() {
-	for _, v := range i.m.Servers {
-		before := len(i.out)
-		for _, d := range datadir.Of(v) {
-			i.dataDir(v, d)
-		}
-		i.confDir(v)
-		i.writable(v)
-		if len(i.out) == before {
-			i.pass(v.Name, "%s: writable, and empty or with this server's data", strings.Join(datadir.Of(v), ", "))
-		}
+func (i *inspector) directories(v inventory.Server) {
+	before := len(i.out)
+	for _, d := range datadir.Of(v) {
+		i.dataDir(v, d)
+	}
+	i.confDir(v)
+	i.writable(v)
+	if len(i.out) == before {
+		i.pass(v.Name, "%s: writable, and empty or with this server's data", strings.Join(datadir.Of(v), ", "))
 	}
 }
 
@@ -50,9 +49,8 @@ func (i *inspector) dataDir(v inventory.Server, dir string) {
 	if string(mark) == string(datadir.Mark(v)) || i.m.HasFormerMark(v, mark) {
 		return
 	}
-	entries := i.m.List(dir)
-	names := make([]string, 0, len(entries))
-	for _, e := range entries {
+	var names []string
+	for _, e := range i.m.List(dir) {
 		if e.Name != "lost+found" && e.Name != spec.IDName && !strings.HasSuffix(e.Name, ".lock") && !transport.IsTemporary(e.Name) {
 			names = append(names, e.Name)
 		}
@@ -66,7 +64,6 @@ func (i *inspector) dataDir(v inventory.Server, dir string) {
 		i.find(v.Name, Fail, "move them away, or choose an empty folder under paths", "%s is not empty: %s", dir, shortList(names))
 	default:
 		i.foreignData(v, dir, names)
-		return
 	}
 }
 
@@ -158,24 +155,22 @@ func (i *inspector) freeSpace(host string, at gather.Place) {
 }
 
 // room checks that there is enough space for data that moves.
-func (i *inspector) room() {
-	for _, v := range i.m.Servers {
-		h := i.State.Found[v.Name]
-		if h.Conf.DataDir == "" || h.Data == safety.None {
-			continue
-		}
-		for _, p := range datamove.Parts(h.Current.Paths, v.Paths) {
-			size, _, _ := strings.Cut(i.m.Output("du", "-sk", path.Join(p.From, "version-2")), "\t")
-			need, err := strconv.ParseInt(strings.TrimSpace(size), 10, 64)
-			switch at := i.m.PlaceOf(p.To); {
-			case err != nil || at.Mount == "" || at.Free < 0:
-				i.find(v.Name, Warn, "check by hand: du and df", "it is unknown whether the %s in %s fit into %s", p.Kind, p.From, p.To)
-			case at.Free < need<<10+gather.DiskFail:
-				i.find(v.Name, Fail, "free some space, or choose folders on another disk under paths",
-					"the %s in %s must move to %s: they need %s, but %s are free there", p.Kind, p.From, p.To, humanize.Size(need<<10), humanize.Size(at.Free))
-			default:
-				i.pass(v.Name, "there is room for the %s of %s in %s", p.Kind, p.From, p.To)
-			}
+func (i *inspector) room(v inventory.Server) {
+	h := i.State.Found[v.Name]
+	if h.Conf.DataDir == "" || h.Data == safety.None {
+		return
+	}
+	for _, p := range datamove.Parts(h.Current.Paths, v.Paths) {
+		size, _, _ := strings.Cut(i.m.Output("du", "-sk", path.Join(p.From, "version-2")), "\t")
+		need, err := strconv.ParseInt(strings.TrimSpace(size), 10, 64)
+		switch at := i.m.PlaceOf(p.To); {
+		case err != nil || at.Mount == "" || at.Free < 0:
+			i.find(v.Name, Warn, "check by hand: du and df", "it is unknown whether the %s in %s fit into %s", p.Kind, p.From, p.To)
+		case at.Free < need<<10+gather.DiskFail:
+			i.find(v.Name, Fail, "free some space, or choose folders on another disk under paths",
+				"the %s in %s must move to %s: they need %s, but %s are free there", p.Kind, p.From, p.To, humanize.Size(need<<10), humanize.Size(at.Free))
+		default:
+			i.pass(v.Name, "there is room for the %s of %s in %s", p.Kind, p.From, p.To)
 		}
 	}
 }
@@ -233,34 +228,31 @@ func (i *inspector) denied(v inventory.Server, uses []string) (denied []string, 
 
 // files checks that the server's account can use the files that zoo.cfg names. The user has to copy them to the host;
 // install creates only the directory of the audit log.
-func (i *inspector) files() {
-	for _, v := range i.m.Servers {
-		keys := make(map[string]string)
-		var uses []string
-		for _, c := range spec.FilesRead(v) {
-			info := i.m.Stat(c.Value)
-			if info != nil {
-				uses = append(uses, "r:"+c.Value)
-				keys["r:"+c.Value] = c.Key
-			} else if !strings.HasPrefix(c.Key, "ssl.") && !i.State.Inherits(v, c.Value) { // the check "certificates" reports the others
-				i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s does not exist", c.Key, c.Value)
-			}
+func (i *inspector) files(v inventory.Server) {
+	keys := make(map[string]string)
+	var uses []string
+	for _, c := range spec.FilesRead(v) {
+		if i.m.AnyExists(c.Value) {
+			uses = append(uses, "r:"+c.Value)
+			keys["r:"+c.Value] = c.Key
+		} else if !strings.HasPrefix(c.Key, "ssl.") && !i.State.Inherits(v, c.Value) { // the check "certificates" reports the others
+			i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s does not exist", c.Key, c.Value)
 		}
-		use := i.auditPermission(v)
-		if use != "" {
-			uses = append(uses, use)
-			keys[use] = "auditlog.file"
-		}
-		if len(uses) == 0 {
-			continue
-		}
-		denied, exists := i.denied(v, uses)
-		for _, use := range denied {
-			i.deny(v, keys[use], use, exists)
-		}
-		if len(denied) == 0 {
-			i.pass(v.Name, "%s can use the files named in zoo.cfg", orLogin(v.Service.User))
-		}
+	}
+	use := i.auditPermission(v)
+	if use != "" {
+		uses = append(uses, use)
+		keys[use] = "auditlog.file"
+	}
+	if len(uses) == 0 {
+		return
+	}
+	denied, exists := i.denied(v, uses)
+	for _, use := range denied {
+		i.deny(v, keys[use], use, exists)
+	}
+	if len(denied) == 0 {
+		i.pass(v.Name, "%s can use the files named in zoo.cfg", orLogin(v.Service.User))
 	}
 }
 
@@ -293,29 +285,21 @@ func (i *inspector) makeAccount(v inventory.Server) string {
 }
 
 // certificates checks that the files named by ssl.* keys exist on the machine. The user has to copy them there.
-func (i *inspector) certificates() {
-	for _, v := range i.m.Servers {
-		before, named := len(i.out), 0
-		for _, c := range v.Config {
-			if !strings.HasPrefix(c.Key, "ssl.") || !strings.HasSuffix(c.Key, "Store.location") && !strings.HasSuffix(c.Key, ".passwordPath") || spec.IsManagedFile(v, c.Value) {
-				continue
-			}
-			named++
-			info := i.m.Stat(c.Value)
-			if info == nil {
-				i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s is not there", c.Key, c.Value)
-			}
+func (i *inspector) certificates(v inventory.Server) {
+	before, named := len(i.out), 0
+	for _, c := range v.Config {
+		if !strings.HasPrefix(c.Key, "ssl.") || !strings.HasSuffix(c.Key, "Store.location") && !strings.HasSuffix(c.Key, ".passwordPath") || spec.IsManagedFile(v, c.Value) {
+			continue
 		}
-		if named > 0 && len(i.out) == before {
-			i.pass(v.Name, "the %d files named by ssl.* keys exist", named)
+		named++
+		if !i.m.AnyExists(c.Value) {
+			i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s is not there", c.Key, c.Value)
 		}
+	}
+	if named > 0 && len(i.out) == before {
+		i.pass(v.Name, "the %d files named by ssl.* keys exist", named)
 	}
 }
 
 // orLogin returns user for messages, or a description if the server runs as the login user.
-func orLogin(user string) string {
-	if user == "" {
-		return "the user that runs the server"
-	}
-	return user
-}
+func orLogin(user string) string { return cmp.Or(user, "the user that runs the server") }

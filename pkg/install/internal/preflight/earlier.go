@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/quote"
@@ -14,11 +13,12 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
-	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // earlier is ZooKeeper data on a host that does not belong to a server of the inventory. It comes from an installation
@@ -34,26 +34,25 @@ type earlier struct {
 
 // search finds earlier installations with data on a machine. It skips directories that belong to servers of the
 // inventory or to other ensembles of zkctl.
-func (od *oldData) search(m *gather.Machine) []*earlier {
+func (i *inspector) search() []*earlier {
 	var ours []string
-	for _, v := range od.Hosts.ServersOn(m) {
-		ours = slices.Concat(ours, datadir.Of(v), datadir.Of(m.Installed(v)))
+	for _, v := range i.Hosts.ServersOn(i.m) {
+		ours = slices.Concat(ours, datadir.Of(v), datadir.Of(i.m.Installed(v)))
 	}
 	var found []*earlier
-	for _, l := range m.Leads() {
+	for _, l := range i.m.Leads() {
 		conf := gather.Config{DataDir: l.Data, DataLogDir: l.Data}
-		if l.Conf != "" && !mayRead(m, func() { conf = m.ReadHostConfig(l.Conf) }) || conf.DataDir == "" || slices.Contains(ours, conf.DataDir) {
+		if l.Conf != "" && !i.mayRead(func() { conf = i.m.ReadHostConfig(l.Conf) }) || conf.DataDir == "" || slices.Contains(ours, conf.DataDir) {
 			continue
 		}
-		at := slices.IndexFunc(found, func(e *earlier) bool { return slices.Contains(e.conf.Dirs(), conf.DataDir) })
-		if at >= 0 {
-			if e := found[at]; !slices.Contains(e.sources, l.Source) {
+		if e := lists.First(found, func(e *earlier) bool { return slices.Contains(e.conf.Dirs(), conf.DataDir) }); e != nil {
+			if !slices.Contains(e.sources, l.Source) {
 				e.sources, e.runs = append(e.sources, l.Source), e.runs || l.Process
 			}
 			continue
 		}
 		var e *earlier
-		if mayRead(m, func() { e = od.inspectEarlier(m, conf) }) && e != nil && (e.server == "" || l.Process) { // former servers only matter while they run
+		if i.mayRead(func() { e = i.inspectEarlier(conf) }) && e != nil && (e.server == "" || l.Process) { // former servers only matter while they run
 			e.sources, e.runs = []string{l.Source}, l.Process
 			found = append(found, e)
 		}
@@ -63,21 +62,21 @@ func (od *oldData) search(m *gather.Machine) []*earlier {
 
 // inspectEarlier reads the data directories of an installation. It returns nil if there is no data, or if it belongs to
 // another ensemble of zkctl.
-func (od *oldData) inspectEarlier(m *gather.Machine, conf gather.Config) *earlier {
-	files := m.DataFiles(conf.Dirs())
+func (i *inspector) inspectEarlier(conf gather.Config) *earlier {
+	files := i.m.DataFiles(conf.Dirs())
 	if files.Data != safety.Held {
 		return nil
 	}
-	mark := m.Read(datadir.MarkFile(conf.DataDir))
+	mark := i.m.Read(datadir.MarkFile(conf.DataDir))
 	former := ""
-	if mark != nil && !slices.ContainsFunc(od.Hosts.Servers, func(v inventory.Server) bool { return string(datadir.Mark(v)) == string(mark) }) {
-		if former = spec.NameIn(mark, od.Hosts.Servers[0]); former == "" {
+	if mark != nil && !slices.ContainsFunc(i.Hosts.Servers, func(v inventory.Server) bool { return string(datadir.Mark(v)) == string(mark) }) {
+		if former = spec.NameIn(mark, i.Hosts.Servers[0]); former == "" {
 			return nil
 		}
 	}
-	id := m.Read(path.Join(conf.DataDir, "myid"))
+	id := i.m.Read(path.Join(conf.DataDir, "myid"))
 	zxid, logs := files.Zxid, path.Join(conf.DataLogDir, "version-2")
-	if last := int64(0); m.Try(func() { last = gather.AskFiles(m, "last zxid "+logs, oldinstall.LastZxid, logs) }) == nil {
+	if last := int64(0); i.m.Try(func() { last = gather.AskFiles(i.m, "last zxid "+logs, oldinstall.LastZxid, logs) }) == nil {
 		zxid = max(zxid, last)
 	}
 	return &earlier{conf: conf, server: former, id: strings.TrimSpace(string(id)), zxid: zxid}
@@ -85,35 +84,35 @@ func (od *oldData) inspectEarlier(m *gather.Machine, conf gather.Config) *earlie
 
 // earlierData reports data that a host has in other directories than the inventory names, if the host's server would
 // start empty. The user has to decide whether to use it. Servers on this machine that are not system services are
-// ignored: they may run beside any other installation.
-func (od *oldData) earlierData(m *gather.Machine) (out []Finding) {
-	servers := od.Hosts.ServersOn(m)
+// ignored: they may run beside any other installation. It returns the data directories that it has reported.
+func (i *inspector) earlierData() (reported []string) {
+	servers := i.Hosts.ServersOn(i.m)
 	at := slices.IndexFunc(servers, func(v inventory.Server) bool {
-		return od.State.Found[v.Name].Data == safety.None && (!m.Local || m.Systemd(v))
+		return i.State.Found[v.Name].Data == safety.None && (!i.m.Local || i.m.Systemd(v))
 	})
 	if at < 0 {
 		return nil
 	}
-	m.During("search for an earlier installation on", m.Name, func() {
-		for _, e := range od.search(m) {
-			out, od.reported[m] = append(out, od.earlierFinding(servers[at], e)), append(od.reported[m], e.conf.DataDir)
+	i.m.During("search for an earlier installation on", i.m.Name, func() {
+		for _, e := range i.search() {
+			i.out, reported = append(i.out, i.earlierFinding(servers[at], e)), append(reported, e.conf.DataDir)
 		}
 	})
-	return out
+	return reported
 }
 
 // mayRead calls think, and reports false if the files belong to another user. An installation without root could not use them.
-func mayRead(m *gather.Machine, think func()) bool {
-	err := m.Try(think)
-	if errors.Is(err, fs.ErrPermission) && m.Facts.UID != 0 {
+func (i *inspector) mayRead(think func()) bool {
+	err := i.m.Try(think)
+	if errors.Is(err, fs.ErrPermission) && i.m.Facts.UID != 0 {
 		return false
 	}
-	return !m.Fail(err)
+	return !i.m.Fail(err)
 }
 
-func (od *oldData) earlierFinding(v inventory.Server, e *earlier) Finding {
+func (i *inspector) earlierFinding(v inventory.Server, e *earlier) Finding {
 	f := Finding{Host: v.Name, Check: "earlier data", Outcome: Fail, Detail: e.String()}
-	if slices.ContainsFunc(od.Opts.IgnoreData, func(dir string) bool { return path.Clean(dir) == e.conf.DataDir }) {
+	if slices.ContainsFunc(i.Opts.IgnoreData, func(dir string) bool { return path.Clean(dir) == e.conf.DataDir }) {
 		f.Outcome, f.Detail = Warn, "ignored as requested: "+f.Detail
 		return f
 	}
@@ -145,74 +144,53 @@ func (e *earlier) String() string {
 	if e.id != "" {
 		text += ", id " + e.id
 	}
-	var members []string
-	for _, m := range e.conf.Members {
-		members = append(members, strconv.FormatInt(m.ID, 10)+"="+m.String())
-	}
+	members := lists.Map(e.conf.Members, func(s config.Server) string { return fmt.Sprintf("%d=%s", s.ID, s) })
 	if len(members) > 0 {
 		text += ", members " + strings.Join(members, " ")
 	}
 	return text + " (found by " + strings.Join(e.sources, ", ") + ")"
 }
 
-// oldData checks the data and the installations on the hosts that zkctl did not make.
-type oldData struct {
-	plan.Inputs
-	reported map[*gather.Machine][]string // data directories that the user already has to decide on
-}
-
-// takeOvers compares the inventory with each installation that a server of the machine would take over.
-func (od *oldData) takeOvers(m *gather.Machine) (out []Finding) {
-	for _, v := range m.Servers {
-		m.During("read the old installation on", v.Name, func() { out = append(out, od.takeOver(m, v)...) })
+// takeOver compares the inventory with the installation that a server would take over. reported is the result of earlierData.
+func (i *inspector) takeOver(v inventory.Server, reported []string) {
+	if i.check = "old installation"; !i.takesOver(v) {
+		return
 	}
-	return out
-}
-
-func (od *oldData) takeOver(m *gather.Machine, v inventory.Server) []Finding {
-	if !od.takesOver(m, v) {
-		return nil
-	}
-	found := od.State.Found[v.Name]
-	host := gather.Ask(m, "old installation "+v.Name, oldinstall.Reader{Host: m.On(), Server: v, Servers: od.Hosts.Servers, Config: found.Conf.File, Runs: found.Runs}.Read)
-	host.Names, host.Own = m.ResolveOld(od.Hosts.Servers, host)
-	text := od.ZooCfg(v, 0)
-	wanted := takeover.Wanted{Server: v, Servers: od.Hosts.Servers, ZooCfg: text, Ignored: slices.Concat(od.Opts.IgnoreData, od.reported[m])}
-	wanted.OthersEmpty = !slices.ContainsFunc(od.Hosts.Servers, func(o inventory.Server) bool {
-		return o.Name != v.Name && od.State.Found[o.Name].Data != safety.None
+	found := i.State.Found[v.Name]
+	host := gather.Ask(i.m, "old installation "+v.Name, oldinstall.Reader{Host: i.m.On(), Server: v, Servers: i.Hosts.Servers, Config: found.Conf.File, Runs: found.Runs}.Read)
+	host.Names, host.Own = i.m.ResolveOld(i.Hosts.Servers, host)
+	wanted := takeover.Wanted{Server: v, Servers: i.Hosts.Servers, ZooCfg: i.ZooCfg(v, 0), Ignored: slices.Concat(i.Opts.IgnoreData, reported)}
+	wanted.OthersEmpty = !slices.ContainsFunc(i.Hosts.Servers, func(o inventory.Server) bool {
+		return o.Name != v.Name && i.State.Found[o.Name].Data != safety.None
 	})
-	var out []Finding
-	for _, d := range takeover.Compare(host, wanted) {
-		f := Finding{Host: v.Name, Check: "old installation", Outcome: Warn, Detail: d.What, Remedy: d.Do}
+	differences := takeover.Compare(host, wanted)
+	for _, d := range differences {
+		outcome := Warn
 		if d.Refuse {
-			f.Outcome = Fail
+			outcome = Fail
 		}
-		out = append(out, f)
+		i.find(v.Name, outcome, d.Do, "%s", d.What)
 	}
-	if len(out) == 0 {
-		out = append(out, Finding{Host: v.Name, Check: "old installation", Outcome: Pass, Detail: "the inventory matches it"})
+	if len(differences) == 0 {
+		i.pass(v.Name, "the inventory matches it")
 	}
-	return out
 }
 
 // takesOver reports whether a server would start in the place of one that zkctl did not install. This does not depend
 // on spec.Options.TakeOver alone, so that a plan without it shows all that is wrong at once.
-func (od *oldData) takesOver(m *gather.Machine, v inventory.Server) bool {
-	h := od.State.Found[v.Name]
-	installed := false
-	if h.Conf.File != "" {
-		text := m.Read(h.Conf.File)
-		if installed = hostfile.WrittenByZkctl(text); !installed {
-			return true
-		}
+func (i *inspector) takesOver(v inventory.Server) bool {
+	h := i.State.Found[v.Name]
+	installed := h.Conf.File != ""
+	if installed && !hostfile.WrittenByZkctl(i.m.Read(h.Conf.File)) {
+		return true
 	}
 	for _, dir := range datadir.Of(v) {
 		if installed && slices.Contains(h.Conf.Dirs(), dir) {
 			continue
 		}
-		if !m.AnyExists(datadir.MarkFile(dir)) && m.AnyExists(path.Join(dir, "version-2")) {
+		if !i.m.AnyExists(datadir.MarkFile(dir)) && i.m.AnyExists(path.Join(dir, "version-2")) {
 			return true
 		}
 	}
-	return od.Opts.TakeOver && !installed
+	return i.Opts.TakeOver && !installed
 }

@@ -12,20 +12,19 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // ports checks that each port is free or in use by its own server.
-func (i *inspector) ports() {
-	for _, v := range i.m.Servers {
-		table, own, free := i.m.Listeners(spec.PortNumbers(v)), i.m.Process(v).PID, true
-		for _, w := range spec.PortsOf(v) {
-			free = i.port(w, table, own) && free
-		}
-		if client, _ := v.ClientPort(); free {
-			i.pass(v.Name, "%d, %d, %d: %s", client, v.Ports.Quorum, v.Ports.Election, map[bool]string{true: "free", false: "held by this server"}[own == 0])
-		}
+func (i *inspector) ports(v inventory.Server) {
+	table, own, free := i.m.Listeners(spec.PortNumbers(v)), i.m.Process(v).PID, true
+	for _, w := range spec.PortsOf(v) {
+		free = i.port(w, table, own) && free
+	}
+	if client, _ := v.ClientPort(); free {
+		i.pass(v.Name, "%d, %d, %d: %s", client, v.Ports.Quorum, v.Ports.Election, map[bool]string{true: "free", false: "held by this server"}[own == 0])
 	}
 }
 
@@ -53,8 +52,7 @@ func (i *inspector) port(w spec.WantedPort, table []gather.Listener, own int) bo
 // bindAddress returns the address at which a server will listen on a port, or "" for every address.
 func (i *inspector) bindAddress(w spec.WantedPort) string {
 	if w.What == "client" {
-		address, _ := w.Server.Config.Get("clientPortAddress")
-		return address
+		return w.Server.Config.Value("clientPortAddress")
 	}
 	if all, _ := w.Server.Config.Get(spec.ListenOnAllKey); all == "true" || i.Hosts.ListensOnAll(w.Server) || w.What != "quorum" && w.What != "election" {
 		return ""
@@ -143,10 +141,8 @@ func (i *inspector) address() {
 		return
 	}
 	known := i.m.Traits.Addresses
-	for _, v := range i.m.Servers {
-		if i.Hosts.HasRemotePeer(v) {
-			i.ownAddress(v, known)
-		}
+	for _, v := range lists.Filter(i.m.Servers, i.Hosts.HasRemotePeer) {
+		i.ownAddress(v, known)
 	}
 	for _, o := range i.Hosts.Servers {
 		if a, _ := known.Of(o.Address); spec.Apart(i.m.Servers[0], o) && a.IsLoopback() {
@@ -182,25 +178,21 @@ func (i *inspector) ownAddress(v inventory.Server, known gather.HostAddresses) {
 
 // ids checks that no new server gets the id of a former server that still runs. It tries the election port, because only
 // the leader listens on its quorum port.
-func (i *inspector) ids() {
-	for _, v := range i.m.Servers {
-		at := slices.IndexFunc(i.State.Claims, func(c serverid.Claim) bool { return c.ID == v.ID && c.Address != serverid.AddressOf(v) })
-		keeps := i.State.Own[v.Name] != 0 && !i.Gate.Identity.Replaced(v.Name) // only its address changes, or it is a copy
-		if at < 0 || keeps && i.State.Found[v.Name].Runs {
-			i.pass(v.Name, "%d", v.ID)
-			continue
-		}
-		c := i.State.Claims[at]
-		host, _, invalid := net.SplitHostPort(c.Address)
-		if port := strconv.Itoa(cmp.Or(c.Election, v.Ports.Election)); !i.Fail(invalid) && i.m.Knock(host, port)[host+" "+port] == "open" {
-			i.find(v.Name, Fail, "with the former inventory, run zkctl replace NAME --address ADDRESS, which stops that server, or zkctl uninstall --only NAME; or give this server an id that was never used",
-				"id %d belongs to the server at %s, which still runs (%s)", v.ID, c.Address, c.Source)
-			continue
-		}
-		if keeps {
-			i.pass(v.Name, "%d", v.ID)
-			continue
-		}
+func (i *inspector) ids(v inventory.Server) {
+	at := slices.IndexFunc(i.State.Claims, func(c serverid.Claim) bool { return c.ID == v.ID && !c.IsFor(v) })
+	keeps := i.State.Own[v.Name] != 0 && !i.Gate.Identity.Replaced(v.Name) // only its address changes, or it is a copy
+	if at < 0 || keeps && i.State.Found[v.Name].Runs {
+		i.pass(v.Name, "%d", v.ID)
+		return
+	}
+	c := i.State.Claims[at]
+	host, _, invalid := net.SplitHostPort(c.Address)
+	if port := strconv.Itoa(cmp.Or(c.Election, v.Ports.Election)); !i.Fail(invalid) && i.m.Knock(host, port)[host+" "+port] == "open" {
+		i.find(v.Name, Fail, "with the former inventory, run zkctl replace NAME --address ADDRESS, which stops that server, or zkctl uninstall --only NAME; or give this server an id that was never used",
+			"id %d belongs to the server at %s, which still runs (%s)", v.ID, c.Address, c.Source)
+	} else if keeps {
+		i.pass(v.Name, "%d", v.ID)
+	} else {
 		i.find(v.Name, Warn, "make sure that the former server does not start again", "id %d belonged to the server at %s (%s)", v.ID, c.Address, c.Source)
 	}
 }

@@ -53,24 +53,33 @@ func checks() []hostCheck {
 	return []hostCheck{
 		{"platform", (*inspector).platform},
 		{"rights", (*inspector).rights},
-		{"service manager", (*inspector).manager},
-		{"schedule", (*inspector).schedule},
-		{"configuration", (*inspector).configuration},
-		{"open files", (*inspector).openFiles},
-		{"ids", (*inspector).ids},
-		{"directories", (*inspector).directories},
-		{"certificates", (*inspector).certificates},
+		{"service manager", eachServer((*inspector).manager)},
+		{"schedule", eachServer((*inspector).schedule)},
+		{"configuration", eachServer((*inspector).configuration)},
+		{"open files", eachServer((*inspector).openFiles)},
+		{"ids", eachServer((*inspector).ids)},
+		{"directories", eachServer((*inspector).directories)},
+		{"certificates", eachServer((*inspector).certificates)},
 		{spec.AuthStep, (*inspector).logins},
 		{"git", (*inspector).secretsInGit},
-		{"files", (*inspector).files},
+		{"files", eachServer((*inspector).files)},
 		{"disk", (*inspector).disk},
-		{"room to move", (*inspector).room},
-		{"ports", (*inspector).ports},
+		{"room to move", eachServer((*inspector).room)},
+		{"ports", eachServer((*inspector).ports)},
 		{"other ZooKeeper", (*inspector).foreign},
 		{"address", (*inspector).address},
 		{"network", (*inspector).network},
 		{"membership", (*inspector).membership},
 		{"former servers", (*inspector).former},
+	}
+}
+
+// eachServer returns a check that does the same for every server of the machine.
+func eachServer(look func(*inspector, inventory.Server)) func(*inspector) {
+	return func(i *inspector) {
+		for _, v := range i.m.Servers {
+			look(i, v)
+		}
 	}
 }
 
@@ -147,22 +156,20 @@ func (i *inspector) rights() {
 	}
 }
 
-func (i *inspector) manager() {
-	for _, v := range i.m.Servers {
-		hook := i.m.On().BootHook()
-		switch {
-		case v.Service.Manager == inventory.ManagerSystemd && !i.m.Facts.Systemd:
-			i.find(v.Name, Fail, "set service.manager: auto", "systemd does not run here (process 1 is %s)", cmp.Or(i.m.Facts.Init, "unknown"))
-		case i.m.Systemd(v):
-			i.pass(v.Name, "systemd")
-		case *v.Service.AtBoot && hook == driver.HookNone:
-			i.find(v.Name, Warn, "install cron, or start the server at boot in another way: zkctl server start --config "+v.ConfigFile(),
-				"no systemd, init scripts or cron: nothing starts the server at boot")
-		case *v.Service.AtBoot:
-			i.pass(v.Name, "no systemd: zkctl's daemon, started at boot by %s", hook)
-		default:
-			i.pass(v.Name, "zkctl's daemon, not started at boot")
-		}
+func (i *inspector) manager(v inventory.Server) {
+	hook := i.m.On().BootHook()
+	switch {
+	case v.Service.Manager == inventory.ManagerSystemd && !i.m.Facts.Systemd:
+		i.find(v.Name, Fail, "set service.manager: auto", "systemd does not run here (process 1 is %s)", cmp.Or(i.m.Facts.Init, "unknown"))
+	case i.m.Systemd(v):
+		i.pass(v.Name, "systemd")
+	case *v.Service.AtBoot && hook == driver.HookNone:
+		i.find(v.Name, Warn, "install cron, or start the server at boot in another way: zkctl server start --config "+v.ConfigFile(),
+			"no systemd, init scripts or cron: nothing starts the server at boot")
+	case *v.Service.AtBoot:
+		i.pass(v.Name, "no systemd: zkctl's daemon, started at boot by %s", hook)
+	default:
+		i.pass(v.Name, "zkctl's daemon, not started at boot")
 	}
 }
 
@@ -171,34 +178,26 @@ func (i *inspector) keepFor(v inventory.Server) {
 	if v.Purge.KeepFor == 0 {
 		return
 	}
-	other := ""
-	if hours, set := v.Config.Get("autopurge.purgeInterval"); set && hours != "0" {
-		other = "autopurge.purgeInterval"
-	} else if v.IsApache() {
-		other = otherPurge(i.m, v)
-	}
-	if other != "" {
+	if other := otherPurge(i.m, v); other != "" {
 		i.find(v.Name, Warn, "remove it, and let zkctl purge with purge.enabled: true", "%s deletes snapshots and logs regardless of purge.keepFor", other)
 	}
 }
 
-func (i *inspector) schedule() {
-	for _, v := range i.m.Servers {
-		i.backupSchedule(v)
-		i.keepFor(v)
-		switch {
-		case !*v.Purge.Enabled:
-			i.pass(v.Name, "the purge is disabled")
-		case !i.m.Systemd(v) && i.m.On().CronHook() == driver.HookNone:
-			i.find(v.Name, Fail, "install cron there, or set purge.enabled: false and purge in another way",
-				"there is neither systemd nor cron to run the purge, so old snapshots and logs would fill the disk")
-		case !i.m.Systemd(v) && !i.cronRuns():
-			i.find(v.Name, Warn, "install and start cron", "cron's directories exist, but no cron program was found: the purge may never run")
-		case v.Purge.KeepFor > 0:
-			i.pass(v.Name, "purge %s, keeping %d snapshots and the history of %s", v.Purge.Schedule, v.Purge.Keep, v.Purge.KeepFor)
-		default:
-			i.pass(v.Name, "purge %s, keeping %d snapshots", v.Purge.Schedule, v.Purge.Keep)
-		}
+func (i *inspector) schedule(v inventory.Server) {
+	i.backupSchedule(v)
+	i.keepFor(v)
+	switch {
+	case !*v.Purge.Enabled:
+		i.pass(v.Name, "the purge is disabled")
+	case !i.m.Systemd(v) && i.m.On().CronHook() == driver.HookNone:
+		i.find(v.Name, Fail, "install cron there, or set purge.enabled: false and purge in another way",
+			"there is neither systemd nor cron to run the purge, so old snapshots and logs would fill the disk")
+	case !i.m.Systemd(v) && !i.cronRuns():
+		i.find(v.Name, Warn, "install and start cron", "cron's directories exist, but no cron program was found: the purge may never run")
+	case v.Purge.KeepFor > 0:
+		i.pass(v.Name, "purge %s, keeping %d snapshots and the history of %s", v.Purge.Schedule, v.Purge.Keep, v.Purge.KeepFor)
+	default:
+		i.pass(v.Name, "purge %s, keeping %d snapshots", v.Purge.Schedule, v.Purge.Keep)
 	}
 }
 
@@ -207,16 +206,14 @@ func (i *inspector) cronRuns() bool {
 }
 
 // openFiles compares a server's limit of open files with the one in the inventory. systemd and root can set any limit.
-func (i *inspector) openFiles() {
-	for _, v := range i.m.Servers {
-		limit, want := i.m.Facts.MaxOpenFiles, int64(v.Service.MaxOpenFiles)
-		if i.m.Systemd(v) || i.m.Facts.UID == 0 || limit < 0 || limit >= want {
-			i.pass(v.Name, "%d", want)
-			continue
-		}
-		i.find(v.Name, Warn, "raise nofile of user "+i.m.Facts.User+" in /etc/security/limits.conf, or lower service.maxOpenFiles",
-			"user %s can open %d files, not %d: a server needs one for each client", i.m.Facts.User, limit, want)
+func (i *inspector) openFiles(v inventory.Server) {
+	limit, want := i.m.Facts.MaxOpenFiles, int64(v.Service.MaxOpenFiles)
+	if i.m.Systemd(v) || i.m.Facts.UID == 0 || limit < 0 || limit >= want {
+		i.pass(v.Name, "%d", want)
+		return
 	}
+	i.find(v.Name, Warn, "raise nofile of user "+i.m.Facts.User+" in /etc/security/limits.conf, or lower service.maxOpenFiles",
+		"user %s can open %d files, not %d: a server needs one for each client", i.m.Facts.User, limit, want)
 }
 
 // clocks compares the machines' clocks with each other. The clock of this machine does not matter.
@@ -224,15 +221,8 @@ func clocks(fl *gather.Fleet) []Finding {
 	if len(fl.Machines) < 2 {
 		return nil
 	}
-	first, last := fl.Machines[0], fl.Machines[0]
-	for _, m := range fl.Machines {
-		if m.Facts.ClockAhead < first.Facts.ClockAhead {
-			first = m
-		}
-		if m.Facts.ClockAhead > last.Facts.ClockAhead {
-			last = m
-		}
-	}
+	byClock := func(a, b *gather.Machine) int { return cmp.Compare(a.Facts.ClockAhead, b.Facts.ClockAhead) }
+	first, last := slices.MinFunc(fl.Machines, byClock), slices.MaxFunc(fl.Machines, byClock)
 	skew := last.Facts.ClockAhead - first.Facts.ClockAhead
 	sure := skew - last.Facts.ClockError - first.Facts.ClockError
 	f := Finding{Host: last.Name, Check: "clocks", Outcome: Pass, Detail: fmt.Sprintf("at most %s apart", skew.Round(time.Millisecond))}
@@ -244,28 +234,22 @@ func clocks(fl *gather.Fleet) []Finding {
 	return []Finding{f}
 }
 
-// configuration checks each server's zoo.cfg with the server's own parser.
-func (i *inspector) configuration() {
-	for _, v := range i.m.Servers {
-		_, warnings, err := config.Parse(v.ConfigFile(), bytes.NewReader(i.ZooCfg(v, 0)))
-		var faults config.Faults
-		if !errors.As(err, &faults) {
-			i.Fail(err)
-		}
-		for _, f := range faults {
-			i.find(v.Name, Fail, "under config of the inventory: "+f.Do, "%s: %s", f.Key, f.Problem)
-		}
-		warned := false
-		for _, w := range warnings {
-			if w.Key == "server" { // the inventory's warnings cover the number of servers
-				continue
-			}
-			warned = true
-			i.find(v.Name, Warn, w.Do, "%s: %s", w.Key, w.Problem)
-		}
-		if len(faults) == 0 && !warned {
-			i.pass(v.Name, "the server accepts its zoo.cfg")
-		}
+// configuration checks a server's zoo.cfg with the server's own parser.
+func (i *inspector) configuration(v inventory.Server) {
+	_, warnings, err := config.Parse(v.ConfigFile(), bytes.NewReader(i.ZooCfg(v, 0)))
+	var faults config.Faults
+	if !errors.As(err, &faults) {
+		i.Fail(err)
+	}
+	for _, f := range faults {
+		i.find(v.Name, Fail, "under config of the inventory: "+f.Do, "%s: %s", f.Key, f.Problem)
+	}
+	warnings = slices.DeleteFunc(warnings, func(w config.Warning) bool { return w.Key == "server" }) // the inventory's warnings cover the number of servers
+	for _, w := range warnings {
+		i.find(v.Name, Warn, w.Do, "%s: %s", w.Key, w.Problem)
+	}
+	if len(faults)+len(warnings) == 0 {
+		i.pass(v.Name, "the server accepts its zoo.cfg")
 	}
 }
 
@@ -334,11 +318,14 @@ func (i *inspector) backupSchedule(v inventory.Server) {
 	}
 }
 
-// otherPurge returns the name of a purge on the host of an Apache server that does not know purge.keepFor, or "".
+// otherPurge returns the name of a purge on the host of a server that does not know purge.keepFor, or "".
 func otherPurge(m *gather.Machine, v inventory.Server) string {
+	if hours, set := v.Config.Get("autopurge.purgeInterval"); set && hours != "0" {
+		return "autopurge.purgeInterval"
+	}
 	var in oldinstall.Installation
-	if m.Try(func() { in = m.StoppedApache(v) }) != nil {
-		return "" // the plan reports it
+	if !v.IsApache() || m.Try(func() { in = m.StoppedApache(v) }) != nil {
+		return "" // the plan reports an error
 	}
 	if hours, _ := strconv.Atoi(in.Config().Get("autopurge.purgeInterval")); hours > 0 {
 		return "autopurge.purgeInterval in " + v.Apache.Config
@@ -363,32 +350,35 @@ func Machine(in plan.Inputs, m *gather.Machine, names ...string) []Finding {
 // All makes the checks of an installation. A machine that cannot be checked has no findings, and makes the pass fail.
 func All(in plan.Inputs) (all []Finding) {
 	var errs []error
-	add := func(think func() []Finding) {
-		var found []Finding
-		err := in.Hosts.Try(func() { found = think() })
+	add := func(m *gather.Machine, look func(*inspector)) {
+		i := &inspector{Inputs: in, m: m}
+		err := m.Try(func() { look(i) })
 		if errs = append(errs, err); err == nil {
-			all = append(all, found...)
+			all = append(all, i.out...)
 		}
 	}
 	for _, m := range in.Hosts.Machines {
-		add(func() []Finding {
+		add(m, func(i *inspector) {
 			own := *m
 			switch own.Servers = spec.OfZkctl(m.Servers); len(own.Servers) {
 			case 0: // Apache's servers need only the program and the purge
-				return Machine(in, m, "platform", "schedule")
+				i.out = Machine(in, m, "platform", "schedule")
 			case len(m.Servers):
-				return Machine(in, m)
+				i.out = Machine(in, m)
+			default:
+				i.out = Machine(in, &own)
 			}
-			return Machine(in, &own)
 		})
 	}
 	if !slices.ContainsFunc(in.Hosts.Servers, inventory.Server.IsApache) { // else the data of other installations are in use
-		old := &oldData{in, make(map[*gather.Machine][]string)}
+		reported := make(map[*gather.Machine][]string)
 		for _, m := range slices.Concat(in.Hosts.Machines, in.Hosts.Others) {
-			add(func() []Finding { return old.earlierData(m) })
+			add(m, func(i *inspector) { reported[m] = i.earlierData() })
 		}
 		for _, m := range in.Hosts.Machines {
-			add(func() []Finding { return old.takeOvers(m) })
+			add(m, eachServer(func(i *inspector, v inventory.Server) {
+				m.During("read the old installation on", v.Name, func() { i.takeOver(v, reported[m]) })
+			}))
 		}
 	}
 	in.Fail(errors.Join(errs...))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // A Topic is a kind of setting that must not be undone by accident.
@@ -117,14 +118,12 @@ func authValues(a inventory.Auth) map[string]string {
 	} else if a.Servers.IsSet() {
 		values["auth.servers"] = "password"
 	}
-	for _, u := range a.Users {
-		values["auth.users["+u.Name+"]"] = "a user"
-	}
 	for _, subtree := range a.ACLs {
 		values["auth.acls["+subtree.Path+"]"] = strings.Join(slices.Sorted(slices.Values(subtree.ACL)), ",")
 	}
 	sources := []string{a.Kerberos.Keytab, a.Kerberos.Config, source(a.Servers.Password)}
 	for _, u := range a.Users {
+		values["auth.users["+u.Name+"]"] = "a user"
 		sources = append(sources, u.Name+" "+source(u.Password)+" "+source(u.PreviousPassword))
 	}
 	if slices.Sort(sources[3:]); a.IsSet() {
@@ -276,14 +275,10 @@ func (c comparison) describe(r Revision, lost []setting) Undo {
 			continue
 		}
 		text := change(s.key, c.past[len(c.past)-1][s], c.next[s])
-		if hosts[text] == nil {
-			texts = append(texts, text)
-		}
+		texts = lists.Add(texts, text)
 		hosts[text] = append(hosts[text], s.host)
 	}
-	for _, text := range texts {
-		u.Changes = append(u.Changes, strings.Join(hosts[text], ", ")+": "+text)
-	}
+	u.Changes = lists.Map(texts, func(text string) string { return strings.Join(hosts[text], ", ") + ": " + text })
 	return u
 }
 

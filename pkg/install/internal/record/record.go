@@ -19,8 +19,8 @@ import (
 	"path"
 	"regexp"
 	"strings"
-	"syscall"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -83,10 +83,7 @@ func File(dir, id string) string { return path.Join(dir, id+".json") }
 
 // Read returns the records in a directory of a host, and the paths of those that are damaged.
 func Read(ctx context.Context, h transport.Host, dir string) (found []Ensemble, damaged []string, err error) {
-	entries, err := h.ReadDir(ctx, dir)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return nil, nil, nil
-	}
+	entries, err := hostfile.List(ctx, h, dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -120,7 +117,7 @@ func Read(ctx context.Context, h transport.Host, dir string) (found []Ensemble, 
 // Write writes a record to a directory of a host. Only its owner can read it. A record without servers is removed.
 func Write(ctx context.Context, h transport.Host, dir string, e Ensemble) error {
 	if len(e.Servers) == 0 {
-		if err := h.Remove(ctx, File(dir, e.ID)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := hostfile.Remove(ctx, h, File(dir, e.ID)); err != nil {
 			return err
 		}
 		_ = h.Remove(ctx, dir) // it stays if it has other records

@@ -210,13 +210,8 @@ func (r Revision) sameFiles(o Revision) bool {
 }
 
 func (r Revision) after(o Revision) bool {
-	switch {
-	case r.Number != o.Number:
-		return r.Number > o.Number
-	case !r.Time.Equal(o.Time):
-		return r.Time.After(o.Time)
-	}
-	return r.Done && !o.Done
+	order := cmp.Or(cmp.Compare(r.Number, o.Number), r.Time.Compare(o.Time))
+	return order > 0 || order == 0 && r.Done && !o.Done
 }
 
 // Add returns the list with next as its last revision. If that has the same settings already, it is only marked as done
@@ -239,10 +234,8 @@ func Add(list []Revision, next Revision) ([]Revision, error) {
 		last.Done = last.Done || next.Done
 		return list, nil
 	}
-	next.Number, next.EarlierUnknown = last.Number+1, len(list) == 1 && last.EarlierUnknown
-	if list = withoutAbandoned(list, next.Author); len(list) > 0 {
-		next.EarlierUnknown = false
-	}
+	list = withoutAbandoned(list, next.Author)
+	next.Number, next.EarlierUnknown = last.Number+1, len(list) == 0 && last.EarlierUnknown
 	if list = append(list, next); len(list) > keep {
 		list = list[len(list)-keep:]
 		list[0].EarlierUnknown = true

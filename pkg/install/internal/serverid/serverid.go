@@ -3,6 +3,7 @@
 package serverid
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -52,10 +54,8 @@ func Claims(name, zooCfg string, members []config.Server, former map[string]stri
 // Former returns the quorum addresses of all servers that a server listed at any time and no longer lists, by
 // id. Their ids stay reserved, because they may still run.
 func Former(former map[string]string, before []config.Server, now []inventory.Server) map[string]string {
-	out := maps.Clone(former)
-	if out == nil {
-		out = make(map[string]string)
-	}
+	out := make(map[string]string)
+	maps.Copy(out, former)
 	for _, m := range before {
 		if len(m.Addresses) > 0 {
 			out[strconv.FormatInt(m.ID, 10)] = Address(m.Addresses[0].Host, m.Addresses[0].QuorumPort)
@@ -70,39 +70,23 @@ func Former(former map[string]string, before []config.Server, now []inventory.Se
 	return out
 }
 
-// Sorted sorts the claims of former member lists after the current ones.
-func Sorted(claims []Claim) []Claim {
-	slices.SortStableFunc(claims, func(a, b Claim) int {
-		switch {
-		case a.Former == b.Former:
-			return 0
-		case a.Former:
-			return 1
-		}
-		return -1
-	})
-	return claims
-}
+// IsFor reports whether the claim is about the address of a server.
+func (c Claim) IsFor(v inventory.Server) bool { return c.Address == AddressOf(v) }
 
 // Installed finds the ids of servers for which the inventory has none. A server keeps the id in its myid file, or
 // else the one that other servers list for its address. The result also contains the ids of servers that are not in the
 // inventory, under the source of the claim, so that no new server gets them. own has the ids in the myid files.
 func Installed(inv *inventory.Inventory, servers []inventory.Server, own map[string]int, claims []Claim) (map[string]int, error) {
 	installed, taken := maps.Clone(own), slices.Collect(maps.Values(own))
-	given := make(map[int]bool)
 	var errs []error
 	for i, v := range servers {
-		if id := inv.Hosts[i].ID; id != 0 {
-			given[id] = true
-			continue
-		}
-		if own[v.Name] != 0 {
+		if inv.Hosts[i].ID != 0 || own[v.Name] != 0 {
 			continue
 		}
 		var first Claim
 		for _, c := range claims {
 			switch {
-			case c.Address != AddressOf(v) || slices.Contains(taken, c.ID):
+			case !c.IsFor(v) || slices.Contains(taken, c.ID):
 			case first.ID == 0:
 				first = c
 			case first.ID != c.ID:
@@ -116,7 +100,7 @@ func Installed(inv *inventory.Inventory, servers []inventory.Server, own map[str
 	}
 	known := slices.Collect(maps.Values(installed))
 	for _, c := range claims {
-		if !given[c.ID] && !slices.Contains(known, c.ID) {
+		if given := slices.ContainsFunc(inv.Hosts, func(h inventory.Host) bool { return h.ID != 0 && h.ID == c.ID }); !given && !slices.Contains(known, c.ID) {
 			installed[c.Source+" ("+c.Address+")"] = c.ID
 			known = append(known, c.ID)
 		}
@@ -132,12 +116,9 @@ func Check(inv *inventory.Inventory, servers []inventory.Server, claims []Claim,
 		if inv.Hosts[i].ID == 0 {
 			source = "myid on its host"
 		}
-		for _, c := range claims {
-			if c.Address == AddressOf(v) && c.ID != v.ID && !c.Former && chosen(v) {
-				errs = append(errs, &problem.Problem{Op: "give an id to", On: v.Name, Err: fmt.Errorf("%d according to %s, but %d according to %s", v.ID, source, c.ID, c.Source),
-					Do: fmt.Sprintf("ids never change: set id: %d in the inventory, or remove the server from the ensemble first", c.ID)})
-				break
-			}
+		if c := lists.First(claims, func(c Claim) bool { return c.IsFor(v) && c.ID != v.ID && !c.Former }); c != (Claim{}) && chosen(v) {
+			errs = append(errs, &problem.Problem{Op: "give an id to", On: v.Name, Err: fmt.Errorf("%d according to %s, but %d according to %s", v.ID, source, c.ID, c.Source),
+				Do: fmt.Sprintf("ids never change: set id: %d in the inventory, or remove the server from the ensemble first", c.ID)})
 		}
 	}
 	return errors.Join(errs...)
@@ -146,10 +127,27 @@ func Check(inv *inventory.Inventory, servers []inventory.Server, claims []Claim,
 // AtNewAddress returns the id of a server that gets a new address. After an interruption, only the new address may be known to
 // the others.
 func AtNewAddress(claims []Claim, was, is inventory.Server) int {
-	for _, c := range claims {
-		if c.Address == AddressOf(is) && !c.Former {
-			return c.ID
+	return cmp.Or(lists.First(claims, func(c Claim) bool { return c.IsFor(is) && !c.Former }).ID, was.ID)
+}
+
+// Member returns a server of an inventory as an entry of a member list, without the client port.
+func Member(v inventory.Server) config.Server {
+	role := config.Participant
+	if v.Role == inventory.Observer {
+		role = config.Observer
+	}
+	return config.Server{ID: int64(v.ID), Role: role, Addresses: []config.Address{{Host: v.Address, QuorumPort: v.Ports.Quorum, ElectionPort: v.Ports.Election}}}
+}
+
+// MembersOf returns the valid lines server.N of a configuration.
+func MembersOf(props []config.Property) (members []config.Server) {
+	for _, p := range props {
+		number, ok := strings.CutPrefix(strings.TrimSpace(p.Key), "server.")
+		if id, err := strconv.ParseInt(number, 10, 64); ok && err == nil {
+			if member, err := config.ParseServer(id, strings.TrimSpace(p.Value)); err == nil {
+				members = append(members, member)
+			}
 		}
 	}
-	return was.ID
+	return members
 }

@@ -323,7 +323,8 @@ func (b Snapshotter) SourceOn(m *gather.Machine) Source {
 }
 
 // SnapshotFrom makes the snapshot from the files of one server.
-func (b Snapshotter) SnapshotFrom(ctx context.Context, m *gather.Machine, v inventory.Server) (snap Snapshot, err error) {
+func (b Snapshotter) SnapshotFrom(ctx context.Context, v inventory.Server) (snap Snapshot, err error) {
+	m := b.Hosts.MachineOf(v.Name)
 	src := b.SourceOn(m)
 	if err := src.prepare(ctx, v); err != nil {
 		return snap, err

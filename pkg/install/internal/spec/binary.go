@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,8 +49,9 @@ const linuxPrograms = "../libexec/zkctl/zkctl-linux-*"
 // If path is bin/zkctl of an archive, hosts of other architectures get the executables of the same version in
 // libexec/zkctl. The executable for macOS cannot be installed, so the result is then one of those.
 func OpenBinary(path string) (*Binary, error) {
-	if arch, ok := macArch(path); ok {
-		return openForMac(path, arch)
+	if f, err := macho.Open(path); err == nil {
+		_ = f.Close() // only its header is needed
+		return openForMac(path, map[macho.Cpu]string{macho.CpuAmd64: "amd64", macho.CpuArm64: "arm64"}[f.Cpu])
 	}
 	b, err := openLinux(path)
 	if err != nil {
@@ -62,25 +64,9 @@ func OpenBinary(path string) (*Binary, error) {
 	return b, nil
 }
 
-// macArch returns the GOARCH of an executable for macOS. ok is false for other files.
-func macArch(path string) (arch string, ok bool) {
-	f, err := macho.Open(path)
-	if err != nil {
-		return "", false
-	}
-	defer f.Close()
-	return map[macho.Cpu]string{macho.CpuAmd64: "amd64", macho.CpuArm64: "arm64"}[f.Cpu], true
-}
-
 // openForMac opens the Linux executables that belong to the one for macOS at path.
 func openForMac(path, arch string) (*Binary, error) {
-	mac := &Binary{Path: path, OS: "darwin", Arch: arch}
-	var err error
-	if mac.file, err = os.Open(path); err != nil {
-		return nil, err
-	}
-	defer func() { _ = mac.Close() }() // it is only read
-	found, err := openBeside(path, mac.ask())
+	found, err := openBeside(path, (&Binary{Path: path, OS: "darwin", Arch: arch}).ask())
 	if found == nil {
 		return nil, &problem.Problem{Op: "find a zkctl for Linux hosts", Err: errors.Join(fmt.Errorf("%s is for macOS, and there is no %s of its version", path, besidePattern(path)), err),
 			Do: "unpack the whole archive of zkctl, with bin and libexec, or name a zkctl for Linux with --binary"}
@@ -165,22 +151,15 @@ func (b *Binary) read() error {
 	if b.Arch == "" {
 		return fmt.Errorf("it is for an unknown machine (%s)", head.Machine)
 	}
-	info, err := b.file.Stat()
-	if err != nil {
+	sum := sha256.New()
+	if b.Size, err = io.Copy(sum, io.NewSectionReader(b.file, 0, math.MaxInt64)); err != nil {
 		return err
 	}
 	for _, p := range head.Progs {
 		b.Dynamic = b.Dynamic || p.Type == elf.PT_INTERP
-		if end := int64(p.Off + p.Filesz); end > info.Size() {
-			return fmt.Errorf("it is incomplete: it has %d bytes instead of at least %d", info.Size(), end)
+		if end := int64(p.Off + p.Filesz); end > b.Size {
+			return fmt.Errorf("it is incomplete: it has %d bytes instead of at least %d", b.Size, end)
 		}
-	}
-	if _, err := b.file.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	sum := sha256.New()
-	if b.Size, err = io.Copy(sum, b.file); err != nil {
-		return err
 	}
 	b.SHA256 = hex.EncodeToString(sum.Sum(nil))
 	return nil
@@ -189,7 +168,7 @@ func (b *Binary) read() error {
 // ask returns the version that the program prints. It is for macOS and the first releases, whose files are not
 // read for it. The result is the zero value if the program is not zkctl or does not run on this machine.
 func (b *Binary) ask() program.Info {
-	info, err := buildinfo.Read(b.file)
+	info, err := buildinfo.ReadFile(b.Path)
 	if err != nil || !strings.HasSuffix(info.Path, program.Path) || b.Arch != runtime.GOARCH || b.OS != runtime.GOOS {
 		return program.Info{}
 	}
@@ -200,11 +179,8 @@ func (b *Binary) ask() program.Info {
 	ctx, cancel := context.WithTimeout(context.Background(), VersionPatience)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, path, "version").Output()
-	if err != nil {
-		return program.Info{}
-	}
-	found, err := program.Parse(out)
-	if err != nil {
+	found, invalid := program.Parse(out)
+	if err != nil || invalid != nil {
 		return program.Info{}
 	}
 	return found.Complete(info)

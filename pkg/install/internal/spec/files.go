@@ -19,8 +19,7 @@ import (
 
 // FilesOf returns the files and directories that a plan reads for a server.
 func FilesOf(v inventory.Server) []string {
-	files := []string{v.Paths.ConfDir, v.ConfigFile(), RecordFile(v), AuthDir(v), v.Paths.LogDir, datamove.NoteFile(v), migration.File(v), ProfileFile, driver.InitFile(v.Service.Name)}
-	files = append(files, BackupJobFile(v), BackupCopyFile(v), v.ManagedTLSDir())
+	files := []string{v.Paths.ConfDir, v.ConfigFile(), RecordFile(v), AuthDir(v), v.ManagedTLSDir(), v.Paths.LogDir, datamove.NoteFile(v), migration.File(v), ProfileFile, driver.InitFile(v.Service.Name)}
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
 		files = append(files, path.Join(dir, "myid"), path.Join(dir, IDName), path.Join(dir, "initialize"))
@@ -34,10 +33,7 @@ func FilesOf(v inventory.Server) []string {
 	for _, name := range []string{"version-2/zkctl.format", "version-2/zkctl.origin", "version-2/currentEpoch"} {
 		files = append(files, path.Join(v.Paths.DataDir, name))
 	}
-	for _, name := range []string{v.Service.Name, PurgeName(v), BackupName(v)} {
-		files = append(files, driver.UnitFile(name+".service"), driver.UnitFile(name+".timer"), driver.CronFile(name))
-	}
-	return files
+	return slices.Concat(files, scheduleFiles(v.Service.Name), PurgeFiles(v), BackupFiles(v))
 }
 
 // RecordFile returns the file that says with which files a server was started.
@@ -135,10 +131,9 @@ func FilesRead(v inventory.Server) []inventory.Setting {
 
 // AuditFile returns the path of a server's audit log, or "" if the log has no file of its own.
 func AuditFile(v inventory.Server) string {
-	on, _ := v.Config.Get("audit.enable")
-	file, _ := v.Config.Get("auditlog.file")
+	file := v.Config.Value("auditlog.file")
 	switch {
-	case !strings.EqualFold(on, "true") || file == "":
+	case !v.Config.Is("audit.enable", "true") || file == "":
 		return ""
 	case path.IsAbs(file):
 		return path.Clean(file)

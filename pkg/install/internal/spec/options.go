@@ -130,23 +130,15 @@ const (
 	StepMembers    = "members"
 )
 
-// ConfigurationStep is the name of the step that writes zoo.cfg.
-const ConfigurationStep = "configuration"
-
-// CertificateStep is the name of the step that creates keys and certificates.
-const CertificateStep = "certificates"
-
-// AuthStep is the name of the step that writes the files for logins. Only operations with this step read all secrets.
-const AuthStep = "logins"
-
-// BackupStep is the name of the step that schedules the backups.
-const BackupStep = "backup schedule"
-
-// LaterStep is the name of the step that plans the stages after the first one.
-const LaterStep = "later stages"
-
-// MigrationStep is the name of the steps that write the record of a migration.
-const MigrationStep = "migration"
+// The steps of an installation that other steps and the rules look for.
+const (
+	ConfigurationStep = "configuration"   // writes zoo.cfg
+	CertificateStep   = "certificates"    // creates keys and certificates
+	AuthStep          = "logins"          // writes the files for logins; only operations with this step read all secrets
+	BackupStep        = "backup schedule" // schedules the backups
+	LaterStep         = "later stages"    // plans the stages after the first one
+	MigrationStep     = "migration"       // writes the record of a migration
+)
 
 // Count returns 1 if b is true, and 0 otherwise.
 func Count(b bool) int {

@@ -15,8 +15,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/server/config"
-	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
 
 // ClientEndpoint returns the host:port at which this machine reaches a server.
@@ -38,10 +38,6 @@ func PlainPort(v inventory.Server) int {
 	return v.Ports.Client
 }
 
-// TLSFiles returns the TLS settings for requests to a server. The server's certificate must be valid for the address
-// that clients use, even if the request comes from the server's own machine.
-func TLSFiles(v inventory.Server) tlsconf.Files { return probe.TLSFiles(v) }
-
 // WantedPort is a port that a server needs.
 type WantedPort struct {
 	Server inventory.Server
@@ -57,10 +53,8 @@ func PortsOf(v inventory.Server) []WantedPort {
 	}
 	ports = append(ports, WantedPort{v, "quorum", v.Ports.Quorum}, WantedPort{v, "election", v.Ports.Election})
 	for _, key := range []string{"secureClientPort", "admin.serverPort", "metricsProvider.httpPort"} {
-		if text, ok := v.Config.Get(key); ok {
-			if port, err := strconv.Atoi(text); err == nil && port > 0 {
-				ports = append(ports, WantedPort{v, key, port})
-			}
+		if port, err := strconv.Atoi(v.Config.Value(key)); err == nil && port > 0 {
+			ports = append(ports, WantedPort{v, key, port})
 		}
 	}
 	return ports
@@ -68,11 +62,7 @@ func PortsOf(v inventory.Server) []WantedPort {
 
 // PortNumbers returns all ports on which a server listens.
 func PortNumbers(v inventory.Server) []int {
-	var ports []int
-	for _, p := range PortsOf(v) {
-		ports = append(ports, p.Port)
-	}
-	return ports
+	return lists.Map(PortsOf(v), func(p WantedPort) int { return p.Port })
 }
 
 // ListenOnAllKey makes a server listen on every address of its host for the other servers.
@@ -84,26 +74,11 @@ func Apart(a, b inventory.Server) bool {
 }
 
 // Reconfigures reports whether a server has reconfigEnabled.
-func Reconfigures(v inventory.Server) bool {
-	value, _ := v.Config.Get("reconfigEnabled")
-	return strings.EqualFold(strings.TrimSpace(value), "true")
-}
+func Reconfigures(v inventory.Server) bool { return v.Config.Is("reconfigEnabled", "true") }
 
 // NeverStandalone reports whether a server has standaloneEnabled=false. It then needs a member list even if it is the only
 // server, as it may be after a recovery.
-func NeverStandalone(v inventory.Server) bool {
-	value, _ := v.Config.Get("standaloneEnabled")
-	return strings.EqualFold(strings.TrimSpace(value), "false")
-}
-
-// Member returns a server of an inventory as an entry of a member list, without the client port.
-func Member(v inventory.Server) config.Server {
-	role := config.Participant
-	if v.Role == inventory.Observer {
-		role = config.Observer
-	}
-	return config.Server{ID: int64(v.ID), Role: role, Addresses: []config.Address{{Host: v.Address, QuorumPort: v.Ports.Quorum, ElectionPort: v.Ports.Election}}}
-}
+func NeverStandalone(v inventory.Server) bool { return v.Config.Is("standaloneEnabled", "false") }
 
 // MembershipDiff describes how an ensemble's member list differs from the servers of an inventory. It compares client
 // ports only where the list has one.
@@ -111,7 +86,7 @@ func MembershipDiff(list config.Membership, servers []inventory.Server) []string
 	var out []string
 	for _, v := range servers {
 		has, ok := list.Server(int64(v.ID))
-		want := Member(v)
+		want := serverid.Member(v)
 		switch {
 		case !ok:
 			out = append(out, fmt.Sprintf("server %d (%s) is not in it", v.ID, v.Name))
@@ -224,17 +199,4 @@ func EngineOf(apache bool) inventory.Engine {
 func UsesPortOf(v inventory.Server, o hostrecord.Server) bool {
 	client, _ := v.ClientPort()
 	return slices.Contains(o.Ports, client)
-}
-
-// MembersOf returns the valid lines server.N of a configuration.
-func MembersOf(props []config.Property) (members []config.Server) {
-	for _, p := range props {
-		number, ok := strings.CutPrefix(strings.TrimSpace(p.Key), "server.")
-		if id, err := strconv.ParseInt(number, 10, 64); ok && err == nil {
-			if member, err := config.ParseServer(id, strings.TrimSpace(p.Value)); err == nil {
-				members = append(members, member)
-			}
-		}
-	}
-	return members
 }

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -123,11 +125,7 @@ func (o *oldServer) settings(jvm []string, now newServer) []Setting {
 			out = append(out, s)
 		}
 	}
-	out = append(out, strictnessOf(o.version, o.Config)...)
-	for _, option := range jvm {
-		out = append(out, jvmOption(option))
-	}
-	return out
+	return slices.Concat(out, strictnessOf(o.version, o.Config), lists.Map(jvm, jvmOption))
 }
 
 // lost describes a line that no setting of zkctl's server can keep, and reports whether it is one.
@@ -218,7 +216,7 @@ func (o *oldServer) compare(key, source string, now newServer) Setting {
 func (o *oldServer) equivalent(key string, now newServer) bool {
 	switch {
 	case among(key, "clientPortAddress secureClientPortAddress admin.serverAddress metricsProvider.httpHost") &&
-		isWildcard(o.value(key)) && isWildcard(now.value(key)):
+		clientaddr.IsWildcard(o.value(key)) && clientaddr.IsWildcard(now.value(key)):
 		return true
 	case among(key, "admin.*") && !o.Admin.Enabled && !now.Admin.Enabled:
 		return true

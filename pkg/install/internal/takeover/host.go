@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -75,15 +75,8 @@ func (c Config) Dirs() (data, logs string) {
 // Members returns the servers in the file, by id.
 func (c Config) Members() []config.Server {
 	byID := make(map[int64]config.Server)
-	for _, p := range c.Properties {
-		number, isServer := strings.CutPrefix(strings.TrimSpace(p.Key), "server.")
-		id, err := strconv.ParseInt(number, 10, 64)
-		if !isServer || err != nil {
-			continue
-		}
-		if s, err := config.ParseServer(id, strings.TrimSpace(p.Value)); err == nil {
-			byID[id] = s
-		}
+	for _, s := range serverid.MembersOf(c.Properties) {
+		byID[s.ID] = s
 	}
 	return slices.SortedFunc(maps.Values(byID), func(a, b config.Server) int { return cmp.Compare(a.ID, b.ID) })
 }

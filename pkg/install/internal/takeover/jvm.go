@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // JMXTable is the page that has the metric for each JMX attribute.
@@ -19,12 +20,7 @@ const (
 // UsesJMX reports whether other programs could read the old server's JMX attributes: through a port, or an agent. Apache's
 // scripts turn on local access by default, so that does not count.
 func UsesJMX(old Config, jvm []string) bool {
-	for _, p := range old.Flags {
-		if opensJMX(p.Key) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(jvm, isJMXAgent)
+	return slices.ContainsFunc(old.Flags, func(p config.Property) bool { return opensJMX(p.Key) }) || slices.ContainsFunc(jvm, isJMXAgent)
 }
 
 func opensJMX(flag string) bool {

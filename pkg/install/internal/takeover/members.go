@@ -2,12 +2,14 @@ package takeover
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -78,13 +80,13 @@ func (c comparison) members(list []config.Server, data Dir, source string) []Dif
 		case !ok:
 			out = append(out, refuse(fmt.Sprintf(`add "- {name: %s, %s}" to hosts in the inventory`, c.newName(m), keys), "%s, which is not in the inventory", line))
 		case keys != "":
-			out = append(out, refuse(set(v, keys), "%s, but in the inventory %s is server.%d=%s", line, v.Name, v.ID, member(v)))
+			out = append(out, refuse(set(v, keys), "%s, but in the inventory %s is server.%d=%s", line, v.Name, v.ID, serverid.Member(v)))
 		}
 	}
 	for _, v := range c.Servers {
 		if !paired(pairs, v) {
 			out = append(out, refuse(fmt.Sprintf("remove host %s from the inventory, and add it when all servers are taken over", v.Name),
-				"%s does not have %s (server.%d=%s)", source, v.Name, v.ID, member(v)))
+				"%s does not have %s (server.%d=%s)", source, v.Name, v.ID, serverid.Member(v)))
 		}
 	}
 	return out
@@ -93,11 +95,8 @@ func (c comparison) members(list []config.Server, data Dir, source string) []Dif
 // ownLine returns the member whose id is in the myid of a directory.
 func ownLine(list []config.Server, data Dir) (config.Server, bool) {
 	id, err := strconv.ParseInt(data.MyID, 10, 64)
-	at := slices.IndexFunc(list, func(m config.Server) bool { return m.ID == id })
-	if err != nil || at < 0 {
-		return config.Server{}, false
-	}
-	return list[at], true
+	self, listed := config.Membership{Servers: list}.Server(id)
+	return self, listed && err == nil
 }
 
 // pair returns the server of the inventory that stands for each member, by the member's id.
@@ -127,12 +126,7 @@ func (c comparison) pair(list []config.Server, self config.Server, listed bool) 
 }
 
 func paired(pairs map[int64]inventory.Server, v inventory.Server) bool {
-	for _, other := range pairs {
-		if other.Name == v.Name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(slices.Collect(maps.Values(pairs)), func(o inventory.Server) bool { return o.Name == v.Name })
 }
 
 // keysOf returns the keys that make a host of the inventory equal to a member. v is zero if there is no such host.
@@ -155,7 +149,7 @@ func (c comparison) keysOf(m config.Server, v inventory.Server, own bool) string
 		}
 		keys = append(keys, fmt.Sprintf("ports: {%squorum: %d, election: %d}", client, a.QuorumPort, a.ElectionPort))
 	}
-	if m.Role != member(v).Role {
+	if m.Role != serverid.Member(v).Role {
 		keys = append(keys, "role: "+m.Role.String())
 	}
 	return strings.Join(keys, ", ")
@@ -168,14 +162,6 @@ func (c comparison) newName(m config.Server) string {
 		name += "b"
 	}
 	return name
-}
-
-func member(v inventory.Server) config.Server {
-	m := config.Server{ID: int64(v.ID), Addresses: []config.Address{{Host: v.Address, QuorumPort: v.Ports.Quorum, ElectionPort: v.Ports.Election}}}
-	if v.Role == inventory.Observer {
-		m.Role = config.Observer
-	}
-	return m
 }
 
 // sameHost reports whether a member's line and a server of the inventory mean the same host. The own line of a server

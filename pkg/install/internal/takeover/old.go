@@ -2,9 +2,7 @@ package takeover
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
-	"net/netip"
 	"path"
 	"slices"
 	"strconv"
@@ -12,6 +10,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/internal/clientaddr"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -58,9 +58,7 @@ func (o *oldServer) add(l line) {
 			o.lines[at].ignored = "the old server ignored it, because " + l.source + " sets it too"
 		}
 	}
-	if !slices.Contains(o.lines, l) {
-		o.lines = append(o.lines, l)
-	}
+	o.lines = lists.Add(o.lines, l)
 }
 
 func (o *oldServer) flag(p config.Property) line {
@@ -171,19 +169,20 @@ func (o *oldServer) applyOwnLine(c Config) {
 		}
 	}
 	derive(self.ClientPort != 0, "clientPort", strconv.Itoa(self.ClientPort))
-	derive(!isWildcard(self.ClientHost), "clientPortAddress", self.ClientHost)
-	derive(isWildcard(self.Addresses[0].Host), "quorumListenOnAllIPs", "true")
+	derive(!clientaddr.IsWildcard(self.ClientHost), "clientPortAddress", self.ClientHost)
+	derive(clientaddr.IsWildcard(self.Addresses[0].Host), "quorumListenOnAllIPs", "true")
 	o.parse()
-}
-
-func isWildcard(host string) bool {
-	a, err := netip.ParseAddr(cmp.Or(host, "::"))
-	return err == nil && a.IsUnspecified()
 }
 
 // parse returns the valid settings among properties.
 func parse(properties ...config.Property) *config.Config {
-	c, _, _ := config.Parse("zoo.cfg", bytes.NewReader(text(properties)))
+	var text bytes.Buffer
+	for _, p := range properties {
+		if key := strings.TrimSpace(p.Key); key != "dynamicConfigFile" { // the parser must open no file
+			fmt.Fprintf(&text, "%s=%s\n", Escape(key, " :=#!"), Escape(strings.TrimSpace(p.Value), ""))
+		}
+	}
+	c, _, _ := config.Parse("zoo.cfg", &text)
 	return c
 }
 
@@ -195,21 +194,15 @@ func explain(c *config.Config) map[string]config.Effective {
 	return all
 }
 
-// text returns properties as a zoo.cfg that names no dynamic file, so that the parser opens none.
-func text(properties []config.Property) []byte {
-	var b bytes.Buffer
-	escape := func(s string) {
-		for _, unit := range utf16.Encode([]rune(strings.TrimSpace(s))) {
+// Escape returns a text as Java reads it from a properties file. It also escapes the characters in special.
+func Escape(text, special string) string {
+	var b strings.Builder
+	for _, unit := range utf16.Encode([]rune(text)) {
+		if unit < ' ' || unit > '~' || unit == '\\' || strings.ContainsRune(special, rune(unit)) {
 			fmt.Fprintf(&b, `\u%04x`, unit)
+		} else {
+			b.WriteByte(byte(unit))
 		}
 	}
-	for _, p := range properties {
-		if key := strings.TrimSpace(p.Key); key != "dynamicConfigFile" {
-			escape(key)
-			b.WriteByte('=')
-			escape(p.Value)
-			b.WriteByte('\n')
-		}
-	}
-	return b.Bytes()
+	return b.String()
 }

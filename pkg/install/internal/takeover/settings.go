@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -108,12 +109,7 @@ func protects(now newServer, key string) bool {
 
 // wasIgnored reports whether the old server had a line for a key, and ignored it.
 func (o *oldServer) wasIgnored(key string) bool {
-	for _, l := range o.lines {
-		if l.ignored != "" && strings.TrimPrefix(l.name, "zookeeper.") == key {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(o.lines, func(l line) bool { return l.ignored != "" && strings.TrimPrefix(l.name, "zookeeper.") == key })
 }
 
 func (c comparison) clientPortOf(o *oldServer, file string) []Difference {

@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
@@ -16,10 +17,7 @@ import (
 func Names(v inventory.Server) []string {
 	var out []string
 	for _, name := range []string{v.Address, v.ClientAddress} {
-		name = strings.ToLower(strings.TrimSuffix(name, "."))
-		if !slices.Contains(out, name) {
-			out = append(out, name)
-		}
+		out = lists.Add(out, strings.ToLower(strings.TrimSuffix(name, ".")))
 	}
 	if slices.Contains(out, "localhost") { // connections to it come from these addresses
 		out = append(out, "127.0.0.1", "::1")

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -33,15 +34,11 @@ type Found struct {
 
 // Read reads the TLS settings of a zoo.cfg.
 func Read(all inventory.Config) Found {
-	on := func(key string) bool {
-		value, _ := all.Get(key)
-		return strings.EqualFold(value, "true")
-	}
-	var f Found
-	switch both := on("portUnification"); {
-	case on("sslQuorum") && both:
+	f := Found{Store: all.Value("ssl.quorum.keyStore.location"), Clients: all.Value("ssl.keyStore.location")}
+	switch uses, both := all.Is("sslQuorum", "true"), all.Is("portUnification", "true"); {
+	case uses && both:
 		f.Level = Preferred
-	case on("sslQuorum"):
+	case uses:
 		f.Level = Required
 	case both:
 		f.Level = Accepted
@@ -51,8 +48,6 @@ func Read(all inventory.Config) Found {
 			f.Settings = append(f.Settings, c)
 		}
 	}
-	f.Store, _ = f.Settings.Get("ssl.quorum.keyStore.location")
-	f.Clients, _ = f.Settings.Get("ssl.keyStore.location")
 	return f
 }
 
@@ -154,7 +149,7 @@ func Config(wanted inventory.Config, has Found, level Level, managed bool) inven
 		}
 		out = out.With(has.Settings)
 	}
-	out = out.With(inventory.Config{{Key: "sslQuorum", Value: map[bool]string{true: "true", false: "false"}[level >= Preferred]}})
+	out = out.With(inventory.Config{{Key: "sslQuorum", Value: strconv.FormatBool(level >= Preferred)}})
 	if level != Required {
 		out = out.With(inventory.Config{{Key: "portUnification", Value: "true"}})
 	}

@@ -88,9 +88,10 @@ func CheckOwn(v inventory.Server, chain, trusted []*x509.Certificate, now time.T
 		return fail(usages, "lacks the usage clientAuth, with which the server connects to the others")
 	}
 	var names []string
-	if value, _ := v.Config.Get("ssl.quorum.hostnameVerification"); !strings.EqualFold(value, "false") {
+	if !v.Config.Is("ssl.quorum.hostnameVerification", "false") {
 		names = append(names, v.Address)
-		if value, _ := v.Config.Get("ssl.quorum.allowReverseDnsLookup"); strings.EqualFold(value, "false") && len(cert.IPAddresses) == 0 && checksPeers(v) {
+		checksPeers := !v.Config.Is("ssl.quorum.clientHostnameVerification", "false") // it compares their certificates with their addresses
+		if v.Config.Is("ssl.quorum.allowReverseDnsLookup", "false") && len(cert.IPAddresses) == 0 && checksPeers {
 			return fail("issue it with the host's IP address in subjectAltName", "has no IP address, which the other servers need with ssl.quorum.allowReverseDnsLookup=false")
 		}
 	}
@@ -103,12 +104,6 @@ func CheckOwn(v inventory.Server, chain, trusted []*x509.Certificate, now time.T
 		}
 	}
 	return nil
-}
-
-// checksPeers reports whether a server compares the certificates of those that connect with their addresses.
-func checksPeers(v inventory.Server) bool {
-	value, _ := v.Config.Get("ssl.quorum.clientHostnameVerification")
-	return !strings.EqualFold(value, "false")
 }
 
 // CheckTrust returns an error if two servers would refuse each other during a run or after it. The run first lets the chosen

@@ -2,7 +2,6 @@
 package repair
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,7 +16,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
@@ -25,10 +23,10 @@ import (
 func RescueJob(fl *gather.Fleet, lost, newDisk bool) ops.Job {
 	steps := []ops.Step{{Name: "binary", Plan: eachInMemory(lostProgram)}, {Name: "directories", Plan: eachInMemory(lostDirectories)}}
 	if lost && fl.ManagedTLS() { // no other rescue may depend on the authority
-		steps = append(steps, ops.Step{Name: spec.CertificateStep, Plan: eachInMemory(lostCertificate)})
+		steps = append(steps, ops.Step{Name: spec.CertificateStep, Plan: eachWithoutConfig(secure.Certificate)})
 	}
 	if lost && fl.Servers[0].Auth.IsSet() { // nor on the secrets
-		steps = append(steps, ops.Step{Name: spec.AuthStep, Plan: eachInMemory(lostLogins)})
+		steps = append(steps, ops.Step{Name: spec.AuthStep, Plan: eachWithoutConfig(secure.Logins)})
 	}
 	return ops.Job{Steps: append(steps, ops.Step{Name: "rescue", Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { rescue(p, v, newDisk) })})}
 }
@@ -47,8 +45,8 @@ func rescue(p *ops.Planner, v inventory.Server, newDisk bool) {
 	argv := []string{was.Paths.Binary, "server", "stop", "--rescue", "--config", was.ConfigFile()}
 	switch {
 	case state.OtherDisk && !newDisk:
-		p.Fail(&problem.Problem{Op: "rescue", On: v.Name, Err: errors.New("the file system that had its data is no longer mounted at " + dirs),
-			Do: "mount the disk as before, and the server continues; if the disk is lost, add --new-disk"})
+		p.Refuse("rescue", v, "the file system that had its data is no longer mounted at "+dirs,
+			"mount the disk as before, and the server continues; if the disk is lost, add --new-disk")
 		return
 	case state.OtherDisk:
 		dirs += " (on another file system than before)"
@@ -92,11 +90,13 @@ func lostDirectories(p *ops.Planner, v inventory.Server) {
 	}
 }
 
-func lostCertificate(p *ops.Planner, v inventory.Server) {
-	if p.State.Found[v.Name].Conf.File != "" {
-		return
-	}
-	secure.Certificate(p, v)
+// eachWithoutConfig is eachInMemory for the servers that have also lost their zoo.cfg, and the files beside it.
+func eachWithoutConfig(do ops.ServerStep) func(*ops.Planner) {
+	return eachInMemory(func(p *ops.Planner, v inventory.Server) {
+		if p.State.Found[v.Name].Conf.File == "" {
+			do(p, v)
+		}
+	})
 }
 
 // configForRescue returns the zoo.cfg of a server, and plans to write it if the host has none.
@@ -112,12 +112,4 @@ func configForRescue(p *ops.Planner, v inventory.Server) []byte {
 	}
 	p.File(v.Name, v.ConfigFile(), p.ZooCfg(v, 0), p.ConfigMeta(v))
 	return p.ZooCfg(v, 0)
-}
-
-// lostLogins plans the files for logins of a server that has lost its zoo.cfg, beside which they were.
-func lostLogins(p *ops.Planner, v inventory.Server) {
-	if p.State.Found[v.Name].Conf.File != "" {
-		return
-	}
-	secure.Logins(p, v)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -83,13 +84,7 @@ func FormerLogins(p *ops.Planner, v inventory.Server) (out []plan.Change) {
 		if dir == spec.AuthDir(v) && len(last.Files) > 0 {
 			change.What = "remove the former files in " + dir
 			change.Apply = action.Afresh(func(m *gather.Machine) action.Action {
-				var removals []action.Action
-				for _, file := range m.AuthFiles(v) {
-					if unused(file) {
-						removals = append(removals, action.RemoveAll(file))
-					}
-				}
-				return action.All(removals...)
+				return action.All(lists.Map(lists.Filter(m.AuthFiles(v), unused), action.RemoveAll)...)
 			})
 		}
 		if slices.ContainsFunc(files, unused) && !slices.ContainsFunc(out, func(c plan.Change) bool { return c.What == change.What }) {

@@ -20,7 +20,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 )
 
@@ -94,36 +93,27 @@ func renewal(p *ops.Planner, v inventory.Server) (why string, urgent bool) {
 // checkManaged refuses changes after which servers or clients would not trust each other.
 func checkManaged(p *ops.Planner, v inventory.Server) {
 	h := p.State.Found[v.Name]
-	if !h.UsesManaged() {
-		if other := cmp.Or(h.Conf.TLS.Store, h.Conf.TLS.Clients); other != "" && h.Runs {
-			p.Fail(&problem.Problem{Op: "create the certificates of", On: v.Name, Err: fmt.Errorf("it uses TLS with your own certificates (%s), and clients or other servers trust only those", other),
-				Do: "first switch TLS off with your own settings (docs/security.md, TLS between the servers), then set tls.managed or tls.servers"})
-			return
-		}
-		if h.Runs && v.Ports.OnlySecure() {
-			p.Fail(&problem.Problem{Op: "close the port without TLS of", On: v.Name, Err: errors.New("it has no port with TLS yet, so its clients could not move"),
-				Do: "remove ports.secureOnly, run zkctl install, move the clients, and then set it again"})
-			return
-		}
-		return
+	switch other := cmp.Or(h.Conf.TLS.Store, h.Conf.TLS.Clients); {
+	case h.UsesManaged() && !v.TLS.IsOwn():
+		p.Fail(p.Certs.CheckSameAuthority(v))
+	case h.UsesManaged() || !h.Runs:
+	case other != "":
+		p.Refuse("create the certificates of", v, "it uses TLS with your own certificates ("+other+"), and clients or other servers trust only those",
+			"first switch TLS off with your own settings (docs/security.md, TLS between the servers), then set tls.managed or tls.servers")
+	case v.Ports.OnlySecure():
+		p.Refuse("close the port without TLS of", v, "it has no port with TLS yet, so its clients could not move",
+			"remove ports.secureOnly, run zkctl install, move the clients, and then set it again")
 	}
-	if v.TLS.IsOwn() {
-		return
-	}
-	p.Certs.CheckSameAuthority(v)
 }
 
 // removeCertificate plans the removal of the files of managed TLS if the server does not use them.
 func removeCertificate(p *ops.Planner, v inventory.Server) {
-	if UsesCertificate(p, v) {
-		if quorum, _ := v.Config.Get("sslQuorum"); strings.EqualFold(quorum, "true") {
-			p.Fail(&problem.Problem{Op: "change the certificates of", On: v.Name, Err: errors.New("the servers would refuse each other while some have certificates of zkctl and others have yours"),
-				Do: "name your certificates with tls.servers instead. Or first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers)"})
-			return
-		}
-		return // the last stage of the plan does it
-	}
-	if p.Machine.AnyExists(v.ManagedTLSDir()) {
+	switch used := UsesCertificate(p, v); {
+	case used && v.Config.Is("sslQuorum", "true"):
+		p.Refuse("change the certificates of", v, "the servers would refuse each other while some have certificates of zkctl and others have yours",
+			"name your certificates with tls.servers instead. Or first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers)")
+	case used: // the last stage of the plan does it
+	case p.Machine.AnyExists(v.ManagedTLSDir()):
 		p.Out.Changes = append(p.Out.Changes, Removal(p, v))
 	}
 }

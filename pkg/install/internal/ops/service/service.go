@@ -150,11 +150,9 @@ func DaemonReload(p *ops.Planner) {
 		return
 	}
 	for _, v := range p.Machine.Servers {
-		if !p.Machine.Systemd(v) || p.Reload {
-			continue
+		if p.Machine.Systemd(v) && !p.Reload {
+			p.Reload = strings.Contains(p.Machine.Output("systemctl", "show", "-p", "NeedDaemonReload", v.Service.Name+".service"), "NeedDaemonReload=yes")
 		}
-		out := p.Machine.Output("systemctl", "show", "-p", "NeedDaemonReload", v.Service.Name+".service")
-		p.Reload = strings.Contains(out, "NeedDaemonReload=yes")
 	}
 	if p.Reload {
 		p.Add("", plan.ReloadUnits, action.Run("systemctl", "daemon-reload"))
@@ -206,14 +204,13 @@ func RemovePurge(p *ops.Planner, v inventory.Server) {
 
 // unschedule plans the removal of all that [schedule] may have written.
 func unschedule(p *ops.Planner, v inventory.Server, name string, words []string) {
-	var removals []driver.Removal
+	own := serverPlan{p, v}
 	if p.Machine.Facts.Systemd {
-		removals = []driver.Removal{p.Machine.On().UnitRemoval(name + ".timer"), {File: driver.UnitFile(name + ".service")}}
+		own.Remove(p.Machine.On().UnitRemoval(name + ".timer"))
+		own.Remove(driver.Removal{File: driver.UnitFile(name + ".service")})
 	}
-	for _, r := range append(removals, driver.Removal{File: driver.CronFile(name)}) {
-		(serverPlan{p, v}).Remove(r)
-	}
-	crontab(p, v, words, "")
+	own.Remove(driver.Removal{File: driver.CronFile(name)})
+	own.Crontab(words, "")
 }
 
 // RemoveNamed plans the removal of all that has the name of a server's service.

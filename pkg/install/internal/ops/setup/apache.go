@@ -29,7 +29,7 @@ func listsExactly(conf gather.Config, servers []inventory.Server) bool {
 	claims, voters := serverid.Claims("", conf.File, conf.Members, nil), conf.Voters(0)
 	return len(conf.Members) == len(servers) && !slices.ContainsFunc(servers, func(v inventory.Server) bool {
 		return slices.Contains(voters, v.ID) != (v.Role == inventory.Participant) ||
-			!slices.ContainsFunc(claims, func(c serverid.Claim) bool { return c.ID == v.ID && c.Address == serverid.AddressOf(v) })
+			!slices.ContainsFunc(claims, func(c serverid.Claim) bool { return c.ID == v.ID && c.IsFor(v) })
 	})
 }
 

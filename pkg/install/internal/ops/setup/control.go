@@ -55,16 +55,14 @@ func StartWith(p *ops.Planner, v inventory.Server, text []byte, again bool) *pla
 	if p.Find(plan.InstallsProgram, v.Paths.Binary) == nil { // else a rescue adds it
 		now["zkctl"] = p.Machine.Sum(v.Paths.Binary)
 	}
-	c := plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Turn: &plan.Turn{Managed: st.Managed || st.PID == 0 && p.Machine.Systemd(v)}}
-	if c.Systemd {
+	if p.Machine.Systemd(v) {
 		now["unit"] = spec.Digest(p.Machine.Read(driver.UnitFile(v.Service.Name + ".service")))
 	}
-	c.Rec = p.State.NewRecord(v, now)
+	c := launch(p, v, st, p.State.NewRecord(v, now))
 	c.Rec.Auth = spec.AuthMarkOf(text)
 	if found := p.State.Found[v.Name]; found.UsesManaged() {
 		c.Rec.TLS = found.Conf.TLS.Level
 	}
-	c.Stray = st.PID != 0 && c.Systemd && !st.Managed
 	return requested(p, c, st.PID != 0)
 }
 

@@ -12,7 +12,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
@@ -111,40 +113,29 @@ func ID(p *ops.Planner, v inventory.Server) {
 	p.File(v.Name, path.Join(v.Paths.DataDir, "myid"), templates.MyID(v.ID), p.Machine.MetaFor(v, 0o644))
 }
 
-// Profile plans that file, unless it is that of another ensemble on the host.
+// Profile plans [spec.ProfileFile], unless it is that of another ensemble on the host.
 func Profile(p *ops.Planner) {
-	var servers []inventory.Paths
-	for _, v := range p.Machine.Servers {
-		if *v.Service.Profile {
-			servers = append(servers, v.Paths)
-		}
+	servers := lists.Filter(p.Machine.Servers, func(v inventory.Server) bool { return *v.Service.Profile })
+	if len(servers) > 0 && !slices.ContainsFunc(p.Gate.Neighbours(p.Machine), func(in gate.Installation) bool { return profileNames(p, in.ConfDir) }) {
+		writeProfile(p, servers[0].Paths.ConfDir, lists.Map(servers, func(v inventory.Server) string { return v.Paths.Binary })...)
 	}
-	if len(servers) == 0 {
-		return
-	}
-	text := p.Machine.Read(spec.ProfileFile)
-	for _, in := range p.Gate.Neighbours(p.Machine) {
-		if strings.Contains(string(text), in.ConfDir+"/zoo.cfg") {
-			return
-		}
-	}
-	writeProfile(p, servers)
 }
 
-// writeProfile plans a profile with the programs of the servers, and the zoo.cfg of the first one.
-func writeProfile(p *ops.Planner, servers []inventory.Paths) {
+// profileNames reports whether the profile belongs to the server whose zoo.cfg is in a directory.
+func profileNames(p *ops.Planner, confDir string) bool {
+	return strings.Contains(string(p.Machine.Read(spec.ProfileFile)), confDir+"/zoo.cfg")
+}
+
+// writeProfile plans a profile with these programs, and the zoo.cfg in a directory.
+func writeProfile(p *ops.Planner, confDir string, programs ...string) {
 	// Apache's scripts join ZOOCFG to ZOOCFGDIR. The path in Config shows to which ensemble the file belongs.
-	profile := templates.Profile{Config: path.Join(servers[0].ConfDir, "zoo.cfg"), Environment: []templates.Variable{
-		{Name: "ZOOCFGDIR", Value: servers[0].ConfDir}, {Name: "ZOOCFG", Value: "zoo.cfg"},
+	profile := templates.Profile{Config: path.Join(confDir, "zoo.cfg"), Environment: []templates.Variable{
+		{Name: "ZOOCFGDIR", Value: confDir}, {Name: "ZOOCFG", Value: "zoo.cfg"},
 	}}
 	if slices.ContainsFunc(p.Machine.Servers, p.State.HadApache) { // its zkServer.sh would start the old program on zkctl's data
 		profile.Environment = []templates.Variable{{Name: "ZKCTL_ZOOCFG", Value: profile.Config}}
 	}
-	for _, paths := range servers {
-		if dir := path.Dir(paths.Binary); !slices.Contains(profile.Dirs, dir) {
-			profile.Dirs = append(profile.Dirs, dir)
-		}
-	}
+	profile.Dirs = lists.Unique(lists.Map(programs, path.Dir))
 	p.Render("", spec.ProfileFile, profile.Render)
 }
 

@@ -29,16 +29,14 @@ func formerName(p *ops.Planner, v inventory.Server) {
 		service.RemoveNamed(p, was)
 		p.Reload = reload
 	}
-	removal := slices.Clone(p.Out.Changes[from:])
-	p.Out.Changes = p.Out.Changes[:from]
-	for _, c := range removal {
+	for _, c := range p.Out.Changes[from:] {
 		if c.Kind == plan.EditsCrontab && was.ConfigFile() == v.ConfigFile() {
 			continue // the line for the new name has replaced the former one
 		}
 		c.Server, c.Late = v.Name, true
 		r.Leave = append(r.Leave, c)
 	}
-	p.Out.Changes = append(p.Out.Changes, r.Leave...)
+	p.Out.Changes = append(p.Out.Changes[:from], r.Leave...)
 	if len(r.Leave) > 0 && p.Machine.Facts.Systemd {
 		r.Leave = append(r.Leave, plan.Change{Step: p.Step, Apply: action.Run("systemctl", "daemon-reload")})
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
@@ -24,10 +25,8 @@ func planStart(p *ops.Planner, v inventory.Server) {
 	if p.State.Found[v.Name].GivenUp {
 		st = driver.Process{}
 	}
-	rec := RecordAt(p, v, 0)
-	c := plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Rec: rec, Move: p.Moves[v.Name], Rename: pendingRename(p, v)}
-	c.Stray = st.PID != 0 && c.Systemd && !st.Managed
-	c.ForceNew = needsForceNew(p, v)
+	c := launch(p, v, st, RecordAt(p, v, 0))
+	c.Move, c.Rename, c.ForceNew = p.Moves[v.Name], pendingRename(p, v), needsForceNew(p, v)
 	start := plan.Start{Server: v.Name, Empty: startsEmpty(p, v), Do: c, Unlisted: p.State.AwaitsReconfig(v)}
 	if st.PID != 0 {
 		stale := reasonsToRestart(p, c, st)
@@ -45,8 +44,15 @@ func planStart(p *ops.Planner, v inventory.Server) {
 		start.Moves = c.Move.Where()
 	}
 	start.Do.Demotion, start.Do.Program = demote(p, v), postponeProgram(p, v)
-	start.Do.Turn = postpone(p, v, st)
+	postpone(p, v, st, c.Turn)
 	p.AddStart(start)
+}
+
+// launch returns the launch of a server that has this process now, with a turn that changes nothing yet.
+func launch(p *ops.Planner, v inventory.Server, st driver.Process, rec gather.Record) plan.Launch {
+	systemd := p.Machine.Systemd(v)
+	return plan.Launch{Machine: p.Machine, Server: v, Systemd: systemd, Rec: rec, Stray: st.PID != 0 && systemd && !st.Managed,
+		Turn: &plan.Turn{Managed: st.Managed || st.PID == 0 && systemd}}
 }
 
 // runsOther reports whether a server runs another program than the planned one, although zkctl started it with that. Then
@@ -85,15 +91,8 @@ func lastStart(p *ops.Planner, v inventory.Server, st driver.Process) inventory.
 	for _, in := range p.Machine.Own[v.Name] {
 		programs = append(programs, in.Binary)
 	}
-	first := func(paths []string) string {
-		for _, file := range paths {
-			if path.IsAbs(file) && p.Machine.AnyExists(file) {
-				return file
-			}
-		}
-		return ""
-	}
-	return inventory.Paths{Binary: first(programs), LogDir: first(logDirs)}
+	exists := func(file string) bool { return path.IsAbs(file) && p.Machine.AnyExists(file) }
+	return inventory.Paths{Binary: lists.First(programs, exists), LogDir: lists.First(logDirs, exists)}
 }
 
 // reasonsToRestart returns how a running server differs from the planned one.
@@ -168,14 +167,12 @@ func finishMove(p *ops.Planner, c plan.Launch) {
 	p.Add(c.Server.Name, "rename the directories of the former data of "+c.Server.Name, action.FinishMove(c.Server.Name, c.Move))
 }
 
-// postpone makes late changes of those that a server would read at its next start, and returns them as its turn.
-func postpone(p *ops.Planner, v inventory.Server, st driver.Process) *plan.Turn {
-	t := &plan.Turn{Managed: st.Managed || st.PID == 0 && p.Machine.Systemd(v)}
+// postpone makes late changes of those that a server would read at its next start, and adds them to its turn.
+func postpone(p *ops.Planner, v inventory.Server, st driver.Process, t *plan.Turn) {
 	if p.State.Found[v.Name].Conf.File == "" && st.PID == 0 { // it is new, and has nothing to go back to
-		return t
+		return
 	}
-	before := lastStart(p, v, st)
-	t.Before, t.Leaves = before, p.Machine.InFormerConfDirs(v)
+	t.Before, t.Leaves = lastStart(p, v, st), p.Machine.InFormerConfDirs(v)
 	for i := range p.Out.Changes {
 		c := &p.Out.Changes[i]
 		if c.Server != v.Name || c.Late || c.Kind != plan.GivesMeta && !slices.Contains([]string{spec.ConfigurationStep, "service", "purge schedule", spec.BackupStep}, c.Step) {
@@ -188,7 +185,6 @@ func postpone(p *ops.Planner, v inventory.Server, st driver.Process) *plan.Turn 
 	if p.Rewritten[v.Name] {
 		t.Config = serverVersion(p, v, p.ZooCfg(v, 0))
 	}
-	return t
 }
 
 // postponeProgram makes a late change of the replacement of a server's program, and returns the replacement. It returns
@@ -217,12 +213,12 @@ func later(p *ops.Planner, v inventory.Server) {
 		before, text := serverVersion(p, v, p.ZooCfg(v, stage-1)), serverVersion(p, v, p.ZooCfg(v, stage))
 		change := plan.FileChange(v.Name, spec.ConfigurationStep, v.ConfigFile(), before, text, action.Write(v.ConfigFile(), text, p.ConfigMeta(v)))
 		change.Late = true
-		rec := RecordAt(p, v, stage)
+		c := launch(p, v, driver.Process{}, RecordAt(p, v, stage))
+		c.Turn.Changes, c.Turn.Config = []plan.Change{change}, text
 		logins, _ := p.State.Auth.Version(v, stage)
 		h := p.Stage(stage)
 		h.Changes = slices.Concat(h.Changes, secure.LoginChanges(p, v, logins), []plan.Change{change})
-		h.Starts = append(h.Starts, plan.Start{Server: v.Name, Restart: true, Why: strings.Join(why, "; "),
-			Do: plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Rec: rec, Turn: &plan.Turn{Changes: []plan.Change{change}, Config: text, Managed: p.Machine.Systemd(v)}}})
+		h.Starts = append(h.Starts, plan.Start{Server: v.Name, Restart: true, Why: strings.Join(why, "; "), Do: c})
 	}
 	removals := secure.FormerLogins(p, v)
 	complete := p.State.Levels.Complete(p.Hosts.ManagedTLS())

@@ -11,7 +11,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -103,30 +105,20 @@ func RemoveConfiguration(p *ops.Planner, v inventory.Server) {
 
 // RemoveProfile plans the removal of the profile, or hands it to another ensemble on the host.
 func RemoveProfile(p *ops.Planner) {
-	for _, v := range p.Machine.Servers {
-		if !*v.Service.Profile || sharesMachine(p, v) {
-			continue
-		}
-		text := p.Machine.Read(spec.ProfileFile)
-		if !strings.Contains(string(text), v.Paths.ConfDir+"/zoo.cfg") {
-			return // it belongs to another ensemble
-		}
-		for _, in := range p.Gate.Neighbours(p.Machine) {
-			if in.Profile {
-				writeProfile(p, []inventory.Paths{{Binary: in.Binary, ConfDir: in.ConfDir}})
-				return
-			}
-		}
-		p.RemoveManaged("", spec.ProfileFile)
+	v := lists.First(p.Machine.Servers, func(v inventory.Server) bool { return *v.Service.Profile })
+	if v.Name == "" || len(staying(p)) > 0 || !profileNames(p, v.Paths.ConfDir) {
 		return
+	}
+	if in := lists.First(p.Gate.Neighbours(p.Machine), func(in gate.Installation) bool { return in.Profile }); in.Profile {
+		writeProfile(p, in.ConfDir, in.Binary)
+	} else {
+		p.RemoveManaged("", spec.ProfileFile)
 	}
 }
 
-// sharesMachine reports whether a server that is not removed runs on the same machine.
-func sharesMachine(p *ops.Planner, v inventory.Server) bool {
-	return slices.ContainsFunc(p.Hosts.Servers, func(o inventory.Server) bool {
-		return o.Machine() == v.Machine() && !p.Hosts.Chosen(o)
-	})
+// staying returns the servers on the machine that are not removed.
+func staying(p *ops.Planner) []inventory.Server {
+	return slices.DeleteFunc(p.Hosts.ServersOn(p.Machine), p.Hosts.Chosen)
 }
 
 // removeBinary plans the removal of zkctl, unless another server uses it.
@@ -169,12 +161,7 @@ func binaryUser(p *ops.Planner, binary string) string {
 			return "ensemble " + in.Ensemble
 		}
 	}
-	for _, o := range p.Hosts.Servers {
-		if o.Paths.Binary == binary && sharesMachine(p, o) && !p.Hosts.Chosen(o) && o.Machine() == p.Machine.Servers[0].Machine() {
-			return o.Name
-		}
-	}
-	return ""
+	return lists.First(staying(p), func(o inventory.Server) bool { return o.Paths.Binary == binary }).Name
 }
 
 // mine reports whether a process or file belongs to the servers that are removed, or to a zkctl command such as this
