@@ -71,7 +71,7 @@ func TestSSHAlone(t *testing.T) {
 	w.ok(t, "install", "--yes")
 	w.types(t, dailyCommands()...)
 
-	t.Run("all are shut out", func(t *testing.T) {
+	t.Run("clients are shut out", func(t *testing.T) {
 		firewall(t, hosts[:1], "to all")
 		w.types(t, sshCommand{line: "status", says: "answers only on its own host", status: 3})
 		if sample.All() {
@@ -110,6 +110,8 @@ func TestSSHAlone(t *testing.T) {
 		})
 	})
 	w.types(t, otherCommands()...)
+	must(t, hosts[1].Kill(t.Context()))
+	w.types(t, lastCommands()...)
 }
 
 func (w *world) onController(t *testing.T, line string) {

@@ -83,9 +83,9 @@ func otherCommands() []sshCommand {
 		{line: "config set /conf template"},
 		{line: "config render template:rendered --once"},
 		{line: "bench --connections 3 --keys 3 --duration 200ms --warmup 1ms mix", says: "through SSH"},
-		{line: "leader move"},
+		{line: "leader move --yes"},
 		{line: "stop --only h3 --yes"},
-		{line: "status", says: "connection refused", status: 3},
+		{line: "status", says: "check on h3.test that the server runs", status: 3},
 		{line: "start"},
 		{line: "restart --yes", says: "3 of 3"},
 		{line: "upgrade --yes", says: "nothing to do"},
@@ -101,8 +101,15 @@ func otherCommands() []sshCommand {
 		{line: "reconfig --yes"},
 		{line: "rename h3 third --yes"},
 		{line: "replace third --yes"},
-		{line: "recover --yes", says: "serves", status: 1},
 		{line: "remove third --yes"},
+	}
+}
+
+// lastCommands follow otherCommands and the loss of h2.
+func lastCommands() []sshCommand {
+	return []sshCommand{
+		{line: "recover --yes"},
+		{line: "znode get /a", says: "first"},
 		{line: "uninstall --yes"},
 	}
 }
@@ -122,7 +129,7 @@ func migrationCommands() []sshCommand {
 func TestEveryCommandIsTypedOverSSH(t *testing.T) {
 	reference, err := os.ReadFile("../../docs/reference/commands.md")
 	must(t, err)
-	typed, found := slices.Concat(dailyCommands(), otherCommands(), migrationCommands()), 0
+	typed, found := slices.Concat(dailyCommands(), otherCommands(), lastCommands(), migrationCommands()), 0
 	for _, section := range strings.Split(string(reference), "## zkctl ")[1:] {
 		name, text, _ := strings.Cut(section, "\n")
 		if !strings.Contains(text, "`-i, --inventory") {
