@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
@@ -388,7 +389,9 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		_, err := io.WriteString(w, f.data)
 		err = errors.Join(err, w.Close())
 		return packed.String(), 0, err
-	case setup.UsersScript, gather.PlaceScript, gather.Listening, preflight.OtherServers:
+	case hostfact.PlaceScript:
+		return "/\tyes\t/\t90000000 80000000\t900000 800000\n", 0, nil
+	case setup.UsersScript, gather.Listening, preflight.OtherServers:
 	case driver.LimitScript: // its arguments are the command without the first word
 		return h.server(cmd.Argv[4:])
 	default:

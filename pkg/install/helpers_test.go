@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -312,11 +313,11 @@ func changesHost(argv []string) bool {
 	}
 	if len(argv) > 2 && argv[0] == "/bin/sh" {
 		switch argv[2] {
-		case driver.StateScript, gather.AccountScript, driver.LinkedScript, setup.UsersScript, gather.Listening, probe.Script, gather.PlaceScript, oldinstall.SearchScript, oldinstall.NewestLogScript, driver.ComplaintScript, gather.SystemScript + gather.AddressScript, driver.RootScript, gather.TypeScript, driver.ProgramScript,
+		case driver.StateScript, gather.AccountScript, driver.LinkedScript, setup.UsersScript, gather.Listening, probe.Script, hostfact.PlaceScript, oldinstall.SearchScript, oldinstall.NewestLogScript, driver.ComplaintScript, gather.SystemScript + gather.AddressScript, driver.RootScript, gather.TypeScript, driver.ProgramScript,
 			lock.ReadScript, lock.KeepScript, changelog.Script, gather.StoreScript, gather.VersionScript:
 			return false
 		}
-		return !strings.Contains(argv[2], "start-foreground") && !slices.Contains(argv, preflight.AccessScript) && !slices.Contains(argv, "check")
+		return !strings.Contains(argv[2], "start-foreground") && !strings.Contains(argv[2], hostfact.Servers) && !slices.Contains(argv, preflight.AccessScript) && !slices.Contains(argv, "check")
 	}
 	if len(argv) > 2 && argv[1] == "server" && argv[2] == "status" || len(argv) > 1 && argv[1] == "4lw" {
 		return false

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/harmless"
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -22,9 +23,9 @@ var hostScript string
 //go:embed logs.sh
 var logsScript string
 
-// journalScript prints the last $3 bytes of the journal of a unit since a time.
-const journalScript = `command -v journalctl >/dev/null || exit 0
-journalctl -q --no-pager -o short-iso -u "$1" --since "@$2" 2>/dev/null | tail -c "$3"; :`
+// journalScript prints the last $3 bytes of the journal of a unit since a time, and has the status of journalctl.
+const journalScript = hostfact.Journal + `exec 3>&1
+exit "$({ { journal -o short-iso -u "$1" --since "@$2"; echo $? >&4; } | tail -c "$3" >&3; } 4>&1)"`
 
 // logName is the name of a server's log in a bundle.
 const logName = "/server.log"
@@ -70,7 +71,7 @@ func (b *Bundle) Host(ctx context.Context, h transport.Host, p Place) error {
 	if p.Log != "" {
 		logs = path.Dir(p.Log)
 	}
-	argv := append([]string{"/bin/sh", "-c", hostScript, "sh", p.Config, p.Unit, p.Binary, strconv.Itoa(p.PID), logs}, p.DataDirs...)
+	argv := append([]string{"/bin/sh", "-c", hostfact.Disk + hostfact.Setting + hostScript, "sh", p.Config, p.Unit, p.Binary, strconv.Itoa(p.PID), logs}, p.DataDirs...)
 	res, err := h.Run(ctx, transport.Command{Argv: argv})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {

@@ -1,5 +1,6 @@
 # Prints files and facts of a server's host, in parts that begin with a line "@@ name". It changes nothing.
 # $1 zoo.cfg, $2 systemd unit, $3 zkctl, $4 process id, $5 directory of the log; the rest are the data directories
+# The functions disk and setting come from package hostfact.
 cfg=$1 unit=$2 zkctl=$3 pid=$4 logs=$5; shift 5
 conf=$(dirname "$cfg")
 part() { printf '\n@@ %s\n' "$1"; }
@@ -13,7 +14,7 @@ show() {
 }
 
 if [ -r "$cfg" ]; then part zoo.cfg; cat "$cfg"; else show zoo.cfg "$cfg"; fi
-show dynamic $(sed -n 's/^[[:space:]]*dynamicConfigFile[[:space:]]*[=:][[:space:]]*//p' "$cfg" 2>/dev/null | tr -d '\r')
+show dynamic "$(setting "$cfg" dynamicConfigFile)"
 show myid "$1/myid"
 
 if [ -d /run/systemd/system ] && [ -n "$unit" ]; then
@@ -53,7 +54,7 @@ for p in zkctl zookeeper; do ! has dpkg-query || dpkg-query -W "$p" 2>/dev/null;
 
 part disk
 df -h 2>&1; echo; df -i 2>&1; echo
-for d; do df -P "$d" 2>/dev/null | tail -n 1; done | sort -u | while read -r dev rest; do grep "^$dev " /proc/mounts; done
+for d; do disk "$d"; grep -F " $(printf %s "$disk_mount" | sed 's/ /\\040/g') " /proc/mounts; done | sort -u
 
 part files
 seen=

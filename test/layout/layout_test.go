@@ -17,7 +17,7 @@ const module = "github.com/zkctl/zkctl/"
 
 // common returns the packages that all others may import.
 func common() []string {
-	return []string{"internal/apache", "internal/humanize", "internal/limit", "internal/majority", "internal/quote", "internal/secret", "internal/userfile", "pkg/install/internal/lists"}
+	return []string{"internal/apache", "internal/hostfact", "internal/humanize", "internal/limit", "internal/majority", "internal/quote", "internal/secret", "internal/userfile", "pkg/install/internal/lists"}
 }
 
 // may lists, for each package, which packages of this module it may import. A
@@ -31,6 +31,7 @@ func may() map[string][]string {
 		"internal/datacopy":     {"internal/apache", "internal/logwalk", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
 		"internal/logwalk":      {"pkg/server/txn"},
 		"internal/route":        {"inventory", "pkg/four-letter", "pkg/install/problem", "pkg/install/transport"},
+		"internal/hostfact":     {},
 		"internal/epoch":        {},
 		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth", "pkg/server/auth/jaas", "pkg/server/config"},
 		"internal/guard":        {"pkg/recipes/process"},

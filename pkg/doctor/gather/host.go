@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
@@ -25,6 +26,10 @@ import (
 
 //go:embed script.sh
 var script string
+
+// readers are the parts of the script that it shares with the installer.
+const readers = hostfact.Disk + hostfact.Servers + hostfact.Journal + hostfact.Setting +
+	"cron_files='" + hostfact.CronFiles + "' apache_purge='" + hostfact.ApachePurge + "'\n"
 
 // Place says where the files of a server are on its host. A host of Apache ZooKeeper may have them elsewhere.
 type Place struct {
@@ -78,7 +83,7 @@ func Host(ctx context.Context, h transport.Host, p Place) *doctor.Host {
 			}
 		}
 	}
-	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge, p.backupJob()}, Reads: true})
+	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", readers + script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge, p.backupJob()}, Reads: true})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		return Unread(err)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/pkg/doctor"
 )
 
@@ -199,19 +200,9 @@ func (r *reading) readFiles(text string, keep int, now time.Time) {
 func (r *reading) readDisks(text, files string, now time.Time) {
 	for line := range strings.Lines(text) {
 		f := strings.SplitN(strings.TrimSuffix(line, "\n"), " ", 5)
-		if len(f) == 5 && f[0] == "disk" {
-			d := doctor.Disk{Mount: f[4]}
-			total, err1 := strconv.ParseInt(f[1], 10, 64)
-			free, err2 := strconv.ParseInt(f[2], 10, 64)
-			inodes, err3 := strconv.ParseInt(f[3], 10, 64)
-			if err1 != nil || err2 != nil {
-				continue
-			}
-			if err3 != nil {
-				inodes = -1
-			}
-			d.Size, d.Free, d.Inodes = total<<10, free<<10, inodes
-			r.Disks = append(r.Disks, d)
+		if rest, ok := strings.CutPrefix(line, "disk "); ok {
+			at := hostfact.ParsePlace(rest)
+			r.Disks = append(r.Disks, doctor.Disk{Mount: at.Mount, Size: at.Size, Free: at.Free, Inodes: at.Inodes})
 		}
 		if f[0] == "large" && len(f) >= 4 && len(r.Disks) > 0 {
 			blocks, _ := strconv.ParseInt(f[1], 10, 64)

@@ -1,4 +1,4 @@
-# Prints the facts about a server on this host, in parts that begin with a line "@@ name".
+# Prints the facts about a server on this host, in parts that begin with a line "@@ name". It follows readers in host.go.
 # $1 zoo.cfg, $2 log file, $3 systemd unit, $4 zkctl, $5 client port
 # $6 is the unit of the purge for an adopted server of Apache ZooKeeper. Nothing is guessed then.
 # $7 is the job of the scheduled backup.
@@ -15,10 +15,9 @@ purge=${adopted:-$unit-purge}
 zone=$(date +%z)
 export TZ=UTC LC_ALL=C
 part() { printf '\n@@ %s\n' "$1"; }
-key() { sed -n "s/^[[:space:]]*$1[[:space:]]*[=:][[:space:]]*//p" "$cfg" 2>/dev/null | tr -d '\r' | sed 's/[[:space:]]*$//' | tail -n 1; }
+key() { setting "$cfg" "$1"; }
 
-# The patterns have brackets so that they do not match this script.
-servers=$(grep -lsaE 'org[.]apache[.]zookeeper[.]server[.]|start-foregroun[d]' /proc/[0-9]*/cmdline)
+servers=$(servers)
 if [ ! -e "$cfg" ] && [ ! -x "$zkctl" ] && [ -z "$adopted" ]; then # Apache's server may have its zoo.cfg elsewhere
   for f in $(for p in $servers; do tr '\0' '\n' <"$p" | grep '[.]cfg$' | tail -n 1; done 2>/dev/null) \
     /etc/zookeeper/conf/zoo.cfg /etc/zookeeper/zoo.cfg /opt/zookeeper/conf/zoo.cfg; do
@@ -63,7 +62,7 @@ if [ -d /run/systemd/system ]; then
     [ "$u" = "$unit" ] || [ -z "$adopted" ] || continue
     [ "$u" = "$unit" ] || [ ! -x "$zkctl" ] || continue
     state=$(systemctl show -p LoadState,ActiveState,Result,MainPID,ExecMainPID,ExecMainStatus,NRestarts,ActiveExitTimestamp "$u.service" 2>/dev/null)
-    case $state in *LoadState=loaded*) echo "Name=$u"; echo "$state"; part journal; journalctl -q -u "$u" -n 60 -o cat --no-pager 2>/dev/null; break ;; esac
+    case $state in *LoadState=loaded*) echo "Name=$u"; echo "$state"; part journal; journal -u "$u" -n 60 -o cat 2>/dev/null; break ;; esac
   done
 fi
 
@@ -71,26 +70,23 @@ fi
 part log; [ -e "$log" ] && { stat -c %Y "$log"; echo "$log"; tail -c 60000 "$log"; }
 
 part disks
-mount() { df -P "$1" 2>/dev/null | awk 'END {print $6}'; }
 # Prints the largest files on a file system. The search ends after a few seconds, and begins where large files usually are.
 largest() {
-  where=$1
   if [ "$1" = / ]; then
-    where=
-    for d in /var /opt /srv /home /tmp /root; do [ "$(mount $d)" != / ] || where="$where $d"; done
+    shift
+    for d in /var /opt /srv /home /tmp /root; do disk $d; [ "$disk_mount" != / ] || set -- "$@" $d; done
   fi
-  timeout 4 find $where -xdev -type f -size +40960 -exec stat -c 'large %b %B %n' {} \; 2>/dev/null | sort -k2 -n -r | head -n 3
+  timeout 4 find "$@" -xdev -type f -size +40960 -exec stat -c 'large %b %B %n' {} \; 2>/dev/null | sort -k2 -n -r | head -n 3
 }
 seen=
 for d in "$data" "${logs:-$data}" "$(dirname "${log:-/}")"; do
   [ -n "$d" ] || continue
-  while [ ! -e "$d" ] && [ "$d" != / ]; do d=$(dirname "$d"); done
-  set -- $(df -Pk "$d" | tail -n 1)
-  case " $seen " in *" $6 "*) continue ;; esac
-  seen="$seen $6"
-  inodes=$(df -Pi "$d" 2>/dev/null | tail -n 1 | awk '{print ($2+0 > 0) ? $4 : -1}')
-  echo "disk $2 $4 ${inodes:--1} $6"
-  [ "$4" -ge 2097152 ] || [ $(($4 * 20)) -ge "$2" ] || largest "$6"
+  disk "$d"
+  case "$seen" in *"<$disk_mount>"*) continue ;; esac
+  seen="$seen<$disk_mount>"
+  [ "${disk_size:-0}" -gt 0 ] || continue
+  printf 'disk '; place "$d"
+  [ "$disk_free" -ge 2097152 ] || [ $((disk_free * 20)) -ge "$disk_size" ] || largest "$disk_mount"
 done
 
 part files
@@ -104,8 +100,8 @@ part killed
 part purge
 systemctl show -p ActiveState,Result "$purge.timer" 2>/dev/null | grep -x ActiveState=active
 systemctl show -p Result "$purge.service" 2>/dev/null | sed 's/^/service /'
-{ cat /etc/crontab /etc/cron.d/* /etc/cron.daily/* /etc/cron.weekly/* /etc/cron.hourly/* /var/spool/cron/crontabs/* /var/spool/cron/*; } 2>/dev/null |
-  grep -v '^[[:space:]]*#' | grep -E "zkCleanup|PurgeTxnLog|zkctl.* purge ${adopted:+|find .*${data:-version-2}}" | sed 's/^/cron /'
+cat $cron_files 2>/dev/null |
+  grep -v '^[[:space:]]*#' | grep -E "$apache_purge|zkctl.* purge ${adopted:+|find .*${data:-version-2}}" | sed 's/^/cron /'
 
 part backup; [ ! -f "$backup" ] || { stat -c %Y "$backup"; head -c 20000 "$backup"; } 2>/dev/null
 record=$(sed -n 's/^ *"record": "\(.*\)",*$/\1/p' "$backup" 2>/dev/null)

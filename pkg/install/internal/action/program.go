@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
@@ -234,9 +235,9 @@ func CopyProgramTo(ctx context.Context, m *gather.Machine, b *spec.Binary, v inv
 
 // roomScript creates a directory in the first of its further arguments that has $1 KiB free and may have programs, and prints
 // its path. The disk of the data may be full. It removes such directories of runs that were cut off.
-const roomScript = `need=$1; shift
+const roomScript = hostfact.Disk + `need=$1; shift
 for top; do
-  [ "$(df -Pk "$top" | awk 'END {print $4}')" -gt "$need" ] || continue
+  disk "$top"; [ "$disk_free" -gt "$need" ] || continue
   find "$top" -maxdepth 1 -name '` + spec.WorkPrefix + `*' -user "$(id -u)" -mtime +0 -exec rm -rf {} +
   d=$(mktemp -d "$top/` + spec.WorkPrefix + `XXXXXX") || continue
   echo '#!/bin/sh' >"$d/zkctl" && chmod 755 "$d" "$d/zkctl" && "$d/zkctl" && echo "$d" && exit

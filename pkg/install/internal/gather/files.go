@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
@@ -145,30 +146,9 @@ func (m *Machine) Ensembles() []hostrecord.Ensemble {
 	}, m.RecordDir())
 }
 
-// A Place describes where a path is, or would be created. It is the zero value if that is unknown.
-type Place struct {
-	Nearest      string // the existing directory at or above the path
-	ReadOnly     bool   // for this user
-	Mount        string
-	Free, Inodes int64 // bytes and inodes that are left; negative if df has no number
-}
-
 // PlaceOf finds the file system of a path.
-func (m *Machine) PlaceOf(dir string) Place {
-	f := strings.Split(strings.TrimSuffix(m.Script(PlaceScript, dir), "\n"), "\t")
-	if len(f) != 5 {
-		return Place{}
-	}
-	left := func(line string) int64 { // device, total, used, free, percent, mount point
-		if words := strings.Fields(line); len(words) > 5 && words[1] != "0" {
-			if n, err := strconv.ParseInt(words[3], 10, 64); err == nil {
-				return max(n, 0)
-			}
-		}
-		return -1
-	}
-	_, mount, _ := strings.Cut(f[3], "% ") // it may contain spaces
-	return Place{f[1], f[2] != "yes", strings.TrimSpace(mount), left(f[3]) << 10, left(f[4])}
+func (m *Machine) PlaceOf(dir string) hostfact.Place {
+	return hostfact.ParsePlace(m.Script(hostfact.PlaceScript, dir))
 }
 
 // HasAccount reports whether the user and the group of a server exist.
@@ -197,14 +177,6 @@ func (m *Machine) DataMove(v inventory.Server, h Server) *datamove.Move {
 		return datamove.Find(ctx, m.On(), v, h.Current, h.Conf.File)
 	}, v)
 }
-
-// PlaceScript prints, for each of its arguments, the nearest existing directory at or above it, whether that is writable,
-// and the free space and inodes of its file system.
-const PlaceScript = `for f; do
-  d=$f; while [ ! -e "$d" ] && [ "$d" != / ]; do d=$(dirname "$d"); done
-  w=no; [ -d "$d" ] && [ -w "$d" ] && w=yes
-  printf '%s\t%s\t%s\t%s\t%s\n' "$f" "$d" $w "$(df -Pk "$d" | tail -n 1)" "$(df -Pi "$d" 2>/dev/null | tail -n 1)"
-done`
 
 // Limits of the checks.
 const (

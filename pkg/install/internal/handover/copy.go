@@ -11,10 +11,10 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/datacopy"
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
@@ -165,11 +165,13 @@ func Leftovers(ctx context.Context, h driver.Host, v inventory.Server) ([]string
 // reserve is the space that a server needs beside the copy: a log file grows by 64 MiB at a time.
 const reserve = 128 << 20
 
-// freeScript prints the free KiB and the mount point of each directory, or of the nearest one above it that exists.
-const freeScript = `for d; do
-  while [ ! -e "$d" ]; do d=$(dirname "$d"); done
-  df -Pk "$d" | awk 'NR == 2 { print $4, $6 }'
-done`
+// places returns the file systems of the target's directories for snapshots and for logs, or of a directory below each.
+func (c Copy) places(ctx context.Context, below string) (data, logs hostfact.Place, err error) {
+	to := c.request(datacopy.Check).To
+	out, err := c.Host.Output(ctx, "/bin/sh", "-c", hostfact.PlaceScript, "sh", path.Join(to.DataDir, below), path.Join(to.LogDir, below))
+	first, second, _ := strings.Cut(out, "\n")
+	return hostfact.ParsePlace(first), hostfact.ParsePlace(second), err
+}
 
 func (c Copy) checkSpace(ctx context.Context) error {
 	r := c.request(datacopy.Check)
@@ -177,18 +179,16 @@ func (c Copy) checkSpace(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	out, err := c.Host.Output(ctx, "/bin/sh", "-c", freeScript, "sh", path.Join(r.To.DataDir, storage.VersionDir), path.Join(r.To.LogDir, storage.VersionDir))
-	words := strings.Fields(out)
-	if err != nil || len(words) != 4 { // unknown: the copy fails when the disk is full
+	data, log, err := c.places(ctx, storage.VersionDir)
+	if err != nil {
 		return err
 	}
-	need := map[string]int64{words[1]: 2 * snapshot} // the server writes another one
-	need[words[3]] += logs
-	for i := 0; i < len(words); i += 2 {
-		mount := words[i+1]
-		if kib, err := strconv.ParseInt(words[i], 10, 64); err == nil && kib<<10 < need[mount]+reserve {
+	need := map[string]int64{data.Mount: 2 * snapshot} // the server writes another one
+	need[log.Mount] += logs
+	for _, at := range []hostfact.Place{data, log} {
+		if at.Size > 0 && at.Free < need[at.Mount]+reserve { // if it is unknown, the copy fails when the disk is full
 			return &problem.Problem{Op: "copy the data of", On: c.Server.Name, Do: "free some space there; zkctl purge deletes old snapshots and logs",
-				Err: fmt.Errorf("%s has %s free, and the copy needs %s", mount, humanize.Size(kib<<10), humanize.Size(need[mount]+reserve))}
+				Err: fmt.Errorf("%s has %s free, and the copy needs %s", at.Mount, humanize.Size(at.Free), humanize.Size(need[at.Mount]+reserve))}
 		}
 	}
 	return nil
@@ -228,18 +228,8 @@ func (c Copy) sizes(ctx context.Context, s datacopy.Side) (snapshot, logs int64,
 	return snapshot, logs, nil
 }
 
-// mountScript prints the mount point of a directory, or of the nearest one above it that exists.
-const mountScript = `d=$1; while [ ! -e "$d" ]; do d=$(dirname "$d"); done; df -P "$d" | sed -n '2s/.*% *//p'`
-
 // Mounts returns the mount points of the target's directories for snapshots and for logs.
 func (c Copy) Mounts(ctx context.Context) (points [2]string, err error) {
-	to := c.request(datacopy.Check).To
-	for i, dir := range []string{to.DataDir, to.LogDir} {
-		out, err := c.Host.Output(ctx, "/bin/sh", "-c", mountScript, "sh", dir)
-		if err != nil {
-			return points, err
-		}
-		points[i] = strings.TrimSpace(out)
-	}
-	return points, nil
+	data, logs, err := c.places(ctx, "")
+	return [2]string{data.Mount, logs.Mount}, err
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -242,7 +243,7 @@ func (l *LogTail) Next(ctx context.Context, host transport.Host, name string) ([
 }
 
 // journalScript runs journalctl with its arguments. A host without systemd has no journal.
-const journalScript = `command -v journalctl >/dev/null || exit 0; exec journalctl -q --no-pager "$@"`
+const journalScript = hostfact.Journal + `journal "$@"`
 
 // journal returns entries of a host's journal in the format short-unix. systemd 219 lacks that format, so there it converts
 // short-iso, which has whole seconds.

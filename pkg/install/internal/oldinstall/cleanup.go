@@ -9,11 +9,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
 )
 
 var (
-	purgeWords  = regexp.MustCompile(`zkCleanup(\.sh)?|zookeeper-server-cleanup|PurgeTxnLog`)
+	purgeWords  = regexp.MustCompile(hostfact.ApachePurge)
 	purgeCount  = regexp.MustCompile(`\s(?:-n\s*)?(\d+)(?:["']?\s*$|["']?\s+\D|["']?\s+\d>|["']?[;&|>])`)
 	deleteWords = regexp.MustCompile(`\s-delete\b|\brm\s`)
 	deleteFrom  = regexp.MustCompile(`\btail\s+(?:-n\s*)?\+(\d+)`)

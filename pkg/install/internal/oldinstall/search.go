@@ -15,14 +15,15 @@ import (
 	"path"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 )
 
 // SearchScript prints hints to a zoo.cfg or to data: lines of units and boot scripts that mention ZooKeeper, the
 // command lines of its processes, and the usual files and directories.
-const SearchScript = `units=$(grep -lsiE 'zookeeper|zkServer|zkctl server' /etc/systemd/system/*.service /run/systemd/system/*.service /lib/systemd/system/*.service /usr/lib/systemd/system/*.service /etc/init.d/* /etc/cron.d/* /etc/default/zookeeper 2>/dev/null)
+const SearchScript = hostfact.Servers + `units=$(grep -lsiE 'zookeeper|zkServer|zkctl server' /etc/systemd/system/*.service /run/systemd/system/*.service /lib/systemd/system/*.service /usr/lib/systemd/system/*.service /etc/init.d/* /etc/cron.d/* /etc/default/zookeeper 2>/dev/null)
 for f in $units; do grep -sE '^[^#]*/' "$f" | while read -r line; do printf 'line\t%s\t%s\n' "$f" "$line"; done; done
-for p in $(grep -lsaE -e 'org.apache.zookeeper.server' -e 'start-foreground' /proc/[0-9]*/cmdline 2>/dev/null); do
+for p in $(servers); do
   d=${p%/cmdline}; printf 'process\t%s\t%s\t%s\n' "${d#/proc/}" "$(tr '\0\n\t' '   ' <"$p" 2>/dev/null)" "$(readlink "$d/cwd")"
 done
 for f in /etc/zookeeper/conf/zoo.cfg /etc/zookeeper/zoo.cfg /opt/*/conf/zoo.cfg /usr/local/*/conf/zoo.cfg /srv/*/conf/zoo.cfg /opt/zookeeper/zoo.cfg /etc/kafka/zookeeper.properties /opt/kafka/config/zookeeper.properties; do

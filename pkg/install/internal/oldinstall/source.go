@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // queryScript answers queries, which are pairs of arguments after the mark $1: a kind and its argument. Each answer
 // starts with a line that has the mark and the query. The queries processes and boot also answer those that would follow.
-const queryScript = `mark=$1; shift
+const queryScript = hostfact.Disk + `mark=$1; shift
 begin() { printf '\n%s %s %s\n' "$mark" "$1" "$2"; }
 text() { [ -f "$1" ] && head -c 1048576 "$1"; }
 process() {
@@ -30,8 +31,7 @@ process() {
   while up=$(sed -n 's/^PPid:\s*//p' "/proc/$up/status") && [ "${up:-0}" -gt 1 ]; do tr '\0\n' '  ' <"/proc/$up/cmdline" | cut -c 1-300; done
 }
 boot() {
-  for f in /etc/rc.local /etc/rc.d/rc.local /etc/init.d/boot.local /etc/local.d/*.start /etc/crontab /etc/cron.d/* /var/spool/cron/* /var/spool/cron/crontabs/* /var/spool/cron/tabs/* /etc/crontabs/* \
-    /etc/cron.hourly/* /etc/cron.daily/* /etc/cron.weekly/* /etc/cron.monthly/* /etc/systemd/system/*.service; do
+  for f in /etc/rc.local /etc/rc.d/rc.local /etc/init.d/boot.local /etc/local.d/*.start ` + hostfact.CronFiles + ` /etc/systemd/system/*.service; do
     [ -f "$f" ] && echo "$f"
   done
   grep -lsiE 'zookeeper|zkServer|zkCleanup' /etc/init.d/* /usr/lib/systemd/system/*.service /lib/systemd/system/*.service /etc/systemd/system/*.service.d/*.conf \
@@ -51,7 +51,7 @@ answer() {
   crontab) [ "$(id -u)" = 0 ] || crontab -l ;;
   list) ls "$2/" ;;
   hidden) [ -e "$2" ] && [ ! "$2" -ef "/${2#/proc/*/root/}" ] && echo yes ;;
-  mount) m=$(df -P "$2" | sed -n '2s/.*% *//p'); [ -n "$m" ] && stat -c '%a %n' "$m" ;;
+  mount) [ -e "$2" ] && disk "$2" && stat -c '%a %n' "$disk_mount" ;;
   unit) [ -d /run/systemd/system ] && systemctl show -p Id,Names,LoadState,UnitFileState,MainPID,SourcePath,FragmentPath,ExecStart,Environment,EnvironmentFiles,RequiredBy,RequisiteOf,WantedBy,BoundBy,ConsistsOf,Before -- "$2" ;;
   links) for f in /etc/rc[2-5].d/S[0-9][0-9]"$2" /etc/runlevels/*/"$2"; do [ -L "$f" ] && echo "$f"; done ;;
   jar)

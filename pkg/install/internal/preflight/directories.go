@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
@@ -123,7 +124,7 @@ func (i *inspector) writable(v inventory.Server) {
 
 // disk checks the free space and inodes of each file system once.
 func (i *inspector) disk() {
-	seen := map[string]bool{"": true}
+	seen := make(map[string]bool)
 	for _, v := range i.m.Servers {
 		for _, dir := range foldersOf(v) {
 			if at := i.m.PlaceOf(dir); !seen[at.Mount] {
@@ -134,10 +135,10 @@ func (i *inspector) disk() {
 	}
 }
 
-func (i *inspector) freeSpace(host string, at gather.Place) {
+func (i *inspector) freeSpace(host string, at hostfact.Place) {
 	switch has := at.Mount + " has " + humanize.Size(max(at.Free, 0)) + " free"; {
-	case at.Free < 0:
-		i.find(host, Warn, "check by hand: df -k "+quote.Path(at.Mount), "the free space of %s is unknown", at.Mount)
+	case at.Free < 0 || at.Mount == "":
+		i.find(host, Warn, "check by hand: df -k "+quote.Path(at.Nearest), "the free space of %s is unknown", at.Nearest)
 	case at.Free < gather.DiskFail:
 		i.find(host, Fail, "free some space, or choose folders on another disk under paths", "%s", has)
 	case at.Free < gather.DiskWarn:

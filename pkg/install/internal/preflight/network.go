@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -74,7 +75,7 @@ func shorten(s string) string {
 }
 
 // OtherServers prints the command lines of all ZooKeeper servers on a machine.
-const OtherServers = `for p in $(grep -lsaF -e org.apache.zookeeper.server -e start-foreground /proc/[0-9]*/cmdline); do echo "$(tr '\0' ' ' <"$p")"; done 2>/dev/null; :`
+const OtherServers = hostfact.Servers + `for p in $(servers); do echo "$(tr '\0' ' ' <"$p")"; done 2>/dev/null; :`
 
 // foreign reports other ZooKeeper servers on the machine.
 func (i *inspector) foreign() {
