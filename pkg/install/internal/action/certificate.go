@@ -79,7 +79,7 @@ func (cf *Signer) waitCertificate(ctx context.Context, v inventory.Server, text 
 	defer cancel()
 	err = cf.Live.Until(ctx, func() bool {
 		shown, _ := cf.Live.Handshake(ctx, v)
-		return len(shown) == 0 || shown[0].Equal(want)
+		return len(shown) == 0 && ctx.Err() == nil || len(shown) > 0 && shown[0].Equal(want)
 	})
 	if err != nil {
 		return &problem.Problem{Op: "renew the certificate of", On: v.Name, Err: fmt.Errorf("the server still uses the former one: %w", err),
