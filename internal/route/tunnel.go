@@ -49,8 +49,8 @@ cat <&3 & down=$!
 { cat <&4 >&3; kill $down; } >/dev/null 2>&1 &
 wait $down; kill $!; :`
 
-// exitNotFound is the status of a shell for a program that does not exist.
-const exitNotFound = 127
+// noProgram is the status of a shell for a program that does not exist.
+const noProgram = 127
 
 func (f From) relay(ctx context.Context, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
@@ -80,7 +80,7 @@ func (f From) relay(ctx context.Context, address string) (net.Conn, error) {
 		err = failure
 	}
 	p := &problem.Problem{Op: "connect to " + address + " on", On: f.Host.Name(), Err: err}
-	if exit, ok := errors.AsType[*transport.ExitError](err); ok && exit.Code == exitNotFound {
+	if exit, ok := errors.AsType[*transport.ExitError](err); ok && exit.Code == noProgram {
 		p.Err = fmt.Errorf("%w: set AllowTcpForwarding local in its sshd_config, or install bash there", transport.ErrForwarding)
 	} else if ok {
 		line, _, _ := strings.Cut(string(exit.Stderr), "\n")

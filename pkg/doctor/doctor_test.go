@@ -180,7 +180,7 @@ func TestFindings(t *testing.T) {
 		"slow syncs":              {func(f *Facts) { f.Servers[0].Metrics["avg_fsynctime"] = 300 }, SlowSync, "zk1", "takes 300 ms on average", "ssh zk1 sudo 'iostat -x 1 5 || vmstat 1 5'"},
 		"slow syncs in the log":   {func(f *Facts) { f.Servers[0].Host.Log.SlowSyncs, f.Servers[0].Host.Log.LongestSync = 7, 2*time.Second }, SlowSync, "zk1", "7 syncs", "ssh zk1 sudo 'iostat -x 1 5 || vmstat 1 5'"},
 		"no purge":                {func(f *Facts) { f.Servers[0].Host.Purge = Purge{Keep: 3, Snapshots: 20} }, NoPurge, "zk1", "20 snapshots", "zkctl purge -i hosts.yaml"},
-		"shut out":                {func(f *Facts) { f.Servers[0].ShutOut = true }, ClientsShutOut, "zk1", "only on its own host", "ssh zk1 sudo ss -ltnp"},
+		"shut out":                {func(f *Facts) { f.Servers[0].ShutOut = true }, ClientsShutOut, "zk1", "only on its own host", "ssh zk1 sudo ss -ltn"},
 		"purge fails":             {func(f *Facts) { f.Servers[0].Host.Purge.Failed = true }, PurgeFails, "zk1", "the last purge failed", "ssh zk1 sudo journalctl -n 20 -u zkctl-zk1-purge"},
 		"purge never runs": {func(f *Facts) {
 			f.Servers[0].Host.Purge.Snapshots, f.Servers[0].Host.Purge.Oldest = 30, now.Add(-40*24*time.Hour)

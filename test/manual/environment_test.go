@@ -22,6 +22,7 @@ func variables() []variableGroup {
 	return []variableGroup{
 		{"Find and reach the servers", "A flag overrides its variable.", [][2]string{
 			{"ZKCTL_INVENTORY", "the inventory, instead of `-i`. Separate several files with colons"},
+			{"ZKCTL_ROUTE", "`ssh` or `network`: the [only way](../install.md#through-ssh-alone) on which `status` and other clients reach the servers"},
 			{"ZKCTL_AUTH", "what the file of `--auth-file` would have, such as `sasl:ann:secret` or `kerberos`; the commands that zkctl runs do not get it"},
 			{"ZKCTL_AUTH_FILE", "`--auth-file`: a file with credentials, such as `digest:ann:secret`"},
 			{"ZKCTL_TLS", "`--tls`: use TLS. The other settings for TLS imply it, and `false` turns it off"},
