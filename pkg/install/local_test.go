@@ -299,6 +299,9 @@ func TestPreflight(t *testing.T) {
 		{"another server's data", "holds the data of another server: ensemble=test, server=zk9", func(t *testing.T, dir string, _ []int) {
 			write(t, filepath.Join(dir, "zk1/zkdata/.zkctl"), "# Written by zkctl.\nensemble=test\nserver=zk9\n")
 		}},
+		{"an empty mark", ".zkctl names none", func(t *testing.T, dir string, _ []int) {
+			write(t, filepath.Join(dir, "zk1/zkdata/.zkctl"), "")
+		}},
 		{"a zoo.cfg", "zkctl did not write it", func(t *testing.T, dir string, _ []int) {
 			write(t, filepath.Join(dir, "zk1/conf/zoo.cfg"), "tickTime=1\n")
 		}},

@@ -58,8 +58,9 @@ func (i *inspector) dataDir(v inventory.Server, dir string) {
 	}
 	switch {
 	case mark != nil:
+		_, owner, _ := strings.Cut(string(mark), "\n")
 		i.find(v.Name, Fail, "choose other directories under paths, or delete that data with its own inventory: zkctl uninstall --delete-data",
-			"%s holds the data of another server: %s", dir, strings.Join(spec.SplitLines(string(mark))[1:], ", "))
+			"%s holds the data of another server: %s", dir, cmp.Or(strings.Join(spec.SplitLines(owner), ", "), "its mark "+datadir.MarkFile(dir)+" names none"))
 	case len(names) == 0:
 	case !slices.Contains(names, "version-2") && !slices.Contains(names, "myid"):
 		i.find(v.Name, Fail, "move them away, or choose an empty folder under paths", "%s is not empty: %s", dir, shortList(names))

@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -281,10 +282,9 @@ func (i *inspector) secretsInGit() {
 func secretFiles(servers []inventory.Server) []string {
 	var files []string
 	for _, v := range servers {
-		files = append(files, v.Auth.Servers.Password.File, v.Auth.Kerberos.Keytab, v.Auth.Login.Keytab, v.TLS.Key)
-		for _, u := range v.Auth.Users {
-			files = append(files, u.Password.File, u.PreviousPassword.File)
-		}
+		files = append(files, v.Auth.Kerberos.Keytab, v.Auth.Login.Keytab, v.TLS.KeyPasswordFile, v.TLS.Servers.KeyPasswordFile)
+		files = append(files, cmp.Or(v.TLS.Key, v.TLS.Cert), cmp.Or(v.TLS.Servers.Key, v.TLS.Servers.Cert)) // the key may be in the certificate's file
+		files = append(files, lists.Map(v.Auth.Secrets(), func(s inventory.Secret) string { return s.File })...)
 		if v.TLS.IsManaged() {
 			files = append(files, filepath.Join(v.TLS.AuthorityDir(), authority.KeyFile), filepath.Join(v.TLS.AuthorityDir(), authority.OperatorFile))
 		}
