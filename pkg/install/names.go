@@ -8,12 +8,15 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/admit"
 	"github.com/zkctl/zkctl/pkg/install/internal/certs"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostlog"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
@@ -138,10 +141,10 @@ var (
 	ErrApache      = gather.ErrApache
 	ErrNotAdopted  = gather.ErrNotAdopted
 	ErrOtherEngine = gather.ErrOtherEngine
-	ErrMismatch    = admit.ErrMismatch
-	ErrOutdated    = admit.ErrOutdated
-	ErrLocked      = admit.ErrLocked
-	ErrLockLost    = admit.ErrLockLost
+	ErrMismatch    = gate.ErrMismatch
+	ErrOutdated    = gate.ErrOutdated
+	ErrLocked      = lock.ErrLocked
+	ErrLockLost    = lock.ErrLost
 )
 
 // OpenBinary opens the executable at path and reads for which platform it was built. The caller must close it.
@@ -182,7 +185,7 @@ func CheckAdopted(ctx context.Context, host transport.Host, v inventory.Server) 
 }
 
 // HistoryFile returns the path of a server's changes.log.
-func HistoryFile(v inventory.Server) string { return gather.HistoryFile(v) }
+func HistoryFile(v inventory.Server) string { return changelog.File(v) }
 
 // ReadHistory returns the last entries of a server's changes.log, oldest first. Lines that are not complete, as after a
 // full disk, are skipped.

@@ -97,7 +97,7 @@ func newSession(opts Options) (*Session, error) {
 	}
 	s := &Session{opts: opts, events: events, hosts: hosts, state: &facts.Ensemble{Hosts: hosts}}
 	s.locks = &admit.Locker{Opts: &s.opts, Events: events, Hosts: hosts}
-	s.gate = &admit.Admission{Opts: &s.opts, Events: events, Hosts: hosts, Locks: s.locks}
+	s.gate = &admit.Admission{Opts: &s.opts, Hosts: hosts, Locks: s.locks}
 	s.prober = &live.Prober{Events: events, Hosts: hosts, State: s.state, Timeout: opts.Timeout, Poll: 100 * time.Millisecond}
 	s.ledger = &execute.Ledger{Inputs: s.inputs(), Locks: s.locks}
 	return s, nil

@@ -81,7 +81,7 @@ func may() map[string][]string {
 			"pkg/install/transport",
 		},
 		"pkg/install/internal/datadir": {
-			"internal/epoch", "inventory", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
+			"internal/epoch", "pkg/server/storage", "inventory", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 		},
 		"pkg/install/internal/driver": {
 			"inventory", "templates", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/daemon",

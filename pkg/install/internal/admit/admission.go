@@ -13,23 +13,14 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-)
-
-// Errors of the check that every operation passes before it changes hosts or copies their data.
-var (
-	// ErrMismatch means that a host has another ensemble or another server than the inventory says.
-	ErrMismatch = gate.ErrMismatch
-	// ErrOutdated means that the inventory would undo a change of the members, of TLS or of authentication. See
-	// [spec.Options].Revert.
-	ErrOutdated = gate.ErrOutdated
 )
 
 // An Undo is a revision of the inventory whose changes the session's inventory lacks.
@@ -43,10 +34,9 @@ type Undo struct {
 
 // An Admission reads the identity of the hosts, and asks package gate whether the inventory may be used.
 type Admission struct {
-	Opts   *spec.Options
-	Events *event.Sender
-	Hosts  *gather.Fleet
-	Locks  *Locker
+	Opts  *spec.Options
+	Hosts *gather.Fleet
+	Locks *Locker
 
 	Identity gate.Identity
 	ID       string               // of the ensemble; a new one if the hosts have none
@@ -70,11 +60,8 @@ func (ad *Admission) Identify(ctx context.Context) error {
 			found[m.Servers[0].Machine()] = ad.readInstallations(m)
 		}
 	})
-	if err != nil {
-		return err
-	}
-	wanted, err := ad.wanted()
-	if err != nil {
+	wanted, invalid := ad.wanted()
+	if err := cmp.Or(err, invalid); err != nil {
 		return err
 	}
 	if ad.Identity, err = gate.Identify(wanted, found, ad.Opts.StartEmpty); err != nil {
@@ -137,12 +124,9 @@ func (ad *Admission) newID() string {
 // DerivedID returns the id of an ensemble of an earlier release, or of Apache ZooKeeper. It follows from the members, so
 // that upgrades of single hosts, and the backups before them, agree on it.
 func (ad *Admission) DerivedID() string {
-	members := []string{ad.Hosts.Servers[0].Ensemble}
-	for _, v := range ad.Hosts.Servers {
-		members = append(members, serverid.AddressOf(v)+" "+v.Paths.DataDir)
-	}
-	slices.Sort(members[1:])
-	return spec.Digest([]byte(strings.Join(members, "\n")))[:16]
+	members := lists.Map(ad.Hosts.Servers, func(v inventory.Server) string { return serverid.AddressOf(v) + " " + v.Paths.DataDir })
+	slices.Sort(members)
+	return spec.Digest([]byte(ad.Hosts.Servers[0].Ensemble + "\n" + strings.Join(members, "\n")))[:16]
 }
 
 // RevisionOf returns an inventory as a revision by this run.
@@ -215,7 +199,7 @@ func (ad *Admission) Admit(ctx context.Context, j spec.Intent) error {
 		err = ad.Compare(j)
 	}
 	if n := len(ad.Undone); err == nil && n > 0 && (len(shown) == 0 || shown[len(shown)-1].Revision != ad.Undone[n-1].Revision) {
-		pass, err = gate.Pass{}, &problem.Problem{Err: fmt.Errorf("%w: %s has just changed the ensemble", ErrOutdated, ad.Undone[n-1].Author), Do: "run the command again to see the change"}
+		pass, err = gate.Pass{}, &problem.Problem{Err: fmt.Errorf("%w: %s has just changed the ensemble", gate.ErrOutdated, ad.Undone[n-1].Author), Do: "run the command again to see the change"}
 	}
 	ad.Open(pass)
 	return err
@@ -252,9 +236,7 @@ func (ad *Admission) MissingMount(name string) string {
 
 // Neighbours returns the installed servers of other ensembles on a machine, sorted by their zoo.cfg.
 func (ad *Admission) Neighbours(m *gather.Machine) []gate.Installation {
-	others := slices.DeleteFunc(slices.Clone(ad.Identity.Others[m.Servers[0].Machine()]), func(in gate.Installation) bool {
-		return !in.Installed || in.EnsembleID == ad.ID
-	})
+	others := lists.Filter(ad.Identity.Others[m.Servers[0].Machine()], func(in gate.Installation) bool { return in.Installed && in.EnsembleID != ad.ID })
 	slices.SortFunc(others, func(a, b gate.Installation) int { return cmp.Compare(a.ConfDir, b.ConfDir) })
 	return others
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
@@ -29,9 +30,7 @@ func touches(v inventory.Server, o hostrecord.Server) bool {
 
 // covers reports whether known has everything that was found out about in.
 func covers(known, in gate.Installation) bool {
-	sameData := !slices.ContainsFunc(in.DataDirs, func(d hostrecord.Dir) bool {
-		return !slices.ContainsFunc(known.DataDirs, func(o hostrecord.Dir) bool { return o.Path == d.Path })
-	})
+	sameData := !slices.ContainsFunc(in.Dirs(), func(dir string) bool { return !slices.Contains(known.Dirs(), dir) })
 	return known.Ensemble == in.Ensemble && !known.Gone && sameData && (in.EnsembleID == "" || in.EnsembleID == known.EnsembleID) &&
 		(!in.Installed || known.Installed && known.ConfDir == in.ConfDir && (in.Service == "" || in.Service == known.Service))
 }
@@ -111,14 +110,9 @@ func InstallationOf(m *gather.Machine, file string) (in gate.Installation) {
 	if names := headerNames.FindSubmatch(text); names != nil {
 		in.Name, in.Ensemble = string(names[1]), string(names[2])
 	}
-	for _, dir := range conf.Dirs() {
-		in.DataDirs = append(in.DataDirs, hostrecord.Dir{Path: dir})
-	}
-	props, _ := config.ParseProperties(text) // invalid lines do not matter for this key
-	for _, p := range props {
-		if port, err := strconv.Atoi(strings.TrimSpace(p.Value)); err == nil && strings.TrimSpace(p.Key) == "clientPort" {
-			in.Ports = append(in.Ports, port)
-		}
+	in.DataDirs = lists.Map(conf.Dirs(), func(dir string) hostrecord.Dir { return hostrecord.Dir{Path: dir} })
+	if port, err := strconv.Atoi(conf.Settings.Value("clientPort")); err == nil {
+		in.Ports = append(in.Ports, port)
 	}
 	for _, member := range conf.Members {
 		for _, a := range member.Addresses {
@@ -172,7 +166,7 @@ func (ad *Admission) readInstallations(m *gather.Machine) []gate.Installation {
 
 // A Verdict says what an operation with an inventory would find.
 type Verdict struct {
-	Refusal error  // matches [ErrMismatch] or [ErrOutdated]; nil if operations are admitted
+	Refusal error  // matches [gate.ErrMismatch] or [gate.ErrOutdated]; nil if operations are admitted
 	Undone  []Undo // see [install.Session.Undone]
 	Source  string // the arguments with which zkctl inventory pull prints the current inventory
 	// Missing says, by server, that its data is gone, if an installation would refuse to start it.

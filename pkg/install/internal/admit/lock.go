@@ -10,16 +10,11 @@ import (
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
-
-// ErrLocked means that another zkctl is working on the host.
-var ErrLocked = lock.ErrLocked
-
-// ErrLockLost means that another zkctl may have taken over the lock of this run.
-var ErrLockLost = lock.ErrLost
 
 // A Locker holds the locks of a session.
 type Locker struct {
@@ -73,12 +68,10 @@ func (lk *Locker) lockRun() lock.Run {
 
 // LockHosts describes the connected machines to package lock.
 func (lk *Locker) LockHosts() []*lock.Host {
-	var all []*lock.Host
-	for _, m := range lk.Hosts.Connected() {
-		all = append(all, &lock.Host{Name: m.Name, Conn: m.Host, UID: m.Facts.UID, Servers: lk.Hosts.ServersOn(m),
-			OnlyRead: slices.Contains(lk.Hosts.Others, m), Dirs: m.LockDirs, RemoveEmptied: m.RemoveFolders})
-	}
-	return all
+	return lists.Map(lk.Hosts.Connected(), func(m *gather.Machine) *lock.Host {
+		return &lock.Host{Name: m.Name, Conn: m.Host, UID: m.Facts.UID, Servers: lk.Hosts.ServersOn(m),
+			OnlyRead: slices.Contains(lk.Hosts.Others, m), Dirs: m.LockDirs, RemoveEmptied: m.RemoveFolders}
+	})
 }
 
 // CheckReach refuses to stop servers of a running ensemble if fewer than half of its servers are locked. Another run
@@ -88,12 +81,7 @@ func (lk *Locker) CheckReach(stops bool) error {
 	if len(held) >= majority.Of(len(lk.Hosts.Servers)) || lk.Opts.BreakLock || !stops {
 		return nil
 	}
-	var away []string
-	for _, v := range lk.Hosts.Servers {
-		if !slices.Contains(held, v.Name) {
-			away = append(away, v.Name)
-		}
-	}
+	away := slices.DeleteFunc(spec.Names(lk.Hosts.Servers), func(name string) bool { return slices.Contains(held, name) })
 	return &problem.Problem{Op: "lock the ensemble", Err: fmt.Errorf("%s could not be locked, so another zkctl could stop a server there at the same time", strings.Join(away, ", ")),
 		Do: "make most of the hosts reachable, or add --break-lock if you are sure that nobody else works on them"}
 }
@@ -102,10 +90,8 @@ func (lk *Locker) CheckReach(stops bool) error {
 func (lk *Locker) ShareLocks(other *Locker) {
 	lk.Held = other.Held
 	for _, m := range lk.Hosts.Connected() {
-		for _, o := range other.Hosts.Connected() {
-			if o.Servers[0].Machine() == m.Servers[0].Machine() {
-				m.LockDirs = o.LockDirs
-			}
+		if o := other.Hosts.ConnectedTo(m.Servers[0]); o != nil {
+			m.LockDirs = o.LockDirs
 		}
 	}
 }

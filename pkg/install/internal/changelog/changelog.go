@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -20,7 +19,6 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -131,22 +129,16 @@ func Append(ctx context.Context, h driver.Host, v inventory.Server, text []byte,
 	return err
 }
 
-// ReadScript prints the last $2 lines of changes.log and its predecessor in the directory $1.
+// ReadScript prints the last $2 lines of the files $3 and $4 in the directory $1.
 const ReadScript = `[ -d "$1" ] || exit 0
 cd -- "$1" || exit 1
-for f in changes.log.1 changes.log; do if [ -e "$f" ]; then cat "$f" || exit 1; fi; done | tail -n "$2"`
+for f in "$3" "$4"; do [ ! -e "$f" ] || [ -r "$f" ] || { echo "$f: permission denied" >&2; exit 1; }; done
+for f in "$3" "$4"; do [ ! -e "$f" ] || cat "$f"; done | tail -n "$2"`
 
-// Tail returns the last lines of a server's changes.log, oldest first.
-func Tail(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]byte, error) {
-	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", ReadScript, "sh", v.Paths.LogDir, strconv.Itoa(last)}, Reads: true})
-	if err != nil {
-		var exit *transport.ExitError
-		if errors.As(err, &exit) {
-			err = errors.New(strings.TrimSpace(string(exit.Stderr)))
-		}
-		return nil, &problem.Problem{Op: "read " + File(v) + " on", On: v.Name, Err: err}
-	}
-	return res.Stdout, nil
+// Tail returns the last lines of a file and of its predecessor in the same directory, oldest first.
+func Tail(ctx context.Context, host transport.Host, dir, former, name string, last int) ([]byte, error) {
+	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", ReadScript, "sh", dir, strconv.Itoa(last), former, name}, Reads: true})
+	return res.Stdout, err
 }
 
 // Open opens a changes.log on this machine, like appendScript. Root does not follow a symbolic link that the server's

@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/certs"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -123,11 +124,7 @@ func Forming(in plan.Inputs, plan plan.Plan, prepared bool) {
 	for i := range all {
 		fc.Hosts.ConnectedTo(all[i].Server).ReadReadiness(&all[i])
 	}
-	var faults []error
-	for _, c := range all {
-		faults = append(faults, fc.faultOf(c, all))
-	}
-	err := errors.Join(faults...)
+	err := errors.Join(lists.Map(all, func(c gather.Candidate) error { return fc.faultOf(c, all) })...)
 	if err == nil && !plan.Job.MayInterrupt {
 		err = fc.checkLoaded(all)
 	}

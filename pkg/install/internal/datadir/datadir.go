@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
 // Of returns the directories of a server's data without duplicates.
@@ -33,15 +34,8 @@ type Files struct {
 
 // ParseName parses the name of a snapshot or log.
 func ParseName(name string) (isLog bool, zxid int64, ok bool) {
-	hex, isLog := strings.CutPrefix(name, "log.")
-	if !isLog {
-		if hex, ok = strings.CutPrefix(name, "snapshot."); !ok {
-			return false, 0, false
-		}
-		hex = strings.TrimSuffix(strings.TrimSuffix(hex, ".gz"), ".snappy")
-	}
-	at, err := strconv.ParseUint(hex, 16, 64)
-	return isLog, int64(at), err == nil && at != math.MaxInt64 // that is the fence of a migration
+	kind, zxid := storage.ParseName(name)
+	return kind == storage.KindLog, zxid, kind != storage.KindOther && zxid != math.MaxInt64 // that is the fence of a migration
 }
 
 // firstZxid is the zxid of a new ensemble before its first transaction.

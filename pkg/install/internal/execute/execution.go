@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -137,7 +138,7 @@ func (ex *Execution) Run(ctx context.Context, pl plan.Plan, results []HostResult
 func (ex *Execution) RunStep(ctx context.Context, pl plan.Plan, name string, results []HostResult) error {
 	pl.Hosts = slices.Clone(pl.Hosts)
 	for i, h := range pl.Hosts {
-		pl.Hosts[i].Changes = slices.DeleteFunc(slices.Clone(h.Changes), func(c plan.Change) bool { return c.Step != name })
+		pl.Hosts[i].Changes = lists.Filter(h.Changes, func(c plan.Change) bool { return c.Step == name })
 	}
 	ex.change(ctx, pl, results)
 	return failures(results)
@@ -187,23 +188,13 @@ func (r HostResult) leftChanges() bool {
 
 // NewResult returns the result of a machine before its first change.
 func NewResult(h plan.HostPlan) HostResult {
-	r := HostResult{Host: h.Host, Done: []string{}}
-	for _, c := range h.Changes {
-		r.NotDone = append(r.NotDone, c.What)
-	}
-	for _, st := range h.Starts {
-		r.NotDone = append(r.NotDone, st.What())
-	}
-	return r
+	changes := lists.Map(h.Changes, func(c plan.Change) string { return c.What })
+	return HostResult{Host: h.Host, Done: []string{}, NotDone: slices.Concat(changes, lists.Map(h.Starts, plan.Start.What))}
 }
 
 // failures joins the errors of the hosts.
 func failures(results []HostResult) error {
-	var errs []error
-	for _, h := range results {
-		errs = append(errs, h.err)
-	}
-	return errors.Join(errs...)
+	return errors.Join(lists.Map(results, func(r HostResult) error { return r.err })...)
 }
 
 // history records the changes of a run on the hosts.
@@ -253,7 +244,7 @@ func (h *history) End(ctx context.Context, failed func(*gather.Machine) string) 
 		}
 		page.Write(ctx, true)
 		if err := page.Err(); err != nil {
-			h.events.Note(event.PhaseApply, m.Name, "warning: the changes could not be recorded in "+gather.HistoryFile(m.Servers[0])+": "+err.Error())
+			h.events.Note(event.PhaseApply, m.Name, "warning: the changes could not be recorded in "+changelog.File(m.Servers[0])+": "+err.Error())
 		}
 		return nil
 	})

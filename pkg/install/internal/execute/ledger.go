@@ -17,7 +17,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/admit"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -263,12 +265,7 @@ func (r recorder) displaced(m *gather.Machine, have []hostrecord.Ensemble) (chan
 
 // isNeighbour reports whether a recorded server is installed, and belongs to another ensemble.
 func (r recorder) isNeighbour(m *gather.Machine, o hostrecord.Server) bool {
-	for _, in := range r.Gate.Neighbours(m) {
-		if in.ConfDir == o.ConfDir {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.Gate.Neighbours(m), func(in gate.Installation) bool { return in.ConfDir == o.ConfDir })
 }
 
 // usesFilesOf reports whether a server has the zoo.cfg or the data directory of a recorded one.
@@ -315,12 +312,9 @@ func (r recorder) entryOf(m *gather.Machine, v inventory.Server, old *hostrecord
 // leftOf returns the entry of a removed server, or nil if its host has none of its data.
 func (r recorder) leftOf(m *gather.Machine, v inventory.Server, old *hostrecord.Server) *hostrecord.Server {
 	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}
-	for _, d := range old.DataDirs {
-		marked := m.AnyExists(datadir.MarkFile(d.Path))
-		if marked || slices.Contains(r.Gate.Identity.Unmounted(v.Name), d) {
-			left.DataDirs = append(left.DataDirs, d)
-		}
-	}
+	left.DataDirs = lists.Filter(old.DataDirs, func(d hostrecord.Dir) bool {
+		return m.AnyExists(datadir.MarkFile(d.Path)) || slices.Contains(r.Gate.Identity.Unmounted(v.Name), d)
+	})
 	if len(left.DataDirs) == 0 {
 		return nil
 	}
@@ -342,9 +336,7 @@ func (r recorder) observe(m *gather.Machine, v inventory.Server, old *hostrecord
 		if marked {
 			d.Mount = m.PlaceOf(dir).Mount
 		} else if old != nil {
-			if i := slices.IndexFunc(old.DataDirs, func(o hostrecord.Dir) bool { return o.Path == dir }); i >= 0 {
-				d = old.DataDirs[i]
-			}
+			d.Mount = lists.First(old.DataDirs, func(o hostrecord.Dir) bool { return o.Path == dir }).Mount
 		}
 		entry.DataDirs = append(entry.DataDirs, d)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -68,7 +69,7 @@ func (ex *Execution) roll(ctx context.Context, pl plan.Plan, results []HostResul
 	if len(restarts) == 0 {
 		return
 	}
-	if slices.ContainsFunc(results, func(r HostResult) bool { return r.err != nil }) {
+	if failures(results) != nil {
 		ex.Events.Note(event.PhaseStart, "", "no server was restarted because another host failed; fix that host and run the command again")
 		return
 	}
@@ -127,7 +128,7 @@ func (e rolled) Do(ctx context.Context, server, what string, limit time.Duration
 func (r *Roller) startDemoted(ctx context.Context, starts, restarts []plan.Start) (left, again []plan.Start) {
 	again = restarts
 	for _, st := range starts {
-		if st.Do.Demotion != nil && len(restarts) > 0 && r.startVoter(ctx, st) {
+		if st.Do.Demoted != nil && len(restarts) > 0 && r.startVoter(ctx, st) {
 			st.Restart, st.Why = true, "it becomes an observer"
 			again = append(again, st)
 			continue
@@ -219,23 +220,17 @@ func (r *Roller) newRoll(plan plan.Plan) *roll.Roll {
 }
 
 // steps returns the steps of a roll for starts of a plan.
-func (r *Roller) steps(plan plan.Plan, starts []plan.Start) []*roll.Step {
-	var steps []*roll.Step
-	for _, st := range starts {
+func (r *Roller) steps(pl plan.Plan, starts []plan.Start) []*roll.Step {
+	return lists.Map(starts, func(st plan.Start) *roll.Step {
 		c, found := st.Do, r.State.Found[st.Server]
-		step := &roll.Step{
+		return &roll.Step{
 			Server: c.Server, What: st.What(), Restart: st.Restart, Empty: st.Empty,
 			From: beforeTurn{c.Machine.Driver(c.Machine.Installed(c.Server), c.Turn.Managed), c}, To: afterTurn{starter(c), c},
 			Change: turnChange{r, st}, Progress: &c.Turn.Progress, Done: func(err error) { r.ended(st, err) },
 			Installed: found.Conf.File != "", Standalone: found.Standalone, Voters: found.Conf.Voters(c.Server.ID),
-			NewConfig: c.Turn.Config != nil, KeepsMembers: plan.Job.Has("program") || spec.Reconfigures(c.Server),
+			NewConfig: c.Turn.Config != nil, Demoted: c.Demoted, KeepsMembers: pl.Job.Has("program") || spec.Reconfigures(c.Server),
 		}
-		if c.Demotion != nil {
-			step.Demoted = c.Demotion.Voters
-		}
-		steps = append(steps, step)
-	}
-	return steps
+	})
 }
 
 // restartAll checks that the ensemble can form again, and then restarts the servers.
@@ -296,7 +291,7 @@ func (r *Roller) ended(st plan.Start, err error) {
 // back, or if a machine could not be prepared. The programs of the remaining servers are not replaced.
 func (r *Roller) rollPrograms(ctx context.Context, pl plan.Plan) {
 	run := r.newRoll(pl)
-	if slices.ContainsFunc(r.Results, func(r HostResult) bool { return r.err != nil }) {
+	if failures(r.Results) != nil {
 		r.Events.Note(event.PhaseStart, "", "no program was replaced and no server was restarted, because a host could not be prepared")
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -204,10 +205,7 @@ func keepFiles(ctx context.Context, m *gather.Machine, v inventory.Server) (*dri
 	}
 	var paths []string
 	for _, o := range names {
-		paths = slices.Concat(paths, m.Driver(o, m.Systemd(o)).Files(), spec.PurgeFiles(o), spec.BackupFiles(o), []string{spec.RecordFile(o)})
-		for _, dir := range datadir.Of(o) {
-			paths = append(paths, datadir.MarkFile(dir))
-		}
+		paths = slices.Concat(paths, m.Driver(o, m.Systemd(o)).Files(), spec.PurgeFiles(o), spec.BackupFiles(o), []string{spec.RecordFile(o)}, lists.Map(datadir.Of(o), datadir.MarkFile))
 	}
 	for _, was := range m.InFormerConfDirs(v) {
 		paths = append(paths, was.ConfigFile(), spec.RecordFile(was), spec.BackupJobFile(was), spec.BackupCopyFile(was))

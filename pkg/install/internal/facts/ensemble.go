@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -44,7 +45,7 @@ type Ensemble struct {
 // NewRecord returns the record of a server that is started with these files.
 func (es *Ensemble) NewRecord(v inventory.Server, started map[string]string) gather.Record {
 	return gather.Record{Note: "Written by zkctl: what the server was started with.", Ensemble: v.Ensemble, Server: v.Name, Started: started, Alone: es.Hosts.GrowsByRestart(v),
-		Former: serverid.Former(es.Records[v.Name].Former, es.Found[v.Name].Conf.Members, es.Hosts.Servers), Changes: gather.HistoryFile(v), Program: v.Paths.Binary,
+		Former: serverid.Former(es.Records[v.Name].Former, es.Found[v.Name].Conf.Members, es.Hosts.Servers), Changes: changelog.File(v), Program: v.Paths.Binary,
 		Clients: spec.ClientBook(es.Hosts.Servers)}
 }
 

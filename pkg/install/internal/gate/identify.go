@@ -150,20 +150,20 @@ func (id *Identity) assignMoved(machine string, in Installation) (own bool, err 
 			// Both exist already, and it must stay possible to remove either.
 		case same && in.NoConfig && in.HasData && !installed:
 			return false, mismatch("run zkctl install with the former paths, which writes that file again, and then with the new ones",
-				"%s has server %s with its data in %s, which cannot move because %s is missing", v.host(), in.Name, strings.Join(in.dirs(), " and "), path.Join(in.ConfDir, "zoo.cfg"))
+				"%s has server %s with its data in %s, which cannot move because %s is missing", v.host(), in.Name, strings.Join(in.Dirs(), " and "), path.Join(in.ConfDir, "zoo.cfg"))
 		case same:
 			id.Own[v.Name] = append(has, in)
 			return true, nil
 		case len(has) == 0 && !in.Gone && (in.Name == v.Name || in.ID == v.ID):
 			return false, mismatch("change the paths in another run than the address, and the name with zkctl rename; give a second ensemble its own name",
-				"%s has server %s of ensemble %s at %s with port %d, and its data are in %s", v.host(), in.Name, in.Ensemble, in.Address, client, strings.Join(in.dirs(), " and "))
+				"%s has server %s of ensemble %s at %s with port %d, and its data are in %s", v.host(), in.Name, in.Ensemble, in.Address, client, strings.Join(in.Dirs(), " and "))
 		}
 	}
 	return false, nil
 }
 
-// dirs returns the paths of the data directories.
-func (in Installation) dirs() []string {
+// Dirs returns the paths of the data directories.
+func (in Installation) Dirs() []string {
 	return lists.Map(in.DataDirs, func(d record.Dir) string { return d.Path })
 }
 
@@ -177,7 +177,7 @@ func (v Wanted) host() string {
 
 // sharesData returns a data directory of the installation that the server would use too, or "".
 func (in Installation) sharesData(v Wanted) string {
-	return lists.First(in.dirs(), func(dir string) bool { return dir == v.Paths.DataDir || dir == v.Paths.DataLogDir })
+	return lists.First(in.Dirs(), func(dir string) bool { return dir == v.Paths.DataDir || dir == v.Paths.DataLogDir })
 }
 
 func sharedPort(a, b []int) int {
@@ -196,7 +196,7 @@ func (id *Identity) checkName(v Wanted) error {
 }
 
 func (in Installation) howToClear() string {
-	dirs := in.dirs()
+	dirs := in.Dirs()
 	if in.Installed {
 		dirs = append(dirs, path.Join(in.ConfDir, "zoo.cfg"))
 	}

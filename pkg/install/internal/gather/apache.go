@@ -29,7 +29,7 @@ var ErrApache = errors.New("it needs zkctl's own servers")
 // ErrNotAdopted means that Apache ZooKeeper runs where the inventory describes a server of zkctl.
 var ErrNotAdopted = errors.New("the inventory describes a server of zkctl")
 
-// ErrOtherEngine means that a host has another engine than the inventory says. It matches [admit.ErrOutdated].
+// ErrOtherEngine means that a host has another engine than the inventory says. It matches [gate.ErrOutdated].
 var ErrOtherEngine = fmt.Errorf("%w", gate.ErrOutdated)
 
 // AdoptAdvice is the advice for an inventory that does not know Apache's servers.

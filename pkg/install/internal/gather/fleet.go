@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -48,16 +49,12 @@ type Unreachable struct {
 
 // ChosenOfZkctl returns the chosen servers that are not Apache's.
 func (fl *Fleet) ChosenOfZkctl() []inventory.Server {
-	return slices.DeleteFunc(spec.OfZkctl(fl.Servers), func(v inventory.Server) bool { return !fl.Chosen(v) })
+	return lists.Filter(spec.OfZkctl(fl.Servers), fl.Chosen)
 }
 
 func (fl *Fleet) checkOnly() error {
 	for _, name := range fl.Only {
-		if !slices.ContainsFunc(fl.Servers, func(v inventory.Server) bool { return v.Name == name }) {
-			var names []string
-			for _, v := range fl.Servers {
-				names = append(names, v.Name)
-			}
+		if names := spec.Names(fl.Servers); !slices.Contains(names, name) {
 			return &problem.Problem{Op: "choose hosts", Err: fmt.Errorf("the inventory has no host %q", name),
 				Do: "name one of " + strings.Join(names, ", ")}
 		}
@@ -71,35 +68,21 @@ func (fl *Fleet) Chosen(v inventory.Server) bool {
 }
 
 // ChosenNames returns the names of the servers to work on.
-func (fl *Fleet) ChosenNames() []string {
-	var out []string
-	for _, v := range fl.Servers {
-		if fl.Chosen(v) {
-			out = append(out, v.Name)
-		}
-	}
-	return out
-}
+func (fl *Fleet) ChosenNames() []string { return spec.Names(lists.Filter(fl.Servers, fl.Chosen)) }
 
 // Voters returns the number of participants in the inventory.
 func (fl *Fleet) Voters() int {
-	n := 0
-	for _, v := range fl.Servers {
-		n += spec.Count(v.Role == inventory.Participant)
-	}
-	return n
+	return len(lists.Filter(fl.Servers, func(v inventory.Server) bool { return v.Role == inventory.Participant }))
 }
 
 // group groups the servers by machine. Machines with a chosen server go to fl.machines, the rest to fl.others.
 func (fl *Fleet) group() []*Machine {
 	var all []*Machine
-	index := make(map[string]*Machine)
 	for _, v := range fl.Servers {
-		m := index[v.Machine()]
+		m := lists.First(all, func(m *Machine) bool { return m.Has(v) })
 		if m == nil {
 			m = &Machine{store: fl.store, Events: fl.events, Local: v.Connection == inventory.ConnectLocal, current: make(map[string]inventory.Server),
 				Renamed: make(map[string]inventory.Server), LockDirs: make(lock.Dirs)}
-			index[v.Machine()] = m
 			all = append(all, m)
 		}
 		m.Servers = append(m.Servers, v)
@@ -139,30 +122,16 @@ func (fl *Fleet) Reached() []*Machine {
 }
 
 // ServersOn returns the servers of the inventory on a machine, chosen or not.
-func (fl *Fleet) ServersOn(m *Machine) []inventory.Server {
-	return slices.DeleteFunc(slices.Clone(fl.Servers), func(v inventory.Server) bool { return !m.Has(v) })
-}
+func (fl *Fleet) ServersOn(m *Machine) []inventory.Server { return lists.Filter(fl.Servers, m.Has) }
 
 // MachineOf returns the machine of a server, or nil if there is no connection to it.
 func (fl *Fleet) MachineOf(name string) *Machine {
-	for _, m := range slices.Concat(fl.Machines, fl.Others) {
-		for _, v := range m.Servers {
-			if v.Name == name {
-				return m
-			}
-		}
-	}
-	return nil
+	return lists.First(slices.Concat(fl.Machines, fl.Others), func(m *Machine) bool { return slices.Contains(spec.Names(m.Servers), name) })
 }
 
 // ConnectedTo returns the machine of a server, chosen or not, or nil if there is no connection to it.
 func (fl *Fleet) ConnectedTo(v inventory.Server) *Machine {
-	for _, m := range slices.Concat(fl.Machines, fl.Others) {
-		if m.Host != nil && m.Has(v) {
-			return m
-		}
-	}
-	return nil
+	return lists.First(slices.Concat(fl.Machines, fl.Others), func(m *Machine) bool { return m.Host != nil && m.Has(v) })
 }
 
 // Reachable returns the names of the servers of an inventory whose hosts can be reached, or nil if this is true for all.
@@ -183,13 +152,7 @@ func (fl *Fleet) Reachable(servers []inventory.Server) (names, others []string) 
 
 // LogFiles says where the chosen servers write their messages.
 func (fl *Fleet) LogFiles() string {
-	var files []string
-	for _, v := range fl.Servers {
-		if f := driver.LogPlace(v); fl.Chosen(v) && !slices.Contains(files, f) {
-			files = append(files, f)
-		}
-	}
-	return strings.Join(files, ", ")
+	return strings.Join(lists.Unique(lists.Map(lists.Filter(fl.Servers, fl.Chosen), driver.LogPlace)), ", ")
 }
 
 // Prefetch reads the files of each machine's servers with one command, and keeps them and all other facts until forget is called.
@@ -265,16 +228,11 @@ func (fl *Fleet) WithoutUnreachable(all []*Machine, skip bool) error {
 	var reached, left []string
 	var errs []error
 	for _, m := range all {
-		var names []string
-		for _, v := range m.Servers {
-			names = append(names, v.Name)
-			if !isAway(m) && fl.Chosen(v) {
-				reached = append(reached, v.Name)
-			}
-		}
 		if !isAway(m) {
+			reached = append(reached, spec.Names(lists.Filter(m.Servers, fl.Chosen))...)
 			continue
 		}
+		names := spec.Names(m.Servers)
 		fl.Away = append(fl.Away, Unreachable{m.Name, names, m.ConnectErr.Error()})
 		if slices.Contains(fl.Machines, m) {
 			left = append(left, names...)

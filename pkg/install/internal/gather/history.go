@@ -13,6 +13,8 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -42,9 +44,6 @@ const (
 	HistoryEnd         = "end"
 )
 
-// HistoryFile returns the path of a server's changes.log.
-func HistoryFile(v inventory.Server) string { return changelog.File(v) }
-
 // Environment returns the value of [install.RunOf] for commands that belong to this run.
 func (e HistoryEntry) Environment() string { return strings.TrimSpace(string(Line(e))) }
 
@@ -66,9 +65,9 @@ func (e HistoryEntry) isOf(commands ...string) bool {
 // ReadHistory returns the last entries of a server's changes.log, oldest first. Lines that are not complete, as after a
 // full disk, are skipped.
 func ReadHistory(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]HistoryEntry, error) {
-	text, err := changelog.Tail(ctx, host, v, last)
+	text, err := changelog.Tail(ctx, host, v.Paths.LogDir, changelog.Name+".1", changelog.Name, last)
 	if err != nil {
-		return nil, err
+		return nil, &problem.Problem{Op: "read " + changelog.File(v) + " on", On: v.Name, Err: LastWords(err)}
 	}
 	var out []HistoryEntry
 	for line := range bytes.Lines(text) {
@@ -113,22 +112,15 @@ func (fl *Fleet) WasNamed(ctx context.Context, name, former string) bool {
 	if at < 0 || m == nil {
 		return false
 	}
-	record, err := hostfile.Read(ctx, m.Host, HistoryFile(fl.Servers[at]))
-	if err != nil {
-		return false
-	}
-	for line := range strings.Lines(string(record)) {
-		if strings.Contains(line, fmt.Sprintf(`"host":%q`, former)) || strings.Contains(line, " rename ") && strings.Contains(line, " "+former+" ") {
-			return true
-		}
-	}
-	return false
+	record, err := hostfile.Read(ctx, m.Host, changelog.File(fl.Servers[at]))
+	return err == nil && slices.ContainsFunc(spec.SplitLines(string(record)), func(line string) bool {
+		return strings.Contains(line, fmt.Sprintf(`"host":%q`, former)) || strings.Contains(line, " rename ") && strings.Contains(line, " "+former+" ")
+	})
 }
 
 // LastWords returns the error output of a command on a host as an error.
 func LastWords(err error) error {
-	var exit *transport.ExitError
-	if errors.As(err, &exit) && len(exit.Stderr) > 0 {
+	if exit, ok := errors.AsType[*transport.ExitError](err); ok && len(exit.Stderr) > 0 {
 		return errors.New(strings.TrimSpace(string(exit.Stderr)))
 	}
 	return err

@@ -11,8 +11,10 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // WantedAuth is the section auth of the inventory, with its secrets.
@@ -28,9 +30,7 @@ const ServersAccount = "the servers"
 // OutlineOf returns what the section auth asks for, without the passwords.
 func OutlineOf(a inventory.Auth) (w WantedAuth) {
 	w.Clients = authplan.Clients{SuperUser: a.SuperUser, Kerberos: a.Kerberos.IsSet()}
-	for _, u := range a.Users {
-		w.Clients.Users = append(w.Clients.Users, authplan.User{Name: u.Name})
-	}
+	w.Clients.Users = lists.Map(a.Users, func(u inventory.User) authplan.User { return authplan.User{Name: u.Name} })
 	if a.IsRequired() {
 		w.Goal.Clients = authplan.Required
 	} else if len(a.Users) > 0 || a.Kerberos.IsSet() {
@@ -122,22 +122,18 @@ func readKerberos(k inventory.Kerberos) (out authplan.Kerberos, err error) {
 
 // ReadLogins reads the logins that a zoo.cfg on the host sets up.
 func (m *Machine) ReadLogins(conf Config) authplan.Found {
-	read := func(file string, _ bool) []byte {
+	read := func(file string) []byte {
 		if !path.IsAbs(file) {
 			return nil
 		}
 		return m.Read(file)
 	}
-	f := authplan.Read(conf.Settings, read(conf.Settings.Get(authplan.KeyJAAS)))
-	f.Kerberos.Keytab, f.Kerberos.Config = read(f.Keytab, true), read(conf.Settings.Get(authplan.KeyKrb5))
+	f := authplan.Read(conf.Settings, read(conf.Settings.Value(authplan.KeyJAAS)))
+	f.Kerberos.Keytab, f.Kerberos.Config = read(f.Keytab), read(conf.Settings.Value(authplan.KeyKrb5))
 	return f
 }
 
 // AuthFiles returns the paths of the files in a server's directory for logins.
 func (m *Machine) AuthFiles(v inventory.Server) []string {
-	var files []string
-	for _, e := range m.List(spec.AuthDir(v)) {
-		files = append(files, path.Join(spec.AuthDir(v), e.Name))
-	}
-	return files
+	return lists.Map(m.List(spec.AuthDir(v)), func(e transport.FileInfo) string { return path.Join(spec.AuthDir(v), e.Name) })
 }

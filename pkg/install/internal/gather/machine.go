@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -80,9 +81,7 @@ func (m *Machine) Driver(v inventory.Server, systemd bool) driver.Driver {
 // Unit returns the driver of a server under systemd.
 func (m *Machine) Unit(v inventory.Server) driver.Unit {
 	u := driver.Unit{Zkctl: m.Zkctl(v), Writable: spec.Writable(v)}
-	for _, c := range spec.FilesRead(v) {
-		u.Readable = append(u.Readable, c.Value)
-	}
+	u.Readable = lists.Map(spec.FilesRead(v), func(c inventory.Setting) string { return c.Value })
 	if m.Traits != nil {
 		u.Version = m.Traits.systemd
 	}
@@ -133,13 +132,8 @@ func (m *Machine) ConfOwner(v inventory.Server) (user, group string) {
 }
 
 // ProgramPaths returns the paths of the programs of the machine's servers, each once.
-func (m *Machine) ProgramPaths() (paths []string) {
-	for _, v := range m.Servers {
-		if !slices.Contains(paths, v.Paths.Binary) {
-			paths = append(paths, v.Paths.Binary)
-		}
-	}
-	return paths
+func (m *Machine) ProgramPaths() []string {
+	return lists.Unique(lists.Map(m.Servers, func(v inventory.Server) string { return v.Paths.Binary }))
 }
 
 // HasKnownIDs reports whether the ids of all servers of m are known from the inventory or from other hosts.

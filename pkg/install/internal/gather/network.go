@@ -12,11 +12,11 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/transport"
-	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // traits are facts about a machine that an installation needs in addition to transport.Facts.
@@ -153,13 +153,7 @@ func (fl *Fleet) ListensOnAll(v inventory.Server) bool {
 
 // ResolveOld resolves the names of the old and the new members on a machine, and returns its own addresses.
 func (m *Machine) ResolveOld(servers []inventory.Server, h takeover.Host) (map[string][]netip.Addr, []netip.Addr) {
-	var members []config.Server
-	for _, v := range servers {
-		members = append(members, serverid.Member(v))
-	}
-	for _, c := range h.Configs {
-		members = append(members, c.Members()...)
-	}
+	members := slices.Concat(lists.Map(servers, serverid.Member), lists.Flat(h.Configs, takeover.Config.Members))
 	for _, d := range h.Dirs {
 		members = append(members, d.Members...)
 	}
@@ -171,6 +165,7 @@ func (m *Machine) ResolveOld(servers []inventory.Server, h takeover.Host) (map[s
 			}
 		}
 	}
+	slices.Sort(names) // each pass must ask the same question
 	known := ParseAddresses(m.Script(AddressScript, names...))
 	return known.names, known.Own
 }
@@ -198,10 +193,7 @@ func (m *Machine) Listeners(ports []int) []Listener {
 }
 
 func listenersCommand(ports []int) []string {
-	var patterns []string
-	for _, p := range ports {
-		patterns = append(patterns, fmt.Sprintf("%04X", p))
-	}
+	patterns := lists.Map(ports, func(p int) string { return fmt.Sprintf("%04X", p) })
 	return Shell(Listening, strings.Join(patterns, "|"))
 }
 

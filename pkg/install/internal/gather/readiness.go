@@ -91,10 +91,7 @@ func (m *Machine) readEarlierReadiness(c *Candidate) {
 	} else if c.Report.Fault = m.configFault(c.Program, now, conf); c.Report.Fault != "" {
 		return
 	}
-	get := func(key string) string {
-		value, _ := conf.Settings.Get(key)
-		return value
-	}
+	get := conf.Settings.Value
 	between := strings.EqualFold(get("sslQuorum"), "true") && len(conf.Members) > 1
 	for _, prefix := range []string{"ssl.", "ssl.quorum."} {
 		used := map[string]bool{"ssl.": get("secureClientPort") != "", "ssl.quorum.": between}[prefix]

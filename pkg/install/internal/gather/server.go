@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -70,16 +71,10 @@ func (c Config) Voters(self int) []int {
 	if c.File == "" {
 		return nil
 	}
-	var out []int
-	for _, m := range c.Members {
-		if m.Role != config.Observer {
-			out = append(out, int(m.ID))
-		}
-	}
 	if len(c.Members) == 0 {
 		return []int{self}
 	}
-	return out
+	return lists.Map(config.Membership{Servers: c.Members}.Voters(), func(m config.Server) int { return int(m.ID) })
 }
 
 // ReadHostConfig reads a zoo.cfg, which need not be zkctl's, and the dynamic file with the member list if there is one.
@@ -124,11 +119,8 @@ func (m *Machine) InstalledAs(v inventory.Server) (Config, inventory.Server) {
 // formerConfigFile returns the zoo.cfg that the server's unit, boot script or purge names, or else the host's record. It is
 // used if there is none where the inventory says. The result is "" if none of these names another one.
 func (m *Machine) formerConfigFile(v inventory.Server) string {
-	if was, ok := m.Renamed[v.Name]; ok {
-		text := m.Read(was.ConfigFile())
-		if text != nil {
-			return was.ConfigFile()
-		}
+	if was, ok := m.Renamed[v.Name]; ok && m.Read(was.ConfigFile()) != nil {
+		return was.ConfigFile()
 	}
 	file := m.ConfigOfService(v.Service.Name)
 	if former := m.InFormerConfDirs(v); file == "" && len(former) > 0 {
@@ -172,13 +164,7 @@ func (m *Machine) ReadServer(v inventory.Server) (h Server) {
 	v.Engine = inventory.EngineZkctl
 	h.Conf, h.Current = m.InstalledAs(v)
 	m.current[v.Name] = h.Current
-	dirs := datadir.Of(v)
-	for _, d := range h.Conf.Dirs() {
-		if !slices.Contains(dirs, d) {
-			dirs = append(dirs, d)
-		}
-	}
-	h.Files = m.DataFiles(dirs)
+	h.Files = m.DataFiles(lists.Add(datadir.Of(v), h.Conf.Dirs()...))
 	if h.Data != safety.None { // a server without a transaction also votes with its history
 		h.History, h.StandaloneData = m.origin(path.Join(h.Current.Paths.DataDir, "version-2"))
 		h.StandaloneData = h.StandaloneData && h.Data == safety.Held
@@ -279,20 +265,11 @@ func (r Record) LogDir() string {
 
 // Text returns the content of the file.
 func (r Record) Text() []byte {
-	text, err := json.MarshalIndent(r, "", "  ")
-	if err != nil {
-		return nil // strings always marshal
-	}
+	text, _ := json.MarshalIndent(r, "", "  ") // strings always marshal
 	return append(text, '\n')
 }
 
 // Stale returns the files that changed after the server was started.
 func (r Record) Stale(now map[string]string) []string {
-	var out []string
-	for _, what := range slices.Sorted(maps.Keys(now)) {
-		if r.Started[what] != now[what] {
-			out = append(out, what)
-		}
-	}
-	return out
+	return lists.Filter(slices.Sorted(maps.Keys(now)), func(what string) bool { return r.Started[what] != now[what] })
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -267,20 +268,13 @@ func journal(ctx context.Context, host transport.Host, reads bool, args ...strin
 	return text, err
 }
 
-// readEvents prints the last $2 lines of the files $3 and $4 in the directory $1.
-const readEvents = `[ -d "$1" ] || exit 0
-cd -- "$1" || exit 1
-for f in "$3" "$4"; do [ ! -e "$f" ] || [ -r "$f" ] || { echo "$f: permission denied" >&2; exit 1; }; done
-for f in "$3" "$4"; do [ ! -e "$f" ] || cat "$f"; done | tail -n "$2"`
-
 // ReadEvents returns the last events in a server's record, oldest first. Apache's servers have no record.
 func ReadEvents(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]serverevents.Event, error) {
-	res, err := host.Run(ctx, transport.Command{Reads: true,
-		Argv: []string{"/bin/sh", "-c", readEvents, "sh", v.Paths.DataDir, strconv.Itoa(last), serverevents.OldName, serverevents.FileName}})
+	text, err := changelog.Tail(ctx, host, v.Paths.DataDir, serverevents.OldName, serverevents.FileName, last)
 	if err != nil {
 		return nil, &problem.Problem{Op: "read the events in " + v.Paths.DataDir + " on", On: v.Name, Err: gather.LastWords(err), Do: readable(err)}
 	}
-	return serverevents.Parse(res.Stdout), nil
+	return serverevents.Parse(text), nil
 }
 
 // readable returns the remedy if a command may not read a file.

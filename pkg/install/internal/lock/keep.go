@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -40,9 +41,7 @@ func (l *Set) confirm(ctx context.Context, m *Host) {
 	defer cancel()
 	at := l.run.Now()
 	args := append([]string{l.note.Run}, m.shared...)
-	for _, v := range m.held {
-		args = append(args, File(v))
-	}
+	args = append(args, lists.Map(m.held, File)...)
 	err := m.lockRun(ctx, KeepScript, args...)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -27,7 +27,10 @@ type Launch struct {
 	Move     *datamove.Move // of its data before the start; nil for none
 	Rename   *Rename        // nil if the server keeps its name
 	ForceNew bool           // it needs force-new-ensemble: see setup.needsForceNew
-	Demotion *Demotion      // nil if the server keeps its vote, or has none
+
+	// Demoted has the ids of the voters in its zoo.cfg now, if a new one makes it an observer. The others may need its vote until they
+	// have restarted with the new member list, so it restarts last. If its host reboots before its turn, the server still votes.
+	Demoted []int
 
 	Program *action.Replacement // of the program before the start; nil for none
 	Turn    *Turn               // nil if the controller is not part of a Start
@@ -49,12 +52,6 @@ type Turn struct {
 	Placed bool         // the server counts as a user of the new program
 	Moved  bool         // the data moved in this turn
 	roll.Progress
-}
-
-// A Demotion makes an observer of a voter, by a change of zoo.cfg. The others may need its vote until they have restarted
-// with the new member list, so it restarts last. If its host reboots before its turn, the server still votes.
-type Demotion struct {
-	Voters []int // ids of the voters in its zoo.cfg now
 }
 
 // Rename has the changes that a server with a new name needs between its stop and its next start: the service with the

@@ -26,7 +26,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -63,8 +62,7 @@ const sweepWork = `find "$1" -maxdepth 1 -name '` + spec.WorkPrefix + `*' -mtime
 
 // Source is a server whose files are read.
 type Source struct {
-	Events  *event.Sender
-	prober  *live.Prober
+	Snapshotter
 	Binary  *spec.Binary // for the machine
 	Machine *gather.Machine
 	Server  inventory.Server // with the directories that it uses, and the account that owns them
@@ -86,14 +84,13 @@ func (src *Source) Find(ctx context.Context, v inventory.Server, op string) erro
 		return err
 	}
 	home := src.Server.Paths.DataDir
-	if info == nil && src.Server.IsApache() {
-		return &problem.Problem{Op: op, On: src.Server.Name, Err: fmt.Errorf("%s has no version-2", home), Do: "correct apache.dataDir in the inventory"}
-	}
-	if info == nil {
-		return &problem.Problem{Op: op, On: src.Server.Name, Err: fmt.Errorf("%s has no version-2", home),
+	switch missing := fmt.Errorf("%s has no version-2", home); {
+	case info == nil && src.Server.IsApache():
+		return &problem.Problem{Op: op, On: src.Server.Name, Err: missing, Do: "correct apache.dataDir in the inventory"}
+	case info == nil:
+		return &problem.Problem{Op: op, On: src.Server.Name, Err: missing,
 			Do: "set paths.confDir in the inventory to the directory of the server's zoo.cfg, or paths.dataDir to its dataDir; or: " + gather.AdoptAdvice}
-	}
-	if !src.Server.IsApache() {
+	case !src.Server.IsApache():
 		src.Server.Service.User, src.Server.Service.Group = info.Owner, info.Group
 	}
 	if src.Machine.Facts.UID != 0 {
@@ -169,11 +166,11 @@ func (src *Source) create(ctx context.Context, zxid uint64) (out created, err er
 
 // caughtUp waits until the server has applied a transaction.
 func (src *Source) caughtUp(ctx context.Context, zxid uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, src.prober.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, src.Prober.Timeout)
 	defer cancel()
 	var st fourletter.Status
-	err := src.prober.Until(ctx, func() bool {
-		if now := src.prober.Status(ctx, src.Server); ctx.Err() == nil { // keep the last complete status
+	err := src.Prober.Until(ctx, func() bool {
+		if now := src.Prober.Status(ctx, src.Server); ctx.Err() == nil { // keep the last complete status
 			st = now
 		}
 		return st.State == fourletter.Serving && uint64(st.Zxid) >= zxid
@@ -319,7 +316,7 @@ func (b Snapshotter) committed(ctx context.Context) (zxid uint64, err error) {
 
 // SourceOn returns a source whose server is not known yet.
 func (b Snapshotter) SourceOn(m *gather.Machine) Source {
-	return Source{Events: b.Events, prober: b.Prober, Binary: spec.ForArch(b.Opts.Binary, m.Facts.Arch), Machine: m}
+	return Source{Snapshotter: b, Binary: spec.ForArch(b.Opts.Binary, m.Facts.Arch), Machine: m}
 }
 
 // SnapshotFrom makes the snapshot from the files of one server.

@@ -57,7 +57,7 @@ type Options struct {
 	AllowDowngrade bool
 	// AllowLockout changes the logins even if connected clients cannot log in afterwards: see [plan.Plan].LockedOut.
 	AllowLockout bool
-	// Revert goes on although the inventory is outdated: see [admit.ErrOutdated].
+	// Revert goes on although the inventory is outdated: see [gate.ErrOutdated].
 	Revert bool
 	// InventoryFiles has absolute paths. Files from which their owner has removed a host may have it again without Revert.
 	InventoryFiles []string

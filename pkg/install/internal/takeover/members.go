@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -95,8 +96,8 @@ func (c comparison) members(list []config.Server, data Dir, source string) []Dif
 // ownLine returns the member whose id is in the myid of a directory.
 func ownLine(list []config.Server, data Dir) (config.Server, bool) {
 	id, err := strconv.ParseInt(data.MyID, 10, 64)
-	self, listed := config.Membership{Servers: list}.Server(id)
-	return self, listed && err == nil
+	self := lists.First(list, func(m config.Server) bool { return err == nil && m.ID == id })
+	return self, len(self.Addresses) > 0
 }
 
 // pair returns the server of the inventory that stands for each member, by the member's id.

@@ -43,7 +43,7 @@ func planStart(p *ops.Planner, v inventory.Server) {
 	if c.Move != nil && !c.Move.Copied {
 		start.Moves = c.Move.Where()
 	}
-	start.Do.Demotion, start.Do.Program = demote(p, v), postponeProgram(p, v)
+	start.Do.Demoted, start.Do.Program = demote(p, v), postponeProgram(p, v)
 	postpone(p, v, st, c.Turn)
 	p.AddStart(start)
 }
@@ -127,13 +127,13 @@ func startsEmpty(p *ops.Planner, v inventory.Server) bool {
 	return p.State.Found[v.Name].Data == safety.None && !p.State.MayFound(v)
 }
 
-// demote returns the demotion of a server whose start is planned, or nil if it keeps its role.
-func demote(p *ops.Planner, v inventory.Server) *plan.Demotion {
+// demote returns [plan.Launch].Demoted for a server whose start is planned, or nil if it keeps its role.
+func demote(p *ops.Planner, v inventory.Server) []int {
 	conf := p.State.Found[v.Name].Conf
 	if v.Role != inventory.Observer || spec.Reconfigures(v) || len(conf.Members) == 0 || startsEmpty(p, v) || !slices.Contains(conf.Voters(v.ID), v.ID) {
 		return nil
 	}
-	return &plan.Demotion{Voters: conf.Voters(v.ID)}
+	return conf.Voters(v.ID)
 }
 
 // recordClients plans to update the client ports in the record of a server that keeps running. Each start writes them too.
