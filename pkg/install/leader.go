@@ -11,6 +11,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -67,16 +68,13 @@ func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error)
 		return LeaderMove{}, err
 	}
 	servers, statuses := s.prober.Statuses(ctx)
-	var move LeaderMove
+	move := LeaderMove{From: roll.Leader(servers, statuses)}
 	for i, v := range servers {
 		if statuses[i].State != fourletter.Serving {
 			continue
 		}
 		move.serving = append(move.serving, v.Name)
-		switch statuses[i].Role {
-		case fourletter.ModeLeader:
-			move.From = v.Name
-		case fourletter.ModeStandalone:
+		if statuses[i].Role == fourletter.ModeStandalone {
 			return move, &problem.Problem{Op: "move the leader from", On: v.Name, Err: errors.New("it is a standalone server"), Do: "add hosts to the inventory and run zkctl install"}
 		}
 	}
@@ -110,13 +108,10 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	end, leader, last := s.events.Begin(wait, PhaseVerify, "", "wait until "+move.To+" leads"), "", ""
 	err = s.prober.Until(wait, func() bool {
 		servers, statuses := s.prober.Statuses(wait)
-		leader = ""
+		leader = roll.Leader(servers, statuses)
 		var missing []string
 		for i, v := range servers {
-			switch serves := statuses[i].State == fourletter.Serving; {
-			case serves && statuses[i].Role == fourletter.ModeLeader:
-				leader = v.Name
-			case !serves && slices.Contains(move.serving, v.Name):
+			if statuses[i].State != fourletter.Serving && slices.Contains(move.serving, v.Name) {
 				missing = append(missing, v.Name+" "+live.StateOf(s.state, v, statuses[i]))
 			}
 		}

@@ -149,7 +149,7 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 		mustApply(t, s, plan)
 	}
 	s := session(t, inv, revert)
-	if _, err := s.prober.WaitServing(t.Context(), serverOf(t, inv, name)); err != nil {
+	if err := s.prober.WaitServing(t.Context(), serverOf(t, inv, name)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -198,7 +198,11 @@ func serverOf(t *testing.T, inv *inventory.Inventory, name string) inventory.Ser
 func roleOf(t *testing.T, inv *inventory.Inventory, name string) string {
 	t.Helper()
 	s := session(t, inv, revert)
-	st, err := s.prober.WaitServing(t.Context(), serverOf(t, inv, name))
+	var st fourletter.Status
+	err := s.prober.Until(t.Context(), func() bool {
+		st = s.prober.Status(t.Context(), serverOf(t, inv, name))
+		return st.State == fourletter.Serving
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -151,8 +151,7 @@ func (r *Recovery) checkStillLost(ctx context.Context) error {
 // The returned Recovery must be closed, also if there is an error.
 func (s *Session) PlanRecover(ctx context.Context, from string, changed func(remove, promote []string) (*inventory.Inventory, error)) (*Recovery, error) {
 	r := &Recovery{HostChange: &HostChange{}, s: s}
-	r.search = &live.SurvivorSearch{Events: s.events, Hosts: s.hosts, State: s.state, Prober: s.prober,
-		Look: func(ctx context.Context) ([]safety.Server, error) { return s.look(ctx, r.edited) }}
+	r.search = &live.SurvivorSearch{Prober: s.prober, Look: func(ctx context.Context) ([]safety.Server, error) { return s.look(ctx, r.edited) }}
 	_, away := s.hosts.Reachable(s.hosts.Servers)
 	promoted, err := r.search.Promoted(ctx)
 	if err != nil {

@@ -72,7 +72,14 @@ func openAll(ctx context.Context, opts Options, parent *Session) (*Session, erro
 	if s.parent = parent; parent != nil {
 		s.gate.ID, s.gate.Pass, s.gate.Shared = parent.gate.ID, parent.gate.Pass, true
 	}
-	if err := s.connectAll(ctx, s.hosts.All); err != nil {
+	err = s.hosts.Each(ctx, s.hosts.All, func(ctx context.Context, m *gather.Machine) error {
+		end := s.events.Begin(ctx, PhaseConnect, m.Name, "connect")
+		if m.ConnectErr = end("connected", s.connectOne(ctx, m)); ctx.Err() != nil {
+			return m.ConnectErr
+		}
+		return nil
+	})
+	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	if opts.FollowMembers != nil && parent == nil {
@@ -111,17 +118,6 @@ func (s *Session) Close() error {
 
 // Servers returns all servers of the inventory, with the ids that they have or will get.
 func (s *Session) Servers() []inventory.Server { return s.hosts.Servers }
-
-// connectAll connects to all machines. Some may be unreachable: see withoutUnreachable.
-func (s *Session) connectAll(ctx context.Context, all []*gather.Machine) error {
-	return s.hosts.Each(ctx, all, func(ctx context.Context, m *gather.Machine) error {
-		end := s.events.Begin(ctx, PhaseConnect, m.Name, "connect")
-		if m.ConnectErr = end("connected", s.connectOne(ctx, m)); ctx.Err() != nil {
-			return m.ConnectErr
-		}
-		return nil
-	})
-}
 
 func (s *Session) connectOne(ctx context.Context, m *gather.Machine) error {
 	if p := s.parent; p != nil && slices.ContainsFunc(p.hosts.Servers, m.Has) {

@@ -4,8 +4,8 @@
 package problem
 
 import (
+	"cmp"
 	"slices"
-	"strings"
 )
 
 // A Problem is an error with its context and advice for the user.
@@ -18,21 +18,17 @@ type Problem struct {
 
 // Error returns one line, "op host: cause". It leaves out Do, which is shown below that line.
 func (p *Problem) Error() string {
-	var b strings.Builder
-	b.WriteString(p.Op)
-	if p.On != "" {
-		if p.Op != "" {
-			b.WriteByte(' ')
-		}
-		b.WriteString(p.On)
+	text := p.Op + p.On
+	if p.Op != "" && p.On != "" {
+		text = p.Op + " " + p.On
 	}
-	if p.Err != nil {
-		if b.Len() > 0 {
-			b.WriteString(": ")
-		}
-		b.WriteString(p.Err.Error())
+	switch {
+	case p.Err == nil:
+		return text
+	case text == "":
+		return p.Err.Error()
 	}
-	return b.String()
+	return text + ": " + p.Err.Error()
 }
 
 // Unwrap returns the cause.
@@ -67,9 +63,4 @@ func Remedies(err error) []string {
 }
 
 // Remedy returns the first of [Remedies], or "".
-func Remedy(err error) string {
-	if list := Remedies(err); len(list) > 0 {
-		return list[0]
-	}
-	return ""
-}
+func Remedy(err error) string { return cmp.Or(Remedies(err)...) }

@@ -243,12 +243,7 @@ func (s Stages) At(stage int, server string) Setup { return s[min(stage, len(s)-
 
 // Complete reports whether the stages bring all their servers to goal.
 func (s Stages) Complete(goal Setup) bool {
-	for _, setup := range s[len(s)-1] {
-		if setup != goal {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(slices.Collect(maps.Values(s[len(s)-1])), func(setup Setup) bool { return setup != goal })
 }
 
 // Reasons describes the restart of a server that goes from one setup to the next.

@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -78,24 +79,14 @@ func (ex *Execution) roll(ctx context.Context, pl plan.Plan, results []HostResul
 }
 
 // rolled is the ensemble of an execution. It implements [roll.Ensemble].
-type rolled struct{ *Execution }
+type rolled struct {
+	*Execution
+	*live.Prober
+}
 
 func (e rolled) Statuses(ctx context.Context) []fourletter.Status {
 	_, statuses := e.Prober.Statuses(ctx)
 	return statuses
-}
-
-func (e rolled) Status(ctx context.Context, v inventory.Server) fourletter.Status {
-	return e.Prober.Status(ctx, v)
-}
-
-func (e rolled) CheckClients(ctx context.Context, v inventory.Server) error {
-	return e.Prober.CheckClients(ctx, v)
-}
-
-func (e rolled) WaitServing(ctx context.Context, v inventory.Server) error {
-	_, err := e.Prober.WaitServing(ctx, v)
-	return err
 }
 
 func (e rolled) Wait(ctx context.Context, server, what string, is func() (string, bool)) error {
@@ -179,7 +170,7 @@ func (r *Roller) FinishMoves(ctx context.Context, starts []plan.Start) {
 		if st.Do.Move == nil || !st.Do.Move.Copied || st.Do.Turn.Failed { // another server of the machine may have failed
 			continue
 		}
-		if _, err := r.Prober.WaitServing(ctx, st.Do.Server); err != nil {
+		if err := r.Prober.WaitServing(ctx, st.Do.Server); err != nil {
 			return // Verify reports it
 		}
 		finish := func(ctx context.Context) error { return action.FinishMove(st.Server, st.Do.Move)(ctx, st.Do.Machine) }
@@ -216,7 +207,7 @@ func (r *Roller) renewInTurn(ctx context.Context, plan plan.Plan) {
 }
 
 func (r *Roller) newRoll(plan plan.Plan) *roll.Roll {
-	return &roll.Roll{Ensemble: rolled{r.Execution}, Servers: r.Hosts.Servers, Votes: r.State.Votes(), MayInterrupt: plan.Job.MayInterrupt, Parallel: r.Opts.Parallel, Timeout: r.Opts.Timeout}
+	return &roll.Roll{Ensemble: rolled{r.Execution, r.Prober}, Servers: r.Hosts.Servers, Votes: r.State.Votes(), MayInterrupt: plan.Job.MayInterrupt, Parallel: r.Opts.Parallel, Timeout: r.Opts.Timeout}
 }
 
 // steps returns the steps of a roll for starts of a plan.
@@ -246,7 +237,7 @@ func (r *Roller) restartAll(ctx context.Context, plan plan.Plan, run *roll.Roll,
 
 // controlled runs one action on a server and reports its events.
 func (r *Roller) controlled(ctx context.Context, server, what string, do func(context.Context) error) error {
-	return rolled{r.Execution}.Do(ctx, server, what, 0, do)
+	return rolled{r.Execution, r.Prober}.Do(ctx, server, what, 0, do)
 }
 
 // discardPrograms removes the uploads that a roll did not use.

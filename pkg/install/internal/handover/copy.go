@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -196,7 +197,7 @@ func (c Copy) checkSpace(ctx context.Context) error {
 
 // sizes estimates the bytes of the newest snapshot, and of the logs from there on.
 func (c Copy) sizes(ctx context.Context, s datacopy.Side) (snapshot, logs int64, err error) {
-	var newest, first int64
+	var newest int64
 	logSizes := map[int64]int64{}
 	for _, dir := range versionDirs(s) {
 		entries, err := c.Host.Conn.ReadDir(ctx, dir)
@@ -215,15 +216,11 @@ func (c Copy) sizes(ctx context.Context, s datacopy.Side) (snapshot, logs int64,
 			}
 		}
 	}
-	for zxid := range logSizes {
-		if zxid <= newest {
-			first = max(first, zxid)
+	for _, zxid := range slices.Sorted(maps.Keys(logSizes)) {
+		if zxid <= newest { // the logs before this one are not needed
+			logs = 0
 		}
-	}
-	for zxid, size := range logSizes {
-		if zxid >= first {
-			logs += size
-		}
+		logs += logSizes[zxid]
 	}
 	return snapshot, logs, nil
 }

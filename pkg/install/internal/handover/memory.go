@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,12 +36,7 @@ func (m memory) compare(ctx context.Context, zxid int64, znodes []datacopy.Znode
 		})
 	}
 	wg.Wait()
-	for w := range workers {
-		if wrong[w] != "" || errs[w] != nil {
-			return wrong[w], errs[w]
-		}
-	}
-	return "", nil
+	return cmp.Or(wrong[:]...), cmp.Or(errs[:]...)
 }
 
 // compareZnode returns how a znode differs from what it was at a zxid, unless a later transaction explains that.

@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -84,14 +85,8 @@ func (pr *Prober) WaitLeader(ctx context.Context, before []safety.Server, stoppe
 	end := pr.Events.Begin(ctx, event.PhaseStart, "", what)
 	leader := ""
 	err := pr.Until(ctx, func() bool {
-		_, statuses := pr.Statuses(ctx)
-		at := slices.IndexFunc(statuses, func(st fourletter.Status) bool {
-			return st.State == fourletter.Serving && st.Role == fourletter.ModeLeader
-		})
-		if at >= 0 {
-			leader = pr.Hosts.Servers[at].Name
-		}
-		return at >= 0
+		leader = roll.Leader(pr.Statuses(ctx))
+		return leader != ""
 	})
 	if end(leader+" leads", err) != nil {
 		return &problem.Problem{Op: what, Err: err, Do: "run the command again, or start " + stopped + " again: zkctl start --only " + stopped}
@@ -115,8 +110,9 @@ func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 			return false // keep the last complete status
 		}
 		ensemble = fourletter.Evaluate(statuses, pr.Hosts.Voters())
-		pr.Events.Waits(event.PhaseVerify, "", waitsFor(pr.State, ensemble), &last)
-		return ensemble.Verdict == fourletter.Healthy || leaderOutside(ensemble) || len(pr.Hosts.Only) > 0 && pr.chosenServersServe(ensemble)
+		missing := waitsFor(pr.State, ensemble)
+		pr.Events.Waits(event.PhaseVerify, "", missing, &last)
+		return ensemble.Verdict == fourletter.Healthy || leaderOutside(ensemble) || len(pr.Hosts.Only) > 0 && missing == "" && ensemble.Verdict != fourletter.Down
 	})
 	seen, shut := pr.ForClients(ctx, ensemble.Statuses())
 	ensemble = fourletter.Evaluate(seen, pr.Hosts.Voters())
@@ -150,16 +146,6 @@ func (pr *Prober) Complaints(ctx context.Context, e fourletter.Ensemble) []strin
 	return slices.DeleteFunc(said, func(line string) bool { return line == "" })
 }
 
-// chosenServersServe reports whether there is a leader and the chosen servers serve.
-func (pr *Prober) chosenServersServe(e fourletter.Ensemble) bool {
-	for i, v := range pr.Hosts.Servers {
-		if pr.Hosts.Chosen(v) && e.Members[i].State != fourletter.Serving {
-			return false
-		}
-	}
-	return e.Verdict != fourletter.Down
-}
-
 // Until polls until is returns true or ctx ends.
 func (pr *Prober) Until(ctx context.Context, is func() bool) error {
 	return probe.Until(ctx, pr.Poll, is)
@@ -180,7 +166,7 @@ func (pr *Prober) Statuses(ctx context.Context) ([]inventory.Server, []fourlette
 }
 
 // WaitServing waits until a server serves clients.
-func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) (fourletter.Status, error) {
+func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) error {
 	var status fourletter.Status
 	end, last := pr.Events.Begin(ctx, event.PhaseStart, v.Name, "wait until "+v.Name+" serves"), ""
 	err := pr.Until(ctx, func() bool {
@@ -193,7 +179,7 @@ func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) (fourlett
 	if err != nil {
 		err = fmt.Errorf("it does not serve (%s): %w", status.State, err)
 	}
-	return status, end("serves as "+status.Role, err)
+	return end("serves as "+status.Role, err)
 }
 
 // UsesInvalidCertificate reports, as a fact, whether a running server says that a certificate in use is not valid.

@@ -13,8 +13,8 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/recovery"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -26,11 +26,8 @@ import (
 
 // A SurvivorSearch reads what is left of an ensemble that has lost its majority.
 type SurvivorSearch struct {
-	Events *event.Sender
-	Hosts  *gather.Fleet
-	State  *facts.Ensemble
-	Prober *Prober
-	Look   func(context.Context) ([]safety.Server, error) // reads the state again
+	*Prober
+	Look func(context.Context) ([]safety.Server, error) // reads the state again
 }
 
 // Survivors reads the state of all members for a recovery. The servers of the inventory come first, in its order. The logs
@@ -45,9 +42,9 @@ func (r *SurvivorSearch) Survivors(ctx context.Context, readLogs bool) ([]recove
 	for i, f := range facts {
 		all[i] = recovery.Survivor{Server: f, Recovered: f.Reached && r.gaveUpAway(f.Name)}
 		if !f.Reached {
-			all[i].Answers = r.Prober.Status(ctx, r.Hosts.Servers[i]).State != fourletter.Unreachable
+			all[i].Answers = r.Status(ctx, r.Hosts.Servers[i]).State != fourletter.Unreachable
 		} else if f.Runs && !f.Serves {
-			all[i].Outdated = slices.ContainsFunc(r.Prober.Status(ctx, r.Hosts.Servers[i]).Conditions, func(c condition.Condition) bool {
+			all[i].Outdated = slices.ContainsFunc(r.Status(ctx, r.Hosts.Servers[i]).Conditions, func(c condition.Condition) bool {
 				return c.Code == condition.KeptOut && strings.HasPrefix(c.Do, condition.StopDuplicate)
 			})
 		}
@@ -92,10 +89,10 @@ const noticeLimit = 20 * time.Second
 // StopsServing reports whether all servers soon stop to accept writes.
 func (r *SurvivorSearch) StopsServing(ctx context.Context) bool {
 	defer r.Events.Quietly(event.PhasePlan, "", "wait until the servers notice the loss")()
-	wait, cancel := context.WithTimeout(ctx, min(noticeLimit, r.Prober.Timeout))
+	wait, cancel := context.WithTimeout(ctx, min(noticeLimit, r.Timeout))
 	defer cancel()
-	return r.Prober.Until(wait, func() bool {
-		_, statuses := r.Prober.Statuses(ctx)
+	return r.Until(wait, func() bool {
+		_, statuses := r.Statuses(ctx)
 		return !slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving && !st.ReadOnly })
 	}) == nil
 }
@@ -115,10 +112,7 @@ func (r *SurvivorSearch) gaveUpAway(name string) bool {
 // out by hand. If no client port of theirs is recorded, it is assumed to be that of the server that lists them.
 func (r *SurvivorSearch) unlisted(ctx context.Context) []recovery.Survivor {
 	var out []recovery.Survivor
-	var seen, endpoints []string
-	for _, v := range r.Hosts.Servers {
-		seen, endpoints = append(seen, serverid.AddressOf(v)), append(endpoints, spec.ClientEndpoint(v))
-	}
+	seen, endpoints := lists.Map(r.Hosts.Servers, serverid.AddressOf), lists.Map(r.Hosts.Servers, spec.ClientEndpoint)
 	for _, v := range r.Hosts.Servers {
 		for _, m := range r.State.Found[v.Name].Conf.Members {
 			if len(m.Addresses) == 0 || slices.Contains(seen, serverid.Address(m.Addresses[0].Host, m.Addresses[0].QuorumPort)) {
@@ -136,7 +130,7 @@ func (r *SurvivorSearch) unlisted(ctx context.Context) []recovery.Survivor {
 			other.Ports.Client, other.Ports.SecureClient = cmp.Or(m.ClientPort, recorded.Port, v.Ports.Client), cmp.Or(recorded.SecurePort, v.Ports.SecureClient)
 			if endpoint := spec.ClientEndpoint(other); !slices.Contains(endpoints, endpoint) {
 				other.Name, other.Connection, other.SSH = found.Name, inventory.ConnectSSH, inventory.Server{}.SSH // there is no login to its host
-				st := r.Prober.Status(ctx, other)
+				st := r.Status(ctx, other)
 				found.Answers, found.Serves, found.Mode = st.State != fourletter.Unreachable, st.State == fourletter.Serving, st.Role
 			}
 			out = append(out, found)

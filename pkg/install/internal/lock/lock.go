@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -162,13 +163,8 @@ func (l *Set) ID() string { return l.note.Run }
 
 // Held returns the names of the locked servers.
 func (l *Set) Held() []string {
-	var names []string
-	for _, m := range l.hosts {
-		for _, v := range m.held {
-			names = append(names, v.Name)
-		}
-	}
-	return names
+	held := lists.Flat(l.hosts, func(m *Host) []inventory.Server { return m.held })
+	return lists.Map(held, func(v inventory.Server) string { return v.Name })
 }
 
 func (l *Set) takeAll(ctx context.Context, hosts []*Host) error {

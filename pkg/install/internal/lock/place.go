@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // place is where a server has a lock file.
@@ -36,15 +37,7 @@ func (m *Host) places(v inventory.Server) []place {
 func File(v inventory.Server) string { return path.Join(v.Paths.ConfDir, fileName) }
 
 // Files returns all lock files of the host's servers.
-func (m *Host) Files() []string {
-	var files []string
-	for _, v := range m.Servers {
-		for _, at := range m.places(v) {
-			files = append(files, at.file())
-		}
-	}
-	return files
-}
+func (m *Host) Files() []string { return lists.Map(lists.Flat(m.Servers, m.places), place.file) }
 
 // Dirs has the configuration directories of a host that exist only because a lock is in them. A plan that creates one of
 // them deletes it from here. The others are removed with the locks.

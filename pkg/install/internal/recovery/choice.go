@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -66,13 +67,7 @@ type Choice struct {
 }
 
 func namesOf(all []Survivor, match func(Survivor) bool) []string {
-	var out []string
-	for _, s := range all {
-		if match(s) {
-			out = append(out, s.Name)
-		}
-	}
-	return out
+	return lists.Map(lists.Filter(all, match), func(s Survivor) string { return s.Name })
 }
 
 // quorumOf returns the voters in the list of s that match, and whether they are a quorum of it.
@@ -102,7 +97,7 @@ func Choose(all []Survivor, from string) (Choice, error) {
 	if err := needsRecovery(all); err != nil {
 		return Choice{}, err
 	}
-	best := slices.DeleteFunc(slices.Clone(all), func(s Survivor) bool { return !s.usable() })
+	best := lists.Filter(all, Survivor.usable)
 	slices.SortStableFunc(best, newerFirst)
 	if len(best) == 0 {
 		return Choice{}, nothingSurvives(all)

@@ -22,6 +22,16 @@ func VoterIDs(servers []inventory.Server) (ids []int) {
 	return ids
 }
 
+// Leader returns the name of the server that leads, or "". The statuses have the order of the servers.
+func Leader(servers []inventory.Server, statuses []fourletter.Status) (name string) {
+	for i, st := range statuses {
+		if st.State == fourletter.Serving && st.Role == fourletter.ModeLeader {
+			name = servers[i].Name
+		}
+	}
+	return name
+}
+
 // index returns the position of the server with an id in the inventory, or -1.
 func (r *Roll) index(id int) int {
 	return slices.IndexFunc(r.Servers, func(v inventory.Server) bool { return v.ID == id })
@@ -72,14 +82,8 @@ func (r *Roll) waitQuorumWithout(ctx context.Context, server string, statuses []
 // lackWithout says why the voters that serve are no quorum without the given one, in either member list. It returns "" if they
 // are. A list in which they can never be one does not count.
 func (r *Roll) lackWithout(server string, statuses []fourletter.Status) string {
-	leader := ""
-	for i, st := range statuses {
-		if st.State == fourletter.Serving && st.Role == fourletter.ModeLeader {
-			leader = r.Servers[i].Name
-		}
-	}
 	other := func(id int) bool { return r.index(id) < 0 || r.Servers[r.index(id)].Name != server }
-	for _, voters := range [][]int{r.leaderVoters(leader), VoterIDs(r.Base)} {
+	for _, voters := range [][]int{r.leaderVoters(Leader(r.Servers, statuses)), VoterIDs(r.Base)} {
 		serve := slices.DeleteFunc(slices.Clone(voters), func(id int) bool { // the state of those that are not in the inventory is unknown
 			return !other(id) || r.index(id) >= 0 && statuses[r.index(id)].State != fourletter.Serving
 		})

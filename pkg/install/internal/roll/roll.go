@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 )
 
@@ -78,14 +79,8 @@ func (e *ShutOutError) Remedy() string { return e.Do }
 // Start starts servers that are down, those with data first. If these can elect a leader, it waits for that before it starts the
 // empty ones. restarts are the steps that follow.
 func (r *Roll) Start(ctx context.Context, starts, restarts []*Step) {
-	var full, empty []*Step
-	for _, st := range starts {
-		if st.Empty {
-			empty = append(empty, st)
-		} else {
-			full = append(full, st)
-		}
-	}
+	full := lists.Filter(starts, func(st *Step) bool { return !st.Empty })
+	empty := lists.Filter(starts, func(st *Step) bool { return st.Empty })
 	r.startAll(ctx, full)
 	if len(empty) == 0 {
 		return
@@ -130,12 +125,7 @@ func (r *Roll) startAll(ctx context.Context, starts []*Step) {
 // Join gives the servers that were just started some time to join, before others restart. It also waits for voters that become
 // observers, because their hosts may just have booted.
 func (r *Roll) Join(ctx context.Context, starts, restarts []*Step) {
-	starts = slices.Clone(starts)
-	for _, st := range restarts {
-		if st.Demoted != nil {
-			starts = append(starts, st)
-		}
-	}
+	starts = slices.Concat(starts, lists.Filter(restarts, func(st *Step) bool { return st.Demoted != nil }))
 	if len(starts) > 0 && !r.includesStandalone(restarts) {
 		r.join(ctx, starts)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // dirsOf compares the directories with those in a zoo.cfg.
@@ -84,10 +85,7 @@ func (c comparison) dirsByData() []Difference {
 func (c comparison) logsMissing(data, logs Dir) Difference {
 	do := []string{"set paths.dataLogDir to the directory that has version-2/log.*, and check that its disk is mounted"}
 	if others := c.nearby(onlyLogs); len(others) > 0 {
-		do = nil
-		for _, d := range others {
-			do = append(do, fmt.Sprintf("if %s has the logs of this server, %s", d.Path, c.setPaths(data, d)))
-		}
+		do = lists.Map(others, func(d Dir) string { return "if " + d.Path + " has the logs of this server, " + c.setPaths(data, d) })
 	}
 	do = append(do, fmt.Sprintf("if there are none, install into other directories with --ignore-data %s, and load the newest snapshot with zkctl restore", quote.Word(data.Path)))
 	return refuse(strings.Join(do, "; "), "%s has snapshots up to zxid 0x%x, but %s has no transaction log: the server would start without any later write",

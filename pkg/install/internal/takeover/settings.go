@@ -48,12 +48,20 @@ func (l *losses) add(o *oldServer, s Setting, reason string) {
 	}
 }
 
-func (l *losses) remedy() string {
+// describe returns one difference for all the settings, if there are any. It is a refusal if there are reasons against the loss.
+func (l *losses) describe(old Config, otherwise string) []Difference {
+	if len(l.keys) == 0 {
+		return nil
+	}
 	do := fmt.Sprintf(`set "config: {%s}" in the inventory`, strings.Join(l.lines, ", "))
 	if l.secrets {
 		do += ", with the old values in place of SECRET"
 	}
-	return do
+	d := warn(do+otherwise, "the inventory drops or changes settings of the old server (%s and its -D options): %s", old.File, strings.Join(l.keys, ", "))
+	if d.Refuse = len(l.reasons) > 0; d.Refuse {
+		d.What += "; " + strings.Join(l.reasons, ", and ")
+	}
+	return []Difference{d}
 }
 
 // settingsOf returns the settings of the old server that the new one would not have.
@@ -82,23 +90,8 @@ func (c comparison) settingsOf(old Config) []Difference {
 			dropped.add(o, s, "")
 		}
 	}
-	return append(out, describeLosses(old, harmful, open, dropped)...)
-}
-
-// describeLosses returns one difference for each kind of lost settings.
-func describeLosses(old Config, harmful, open, dropped losses) (out []Difference) {
-	const what = "the inventory drops or changes settings of the old server (%s and its -D options): %s"
-	if len(harmful.keys) > 0 {
-		out = append(out, refuse(harmful.remedy(), what+"; %s", old.File, strings.Join(harmful.keys, ", "), strings.Join(harmful.reasons, ", and ")))
-	}
-	if len(open.keys) > 0 {
-		do := open.remedy() + "; to drop one on purpose, set it to false there, or remove it from the old server's files"
-		out = append(out, refuse(do, what+"; %s", old.File, strings.Join(open.keys, ", "), strings.Join(open.reasons, ", and ")))
-	}
-	if len(dropped.keys) > 0 {
-		out = append(out, warn(dropped.remedy(), what, old.File, strings.Join(dropped.keys, ", ")))
-	}
-	return out
+	const onPurpose = "; to drop one on purpose, set it to false there, or remove it from the old server's files"
+	return slices.Concat(out, harmful.describe(old, ""), open.describe(old, onPurpose), dropped.describe(old, ""))
 }
 
 // protects reports whether the new server has other keys for the protection that a key gave.

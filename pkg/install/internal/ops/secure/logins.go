@@ -65,23 +65,21 @@ func LoginChanges(p *ops.Planner, v inventory.Server, ver facts.AuthVersion) (ou
 
 // FormerLogins returns the changes that remove the files for logins which a server does not use after the last stage.
 func FormerLogins(p *ops.Planner, v inventory.Server) (out []plan.Change) {
-	last, _ := p.State.Auth.Version(v, p.State.Stages()-1)
-	unused := func(file string) bool {
-		return !slices.ContainsFunc(last.Files, func(f authplan.File) bool { return f.Path == file })
+	var planned, last []string
+	for stage := range p.State.Stages() {
+		ver, _ := p.State.Auth.Version(v, stage)
+		last = lists.Map(ver.Files, func(f authplan.File) string { return f.Path })
+		planned = append(planned, last...)
 	}
+	unused := func(file string) bool { return !slices.Contains(last, file) }
 	for _, was := range append(p.Machine.InFormerConfDirs(v), p.Machine.Installed(v), v) {
 		dir := spec.AuthDir(was)
 		files := p.Machine.AuthFiles(was)
-		for stage := range p.State.Stages() {
-			ver, _ := p.State.Auth.Version(v, stage)
-			for _, f := range ver.Files {
-				if path.Dir(f.Path) == dir {
-					files = append(files, f.Path)
-				}
-			}
+		if dir == spec.AuthDir(v) {
+			files = append(files, planned...)
 		}
 		change := plan.Change{Server: v.Name, Step: spec.AuthStep, What: "remove " + dir, Apply: action.RemoveAll(dir)}
-		if dir == spec.AuthDir(v) && len(last.Files) > 0 {
+		if dir == spec.AuthDir(v) && len(last) > 0 {
 			change.What = "remove the former files in " + dir
 			change.Apply = action.Afresh(func(m *gather.Machine) action.Action {
 				return action.All(lists.Map(lists.Filter(m.AuthFiles(v), unused), action.RemoveAll)...)
