@@ -25,11 +25,8 @@ func (s *resolver) apache(i int, a Apache, server Server) Apache {
 			return a
 		}
 	}
-	switch own := s.inv.Hosts[i].Apache; { // the way in which a host starts its server replaces that of the ensemble
-	case own.Unit != "":
-		a.Start = ""
-	case own.Start != "":
-		a.Unit = ""
+	if own := s.inv.Hosts[i].Apache; own.Unit+own.Start+own.Control != "" { // the way in which a host starts its server replaces that of the ensemble
+		a.Unit, a.Start, a.Control = own.Unit, own.Start, own.Control
 	}
 	if a.Unit != "" && !strings.HasSuffix(a.Unit, ".service") {
 		a.Unit += ".service"

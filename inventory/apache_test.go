@@ -44,9 +44,9 @@ func TestApacheIsResolved(t *testing.T) {
 	}
 	const data = "/var/lib/zookeeper"
 	for i, want := range []Apache{
-		{"3.8.0", "/etc/zookeeper/zk1.cfg", data, data, "zk", "zk", "", "/opt/zk/bin/zkServer.sh start", ""},
-		{"3.8.0", "/etc/zookeeper/zk2.cfg", data, data, "zk", "ops", "zookeeper.service", "", ""},
-		{"3.8.0", "/etc/zookeeper/zk3.cfg", data, "/log", "zk", "zk", "zookeeper.service", "", ""},
+		{"3.8.0", "/etc/zookeeper/zk1.cfg", data, data, "zk", "zk", "", "/opt/zk/bin/zkServer.sh start", "", ""},
+		{"3.8.0", "/etc/zookeeper/zk2.cfg", data, data, "zk", "ops", "zookeeper.service", "", "", ""},
+		{"3.8.0", "/etc/zookeeper/zk3.cfg", data, "/log", "zk", "zk", "zookeeper.service", "", "", ""},
 	} {
 		if v := servers[i]; v.Apache != want || v.IsApache() != (i < 2) {
 			t.Errorf("%s has engine %s and %+v, want %+v", v.Name, v.Engine, v.Apache, want)

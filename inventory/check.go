@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // checker finds values that have the right type but are still invalid.
@@ -53,6 +54,9 @@ func (c *checker) settings(path string, s Settings) {
 	}
 	if s.Apache.Unit != "" && s.Apache.Start != "" {
 		c.r.fault(places.at(join(path, "apache.start")), "remove start if the unit runs the server", "only one of apache.unit and apache.start can be set")
+	}
+	if a := s.Apache; a.Control != "" && (a.Unit+a.Start != "" || !strings.Contains(a.Control, "{action}")) {
+		c.r.fault(places.at(join(path, "apache.control")), "for example: supervisorctl {action} zookeeper", "apache.control needs {action}, and excludes apache.unit and apache.start")
 	}
 	for i, b := range s.SSH.Bastions {
 		at := join(path, fmt.Sprintf("ssh.bastions[%d]", i))

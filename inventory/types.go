@@ -128,6 +128,10 @@ type Apache struct {
 	// runs as the user, detached from the login.
 	Start string `yaml:"start,omitempty"`
 
+	// Control is the shell command of a process manager that runs the server, such as supervisorctl {action} zookeeper. It
+	// runs as root, with start, stop or status for {action}. It excludes unit and start.
+	Control string `yaml:"control,omitempty" json:",omitempty"`
+
 	// Log is the file with its log messages. Default: the journal of the unit.
 	Log string `yaml:"log,omitempty"`
 }

@@ -9,6 +9,8 @@ packages=(
   # real clients and Apache ZooKeeper beside ours
   javac:default-jdk-headless zookeeper libzookeeper-java python3-kazoo python3-pure-sasl libzookeeper-mt-dev gcc:gcc libc6-dev
   libcurator-recipes-java libcurator-discovery-java
+  # a process manager that runs Apache's server
+  supervisord:supervisor
   # Apache's releases, and applications
   mvn:maven
   # Kerberos; the tests start a KDC of their own

@@ -44,7 +44,7 @@ func commands(env cmdutil.Environment) []*cli.Command {
 			setup.ReconfigCommand(env),
 			setup.TLSCommand(env),
 			setup.AdoptCommand(env),
-			setup.MigrateCommand(env),
+			setup.MigrateCommand(env, oncall.Diagnose),
 		),
 		group("Watch servers and clients",
 			oncall.TopCommand(env),

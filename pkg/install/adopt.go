@@ -31,6 +31,9 @@ type AdoptOptions struct {
 type Adopted struct {
 	Inventory string   `json:"inventory"` // YAML
 	Warnings  []string `json:"warnings"`
+
+	// Files has the files for TLS that the inventory names, by their paths below the home directory. One may have a private key.
+	Files map[string][]byte `json:"-"`
 }
 
 // Adopt finds the members of an ensemble of Apache ZooKeeper, and writes its inventory. It changes nothing on the hosts. If
@@ -77,8 +80,8 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 		return Adopted{}, err
 	}
 	text, warnings := ensemble.Inventory()
-	a := Adopted{Inventory: text, Warnings: append([]string{}, warnings...)}
-	if _, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "inventory", Dir: "/", Text: []byte(text)}); err != nil {
+	a := Adopted{Inventory: text, Warnings: append([]string{}, warnings...), Files: ensemble.Files}
+	if _, err := inventory.Parse(inventory.Options{Home: "/"}, inventory.Source{Name: "inventory", Dir: "/", Text: []byte(text)}); err != nil {
 		return a, &problem.Problem{Op: "check the new inventory", Err: err, Do: "correct these lines, and run zkctl inventory check"}
 	}
 	return a, nil

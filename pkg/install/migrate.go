@@ -20,6 +20,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
+// ErrClientRefused means that a migration has stopped, because a new server refused a login or a certificate.
+var ErrClientRefused = migration.ErrClientRefused
+
 // A Migration is a plan for [Session.Apply], with its reasons.
 type Migration struct {
 	Settings  []OldSetting `json:"settings"`
@@ -54,6 +57,7 @@ type Leftover struct {
 // With an error, the result has the settings and the checks as far as they are known.
 func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
 	mg := &migrate.Migrator{MigrationOptions: o, Migrants: plan.Migrants{To: inventory.EngineZkctl}}
+	mg.ChecksClients = !o.Back && !slices.Contains(o.Accept, migration.RefusedKey)
 	steps := mg.ForwardSteps()
 	if o.Back {
 		mg.To, steps = inventory.EngineApache, mg.BackSteps()

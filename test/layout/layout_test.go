@@ -131,6 +131,7 @@ func may() map[string][]string {
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall", "pkg/install/problem", "pkg/install/transport",
 		},
 		"pkg/install/internal/adoption": {
+			"internal/clientaddr", "pkg/authority", "internal/route", "pkg/server/tlsconf",
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/oldinstall", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/plaintext", "pkg/server/config",
 		},
 		"pkg/install/internal/migration": {

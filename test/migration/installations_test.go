@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/apachebed"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -98,5 +99,93 @@ echo '@reboot /opt/zookeeper/bin/zkServer.sh start' | crontab -u zk -`)
 	j.expect(0, "plan", "nothing to do")
 	j.expect(0, "migrate --back --yes")
 	j.runsOn(j.Servers, oldServer)
+	j.expect(0, "znode get /a", "kept")
+}
+
+// reviewed is what migrate prints if its last checks pass.
+const reviewed = "doctor has no new finding, and plan has nothing to do"
+
+func TestSupervisord(t *testing.T) {
+	sample.Omit(t)
+	need.File(t, "/usr/bin/supervisord", "supervisor")
+	j := startSingle(t, apachebed.Options{Layout: apachebed.Kafka39}, `systemctl disable --now kafka-zookeeper
+rm -r /etc/systemd/system/kafka-zookeeper*; mkdir /var/log/supervisor
+cat >/etc/supervisor/conf.d/streams.conf <<END
+[program:zk]
+command=/opt/kafka/bin/zookeeper-server-start.sh
+  /opt/kafka/config/zookeeper.properties
+environment=KAFKA_HEAP_OPTS="-Xmx96m -XX:TieredStopAtLevel=1"
+user=kafka
+autostart=true
+autorestart=true
+stdout_logfile=/var/log/supervisor/zk.log
+
+[program:broker]
+command=/bin/sleep infinity
+
+[group:streams]
+programs=zk,broker
+END
+systemctl enable --now supervisor`)
+	const broker, file = "supervisorctl pid streams:broker", "cat /etc/supervisor/conf.d/streams.conf"
+	pid, text := j.collect(broker), j.collect(file)
+	j.zkctl("adopt h1 >hosts.yaml")
+	j.expect(0, "znode create /a kept")
+	j.expect(0, "logs --grep binding", "2181")
+	j.expect(0, "stop --yes")
+	j.everywhere("supervisorctl status streams:zk | grep STOPPED")
+	j.expect(0, "start")
+
+	j.MustOperate(t, "sed -i s/streams:zk/streams:typo/ hosts.yaml")
+	j.expect(1, "restart --yes", "no such process", "apache.control")
+	j.MustOperate(t, "sed -i s/streams:typo/streams:zk/ hosts.yaml")
+	j.expect(0, "migrate --yes", "streams.conf will skip", reviewed)
+	if j.collect(broker) != pid {
+		t.Error("the other program of the group was restarted")
+	}
+	j.Reboot(t)
+	j.everywhere("timeout 60 sh -c 'until supervisorctl status streams:broker | grep RUNNING; do sleep 0.2; done'; supervisorctl status streams:zk | grep 'Not started'")
+	j.runsOn(j.Servers, ownServer)
+	j.expect(0, "migrate --back --yes")
+	j.everywhere("supervisorctl status streams:zk | grep RUNNING")
+	if now := j.collect(file); now != text {
+		t.Errorf("the way back leaves\n%s", now)
+	}
+	j.expect(0, "znode get /a", "kept")
+}
+
+// Each server has a certificate of its own, and requires one of its clients and of the other servers.
+func TestOnlyTLS(t *testing.T) {
+	sample.Omit(t)
+	j := &journey{Bed: apachebed.Start(t, apachebed.Options{Layout: apachebed.Kafka39}), t: t}
+	const request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
+	authority := j.MustOperate(t, request+"-subj /CN=ca -keyout - 2>/dev/null")
+	j.everywhere(`cd /opt/kafka/config; echo '` + authority + `' >ca.key; openssl x509 -in ca.key -out ca.pem
+name=$(hostname | sed s/h3/other.example/)
+` + request + `-CA ca.pem -CAkey ca.key -subj /CN=$name -addext subjectAltName=DNS:$name -keyout own.key -out own.pem
+openssl pkcs12 -export -inkey own.key -in own.pem -passout pass:hush-hush -out own.p12; chown kafka own.p12
+sed -i s/^clientPort=.*/secureClientPort=2281/ zookeeper.properties
+printf '%s\n' serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory ssl.trustStore.location=$PWD/ca.pem \
+	ssl.keyStore.location=$PWD/own.p12 ssl.keyStore.password=hush-hush >>zookeeper.properties
+quorum=$(sed -n 's/^ssl[.]/ssl.quorum./p' zookeeper.properties)
+printf '%s\n' $quorum sslQuorum=true ssl.quorum.hostnameVerification=false >>zookeeper.properties
+systemctl restart kafka-zookeeper
+timeout 120 sh -c 'until ss -ltn | grep -q :2281; do sleep 0.2; done'`)
+	if out := j.zkctl("adopt h1 >hosts.yaml"); !strings.Contains(out, "a copy of the private key of h1") {
+		t.Errorf("no warning:\n%s", out)
+	}
+	j.MustOperate(t, `! grep -e hush -e insecure hosts.yaml && test "$(stat -c %a .zkctl/tls/*/client.pem)" = 600`)
+	j.pids = j.unitPIDs()
+	j.runs(oldServer)
+	j.expect(0, "doctor", "no findings")
+	j.expect(0, "znode create /a kept")
+	j.everywhere(`cd /etc/systemd/system; mkdir zkctl-.service.d # a client without a certificate visits each new server
+printf '[Service]\nExecStartPost=-/usr/bin/openssl s_client -tls1_2 -connect localhost:2281\n' >zkctl-.service.d/visit.conf`)
+	j.expect(1, "migrate --yes", "has refused a client", "TLS handshake")
+	j.runsOn(j.Servers, oldServer)
+	j.everywhere("rm -r /etc/systemd/system/zkctl-.service.d; systemctl daemon-reload")
+	j.expect(0, "migrate --yes", reviewed)
+	j.everywhere("if ss -ltn | grep :2181; then exit 1; fi")
+	j.expect(0, "migrate --back --yes")
 	j.expect(0, "znode get /a", "kept")
 }

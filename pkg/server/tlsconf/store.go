@@ -131,6 +131,20 @@ func (s store) read() (contents, error) {
 	return c, nil
 }
 
+// ParseStore parses the content of a store, such as one from another host. prefix is that of its keys in zoo.cfg. The pair is zero
+// if the store has no private key. PasswordPath is not read.
+func ParseStore(prefix string, s config.Store, data []byte) (pair tls.Certificate, trusted []*x509.Certificate, err error) {
+	f, err := store{prefix, s}.format()
+	if err != nil {
+		return pair, nil, err
+	}
+	c, err := parse(f, data, s.Password)
+	if err == nil && c.key != nil {
+		pair, err = c.pair()
+	}
+	return pair, c.trust, err
+}
+
 // parse parses a store. Like Java it distinguishes JKS and PKCS12 by their first bytes, because
 // keytool writes PKCS12 to files of any name.
 func parse(f format, data []byte, password string) (contents, error) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
@@ -90,6 +91,8 @@ type Session struct {
 	Console *cmdutil.Console
 	logPath string
 	close   []func() error
+	opened  install.Options
+	hosts   sync.Map // the transport.Host of each machine
 }
 
 // Close closes the connections and the log.
@@ -195,6 +198,8 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	dialer := o.Dialer(s.Console, logger)
 	s.close = append(s.close, dialer.Close)
 	opts.Connect = install.Connector{Dialer: dialer, Prompter: s.Console.Prompter(o.OnePassword)}.Connect
+	opts.Connect = s.remembering(opts.Connect)
+	s.opened = opts
 	s.Session, err = install.Open(ctx, opts)
 	if s.Console.Explain(err); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"path/filepath"
 
 	"github.com/urfave/cli/v2"
@@ -30,7 +31,8 @@ func AdoptCommand(env cmdutil.Environment) *cli.Command {
 	o := &adoptOptions{Options: hostrun.Options{Env: env}}
 	return &cli.Command{
 		Name: "adopt", Usage: "print the inventory of a running Apache ZooKeeper", ArgsUsage: "[USER@]HOST[:PORT] ...",
-		Description: "It finds all members from one host, reads their processes, and changes nothing. Secrets are not printed. " +
+		Description: "It finds all members from one host, reads their processes, and changes nothing there. Secrets are not printed. " +
+			"If the servers only accept TLS, it writes their certificates to ~/.zkctl/tls, with the key of one if clients need that. " +
 			"Name more hosts if SSH does not reach them by their addresses in the member list. " +
 			"The login uses ~/.ssh/config, and sudo unless the user is root. localhost stands for this machine, without SSH.",
 		Flags: []cli.Flag{
@@ -49,7 +51,7 @@ func AdoptCommand(env cmdutil.Environment) *cli.Command {
 			if adopted.Inventory == "" {
 				return err
 			}
-			return errors.Join(err, o.Output.Print(env.Stdout, adopted, func(w io.Writer) error {
+			return errors.Join(err, o.writeFiles(adopted.Files), o.Output.Print(env.Stdout, adopted, func(w io.Writer) error {
 				for _, warning := range adopted.Warnings {
 					fmt.Fprintf(env.Stderr, "warning: %s\n", plaintext.Of(warning))
 				}
@@ -58,6 +60,17 @@ func AdoptCommand(env cmdutil.Environment) *cli.Command {
 			}))
 		},
 	}
+}
+
+// writeFiles writes the files that the inventory names below the home directory. Only their owner can read them.
+func (o *adoptOptions) writeFiles(files map[string][]byte) error {
+	for name, data := range files {
+		file := filepath.Join(o.Env.Getenv("HOME"), name)
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, data, 0o600)); err != nil {
+			return fmt.Errorf("write the files for TLS: %w; set HOME to a directory that you may write to", err)
+		}
+	}
+	return nil
 }
 
 // targets parses the hosts. The others have the user and the port of the first by default.

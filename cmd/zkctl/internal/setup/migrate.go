@@ -27,7 +27,9 @@ type migrateOptions struct {
 	backupTo     string
 	noBackup     bool
 
-	paths []string // of the inventory
+	paths    []string // of the inventory
+	diagnose Doctor
+	moved    []string // the servers whose turn this run has completed
 }
 
 // MigrateReport is the output of migrate with -o json and yaml.
@@ -36,15 +38,16 @@ type MigrateReport struct {
 	install.Migration
 	Backup string `json:"backup,omitempty"` // the file that this run wrote
 	hostrun.Outcome
+	Review *MigrationReview `json:"review,omitempty"` // only from the run that replaces the last old server
 }
 
 // MigrateCommand returns zkctl migrate.
-func MigrateCommand(env cmdutil.Environment) *cli.Command {
-	o := &migrateOptions{Options: hostrun.Options{Env: env, Command: "migrate"}}
+func MigrateCommand(env cmdutil.Environment, diagnose Doctor) *cli.Command {
+	o := &migrateOptions{Options: hostrun.Options{Env: env, Command: "migrate"}, diagnose: diagnose}
 	return &cli.Command{
 		Name: "migrate", Usage: "replace Apache ZooKeeper's servers with zkctl's, or go back",
 		Description: "Takes an inventory that zkctl adopt wrote. It lists what becomes of each old setting, makes a backup, and replaces one server " +
-			"at a time, the leader last. After each server it compares the trees, and changes engine in the inventory. If a server fails, " +
+			"at a time, the leader last. After each server it compares the trees, and changes engine in the inventory. If a server fails or refuses a client, " +
 			"the old one is put back. Run the command again after an interruption. With --only, it migrates one server as a trial.\n\n" +
 			"Until --finish, the ensemble refuses operations that the old version did not offer, so that --back stays possible.",
 		Flags: append(o.Flags(),
@@ -96,7 +99,11 @@ func (o *migrateOptions) run(ctx context.Context) (err error) {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	report := &MigrateReport{}
-	return o.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, report) })
+	err = o.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, report) })
+	if errors.Is(err, install.ErrClientRefused) && len(o.moved) > 0 {
+		return errors.Join(err, o.takeBack(ctx))
+	}
+	return err
 }
 
 // edit returns the change that the run makes to the inventory, or nil.
@@ -145,8 +152,10 @@ func (o *migrateOptions) steps(ctx context.Context, s *hostrun.Session, report *
 		return nil
 	case report.Plan.Empty():
 		err = o.Conclude(ctx, s, &report.Outcome, s.Status(ctx))
-	default:
+	case o.back || o.finish || slices.ContainsFunc(s.Servers(), inventory.Server.IsApache):
 		err = o.CarryOut(ctx, s, &report.Outcome, s.Makes(report.Plan))
+	default:
+		err = o.carryOutAndReview(ctx, s, report)
 	}
 	if report.Status != nil {
 		o.showNext(s, report)
@@ -162,6 +171,7 @@ func (o *migrateOptions) migration(s *hostrun.Session, report *MigrateReport) in
 		if err != nil {
 			return err
 		}
+		o.moved = append(o.moved, server)
 		return edit.Write()
 	}
 	if m.BackupTo == "" {

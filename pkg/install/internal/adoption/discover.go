@@ -4,7 +4,7 @@
 //	discover.go  from one host to all members
 //	members.go   their addresses, ports and names, and the differences between their lists
 //	keys.go      the keys of the inventory for one member
-//	settings.go  its settings: kept, secret or lost
+//	tls.go       what zkctl needs to connect to servers that only accept TLS
 //	notes.go     what the inventory cannot express, as comments and warnings
 //	write.go     the text: shared values at the top, and differences under the hosts
 package adoption
@@ -18,7 +18,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -66,7 +68,8 @@ type member struct {
 	login   Login
 	site    *site // nil if it could not be reached
 	in      oldinstall.Installation
-	assumed error // why in is copied from another member; nil if it was read
+	tls     entries // how zkctl connects, if that needs TLS
+	assumed error   // why in is copied from another member; nil if it was read
 }
 
 func (m *member) runs() bool { return m.in.PID != 0 && m.assumed == nil }
@@ -85,6 +88,10 @@ func (m *member) address() string { return m.line.Addresses[0].Host }
 type Ensemble struct {
 	members []*member
 	first   *member // the one from which the search started
+
+	// Files has what the inventory names on this machine, by paths below the home directory.
+	Files       map[string][]byte
+	tlsWarnings []string
 }
 
 // discovery is one search.
@@ -128,6 +135,7 @@ func Discover(ctx context.Context, opts Options) (*Ensemble, error) {
 		}
 	}
 	d.setNames()
+	d.readStores()
 	return &d.Ensemble, d.check()
 }
 
@@ -196,12 +204,8 @@ func isMember(in oldinstall.Installation, line config.Server) bool {
 
 // listed returns the line that a server has for an id.
 func listed(in oldinstall.Installation, id int) (config.Server, bool) {
-	all := in.Config().Members()
-	at := slices.IndexFunc(all, func(s config.Server) bool { return s.ID == int64(id) })
-	if at < 0 {
-		return config.Server{}, false
-	}
-	return all[at], true
+	line := lists.First(in.Config().Members(), func(s config.Server) bool { return s.ID == int64(id) })
+	return line, len(line.Addresses) > 0
 }
 
 // missing returns a member that a running server lists and that was not looked for yet.
@@ -233,11 +237,7 @@ func (d *discovery) find(ctx context.Context, line config.Server) *member {
 		return m
 	}
 	for _, like := range d.members {
-		for _, file := range candidates(like.in.ConfigFile, like.id, m.id) {
-			a := apacheOf(like.in)
-			if a.Config = file; file != like.in.ConfigFile {
-				a.Unit, a.Start, a.Log = renumber(a.Unit, like.id, m.id), renumber(a.Start, like.id, m.id), renumber(a.Log, like.id, m.id)
-			}
+		for _, a := range slices.Compact([]inventory.Apache{apacheOf(like.in), apacheOf(renumbered(like.in, like.id, m.id))}) {
 			if m.in, m.assumed = m.site.Stopped(ctx, a); m.assumed != nil {
 				return d.assume(m)
 			} else if isMember(m.in, line) {
@@ -250,18 +250,19 @@ func (d *discovery) find(ctx context.Context, line config.Server) *member {
 	return d.assume(m)
 }
 
-// candidates returns the names that a file of the member with id from may have for another member.
-func candidates(file string, from, to int) []string {
-	return slices.Compact([]string{file, renumber(file, from, to)})
+// renumbered returns an installation with the names that it may have for another member.
+func renumbered(in oldinstall.Installation, from, to int) oldinstall.Installation {
+	for _, text := range []*string{&in.ConfigFile, &in.DataDir, &in.DataLogDir, &in.Unit, &in.Start, &in.Control, &in.Log} {
+		*text = renumber(*text, from, to)
+	}
+	return in
 }
 
 // assume gives a member the facts of the first one.
 func (d *discovery) assume(m *member) *member {
 	m.in = d.first.in
 	if slices.ContainsFunc(d.members, func(o *member) bool { return o.site != nil && o.site == m.site }) {
-		for _, text := range []*string{&m.in.ConfigFile, &m.in.DataDir, &m.in.DataLogDir, &m.in.Unit, &m.in.Start, &m.in.Log} {
-			*text = renumber(*text, d.first.id, m.id)
-		}
+		m.in = renumbered(m.in, d.first.id, m.id)
 	}
 	return m
 }
@@ -274,7 +275,7 @@ func (d *discovery) reach(ctx context.Context, address string) (*site, Login, er
 			line, ok := listed(o.in, m.id)
 			return ok && line.Addresses[0].Host == address
 		})
-		if m.site != nil && (knownAs || m == d.first && isLoopback(address)) {
+		if m.site != nil && (knownAs || m == d.first && route.NamesLoopback(address)) {
 			return m.site, m.login, nil
 		}
 	}
@@ -282,7 +283,7 @@ func (d *discovery) reach(ctx context.Context, address string) (*site, Login, er
 	l.Name, l.Address = address, address
 	s, err := d.visit(ctx, l)
 	if dns := new(net.DNSError); errors.As(err, &dns) { // the hosts may have names that this machine does not know
-		if ip, _ := first.Resolve(ctx, address); ip != "" && !isLoopback(ip) {
+		if ip, _ := first.Resolve(ctx, address); ip != "" && !route.NamesLoopback(ip) {
 			l.Address = ip
 			s, err = d.visit(ctx, l)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+	"github.com/zkctl/zkctl/internal/clientaddr"
 )
 
 // An entry is a key of the inventory with the value that one member has.
@@ -40,7 +41,7 @@ const unknownVersion = "3.4"
 
 func apacheOf(in oldinstall.Installation) inventory.Apache {
 	return inventory.Apache{Version: cmp.Or(in.Version, unknownVersion), Config: in.ConfigFile, DataDir: in.DataDir, DataLogDir: in.DataLogDir,
-		User: in.User, Group: in.Group, Unit: in.Unit, Start: in.Start, Log: in.Log}
+		User: in.User, Group: in.Group, Unit: in.Unit, Start: in.Start, Control: in.Control, Log: in.Log}
 }
 
 // keysOf returns the keys of a member that may also stand at the top level.
@@ -65,6 +66,7 @@ func (e *Ensemble) keysOf(m *member) entries {
 	}
 	list.add("apache", "unit", a.Unit, "")
 	list.add("apache", "start", a.Start, "")
+	list.add("apache", "control", a.Control, "")
 	list.add("apache", "log", a.Log, "")
 	list.ports(m)
 	if m.home() != "" {
@@ -74,7 +76,7 @@ func (e *Ensemble) keysOf(m *member) entries {
 	}
 	list.config(m)
 	list.purge(m.in)
-	return list
+	return append(list, m.tls...)
 }
 
 func (list *entries) login(m *member) {
@@ -111,7 +113,7 @@ func (m *member) boundAddress() string {
 	if m.assumed == nil {
 		address = cmp.Or(m.in.Config().Get("clientPortAddress"), address)
 	}
-	if isWildcard(address) {
+	if clientaddr.IsWildcard(address) {
 		return ""
 	}
 	return address
@@ -180,7 +182,7 @@ func (list *entries) config(m *member) {
 	kept := m.in.Kept()
 	open := !requiresLogin(m.in) && !strings.EqualFold(m.in.Setting("enforce.auth.enabled"), "true") // in any scheme
 	for _, s := range kept {
-		if !secret.In(s.Key, s.Value) && !hasOwnKey(s.Key) && (m.assumed == nil || !strings.HasSuffix(s.Key, "Address") || isWildcard(s.Value)) {
+		if !secret.In(s.Key, s.Value) && !hasOwnKey(s.Key) && (m.assumed == nil || !strings.HasSuffix(s.Key, "Address") || clientaddr.IsWildcard(s.Value)) {
 			e := entry{section: "config", key: s.Key, value: s.Value}
 			// Without a required login, every client can read the member list in /zookeeper/config.
 			if words := takeover.WithConf(s.Key, s.Value); words != s.Value && open {
@@ -193,18 +195,17 @@ func (list *entries) config(m *member) {
 		list.add("config", "clientPortAddress", m.boundAddress(), "")
 	}
 	own, ok := listed(m.in, m.in.ID)
-	if _, set := kept.Get("quorumListenOnAllIPs"); ok && !set && isWildcard(own.Addresses[0].Host) {
+	if _, set := kept.Get("quorumListenOnAllIPs"); ok && !set && clientaddr.IsWildcard(own.Addresses[0].Host) {
 		list.add("config", "quorumListenOnAllIPs", "true", "a server's own line says "+own.Addresses[0].Host)
 	}
 }
 
 // purge adds a purge that keeps at least as much as each of the old ones.
 func (list *entries) purge(in oldinstall.Installation) {
-	var keep int
+	hours, keep := in.Autopurge()
 	var schedule string
 	var sources []string
-	if hours, _ := strconv.Atoi(in.Config().Get("autopurge.purgeInterval")); hours > 0 {
-		keep, _ = strconv.Atoi(in.Config().Get("autopurge.snapRetainCount"))
+	if hours > 0 {
 		schedule, sources = every(hours), []string{"autopurge"}
 	}
 	for _, c := range in.Cleanups {

@@ -9,6 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/clientaddr"
+	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -16,7 +19,7 @@ import (
 func (d *discovery) lineOf(ctx context.Context, m *member) (config.Server, error) {
 	var lines []config.Server
 	for _, o := range d.members {
-		if line, ok := listed(o.in, m.id); ok && o != m && o.assumed == nil && !isWildcard(line.Addresses[0].Host) {
+		if line, ok := listed(o.in, m.id); ok && o != m && o.assumed == nil && !clientaddr.IsWildcard(line.Addresses[0].Host) {
 			lines = append(lines, line)
 		}
 	}
@@ -33,7 +36,7 @@ func (d *discovery) lineOf(ctx context.Context, m *member) (config.Server, error
 	if m.assumed == nil && m.in.Config().Get("peerType") == "observer" && !hasOwn {
 		line.Role = config.Observer
 	}
-	if !isWildcard(line.Addresses[0].Host) {
+	if !clientaddr.IsWildcard(line.Addresses[0].Host) {
 		return line, nil
 	}
 	address, err := ownAddress(ctx, m)
@@ -58,10 +61,10 @@ func ownAddress(ctx context.Context, m *member) (string, error) {
 // clientAddress returns the address at which clients on other machines reach a member, or "" for that of its line.
 func clientAddress(ctx context.Context, m *member) (string, error) {
 	address, err := m.boundAddress(), error(nil)
-	if address == "" && isLoopback(m.address()) && !m.login.Local {
+	if address == "" && route.NamesLoopback(m.address()) && !m.login.Local {
 		address, err = ownAddress(ctx, m)
 	}
-	if address == m.address() || isLoopback(address) {
+	if address == m.address() || route.NamesLoopback(address) {
 		return "", err
 	}
 	return address, err
@@ -87,16 +90,6 @@ func commonest[T any](items []T, key func(T) string) (best T, most int) {
 	return best, most
 }
 
-func isWildcard(host string) bool {
-	a, err := netip.ParseAddr(host)
-	return err == nil && a.IsUnspecified()
-}
-
-func isLoopback(host string) bool {
-	a, err := netip.ParseAddr(host)
-	return err == nil && a.IsLoopback() || strings.EqualFold(host, "localhost")
-}
-
 var hostLabel = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9_-]*)(\.|$)`)
 
 // setNames names the members after their addresses, or else after their machines, or else after their ids.
@@ -111,7 +104,7 @@ func (e *Ensemble) setNames() {
 	for _, source := range []func(*member) string{(*member).address, hostname, func(m *member) string { return "zk" + strconv.Itoa(m.id) }} {
 		var names []string
 		for _, m := range e.members {
-			if label := hostLabel.FindStringSubmatch(source(m)); label != nil && !isLoopback(label[1]) && !slices.Contains(names, label[1]) {
+			if label := hostLabel.FindStringSubmatch(source(m)); label != nil && !route.NamesLoopback(label[1]) && !slices.Contains(names, label[1]) {
 				m.name, names = label[1], append(names, label[1])
 			}
 		}
@@ -129,10 +122,5 @@ func renumber(text string, from, to int) string {
 
 // shareMachines reports whether any two members are on one machine.
 func (e *Ensemble) shareMachines() bool {
-	for i, m := range e.members {
-		if slices.ContainsFunc(e.members[:i], func(o *member) bool { return o.login.Address == m.login.Address }) {
-			return true
-		}
-	}
-	return false
+	return len(lists.Unique(lists.Map(e.members, func(m *member) string { return m.login.Address }))) < len(e.members)
 }

@@ -6,33 +6,46 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // collect returns the lines that the members give, each once. A line that not all members have starts with their names.
 func (e *Ensemble) collect(of func(*member) []string) []string {
-	var texts []string
-	hosts := make(map[string][]string)
+	var hosts lists.Groups
 	for _, m := range e.members {
-		for _, text := range of(m) {
-			if hosts[text] == nil {
-				texts = append(texts, text)
-			}
-			hosts[text] = slices.Compact(append(hosts[text], m.name))
+		hosts.Add(m.name, of(m)...)
+	}
+	return lists.Map(hosts.Keys, func(text string) string {
+		if len(hosts.Values[text]) < len(e.members) {
+			return hosts.Line(text)
+		}
+		return text
+	})
+}
+
+// secrets returns the keys that are kept, but not printed.
+func secrets(m *member) []string {
+	return lists.Map(m.in.Secrets(), func(s inventory.Setting) string { return s.Key })
+}
+
+// lost returns a line for each reason why settings of a server have a fate, with their keys.
+func lost(in oldinstall.Installation, fate takeover.Fate) []string {
+	var keys lists.Groups
+	for _, s := range takeover.Settings(in.Config(), in.JVM, in.Version, nil) { // these fates do not depend on the new zoo.cfg
+		if s.Fate == fate {
+			keys.Add(s.Key, s.Note)
 		}
 	}
-	for i, text := range texts {
-		if len(hosts[text]) < len(e.members) {
-			texts[i] = strings.Join(hosts[text], ", ") + ": " + text
-		}
-	}
-	return texts
+	return lists.Map(keys.Keys, keys.Line)
 }
 
 // warnings returns what the user should know before using the inventory.
 func (e *Ensemble) warnings(keys map[*member]entries) []string {
-	return slices.Concat(e.collect(e.warningsOf), e.collect(e.listDifferences), e.settingDifferences(keys))
+	return slices.Concat(e.collect(e.warningsOf), e.tlsWarnings, e.collect(e.listDifferences), e.settingDifferences(keys))
 }
 
 func (e *Ensemble) warningsOf(m *member) []string {
@@ -52,8 +65,7 @@ func (e *Ensemble) warningsOf(m *member) []string {
 	warn(in.Manager.Name != "", "%s manages the server: %s", in.Manager.Name, in.Manager.Advice)
 	warn(in.ConfigChanged, "%s was changed after the server had started; the inventory follows the file", in.ConfigFile)
 	warn(in.Version == "", "the version is unknown, so %s is assumed; correct apache.version", unknownVersion)
-	warn(in.Unit == "" && in.Start == "" && !in.Manager.Blocks, "the command that starts the server has a secret, so apache.start is not set; to let zkctl start it, set that key to a script")
-	warn(m.clientPort() == "" && in.Config().Get("secureClientPort") != "", "clients can only connect with TLS: fill in the section tls below, or status and doctor will take the servers for down")
+	warn(in.Unit+in.Start+in.Control == "" && !in.Manager.Blocks, "the command that starts the server has a secret, so apache.start is not set; to let zkctl start it, set that key to a script")
 	warn(len(m.line.Addresses) > 1, "it has several addresses, and the inventory has only the first")
 	for _, d := range slices.Compact([]oldinstall.Mount{in.DataMount, in.DataLogMount}) {
 		base, same := newBase(in, d)

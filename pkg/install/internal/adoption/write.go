@@ -42,6 +42,7 @@ func (e *Ensemble) Inventory() (text string, warnings []string) {
 	w.list("  ", "Not supported by zkctl's server:", e.collect(func(m *member) []string { return lost(m.in, takeover.Unsupported) }))
 	w.list("  ", "Without meaning for zkctl's server:", e.collect(func(m *member) []string { return lost(m.in, takeover.Meaningless) }))
 	w.section("purge", "", top)
+	w.section("tls", "How zkctl's own commands connect. The files are on this machine.", top)
 	e.writeLogin(w)
 	w.WriteString("\nhosts:\n")
 	for _, m := range e.members {
@@ -90,7 +91,7 @@ func (e *Ensemble) writeLogin(w *writer) {
 		w.comment("", "Clients must log in with SASL. For zkctl's own commands, name a user of the servers' JAAS file here, or set ZKCTL_AUTH=sasl:USER:PASSWORD. The servers keep that file.")
 		w.WriteString("# auth:\n#   login: {user: NAME, password: {file: PATH}}\n")
 	}
-	if e.first.in.Config().Get("secureClientPort") != "" {
+	if e.first.in.Config().Get("secureClientPort") != "" && e.Files == nil {
 		w.WriteString("\n")
 		w.comment("", "To let zkctl's own commands use the port with TLS, name PEM files on this machine.")
 		w.WriteString("# tls: {ca: ca.pem, cert: zkctl.pem, key: zkctl.key}\n")
@@ -166,7 +167,7 @@ func (w *writer) host(m *member, own entries) {
 	}
 	own = append(first, own...)
 	w.entries("    ", own.in(""))
-	for _, name := range []string{"ssh", "apache", "ports", "paths", "service", "config", "purge"} {
+	for _, name := range []string{"ssh", "apache", "ports", "paths", "service", "config", "purge", "tls"} {
 		if len(own.in(name)) > 0 {
 			w.WriteString("    " + name + ":\n")
 			w.entries("      ", own.in(name))

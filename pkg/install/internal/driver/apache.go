@@ -136,9 +136,9 @@ func (a Apache) Check(ctx context.Context) error {
 	if a.unit() == "" {
 		return a.CheckCommand(ctx)
 	}
-	bound, err := a.show(ctx, a.unit(), "BoundBy")
+	bound, err := a.Host.Show(ctx, a.unit(), "BoundBy")
 	for unit := range strings.FieldsSeq(bound) {
-		if state, _ := a.show(ctx, unit, "ActiveState"); state == "active" {
+		if state, _ := a.Host.Show(ctx, unit, "ActiveState"); state == "active" {
 			return &problem.Problem{On: a.Server.Name, Err: fmt.Errorf("systemd would stop %s with the server, because it has BindsTo=%s", unit, a.unit()),
 				Do: "change BindsTo= to Requires= in that unit, and run systemctl daemon-reload"}
 		}
@@ -168,11 +168,13 @@ func (a Apache) checkStart(ctx context.Context) error {
 	why := ""
 	switch old := a.Server.Apache; {
 	case a.unit() != "":
-		state, err := a.show(ctx, a.unit(), "LoadState")
+		state, err := a.Host.Show(ctx, a.unit(), "LoadState")
 		if err != nil || state == "loaded" {
 			return err
 		}
 		why = "the unit " + old.Unit + " is " + strings.ReplaceAll(cmp.Or(state, "unknown"), "-", " ")
+	case old.Control != "":
+		return a.control(ctx, "status")
 	case old.Start != "" || a.Launch != nil:
 		return nil
 	case old.Unit != "":
@@ -184,10 +186,16 @@ func (a Apache) checkStart(ctx context.Context) error {
 		Do: "set apache.unit or apache.start in the inventory, or use the program that manages the server"}
 }
 
-// show returns a property of a unit.
-func (a Apache) show(ctx context.Context, unit, property string) (string, error) {
-	out, err := a.Host.Output(ctx, "systemctl", "show", "-p", property, unit) // --value needs systemd 230
-	return strings.TrimPrefix(strings.TrimSpace(out), property+"="), err
+// control gives an action to the server's process manager. The status of a stopped server is 3.
+func (a Apache) control(ctx context.Context, action string) error {
+	command := strings.ReplaceAll(a.Server.Apache.Control, "{action}", action)
+	if command == "" {
+		return nil
+	}
+	if err := a.Host.Run(ctx, "/bin/sh", "-c", `(eval "$1") >&2 || [ "$2 $?" = "status 3" ]`, "sh", command, action); err != nil {
+		return &problem.Problem{Op: command + " on", On: a.Server.Name, Err: withoutScript(err), Do: "make that command work on the host, or correct apache.control in the inventory"}
+	}
+	return nil
 }
 
 // notRun matches the error of a start command that the shell did not find or could not run.
@@ -213,6 +221,8 @@ func (a Apache) Start(ctx context.Context) error {
 	case p.PID != 0:
 	case a.unit() != "":
 		err = a.Host.Run(ctx, "systemctl", "start", a.unit())
+	case a.Server.Apache.Control != "":
+		err = a.control(ctx, "start")
 	default:
 		v, script := a.startScript()
 		await.Argv, await.Stdin = append(await.Argv, a.Host.As(v, []string{"/bin/sh", "-s"})...), strings.NewReader(script)
@@ -260,6 +270,9 @@ func (Apache) StartLimit() time.Duration { return 10 * time.Minute }
 // Stop implements [Driver]. It ends the process itself, because the unit of Debian 12 does not. The job for the unit comes
 // first, so that systemd does not start the server again.
 func (a Apache) Stop(ctx context.Context) error {
+	if err := a.control(ctx, "stop"); err != nil {
+		return err
+	}
 	err := a.stopUnit(ctx, "--no-block")
 	if err == nil {
 		old := a.Server.Apache
@@ -284,7 +297,7 @@ func (a Apache) stopUnit(ctx context.Context, options ...string) error {
 	}
 	failed := a.Host.Run(ctx, append([]string{"systemctl", "stop", "--job-mode=ignore-dependencies", a.unit()}, options...)...)
 	if failed != nil {
-		if state, err := a.show(ctx, a.unit(), "ActiveState"); err == nil && (state == "inactive" || state == "failed") {
+		if state, err := a.Host.Show(ctx, a.unit(), "ActiveState"); err == nil && (state == "inactive" || state == "failed") {
 			return nil
 		}
 	}

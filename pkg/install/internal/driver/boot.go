@@ -3,6 +3,7 @@ package driver
 import (
 	"context"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -58,6 +59,14 @@ func InitFile(name string) string { return path.Join(initDir, name) }
 
 // CronFile returns the path of a file for cron. cron ignores names with a dot.
 func CronFile(name string) string { return path.Join(cronDir, strings.ReplaceAll(name, ".", "-")) }
+
+var propertyName = regexp.MustCompile(`(?m)^\w+=`)
+
+// Show returns the values of a unit's properties, which are separated by commas.
+func (h Host) Show(ctx context.Context, unit, properties string) (string, error) {
+	out, err := h.Output(ctx, "systemctl", "show", "-p", properties, unit) // --value needs systemd 230
+	return strings.TrimSpace(propertyName.ReplaceAllString(out, "")), err
+}
 
 // Disable stops a unit and disables its start at boot. It is not an error if the unit does not exist. It does not use
 // `systemctl disable --now`, which needs systemd 220.

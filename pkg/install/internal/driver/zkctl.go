@@ -53,8 +53,8 @@ func (z Zkctl) Process(ctx context.Context) (Process, error) {
 	var unit string
 	var unitErr error
 	var asked sync.WaitGroup
-	if h.Systemd(v) && h.Facts.Systemd { // --value needs systemd 230
-		asked.Go(func() { unit, unitErr = h.Output(ctx, "systemctl", "show", "-p", "MainPID", v.Service.Name+".service") })
+	if h.Systemd(v) && h.Facts.Systemd {
+		asked.Go(func() { unit, unitErr = h.Show(ctx, v.Service.Name+".service", "MainPID") })
 	}
 	out, err := h.Output(ctx, "/bin/sh", "-c", StateScript, "sh", path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())
 	asked.Wait()
@@ -67,7 +67,7 @@ func (z Zkctl) Process(ctx context.Context) (Process, error) {
 		rest, _, _ = strings.Cut(rest, "\nprocess ")
 		st.Argv = strings.Split(rest, "\n")
 	}
-	if pid, err := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(unit), "MainPID=")); err == nil && pid > 0 {
+	if pid, err := strconv.Atoi(unit); err == nil && pid > 0 {
 		return Process{PID: pid, Managed: true, Lost: lost}, nil
 	}
 	return st, nil

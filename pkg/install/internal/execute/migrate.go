@@ -68,6 +68,12 @@ func (r *Roller) migrate(ctx context.Context, pl plan.Plan) {
 	}
 	run := r.newRoll(pl)
 	run.Base = plan.FormerVoters(r.State, nil)
+	if pl.Migration.ChecksClients && len(turns) > 0 {
+		if err := r.checkClients(ctx, run, turns); err != nil {
+			turns[0].Step.Done(err)
+			return
+		}
+	}
 	migration.Run(ctx, run, turns)
 }
 
@@ -177,14 +183,7 @@ func (tc *treeCheck) serving(ctx context.Context, name string) (out []inventory.
 
 // tree describes a server to package handover.
 func (tc *treeCheck) tree(ctx context.Context, v inventory.Server) (handover.Tree, error) {
-	pr, creds := tc.Prober, tc.Opts.Credentials
-	t := handover.Tree{Server: v, Connect: func(ctx context.Context) (c *client.Client, err error) {
-		logins, err := pr.Logins(ctx, v, creds)
-		if err != nil {
-			return nil, err
-		}
-		return pr.OpenAs(ctx, v, creds, logins)
-	}}
+	t := handover.Tree{Server: v, Connect: func(ctx context.Context) (*client.Client, error) { return tc.session(ctx, v) }}
 	m := tc.Hosts.ConnectedTo(v)
 	if m == nil {
 		return t, nil

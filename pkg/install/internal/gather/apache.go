@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -15,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/retire"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -94,7 +94,7 @@ func (m *Machine) StoppedApache(v inventory.Server) oldinstall.Installation {
 // RunningApache reads the installation of Apache's server from its process.
 func (m *Machine) RunningApache(v inventory.Server) oldinstall.Installation {
 	return Ask(m, "running installation "+v.Name, func(ctx context.Context) (oldinstall.Installation, error) {
-		return oldinstall.Inspect(ctx, m.On(), oldinstall.Selector{Config: v.Apache.Config})
+		return oldinstall.Inspect(ctx, m.On(), v.Apache.Config)
 	})
 }
 
@@ -105,12 +105,7 @@ func (m *Machine) Leads() []oldinstall.Lead {
 
 // RefuseApache returns an error that matches [ErrApache] if one of the servers is Apache's. op names the operation.
 func RefuseApache(op string, servers []inventory.Server) error {
-	var names []string
-	for _, v := range servers {
-		if v.IsApache() {
-			names = append(names, v.Name)
-		}
-	}
+	names := spec.Names(lists.Filter(servers, inventory.Server.IsApache))
 	if len(names) == 0 {
 		return nil
 	}
@@ -204,10 +199,8 @@ func ForApachePurge(in oldinstall.Installation, v inventory.Server) (inventory.S
 		return v, &problem.Problem{Op: "purge", On: v.Name, Err: errors.New(v.Apache.Config + " has a relative path for the data"),
 			Do: "write dataDir and dataLogDir in full there, or set purge.enabled: false in the inventory"}
 	}
-	if hours, _ := strconv.Atoi(conf.Get("autopurge.purgeInterval")); hours > 0 {
-		keep, _ := strconv.Atoi(conf.Get("autopurge.snapRetainCount")) // the default is the minimum
-		v.Purge.Keep = max(v.Purge.Keep, keep)
-	}
+	_, keep := in.Autopurge()
+	v.Purge.Keep = max(v.Purge.Keep, keep)
 	for _, c := range in.Cleanups {
 		v.Purge.Keep = max(v.Purge.Keep, c.Keep)
 	}
@@ -215,9 +208,6 @@ func ForApachePurge(in oldinstall.Installation, v inventory.Server) (inventory.S
 	v.Paths.LogDir = v.Paths.DataDir
 	return v, nil
 }
-
-// RetireFunc is a function of package retire that returns what is left to do.
-type RetireFunc func(context.Context, driver.Host, oldinstall.Installation, inventory.Server) ([]retire.Change, error)
 
 // OldFiles returns the result of [retire.Files].
 func (m *Machine) OldFiles(v inventory.Server, old oldinstall.Installation) ([]retire.File, map[string]string) {
@@ -232,7 +222,7 @@ func (m *Machine) OldFiles(v inventory.Server, old oldinstall.Installation) ([]r
 	return r.copies, r.paths
 }
 
-// Retirement returns what is left to do around the old server. name identifies find.
-func (m *Machine) Retirement(name string, find RetireFunc, old oldinstall.Installation, v inventory.Server) []retire.Change {
-	return Ask(m, name+" "+v.Name, func(ctx context.Context) ([]retire.Change, error) { return find(ctx, m.On(), old, v) })
+// Retirement returns what is left to do around the old server.
+func (m *Machine) Retirement(to retire.State, old oldinstall.Installation, v inventory.Server) []retire.Change {
+	return Ask(m, fmt.Sprint("retire ", to, " ", v.Name), func(ctx context.Context) ([]retire.Change, error) { return retire.Reach(ctx, m.On(), old, v, to) })
 }

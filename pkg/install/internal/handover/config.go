@@ -182,18 +182,7 @@ func (r Return) checkInstalled(ctx context.Context) error {
 
 // classPath returns the class path of the old process with absolute paths, or "" if it does not show where ZooKeeper is.
 func classPath(in oldinstall.Installation) string {
-	text := ""
-	for _, variable := range in.Env {
-		if value, ok := strings.CutPrefix(variable, "CLASSPATH="); ok {
-			text = value
-		}
-	}
-	for i, word := range in.Argv {
-		if i > 0 && slices.Contains([]string{"-cp", "-classpath", "--class-path"}, in.Argv[i-1]) {
-			text = word
-		}
-	}
-	entries, shows := strings.Split(text, ":"), false
+	entries, shows := in.ClassPath(), false
 	for i, entry := range entries {
 		name := path.Base(entry)
 		shows = shows || name == "*" || strings.Contains(name, "zookeeper") && strings.HasSuffix(name, ".jar")

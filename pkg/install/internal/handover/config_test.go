@@ -166,3 +166,13 @@ func TestDirectoriesMustBeThoseOfTheOldServer(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestStandaloneServerKeepsItsOwnLine(t *testing.T) {
+	r, dir := newReturn(t, "3.8.0")
+	put(t, dir+"/zoo.cfg", oldText[:strings.Index(oldText, "server.2")])
+	r.replace(threeServers, "")
+	r.Servers = r.Servers[:1]
+	if files, err := Config(t.Context(), r); len(files) > 0 || err != nil {
+		t.Errorf("got %q, %v", files, err)
+	}
+}

@@ -80,6 +80,9 @@ func (e *edit) members() {
 			lines[key] = was[key]
 		}
 	}
+	if len(now) == 0 && len(was) == 1 && !movedPort && e.old.values["standaloneEnabled"] != "false" {
+		lines = was // Apache's server is standalone with a list of one, too
+	}
 	if maps.Equal(lines, was) && e.old.version == e.now.version && !movedPort {
 		return
 	}

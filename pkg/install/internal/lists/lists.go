@@ -1,7 +1,10 @@
 // Package lists has the operations on slices that package slices lacks. None of them changes the elements that it gets.
 package lists
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Map converts each element. Only nil becomes nil, because JSON tells it from an empty list.
 func Map[From, To any](all []From, convert func(From) To) (out []To) {
@@ -49,3 +52,22 @@ func Add[T comparable](list []T, more ...T) []T {
 
 // Unique returns each element once, at its first position.
 func Unique[T comparable](all []T) []T { return Add(nil, all...) }
+
+// Groups collects values under their keys. It keeps the order of both, and drops repeated values. The zero value is empty.
+type Groups struct {
+	Keys   []string
+	Values map[string][]string
+}
+
+// Add puts a value under each of the keys.
+func (g *Groups) Add(value string, keys ...string) {
+	if g.Values == nil {
+		g.Values = make(map[string][]string)
+	}
+	for _, key := range keys {
+		g.Keys, g.Values[key] = Add(g.Keys, key), Add(g.Values[key], value)
+	}
+}
+
+// Line returns a key after its values, as in "a, b: key".
+func (g *Groups) Line(key string) string { return strings.Join(g.Values[key], ", ") + ": " + key }

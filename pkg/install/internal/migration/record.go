@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // A Phase tells how far the migration of a server has come. It is empty if the host has no record.
@@ -115,12 +116,8 @@ func (rs Records) Of(name string, servers []inventory.Server) Record {
 
 // Source returns the server from which added ones get their secrets, and whether there is one.
 func (rs Records) Source(servers []inventory.Server) (inventory.Server, bool) {
-	for _, v := range servers {
-		if r := rs[v.Name]; len(r.Secrets) > 0 || r.Logins != "" {
-			return v, true
-		}
-	}
-	return inventory.Server{}, false
+	from := lists.First(servers, func(v inventory.Server) bool { return len(rs[v.Name].Secrets) > 0 || rs[v.Name].Logins != "" })
+	return from, from.Name != ""
 }
 
 // Apply returns the servers of an inventory with what their hosts add: the secrets, the copies of files, and until the migration

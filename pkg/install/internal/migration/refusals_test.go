@@ -95,7 +95,7 @@ func TestRecordsAddToTheInventory(t *testing.T) {
 	const digest = "DigestAuthenticationProvider.superDigest"
 	old := oldinstall.Installation{ConfigFile: "/etc/zoo.cfg", Version: "3.10.0",
 		Flags: []config.Property{{Key: "zookeeper." + digest, Value: "super:x"}, {Key: "jute.maxbuffer", Value: "4000000"}}}
-	r := Record{Phase: Migrated, Old: old, Apache: inventory.Apache{Version: "3.10.0"}, Secrets: Secrets(old), Paths: map[string]string{"/old/jaas": "/new/jaas"}}
+	r := Record{Phase: Migrated, Old: old, Apache: inventory.Apache{Version: "3.10.0"}, Secrets: old.Secrets(), Paths: map[string]string{"/old/jaas": "/new/jaas"}}
 	servers := []inventory.Server{{Name: "zk1"}, {Name: "zk2"}, {Name: "added"}}
 	servers[0].Config = inventory.Config{{Key: "jaas", Value: "/old/jaas"}}
 	servers[1].Config, servers[1].Apache = inventory.Config{{Key: digest, Value: "own"}}, inventory.Apache{Version: "3.4.13"}

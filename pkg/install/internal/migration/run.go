@@ -12,6 +12,12 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
+// ErrClientRefused means that a new server has refused a login or a certificate.
+var ErrClientRefused = errors.New("zkctl's server has refused a client")
+
+// RefusedKey is the key with which the operator accepts [ErrClientRefused].
+const RefusedKey = "refused-clients"
+
 // A Turn is the part of one server in a migration.
 type Turn struct {
 	Step   *roll.Step // with the server, its two drivers, What and Done

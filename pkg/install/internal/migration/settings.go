@@ -6,22 +6,9 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/quote"
-	"github.com/zkctl/zkctl/internal/secret"
-	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
-
-// Secrets returns the settings of an old server that zkctl keeps, and that adopt leaves out of the inventory.
-func Secrets(old oldinstall.Installation) (out inventory.Config) {
-	for _, p := range old.Kept() {
-		if secret.In(p.Key, p.Value) {
-			out = out.With(inventory.Config{p})
-		}
-	}
-	return out
-}
 
 // A Setting is a setting that some old servers have, and what becomes of it.
 type Setting struct {
@@ -56,7 +43,7 @@ func CheckAccepted(all []Setting, accepted ...string) error {
 		return nil
 	}
 	for _, key := range accepted {
-		if !slices.ContainsFunc(all, func(s Setting) bool { return sameKey(key, s.Key) }) {
+		if key != RefusedKey && !slices.ContainsFunc(all, func(s Setting) bool { return sameKey(key, s.Key) }) {
 			lines = append(lines, "(--accept "+quote.Word(key)+" matches no setting)")
 		}
 	}

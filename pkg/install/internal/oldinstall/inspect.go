@@ -21,18 +21,16 @@ func InspectAll(ctx context.Context, h driver.Host) ([]Installation, error) {
 	return read(ctx, h.Conn, running)
 }
 
-// Inspect reads one server of Apache ZooKeeper that runs on a host. The error matches [ErrNotRunning] if there is none.
-func Inspect(ctx context.Context, h driver.Host, which Selector) (Installation, error) {
+// Inspect reads the server of Apache ZooKeeper that runs on a host with a configuration file. Symbolic links are followed.
+func Inspect(ctx context.Context, h driver.Host, file string) (Installation, error) {
 	found, err := read(ctx, h.Conn, func(s *source) []Installation {
-		return slices.DeleteFunc(running(s), func(in Installation) bool {
-			return which.PID != 0 && in.PID != which.PID || which.Config != "" && !s.same(which.Config, in.ConfigFile)
-		})
+		return slices.DeleteFunc(running(s), func(in Installation) bool { return !s.same(file, in.ConfigFile) })
 	})
 	switch {
 	case err != nil:
 		return Installation{}, err
 	case len(found) == 0:
-		return Installation{}, fmt.Errorf("%s: %w", h.Conn.Name(), ErrNotRunning)
+		return Installation{}, fmt.Errorf("%s: no server of Apache ZooKeeper runs with %s", h.Conn.Name(), file)
 	case len(found) > 1:
 		return Installation{}, fmt.Errorf("%s: several servers of Apache ZooKeeper run: processes %d and %d", h.Conn.Name(), found[0].PID, found[1].PID)
 	}
@@ -137,22 +135,35 @@ func (i *inspection) readRunning() {
 	files := parseDescriptors(i.lines("fds", i.pid()))
 	in.Log = logOf(files)
 	i.readVersion(jarOf(files, i.java.classPath))
+	i.readAdminServer()
 	for _, entry := range i.java.classPath { // the scripts write it as BIN/../lib
 		if bin, _, ok := strings.Cut(entry, "/../"); ok && i.bin == "" {
 			i.bin = i.abs(bin)
 		}
 	}
-	in.Unit = i.ownUnit()
+	if i.readSupervisord(); in.Control == "" {
+		in.Unit = i.ownUnit()
+	}
 	i.readSurroundings()
-	if in.Unit == "" && !in.Manager.Blocks {
+	if in.Unit+in.Control == "" && !in.Manager.Blocks {
 		in.Start = i.startCommand()
+	}
+}
+
+// readAdminServer adds the flag that turns the AdminServer off if the process has none, although it is on by default. Debian's
+// package cannot load Jetty, and a migration must not open that port.
+func (i *inspection) readAdminServer() {
+	port, _ := strconv.Atoi(cmp.Or(i.in.Setting("admin.serverPort"), "8080"))
+	open := i.lines("ports", i.pid())
+	if len(open) > 0 && !slices.Contains(open, fmt.Sprintf("%04X", port)) && i.in.Setting("admin.enableServer") == "" && !strings.HasPrefix(i.in.Version, "3.4.") {
+		i.in.Flags = append(i.in.Flags, config.Property{Key: "zookeeper.admin.enableServer", Value: "false"})
 	}
 }
 
 // stopped returns a server that is down.
 func stopped(s *source, a inventory.Apache) Installation {
 	i := &inspection{source: s, alone: len(running(s)) == 0, in: Installation{
-		Version: a.Version, ConfigFile: a.Config, User: a.User, Group: a.Group, Start: a.Start, Log: a.Log, WorkDir: path.Dir(path.Dir(a.Config)),
+		Version: a.Version, ConfigFile: a.Config, User: a.User, Group: a.Group, Start: a.Start, Control: a.Control, Log: a.Log, WorkDir: path.Dir(path.Dir(a.Config)),
 	}}
 	if a.Unit != "" && i.unit(a.Unit)["LoadState"] != "not-found" {
 		i.in.Unit = a.Unit
@@ -174,11 +185,10 @@ func stopped(s *source, a inventory.Apache) Installation {
 func (i *inspection) readConfig() {
 	in := &i.in
 	if in.ConfigFile != "" {
-		in.Properties, _ = config.ParseProperties([]byte(i.raw("file", in.ConfigFile))) // the server has accepted the valid lines
+		in.Properties = i.properties(in.ConfigFile)
 	}
 	if name := in.Config().Get("dynamicConfigFile"); name != "" {
-		members, _ := config.ParseProperties([]byte(i.raw("file", i.abs(name))))
-		in.Properties = append(in.Properties, members...)
+		in.Properties = append(in.Properties, i.properties(i.abs(name))...)
 		in.ConfigChanged = in.ConfigChanged && !i.writtenTogether(in.ConfigFile, i.abs(name)) // the server writes both for a new list
 	}
 	if data := in.Config().Get("dataDir"); data != "" {
@@ -217,6 +227,7 @@ var fileKey = regexp.MustCompile(`^(java\.security\.(auth\.login\.config|krb5\.c
 // readFiles lists the files that the settings name.
 func (i *inspection) readFiles() {
 	values := make(map[string]string)
+	i.in.Stores = make(map[string]string)
 	var keys []string
 	for _, p := range slices.Concat(i.in.Flags, i.in.Properties) { // zoo.cfg replaces system properties
 		key, value := strings.TrimPrefix(strings.TrimSpace(p.Key), "zookeeper."), strings.TrimSpace(p.Value)
@@ -232,6 +243,8 @@ func (i *inspection) readFiles() {
 		i.in.Files = append(i.in.Files, File{key, file})
 		if key == "java.security.auth.login.config" {
 			i.readLogins(file)
+		} else if strings.HasPrefix(key, "ssl.") && !strings.Contains(key, ".quorum.") {
+			i.in.Stores[key] = i.raw("file", file)
 		}
 	}
 }

@@ -147,8 +147,15 @@ func TestLayouts(t *testing.T) {
 		"Puppet": {tarball("zookeeper.service") + file("/opt/puppetlabs/puppet/cache/state/resources.txt", "service[zookeeper]"), "Name:Puppet | puppet agent --disable | Blocks:true"},
 		"Puppet is disabled": {tarball("zookeeper.service") + file("/var/lib/puppet/state/resources.txt", "service[zookeeper]") + file("/var/lib/puppet/state/agent_disabled.lock", ""),
 			"Name:Puppet | Blocks:false"},
-		"supervisord": {tarball("supervisor.service") + "-- parents 7 --\n/usr/bin/python3 /usr/bin/supervisord -n\n" + boot("/etc/supervisor/conf.d/zk.conf", "command=/opt/zk/bin/zkServer.sh start-foreground"),
-			"Unit: | Start: | Starters:[{File:/etc/supervisor/conf.d/zk.conf Text:}] | Name:supervisord"},
+		"supervisord": {tarball("supervisor.service") + "-- parents 7 --\n/usr/bin/python3 /usr/bin/supervisord -n\n" + boot("/etc/supervisor/conf.d/zk.conf", "[program:zk]\ncommand=/opt/zk/bin/zkServer.sh start-foreground"),
+			"Unit: | Start: | Starters:[{File:/etc/supervisor/conf.d/zk.conf Text:command=/opt/zk/bin/zkServer.sh start-foreground}] | Name:supervisord"},
+		"a user's supervisord": {tarball("zk-apps.service") + "-- parents 7 --\n/v/python /v/supervisord -c s.ini\n-- supervised 7 --\n5 6\n-- account 5 --\nzk zk\n-- cwd 5 --\n/v\n" +
+			"-- cmdline 5 --\n/v/python\n/v/supervisord\n-c\ns.ini\n-- environ 6 --\nSUPERVISOR_GROUP_NAME=all\nSUPERVISOR_PROCESS_NAME=zk\n" +
+			file("/v/s.ini", "[include]\n;files = no\nfiles = a/*\n  b/* ; both") + "-- glob /v/b/* --\n/v/b/zk\n-- script /v/up --\nkafka &\nzkServer.sh start-foreground\n" +
+			file("/v/b/zk", "[program:web]\ncommand=web\n\n [program:zk]\n command: /v/up\n stdout_logfile=/v/log"),
+			"Unit: | Start: | Control:su -s /bin/sh zk -c '/v/supervisorctl -c /v/s.ini {action} all:zk' | Starters:[{File:/v/b/zk Text: command: /v/up}] | Log:/v/log | Blocks:false | also runs kafka"},
+		"an AdminServer": {byHand + "-- ports 7 --\n0885\n1F90\n", "Flags:[]"},
+		"no Jetty": {byHand + "-- ports 7 --\n0885\n", "Flags:[{Key:zookeeper.admin.enableServer Value:false"},
 		"container":   {tarball("docker-1.scope") + "-- root 7 --\nother\n", "ConfigFile: | Name:a container"},
 		"private tmp": {tarball("zookeeper.service") + "-- hidden /proc/7/root/data --\nyes\n", "only the server sees /data | Blocks:true"},
 		"a unit that also runs Kafka": {tarball("zk-and-kafka.service") + server(8, "zk-and-kafka.service", "kafka.Kafka x") + "-- processes --\n7\n8\n",

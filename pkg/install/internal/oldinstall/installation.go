@@ -2,23 +2,15 @@ package oldinstall
 
 import (
 	"cmp"
-	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
-
-// ErrNotRunning means that no process of Apache ZooKeeper matches.
-var ErrNotRunning = errors.New("no such server of Apache ZooKeeper runs")
-
-// A Selector chooses one of the servers that run on a host. The zero value chooses the only one.
-type Selector struct {
-	PID    int
-	Config string // its configuration file; symbolic links are followed
-}
 
 // An Installation is a server of Apache ZooKeeper, and what surrounds it on its host. All paths are absolute. Argv, Env,
 // Properties, Flags and the texts of lines may have secrets.
@@ -53,6 +45,7 @@ type Installation struct {
 	Unit       string    `json:"unit,omitempty"`       // the systemd unit that runs this server and nothing else
 	InitScript string    `json:"initScript,omitempty"` // in /etc/init.d; Unit may be generated from it
 	Start      string    `json:"start,omitempty"`      // without Unit: a command for User; "" if it is unknown or has a secret
+	Control    string    `json:"control,omitempty"`    // without Unit and Start: as apache.control has it
 	Starters   []Line    `json:"starters,omitempty"`   // what starts it at boot or later, other than Unit
 	Dependents []string  `json:"dependents,omitempty"` // units that require, want or follow Unit; no targets
 	Cleanups   []Cleanup `json:"cleanups,omitempty"`
@@ -65,7 +58,8 @@ type Installation struct {
 	Home          string `json:"home,omitempty"`
 	DefaultKeytab string `json:"defaultKeytab,omitempty"`
 
-	Doubts []Doubt `json:"-"` // they are settled before a record is written
+	Stores map[string]string `json:"-"` // the content of the files for TLS, by their keys in Files
+	Doubts []Doubt           `json:"-"` // they are settled before a record is written
 }
 
 // A Mount is the file system of a directory. It is zero for that of /var/lib.
@@ -75,7 +69,7 @@ type Mount struct {
 }
 
 // A Line is a line of a script, a crontab or a unit, exactly as the file has it, without the line break. Text is empty if
-// the whole file is meant: a link in /etc/rc2.d, a timer, or a program of supervisord.
+// the whole file is meant: a link in /etc/rc2.d, or a timer.
 type Line struct {
 	File string `json:"file"`
 	Text string `json:"text,omitempty"`
@@ -129,6 +123,19 @@ func (in Installation) Flag(key string) string {
 // Setting returns the value of a key in the configuration file, or else that of its system property, or "".
 func (in Installation) Setting(key string) string {
 	return cmp.Or(in.Config().Get(key), in.Flag("zookeeper."+key))
+}
+
+// Autopurge returns the interval of the server's own purge, and the snapshots that it keeps if that is set. Both are 0 if it is off.
+func (in Installation) Autopurge() (hours, keep int) {
+	if hours, _ = strconv.Atoi(in.Config().Get("autopurge.purgeInterval")); hours > 0 {
+		keep, _ = strconv.Atoi(in.Config().Get("autopurge.snapRetainCount"))
+	}
+	return max(hours, 0), keep
+}
+
+// Secrets returns the settings that zkctl's server keeps, and that adopt leaves out of the inventory.
+func (in Installation) Secrets() inventory.Config {
+	return inventory.Config(nil).With(slices.DeleteFunc(in.Kept(), func(s inventory.Setting) bool { return !secret.In(s.Key, s.Value) }))
 }
 
 // Volatile reports whether a reboot or a cleanup of temporary files may delete a directory.

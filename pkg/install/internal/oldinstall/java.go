@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -55,6 +56,11 @@ func parseJava(argv, env []string, argFile func(string) string) javaCommand {
 		c.option(w)
 	}
 	return c
+}
+
+// ClassPath returns the class path that the command line or the environment of the process shows.
+func (in Installation) ClassPath() []string {
+	return parseJava(in.Argv, in.Env, func(string) string { return "" }).classPath
 }
 
 func (c *javaCommand) option(word string) {
@@ -169,10 +175,7 @@ var (
 
 // jarOf returns the file with the server's classes, or "".
 func jarOf(files []openFile, classPath []string) string {
-	var all []string
-	for _, f := range files {
-		all = append(all, f.path)
-	}
+	all := lists.Map(files, func(f openFile) string { return f.path })
 	for _, file := range append(all, classPath...) {
 		if path.IsAbs(file) && serverJar.MatchString(path.Base(file)) && !strings.Contains(path.Base(file), "test") {
 			return path.Clean(file)

@@ -39,7 +39,7 @@ func (i *inspection) manager() Manager {
 	case strings.Contains(in.ConfigFile, "/cloudera-scm-agent/"):
 		return Manager{Name: "Cloudera Manager", Blocks: true, Advice: "its agent writes a new zoo.cfg at each start, and restarts the server. One host at a time: copy " +
 			path.Dir(in.ConfigFile) + ", turn off \"Automatically Restart Process\", stop the role, and start the server with the copy from a systemd unit. Then run zkctl adopt again"}
-	case m != nil:
+	case m != nil && in.Control == "":
 		return Manager{Name: m[1], Blocks: true, Advice: "zkctl cannot stop or start the server there. One host at a time: remove it from " + m[1] +
 			", and start it from a systemd unit. Then run zkctl adopt again"}
 	case in.PID != 0 && in.DataDir != "" && i.get("hidden", "/proc/"+i.pid()+"/root"+in.DataDir) != "":

@@ -9,11 +9,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -32,9 +34,6 @@ look() { top=$1 depth=$2; shift 2; [ "$top" = / ] || $limit find "$top/" -xdev -
 } | sort -u | while IFS= read -r f; do
   case $f in */version-2) printf 'data\t%s\t\n' "${f%/*}" ;; *) [ ! -f "$f" ] || printf 'conf\t%s\t\n' "$f" ;; esac
 done; :`
-
-// realScript prints each of its arguments that exists, and its path without symbolic links.
-const realScript = `for f; do [ -e "$f" ] && printf '%s\t%s\n' "$f" "$(readlink -f "$f")"; done; :`
 
 // snapshotMembersScript prints the text that follows the path /zookeeper/config in snapshot $1.
 const snapshotMembersScript = `case $1 in *.gz) gzip -dc "$1" ;; *) cat "$1" ;; esac | tr -cs '[:print:]' '\n' | sed -n '/^\/zookeeper\/config$/,$p' | head -n 800 | cut -c 1-1000`
@@ -56,7 +55,7 @@ func (r Reader) Read(ctx context.Context) (h takeover.Host, err error) {
 		return h, err
 	}
 	leads := append(parseLeads(out), Lead{Conf: v.ConfigFile(), Source: v.ConfigFile()})
-	if h.Configs, err = r.readOldConfigs(ctx, v, leads); err != nil {
+	if h.Configs, err = read(ctx, r.Host.Conn, func(s *source) []takeover.Config { return r.oldConfigs(s, leads) }); err != nil {
 		return h, err
 	}
 	dirs := datadir.Of(v)
@@ -71,69 +70,39 @@ func (r Reader) Read(ctx context.Context) (h takeover.Host, err error) {
 	return h, err
 }
 
-// realPaths returns the paths that exist, each with its path without symbolic links.
-func (r Reader) realPaths(ctx context.Context, paths []string) (map[string]string, error) {
-	out, err := r.Host.Output(ctx, append([]string{"/bin/sh", "-c", realScript, "sh"}, slices.Compact(slices.Sorted(slices.Values(paths)))...)...)
-	real := make(map[string]string)
-	for line := range strings.Lines(out) {
-		if name, target, ok := strings.Cut(strings.TrimSuffix(line, "\n"), "\t"); ok {
-			real[name] = target
-		}
-	}
-	return real, err
-}
-
-// readOldConfigs reads the configuration files of the leads, each once. It leaves out the server's own file of zkctl.
-func (r Reader) readOldConfigs(ctx context.Context, v inventory.Server, leads []Lead) ([]takeover.Config, error) {
-	var files []string
-	for _, l := range leads {
-		files = append(files, l.Conf)
-	}
-	real, err := r.realPaths(ctx, files)
-	if err != nil {
-		return nil, err
-	}
+// oldConfigs reads the configuration files of the leads, each once. It leaves out the server's own file of zkctl, and files that
+// are gone or belong to another user.
+func (r Reader) oldConfigs(s *source, leads []Lead) (all []takeover.Config) {
 	byFile := make(map[string][]Lead)
 	for _, l := range leads {
-		if file := real[l.Conf]; file != "" {
+		if file := s.get("real", l.Conf); file != "" {
 			byFile[file] = append(byFile[file], l)
 		}
 	}
-	var all []takeover.Config
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
-		text, err := r.readOthers(ctx, file)
-		if err != nil {
-			return nil, err
-		}
-		if text == nil || hostfile.WrittenByZkctl(text) && file == real[r.Config] {
+		c := takeover.Config{File: path.Clean(byFile[file][0].Conf), Properties: s.properties(file)}
+		if c.Get("dataDir") == "" || hostfile.WrittenByZkctl([]byte(s.raw("file", file))) && s.same(file, r.Config) {
 			continue
 		}
-		c := takeover.Config{File: path.Clean(byFile[file][0].Conf)}
-		c.Properties, _ = config.ParseProperties(text) // the old server has accepted the valid lines
-		if c.Get("dataDir") == "" {
-			continue
-		}
-		if err := r.completeOld(ctx, &c, file, byFile[file]); errors.Is(err, fs.ErrNotExist) { // deleted since the search
-			continue
-		} else if err != nil {
-			return nil, err
-		}
+		c.Modified, _ = time.Parse("2006-01-02 15:04:05 -0700", s.get("mtime", file)) // zero is the careful guess
+		completeOld(s, &c, byFile[file])
 		// The installation restarts a server of zkctl that runs with the file that it replaces.
-		if file == real[v.ConfigFile()] && (c.Use != takeover.Running || r.Runs) {
+		if s.same(file, r.Server.ConfigFile()) && (c.Use != takeover.Running || r.Runs) {
 			c.Use = takeover.InPlace
 		}
 		all = append(all, c)
 	}
-	return all, nil
+	return all
 }
 
-// completeOld adds to a configuration how it is used, its member list and its -D options. file is its real path.
-func (r Reader) completeOld(ctx context.Context, c *takeover.Config, file string, leads []Lead) error {
-	info, err := r.Host.Conn.Stat(ctx, file)
-	if err != nil {
-		return err
-	}
-	c.Modified = info.ModTime
+// properties reads a configuration file. The server has accepted its valid lines.
+func (s *source) properties(file string) []config.Property {
+	valid, _ := config.ParseProperties([]byte(s.raw("file", file)))
+	return valid
+}
+
+// completeOld adds to a configuration how it is used, its member list and its -D options.
+func completeOld(s *source, c *takeover.Config, leads []Lead) {
 	dir := path.Dir(c.File)
 	starters := []string{dir + "/java.env", dir + "/zookeeper-env.sh", dir + "/environment", "/etc/default/zookeeper"}
 	workingDirs := []string{path.Dir(dir), dir, path.Dir(dir) + "/bin", "/"}
@@ -151,35 +120,16 @@ func (r Reader) completeOld(ctx context.Context, c *takeover.Config, file string
 		starters = nil
 	}
 	for _, name := range starters {
-		text, err := r.readOthers(ctx, name)
-		if err != nil {
-			return err
-		}
-		c.Flags = append(c.Flags, definitions(string(text))...)
+		c.Flags = append(c.Flags, definitions(s.raw("file", name))...)
 	}
 	for _, c.WorkingDir = range workingDirs { // only a process has a known one, so the data decides
-		if info, _ := hostfile.Stat(ctx, r.Host.Conn, path.Join(c.Path("dataDir"), "version-2")); info != nil || path.IsAbs(c.Get("dataDir")) {
+		if path.IsAbs(c.Get("dataDir")) || s.get("real", path.Join(c.Path("dataDir"), "version-2")) != "" {
 			break
 		}
 	}
 	if name := c.Path("dynamicConfigFile"); name != "" {
-		text, err := r.readOthers(ctx, name)
-		if err != nil {
-			return err
-		}
-		members, _ := config.ParseProperties(text)
-		c.Properties = append(c.Properties, members...)
+		c.Properties = append(c.Properties, s.properties(name)...)
 	}
-	return nil
-}
-
-// readOthers reads a file that may belong to another user. It returns nil if the file is missing or not readable.
-func (r Reader) readOthers(ctx context.Context, file string) ([]byte, error) {
-	text, err := hostfile.Read(ctx, r.Host.Conn, file)
-	if errors.Is(err, fs.ErrPermission) {
-		return nil, nil
-	}
-	return text, err
 }
 
 var definition = regexp.MustCompile(`(?:^|[\s"'=])-D([\w.-]+)=([^\s"']*)`)
@@ -200,23 +150,22 @@ func definitions(text string) []config.Property {
 
 // readOldDirs reads data directories. It skips those of other users, and others that were deleted since the search.
 func (r Reader) readOldDirs(ctx context.Context, v inventory.Server, dirs []string) (map[string]takeover.Dir, error) {
-	var versions, others []string
-	for _, dir := range dirs {
-		versions = append(versions, path.Join(dir, "version-2"))
-	}
+	var others []string
 	for _, o := range r.Servers {
 		if o.Name != v.Name && o.Machine() == v.Machine() {
 			others = append(others, datadir.Of(o)...)
 		}
 	}
-	real, err := r.realPaths(ctx, versions)
+	real, err := read(ctx, r.Host.Conn, func(s *source) []string {
+		return lists.Map(dirs, func(dir string) string { return s.get("real", path.Join(dir, "version-2")) })
+	})
 	if err != nil {
 		return nil, err
 	}
 	all := make(map[string]takeover.Dir)
-	for _, dir := range dirs {
+	for n, dir := range dirs {
 		dir = path.Clean(dir)
-		d := takeover.Dir{Path: dir, Real: real[path.Join(dir, "version-2")], Taken: slices.Contains(others, dir)}
+		d := takeover.Dir{Path: dir, Real: real[n], Taken: slices.Contains(others, dir)}
 		if _, done := all[dir]; done || d.Real == "" {
 			continue
 		}

@@ -6,7 +6,7 @@
 //	inspect.go          reads them from its process and its configuration; java.go parses the command line
 //	starters.go         what starts it and what depends on it; start.go writes a command that starts it
 //	cleanup.go          jobs that delete its old files
-//	manager.go          programs that control it
+//	manager.go          programs that control it; supervisord.go reads one that zkctl can operate
 //	source.go           asks the host, in few round trips
 package oldinstall
 

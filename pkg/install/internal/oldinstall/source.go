@@ -12,7 +12,7 @@ import (
 )
 
 // queryScript answers queries, which are pairs of arguments after the mark $1: a kind and its argument. Each answer
-// starts with a line that has the mark and the query. The queries processes and boot also answer those that would follow.
+// starts with a line that has the mark and the query. The queries processes, supervised and boot also answer those that would follow.
 const queryScript = hostfact.Disk + `mark=$1; shift
 begin() { printf '\n%s %s %s\n' "$mark" "$1" "$2"; }
 text() { [ -f "$1" ] && head -c 1048576 "$1"; }
@@ -43,10 +43,17 @@ answer() {
     pids=$({ grep -lsa 'org[.]apache[.]zookeeper[.]server[.]' /proc/[0-9]*/cmdline; grep -lsx java /proc/[0-9]*/comm; } | cut -d/ -f3 | sort -nu)
     echo "$pids"; for pid in $pids; do (process "$pid"); done ;;
   boot) files=$(boot); echo "$files"; echo "$files" | while IFS= read -r f; do begin file "$f"; text "$f"; begin real "$f"; readlink -f "$f"; done ;;
+  supervised) up=$2
+    while child=$up; up=$(sed -n 's/^PPid:\s*//p' "/proc/$up/status") && [ "${up:-0}" -gt 0 ]; do
+      tr '\0' '\n' <"/proc/$up/cmdline" | head -n 3 | grep -qE '(^|/)supervisord$' && { echo "$up $child"; process "$up"; process "$child"; break; }
+    done ;;
+  ports) { ls -l "/proc/$2/fd"; cat "/proc/$2/net/tcp" "/proc/$2/net/tcp6"; } | awk '/ socket:/ {own[$NF]} $4 == "0A" && ("socket:[" $10 "]") in own {sub(/.*:/, "", $2); print $2}' ;;
+  glob) IFS=; for f in $2; do [ -f "$f" ] && echo "$f"; done ;;
   file) text "$2" ;;
   script) [ -f "$2" ] && [ "$(wc -c <"$2")" -lt 65536 ] && grep -qI . "$2" && cat "$2" ;;
   real) [ -e "$2" ] && readlink -f "$2" ;;
   modified) echo $(( $(date +%s) - $(stat -L -c %Y "$2" || echo 0) )) ;;
+  mtime) stat -L -c %y "$2" ;;
   home) getent passwd "$2" | cut -d: -f6 ;;
   crontab) [ "$(id -u)" = 0 ] || crontab -l ;;
   list) ls "$2/" ;;

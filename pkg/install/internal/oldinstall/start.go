@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 var (
@@ -39,10 +40,7 @@ func (i *inspection) startCommand() string {
 		name, value, _ := strings.Cut(entry, "=")
 		parts = append(parts, name+"="+quote.Script(value))
 	}
-	for _, w := range words {
-		parts = append(parts, quote.Script(w))
-	}
-	command := strings.Join(parts, " ")
+	command := strings.Join(append(parts, quote.Script(words...)), " ")
 	if out := i.stdout(); !script && out != "" {
 		command += " >>" + quote.Script(out) + " 2>&1"
 	}
@@ -89,7 +87,7 @@ func (i *inspection) startVariables(script bool) []string {
 	for _, entry := range i.in.Env {
 		name, value, _ := strings.Cut(entry, "=")
 		switch {
-		case !javaVariable.MatchString(name) && !(script && scriptVariable.MatchString(name)) && (script || name != "CLASSPATH"):
+		case !javaVariable.MatchString(name) && !(script && scriptVariable.MatchString(name)) && (script || !strings.HasPrefix(entry, "CLASSPATH=")):
 			continue
 		case strings.HasSuffix(name, "JVMFLAGS"):
 			value = i.callersFlags(name, value, own)
@@ -122,12 +120,7 @@ func (i *inspection) callersFlags(name, value, own string) string {
 
 // stdout returns the file with the standard output of the process, or "".
 func (i *inspection) stdout() string {
-	for _, f := range parseDescriptors(i.lines("fds", i.pid())) {
-		if f.fd == "1" {
-			return f.path
-		}
-	}
-	return ""
+	return lists.First(parseDescriptors(i.lines("fds", i.pid())), func(f openFile) bool { return f.fd == "1" }).path
 }
 
 // needsWorkDir reports whether the server uses a relative path.

@@ -1,6 +1,7 @@
 package oldinstall
 
 import (
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"path"
 	"regexp"
 	"slices"
@@ -60,9 +61,7 @@ func (i *inspection) readSurroundings() {
 			units = append(units, file)
 			i.readTimer(file)
 		case strings.Contains(file, "/supervisor"):
-			if slices.ContainsFunc(commands(text), i.startsIt) {
-				in.Starters = append(in.Starters, Line{File: file})
-			}
+			i.readPrograms(file, "")
 		case strings.HasPrefix(file, "/etc/init.d/") && file != "/etc/init.d/boot.local":
 			if in.InitScript == "" && i.isInitScript(file, text) {
 				in.InitScript = file
@@ -180,7 +179,7 @@ func IsStart(command string) bool {
 }
 
 // guard matches the test that a migration puts before a command. The file that it names is not the server's.
-var guard = regexp.MustCompile(`: guarded by zkctl-\w+; \[ -e .*? \]|'\[ -e "[^"]*" \] \|\| exec "\$\$@"'`)
+var guard = regexp.MustCompile(`: guarded by zkctl-\w+; \[ -e .*? \]|'\[ -e "[^"]*" \] \|\| exec "\$\$?@"'`)
 
 var serviceStart = regexp.MustCompile(`systemctl\s+(?:re)?start\s+([\w@.-]+)|(?:^|[\s/])service\s+([\w@.-]+)\s+(?:re)?start|/etc/init\.d/([\w.-]+)\s+(?:re)?start`)
 
@@ -248,9 +247,5 @@ func commands(text string) []string {
 
 // pathsIn returns the absolute paths in a command.
 func pathsIn(command string) []string {
-	var all []string
-	for _, m := range absolute.FindAllStringSubmatch(command, -1) {
-		all = append(all, m[1])
-	}
-	return all
+	return lists.Map(absolute.FindAllStringSubmatch(command, -1), func(m []string) string { return m[1] })
 }

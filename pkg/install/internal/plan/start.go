@@ -74,6 +74,8 @@ func (r *Rename) Changes() []Change {
 type Migrants struct {
 	To      inventory.Engine
 	Servers map[string]*Migrant // those on connected hosts
+
+	ChecksClients bool // a turn fails if a new server refuses a client
 }
 
 // A Migrant is one server in a migration.

@@ -84,7 +84,7 @@ func valuesOf(v inventory.Server) map[string]string {
 		maps.Copy(values, map[string]string{
 			engineKey: string(v.Engine), "apache.version": a.Version, "apache.config": a.Config, "apache.dataDir": a.DataDir,
 			"apache.dataLogDir": a.DataLogDir, "apache.user": a.User, "apache.group": a.Group, "apache.unit": a.Unit,
-			"apache.start": a.Start, "apache.log": a.Log,
+			"apache.start": a.Start, "apache.control": a.Control, "apache.log": a.Log,
 		})
 	}
 	for _, c := range v.Config {

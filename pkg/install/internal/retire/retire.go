@@ -3,7 +3,7 @@
 // A host is in one of three states. It is untouched before a migration. While it is guarded, it starts zkctl's server if
 // zkctl's zoo.cfg exists, and the old server otherwise. Once the old server is retired, it never starts.
 //
-// Each function reads the host, and returns the changes that lead from any state, or from any mixture, to one of them. There is
+// [Reach] reads the host, and returns the changes that lead from any state, or from any mixture, to one of them. There is
 // no record of the changes. Each edit carries a mark and the text that it replaced, so the undo is exact, and keeps what the
 // operator has changed since.
 package retire
@@ -12,8 +12,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -23,7 +23,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // A Change is one step on a host. Changes must be applied in their order.
@@ -32,34 +31,23 @@ type Change struct {
 	Apply func(context.Context) error
 }
 
-// Guard lets zkctl's zoo.cfg decide which server the host starts. Units that depend on the old server no longer stop with it,
-// and start after zkctl's server. The old server may run. Guard also undoes [Plan].
-func Guard(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server) ([]Change, error) {
-	return reach(ctx, h, in, v, guarded)
-}
-
-// Plan keeps the old server from starting, whatever becomes of zkctl's zoo.cfg, and suspends its cleanup jobs. Its package
-// can then be upgraded or purged.
-func Plan(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server) ([]Change, error) {
-	return reach(ctx, h, in, v, retired)
-}
-
-// Unguard undoes [Guard] and [Plan].
-func Unguard(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server) ([]Change, error) {
-	return reach(ctx, h, in, v, untouched)
-}
-
-type state int
+// A State says when a host starts the old server.
+type State int
 
 const (
-	untouched state = iota
-	guarded
-	retired
+	// Untouched is the state before a migration.
+	Untouched State = iota
+	// Guarded lets zkctl's zoo.cfg decide which server the host starts. Units that depend on the old server no longer stop with
+	// it, and start after zkctl's server. The old server may run.
+	Guarded
+	// Retired keeps the old server from starting, whatever becomes of zkctl's zoo.cfg, and suspends its cleanup jobs. Its package
+	// can then be upgraded or purged.
+	Retired
 )
 
 // A goal is the state that the edits of files lead to.
 type goal struct {
-	state  state
+	state  State
 	mark   string // tells the edits for this server from those for another one on the host
 	config string // zkctl's zoo.cfg
 }
@@ -72,8 +60,8 @@ func markOf(in oldinstall.Installation) string {
 
 // forCleanup returns the goal for a cleanup job, which runs until the server is retired.
 func (g goal) forCleanup() goal {
-	if g.state == guarded {
-		g.state = untouched
+	if g.state == Guarded {
+		g.state = Untouched
 	}
 	return g
 }
@@ -81,9 +69,9 @@ func (g goal) forCleanup() goal {
 // describe returns the text of a change to a file that starts the old server or cleans up after it.
 func (g goal) describe(file string) string {
 	switch g.state {
-	case guarded:
+	case Guarded:
 		return "edit " + file + " (start the old server only while " + g.config + " is missing)"
-	case retired:
+	case Retired:
 		return "edit " + file + " (disable the old server's commands)"
 	default:
 		return "restore " + file
@@ -99,7 +87,8 @@ type planner struct {
 	changes []Change
 }
 
-func reach(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server, to state) ([]Change, error) {
+// Reach returns the changes that lead to a state.
+func Reach(ctx context.Context, h driver.Host, in oldinstall.Installation, v inventory.Server, to State) ([]Change, error) {
 	p := &planner{goal: goal{to, markOf(in), v.ConfigFile()}, host: h, in: in, server: v}
 	unprivileged := h.Facts.UID != 0 && v.Service.Manager == inventory.ManagerBuiltin && in.Unit == "" && len(in.Starters)+len(in.Cleanups) == 0
 	systemd := h.Facts.Systemd && !unprivileged
@@ -136,11 +125,9 @@ func (p *planner) scripts(ctx context.Context) error {
 		}
 	}
 	jobs := make(map[string][]job)
-	var files []string
 	note := func(l oldinstall.Line, cleanup bool) {
 		if l.Text != "" && !isUnitFile(l.File) {
 			jobs[l.File] = append(jobs[l.File], job{l.Text, cleanup})
-			files = append(files, l.File)
 		}
 	}
 	for _, l := range p.in.Starters {
@@ -149,8 +136,7 @@ func (p *planner) scripts(ctx context.Context) error {
 	for _, c := range p.in.Cleanups {
 		note(c.Line, true)
 	}
-	slices.Sort(files)
-	for _, file := range slices.Compact(files) {
+	for _, file := range slices.Sorted(maps.Keys(jobs)) {
 		what := p.describe(file)
 		if !slices.ContainsFunc(jobs[file], func(j job) bool { return !j.cleanup }) {
 			what = p.forCleanup().describe(file)
@@ -178,9 +164,6 @@ func (p *planner) edit(ctx context.Context, file, what string, change func(strin
 	if after == string(before) {
 		return nil
 	}
-	if p.state != untouched && p.isShell(ctx, file, string(before)) && !p.isShell(ctx, file, after) {
-		return refuse(errors.New("the edit would break the script"))
-	}
 	p.add(what, func(ctx context.Context) error {
 		target, err := p.host.Output(ctx, "readlink", "-f", file)
 		if err != nil {
@@ -201,15 +184,6 @@ func (p *planner) edit(ctx context.Context, file, what string, change func(strin
 		return refused
 	})
 	return nil
-}
-
-// isShell reports whether a text is a script that a shell can parse. Nothing of it is run.
-func (p *planner) isShell(ctx context.Context, file, text string) bool {
-	if cronFields(file) > 0 || strings.Contains(file, "/systemd/") {
-		return false
-	}
-	_, err := p.host.Conn.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", `exec "$(command -v bash || echo sh)" -n`}, Stdin: strings.NewReader(text), Reads: true})
-	return err == nil
 }
 
 // own plans a file that only zkctl writes. Without text, it is removed. A file that zkctl did not write is left alone.

@@ -1,7 +1,6 @@
 package retire
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,10 +33,10 @@ func TestEditFollowsLinks(t *testing.T) {
 	}
 	in := oldinstall.Installation{InitScript: filepath.Join(dir, "purged"), Starters: []oldinstall.Line{{File: link, Text: line}}}
 	for _, c := range []struct {
-		find  func(context.Context, driver.Host, oldinstall.Installation, inventory.Server) ([]Change, error)
+		to    State
 		start string
-	}{{Guard, "{ : guarded"}, {Plan, "{ : retired"}, {Guard, "{ : guarded"}, {Plan, "{ : retired"}, {Unguard, line}} {
-		changes, err := c.find(t.Context(), h, in, v)
+	}{{Guarded, "{ : guarded"}, {Retired, "{ : retired"}, {Guarded, "{ : guarded"}, {Retired, "{ : retired"}, {Untouched, line}} {
+		changes, err := Reach(t.Context(), h, in, v, c.to)
 		if err != nil || len(changes) != 1 {
 			t.Fatalf("got %v: %v", changes, err)
 		}
@@ -50,7 +49,7 @@ func TestEditFollowsLinks(t *testing.T) {
 		if info, err := os.Stat(file); err != nil || info.Mode()&0o100 == 0 {
 			t.Errorf("the script is no longer executable: %v", err)
 		}
-		if changes, err = c.find(t.Context(), h, in, v); err != nil || len(changes) > 0 {
+		if changes, err = Reach(t.Context(), h, in, v, c.to); err != nil || len(changes) > 0 {
 			t.Errorf("still to do: %v: %v", changes, err)
 		}
 	}
@@ -62,7 +61,7 @@ func TestEditRefusesToBreakScript(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "rc.local")
 	write(t, file, "case $1 in\n"+line+"\nesac\n")
 	in := oldinstall.Installation{Starters: []oldinstall.Line{{File: file, Text: line}}}
-	if _, err := Guard(t.Context(), h, in, v); err == nil || !strings.Contains(err.Error(), "would break") {
+	if _, err := Reach(t.Context(), h, in, v, Guarded); err == nil || !strings.Contains(err.Error(), "would break") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -24,7 +24,7 @@ const closing = "; }"
 
 func (g goal) opening(cleanup bool) string {
 	switch {
-	case g.state == guarded:
+	case g.state == Guarded:
 		return "{ : guarded by " + g.mark + "; [ -e " + quote.Script(g.config) + " ] || "
 	case cleanup:
 		return "{ : suspended by " + g.mark + " || "
@@ -35,37 +35,42 @@ func (g goal) opening(cleanup bool) string {
 
 // script returns a script or a crontab in the state of the goal. fields is the result of [cronFields].
 func (g goal) script(text string, fields int, jobs []job) (string, error) {
-	var out strings.Builder
-	for _, line := range logicalLines(text) {
-		body := strings.TrimRight(line, "\r\n")
-		plain := strings.Split(g.regroup(body, goal{}), "\n")
-		edited := g.regroup(body, g)
+	if len(jobs) > 0 && commandOption.MatchString(jobs[0].text) && strings.Contains(text, "[program:") {
+		return g.programs(text, jobs), nil
+	}
+	plain, edited := g.regroup(text, goal{}), g.regroup(text, g)
+	for n, line := range strings.Split(plain, "\n") {
 		for _, j := range jobs {
-			to, wanted := g, strings.TrimSpace(g.regroup(j.text, goal{}))
+			to, is := g, oldinstall.IsStart
 			if j.cleanup {
-				to = g.forCleanup()
+				to, is = g.forCleanup(), oldinstall.IsCleanup
 			}
-			if to.state == untouched || !slices.ContainsFunc(plain, func(l string) bool { return strings.TrimSpace(l) == wanted }) {
+			if to.state == Untouched || strings.TrimSpace(line) != strings.TrimSpace(g.regroup(j.text, goal{})) {
 				continue
 			}
-			start := cronCommand(edited, fields)
-			command, err := to.group(edited[start:], fields > 0, j.cleanup)
+			if !is(line) { // the line calls a script
+				is = func(command string) bool { return strings.Contains(command, "/") }
+			}
+			script, at := locate(edited, n, fields)
+			part, err := to.group(edited[script.start:script.end], at, is, j.cleanup)
 			if err != nil {
 				return "", err
 			}
-			edited = edited[:start] + command
+			edited = edited[:script.start] + part + edited[script.end:]
 		}
-		out.WriteString(edited + line[len(body):])
 	}
-	return out.String(), nil
+	if g.regroup(edited, goal{}) != plain {
+		return "", errors.New("the edit could not be undone")
+	}
+	return edited, nil
 }
 
-// regroup changes the groups that a line has from an earlier edit to those of another goal.
+// regroup changes the groups that a text has from an earlier edit to those of another goal.
 func (g goal) regroup(line string, to goal) string {
 	opening := regexp.MustCompile(`\{ : (guarded|retired|suspended) by ` + g.mark + `(?:; \[ -e .*? \])? \|\| `)
 	for _, m := range slices.Backward(opening.FindAllStringSubmatchIndex(line, -1)) {
 		cleanup, rest := line[m[2]:m[3]] == "suspended", line[m[1]:]
-		if to.state == retired || to.state == guarded && !cleanup {
+		if to.state == Retired || to.state == Guarded && !cleanup {
 			line = line[:m[0]] + to.opening(cleanup) + rest
 		} else if end := groupEnd(rest); end >= 0 {
 			line = line[:m[0]] + rest[:end] + rest[end+len(closing):]
@@ -73,44 +78,6 @@ func (g goal) regroup(line string, to goal) string {
 	}
 	return line
 }
-
-// group puts the commands of a line that start the server, or clean up, into groups that skip them. Its other commands still run.
-func (g goal) group(line string, cron, cleanup bool) (string, error) {
-	spans, ok := commandsIn(line, cron)
-	if !ok {
-		return "", errors.New("a command of the old server has a quotation that does not end on its line")
-	}
-	is := oldinstall.IsStart
-	if cleanup {
-		is = oldinstall.IsCleanup
-	}
-	if !is(line) { // the line calls a script
-		is = func(command string) bool { return strings.Contains(command, "/") }
-	}
-	for _, s := range slices.Backward(spans) {
-		command := line[s.start:s.end]
-		if !is(command) || syntax.MatchString(command) || grouped.MatchString(line[:s.start]) || strings.Contains(command, " by "+g.mark) {
-			continue
-		}
-		edited := g.opening(cleanup) + command + closing
-		if q, ok := s.nested(line, is); ok && quote.Script(g.config) == g.config {
-			inner, err := g.group(line[q.start:q.end], false, cleanup)
-			if err != nil {
-				return "", err
-			}
-			edited = line[s.start:q.start] + inner + line[q.end:s.end]
-		}
-		line = line[:s.start] + edited + line[s.end:]
-	}
-	return line, nil
-}
-
-var (
-	// grouped matches the text before a command that is in a group already.
-	grouped = regexp.MustCompile(`\{ : \w+ by zkctl-\w+(?:; \[ -e [^|]* \])? \|\| $`)
-	// syntax matches tests, and the parts of compound commands that cannot stand in a group.
-	syntax = regexp.MustCompile(`^(\[|\}|(test|for|case|done|fi|esac)\b)|\]\]$`)
-)
 
 // cronFields returns how many fields come before the command in the lines of a file. It is 0 for a script.
 func cronFields(file string) int {
@@ -123,21 +90,18 @@ func cronFields(file string) int {
 	return 0
 }
 
-var field = regexp.MustCompile(`\S+\s*`)
-
-// cronCommand returns where the command of a line begins.
-func cronCommand(line string, fields int) int {
+// locate returns the part of a file that a shell reads for line n, and the place of the line in that part. For cron, % ends it.
+func locate(text string, n, fields int) (script, line span) {
+	lines := strings.SplitAfter(text, "\n")
+	start := len(strings.Join(lines[:n], ""))
 	if fields == 0 {
-		return 0
+		return span{0, len(text)}, span{start, start + len(lines[n])}
 	}
-	if strings.HasPrefix(strings.TrimSpace(line), "@") {
+	if strings.HasPrefix(strings.TrimSpace(lines[n]), "@") {
 		fields -= 4
 	}
-	all := field.FindAllStringIndex(line, fields)
-	if len(all) == 0 {
-		return 0
-	}
-	return all[len(all)-1][1]
+	m := regexp.MustCompile(fmt.Sprintf(`^\s*(?:\S+\s+){0,%d}((?:\\.|[^%%\n])*)`, fields)).FindStringSubmatchIndex(lines[n])
+	return span{start + m[2], start + m[3]}, span{0, m[3] - m[2]}
 }
 
 var shellScript = regexp.MustCompile(`^(#!.*(sh\b|openrc-run|runscript)|#[^!]|[^#]|$)`)
@@ -148,7 +112,7 @@ func (g goal) initScript(text string, linked bool) (string, error) {
 	suffix := " # " + g.mark + "\n"
 	lines := slices.DeleteFunc(slices.Collect(strings.Lines(text)), func(l string) bool { return strings.HasSuffix(l, suffix) })
 	at := slices.IndexFunc(lines, func(l string) bool { return strings.TrimSpace(l) != "" && !strings.HasPrefix(l, "#") })
-	if g.state == untouched || at < 0 {
+	if g.state == Untouched || at < 0 {
 		return strings.Join(lines, ""), nil
 	}
 	if !shellScript.MatchString(text) {
@@ -158,7 +122,7 @@ func (g goal) initScript(text string, linked bool) (string, error) {
 	if linked {
 		tests = `[ ! -L "$0" ] || `
 	}
-	if g.state == guarded {
+	if g.state == Guarded {
 		tests += "[ ! -e " + quote.Script(g.config) + " ] || "
 	}
 	line := fmt.Sprintf(`%s{ echo "zkctl has replaced this server: see zkctl status" >&2; [ "${1:-}" != status ] || exit 3; exit 0; }%s`, tests, suffix)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func goalFor(s state, config string) goal { return goal{s, "zkctl-abc123", config} }
+func goalFor(s State, config string) goal { return goal{s, "zkctl-abc123", config} }
 
 func mustScript(t *testing.T, g goal, text string, fields int, jobs ...job) string {
 	t.Helper()
@@ -60,6 +60,9 @@ var scripts = []string{
 	"sh -c './zkServer.sh start; echo kafka'",
 	`sh -ec "echo a && ./zkServer.sh start"`,
 	"sh <<END\n./zkServer.sh start\necho kafka\nEND",
+	"sh -c 'cd .\n./zkServer.sh start\necho kafka'",
+	"{\n./zkServer.sh start\necho kafka\n} | cat",
+	"./zkServer.sh start <<END\ninput\nEND",
 	"# a comment \\\n./zkServer.sh start",
 }
 
@@ -89,7 +92,7 @@ func TestScriptSkipsOnlyTheOldServer(t *testing.T) {
 			goal
 			want string
 		}{
-			{goalFor(guarded, missing), with}, {goalFor(guarded, present), without}, {goalFor(retired, missing), without}, {goalFor(guarded, missing), with},
+			{goalFor(Guarded, missing), with}, {goalFor(Guarded, present), without}, {goalFor(Retired, missing), without}, {goalFor(Guarded, missing), with},
 		} {
 			text = mustScript(t, step.goal, text, 0, jobs...)
 			if got, err := shell(t, dir, "-c", text); err != nil || got != step.want {
@@ -99,7 +102,7 @@ func TestScriptSkipsOnlyTheOldServer(t *testing.T) {
 				t.Errorf("a second edit changes\n%s\nto\n%s", text, again)
 			}
 		}
-		if text = mustScript(t, goalFor(untouched, missing), text, 0, jobs...); text != original {
+		if text = mustScript(t, goalFor(Untouched, missing), text, 0, jobs...); text != original {
 			t.Errorf("the undo gives\n%s\nwant\n%s", text, original)
 		}
 	}
@@ -120,12 +123,12 @@ func TestJobs(t *testing.T) {
 		{"/etc/cron.daily/zk", "for d in /a /b; do /bin/tidy $d; done", true, "for d in /a /b; do </bin/tidy $d>; done"},
 		{"/etc/rc.local", "service zookeeper start; service kafka start\r", false, "<service zookeeper start>; service kafka start\r"},
 	} {
-		g, j, fields := goalFor(retired, "/z"), job{c.line, c.cleanup}, cronFields(c.file)
+		g, j, fields := goalFor(Retired, "/z"), job{c.line, c.cleanup}, cronFields(c.file)
 		text := mustScript(t, g, c.line+"\n", fields, j)
 		if want := strings.NewReplacer("<", g.opening(c.cleanup), ">", closing).Replace(c.want) + "\n"; text != want {
 			t.Errorf("got  %swant %s", text, want)
 		}
-		if back := mustScript(t, goalFor(guarded, "/z"), text, fields, j); (back == c.line+"\n") != c.cleanup {
+		if back := mustScript(t, goalFor(Guarded, "/z"), text, fields, j); (back == c.line+"\n") != c.cleanup {
 			t.Errorf("while the host is guarded, only a cleanup job is unchanged: %s", back)
 		}
 	}
@@ -133,19 +136,19 @@ func TestJobs(t *testing.T) {
 
 func TestScriptKeepsOtherEdits(t *testing.T) {
 	ours, theirs := job{text: "/a/zkServer.sh start"}, job{text: "/b/zkServer.sh start"}
-	other := goal{retired, "zkctl-def456", "/y"}
-	text := mustScript(t, goalFor(retired, "/z"), ours.text+"\n"+theirs.text+"\n", 0, ours)
+	other := goal{Retired, "zkctl-def456", "/y"}
+	text := mustScript(t, goalFor(Retired, "/z"), ours.text+"\n"+theirs.text+"\n", 0, ours)
 	text = mustScript(t, other, text, 0, theirs)
 	text = "mount /data\n" + strings.Replace(text, ours.text, "nice "+ours.text+" 'a; }'", 1)
 	want := "mount /data\nnice /a/zkServer.sh start 'a; }'\n" + other.opening(false) + theirs.text + closing + "\n"
-	if got := mustScript(t, goalFor(untouched, "/z"), text, 0, ours); got != want {
+	if got := mustScript(t, goalFor(Untouched, "/z"), text, 0, ours); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
 
 func TestScriptRefusesOpenQuotation(t *testing.T) {
-	text := "su zk -c 'cd /opt\nzkServer.sh start'\n"
-	if out, err := goalFor(guarded, "/z").script(text, 0, startersIn(text)); err == nil {
+	text := "ssh zk 'cd /opt\nzkServer.sh start'\n"
+	if out, err := goalFor(Guarded, "/z").script(text, 0, startersIn(text)); err == nil {
 		t.Errorf("got\n%s", out)
 	}
 }
@@ -166,13 +169,13 @@ func TestInitScript(t *testing.T) {
 		want       string
 		fails      bool
 	}{
-		{goalFor(guarded, present+".missing"), false, script, "start", "OLD", false},
-		{goalFor(guarded, present), false, script, "start", "", false},
-		{goalFor(retired, present+".missing"), false, script, "restart", "", false},
-		{goalFor(retired, present), false, script, "status", "", true},
-		{goalFor(retired, present), true, link, "start", "", false},
-		{goalFor(retired, present), true, script, "start", "OLD", false},
-		{goalFor(untouched, present), false, script, "start", "OLD", false},
+		{goalFor(Guarded, present+".missing"), false, script, "start", "OLD", false},
+		{goalFor(Guarded, present), false, script, "start", "", false},
+		{goalFor(Retired, present+".missing"), false, script, "restart", "", false},
+		{goalFor(Retired, present), false, script, "status", "", true},
+		{goalFor(Retired, present), true, link, "start", "", false},
+		{goalFor(Retired, present), true, script, "start", "OLD", false},
+		{goalFor(Untouched, present), false, script, "start", "OLD", false},
 	} {
 		var err error
 		if text, err = c.initScript(text, c.linked); err != nil {
@@ -186,7 +189,7 @@ func TestInitScript(t *testing.T) {
 	if text != original {
 		t.Errorf("the undo gives\n%s", text)
 	}
-	if _, err := goalFor(guarded, present).initScript("#!/usr/bin/python3\nimport os\n", false); err == nil {
+	if _, err := goalFor(Guarded, present).initScript("#!/usr/bin/python3\nimport os\n", false); err == nil {
 		t.Error("a Python program was edited")
 	}
 }
@@ -198,13 +201,33 @@ func FuzzScriptUndo(f *testing.F) {
 	f.Add("@reboot zk zkServer.sh start %x\r\n", true)
 	f.Fuzz(func(t *testing.T, original string, cron bool) {
 		fields, jobs := map[bool]int{true: 6}[cron], startersIn(original)
-		text, err := goalFor(guarded, "/z").script(original, fields, jobs)
+		text, err := goalFor(Guarded, "/z").script(original, fields, jobs)
 		if err != nil || strings.Contains(original, "zkctl-") {
 			return
 		}
-		text = mustScript(t, goalFor(retired, "/z"), text, fields, jobs...)
-		if got := mustScript(t, goalFor(untouched, "/z"), text, fields, jobs...); got != original {
+		text = mustScript(t, goalFor(Retired, "/z"), text, fields, jobs...)
+		if got := mustScript(t, goalFor(Untouched, "/z"), text, fields, jobs...); got != original {
 			t.Errorf("%q became %q, and then %q", original, text, got)
 		}
 	})
+}
+
+func TestProgramOfSupervisord(t *testing.T) {
+	const other, guard = "\n\n[program:b]\ncommand=/zk b\nautostart=true", `/bin/sh -c '[ -e "/z" ] || exec "$@"' zkctl-abc123 `
+	const original = "[program:a]\n  command = /zk\n    more\n  autostart=true"
+	text := original + other
+	for _, c := range []struct {
+		state State
+		want  string
+	}{
+		{Retired, "[program:a]\n  autostart=false ; zkctl-abc123\n  command = " + guard + "/zk\n    more\n; zkctl-abc123:   autostart=true"},
+		{Guarded, strings.Replace(original, "/zk", guard+"/zk", 1)},
+		{Untouched, original},
+	} {
+		for range 2 {
+			if text = mustScript(t, goalFor(c.state, "/z"), text, 0, job{text: "  command = /zk"}); text != c.want+other {
+				t.Errorf("got\n%s\nwant\n%s", text, c.want+other)
+			}
+		}
+	}
 }

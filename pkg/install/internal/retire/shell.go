@@ -1,133 +1,107 @@
 package retire
 
 import (
+	"errors"
 	"regexp"
+	"slices"
 	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/zkctl/zkctl/internal/quote"
 )
 
-// logicalLines splits a script or a unit into lines with their line breaks. A line that ends with a backslash includes the next.
-func logicalLines(text string) []string {
-	var all []string
-	continued := false
-	for line := range strings.Lines(text) {
-		comment := !continued && strings.HasPrefix(strings.TrimSpace(line), "#")
-		if continued {
-			all[len(all)-1] += line
-		} else {
-			all = append(all, line)
-		}
-		continued = !comment && strings.HasSuffix(strings.TrimRight(line, "\r\n"), `\`)
+// A span is a part of a text.
+type span struct{ start, end int }
+
+func spanOf(n syntax.Node) span { return span{int(n.Pos().Offset()), int(n.End().Offset())} }
+
+func (s span) meets(o span) bool { return s.start < o.end && o.start < s.end }
+
+func parse(text string) (*syntax.File, error) {
+	return syntax.NewParser().Parse(strings.NewReader(text), "")
+}
+
+var (
+	// grouped matches a command that is in a group already, and tests one that only asks.
+	grouped = regexp.MustCompile(`^\{ : \w+ by zkctl-`)
+	tests   = regexp.MustCompile(`^(\[|test\b)`)
+	// innerScript captures the quoted script of su -c, sh -lc and the like.
+	innerScript = regexp.MustCompile(`\s(?:-[a-z]*c\s+|--command[=\s]+)('[^']*'|"(?:[^"\\]|\\[^"])*")(?:\s|$)`)
+	separator   = regexp.MustCompile(`[;\n]|&[&\s]|\|\|`)
+)
+
+// simple reports whether a command is a call or a test, or a pipeline of those.
+func simple(command syntax.Command) bool {
+	switch c := command.(type) {
+	case *syntax.BinaryCmd:
+		return (c.Op == syntax.Pipe || c.Op == syntax.PipeAll) && simple(c.X.Cmd) && simple(c.Y.Cmd)
+	case *syntax.CallExpr, *syntax.DeclClause, *syntax.TestClause:
+		return true
 	}
+	return false
+}
+
+// commandsOn returns the simple commands and the groups on a line of a script. A line in a here-document is a script of its own.
+func commandsOn(text string, line span) (all []span) {
+	file, err := parse(text)
+	if err != nil {
+		return nil
+	}
+	syntax.Walk(file, func(n syntax.Node) bool {
+		st, ok := n.(*syntax.Stmt)
+		if !ok || st.Cmd == nil {
+			return true
+		}
+		s := spanOf(st.Cmd)
+		for _, r := range st.Redirs {
+			if s = (span{min(s.start, spanOf(r).start), max(s.end, spanOf(r.Word).end)}); r.Hdoc != nil && spanOf(r.Hdoc).meets(line) {
+				for _, c := range commandsOn(text[line.start:line.end], span{0, len(text)}) {
+					all = append(all, span{line.start + c.start, line.start + c.end})
+				}
+			}
+		}
+		_, block := st.Cmd.(*syntax.Block)
+		found := s.meets(line) && s.end <= len(text) && (simple(st.Cmd) || block && grouped.MatchString(text[s.start:]))
+		if found {
+			all = append(all, span{s.start, len(strings.TrimRight(text[:s.end], "\r"))})
+		}
+		return !found
+	})
 	return all
 }
 
-// A span is a part of a line.
-type span struct{ start, end int }
-
-// keywords matches what may stand before a command.
-var keywords = regexp.MustCompile(`^(\s|\\\n|(if|then|elif|else|while|until|do|!|\{)\s)*`)
-
-// commandsIn returns the pipelines of a line of shell, and false if a quotation does not end. For cron, % ends the line.
-func commandsIn(line string, cron bool) ([]span, bool) {
-	var all []span
-	start := 0
-	cut := func(end int) {
-		from := start + len(keywords.FindString(line[start:end]))
-		if text := strings.TrimRight(line[from:end], " \t"); text != "" {
-			all = append(all, span{from, from + len(text)})
-		}
-		start = end + 1
-	}
-	for i := 0; i < len(line); i++ {
-		if end := skip(line, i); end < 0 {
-			return nil, false
-		} else if end > i {
-			i = end
+// group puts the wanted commands on a line of a script into groups that skip them. Its other commands still run.
+func (g goal) group(text string, line span, wanted func(string) bool, cleanup bool) (_ string, err error) {
+	commands := commandsOn(text, line)
+	for _, s := range slices.Backward(commands) {
+		command := text[s.start:s.end]
+		edited := g.opening(cleanup) + command + closing
+		switch m := innerScript.FindStringSubmatchIndex(command); {
+		case !wanted(command) || grouped.MatchString(command) || tests.MatchString(command):
 			continue
-		}
-		switch c := line[i]; {
-		case c == '%' && cron, c == '#' && (i == start || line[i-1] == ' ' || line[i-1] == '\t'):
-			cut(i)
-			return all, true
-		case strings.HasPrefix(line[i:], "||"):
-			cut(i)
-			i++
-			start++
-		case separates(line, i):
-			cut(i)
-		}
-	}
-	cut(len(line))
-	return all, true
-}
-
-// separates reports whether the character at i ends a command. The & of a redirection does not.
-func separates(line string, i int) bool {
-	if line[i] == '&' {
-		return !strings.HasPrefix(line[i:], "&>") && (i == 0 || !strings.Contains("<>|", line[i-1:i]))
-	}
-	return strings.Contains(";()", line[i:i+1])
-}
-
-// skip returns the last index of the quotation, escape or substitution that begins at i. It returns i if none begins there, and
-// -1 if it does not end.
-func skip(line string, i int) int {
-	var closer byte
-	from := i + 1
-	switch c := line[i]; {
-	case c == '\\':
-		return min(i+1, len(line)-1)
-	case c == '\'' || c == '"' || c == '`':
-		closer = c
-	case strings.HasPrefix(line[i:], "$("):
-		closer, from = ')', i+2
-	case strings.HasPrefix(line[i:], "${"):
-		closer, from = '}', i+2
-	default:
-		return i
-	}
-	for j := from; j < len(line); j++ {
-		switch c := line[j]; {
-		case c == closer:
-			return j
-		case closer == '\'', closer == '"' && c == '\'':
-		default:
-			if j = skip(line, j); j < 0 {
-				return -1
+		case m != nil && separator.MatchString(command[m[2]:m[3]]) && wanted(command[m[2]:m[3]]) && quote.Script(g.config) == g.config:
+			s = span{s.start + m[2] + 1, s.start + m[3] - 1}
+			if edited, err = g.group(text[s.start:s.end], span{max(line.start-s.start, 0), min(line.end, s.end) - s.start}, wanted, cleanup); err != nil {
+				return "", err
 			}
+		case strings.Contains(strings.ReplaceAll(command, "\\\n", ""), "\n"):
+			return "", errors.New("a command of the old server does not end on its line")
 		}
+		text = text[:s.start] + edited + text[s.end:]
 	}
-	return -1
+	if _, err := parse(text); err != nil || len(commands) == 0 {
+		return "", errors.New("zkctl does not understand the line of the old server, and an edit would break the script")
+	}
+	return text, nil
 }
 
 // groupEnd returns where [closing] follows the commands at the start of text, or -1.
 func groupEnd(text string) int {
-	for i := 0; i < len(text); i++ {
-		if strings.HasPrefix(text[i:], closing) {
-			return i
-		}
-		if i = skip(text, i); i < 0 {
-			break
+	for _, m := range regexp.MustCompile(regexp.QuoteMeta(closing)).FindAllStringIndex(text, -1) {
+		if _, err := parse(text[:m[0]]); err == nil {
+			return m[0]
 		}
 	}
-	return -1
-}
-
-// shellOption matches the end of su -c, sh -lc and the like.
-var shellOption = regexp.MustCompile(`\s(-[a-z]*c\s+|--command[=\s]+)$`)
-
-// nested returns the quoted script that a command gives to a shell, if it has a wanted command among others.
-func (s span) nested(line string, wanted func(string) bool) (span, bool) {
-	for i := s.start; i < s.end; i++ {
-		end := skip(line, i)
-		if end < 0 {
-			break
-		}
-		if (line[i] == '\'' || line[i] == '"') && shellOption.MatchString(line[s.start:i]) {
-			inner, _ := commandsIn(line[i+1:end], false)
-			return span{i + 1, end}, len(inner) > 1 && wanted(line[i+1:end]) && !strings.Contains(line[i:end], `\"`)
-		}
-		i = end
-	}
-	return span{}, false
+	return strings.Index(text, closing) // a command with a here-document is not complete
 }

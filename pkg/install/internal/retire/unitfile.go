@@ -17,7 +17,7 @@ var hardDependency = regexp.MustCompile(`(?s)^\s*(Requires|Requisite|BindsTo|Bin
 // dependency. A comment has each line that was replaced.
 func (g goal) loosen(text string, names []string) string {
 	text = g.tighten(text)
-	if g.state == untouched {
+	if g.state == Untouched {
 		return text
 	}
 	lines := logicalLines(text)
@@ -86,7 +86,7 @@ var execSetting = regexp.MustCompile(`^\s*ExecStart\w*\s*=\s*[-+!:@]*`)
 func (g goal) skipExec(text string, starters []string) (string, error) {
 	wrapper := regexp.MustCompile(`/bin/sh -c '[^']*' ` + g.mark + ` `)
 	script := ":"
-	if g.state == guarded {
+	if g.state == Guarded {
 		script = `[ -e "` + strings.ReplaceAll(g.config, "%", "%%") + `" ] || exec "$$@"`
 	}
 	lines := logicalLines(text)
@@ -94,7 +94,7 @@ func (g goal) skipExec(text string, starters []string) (string, error) {
 		plain := wrapper.ReplaceAllString(line, "")
 		first, _, _ := strings.Cut(plain, "\n")
 		lines[i] = plain
-		if g.state == untouched || plain == line && !slices.Contains(starters, first) {
+		if g.state == Untouched || plain == line && !slices.Contains(starters, first) {
 			continue
 		}
 		setting := execSetting.FindString(plain)
@@ -120,4 +120,20 @@ func (g goal) withoutCopyHeader(text string) (string, bool) {
 	}
 	_, rest, _ := strings.Cut(text, "\n")
 	return rest, text == g.copyHeader(rest)+rest
+}
+
+// logicalLines splits a unit into lines with their line breaks. A line that ends with a backslash includes the next.
+func logicalLines(text string) []string {
+	var all []string
+	continued := false
+	for line := range strings.Lines(text) {
+		comment := !continued && strings.HasPrefix(strings.TrimSpace(line), "#")
+		if continued {
+			all[len(all)-1] += line
+		} else {
+			all = append(all, line)
+		}
+		continued = !comment && strings.HasSuffix(strings.TrimRight(line, "\r\n"), `\`)
+	}
+	return all
 }

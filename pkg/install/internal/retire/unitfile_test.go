@@ -19,7 +19,7 @@ var unitLines = map[string]string{ // and what remains in force
 
 func TestLoosen(t *testing.T) {
 	for original, want := range unitLines {
-		text := goalFor(guarded, "/z").loosen(original, names)
+		text := goalFor(Guarded, "/z").loosen(original, names)
 		var got strings.Builder
 		for line := range strings.Lines(text) {
 			if line[0] != '#' {
@@ -33,10 +33,10 @@ func TestLoosen(t *testing.T) {
 }
 
 func TestLoosenKeepsOtherEdits(t *testing.T) {
-	text := goalFor(retired, "/z").loosen("[Unit]\nRequires=a.mount zk.service\n[Service]\n", names)
+	text := goalFor(Retired, "/z").loosen("[Unit]\nRequires=a.mount zk.service\n[Service]\n", names)
 	text = strings.Replace(text, "\nRequires=a.mount", "\nRequires=b.mount", 1) + "Nice=1\n"
 	const want = "[Unit]\nRequires=zk.service\nRequires=b.mount\n[Service]\nNice=1\n"
-	if got := goalFor(untouched, "/z").loosen(text, nil); got != want {
+	if got := goalFor(Untouched, "/z").loosen(text, nil); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
@@ -49,11 +49,11 @@ func FuzzLoosenUndo(f *testing.F) {
 		if strings.Contains(original, "zkctl-") {
 			return
 		}
-		text := goalFor(guarded, "/z").loosen(original, names)
-		if again := goalFor(retired, "/z").loosen(text, names); again != text {
+		text := goalFor(Guarded, "/z").loosen(original, names)
+		if again := goalFor(Retired, "/z").loosen(text, names); again != text {
 			t.Errorf("a second edit changes %q to %q", text, again)
 		}
-		if got := goalFor(untouched, "/z").loosen(text, nil); got != original {
+		if got := goalFor(Untouched, "/z").loosen(text, nil); got != original {
 			t.Errorf("%q became %q, and then %q", original, text, got)
 		}
 	})
@@ -63,12 +63,12 @@ func TestSkipExec(t *testing.T) {
 	const starter, rest = "ExecStartPre=-/zk/zkServer.sh start", "\nExecStart=/kafka\n"
 	text := starter + rest
 	for _, c := range []struct {
-		state
+		state State
 		want string
 	}{
-		{guarded, `ExecStartPre=-/bin/sh -c '[ -e "/z" ] || exec "$$@"' zkctl-abc123 /zk/zkServer.sh start`},
-		{retired, `ExecStartPre=-/bin/sh -c ':' zkctl-abc123 /zk/zkServer.sh start`},
-		{untouched, starter},
+		{Guarded, `ExecStartPre=-/bin/sh -c '[ -e "/z" ] || exec "$$@"' zkctl-abc123 /zk/zkServer.sh start`},
+		{Retired, `ExecStartPre=-/bin/sh -c ':' zkctl-abc123 /zk/zkServer.sh start`},
+		{Untouched, starter},
 	} {
 		var err error
 		if text, err = goalFor(c.state, "/z").skipExec(text, []string{starter}); err != nil || text != c.want+rest {
@@ -79,7 +79,7 @@ func TestSkipExec(t *testing.T) {
 
 func TestCopyOfPackagedUnit(t *testing.T) {
 	const original = "[Unit]\n"
-	g := goalFor(untouched, "/z")
+	g := goalFor(Untouched, "/z")
 	for _, c := range []struct {
 		text, want string
 		same       bool

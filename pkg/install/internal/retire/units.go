@@ -104,16 +104,16 @@ func (p *planner) conditions(ctx context.Context, starters []string) error {
 	ours := p.server.Service.Name + ".service"
 	config := strings.ReplaceAll(p.config, "%", "%%")
 	var errs []error
-	dropIn := func(unit, why string, texts map[state]string) {
+	dropIn := func(unit, why string, texts map[State]string) {
 		errs = append(errs, p.own(ctx, driver.UnitFile(unit+".d/"+p.mark+".conf"), why, texts[p.state]))
 	}
-	dropIn(ours, "start only if "+p.config+" exists", map[state]string{guarded: "[Unit]\nConditionPathExists=" + config + "\n"})
-	why := map[state]string{guarded: "start only while " + p.config + " is missing", retired: "never start"}[p.state]
+	dropIn(ours, "start only if "+p.config+" exists", map[State]string{Guarded: "[Unit]\nConditionPathExists=" + config + "\n"})
+	why := map[State]string{Guarded: "start only while " + p.config + " is missing", Retired: "never start"}[p.state]
 	for _, unit := range starters {
-		dropIn(unit, why, map[state]string{guarded: "[Unit]\nConditionPathExists=!" + config + "\n", retired: never + refuseStop})
+		dropIn(unit, why, map[State]string{Guarded: "[Unit]\nConditionPathExists=!" + config + "\n", Retired: never + refuseStop})
 	}
 	if p.in.Unit != "" {
-		errs = append(errs, p.own(ctx, driver.UnitFile(p.in.Unit), "an empty unit for those that name it", map[state]string{retired: standIn}[p.state]))
+		errs = append(errs, p.own(ctx, driver.UnitFile(p.in.Unit), "an empty unit for those that name it", map[State]string{Retired: standIn}[p.state]))
 	}
 	after := "[Unit]\nAfter=" + ours + "\n"
 	followers := slices.Clone(p.in.Dependents)
@@ -122,12 +122,12 @@ func (p *planner) conditions(ctx context.Context, starters []string) error {
 	}
 	for _, unit := range followers {
 		if unit != ours && !slices.Contains(starters, unit) {
-			dropIn(unit, "start after "+ours, map[state]string{guarded: after, retired: after})
+			dropIn(unit, "start after "+ours, map[State]string{Guarded: after, Retired: after})
 		}
 	}
 	for _, c := range p.in.Cleanups {
 		if name, ok := strings.CutSuffix(c.Timer, ".timer"); ok {
-			dropIn(name+".service", "suspend the old cleanup job", map[state]string{retired: never})
+			dropIn(name+".service", "suspend the old cleanup job", map[State]string{Retired: never})
 		}
 	}
 	return errors.Join(errs...)
@@ -150,11 +150,11 @@ for f in /etc/systemd/system/*.requires/* /etc/systemd/system/*.requires/.zkctl-
 func (p *planner) dependencies(ctx context.Context, shared map[string][]string) error {
 	var names []string
 	if p.in.Unit != "" {
-		aliases, err := p.show(ctx, "Names")
+		aliases, err := p.host.Show(ctx, p.in.Unit, "Names")
 		if err != nil {
 			return err
 		}
-		names = append(aliases, p.in.Unit)
+		names = append(strings.Fields(aliases), p.in.Unit)
 	}
 	words := append(slices.Clone(names), p.mark)
 	for _, lines := range shared {
@@ -184,8 +184,8 @@ func (p *planner) requiresLink(file string, names []string) {
 	unit, hidden := strings.CutPrefix(name, "."+p.mark+".")
 	to := dir + unit
 	switch {
-	case hidden && p.state == untouched:
-	case !hidden && p.state != untouched && slices.Contains(names, unit):
+	case hidden && p.state == Untouched:
+	case !hidden && p.state != Untouched && slices.Contains(names, unit):
 		to = dir + "." + p.mark + "." + unit
 	default:
 		return
@@ -212,11 +212,11 @@ func (p *planner) editUnit(ctx context.Context, file string, change func(string)
 			return p.write(ctx, local, []byte(p.copyHeader(string(before))+after), transport.FileMeta{Mode: info.Mode.Perm() & 0o644})
 		})
 		return err
-	case p.state == untouched && same:
+	case p.state == Untouched && same:
 		p.add("remove "+file, func(ctx context.Context) error { return p.remove(ctx, file) })
 		return nil
 	}
-	if p.state != untouched {
+	if p.state != Untouched {
 		return p.edit(ctx, file, "edit "+file+why, change)
 	}
 	return p.edit(ctx, file, "restore "+file, func(text string) (string, error) {
@@ -232,23 +232,13 @@ func (p *planner) write(ctx context.Context, file string, data []byte, meta tran
 	return p.host.Conn.WriteFile(ctx, file, data, meta)
 }
 
-// show returns the words in properties of the old server's unit.
-func (p *planner) show(ctx context.Context, properties string) ([]string, error) {
-	out, err := p.host.Output(ctx, "systemctl", "show", "-p", properties, p.in.Unit)
-	var words []string
-	for line := range strings.Lines(out) {
-		_, value, _ := strings.Cut(line, "=")
-		words = append(words, strings.Fields(value)...)
-	}
-	return words, err
-}
-
 // checkLoose asks systemd whether a unit would still stop with the old server. Such a dependency has a specifier, or is generated.
 func (p *planner) checkLoose(ctx context.Context) error {
-	if p.state == untouched || p.in.Unit == "" {
+	if p.state == Untouched || p.in.Unit == "" {
 		return nil
 	}
-	bound, err := p.show(ctx, "RequiredBy,RequisiteOf,BoundBy,ConsistsOf")
+	units, err := p.host.Show(ctx, p.in.Unit, "RequiredBy,RequisiteOf,BoundBy,ConsistsOf")
+	bound := strings.Fields(units)
 	if err != nil || len(bound) == 0 {
 		return err
 	}

@@ -161,13 +161,13 @@ func (r *Roll) Restart(ctx context.Context, restarts []*Step) {
 		if st.Done(err); err != nil || len(restarts) == 0 {
 			return
 		}
-		statuses = r.waitForClients(ctx, st.Server.Name, statuses)
+		statuses = r.WaitForClients(ctx, st.Server.Name, statuses)
 	}
 }
 
-// waitForClients gives the clients that the restart of a server has disconnected some time to connect again, to any server.
+// WaitForClients gives the clients that the restart of a server has disconnected some time to connect again, to any server.
 // It takes the statuses from before the restart, and returns the present ones.
-func (r *Roll) waitForClients(ctx context.Context, server string, before []fourletter.Status) []fourletter.Status {
+func (r *Roll) WaitForClients(ctx context.Context, server string, before []fourletter.Status) []fourletter.Status {
 	now, own := r.Ensemble.Statuses(ctx), r.statusOf(server, before)
 	if clients(now...) >= clients(before...) || clients(own) == 0 && own.Role != fourletter.ModeLeader {
 		return now

@@ -4,8 +4,8 @@
 #   zkctl migrate -i hosts.yaml --dry-run   shows how it would replace them
 #
 # Warnings:
-#   - clients can only connect with TLS: fill in the section tls below, or status and doctor will take the
-#     servers for down
+#   - clients can only connect with TLS, and zkctl cannot read a key in /zk/${a}.jks on db7: fill in the
+#     section tls below
 
 name: zookeeper
 engine: apache

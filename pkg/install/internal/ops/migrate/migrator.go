@@ -4,7 +4,6 @@ package migrate
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/zkctl/zkctl/internal/quote"
@@ -12,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/handover"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
@@ -102,27 +102,18 @@ func (mg *Migrator) Doubts(servers []inventory.Server) (checks []preflight.Findi
 }
 
 // Effects returns what the run does around the old servers. Each line begins with the servers for which it holds.
-func (mg *Migrator) Effects(servers []inventory.Server) (lines []string) {
-	names := make(map[string][]string)
+func (mg *Migrator) Effects(servers []inventory.Server) []string {
+	var names lists.Groups
 	for _, v := range servers {
-		one := mg.Servers[v.Name]
-		if one == nil || !one.Action.HandsOver() {
-			continue
-		}
-		own := migration.Surroundings(one.Record.Old)
-		if mg.Back {
-			own = migration.ReturnWarnings(v)
-		}
-		for _, line := range own {
-			if names[line] = append(names[line], v.Name); len(names[line]) == 1 {
-				lines = append(lines, line)
-			}
+		switch one := mg.Servers[v.Name]; {
+		case one == nil || !one.Action.HandsOver():
+		case mg.Back:
+			names.Add(v.Name, migration.ReturnWarnings(v)...)
+		default:
+			names.Add(v.Name, migration.Surroundings(one.Record.Old)...)
 		}
 	}
-	for i, line := range lines {
-		lines[i] = strings.Join(names[line], ", ") + ": " + line
-	}
-	return lines
+	return lists.Map(names.Keys, names.Line)
 }
 
 // Notes returns what the operator should know about the old servers.
@@ -162,7 +153,7 @@ func inspect(one *plan.Migrant, m *gather.Machine, v inventory.Server, has migra
 	if one.Copies, r.Paths = m.OldFiles(v, r.Old); m.Sure() && !has.HasOld() { // otherwise the run that wrote the record has settled them
 		one.Doubts = migration.Doubts(v, r.Old, mounts)
 	}
-	r.Apache, r.Secrets = v.Apache, migration.Secrets(r.Old)
+	r.Apache, r.Secrets = v.Apache, r.Old.Secrets()
 	if r.Logins = r.Old.PortableLogins(); r.Paths[r.Logins] == "" {
 		r.Logins = ""
 	}

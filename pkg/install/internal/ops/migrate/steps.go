@@ -45,14 +45,14 @@ func (mg *Migrator) ForwardSteps() []ops.Step {
 		{Name: spec.AuthStep, Plan: mg.before(secure.Logins)},
 		{Name: spec.ConfigurationStep, Plan: mg.before(standby)},
 		{Name: "id", Plan: mg.before(setup.ID)},
-		{Name: "old server", Plan: mg.before(mg.retire("guard", retire.Guard))},
+		{Name: "old server", Plan: mg.before(mg.retire(retire.Guarded))},
 		{Name: "service", Plan: mg.before(service.Service)},
 		{Name: "systemd", Plan: machine(service.DaemonReload)},
 		{Name: "check", Plan: mg.before(checkStandby)},
 		{Name: "check", Plan: mg.before(mg.checkApache)},
 		{Name: "start", Plan: ops.EachServer(mg.turn)},
 		{Name: "inventory", Plan: ops.EachServer(mg.editInventory)},
-		{Name: "old server", Plan: mg.after(mg.retire("retire", retire.Plan))},
+		{Name: "old server", Plan: mg.after(mg.retire(retire.Retired))},
 		{Name: "purge schedule", Plan: mg.after(service.Purge)},
 		{Name: spec.BackupStep, Plan: mg.after(service.Backup)},
 		{Name: "systemd", Plan: mg.after(service.ReloadSchedules)},
@@ -67,7 +67,7 @@ func (mg *Migrator) ForwardSteps() []ops.Step {
 func (mg *Migrator) BackSteps() []ops.Step {
 	return []ops.Step{
 		{Name: spec.ConfigurationStep, Plan: mg.before(mg.returnFiles)},
-		{Name: "old server", Plan: mg.before(mg.retire("undo", retire.Guard))},
+		{Name: "old server", Plan: mg.before(mg.retire(retire.Guarded))},
 		{Name: "profile", Plan: mg.before(once(setup.RemoveProfile))},
 		{Name: "check", Plan: mg.before(mg.checkApache)},
 		{Name: "start", Plan: ops.EachServer(mg.turn)},
@@ -75,7 +75,7 @@ func (mg *Migrator) BackSteps() []ops.Step {
 		{Name: "purge schedule", Plan: mg.after(service.Purge)},
 		{Name: spec.BackupStep, Plan: mg.after(service.Backup)},
 		{Name: "service", Plan: mg.after(removeOwnService)},
-		{Name: "old server", Plan: mg.after(mg.retire("unguard", retire.Unguard))},
+		{Name: "old server", Plan: mg.after(mg.retire(retire.Untouched))},
 		{Name: spec.MigrationStep, Plan: mg.after(setup.RemoveMigration)},
 	}
 }
@@ -148,10 +148,9 @@ func (mg *Migrator) copyFiles(p *ops.Planner, v inventory.Server) {
 
 // migrantCertificate plans a certificate if zkctl installs them. Otherwise the server keeps the stores of the old one.
 func migrantCertificate(p *ops.Planner, v inventory.Server) {
-	if !v.TLS.ByZkctl() {
-		return
+	if v.TLS.ByZkctl() {
+		secure.Certificate(p, v)
 	}
-	secure.Certificate(p, v)
 }
 
 // standby plans zoo.cfg under the name that it has until the server's turn.
@@ -185,25 +184,25 @@ func (mg *Migrator) checkApache(p *ops.Planner, v inventory.Server) {
 	p.Add(v.Name, "check that zkctl can start and stop Apache ZooKeeper", action.Call(action.Engines{Machine: p.Machine, Server: v, Record: mg.Servers[v.Name].Record}.Apache().Check))
 }
 
-// retire returns the step for a function of package retire.
-func (mg *Migrator) retire(name string, find gather.RetireFunc) ops.ServerStep {
-	return func(p *ops.Planner, v inventory.Server) { planRetirement(p, v, mg.Servers[v.Name].Record, name, find) }
+// retire returns the step that brings the old server into a state.
+func (mg *Migrator) retire(to retire.State) ops.ServerStep {
+	return func(p *ops.Planner, v inventory.Server) { planRetirement(p, v, mg.Servers[v.Name].Record, to) }
 }
 
 // planRetirement plans changes around the old server. Changes before them may edit the same files, so the first one reads the host
 // again, and makes all that are needed then.
-func planRetirement(p *ops.Planner, v inventory.Server, r migration.Record, name string, find gather.RetireFunc) {
+func planRetirement(p *ops.Planner, v inventory.Server, r migration.Record, to retire.State) {
 	if !r.HasOld() {
 		return
 	}
 	do := action.Afresh(func(m *gather.Machine) action.Action {
 		var all []action.Action
-		for _, c := range m.Retirement(name, find, r.Old, v) {
+		for _, c := range m.Retirement(to, r.Old, v) {
 			all = append(all, action.Call(c.Apply))
 		}
 		return action.All(all...)
 	})
-	planned := p.Machine.Retirement(name, find, r.Old, v)
+	planned := p.Machine.Retirement(to, r.Old, v)
 	for i, c := range planned {
 		if i < len(planned)-1 && slices.ContainsFunc(p.Out.Changes, func(o plan.Change) bool { return o.Server == v.Name && o.What == c.What }) {
 			continue // an earlier step of this run makes it
@@ -244,13 +243,15 @@ func (mg *Migrator) turn(p *ops.Planner, v inventory.Server) {
 		start.Do = plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Turn: &plan.Turn{}}
 		start.Do.Server.Engine = inventory.EngineZkctl
 		if !mg.Back && one.Action.HandsOver() { // otherwise the host has the record for its files
-			rec := setup.RecordAt(p, v, 0)
-			start.Do.Rec = rec
+			start.Do.Rec = setup.RecordAt(p, v, 0)
 		}
 		p.Out.Starts = append(p.Out.Starts, start)
 	}
 	if one.Action != migration.Nothing { // the roll makes this change, because a failure puts the old server back
 		what := "check that it serves, with the same tree as any other server"
+		if mg.ChecksClients {
+			what += ", and refuses no client"
+		}
 		if one.Action != migration.Confirm {
 			what = "after its start, " + what
 		}
@@ -277,7 +278,7 @@ func FinishMigration(p *ops.Planner, v inventory.Server) {
 		return
 	}
 	setup.WriteMigration(p, v, r.In(migration.Finished), "close the way back")
-	planRetirement(p, v, r, "finish", retire.Plan)
+	planRetirement(p, v, r, retire.Retired)
 	r.Old = oldinstall.Installation{Package: r.Old.Package}
 	setup.WriteMigration(p, v, r.In(migration.Finished), "forget the old server")
 }
