@@ -59,6 +59,7 @@ type Options struct {
 	Layout  Layout
 	Release string // of Apache ZooKeeper, in the place of the layout's own; not for Debian
 	Servers int    // 0 is 3; 1 is a standalone server
+	Script  string // installs the layout's software in the place of its own script, with the same variables
 	Empty   int    // the number of further hosts, without a server
 
 	Plain    bool // hosts without systemd; not for Kafka39

@@ -123,7 +123,7 @@ func (b *Bed) install(t *testing.T, software []byte) {
 		if b.KDC != nil {
 			env = append(env, "PRINCIPAL=zookeeper/"+h.Name+"@"+b.KDC.Realm)
 		}
-		_, err := h.ExecInput(t.Context(), bytes.NewReader(software), append(env, "sh", "-c", unpack+string(script))...)
+		_, err := h.ExecInput(t.Context(), bytes.NewReader(software), append(env, "sh", "-c", unpack+cmp.Or(b.options.Script, string(script)))...)
 		return err
 	})
 }

@@ -1,0 +1,84 @@
+package migration
+
+import (
+	"cmp"
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/apachebed"
+	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/need"
+)
+
+// TestPublicInstallations migrates installations that are rebuilt after public roles, packages and guides. Each script in
+// testdata/public names its source.
+func TestPublicInstallations(t *testing.T) {
+	needAllLayouts(t)
+	need.File(t, "/usr/bin/supervisord", "supervisor")
+	for _, c := range []struct {
+		name, release string // without a release, it has Debian's packages
+		servers       int
+		units         []string // that depend on the server
+		accept        string   // what migrate must refuse at first
+		back          string   // what the way back must say
+	}{
+		{name: "ansible-shipyard", release: ensemble.Line34},
+		{name: "ansible-idealista", release: "3.5.10"},
+		{name: "ansible-humio", release: ensemble.Line34, servers: 3},
+		{name: "chef-evertrue", release: "3.6.4"},
+		{name: "chef-bloomberg", release: "3.5.10", servers: 3},
+		{name: "puppet-miguno", release: "3.4.6"},
+		{name: "salt-formulas", accept: "--accept /usr/local/bin/zookeeper-backup-runner.sh"},
+		{name: "rpm-el7", release: ensemble.Line34},
+		{name: "guide-init-script", release: "3.4.6"},
+		{name: "guide-kafka", release: "3.8.6", units: []string{"kafka"}, back: "the data returns to /tmp/zookeeper"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			o := apachebed.Options{Layout: apachebed.Tarball34, Release: c.release, Servers: cmp.Or(c.servers, 1), Script: publicScript(t, "common") + publicScript(t, c.name)}
+			if c.release == "" {
+				o.Layout = apachebed.Debian
+			}
+			j := &journey{Bed: apachebed.Start(t, o), t: t, units: c.units}
+			j.zkctl("adopt h1 >hosts.yaml")
+			j.Site.Config = "/etc/supervisor " + j.MustOperate(t, `awk '/^  config: / { printf "%s", $2 }' hosts.yaml`)
+			j.files, j.pids = j.oldFiles(), j.unitPIDs()
+			j.expect(0, "znode create /old kept")
+			before := j.findings()
+			if c.accept != "" {
+				j.expect(1, "migrate --yes", c.accept)
+			}
+			j.expect(0, "migrate --yes "+c.accept, reviewed)
+			j.runs(ownServer)
+			j.expect(0, "znode create /old/new kept")
+			j.reboot(ownServer)
+			for _, code := range j.findings() {
+				if !slices.Contains(before, code) {
+					t.Errorf("doctor has the new finding %s", code)
+				}
+			}
+			j.expect(0, "plan", "nothing to do")
+			j.expect(0, "migrate --back --yes", c.back)
+			j.runs(oldServer)
+			j.expect(0, "znode get /old/new", "kept")
+			if now := j.oldFiles(); now != j.files {
+				t.Errorf("the way back did not restore the files:\n%s\nwant\n%s", now, j.files)
+			}
+		})
+	}
+}
+
+// findings returns the codes of doctor's findings.
+func (j *journey) findings() []string {
+	j.t.Helper()
+	return regexp.MustCompile(`"code": "[^"]+"`).FindAllString(j.zkctl("doctor -i hosts.yaml -o json || test $? = 3"), -1)
+}
+
+func publicScript(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("testdata/public/" + name + ".sh")
+	harness.Must(t, err)
+	return string(text)
+}
