@@ -154,10 +154,12 @@ func TestLayouts(t *testing.T) {
 			file("/v/s.ini", "[include]\n;files = no\nfiles = a/*\n  b/* ; both") + "-- glob /v/b/* --\n/v/b/zk\n-- script /v/up --\nkafka &\nzkServer.sh start-foreground\n" +
 			file("/v/b/zk", "[program:web]\ncommand=web\n\n [program:zk]\n command: /v/up\n stdout_logfile=/v/log"),
 			"Unit: | Start: | Control:su -s /bin/sh zk -c '/v/supervisorctl -c /v/s.ini {action} all:zk' | Starters:[{File:/v/b/zk Text: command: /v/up}] | Log:/v/log | Blocks:false | also runs kafka"},
+		"below the sshd of supervisord": {byHand + "-- supervised 7 --\n5 6\n-- cmdline 5 --\n/bin/supervisord\n-- environ 6 --\nSUPERVISOR_PROCESS_NAME=sshd\n" +
+			file("/etc/supervisord.conf", "[program:sshd]\ncommand=/usr/sbin/sshd -D"), "Control: | Starters:[]"},
 		"an AdminServer": {byHand + "-- ports 7 --\n0885\n1F90\n", "Flags:[]"},
-		"no Jetty": {byHand + "-- ports 7 --\n0885\n", "Flags:[{Key:zookeeper.admin.enableServer Value:false"},
-		"container":   {tarball("docker-1.scope") + "-- root 7 --\nother\n", "ConfigFile: | Name:a container"},
-		"private tmp": {tarball("zookeeper.service") + "-- hidden /proc/7/root/data --\nyes\n", "only the server sees /data | Blocks:true"},
+		"no Jetty":       {byHand + "-- ports 7 --\n0885\n", "Flags:[{Key:zookeeper.admin.enableServer Value:false"},
+		"container":      {tarball("docker-1.scope") + "-- root 7 --\nother\n", "ConfigFile: | Name:a container"},
+		"private tmp":    {tarball("zookeeper.service") + "-- hidden /proc/7/root/data --\nyes\n", "only the server sees /data | Blocks:true"},
 		"a unit that also runs Kafka": {tarball("zk-and-kafka.service") + server(8, "zk-and-kafka.service", "kafka.Kafka x") + "-- processes --\n7\n8\n",
 			"Unit: | Start:/opt/zk/bin/zkServer.sh start "},
 		"started by hand beside its unit": {byHand + boot("/etc/systemd/system/zk.service", "ExecStart=/opt/zk/bin/zkServer.sh start") + "-- unit zk.service --\nLoadState=loaded\n", "Unit:zk.service"},

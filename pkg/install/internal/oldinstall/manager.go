@@ -36,7 +36,7 @@ func (i *inspection) manager() Manager {
 	}
 	puppet := i.puppet()
 	switch m := supervisor.FindStringSubmatch(parents); {
-	case strings.Contains(in.ConfigFile, "/cloudera-scm-agent/"):
+	case i.underCloudera():
 		return Manager{Name: "Cloudera Manager", Blocks: true, Advice: "its agent writes a new zoo.cfg at each start, and restarts the server. One host at a time: copy " +
 			path.Dir(in.ConfigFile) + ", turn off \"Automatically Restart Process\", stop the role, and start the server with the copy from a systemd unit. Then run zkctl adopt again"}
 	case m != nil && in.Control == "":
@@ -50,6 +50,10 @@ func (i *inspection) manager() Manager {
 			Advice: "turn off Service Auto Start for ZooKeeper, turn on its maintenance mode, and run ambari-agent stop on each host"}
 	}
 	return puppet
+}
+
+func (i *inspection) underCloudera() bool {
+	return strings.Contains(i.in.ConfigFile, "/cloudera-scm-agent/")
 }
 
 func (i *inspection) underAmbari() bool {

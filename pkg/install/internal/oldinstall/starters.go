@@ -61,7 +61,7 @@ func (i *inspection) readSurroundings() {
 			units = append(units, file)
 			i.readTimer(file)
 		case strings.Contains(file, "/supervisor"):
-			i.readPrograms(file, "")
+			i.readPrograms(file, "", false)
 		case strings.HasPrefix(file, "/etc/init.d/") && file != "/etc/init.d/boot.local":
 			if in.InitScript == "" && i.isInitScript(file, text) {
 				in.InitScript = file

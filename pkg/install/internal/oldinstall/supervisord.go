@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -31,7 +32,7 @@ func iniOption(section, key string) (line, value string) {
 // readSupervisord sets Control if supervisord runs the server, and has a file with its program.
 func (i *inspection) readSupervisord() {
 	parent, child, ok := strings.Cut(i.get("supervised", i.pid()), " ")
-	if !ok {
+	if !ok || i.underCloudera() {
 		return
 	}
 	daemon, env := process(i.source, parent), process(i.source, child).in.Env
@@ -50,10 +51,8 @@ func (i *inspection) readSupervisord() {
 		}
 		files = append(files, i.lines("glob", pattern)...)
 	}
-	for _, f := range files {
-		i.readPrograms(f, name)
-	}
-	if at < 0 || name == "" || len(i.in.Starters) == 0 {
+	programs := lists.Flat(files, func(f string) []string { return i.readPrograms(f, name, child == i.pid()) })
+	if at < 0 || !slices.Contains(programs, "program:"+name) && !slices.Contains(programs, "program:"+group) {
 		return
 	}
 	i.in.Control = transport.QuoteAll(daemon.abs(strings.TrimSuffix(daemon.in.Argv[at], "d")+"ctl"), "-c", file) + " {action} " + quote.Script(group+":"+name)
@@ -62,24 +61,26 @@ func (i *inspection) readSupervisord() {
 	}
 }
 
-// readPrograms adds the programs in a file of supervisord that start the server. own names one that is known to do so.
-func (i *inspection) readPrograms(file, own string) {
+// readPrograms adds the programs in a file of supervisord that start the server, and returns their sections. The server runs
+// below the program above. Unless it is that process itself, this may also be sshd or cron.
+func (i *inspection) readPrograms(file, above string, itself bool) (names []string) {
 	for _, section := range Section.FindAllStringSubmatch(i.raw("file", file), -1) {
 		line, command := iniOption(section[0], "command")
-		if l := (Line{file, line}); line == "" || i.isStarter(l) || section[1] != "program:"+own && !i.startsIt(command) {
+		starts := lists.Filter(i.follow(Line{file, command}), func(l Line) bool { return startWords.MatchString(i.expanded(l)) })
+		if own := section[1] == "program:"+above && (itself || len(starts) > 0); line == "" || !own && !i.startsIt(command) {
 			continue
 		}
-		i.in.Starters = append(i.in.Starters, Line{file, line})
+		names, i.in.Starters = append(names, section[1]), lists.Add(i.in.Starters, Line{file, line})
 		if _, log := iniOption(section[0], "stdout_logfile"); path.IsAbs(log) && !strings.Contains(log, "%") && !strings.HasPrefix(log, "/dev/") {
 			i.in.Log = cmp.Or(i.in.Log, log)
 		}
-		if startWords.MatchString(command) {
-			i.doubtShared(file, new(parseShell(command)).others(0))
-		}
-		for _, l := range i.follow(Line{file, command})[1:] {
-			if startWords.MatchString(l.Text) {
-				i.doubtShared(l.File, i.shell(l.File).others(0))
+		for _, l := range starts {
+			script := i.shell(l.File)
+			if l.File == file {
+				script = new(parseShell(command))
 			}
+			i.doubtShared(l.File, script.others(0))
 		}
 	}
+	return names
 }
