@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"golang.org/x/crypto/ssh"
 )
 
@@ -47,22 +48,13 @@ func preference(algo string) int {
 	return 9
 }
 
-// apply sets all algorithms except those of host keys, which also depend on known_hosts.
-func (a algorithms) apply(c *ssh.Config) {
-	c.KeyExchanges, c.Ciphers, c.MACs = a.kex, a.ciphers, a.macs
-}
-
 // changeList applies a list of the ssh config to the default algorithms. The list replaces them, or it is added (+),
 // removed (-) or put first (^). Algorithms that are not in all are ignored.
 func changeList(change string, usual, all []string) []string {
 	sign := change[:min(1, len(change))]
 	var named []string
 	for p := range strings.SplitSeq(strings.TrimLeft(change, "+-^"), ",") {
-		for _, a := range all {
-			if wildcard(p, a) {
-				named = union(named, []string{a})
-			}
-		}
+		named = union(named, lists.Filter(all, func(a string) bool { return wildcard(p, a) }))
 	}
 	switch sign {
 	case "+":
@@ -76,12 +68,4 @@ func changeList(change string, usual, all []string) []string {
 }
 
 // union returns a, followed by the elements of b that are not in a.
-func union(a, b []string) []string {
-	out := slices.Clone(a)
-	for _, s := range b {
-		if !slices.Contains(out, s) {
-			out = append(out, s)
-		}
-	}
-	return out
-}
+func union(a, b []string) []string { return lists.Add(slices.Clone(a), b...) }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -70,9 +72,7 @@ func NewDialer(opts Options) *Dialer {
 	opts.ConnectTimeout = orDefault(opts.ConnectTimeout, 10*time.Second)
 	opts.KeepAlive = orDefault(opts.KeepAlive, 5*time.Second)
 	opts.Patience = orDefault(opts.Patience, 15*time.Second)
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	return &Dialer{opts: opts, bastions: make(map[string]*bastion)}
 }
 
@@ -136,15 +136,12 @@ func (d *Dialer) connect(ctx context.Context, hops []*hop) (*connection, error) 
 
 // bastion returns the shared connection to the last of the hops, and opens it if necessary.
 func (d *Dialer) bastion(ctx context.Context, hops []*hop) (*connection, error) {
-	var key strings.Builder
-	for _, h := range hops {
-		key.WriteString(h.String() + "\n")
-	}
+	key := strings.Join(lists.Map(hops, (*hop).String), "\n")
 	d.mu.Lock()
-	b := d.bastions[key.String()]
+	b := d.bastions[key]
 	if b == nil {
 		b = &bastion{}
-		d.bastions[key.String()] = b
+		d.bastions[key] = b
 	}
 	d.mu.Unlock()
 	b.mu.Lock()
@@ -290,7 +287,7 @@ func (d *Dialer) handshake(ctx context.Context, conn *watchedConn, h *hop, clock
 			verified = keyErr == nil
 			return keyErr
 		}}
-	h.algorithms.apply(&cfg.Config)
+	cfg.KeyExchanges, cfg.Ciphers, cfg.MACs = h.algorithms.kex, h.algorithms.ciphers, h.algorithms.macs
 	l.config(cfg)
 	sc, chans, reqs, err := ssh.NewClientConn(conn, h.addr(), cfg)
 	switch {

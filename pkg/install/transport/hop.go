@@ -80,14 +80,8 @@ func (d *Dialer) settle(t Target, q configQuery, cfg clientConfig) (*hop, error)
 			h.timeout = limit
 		}
 	}
-	switch family := strings.ToLower(cmp.Or(cfg.get("addressfamily"), "any")); family {
-	case "any":
-		h.network = "tcp"
-	case "inet":
-		h.network = "tcp4"
-	case "inet6":
-		h.network = "tcp6"
-	default:
+	family := strings.ToLower(cmp.Or(cfg.get("addressfamily"), "any"))
+	if h.network = map[string]string{"any": "tcp", "inet": "tcp4", "inet6": "tcp6"}[family]; h.network == "" {
 		return nil, fmt.Errorf("AddressFamily: %q is not any, inet or inet6%s", family, cfg.at("addressfamily"))
 	}
 	jump, command := cfg.proxy()

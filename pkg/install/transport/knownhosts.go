@@ -258,13 +258,7 @@ func (h *hostKeys) problem(err error, do string) error {
 
 // changed returns the error for a key that differs from the known ones.
 func (h *hostKeys) changed(known []knownKey, key ssh.PublicKey) error {
-	k := known[0]
-	for _, other := range known {
-		if other.key.Type() == key.Type() {
-			k = other
-			break
-		}
-	}
+	k := known[max(0, slices.IndexFunc(known, func(k knownKey) bool { return k.key.Type() == key.Type() }))] // of the same type, if there is one
 	return h.problem(fmt.Errorf("%w: it shows %s %s, but %s has %s %s for %s; this may be an attack",
 		ErrHostKeyChanged, key.Type(), ssh.FingerprintSHA256(key), k.place(), k.key.Type(), ssh.FingerprintSHA256(k.key), h.name),
 		fmt.Sprintf("if the host was reinstalled, compare the fingerprint on its console (ssh-keygen -lf /etc/ssh/ssh_host_*_key.pub), "+

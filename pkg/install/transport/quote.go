@@ -3,6 +3,8 @@ package transport
 import (
 	"fmt"
 	"strings"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // Quote quotes s as one word for /bin/sh. s must not contain NUL bytes, which are impossible in arguments. Words that
@@ -15,13 +17,7 @@ func Quote(s string) string {
 }
 
 // QuoteAll quotes the words and joins them with spaces.
-func QuoteAll(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
-		quoted[i] = Quote(w)
-	}
-	return strings.Join(quoted, " ")
-}
+func QuoteAll(words ...string) string { return strings.Join(lists.Map(words, Quote), " ") }
 
 func needsQuote(r rune) bool {
 	switch {

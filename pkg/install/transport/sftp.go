@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io/fs"
@@ -51,10 +52,7 @@ func sendBySFTP(ctx context.Context, p *process, f newFile) error {
 	if err = out.Chmod(0o600); err == nil {
 		_, err = out.ReadFromWithConcurrency(f.open(), 64)
 	}
-	if closeErr := out.Close(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
+	if err = cmp.Or(err, out.Close()); err != nil {
 		_ = client.Remove(f.temp) // the script removes it as well before it writes
 	}
 	return err

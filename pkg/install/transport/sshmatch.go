@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 )
 
@@ -144,16 +145,8 @@ func matchExactly(s, list string) bool { return matchHost(s, strings.Split(list,
 // matchList reports whether lists of patterns for host names match: at least one pattern matches, and none that starts
 // with '!'. Within a list, patterns are separated by commas. The case is ignored.
 func matchList(s string, lists []string) bool {
-	s = strings.ToLower(s)
-	var patterns []string
-	for _, list := range lists {
-		for p := range strings.SplitSeq(strings.ToLower(list), ",") {
-			if p != "" && p != "!" {
-				patterns = append(patterns, p)
-			}
-		}
-	}
-	return matchHost(s, patterns)
+	patterns := strings.Split(strings.ToLower(strings.Join(lists, ",")), ",")
+	return matchHost(strings.ToLower(s), slices.DeleteFunc(patterns, func(p string) bool { return p == "" || p == "!" }))
 }
 
 // wildcard reports whether a pattern with '*' and '?' matches the whole of s. Its running time is at most proportional
