@@ -104,6 +104,11 @@ func TestSSHAlone(t *testing.T) {
 		w.ok(t, "znode", "delete", "/a")
 		w.types(t, dailyCommands()...)
 		w.ok(t, "restart", "--yes")
+		s := w.with(t, "sudo.yaml", strings.Replace(named, "user: root", "user: "+testbed.SudoPasswordUser, 1)).terminal(t, "doctor", "--same-password")
+		s.expect(t, testbed.SudoPasswordUser)
+		s.send(t, testbed.SudoPasswordPassword)
+		s.expect(t, "the client port of h3 is not reachable from here") // the relay also works under sudo with a password
+		_ = s.cmd.Wait()                                                // the elections of the restart may be a finding
 		eventually(t, "the relays to end", func() error {
 			_, err := hosts[0].Exec(t.Context(), "sh", "-c", `! grep -sa '/dev/tc[p]' /proc/[0-9]*/cmdline`)
 			return err
