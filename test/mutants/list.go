@@ -20,7 +20,7 @@ func ofZab() []mutant {
 	const following, leader, broadcast, apply = zab + "/following.go", zab + "/leader.go", zab + "/broadcast.go", zab + "/apply.go"
 	return []mutant{
 		{"a follower acknowledges a proposal before the sync", apply,
-			"p.whenDurable(func() { p.send(leader, Packet{Kind: Ack, Zxid: pr.Zxid}) })", "p.send(leader, Packet{Kind: Ack, Zxid: pr.Zxid})", zab, "."},
+			"p.whenLogged(pr.Zxid, (*Peer).sendAck)", "p.sendAck(pr.Zxid)", zab, "."},
 		{"a leader counts its own acknowledgement before the sync", broadcast, "return lead.acked >= z", "return true", zab, "."},
 		{"a leader commits what a follower has not acknowledged", broadcast, "l.stage >= synced && l.acked >= z", "l.stage >= synced", zab, "."},
 		{"an early acknowledgement counts before NEWLEADER is acknowledged", broadcast, "l.stage >= synced && l.acked >= z", "l.acked >= z", zab, "."},

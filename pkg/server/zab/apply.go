@@ -49,9 +49,10 @@ func (p *Peer) onPropose(in Packet) error {
 // logAndAck logs a proposal and acknowledges it when it is on disk.
 func (p *Peer) logAndAck(pr Proposal) {
 	p.log(pr)
-	leader := p.following.leader
-	p.whenDurable(func() { p.send(leader, Packet{Kind: Ack, Zxid: pr.Zxid}) })
+	p.whenLogged(pr.Zxid, (*Peer).sendAck)
 }
+
+func (p *Peer) sendAck(z Zxid) { p.send(p.following.leader, Packet{Kind: Ack, Zxid: z}) }
 
 // onCommit applies the oldest uncommitted proposal, which must be the one that the packet
 // names.

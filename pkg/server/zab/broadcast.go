@@ -38,12 +38,15 @@ func (p *Peer) Propose(pr Proposal) error {
 			p.sendProposal(l, pr)
 		}
 	}
-	p.whenDurable(func() {
-		lead.acked = pr.Zxid
-		p.commitAcked()
-		p.finishProposals()
-	})
+	p.whenLogged(pr.Zxid, (*Peer).onOwnAck)
 	return nil
+}
+
+// onOwnAck counts the leader's own disk.
+func (p *Peer) onOwnAck(z Zxid) {
+	p.leading.acked = z
+	p.commitAcked()
+	p.finishProposals()
 }
 
 func (p *Peer) sendProposal(l *learner, pr Proposal) {

@@ -17,7 +17,7 @@ func (p *Peer) beginGrace() {
 		return
 	}
 	w := p.history.window
-	w.items, w.maxCount = slices.Clone(w.items), math.MaxInt
+	w.items, w.memory, w.maxCount = slices.Clone(w.items), nil, math.MaxInt
 	p.recent = &w
 }
 

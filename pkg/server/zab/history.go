@@ -9,6 +9,8 @@ type history struct {
 	window    window     // the newest committed ones; ends at committed unless empty
 	fromLog   bool       // see Config.FromLog
 	forceSnap bool       // see Config.ForceSnap
+
+	memory backing[Proposal] // of pending
 }
 
 func newHistory(c Config) history {
@@ -21,7 +23,7 @@ func newHistory(c Config) history {
 
 // append adds a proposal, which must directly follow the last one.
 func (h *history) append(p Proposal) {
-	h.pending = append(h.pending, p)
+	h.pending = h.memory.append(h.pending, p)
 	h.logged = p.Zxid
 }
 
@@ -43,6 +45,6 @@ func (h *history) truncate(z Zxid) {
 
 // install replaces the history by a snapshot at z.
 func (h *history) install(z Zxid) {
-	h.logged, h.committed, h.pending = z, z, nil
+	h.logged, h.committed, h.pending, h.memory = z, z, nil, nil
 	h.window.clear()
 }

@@ -25,6 +25,7 @@ type Peer struct {
 	out     outbox
 	durable uint64     // everything up to the Ready of this mark is on disk
 	after   []deferred // actions that wait for the disk, by ascending mark
+	afterIn backing[deferred]
 
 	place         RoleChange // as last reported to the driver
 	left          string     // why the last role that was not looking ended; "" if there was none
@@ -54,7 +55,8 @@ type Peer struct {
 // deferred is an action that must wait until the disk work up to mark is done.
 type deferred struct {
 	mark uint64
-	do   func()
+	do   func(*Peer, Zxid)
+	zxid Zxid
 }
 
 // New returns a peer that is looking for a leader. With a single voter, the election is
@@ -236,9 +238,9 @@ func (p *Peer) Durable(mark uint64) {
 		}
 	}
 	for len(p.after) > 0 && p.after[0].mark <= p.durable {
-		do := p.after[0].do
+		next := p.after[0]
 		p.after = p.after[1:]
-		do()
+		next.do(p, next.zxid)
 	}
 }
 
@@ -261,12 +263,15 @@ const keepPackets = 2000
 
 // whenDurable runs do once all disk work requested so far is done: at once, or in a later
 // call of Durable. It is dropped if the role ends first.
-func (p *Peer) whenDurable(do func()) {
+func (p *Peer) whenDurable(do func()) { p.whenLogged(0, func(*Peer, Zxid) { do() }) }
+
+// whenLogged is whenDurable for the work after each proposal, where a closure would cost too much.
+func (p *Peer) whenLogged(z Zxid, do func(*Peer, Zxid)) {
 	if p.out.disk <= p.durable {
-		do()
+		do(p, z)
 		return
 	}
-	p.after = append(p.after, deferred{p.out.disk, do})
+	p.after = p.afterIn.append(p.after, deferred{p.out.disk, do, z})
 }
 
 // startLooking ends the current role and starts an election.

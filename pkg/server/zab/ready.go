@@ -68,6 +68,8 @@ type outbox struct {
 	snap  uint64   // mark of the newest Ready that sends a snapshot
 	taken uint64   // mark of the newest Ready handed over
 	spare []Packet // memory for the next Ready.Send; see Peer.Sent
+
+	appends, commits int // lengths of the last Ready.Append and Ready.Commit, as a guess for the next
 }
 
 // take removes and returns the oldest Ready.
@@ -112,7 +114,16 @@ func (o *outbox) install(z Zxid) {
 
 func (o *outbox) append(p Proposal) {
 	r := o.newestForDisk(func(r *Ready) bool { return r.Epochs != nil || r.Origin != nil })
-	r.Append = append(r.Append, p)
+	r.Append = appendGuessing(r.Append, p, &o.appends)
+}
+
+// appendGuessing appends p. A new list gets room for as many proposals as the last one had.
+func appendGuessing(list []Proposal, p Proposal, last *int) []Proposal {
+	if list == nil {
+		list = make([]Proposal, 0, min(*last, keepPackets))
+	}
+	*last = len(list) + 1
+	return append(list, p)
 }
 
 func (o *outbox) seen(m *Membership) {
@@ -133,7 +144,7 @@ func (o *outbox) epochs(e Epochs) { o.newestForDisk(never).Epochs = &e }
 
 func (o *outbox) commit(p Proposal) {
 	r := o.newest(func(r *Ready) bool { return r.Mark == o.snap }) // that snapshot is without this commit
-	r.Commit = append(r.Commit, p)
+	r.Commit = appendGuessing(r.Commit, p, &o.commits)
 }
 
 func (o *outbox) send(p Packet) {

@@ -9,6 +9,7 @@ import (
 // little does not need a snapshot (the committed log of ZKDatabase.java).
 type window struct {
 	items    []Proposal
+	memory   backing[Proposal]
 	bytes    int
 	maxCount int
 	maxBytes int // 0: no bound
@@ -17,7 +18,7 @@ type window struct {
 // add appends the newest committed proposal and removes the oldest ones that exceed the
 // limits.
 func (w *window) add(p Proposal) {
-	w.items = append(w.items, p)
+	w.items = w.memory.append(w.items, p)
 	w.bytes += len(p.Data)
 	for len(w.items) > w.maxCount || w.maxBytes > 0 && w.bytes > w.maxBytes && len(w.items) > 1 {
 		w.bytes -= len(w.items[0].Data)
@@ -39,7 +40,7 @@ func (w *window) cut(z Zxid) {
 	w.items = slices.Delete(w.items, i+1, len(w.items))
 }
 
-func (w *window) clear() { w.items, w.bytes = nil, 0 }
+func (w *window) clear() { w.items, w.memory, w.bytes = nil, nil, 0 }
 
 // search returns the index of z, or of the first proposal after it.
 func (w *window) search(z Zxid) (int, bool) {
