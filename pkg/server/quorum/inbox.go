@@ -26,10 +26,11 @@ type inbox struct {
 	room   *sync.Cond // the readers of links wait on it while the inbox is full
 	events []func()
 	spare  []func() // an empty slice to replace events
+	load   int      // number of events, where a burst counts with all its packets
 	closed bool
 }
 
-// inboxRoom is the number of queued events from which on readers of links wait.
+// inboxRoom is the load from which on readers of links wait.
 const inboxRoom = 8192
 
 // Helped is an optional part of a [Machine]: it has the helpers that the consensus shares
@@ -53,26 +54,26 @@ func newInbox(helpers *workqueue.Helpers, process func(events []func())) *inbox 
 }
 
 // put adds an event without waiting; it returns false after the loop has ended.
-func (b *inbox) put(event func()) bool { return b.add(event, false, true) }
+func (b *inbox) put(event func()) bool { return b.add(event, 1, false, true) }
 
 // putSoon is put for an event that nobody waits for while it is a helper.
-func (b *inbox) putSoon(event func()) bool { return b.add(event, false, false) }
+func (b *inbox) putSoon(event func()) bool { return b.add(event, 1, false, false) }
 
-// putWhenRoom waits for room and adds an event like putSoon; it returns false after the loop
-// has ended.
-func (b *inbox) putWhenRoom(event func()) bool { return b.add(event, true, false) }
+// putWhenRoom waits for room and adds an event for n packets like putSoon; it returns false
+// after the loop has ended.
+func (b *inbox) putWhenRoom(n int, event func()) bool { return b.add(event, n, true, false) }
 
-func (b *inbox) add(event func(), wait, wake bool) bool {
+func (b *inbox) add(event func(), load int, wait, wake bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for wait && !b.closed && len(b.events) >= inboxRoom {
+	for wait && !b.closed && b.load >= inboxRoom {
 		b.signal() // this goroutine may be the helper on which others rely
 		b.room.Wait()
 	}
 	if b.closed {
 		return false
 	}
-	b.events = append(b.events, event)
+	b.events, b.load = append(b.events, event), b.load+load
 	if len(b.events) == 1 {
 		b.filled.Store(true)
 	}
@@ -167,9 +168,10 @@ func (b *inbox) take() []func() {
 	events := b.events
 	b.events, b.spare = b.spare, nil
 	b.filled.Store(false)
-	if len(events) >= inboxRoom {
+	if b.load >= inboxRoom {
 		b.room.Broadcast()
 	}
+	b.load = 0
 	return events
 }
 

@@ -38,58 +38,6 @@ func (p *Peer) startLink(l *link, first ...zab.Packet) {
 	}
 }
 
-// read passes the packets of a link to the loop until the link ends. It helps with the work
-// that they cause before it waits for more.
-func (p *Peer) read(l *link, limit int) error {
-	helping := false
-	leave := func() {
-		if helping {
-			helping = false
-			p.helpers.Leave(false, nil)
-		}
-	}
-	defer leave()
-	for {
-		if !wholePacket(l.in) {
-			leave()
-		}
-		in, err := l.nextPacket(limit)
-		if err != nil {
-			return err
-		}
-		l.received.Add(1)
-		if in.kind == typeRequest {
-			l.requests.Add(1)
-		}
-		var with received
-		if in.kind == typeSnap || in.kind == typeTrunc {
-			leave()
-		}
-		switch in.kind {
-		case typeSnap:
-			if with.staged, err = l.readSnapshot(p.machine); err != nil {
-				return err
-			}
-		case typeTrunc:
-			with.unable = !p.machine.CanTruncate(zab.Zxid(in.zxid))
-		}
-		if !helping {
-			helping = true
-			p.helpers.Enter(false)
-		}
-		if !p.inbox.putWhenRoom(func() { p.receive(l, in, with) }) {
-			discard(with.staged)
-			return nil
-		}
-	}
-}
-
-// received is what the reader of a link knows about a packet before the loop processes it.
-type received struct {
-	staged Staged // for SNAP: the snapshot
-	unable bool   // for TRUNC: the disk has no history that ends at its zxid
-}
-
 // receive processes a packet of the quorum port.
 func (p *Peer) receive(l *link, in packet, with received) {
 	staged := with.staged

@@ -173,6 +173,7 @@ func (p *Peer) untilTick() int {
 // advance makes the ticks that are due. If the process did not run for a while, only those
 // count that the loop has waited for, since packets of the others may be waiting, too.
 func (p *Peer) advance(now time.Time) {
+	p.counts.now = now
 	due := int(now.Sub(p.ticked) / p.cfg.Tick)
 	if due <= 0 {
 		return
@@ -244,7 +245,7 @@ func (p *Peer) fail(err error) {
 // onNotification passes a notification to the loop. The readers of the election port call
 // it.
 func (p *Peer) onNotification(n zab.Packet) bool {
-	return p.inbox.putWhenRoom(func() {
+	return p.inbox.putWhenRoom(1, func() {
 		if err := p.zab.Step(n); err != nil {
 			p.log.Debug("notification refused", "err", err)
 		}

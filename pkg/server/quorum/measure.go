@@ -11,6 +11,7 @@ import (
 
 // measures holds the times that the loop needs for metrics.
 type measures struct {
+	now            time.Time // when the loop took its current events; the clock costs too much for each packet
 	idleSince      time.Time // since when clients are not served; zero while they are
 	searchReported time.Time // when the log last reported that there is no leader
 	joiningSince   time.Time // when this learner's synchronisation began
@@ -31,7 +32,7 @@ func (m *measures) slot(z zab.Zxid) *proposedAt {
 // since returns how long ago a transaction was proposed, in ms; false if that is unknown.
 func (m *measures) since(z zab.Zxid) (ms int64, ok bool) {
 	if s := m.slot(z); s.zxid == z {
-		return time.Since(s.at).Milliseconds(), true
+		return m.now.Sub(s.at).Milliseconds(), true
 	}
 	return 0, false
 }
@@ -39,7 +40,7 @@ func (m *measures) since(z zab.Zxid) (ms int64, ok bool) {
 // proposed counts a proposal of this leader.
 func (p *Peer) proposed(z zab.Zxid) {
 	p.cfg.Metrics.Proposals.Inc()
-	*p.counts.slot(z) = proposedAt{z, time.Now()}
+	*p.counts.slot(z) = proposedAt{z, p.counts.now}
 }
 
 // committed counts what this leader has committed.
@@ -61,7 +62,7 @@ func (p *Peer) received(in zab.Packet) {
 	switch in.Kind {
 	case zab.Propose:
 		m.LearnerProposals.Inc()
-		observeAge(&m.ProposalLatency, in.Data)
+		observeAge(&m.ProposalLatency, in.Data, p.counts.now)
 	case zab.Commit:
 		m.LearnerCommits.Inc()
 	case zab.Inform: // both at once
@@ -117,18 +118,19 @@ func (p *Peer) countSyncing(learner zab.Sid, way zab.Kind) {
 // countAcks measures how old proposals are when they are on disk, which is when
 // this server acknowledges them.
 func (d *disk) countAcks(jobs []diskJob) {
+	now := time.Now()
 	for _, j := range jobs {
 		for _, pr := range j.proposals {
-			observeAge(&d.m.AckCreation, pr.Data)
+			observeAge(&d.m.AckCreation, pr.Data, now)
 		}
 	}
 }
 
 // observeAge observes how old a transaction is. Its time is from the leader's clock, which
 // may be ahead of ours.
-func observeAge(s *metrics.Summary, data []byte) {
+func observeAge(s *metrics.Summary, data []byte, now time.Time) {
 	if made, ok := txn.TimeOf(data); ok {
-		s.Observe(time.Now().UnixMilli() - made)
+		s.Observe(now.UnixMilli() - made)
 	}
 }
 

@@ -231,16 +231,17 @@ func (p *Peer) keep(r zab.Ready) func() error {
 	if r.Seen == nil && r.Activate == nil && !keepOrigin {
 		return nil
 	}
+	origin, seen, activate := r.Origin, r.Seen, r.Activate // or else each Ready moves to the heap
 	return func() error {
 		if keepOrigin {
-			if err := p.cfg.KeepOrigin(*r.Origin); err != nil {
+			if err := p.cfg.KeepOrigin(*origin); err != nil {
 				return err
 			}
 		}
-		if m, ok := p.parsed(r.Seen); ok {
+		if m, ok := p.parsed(seen); ok {
 			p.cfg.Reconfig.Seen(m)
 		}
-		if m, ok := p.parsed(r.Activate); ok {
+		if m, ok := p.parsed(activate); ok {
 			return p.cfg.Reconfig.Activate(m)
 		}
 		return nil

@@ -193,13 +193,12 @@ func toZab(p packet) (zab.Packet, bool, error) {
 // requestPacket returns the packet that forwards a client's request to the leader: long
 // session | int cxid | int op | body. Its authinfo has the identities of the client.
 func requestPacket(r Request) packet {
-	b := jute.AppendInt(jute.AppendLong(nil, r.Session), r.Cxid)
-	p := packet{kind: typeRequest, zxid: -1, data: jute.AppendInt(b, int32(r.Op)), auth: r.Auth}
+	p, copied := packet{kind: typeRequest, zxid: -1, auth: r.Auth}, r.Body
 	if len(r.Body) > linkBuffer {
-		p.more = r.Body
-	} else {
-		p.data = append(p.data, r.Body...)
+		p.more, copied = r.Body, nil
 	}
+	b := jute.AppendLong(make([]byte, 0, 8+4+4+len(copied)), r.Session)
+	p.data = append(jute.AppendInt(jute.AppendInt(b, r.Cxid), int32(r.Op)), copied...)
 	return p
 }
 

@@ -160,6 +160,10 @@ func readString(r *bufio.Reader, limit int) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if n >= 0 && int(n) <= min(limit, r.Buffered()) { // saves a copy
+		b, err := next(r, int(n))
+		return string(b), err
+	}
 	b, err := readBytes(r, n, limit)
 	return string(b), err
 }

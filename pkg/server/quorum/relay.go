@@ -129,6 +129,9 @@ func (p *Peer) Sync(epoch int64, from zab.Sid, done func()) {
 // zxid is sent to that server: it gets COMMITs and answers in the order of writes and syncs
 // (Leader.java, tryToCommit).
 func (p *Peer) answerSyncs(of zab.Sid, before zab.Zxid) {
+	if len(p.syncs) == 0 {
+		return
+	}
 	p.syncs = slices.DeleteFunc(p.syncs, func(s pendingSync) bool {
 		if s.from != of || s.after >= before {
 			return false
