@@ -6,7 +6,7 @@ func ofKept() []mutant {
 	const seeds = "^TestSimulation$"
 	return []mutant{
 		{"no connection is kept", hold, "if left <= 0 || c.closed.Load() {", "if left <= time.Hour || c.closed.Load() {", simulation, seeds},
-		{"watches do not fire while a server catches up", pipeline + "/apply.go", "\t\tp.fire(&res)\n", "\t\tif !holding {\n\t\t\tp.fire(&res)\n\t\t}\n", simulation, seeds},
+		{"watches do not fire while a server catches up", pipeline + "/apply.go", "\t\tp.fire(res)\n", "\t\tif !holding {\n\t\t\tp.fire(res)\n\t\t}\n", simulation, seeds},
 		{"a server without a leader writes to its clients", output, "case h.flushed:", "case !h.dropped:", simulation, seeds},
 		{"a write is sent again in the same epoch", hold, "return next.Epoch > from.Epoch && !overtaken", "return !overtaken", simulation, seeds},
 		{"a read behind a lost sync sees a later write", hold, "c.mu.Unlock()\n\tc.advance()", "c.mu.Unlock()", simulation, seeds},

@@ -86,7 +86,9 @@ func (s *Summary) ObserveN(v int64, n int) {
 	}
 	v = max(v, 0)
 	s.count.Add(int64(n))
-	s.sum.Add(v * int64(n))
+	if v > 0 {
+		s.sum.Add(v * int64(n))
+	}
 	for m := s.min.Load(); (m == 0 || ^v > m) && !s.min.CompareAndSwap(m, ^v); m = s.min.Load() {
 	}
 	for m := s.max.Load(); v > m && !s.max.CompareAndSwap(m, v); m = s.max.Load() {

@@ -30,8 +30,7 @@ const turnAfter = 32
 func (p *Pipeline) applyItems(items []applyItem) {
 	p.answers.begin()
 	taken := p.countTaken(items)
-	var batch []*txn.Txn
-	bytes := 0
+	batch, bytes := p.batch, 0
 	flush := func() {
 		if len(batch) == 0 {
 			return
@@ -40,6 +39,7 @@ func (p *Pipeline) applyItems(items []applyItem) {
 			p.broken = true
 			p.stopServing(differs)
 		}
+		clear(batch)
 		batch, bytes = batch[:0], 0
 		p.batchStats.committed = p.batchStats.committed[:0]
 	}
@@ -69,6 +69,7 @@ func (p *Pipeline) applyItems(items []applyItem) {
 		}
 	}
 	flush()
+	p.batch, p.result = batch, treeResult{}
 	p.countDone(taken)
 }
 
@@ -98,7 +99,8 @@ func (p *Pipeline) applyTxns(ts []*txn.Txn, bytes int) *DigestMismatchError {
 		if i%turnAfter == 0 {
 			p.tree.PrefetchWritten(ts[i:min(i+turnAfter, len(ts))])
 		}
-		res := p.tree.ApplyShared(t)
+		res := &p.result
+		*res = p.tree.ApplyShared(t)
 		if differs := p.checkDigest(t); differs != nil {
 			if !p.digestsAreWrong(differs) {
 				return differs
@@ -106,9 +108,9 @@ func (p *Pipeline) applyTxns(ts []*txn.Txn, bytes int) *DigestMismatchError {
 			wrongDigests = differs
 		}
 		p.sessionApplied(t)
-		p.fire(&res)
-		p.countWaited(i, p.conns.applied(t, &res))
-		p.auditClosed(t, &res)
+		p.fire(res)
+		p.countWaited(i, p.conns.applied(t, res))
+		p.auditClosed(t, res)
 	}
 	p.applied.Store(p.tree.LastZxid())
 	p.resumeWrites()

@@ -32,6 +32,7 @@ type changes struct {
 	byPath   map[string]*change
 	order    []*change // oldest first
 	replaced []*change // for each change since the last mark, the value that it replaced in byPath
+	unused   []*change // memory for edit
 	digest   uint64    // of the whole future tree
 	digester tree.Digester
 	// grown is the sum of the growth of all changes, grownApplied that of the applied ones.
@@ -49,6 +50,10 @@ func (c *changes) dropApplied(applied int64) int {
 			delete(c.byPath, o.path)
 		}
 		c.grownApplied = c.order[n].grown
+		if len(c.unused) < keepChanges {
+			*c.order[n] = change{}
+			c.unused = append(c.unused, c.order[n])
+		}
 		c.order[n] = nil
 		n++
 	}
@@ -63,7 +68,7 @@ func (c *changes) dropApplied(applied int64) int {
 }
 
 // get returns the future znode at path, or [proto.ErrNoNode]. The result must not be
-// modified; see edit.
+// modified (see edit), and is valid until the next batch.
 func (c *changes) get(path string) (*change, error) {
 	ch := c.byPath[path]
 	if ch == nil {
@@ -104,10 +109,16 @@ func (c *changes) put(zxid int64, was, now *change) {
 
 // edit records a copy of was that f has modified.
 func (c *changes) edit(zxid int64, was *change, f func(*change)) *change {
-	now := *was
-	f(&now)
-	c.put(zxid, was, &now)
-	return &now
+	var now *change
+	if n := len(c.unused) - 1; n >= 0 {
+		now, c.unused[n], c.unused = c.unused[n], nil, c.unused[:n]
+	} else {
+		now = new(change)
+	}
+	*now = *was
+	f(now)
+	c.put(zxid, was, now)
+	return now
 }
 
 // A mark is a state to which undo can return. Only the latest mark is valid.

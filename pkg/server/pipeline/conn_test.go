@@ -62,6 +62,24 @@ func TestTransactionPassesSync(t *testing.T) {
 	}
 }
 
+func TestResultsWaitBehindSync(t *testing.T) {
+	f := leader(t, nil)
+	c := f.connect()
+	f.consensus.late = true
+	f.consensus.holding(true)
+	c.send(proto.OpCreate, create("/a", 0))
+	c.send(proto.OpSync, text("/"))
+	c.send(proto.OpCreate, create("/b", 0))
+	c.send(proto.OpCreate, create("/c", 0))
+	f.consensus.wait(t, "the proposals", func() bool { return len(f.consensus.proposed) == 3 && len(f.consensus.syncs) == 1 })
+	f.consensus.holding(false)
+	for _, want := range []string{"/a", "/", "/b", "/c"} {
+		if got := c.next().String(); got != want {
+			t.Errorf("the answer has the path %q, want %q", got, want)
+		}
+	}
+}
+
 // TestSecondConnection resumes a session while a write of its first connection is
 // outstanding. The client's xids start again, as with some libraries.
 func TestSecondConnection(t *testing.T) {

@@ -15,7 +15,7 @@ func validatePath(path string) error {
 		return fmt.Errorf("path is empty")
 	case path[0] != '/':
 		return fmt.Errorf("path %q does not start with /", path)
-	case path == "/":
+	case path == "/" || isPlain(path):
 		return nil
 	case path[len(path)-1] == '/':
 		return fmt.Errorf("path %q ends with /", path)
@@ -79,4 +79,17 @@ func rooted(path string) string {
 		return "/"
 	}
 	return path
+}
+
+// isPlain is a quick test for most valid paths: printable ASCII, and no name that is empty or begins with a dot.
+func isPlain(path string) bool {
+	var last byte
+	for i := range len(path) {
+		c := path[i]
+		if c < ' ' || c > '~' || last == '/' && (c == '/' || c == '.') {
+			return false
+		}
+		last = c
+	}
+	return last != '/'
 }

@@ -51,6 +51,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/session"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/pkg/server/txn"
 	"github.com/zkctl/zkctl/pkg/server/watch"
 	"github.com/zkctl/zkctl/pkg/server/workqueue"
 	"github.com/zkctl/zkctl/pkg/server/writers"
@@ -96,7 +97,9 @@ type Pipeline struct {
 	helpers    *workqueue.Helpers
 	applying   *workqueue.Queue[applyItem]
 	batchStats batchStats
-	broken     bool // applying has failed, and nothing more is applied; only for its handler
+	batch      []*txn.Txn // empty; memory for applyItems
+	result     treeResult // of the transaction that is being applied
+	broken     bool       // applying has failed, and nothing more is applied; only for its handler
 	writes     *workqueue.Queue[prepItem]
 	preparing  *leaderTerm // nil unless this server leads; only for the handler of writes
 	delayed    []prepItem  // they wait for room in the window; likewise

@@ -43,6 +43,7 @@ type preparer struct {
 	kinds     tree.Options // determines which owners mark containers and TTL znodes
 	monotonic func() int64 // ms on the clock of sessions
 	now       func() int64 // wall clock, ms since the Unix epoch
+	batchTime int64        // now at the start of the batch
 	next      int64        // zxid of the next transaction
 	digests   bool         // add the tree's digest to transactions
 	noPaths   bool         // omit the paths from closeSession transactions
@@ -50,12 +51,16 @@ type preparer struct {
 	oldest    oldestReader
 	before    mark  // the changes before the last transaction
 	tooLong   int64 // the session of a write that was too long, until that is logged
+
+	// The memory for the result of prepare.
+	last       txn.Txn
+	lastDigest txn.Digest
 }
 
 // errUnreadable means that a request's body cannot be decoded for its operation.
 var errUnreadable = errors.New("malformed request")
 
-// prepare returns the next transaction for w.
+// prepare returns the next transaction for w. It is valid until the next call.
 //
 // It returns nil, and uses no zxid, if the request is malformed and came from a client of
 // this server: an Apache server answers [proto.ErrMarshalling] in this case before it
@@ -63,7 +68,8 @@ var errUnreadable = errors.New("malformed request")
 // learner's malformed request either, and the learner waits for it for ever. Here such
 // clients get an error transaction.
 func (p *preparer) prepare(w *write) *txn.Txn {
-	t := &txn.Txn{Header: txn.Header{ClientID: w.Session, Cxid: w.Cxid, Zxid: p.next, Time: p.now(), Type: w.Op}}
+	t := &p.last
+	*t = txn.Txn{Header: txn.Header{ClientID: w.Session, Cxid: w.Cxid, Zxid: p.next, Time: p.batchTime, Type: w.Op}}
 	p.next++
 	p.before = p.changes.mark()
 	body, err := p.body(w, t)
@@ -80,7 +86,8 @@ func (p *preparer) prepare(w *write) *txn.Txn {
 	}
 	t.Body = body
 	if p.digests {
-		t.Digest = &txn.Digest{Version: txn.DigestVersion, Tree: p.changes.digest}
+		p.lastDigest = txn.Digest{Version: txn.DigestVersion, Tree: p.changes.digest}
+		t.Digest = &p.lastDigest
 	}
 	return t
 }
@@ -96,11 +103,10 @@ func (p *preparer) fail(t *txn.Txn, err error) {
 
 // codeOf returns the code that a client receives for err.
 func codeOf(err error) proto.Code {
-	var code proto.Code
-	switch {
+	switch code, isCode := errors.AsType[proto.Code](err); {
 	case err == nil:
 		return proto.OK
-	case errors.As(err, &code):
+	case isCode:
 		return code
 	case errors.Is(err, jute.ErrMalformed), errors.Is(err, errUnreadable):
 		return proto.ErrMarshalling

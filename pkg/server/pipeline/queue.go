@@ -124,7 +124,7 @@ func (c *Conn) awaitsTxns() bool {
 
 // applied handles transaction t, which belongs to the connection's session. It reports
 // whether this connection, which may be closed, requested it. It runs in the apply
-// goroutine with p.mu locked for writing.
+// goroutine with p.mu locked for writing. res is only valid during the call.
 func (c *Conn) applied(t *txn.Txn, res *treeResult) bool {
 	if t.Type == proto.OpCreateSession {
 		c.sessionMade()
@@ -157,6 +157,9 @@ func (c *Conn) finish(o outcome) bool {
 		c.drop(func(req *request) bool { return req == &c.queue[i] })
 		c.mu.Unlock()
 		return true
+	}
+	if i > 0 && !o.sync { // its answer waits, and the next transaction overwrites the result
+		o.res = new(*o.res)
 	}
 	c.queue[i].outcome = &o
 	c.p.m.Applying.Queue.Observe(int64(len(c.queue)))

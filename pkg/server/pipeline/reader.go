@@ -147,6 +147,7 @@ func (c *changes) loadWanted() {
 // startBatch lets the preparer see the current tree, and forget the changes that have been
 // applied.
 func (p *Pipeline) startBatch(prep *preparer, batch []prepItem) {
+	prep.batchTime = prep.now()
 	p.findOldestReader(prep)
 	for i := range batch {
 		batch[i].write.decode()

@@ -26,7 +26,8 @@ func (c *Conn) replyWrite(req *request, t *txn.Txn, res *treeResult) {
 			return res.Stat.Append(jute.AppendBuffer(b, t.Body.(*txn.SetData).Data)) // as the transaction's decoder guarantees
 		})
 	default:
-		c.reply(req, code, zxid, func(b []byte) []byte { return appendResult(b, req.Op, res) })
+		op := req.Op // see send
+		c.reply(req, code, zxid, func(b []byte) []byte { return appendResult(b, op, res) })
 	}
 }
 
@@ -89,9 +90,10 @@ func (c *Conn) reply(req *request, code proto.Code, zxid int64, body func([]byte
 
 // send queues an answer with its body, even for an error.
 func (c *Conn) send(req *request, code proto.Code, zxid int64, body func([]byte) []byte) {
+	xid := req.replyXid(code) // if the closure used req, each request would move to the heap
 	c.frame(func(b []byte) []byte {
 		at := len(b)
-		b = proto.ReplyHeader{Xid: req.replyXid(code), Zxid: zxid, Err: code}.Append(b)
+		b = proto.ReplyHeader{Xid: xid, Zxid: zxid, Err: code}.Append(b)
 		if body != nil {
 			b = body(b)
 		}

@@ -97,7 +97,11 @@ func (t *Txn) Append(b []byte) []byte {
 // it is in use. Errors wrap [jute.ErrMalformed] or [ErrUnsupported].
 func Decode(b []byte) (*Txn, error) {
 	d := jute.NewDecoder(b)
-	t := new(Txn)
+	both := new(struct { // one allocation
+		txn    Txn
+		digest Digest
+	})
+	t := &both.txn
 	t.Header.Decode(d)
 	if d.Err() != nil {
 		return nil, fmt.Errorf("transaction header: %w", d.Err())
@@ -107,14 +111,30 @@ func Decode(b []byte) (*Txn, error) {
 		return nil, fmt.Errorf("zxid 0x%x: %w", t.Zxid, err)
 	}
 	t.Body = body
-	body.decode(d, t.Type)
+	decodeBody(body, d, t.Type)
 	if d.Err() != nil {
 		return nil, fmt.Errorf("zxid 0x%x: body of %v: %w", t.Zxid, t.Type, d.Err())
 	}
 	if d.Len() >= digestSize {
-		t.Digest = &Digest{Version: d.Int(), Tree: uint64(d.Long())}
+		both.digest = Digest{Version: d.Int(), Tree: uint64(d.Long())}
+		t.Digest = &both.digest
 	}
 	return t, nil
+}
+
+// decodeBody is body.decode. A call through the interface moves the decoder to the heap, so the
+// frequent types avoid it.
+func decodeBody(body Body, d *jute.Decoder, op proto.Op) {
+	switch b := body.(type) {
+	case *SetData:
+		b.decode(d, op)
+	case *Create:
+		b.decode(d, op)
+	default:
+		onHeap := *d
+		b.decode(&onHeap, op)
+		*d = onHeap
+	}
 }
 
 // DecodeHeader parses only the header of an encoded transaction.
