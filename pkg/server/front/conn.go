@@ -61,6 +61,7 @@ type conn struct {
 	deadline   time.Time // for reads
 	source     lendable  // nil if the connection cannot be lent to a poller
 	loneWrites int       // see lendAfter
+	fullReads  int       // see widenAfter
 
 	stage    atomic.Int32     // one of the stages
 	direct   *nonblock.Writer // nil with TLS
@@ -212,7 +213,9 @@ func (c *conn) serve(ctx context.Context, r *bufio.Reader, head [4]byte) error {
 		if err := c.pause(); err != nil {
 			return err
 		}
-		c.setDeadline(c.pc.SessionTimeout())
+		if first { // otherwise nothing is read from the socket
+			c.setDeadline(c.pc.SessionTimeout())
+		}
 		if _, err := io.ReadFull(r, head[:]); err != nil {
 			return err
 		}
@@ -222,6 +225,7 @@ func (c *conn) serve(ctx context.Context, r *bufio.Reader, head [4]byte) error {
 		if first && wholeFrame(r) {
 			more, _ := r.Peek(r.Buffered()) // no error: these bytes are there
 			c.pc.Expect(buf, more)
+			r = c.widen(r, buf)
 		}
 		c.deferWrites()
 		c.s.p.Metrics().BytesReceived.Add(int64(len(head) + len(buf)))
