@@ -39,7 +39,7 @@ func TestRelay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer lis.Close()
+	defer func() { _ = lis.Close() }()
 	sent := make([]byte, 1<<20)
 	_, _ = rand.Read(sent) // never fails
 	for _, down := range []bool{false, true} {

@@ -191,7 +191,7 @@ func TestRecoveryChecksTheProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }()
 	_, err = r.Apply(offline(t))
 	mustFail(t, err, "it is an older version")
 	if !f["zk1"].running["zkctl-zk1.service"] {
