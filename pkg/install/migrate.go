@@ -68,7 +68,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 		return out, err
 	}
 	if o.Back {
-		if err := migration.CheckOpen(mg.States(s.hosts.Servers)); err != nil {
+		if err := migration.CheckOpen(mg.States()); err != nil {
 			return out, err
 		}
 	}
@@ -77,7 +77,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	}
 	p, err := s.plan(ctx, ops.Job{Steps: steps, Mode: spec.Mode{Migrates: true}})
 	p.of.Migration = &mg.Migrants
-	settings := mg.Settings(s.hosts.Servers)
+	settings := mg.Settings()
 	for _, st := range settings {
 		out.Settings = append(out.Settings, OldSetting{Key: st.Key, Value: st.Value, Source: st.Source, Servers: st.Servers, Fate: string(st.Fate),
 			ClientsNotice: st.ClientsNotice, Accepted: st.Accepted, Note: st.Note})
@@ -88,7 +88,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	if err == nil && !o.Back {
 		out.Checks, err = s.checkMigrants(ctx, mg)
 	}
-	doubts, others := mg.Doubts(s.hosts.Servers)
+	doubts, others := mg.Doubts()
 	out.Checks = append(out.Checks, doubts...)
 	if err = errors.Join(err, FailedChecks(out.Checks), migration.CheckAccepted(settings, others...)); err != nil {
 		return out, err
@@ -96,7 +96,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	if o.Backup != nil && p.of.RestartsAny() && len(s.state.Serving) > 0 { // an interrupted run may have left too few servers for a backup
 		p.Here = append(p.Here, changeView(plan.Change{Step: "backup", What: "back up the data to " + o.BackupTo + ", and verify the backup", Apply: action.Call(o.Backup)}))
 	}
-	p.Notes = slices.Concat(p.Notes, mg.Effects(s.hosts.Servers), mg.Notes(s.hosts.Servers))
+	p.Notes = slices.Concat(p.Notes, mg.Effects(s.hosts.Servers), mg.Notes())
 	out.Plan = p
 	return out, nil
 }
@@ -155,7 +155,7 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	if err := s.readMigrants(ctx, mg); err != nil {
 		return out, err
 	}
-	if err := migration.CheckFinish(mg.States(s.hosts.Servers)); err != nil {
+	if err := migration.CheckFinish(mg.States()); err != nil {
 		return out, err
 	}
 	records := maps.Clone(s.state.Migrations.Records)

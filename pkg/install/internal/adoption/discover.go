@@ -141,10 +141,8 @@ func Discover(ctx context.Context, opts Options) (*Ensemble, error) {
 
 // visit connects to a machine and reads its servers, unless that was done before.
 func (d *discovery) visit(ctx context.Context, l Login) (*site, error) {
-	for _, s := range d.sites {
-		if strings.EqualFold(s.Address, l.Address) && s.Port == l.Port {
-			return s, nil
-		}
+	if s := lists.First(d.sites, func(s *site) bool { return strings.EqualFold(s.Address, l.Address) && s.Port == l.Port }); s != nil {
+		return s, nil
 	}
 	m, err := d.Connect(ctx, l)
 	if err != nil {
@@ -204,8 +202,7 @@ func isMember(in oldinstall.Installation, line config.Server) bool {
 
 // listed returns the line that a server has for an id.
 func listed(in oldinstall.Installation, id int) (config.Server, bool) {
-	line := lists.First(in.Config().Members(), func(s config.Server) bool { return s.ID == int64(id) })
-	return line, len(line.Addresses) > 0
+	return config.Membership{Servers: in.Config().Members()}.Server(int64(id))
 }
 
 // missing returns a member that a running server lists and that was not looked for yet.

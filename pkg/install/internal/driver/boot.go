@@ -32,12 +32,10 @@ const (
 
 // BootHook returns the hook to use on the host, or HookNone if there is none.
 func (h Host) BootHook() Hook {
-	switch {
-	case h.Facts.UID == 0 && h.Facts.Tools["update-rc.d"] != "":
+	if h.Facts.UID == 0 && h.Facts.Tools["update-rc.d"] != "" {
 		return HookInit
-	default:
-		return h.CronHook()
 	}
+	return h.CronHook()
 }
 
 // CronHook returns where jobs for cron are written, or HookNone if there is no cron.

@@ -90,10 +90,7 @@ func (id *Identity) checkUndone(undone []record.Undo) error {
 		if len(u.Topics) == 0 {
 			continue
 		}
-		var topics []string
-		for _, t := range u.Topics {
-			topics = append(topics, string(t))
-		}
+		topics := lists.Map(u.Topics, func(t record.Topic) string { return string(t) })
 		r := u.Revision
 		when := "on " + r.Time.UTC().Format(time.DateTime) + " UTC"
 		if r.EarlierUnknown {

@@ -259,8 +259,8 @@ func (id *Identity) checkLogDir(v Wanted) error {
 // chooseID sets the id and the revisions. It fails if the hosts have different ids. An id from a first installation that
 // was never completed gives way to another one.
 func (id *Identity) chooseID() error {
-	hosts := make(map[string][]string)
-	var ids, tentative []string
+	var hosts lists.Groups
+	var tentative []string
 	for _, v := range id.servers {
 		for _, in := range id.Own[v.Name] {
 			switch {
@@ -268,16 +268,15 @@ func (id *Identity) chooseID() error {
 			case in.Founding:
 				tentative = append(tentative, in.EnsembleID)
 			default:
-				ids = lists.Add(ids, in.EnsembleID)
-				hosts[in.EnsembleID] = append(hosts[in.EnsembleID], v.host())
+				hosts.Add(v.host(), in.EnsembleID)
 			}
 		}
 	}
-	if len(ids) > 1 {
-		parts := lists.Map(ids, func(e string) string { return e + " on " + strings.Join(slices.Compact(hosts[e]), ", ") })
+	if len(hosts.Keys) > 1 {
+		parts := lists.Map(hosts.Keys, func(e string) string { return e + " on " + strings.Join(hosts.Values[e], ", ") })
 		return mismatch(wrongAddress, "they belong to different ensembles named %s: %s", id.servers[0].Ensemble, strings.Join(parts, "; "))
 	}
-	id.ID = cmp.Or(append(ids, tentative...)...)
+	id.ID = cmp.Or(append(hosts.Keys, tentative...)...)
 	for _, v := range id.servers {
 		for _, in := range id.Own[v.Name] {
 			if in.EnsembleID == id.ID {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 )
 
@@ -43,8 +44,7 @@ func Check(v inventory.Server, old oldinstall.Installation) (notes []string, err
 // directories for snapshots and for logs.
 func Doubts(v inventory.Server, old oldinstall.Installation, mounts [2]string) []oldinstall.Doubt {
 	all := slices.Clone(old.Doubts)
-	interval, _ := v.Config.Get("autopurge.purgeInterval")
-	if hours, _ := strconv.Atoi(interval); hours <= 0 && (v.Purge.Enabled == nil || !*v.Purge.Enabled) {
+	if hours, _ := strconv.Atoi(v.Config.Value("autopurge.purgeInterval")); hours <= 0 && (v.Purge.Enabled == nil || !*v.Purge.Enabled) {
 		all = append(all, oldinstall.Doubt{Key: "purge", What: "nothing will purge the new server's snapshots and logs, so they will fill the disk",
 			Do: "set purge.enabled to true in the inventory"})
 	}
@@ -100,15 +100,12 @@ func ReturnWarnings(v inventory.Server) (lines []string) {
 }
 
 // Enclosed returns the data directories of zkctl's server that are below a directory of the old one.
-func Enclosed(v inventory.Server) (dirs []string) {
+func Enclosed(v inventory.Server) []string {
 	home := path.Dir(v.Apache.Config)
 	if name := path.Base(home); name == "conf" || name == "config" {
 		home = path.Dir(home)
 	}
-	for _, dir := range slices.Compact([]string{v.Paths.DataDir, v.Paths.DataLogDir}) {
-		if slices.ContainsFunc([]string{v.Apache.DataDir, v.Apache.DataLogDir, home}, func(old string) bool { return old != "" && strings.HasPrefix(dir, old+"/") }) {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
+	return lists.Filter(slices.Compact([]string{v.Paths.DataDir, v.Paths.DataLogDir}), func(dir string) bool {
+		return slices.ContainsFunc([]string{v.Apache.DataDir, v.Apache.DataLogDir, home}, func(old string) bool { return old != "" && strings.HasPrefix(dir, old+"/") })
+	})
 }

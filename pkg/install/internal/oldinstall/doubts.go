@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // A Doubt is something that a migration may break. The operator must resolve or accept it. It has no secrets.
@@ -17,9 +19,7 @@ type Doubt struct {
 }
 
 func (i *inspection) doubt(key, do, format string, args ...any) {
-	if d := (Doubt{Key: key, What: fmt.Sprintf(format, args...), Do: do}); !slices.Contains(i.in.Doubts, d) {
-		i.in.Doubts = append(i.in.Doubts, d)
-	}
+	i.in.Doubts = lists.Add(i.in.Doubts, Doubt{Key: key, What: fmt.Sprintf(format, args...), Do: do})
 }
 
 // shell returns a file that was read before, as a script.

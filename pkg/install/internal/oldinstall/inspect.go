@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -194,11 +195,7 @@ func (i *inspection) readConfig() {
 	if data := in.Config().Get("dataDir"); data != "" {
 		in.DataDir, in.DataLogDir = i.abs(data), i.abs(cmp.Or(in.Config().Get("dataLogDir"), data))
 		in.ID, _ = strconv.Atoi(i.get("file", in.DataDir+"/myid"))
-		for _, name := range i.lines("list", in.DataDir+"/version-2") {
-			if strings.HasPrefix(name, "snapshot.") {
-				in.Snapshots++
-			}
-		}
+		in.Snapshots = len(lists.Filter(i.lines("list", in.DataDir+"/version-2"), func(name string) bool { return strings.HasPrefix(name, "snapshot.") }))
 		in.DataMount, in.DataLogMount = i.mount(in.DataDir), i.mount(in.DataLogDir)
 	}
 	i.readFiles()
@@ -226,20 +223,16 @@ var fileKey = regexp.MustCompile(`^(java\.security\.(auth\.login\.config|krb5\.c
 
 // readFiles lists the files that the settings name.
 func (i *inspection) readFiles() {
-	values := make(map[string]string)
 	i.in.Stores = make(map[string]string)
-	var keys []string
+	var files inventory.Config
 	for _, p := range slices.Concat(i.in.Flags, i.in.Properties) { // zoo.cfg replaces system properties
 		key, value := strings.TrimPrefix(strings.TrimSpace(p.Key), "zookeeper."), strings.TrimSpace(p.Value)
 		if fileKey.MatchString(key) && value != "" {
-			if values[key] == "" {
-				keys = append(keys, key)
-			}
-			values[key] = strings.TrimPrefix(strings.TrimPrefix(value, "="), "file:")
+			files = files.With(inventory.Config{{Key: key, Value: strings.TrimPrefix(strings.TrimPrefix(value, "="), "file:")}})
 		}
 	}
-	for _, key := range keys {
-		file := i.abs(values[key])
+	for _, s := range files {
+		key, file := s.Key, i.abs(s.Value)
 		i.in.Files = append(i.in.Files, File{key, file})
 		if key == "java.security.auth.login.config" {
 			i.readLogins(file)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -103,11 +104,8 @@ func (in Installation) Config() takeover.Config {
 }
 
 // Kept returns the settings that zkctl's server keeps, with their secrets.
-func (in Installation) Kept() (kept inventory.Config) {
-	for _, p := range takeover.Keep(in.Config(), in.Version) {
-		kept = append(kept, inventory.Setting{Key: p.Key, Value: p.Value})
-	}
-	return kept
+func (in Installation) Kept() inventory.Config {
+	return lists.Map(takeover.Keep(in.Config(), in.Version), func(p config.Property) inventory.Setting { return inventory.Setting{Key: p.Key, Value: p.Value} })
 }
 
 // Flag returns the value of a -D option, or "".

@@ -58,10 +58,7 @@ func (r Reader) Read(ctx context.Context) (h takeover.Host, err error) {
 	if h.Configs, err = read(ctx, r.Host.Conn, func(s *source) []takeover.Config { return r.oldConfigs(s, leads) }); err != nil {
 		return h, err
 	}
-	dirs := datadir.Of(v)
-	for _, l := range leads {
-		dirs = append(dirs, l.Data)
-	}
+	dirs := append(datadir.Of(v), lists.Map(leads, func(l Lead) string { return l.Data })...)
 	for _, c := range h.Configs {
 		data, logs := c.Dirs()
 		dirs = append(dirs, data, logs)
@@ -150,12 +147,7 @@ func definitions(text string) []config.Property {
 
 // readOldDirs reads data directories. It skips those of other users, and others that were deleted since the search.
 func (r Reader) readOldDirs(ctx context.Context, v inventory.Server, dirs []string) (map[string]takeover.Dir, error) {
-	var others []string
-	for _, o := range r.Servers {
-		if o.Name != v.Name && o.Machine() == v.Machine() {
-			others = append(others, datadir.Of(o)...)
-		}
-	}
+	others := lists.Flat(lists.Filter(r.Servers, func(o inventory.Server) bool { return o.Name != v.Name && o.Machine() == v.Machine() }), datadir.Of)
 	real, err := read(ctx, r.Host.Conn, func(s *source) []string {
 		return lists.Map(dirs, func(dir string) string { return s.get("real", path.Join(dir, "version-2")) })
 	})

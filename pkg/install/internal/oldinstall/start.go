@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 var (
@@ -47,12 +48,10 @@ func (i *inspection) startCommand() string {
 	if i.needsWorkDir(script) {
 		command = "cd " + quote.Script(in.WorkDir) + " && " + command
 	}
-	for _, p := range in.Flags {
-		if p.Value != "" && secret.In(p.Key, p.Value) && strings.Contains(command, "-D"+p.Key+"=") {
-			return ""
-		}
+	showsSecret := func(p config.Property) bool {
+		return p.Value != "" && secret.In(p.Key, p.Value) && strings.Contains(command, "-D"+p.Key+"=")
 	}
-	if secret.Text(secret.Prose, command) != command || strings.ContainsFunc(command, func(c rune) bool { return c < ' ' }) {
+	if slices.ContainsFunc(in.Flags, showsSecret) || secret.Text(secret.Prose, command) != command || strings.ContainsFunc(command, func(c rune) bool { return c < ' ' }) {
 		return ""
 	}
 	return command

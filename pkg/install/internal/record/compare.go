@@ -262,8 +262,7 @@ func (c comparison) changedIn(s setting) int {
 func (c comparison) describe(r Revision, lost []setting) Undo {
 	slices.SortFunc(lost, func(a, b setting) int { return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.host, b.host)) })
 	u := Undo{Revision: r}
-	var texts []string
-	hosts := make(map[string][]string)
+	var hosts lists.Groups
 	for _, s := range lost {
 		topic := topicOf(s.key)
 		if topic != "" && !slices.Contains(u.Topics, topic) {
@@ -271,14 +270,11 @@ func (c comparison) describe(r Revision, lost []setting) Undo {
 		}
 		follows := topic == TLS && s.key != managedKey && slices.Contains(lost, setting{s.host, managedKey}) ||
 			s.key == "clientAddress" && slices.Contains(lost, setting{s.host, addressKey})
-		if follows {
-			continue
+		if !follows {
+			hosts.Add(s.host, change(s.key, c.past[len(c.past)-1][s], c.next[s]))
 		}
-		text := change(s.key, c.past[len(c.past)-1][s], c.next[s])
-		texts = lists.Add(texts, text)
-		hosts[text] = append(hosts[text], s.host)
 	}
-	u.Changes = lists.Map(texts, func(text string) string { return strings.Join(hosts[text], ", ") + ": " + text })
+	u.Changes = lists.Map(hosts.Keys, hosts.Line)
 	return u
 }
 

@@ -10,6 +10,7 @@ package retire
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -178,10 +179,7 @@ func (p *planner) edit(ctx context.Context, file, what string, change func(strin
 			}
 			return append([]byte{}, text...)
 		})
-		if err != nil {
-			return err
-		}
-		return refused
+		return cmp.Or(err, refused)
 	})
 	return nil
 }

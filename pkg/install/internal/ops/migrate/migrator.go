@@ -23,6 +23,7 @@ import (
 type Migrator struct {
 	spec.MigrationOptions
 	plan.Migrants
+	all      []*plan.Migrant // Servers in inventory order
 	outdated map[string]bool // servers whose engine in the user's file is not the new one
 	mu       sync.Mutex      // for Record
 }
@@ -33,7 +34,7 @@ func (mg *Migrator) Read(in plan.Inputs) {
 	if in.Fail(cmp.Or(err, in.State.Migrations.Err)) || !in.Hosts.Sure() {
 		return
 	}
-	mg.Servers, mg.outdated = make(map[string]*plan.Migrant), make(map[string]bool)
+	mg.Servers, mg.all, mg.outdated = make(map[string]*plan.Migrant), nil, make(map[string]bool)
 	for _, v := range written {
 		mg.outdated[v.Name] = v.Engine != mg.To
 	}
@@ -42,7 +43,7 @@ func (mg *Migrator) Read(in plan.Inputs) {
 		m.During("read the state of", v.Name, func() {
 			one.State = gather.Ask(m, "engines "+v.Name, action.Engines{Machine: m, Server: v, Record: one.Record}.State)
 		})
-		mg.Servers[v.Name] = one
+		mg.Servers[v.Name], mg.all = one, append(mg.all, one)
 	})
 }
 
@@ -59,39 +60,29 @@ func (mg *Migrator) Decide(in plan.Inputs) {
 }
 
 // States returns the states of the servers on connected hosts.
-func (mg *Migrator) States(servers []inventory.Server) (out []migration.State) {
-	for _, v := range servers {
-		if one := mg.Servers[v.Name]; one != nil {
-			out = append(out, one.State)
-		}
-	}
-	return out
+func (mg *Migrator) States() []migration.State {
+	return lists.Map(mg.all, func(one *plan.Migrant) migration.State { return one.State })
 }
 
 // Actions returns what is left to do for each server.
-func (mg *Migrator) Actions() (out []migration.Action) {
-	for _, one := range mg.Servers {
-		out = append(out, one.Action)
-	}
-	return out
+func (mg *Migrator) Actions() []migration.Action {
+	return lists.Map(mg.all, func(one *plan.Migrant) migration.Action { return one.Action })
 }
 
 // Settings returns the settings of the old servers that are replaced.
-func (mg *Migrator) Settings(servers []inventory.Server) (all []migration.Setting) {
-	for _, v := range servers {
-		if one := mg.Servers[v.Name]; one != nil {
-			all = migration.Merge(all, v.Name, one.Settings, mg.Accept)
-		}
+func (mg *Migrator) Settings() (all []migration.Setting) {
+	for _, one := range mg.all {
+		all = migration.Merge(all, one.State.Name, one.Settings, mg.Accept)
 	}
 	return all
 }
 
 // Doubts returns a check for each doubt, which fails unless it is accepted, and the accepted keys that are not those of doubts.
-func (mg *Migrator) Doubts(servers []inventory.Server) (checks []preflight.Finding, others []string) {
+func (mg *Migrator) Doubts() (checks []preflight.Finding, others []string) {
 	others = slices.Clone(mg.Accept)
-	for _, v := range servers {
-		for _, d := range cmp.Or(mg.Servers[v.Name], &plan.Migrant{}).Doubts {
-			f := preflight.Finding{Host: v.Name, Check: "old installation", Outcome: preflight.Fail, Detail: d.What, Remedy: d.Do + "; or go on with --accept " + quote.Word(d.Key)}
+	for _, one := range mg.all {
+		for _, d := range one.Doubts {
+			f := preflight.Finding{Host: one.State.Name, Check: "old installation", Outcome: preflight.Fail, Detail: d.What, Remedy: d.Do + "; or go on with --accept " + quote.Word(d.Key)}
 			if slices.Contains(mg.Accept, d.Key) {
 				f.Outcome, f.Detail, f.Remedy = preflight.Warn, d.What+" (accepted)", d.Do
 			}
@@ -117,10 +108,10 @@ func (mg *Migrator) Effects(servers []inventory.Server) []string {
 }
 
 // Notes returns what the operator should know about the old servers.
-func (mg *Migrator) Notes(servers []inventory.Server) (notes []string) {
+func (mg *Migrator) Notes() (notes []string) {
 	jmx := false
-	for _, v := range servers {
-		if one := mg.Servers[v.Name]; one != nil && one.Settings != nil {
+	for _, one := range mg.all {
+		if one.Settings != nil {
 			notes = append(notes, one.Notes...)
 			jmx = jmx || takeover.UsesJMX(one.Record.Old.Config(), one.Record.Old.JVM)
 		}

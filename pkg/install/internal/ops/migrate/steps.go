@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/handover"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
@@ -196,11 +197,7 @@ func planRetirement(p *ops.Planner, v inventory.Server, r migration.Record, to r
 		return
 	}
 	do := action.Afresh(func(m *gather.Machine) action.Action {
-		var all []action.Action
-		for _, c := range m.Retirement(to, r.Old, v) {
-			all = append(all, action.Call(c.Apply))
-		}
-		return action.All(all...)
+		return action.All(lists.Map(m.Retirement(to, r.Old, v), func(c retire.Change) action.Action { return action.Call(c.Apply) })...)
 	})
 	planned := p.Machine.Retirement(to, r.Old, v)
 	for i, c := range planned {
