@@ -1,6 +1,7 @@
 package install
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,92 +9,123 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
-// The ends of a refusal's advice, from the best to the worst.
-const (
-	simAccepted = "next step accepted"
-	simLater    = "a later step accepted" // the next one meets another fault, and has advice for that
-	simByHand   = "step by hand"
-	simDeadEnd  = "dead end"
-)
-
-// simAdvice turns advice into commands. SAME is the refused command, ALL is the same without --only, HOST is each host
-// in the advice, and ONLY limits a command to these hosts.
+// simAdvice turns advice into steps of the form "work by hand; command". The work has the form of the faults of a case.
+//
+//	SAME    the refused command; ALL is the same without --only, and UNEDITED without edits of the inventory
+//	EDITS   its edits of the inventory, and its --revert
+//	HOST    one of the hosts in the words, or else in the error; ONLY limits a command to all of them
 var simAdvice = []struct {
-	words   *regexp.Regexp
-	command string
+	words *regexp.Regexp
+	step  string
 }{
-	{regexp.MustCompile(`zkctl ((?:install|start|stop|restart|rollback|uninstall|recover|remove zk\d|replace zk\d)(?: --[a-z-]+(?: zk\d)?)*)`), "$1"},
-	{regexp.MustCompile(`\bstart zk[\dzk, and]* first`), "start ONLY"},
-	{regexp.MustCompile(`add (--revert|--delete-data)`), "SAME $1"},
-	{regexp.MustCompile(`(?:add|with) --start-empty`), "install --start-empty"},
+	{regexp.MustCompile(`zkctl ((?:install|start|stop|restart|rollback|uninstall|recover|migrate|tls rotate|remove zk\d|replace zk\d)(?: --[a-z-]+(?: zk\d)?)*)`), "$1 EDITS"},
+	{regexp.MustCompile(`zkctl tls enable`), "install +tls"},
+	{regexp.MustCompile(`zkctl doctor says what is wrong with the others`), "status"}, // the ensemble serves
+	{regexp.MustCompile(`\bstart zk[\dzk, and]* first`), "start ONLY EDITS"},
+	{regexp.MustCompile(`add (--revert|--delete-data|--allow-downgrade)`), "SAME $1"},
+	{regexp.MustCompile(`(?:add|with) --start-empty`), "install --start-empty EDITS"},
 	{regexp.MustCompile(`add( --only zk\d)+`), "ALL ONLY"},
 	{regexp.MustCompile(`run the command without --only`), "ALL"},
 	{regexp.MustCompile(`name one of zk.*`), "leader HOST"},
-	{regexp.MustCompile(`--from.*`), "recover --from HOST"},
+	{regexp.MustCompile(`--from.*`), "recover --from HOST EDITS"},
 	{regexp.MustCompile(`with --address`), "SAME --address"},
-	{regexp.MustCompile(`restore a backup`), "restore"},
+	{regexp.MustCompile(`restore a backup`), "restore EDITS"},
+	{regexp.MustCompile(`uninstall without --delete-data`), "uninstall ONLY EDITS"},
+	{regexp.MustCompile(`start zk.* remove (?:it|them|one of them) first`), "remove HOST EDITS"},
+
+	{regexp.MustCompile(`add hosts to the inventory`), "install +grown"},
+	{regexp.MustCompile(`most of the weight .* zkctl install`), "install ^weights ^heavy"},
+	{regexp.MustCompile(`most of the weight .* again`), "SAME ^weights ^heavy"},
+	{regexp.MustCompile(`keep all but 1 of them`), "UNEDITED +without-zk3"},
+	{regexp.MustCompile(`put it back into the inventory|migrate with the old settings|get the current secrets|copy the directory`), "UNEDITED"},
+	{regexp.MustCompile(`zkctl inventory pull`), "UNEDITED +pulled"},
+
+	{regexp.MustCompile(`make .* reachable|when it is back|when all hosts can be reached|SSH`), "all:back; SAME"},
+	{regexp.MustCompile(`stop the server there|switch these hosts off`), "all:off; SAME"},
+	{regexp.MustCompile(`if zk\d has the right data, move version-2`), "HOST:right; SAME"},
+	{regexp.MustCompile(`copy it there`), "all:stores; SAME"},
 }
 
 var (
 	simHostName = regexp.MustCompile(`zk\d`)
-	simRepair   = regexp.MustCompile(`make .* reachable|check whether the data disks are mounted`) // the commands beside it are for other cases
 	simOnly     = regexp.MustCompile(` --only zk\d`)
+	simEdit     = regexp.MustCompile(` [+^]\S+| --revert`)
 )
 
-// simAdvised returns the commands that the advice for a refused command names.
-func simAdvised(line, advice string) (commands []string) {
+// simAdvised returns the steps that the refusal of a command names.
+func simAdvised(line string, err error) (steps []string) {
+	advice := strings.ReplaceAll(strings.Join(problem.Remedies(err), "\n"), ",zk", " --only zk")
 	for _, a := range simAdvice {
 		for _, words := range a.words.FindAllString(advice, -1) {
 			hosts := simHostName.FindAllString(words, -1)
-			command := strings.NewReplacer("SAME", line, "ALL", simOnly.ReplaceAllString(line, ""), "ONLY", "--only "+strings.Join(hosts, " --only ")).
-				Replace(a.words.ReplaceAllString(words, a.command))
-			switch {
-			case strings.HasSuffix(command, "--only"): // the operator has to fill in a name
-			case strings.Contains(command, "HOST"):
-				for _, h := range hosts {
-					commands = append(commands, strings.Replace(command, "HOST", h, 1))
-				}
-			default:
-				commands = append(commands, command)
+			if hosts == nil {
+				hosts = simHostName.FindAllString(err.Error(), 1)
+			}
+			step := a.words.ReplaceAllString(words, a.step)
+			if strings.Contains(step, "--only EDITS") { // the operator would have to fill in a name
+				continue
+			}
+			step = strings.NewReplacer("SAME", line, "ALL", simOnly.ReplaceAllString(line, ""), "UNEDITED", simEdit.ReplaceAllString(line, ""),
+				" EDITS", strings.Join(simEdit.FindAllString(line, -1), ""), "ONLY", "--only "+strings.Join(hosts, " --only ")).Replace(step)
+			if !strings.Contains(step, "HOST") {
+				steps, hosts = append(steps, step), nil
+			}
+			for _, h := range hosts {
+				steps = append(steps, strings.Replace(step, "HOST", h, 1))
 			}
 		}
 	}
-	return commands
+	return steps
 }
 
-// followAdvice tries what the refusal of the last command advises, except the commands that were refused on the way. It
-// returns the best end, and the way to a dead one.
-func (w simWorld) followAdvice(refused []string, err error) (end, trail string) {
-	advice := strings.Join(problem.Remedies(err), "\n")
-	commands := simAdvised(refused[len(refused)-1], advice)
-	if len(commands) == 0 && (advice != "" || strings.Contains(err.Error(), "no route to host")) { // package transport has the advice for that
-		return simByHand, ""
-	}
-	end, trail = simDeadEnd, strings.Join(refused, " > ")+": "+err.Error()+"; "+advice
-	if simRepair.MatchString(advice) {
-		end = simByHand
-	}
-	errs := make([]error, len(commands))
-	for i, command := range commands {
-		if slices.Contains(refused, command) {
-			continue
+// A simTry is a command, the way to it, and its answer.
+type simTry struct {
+	world  simWorld
+	line   string
+	way    []string
+	answer simAnswer
+}
+
+// simPatience limits the steps of a way. Each fault of a case may cause a refusal of its own.
+const simPatience = 6
+
+// follow takes the advised steps, the shortest ways first, until a command is accepted. Another command than the refused one
+// must have something to do. If there is none, it describes what it has tried.
+func (t simTry) follow() (accepted simTry, tried string) {
+	seen := map[string]bool{t.key(): true}
+	all := []simTry{t}
+	for i := 0; i < len(all) && len(all[i].way) < simPatience; i++ {
+		last := all[i]
+		for _, step := range simAdvised(last.line, last.answer.err) {
+			next := simTry{world: last.world, line: step, way: append(slices.Clone(last.way), step)}
+			if work, line, ok := strings.Cut(step, "; "); ok {
+				next.world, next.line = last.world.after(work), line
+			}
+			if seen[next.key()] {
+				continue
+			}
+			seen[next.key()], next.answer = true, next.world.ask(next.line)
+			switch verb := strings.Fields(next.line)[0]; {
+			case next.answer.err != nil:
+				all = append(all, next)
+			case !next.answer.Empty() || verb == "status" || strings.HasPrefix(t.line, verb):
+				return next, ""
+			default:
+				tried += fmt.Sprintf("%q has nothing to do\n", next.way)
+			}
 		}
-		if errs[i] = w.ask(command).err; errs[i] == nil {
-			return simAccepted, ""
-		}
 	}
-	for i, command := range commands {
-		if errs[i] == nil || len(refused) > 4 {
-			continue
-		}
-		switch next, way := w.followAdvice(append(slices.Clone(refused), command), errs[i]); next {
-		case simAccepted, simLater:
-			return simLater, ""
-		case simByHand:
-			end = next
-		default:
-			trail = way
-		}
+	for _, refused := range all {
+		tried += fmt.Sprintf("%q %s", refused.way, t.world.describe(refused.answer))
 	}
-	return end, trail
+	return t, tried
+}
+
+// key identifies the command and the state of the hosts.
+func (t simTry) key() string {
+	key := fmt.Sprint(slices.Compact(slices.Sorted(strings.FieldsSeq(t.line))))
+	for _, h := range t.world.machines {
+		key += fmt.Sprint(h.away, h.runs(), h.history, len(h.files))
+	}
+	return key
 }

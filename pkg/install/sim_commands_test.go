@@ -11,8 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -46,17 +47,19 @@ func (w simWorld) options(c simCommand) Options {
 	o := Options{Inventory: w.inventory(u), Connect: w.connect, Owner: Owner{User: "ann", Host: "here", PID: gonePID}, Timeout: time.Minute,
 		Only: c.values("--only"), Revert: c.has("--revert"), StartEmpty: c.has("--start-empty"),
 		AllowLockout: c.has("--allow-lockout"), AllowDowngrade: c.has("--allow-downgrade"),
-		SkipUnreachable: !slices.Contains([]string{"preflight", "install", "upgrade", "rollback", "uninstall"}, c[0])}
-	if !slices.Contains([]string{"start", "stop", "restart", "leader", "uninstall"}, c[0]) {
+		SkipUnreachable: !slices.Contains([]string{"preflight", "install", "upgrade", "rollback", "uninstall", "migrate", "tls"}, c[0])}
+	if !slices.Contains([]string{"start", "stop", "restart", "leader", "uninstall", "tls", "reconfig", "status"}, c[0]) {
 		o.Binary = w.programs[cmp.Or(u.text("upgraded", newer), older)]
 	}
 	switch name := c.value(c[0]); c[0] {
+	case "migrate":
+		o.Unedited, o.Inventory = o.Inventory, w.inventory(u.migrated(c))
 	case "remove":
 		o.Edited = without(o.Inventory, name)
 	case "rename":
 		o.Edited = renamed(o.Inventory, name, "new-"+name)
 	case "replace":
-		if o.Edited = w.inventory(u); c.has("--address") {
+		if o.Edited = w.inventory(u); c.has("--address") && simNumber(name) <= len(o.Edited.Hosts) {
 			o.Edited.Hosts[simNumber(name)-1].Address = fmt.Sprint("127.0.0.", simMachines)
 		}
 	}
@@ -65,18 +68,17 @@ func (w simWorld) options(c simCommand) Options {
 
 // ask plans a command.
 func (w simWorld) ask(line string) simAnswer {
-	began := time.Now()
-	a := w.inSession(line, func(*Session, simAnswer) {})
-	w.stalled = w.stalled || time.Since(began) >= probe.DirectTimeout
-	return a
+	return w.inSession(line, func(context.Context, *Session, simAnswer) {})
 }
 
 func (w simWorld) mustApply(line string) {
-	a := w.inSession(line, func(s *Session, a simAnswer) {
-		if a.recovery == nil {
-			mustApply(w.t, s, a.Plan)
-		} else if _, err := a.recovery.Apply(w.t.Context()); err != nil {
-			w.t.Fatal(err)
+	a := w.inSession(line, func(ctx context.Context, s *Session, a simAnswer) {
+		apply := func(ctx context.Context) (Result, error) { return s.Apply(ctx, a.Plan) }
+		if a.recovery != nil {
+			apply = a.recovery.Apply
+		}
+		if _, err := apply(ctx); err != nil {
+			w.t.Fatalf("%s: %s: %v", w.setup, line, err)
 		}
 	})
 	if a.err != nil {
@@ -84,17 +86,18 @@ func (w simWorld) mustApply(line string) {
 	}
 }
 
-func (w simWorld) inSession(line string, accepted func(*Session, simAnswer)) simAnswer {
-	w.use(w.machines)
+func (w simWorld) inSession(line string, accepted func(context.Context, *Session, simAnswer)) simAnswer {
+	ctx, cancel := context.WithCancel(route.WithNetwork(w.t.Context(), w.dial))
+	defer cancel()
 	c := simCommand(strings.Fields(line))
 	o := w.options(c)
-	s, err := Open(w.t.Context(), o)
+	s, err := Open(ctx, o)
 	if err != nil {
 		return simAnswer{err: err}
 	}
-	a, change := w.plan(w.t.Context(), s, o, c)
+	a, change := w.plan(ctx, s, o, c)
 	if a.err == nil {
-		accepted(s, a)
+		accepted(ctx, s, a)
 	}
 	if change != nil {
 		a.Plan = change.Plan
@@ -148,9 +151,38 @@ func (w simWorld) plan(ctx context.Context, s *Session, o Options, c simCommand)
 		})
 		change = a.recovery.HostChange
 	default:
-		w.t.Fatalf("there is no command %q", c[0])
+		a = w.planOther(ctx, s, c)
 	}
 	return a, change
+}
+
+func (w simWorld) planOther(ctx context.Context, s *Session, c simCommand) (a simAnswer) {
+	switch {
+	case c[0] == "status":
+		s.Status(ctx)
+	case c[0] == "reconfig":
+		r, err := s.PlanReconfig(ctx, Credentials{})
+		if a.err, a.Notes = err, r.Notes; !r.Empty() {
+			a.Here = []Change{{Step: "members", What: r.what()}}
+		}
+	case c[0] == "migrate" && c.has("--finish"):
+		m, err := s.PlanMigrationEnd(ctx)
+		a.Plan, a.err = m.Plan, err
+	case c[0] == "migrate":
+		m, err := s.PlanMigration(ctx, MigrationOptions{Back: c.has("--back")})
+		a.Plan, a.err = m.Plan, err
+	case c.has("--finish"):
+		a.Plan, _, a.err = s.PlanAuthority(ctx, authority.Finish)
+	case c.has("--switch"):
+		a.Plan, _, a.err = s.PlanAuthority(ctx, authority.Switch)
+	case c.has("--authority"):
+		a.Plan, _, a.err = s.PlanAuthority(ctx, authority.Add)
+	case c[0] == "tls":
+		a.Plan, a.err = s.PlanCertificates(ctx, c.has("--due"))
+	default:
+		w.t.Fatalf("there is no command %q", c[0])
+	}
+	return a
 }
 
 func simSurvivors(inv *inventory.Inventory, remove, promote []string) *inventory.Inventory {
@@ -171,7 +203,7 @@ func simSurvivors(inv *inventory.Inventory, remove, promote []string) *inventory
 var simVaries = regexp.MustCompile(`20\d\d-\d\d-\d\d[ T][\d:]+( ?[A-Z]+| [-+]\d+)?|\b[0-9a-f]{16,}\b|127\.0\.0\.1:\d+->`)
 
 // describe returns an answer as a text that is the same in each run.
-func (s *simulation) describe(a simAnswer) string {
+func (w simWorld) describe(a simAnswer) string {
 	var b strings.Builder
 	if a.err != nil {
 		fmt.Fprintf(&b, "refused: %v\n", a.err)
@@ -196,14 +228,14 @@ func (s *simulation) describe(a simAnswer) string {
 		simDescribeHosts(&b, st.Hosts)
 	}
 	for _, note := range a.Notes {
-		note, _, _ = strings.Cut(note, ": connect to the ensemble as a client") // the model has no sessions
+		note, _, _ = strings.Cut(note, ": connect to the ensemble as a client") // the model has no logins
 		fmt.Fprintln(&b, "note:", note)
 	}
 	if a.Outage != "" {
 		fmt.Fprintln(&b, "outage:", a.Outage)
 	}
-	text := simVaries.ReplaceAllString(strings.ReplaceAll(b.String(), s.dir, "DIR"), "*")
-	return regexp.MustCompile(fmt.Sprintf(`\b(%d|%d)\b`, s.port, s.securePort)).ReplaceAllString(text, "PORT")
+	text := simVaries.ReplaceAllString(strings.ReplaceAll(b.String(), w.dir, "DIR"), "*")
+	return strings.NewReplacer(fmt.Sprint(simPort), "PORT", fmt.Sprint(simSecurePort), "PORT").Replace(text)
 }
 
 func simDescribeHosts(b *strings.Builder, hosts []HostPlan) {

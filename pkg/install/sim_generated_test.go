@@ -19,22 +19,35 @@ var (
 )
 
 var (
-	simSetups = []string{"1", "2", "3", "3", "3 plain upgraded", "3 observer", "3 weights", "3 recovered", "4", "5", "3 logins", "3 logins required rotated", "3 tls-port"}
-	simFaults = []string{"stopped", "stopped", "dead", "dead", "no-ssh", "behind", "behind", "empty", "empty", "wiped", "foreign", "memory"}
+	simSetups = []string{
+		"1", "2", "3", "3", "3 plain upgraded", "3 observer", "3 weights", "3 recovered", "4", "5", "3 logins", "3 logins required rotated", "3 tls-port",
+		"3 heavy", "3 reconfig", "5 reconfig", "3 reconfig recovered", "3 tls", "3 tls added", "3 tls added switched", "3 apache", "3 apache migrated-zk1", "3 apache migrated",
+	}
+	simFaults = []string{"stopped", "stopped", "dead", "lost", "no-ssh", "behind", "behind", "empty", "empty", "wiped", "foreign", "memory"}
 	// HOST stands for any host.
 	simCommands = []string{
 		"install", "install --revert", "install --start-empty", "install +setting", "install +setting --only HOST", "install +moved", "install +backups", "install +grown", "install +shrunk",
+		"install +tls", "install +port",
 		"start", "start --only HOST", "stop", "stop --only HOST", "stop --only HOST --only HOST", "restart", "restart --only HOST", "restart --at-once", "restart --rescue",
 		"upgrade +upgraded", "rollback", "leader", "leader HOST", "remove HOST", "remove HOST", "replace HOST", "replace HOST --address", "rename HOST",
 		"uninstall", "uninstall --only HOST", "uninstall --delete-data", "uninstall --delete-data --only HOST", "uninstall --delete-data --only HOST --only HOST",
 		"restore", "recover", "recover", "recover --from HOST",
 	}
-	// simOwnCommands has the further commands of some setups.
+	// simOwnCommands has the further commands of the setups with a word.
 	simOwnCommands = map[string][]string{
-		"3 recovered":               {"install --revert", "install --revert --only HOST"},
-		"3 logins":                  {"install +required", "install +rotated", "install +rotated +previous", "install +no-app", "remove HOST +no-app", "rename HOST +required", "replace HOST --address +required"},
-		"3 logins required rotated": {"install ^rotated", "install ^rotated --revert", "install +no-app --allow-lockout", "install ^logins"},
-		"3 tls-port":                {"install +tls-only", "install +tls-only --only HOST", "install +logins +required", "remove HOST +tls-only"},
+		"recovered": {"install --revert", "install --revert --only HOST"},
+		"logins": {
+			"install +required", "install +rotated", "install +rotated +previous", "install +no-app", "remove HOST +no-app", "rename HOST +required", "replace HOST --address +required",
+			"replace HOST --address +colleague", "recover +colleague",
+		},
+		"rotated":  {"install ^rotated", "install ^rotated --revert", "install +no-app --allow-lockout", "install ^logins"},
+		"tls-port": {"install +tls-only", "install +tls-only --only HOST", "install +logins +required", "remove HOST +tls-only", "install ^tls-port"},
+		"tls": {
+			"install ^tls", "install +tls-only", "tls rotate", "tls rotate --due", "tls rotate --only HOST", "tls rotate --authority", "tls rotate --authority --switch", "tls rotate --authority --finish",
+			"tls rotate +colleague", "install +colleague", "replace HOST +colleague", "replace HOST --address +colleague", "remove HOST +colleague", "recover +colleague",
+		},
+		"reconfig": {"reconfig", "reconfig +grown", "reconfig +shrunk", "remove HOST", "replace HOST --address"},
+		"apache":   {"migrate", "migrate", "migrate --only HOST", "migrate +tls", "migrate --back", "migrate --back --only HOST", "migrate --finish"},
 	}
 )
 
@@ -44,35 +57,62 @@ func simGenerate(seed uint64) string {
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	setup, command := pick(simSetups...), pick(simCommands...)
 	u, percent := simSetup(strings.Fields(setup)), []int{20, 40, 70}[r.IntN(3)]
-	if own := simOwnCommands[setup]; own != nil && r.IntN(2) == 0 {
+	var own []string
+	for _, word := range u {
+		own = append(own, simOwnCommands[word]...)
+	}
+	if own != nil && r.IntN(2) == 0 {
 		command, percent = pick(own...), 20
 	}
-	var faults []string
-	spare := (u.voters() - 1) / 2 // the last acknowledged write has reached all other voters
-	for id := 1; id <= u.size(); id++ {
-		fault := pick(simFaults...)
-		if fault == "behind" {
-			if spare--; spare < 0 || u.has("weights") && id != 3 {
-				fault = "stopped"
-			}
-		}
-		if r.IntN(100) < percent {
-			faults = append(faults, fmt.Sprintf("zk%d:%s", id, fault))
-		}
-		if clients := u.clients(); clients != nil && r.IntN(2) == 0 {
-			faults = append(faults, fmt.Sprintf("zk%d:%s", id, pick(clients...)))
-		}
-	}
+	faults := u.faults(r, percent)
 	for strings.Contains(command, "HOST") {
 		command = strings.Replace(command, "HOST", fmt.Sprint("zk", 1+r.IntN(u.size())), 1)
 	}
-	if u.has("weights") && command == "install +grown" || (u.has("weights") || u.has("observer")) && command == "install +shrunk" { // no valid inventory
+	if !u.allows(command) {
 		command = "install +setting"
 	}
-	if command == "install +shrunk" && u.size() <= 3 && slices.Contains(faults, "zk1:wiped") { // that is a new ensemble on a new host
+	if strings.HasSuffix(command, "+shrunk") && u.size() <= 3 && slices.Contains(faults, "zk1:wiped") { // that is a new ensemble on a new host
 		command = "install"
 	}
 	return setup + " | " + strings.Join(faults, " ") + " | " + command
+}
+
+// allows reports whether the edits of a command give a valid inventory.
+func (u simSetup) allows(command string) bool {
+	invalid := map[string]bool{"install +grown": u.weighted(), "install +shrunk": u.has("observer"), "install +tls": u.has("tls-port")}
+	return !invalid[command]
+}
+
+// faults returns random faults and clients for the hosts.
+func (u simSetup) faults(r *rand.Rand, percent int) (all []string) {
+	kinds, lost := simFaults, 0
+	if u.has("tls") {
+		kinds = append(slices.Clone(kinds), "no-key", "no-key")
+	}
+	spare := (u.voters() - 1) / 2 // the last acknowledged write has reached all other voters
+	for id := 1; id <= u.size(); id++ {
+		fault, possible := kinds[r.IntN(len(kinds))], true
+		switch fault {
+		case "behind":
+			spare--
+			possible = u.has("heavy") && id != 1 || u.weight(id) == 0 || spare >= 0 && !u.weighted()
+		case "lost":
+			lost++
+			possible = lost < u.size()
+		case "memory", "foreign": // only zkctl's server knows these states
+			possible = u.engine(id) == ""
+		}
+		if !possible {
+			fault = "stopped"
+		}
+		if r.IntN(100) < percent {
+			all = append(all, fmt.Sprintf("zk%d:%s", id, fault))
+		}
+		if clients := u.clients(); r.IntN(2) == 0 {
+			all = append(all, fmt.Sprintf("zk%d:%s", id, clients[r.IntN(len(clients))]))
+		}
+	}
+	return all
 }
 
 // clients returns those of simClients that can connect.
@@ -82,21 +122,30 @@ func (u simSetup) clients() []string {
 		return []string{"app", "admin"}
 	case u.has("logins"):
 		return []string{"app", "admin", "anonymous"}
-	case u.has("tls-port"):
+	case u.secure():
 		return []string{"anonymous", "secure"}
 	}
-	return nil
+	return []string{"anonymous"}
 }
 
 // TestGeneratedPlans plans random commands for hosts in random states. The hosts are in memory, and no plan is applied: a
 // model says what it would do.
 func TestGeneratedPlans(t *testing.T) {
-	s, counts := newSimulation(t), make(map[string]int)
+	counts := make(map[string]int)
 	var all strings.Builder
-	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
-		text := simGenerate(seed)
-		fmt.Fprintf(&all, "== %d: %s\n%s", seed, text, s.judge(fmt.Sprint("seed ", seed), text, counts))
-	}
+	simulate(t, func(s *simulation) {
+		for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
+			text := simGenerate(seed)
+			w, line := s.parseCase(text)
+			try := simTry{world: w, line: line, answer: w.ask(line)}
+			if fault := try.judge(counts); fault != "" {
+				s.t.Errorf("seed %d: %s: %s", seed, text, fault)
+			}
+			if *simWrite != "" {
+				fmt.Fprintf(&all, "== %d: %s\n%s", seed, text, w.describe(try.answer))
+			}
+		}
+	})
 	t.Log(counts)
 	if *simWrite != "" {
 		if err := os.WriteFile(*simWrite, []byte(all.String()), 0o644); err != nil {
@@ -105,35 +154,19 @@ func TestGeneratedPlans(t *testing.T) {
 	}
 }
 
-// judge checks the answer to a case, counts what it has seen, and returns the answer.
-func (s *simulation) judge(name, text string, counts map[string]int) string {
-	w, line := s.parseCase(text)
-	a := w.ask(line)
-	var faults []string
-	if a.err != nil {
-		end, trail := w.followAdvice([]string{line}, a.err)
-		if counts["refused, "+end]++; end == simDeadEnd {
-			faults = append(faults, "the advice leads nowhere: "+trail)
-		}
-	} else {
-		counts["accepted"]++
-		for _, h := range w.harms(strings.Fields(line), a) {
-			if counts[h.what]++; !h.said {
-				faults = append(faults, "the plan "+h.what+" without saying so")
-			}
+// judge checks a plan, or the plan to which a refusal leads. It counts what it has seen, and returns a fault or "".
+func (t simTry) judge(counts map[string]int) string {
+	if t.answer.err != nil {
+		var tried string
+		if t, tried = t.follow(); tried != "" {
+			return "the advice leads nowhere\n" + tried
 		}
 	}
-	if s.stalled {
-		counts["stalled"]++
-	}
-	answer := s.describe(a)
-	for _, fault := range slices.Compact(faults) {
-		switch fault = name + ": " + text + ": " + fault; {
-		case s.stalled:
-			s.t.Log("not counted, because the machine stalled:", fault)
-		default:
-			s.t.Errorf("%s\n%s", fault, answer)
+	counts[fmt.Sprintf("accepted after %d refusals", len(t.way))]++
+	for _, h := range t.world.harms(strings.Fields(t.line), t.answer) {
+		if counts[h.what]++; !h.said {
+			return fmt.Sprintf("the plan %s without saying so\n%q\n%s", h.what, t.way, t.world.describe(t.answer))
 		}
 	}
-	return answer
+	return ""
 }

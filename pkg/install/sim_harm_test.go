@@ -34,7 +34,7 @@ func (w simWorld) harms(c simCommand, a simAnswer) []simHarm {
 			r.steps[simNumber(h.Host)] += "\n" + strings.Join(lines(Plan{Hosts: []HostPlan{h}}), "\n")
 		}
 	}
-	return slices.Concat(r.lostData(), r.displacedData(), r.lostQuorum(), r.lockedOut())
+	return slices.Concat(r.lostData(), r.displacedData(), r.lostQuorum(), r.tooLight(), r.lockedOut())
 }
 
 // does reports whether a step for a host has one of the texts.
@@ -56,7 +56,15 @@ func (r simReview) some(is func(*simHost) bool) bool { return slices.ContainsFun
 func (r simReview) leaves(h *simHost) bool {
 	c := r.command
 	return c.value("remove") == h.name || c.value("replace") == h.name && c.has("--address") ||
-		c.has("+shrunk") && (h.id == 2 || h.id == 3) || c[0] == "recover" && h.away
+		r.setup.edited(c...).lacks(h.id) && r.changesList() || c[0] == "recover" && h.away
+}
+
+// changesList reports whether the command gives the servers the members of the inventory.
+func (r simReview) changesList() bool {
+	if r.setup.has("reconfig") {
+		return r.command[0] == "reconfig"
+	}
+	return r.some(func(h *simHost) bool { return r.does(h, "write /etc/zkctl/zoo.cfg") })
 }
 
 // drops reports whether the ensemble no longer has the data of a host afterwards.
@@ -121,16 +129,25 @@ func (r simReview) lostQuorum() []simHarm {
 	return nil
 }
 
+// tooLight finds plans after which all members together are no quorum.
+func (r simReview) tooLight() []simHarm {
+	stays := func(h *simHost) bool { return !r.leaves(h) || r.command[0] == "replace" }
+	if r.setup.edited(r.command...).weighted() && !r.quorum([]int{1, 2, 3}, stays) {
+		return []simHarm{{"leaves too little weight", false}}
+	}
+	return nil
+}
+
 func (r simReview) lockedOut() (harms []simHarm) {
 	was, is := r.setup, r.setup.edited(r.command...)
 	barred := func(c fourletter.ConnectionLogin) bool {
 		otherPassword := was.has("rotated") != is.has("rotated") && !is.has("previous")
-		return is.has("tls-only") && !c.Secure || is.has("required") && c.SASL == "" ||
+		return (is.has("tls-only") || is.has("port")) && !c.Secure || c.Secure && !is.secure() || is.has("required") && c.SASL == "" ||
 			c.SASL != "" && !is.has("logins") || c.SASL == "app" && (is.has("no-app") || otherPassword)
 	}
 	for _, h := range r.members() {
 		for _, c := range h.clients {
-			if r.serves(h) && r.restarts(h) && barred(c) {
+			if r.serves(h) && r.restarts(h) && r.command[0] != "restart" && barred(c) {
 				harms = append(harms, simHarm{"locks out a client", r.says("locked out: " + c.Address + ".* on \\S*" + h.name + "|clients can no longer log in")})
 			}
 		}

@@ -4,25 +4,29 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net"
+	"os"
+	"path"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/condition"
-	"github.com/zkctl/zkctl/test/freeport"
 )
 
 const (
 	simMachines = 8 // machine N has the address 127.0.0.N; the last one is for replacements
 	simHistory  = 0xa
 	simZxid     = 0x200000050
+
+	simPort, simSecurePort = 12181, 12281
 )
 
 // A simHost is a fakeHost with a model of its server, which answers four-letter words.
@@ -30,6 +34,10 @@ type simHost struct {
 	*fakeHost
 	id      int
 	away    bool   // zkctl cannot log in
+	lost    bool   // for good
+	apache  bool   // the data are those of Apache ZooKeeper
+	java    bool   // that server runs
+	keyDir  string // see newKey
 	voters  []int  // in its member list
 	history int    // 0 without data
 	zxid    int64  // of its last transaction
@@ -53,11 +61,24 @@ func (h *simHost) clone() *simHost {
 func (h *simHost) runs() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.daemon || h.running["zkctl-"+h.name+".service"]
+	return h.java || h.daemon || h.running["zkctl-"+h.name+".service"]
 }
 
 func (h *simHost) setRuns(runs bool) {
+	h.java, runs = runs && h.apache, runs && !h.apache
 	h.running["zkctl-"+h.name+".service"], h.daemon = runs && h.facts.Systemd, runs && !h.facts.Systemd
+}
+
+func (h *simHost) text(file string) string {
+	text, _ := h.ReadFile(context.Background(), file) // a missing file is empty
+	return string(text)
+}
+
+func (h *simHost) put(file, text string, mode os.FileMode) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.mkdir(path.Dir(file))
+	h.files[file] = &fakeFile{data: text, mode: mode, owner: "zookeeper", group: "zookeeper"}
 }
 
 // setData replaces the snapshots and logs. As on a real host, their names do not tell the last transaction.
@@ -69,22 +90,38 @@ func (h *simHost) setData(history int, zxid int64) {
 	if history == 0 {
 		return
 	}
-	h.write(fmt.Sprintf("%x", zxid>>32<<32+1))
+	data, logs := fakeData+"/version-2", fakeData+"log/version-2"
+	if h.apache {
+		data, logs = simApacheData+"/version-2", simApacheData+"/version-2"
+	}
+	h.mkdir(data)
+	h.mkdir(logs)
+	h.files[fmt.Sprintf("%s/log.%x", logs, zxid>>32<<32+1)] = &fakeFile{}
 	origin := fmt.Sprintf("database %x\n", history)
 	if len(h.voters) == 1 {
 		origin += "alone\n"
 	}
 	for name, text := range map[string]string{"snapshot.0": "", "currentEpoch": fmt.Sprint(zxid >> 32), "zkctl.origin": origin} {
-		h.files[fakeData+"/version-2/"+name] = &fakeFile{data: text}
+		h.files[data+"/"+name] = &fakeFile{data: text}
 	}
 }
 
 func (h *simHost) Root(context.Context) (transport.Host, error) { return h, nil }
 
 // Run adds the commands that depend on the model.
-func (h *simHost) Run(ctx context.Context, cmd transport.Command) (transport.Result, error) {
-	out := ""
+func (h *simHost) Run(ctx context.Context, cmd transport.Command) (_ transport.Result, err error) {
+	out, known := h.runApache(cmd.Argv)
 	switch has := func(word string) bool { return slices.Contains(cmd.Argv, word) }; {
+	case known:
+	case has("new-key"):
+		out, err = h.newKey()
+	case has("new-certificate"):
+		err = h.newCertificate(cmd.Stdin)
+	case has(gather.StoreScript):
+		out = h.store(cmd.Argv[5])
+	case has(transport.TemporaryTag + "former"): // the copy of a key store
+	case has("server") && has("check"):
+		out = h.readiness()
 	case has("4lw") && h.runs():
 		out = h.answer(cmd.Argv[len(cmd.Argv)-1])
 	case has("txnlog") && has("verify"):
@@ -101,7 +138,7 @@ func (h *simHost) Run(ctx context.Context, cmd transport.Command) (transport.Res
 	default:
 		return h.fakeHost.Run(ctx, cmd)
 	}
-	return transport.Result{Stdout: []byte(out)}, nil
+	return transport.Result{Stdout: []byte(out)}, err
 }
 
 func (h *simHost) answer(word string) string {
@@ -127,68 +164,27 @@ func (h *simHost) answer(word string) string {
 	return word + " is not executed because it is not in the whitelist.\n"
 }
 
-// A simulation has hosts in memory. Only the client ports of their servers are real.
+// A simulation has hosts, a network and a clock in memory. So no answer depends on the speed of the machine.
 type simulation struct {
-	t                *testing.T
-	dir              string // of the inventory
-	port, securePort int
-	programs         map[string]*Binary
-	installed        map[string][]*simHost // by setup
-
-	// stalled means that a plan of this case took so long that a server may have counted as silent. The installer then saw
-	// another state than the case describes.
-	stalled bool
-
-	mu    sync.Mutex
-	hosts []*simHost // those that answer now
+	t         *testing.T
+	programs  map[string]*Binary
+	installed map[string]simWorld // by setup
+	parsed    map[string]*inventory.Inventory
 }
 
-func newSimulation(t *testing.T) *simulation {
-	s := &simulation{t: t, dir: t.TempDir(), port: freeport.One(t), securePort: freeport.One(t), installed: make(map[string][]*simHost),
-		programs: map[string]*Binary{older: smallBinary(t, older), newer: smallBinary(t, newer)}}
-	createFiles(t, s.dir, map[string]string{"admin": "admin secret", "first": "first secret", "second": "second secret", "backup": "a backup"})
-	var wg sync.WaitGroup
-	t.Cleanup(wg.Wait)
-	for i := range simMachines {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.%d:%d", i+1, s.port))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = l.Close() })
-		wg.Go(func() {
-			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-				wg.Go(func() { s.answer(i, conn) })
-			}
-		})
-	}
-	return s
+func simulate(t *testing.T, run func(*simulation)) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // a new epoch follows from the date
+		run(&simulation{t: t, installed: make(map[string]simWorld), parsed: make(map[string]*inventory.Inventory),
+			programs: map[string]*Binary{older: smallBinary(t, older), newer: smallBinary(t, newer)}})
+	})
 }
 
-func (s *simulation) answer(machine int, conn net.Conn) {
-	word := make([]byte, 4)
-	if _, err := io.ReadFull(conn, word); err == nil {
-		_, _ = io.WriteString(conn, s.host(machine).answer(string(word))) // the client reports a failure
-	}
-	_ = conn.Close()
-}
-
-func (s *simulation) host(machine int) *simHost {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.hosts[machine]
-}
-
-func (s *simulation) use(hosts []*simHost) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.hosts = hosts
-}
-
-func (s *simulation) connect(_ context.Context, v inventory.Server, _ string) (transport.Host, error) {
-	if h := s.host(simNumber(v.Address) - 1); !h.away {
+func (w simWorld) connect(_ context.Context, v inventory.Server, _ string) (transport.Host, error) {
+	if h := w.machines[simNumber(v.Address)-1]; !h.away {
 		return h, nil
 	}
-	return nil, errors.New("connect to " + v.Name + ": no route to host")
+	return nil, &problem.Problem{Op: "connect to", On: v.Name, Err: errors.New("no route to host"), Do: "make the host reachable"} // as package transport
 }
 
 // simNumber returns the number of the machine with a name or an address.

@@ -2,8 +2,6 @@ package install
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -46,28 +44,20 @@ var simScenarios = map[string][]string{
 
 // parseCase returns the world and the command of a case.
 func (s *simulation) parseCase(text string) (simWorld, string) {
-	s.stalled = false
 	parts := strings.Split(text, "|")
 	return s.world(strings.TrimSpace(parts[0]), parts[1]), strings.TrimSpace(parts[2])
 }
 
 // TestScenarios compares plans, notes and refusals with testdata/scenarios-*.txt. The hosts are in memory.
 func TestScenarios(t *testing.T) {
-	s := newSimulation(t)
-	for name, cases := range simScenarios {
-		var b strings.Builder
-		file := "scenarios-" + name + ".txt"
-		recorded, _ := os.ReadFile(filepath.Join("testdata", file)) // golden reports an error
-		for _, text := range cases {
-			w, command := s.parseCase(text)
-			got := s.describe(w.ask(command))
-			if s.stalled && !*update {
-				t.Logf("not compared, because the machine stalled: %s", text)
-				_, got, _ = strings.Cut(string(recorded), "== "+text+"\n")
-				got, _, _ = strings.Cut(got, "== ")
+	simulate(t, func(s *simulation) {
+		for name, cases := range simScenarios {
+			var b strings.Builder
+			for _, text := range cases {
+				w, command := s.parseCase(text)
+				fmt.Fprintf(&b, "== %s\n%s", text, w.describe(w.ask(command)))
 			}
-			fmt.Fprintf(&b, "== %s\n%s", text, got)
+			golden(s.t, "scenarios-"+name+".txt", b.String())
 		}
-		golden(t, file, b.String())
-	}
+	})
 }

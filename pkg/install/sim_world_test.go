@@ -1,18 +1,25 @@
 package install
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/authority"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // A simSetup describes an installation: the number of voters, followed by keys of simSettings or by these words:
 //
 //	observer   one more host, which does not vote
 //	weights    only zk1 and zk2 have a weight
+//	heavy      zk1 has most of the weight
+//	reconfig   the servers keep their own member list
+//	tls        managed TLS; with added and switched, its authority is being replaced
+//	apache     the servers are Apache's; see also migrated and migrated-zk1
 //	logins     the users admin and app; see also required, rotated (a second password), previous and no-app
 //	tls-port   a second client port; with tls-only, the only one
 //	plain      the hosts have no systemd
@@ -21,7 +28,9 @@ import (
 //	recovered  zk1 was recovered while all others were lost
 type simSetup []string
 
-var simSettings = map[string]string{"backups": "backup: {dir: /backup}\n", "moved": "paths: {dataDir: /var/lib/other}\n"}
+var simSettings = map[string]string{
+	"backups": "backup: {dir: /backup}\n", "moved": "paths: {dataDir: /var/lib/other}\n", "tls": "tls: {managed: true}\n", "apache": simApacheKeys,
+}
 
 func (u simSetup) has(word string) bool { return slices.Contains(u, word) }
 func (u simSetup) voters() int          { return simNumber(u[0]) }
@@ -62,34 +71,58 @@ func (u simSetup) auth() string {
 	return u.text("logins", "auth: {superUser: admin, "+u.text("required", "required: true, ")+"users: [{name: admin, password: {file: admin}}"+app+"]}\n")
 }
 
-// inventory also knows the words setting, grown (two more voters) and shrunk (no zk2 and zk3).
-func (s *simulation) inventory(u simSetup) *inventory.Inventory {
-	ports := fmt.Sprint("client: ", s.port)
+// lacks reports whether a host was taken out of the inventory.
+func (u simSetup) lacks(id int) bool {
+	return (u.has("shrunk") || u.has("recovered") && u.has("pulled")) && (id == 2 || id == 3) || u.has(fmt.Sprint("without-zk", id))
+}
+
+func (u simSetup) secure() bool { return u.has("tls") || u.has("tls-port") }
+
+// inventory also knows the words setting, port (another one for clients), grown (two more voters), shrunk (no zk2 and zk3),
+// and colleague (who has neither the passwords nor the authority).
+func (w simWorld) inventory(u simSetup) *inventory.Inventory {
+	key := fmt.Sprint(w.dir, u)
+	if w.parsed[key] == nil {
+		w.parsed[key] = sameDir(w.t, w.dir+u.text("colleague", "/colleague"), u.yaml())
+	}
+	inv := *w.parsed[key]
+	inv.Hosts = slices.Clone(inv.Hosts)
+	return &inv
+}
+
+func (u simSetup) yaml() string {
+	ports := "client: " + cmp.Or(u.text("port", "12182"), fmt.Sprint(simPort))
 	if u.has("tls-only") {
 		ports = "secureOnly: true"
 	}
-	text := "name: shop\nports: {" + ports + u.text("tls-port", fmt.Sprint(", secureClient: ", s.securePort)) + "}\n" + u.auth()
+	if u.secure() {
+		ports += fmt.Sprint(", secureClient: ", simSecurePort)
+	}
+	text := "name: shop\nports: {" + ports + "}\n" + u.auth()
 	for word, setting := range simSettings {
 		text += u.text(word, setting)
 	}
 	text += "config:\n  tickTime: 2000\n" + u.text("setting", "  maxClientCnxns: 100\n") +
 		u.text("weights", "  group.1: '1:2:3'\n  weight.1: 1\n  weight.2: 1\n  weight.3: 0\n") +
+		u.text("heavy", "  group.1: '1:2:3'\n  weight.1: 3\n  weight.2: 1\n  weight.3: 1\n") +
+		u.text("reconfig", "  reconfigEnabled: true\n") +
 		u.text("tls-port", "  ssl.keyStore.location: /etc/key.pem\n  ssl.trustStore.location: /etc/ca.pem\n") + "hosts:\n"
 	for id := 1; id <= u.size() || u.has("grown") && id <= u.size()+2; id++ {
 		role := ""
 		if id == u.size() {
 			role = u.text("observer", ", role: observer")
 		}
-		if !u.has("shrunk") || id != 2 && id != 3 {
-			text += fmt.Sprintf("  - {id: %d, name: zk%[1]d, address: 127.0.0.%[1]d%s}\n", id, role)
+		if !u.lacks(id) {
+			text += fmt.Sprintf("  - {id: %d, name: zk%[1]d, address: 127.0.0.%[1]d%s}\n", id, role+u.engine(id))
 		}
 	}
-	return sameDir(s.t, s.dir, text)
+	return text
 }
 
 // A simWorld is an installation after some faults.
 type simWorld struct {
 	*simulation
+	dir      string // of the inventory
 	setup    simSetup
 	machines []*simHost
 }
@@ -106,21 +139,42 @@ func (w simWorld) clone() simWorld {
 
 // world returns a setup with faults such as "zk2:stopped zk3:dead".
 func (s *simulation) world(setup, faults string) simWorld {
-	if s.installed[setup] == nil {
-		s.installed[setup] = s.build(strings.Fields(setup)).machines
+	if _, ok := s.installed[setup]; !ok {
+		s.installed[setup] = s.build(strings.Fields(setup))
 	}
-	w := simWorld{s, strings.Fields(setup), s.installed[setup]}.clone()
+	return s.installed[setup].after(faults)
+}
+
+// after returns a copy of the world after faults, or after work by hand. The name all stands for each machine.
+func (w simWorld) after(faults string) simWorld {
+	w = w.clone()
 	for fault := range strings.FieldsSeq(faults) {
 		name, kind, _ := strings.Cut(fault, ":")
-		w.machines[simNumber(name)-1].suffer(kind)
+		for _, h := range w.machines {
+			switch {
+			case kind == "right": // the data of other histories are moved away
+				if !h.away && h.history != w.machines[simNumber(name)-1].history {
+					h.suffer("empty")
+				}
+			case name == "all" || name == h.name:
+				h.suffer(kind)
+			}
+		}
 	}
 	w.elect()
 	return w
 }
 
+// simPast has the commands that follow the first installation, with the word of a setup that asks for each.
+var simPast = [][2]string{
+	{"rotated", "install +rotated --allow-lockout"}, {"upgraded", "install +upgraded"}, {"migrated-zk1", "migrate --only zk1"}, {"migrated", "migrate"},
+	{"added", "tls rotate --authority"}, {"switched", "tls rotate --authority --switch"},
+}
+
 // build lets the installer create a setup.
 func (s *simulation) build(u simSetup) simWorld {
-	w := simWorld{simulation: s, setup: u.edited("^rotated", "^upgraded")}
+	w := simWorld{simulation: s, dir: s.t.TempDir(), setup: u.edited("^rotated", "^upgraded", "^migrated", "^migrated-zk1")}
+	createFiles(s.t, w.dir, map[string]string{"admin": "admin secret", "first": "first secret", "second": "second secret", "backup": "a backup"})
 	for id := 1; id <= simMachines; id++ {
 		h := &simHost{fakeHost: newFakeHost(s.t, fmt.Sprint("zk", id), !u.has("plain")), id: id}
 		h.knock = "refused"
@@ -129,25 +183,29 @@ func (s *simulation) build(u simSetup) simWorld {
 	if u.has("new") {
 		return w
 	}
-	w.mustApply("install")
+	if !u.has("apache") {
+		w.mustApply("install")
+	}
 	for _, h := range w.members() {
-		h.voters = []int{1, 2, 3, 4, 5}[:u.voters()]
-		h.setData(simHistory, simZxid)
+		if h.voters = []int{1, 2, 3, 4, 5}[:u.voters()]; u.has("apache") {
+			h.installApache()
+		}
+		if h.setData(simHistory, simZxid); u.has("reconfig") {
+			const file, list = "/etc/zkctl/zoo.cfg", "/etc/zkctl/zoo.cfg.dynamic.200000000"
+			h.put(list, h.memberList(), 0o644)
+			h.files[file].data = string(config.NameDynamicFile([]byte(h.text(file)), list, false))
+		}
 	}
 	w.elect()
-	if w.setup = u; u.has("rotated") || u.has("upgraded") {
-		w.mustApply("install --allow-lockout")
+	for _, past := range simPast {
+		if u.has(past[0]) {
+			w.mustApply(past[1])
+		}
 	}
-	if u.has("recovered") {
-		for _, h := range w.members()[1:] {
-			h.suffer("dead")
-		}
-		w.elect()
+	if w.setup = u; u.has("recovered") {
+		w = w.after("zk2:dead zk3:dead")
 		w.mustApply("recover")
-		for _, h := range w.members()[1:] {
-			h.away = false
-			h.setRuns(true)
-		}
+		w = w.after("all:back")
 	}
 	return w
 }
@@ -165,7 +223,13 @@ func (h *simHost) suffer(kind string) {
 		h.clients = append(slices.Clone(h.clients), c)
 		return
 	}
+	if h.mend(kind) {
+		return
+	}
 	switch history, zxid := h.history, h.zxid; kind {
+	case "no-key":
+		delete(h.files, simTLSDir+authority.StoreFile)
+		return
 	case "no-ssh":
 		h.away = true
 		return
@@ -174,8 +238,8 @@ func (h *simHost) suffer(kind string) {
 		h.history, h.zxid, h.memory = history, zxid, true
 		return
 	case "stopped":
-	case "dead":
-		h.away = true
+	case "dead", "lost":
+		h.away, h.lost = true, kind == "lost"
 	case "behind":
 		h.setData(history, zxid-int64(h.id))
 	case "foreign":
@@ -191,16 +255,44 @@ func (h *simHost) suffer(kind string) {
 	h.setRuns(false)
 }
 
-// quorum reports whether those voters that are in have more than half of the weight.
+// mend does an operator's work by hand. It returns false for a fault.
+func (h *simHost) mend(kind string) bool {
+	switch kind {
+	case "back":
+		h.setRuns(h.runs() || h.away && !h.lost)
+		h.away = h.lost
+	case "off":
+		h.setRuns(h.runs() && !h.away)
+	case "stores":
+		h.put("/etc/key.pem", "a key", 0o600)
+		h.put("/etc/ca.pem", "an authority", 0o644)
+	default:
+		return false
+	}
+	return true
+}
+
+func (u simSetup) weight(id int) int {
+	switch {
+	case u.has("weights") && id == 3:
+		return 0
+	case u.has("heavy") && id == 1:
+		return 3
+	}
+	return 1
+}
+
+func (u simSetup) weighted() bool { return u.has("weights") || u.has("heavy") }
+
+// quorum reports whether those voters that are in have more than half of the weight. A group keeps a server that has left.
 func (w simWorld) quorum(voters []int, in func(*simHost) bool) bool {
 	balance := 0
-	for _, id := range voters {
-		switch {
-		case w.setup.has("weights") && id == 3:
-		case in(w.machines[id-1]):
-			balance++
-		default:
-			balance--
+	for _, h := range w.machines {
+		switch votes := slices.Contains(voters, h.id); {
+		case votes && in(h):
+			balance += w.setup.weight(h.id)
+		case votes || w.setup.weighted() && h.id <= 3:
+			balance -= w.setup.weight(h.id)
 		}
 	}
 	return balance > 0
