@@ -8,6 +8,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/datacopy"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 // installApache gives a host a running server of Apache ZooKeeper.
 func (h *simHost) installApache() {
 	h.apache, h.java = true, true
-	h.put(simApacheConfig, fmt.Sprintf("tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=%s\nclientPort=%d\n%s", simApacheData, simPort, h.memberList()), 0o644)
+	h.put(simApacheConfig, fmt.Sprintf("tickTime=2000\ninitLimit=10\nsyncLimit=5\nadmin.serverAddress=127.0.0.1\ndataDir=%s\nclientPort=%d\n%s", simApacheData, simPort, h.memberList()), 0o644)
 	h.put(simApacheData+"/myid", fmt.Sprintln(h.id), 0o644)
 }
 
@@ -37,6 +38,12 @@ func (h *simHost) runApache(argv []string) (out string, known bool) {
 		h.java = false
 	case script("mark=$1"):
 		out = h.inspect(argv[4], argv[5:])
+	case argv[0] == "/bin/sh" && len(argv) == 3: // no unit depends on it
+	case slices.Contains(argv, gather.AddressScript):
+	case script("$1 is gone"):
+		if err := h.Rename(h.t.Context(), argv[4], argv[5]); err != nil {
+			h.t.Error(err)
+		}
 	case script("echo missing"), script("df -P"): // the start program exists, and the free space is unknown
 	case slices.Contains(argv, datacopy.Command):
 		var r datacopy.Request

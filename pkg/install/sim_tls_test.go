@@ -11,7 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 )
 
-const simTLSDir = "/etc/zkctl/tls/"
+const simTLSDir = "/etc/zkctl/managed-tls/"
 
 // newKey is zkctl server new-key. Package authority needs real files.
 func (h *simHost) newKey() (string, error) {

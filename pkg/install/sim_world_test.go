@@ -167,7 +167,8 @@ func (w simWorld) after(faults string) simWorld {
 
 // simPast has the commands that follow the first installation, with the word of a setup that asks for each.
 var simPast = [][2]string{
-	{"rotated", "install +rotated --allow-lockout"}, {"upgraded", "install +upgraded"}, {"migrated-zk1", "migrate --only zk1"}, {"migrated", "migrate"},
+	{"rotated", "install +rotated --allow-lockout"}, {"upgraded", "install +upgraded"},
+	{"migrated-zk1", "install"}, {"migrated-zk1", "migrate --only zk1"}, {"migrated", "migrate"},
 	{"added", "tls rotate --authority"}, {"switched", "tls rotate --authority --switch"},
 }
 

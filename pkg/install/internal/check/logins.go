@@ -63,16 +63,22 @@ func (j judge) clients() error {
 	return nil
 }
 
-// closingPorts returns, by server name, the ports for clients without TLS that a plan closes.
-func closingPorts(es *facts.Ensemble, plan plan.Plan) map[string]int {
-	ports := make(map[string]int)
+// closingPorts returns, by server name, the present ports for clients of the servers on which a plan closes one. A migration
+// lists other numbers among its settings.
+func closingPorts(es *facts.Ensemble, plan plan.Plan) map[string]inventory.Ports {
+	ports := make(map[string]inventory.Ports)
 	for _, v := range es.Hosts.Servers {
-		if !v.Ports.OnlySecure() || !plan.Job.Has(spec.ConfigurationStep) || !plan.Restarts(v.Name) {
+		if plan.Job.Migrates && !v.Ports.OnlySecure() || !plan.Job.Has(spec.ConfigurationStep) || !plan.Restarts(v.Name) {
 			continue
 		}
-		text, _ := es.Found[v.Name].Conf.Settings.Get("clientPort")
-		if port, err := strconv.Atoi(text); err == nil && port > 0 {
-			ports[v.Name] = port
+		port := func(key string) int {
+			text, _ := es.Found[v.Name].Conf.Settings.Get(key)
+			n, _ := strconv.Atoi(text) // 0 for none
+			return n
+		}
+		now := inventory.Ports{Client: port("clientPort"), SecureClient: port("secureClientPort")}
+		if live.Closes(now, v, false)+live.Closes(now, v, true) != "" {
+			ports[v.Name] = now
 		}
 	}
 	return ports

@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -52,13 +53,28 @@ func Describe(all []LockedOut) []string {
 type LockoutCheck struct {
 	Prober  *Prober
 	Changes map[string]authplan.Change // by server name
-	Closing map[string]int             // see closingPorts
+	Closing map[string]inventory.Ports // see closingPorts
+}
+
+// Closes returns why a client, with or without TLS, loses its port when a server gets those of the inventory. It returns "" if the port stays.
+func Closes(now inventory.Ports, v inventory.Server, secure bool) string {
+	switch {
+	case secure && now.SecureClient != 0 && now.SecureClient != v.Ports.SecureClient:
+		return fmt.Sprintf("port %d closes", now.SecureClient)
+	case secure || now.Client == 0 || now.Client == spec.PlainPort(v):
+		return ""
+	case v.Ports.OnlySecure():
+		return "it does not use TLS"
+	}
+	return fmt.Sprintf("port %d closes", now.Client)
 }
 
 // present returns a server with a client port that it has before the plan.
 func (lc LockoutCheck) present(v inventory.Server) inventory.Server {
-	if port := lc.Closing[v.Name]; port != 0 {
-		v.Ports = inventory.Ports{Client: port}
+	if now := lc.Closing[v.Name]; now.Client != 0 {
+		v.Ports = inventory.Ports{Client: now.Client}
+	} else if now.SecureClient != 0 {
+		v.Ports.SecureClient = now.SecureClient
 	}
 	return v
 }
@@ -69,7 +85,7 @@ func (lc LockoutCheck) look(ctx context.Context) (out []LockedOut, connected map
 	servers, statuses := lc.Prober.Statuses(ctx)
 	for i, v := range servers {
 		change, reached := lc.Changes[v.Name]
-		closes := lc.Closing[v.Name] != 0
+		now, closes := lc.Closing[v.Name]
 		if !reached && !closes || statuses[i].State != fourletter.Serving {
 			continue
 		}
@@ -80,11 +96,7 @@ func (lc LockoutCheck) look(ctx context.Context) (out []LockedOut, connected map
 		for _, c := range logins {
 			id := fourletter.SessionID(c.Session)
 			connected[id] = true
-			why := change.LocksOut(c.Login)
-			if closes && !c.Secure && c.X509 == "" {
-				why = "it does not use TLS"
-			}
-			if why != "" {
+			if why := cmp.Or(Closes(now, v, c.Secure || c.X509 != ""), change.LocksOut(c.Login)); why != "" {
 				out = append(out, LockedOut{Server: v.Name, Address: c.Address, Session: id.String(), Login: clients.Client{Login: &c.Login}.LoginText(), Why: why})
 			}
 		}
@@ -140,7 +152,7 @@ func (lc LockoutCheck) Refuse(ctx context.Context) error {
 	case len(found) > 0:
 		op, do := "change the logins", "give them a login that the inventory has, and run the command again; a user's previousPassword keeps its former password valid"
 		if len(lc.Closing) > 0 {
-			op, do = "close the port without TLS", "move them to the port with TLS, with a login if one is needed, and run the command again"
+			op, do = "close a port for clients", "move them to a port that stays open, with a login if one is needed, and run the command again"
 		}
 		err = &problem.Problem{Op: op, Err: errors.New("stopped, because these clients would be locked out:\n  " + strings.Join(Describe(found), "\n  ")),
 			Do: do + ". To lock them out, run zkctl install --allow-lockout"}
