@@ -48,14 +48,12 @@ type treeDecoder interface {
 }
 
 func newDecoder(r *report) *decoder {
-	d := &decoder{
+	return &decoder{
 		r:        r,
 		places:   &places{values: make(map[string]*node), keys: make(map[string]*node)},
 		keyPaths: make(map[string][]string),
 		zoo:      zooKeys(),
 	}
-	d.addKeyPaths(reflect.TypeFor[Inventory](), "")
-	return d
 }
 
 // field is one key of a mapping: its name, tags and where its value goes.
@@ -168,6 +166,9 @@ func (d *decoder) unknown(key *node, path string, names []string) {
 
 // whereKeyBelongs returns where a misplaced key belongs, or "".
 func (d *decoder) whereKeyBelongs(key string) string {
+	if len(d.keyPaths) == 0 {
+		d.addKeyPaths(reflect.TypeFor[Inventory](), "")
+	}
 	if known := closest(key, slices.Sorted(maps.Keys(d.keyPaths))); known != "" && len(key) > 1 {
 		return "it belongs at " + d.keyPaths[known][0]
 	}

@@ -286,6 +286,9 @@ func isSystemDir(p string) bool {
 
 // placeholders replaces {name} and {ensemble}. others are the placeholders that the caller has replaced.
 func (s *resolver) placeholders(at *node, text string, server Server, others ...string) string {
+	if !strings.Contains(text, "{") {
+		return text
+	}
 	out := strings.NewReplacer("{name}", server.Name, "{ensemble}", server.Ensemble).Replace(text)
 	if open := strings.IndexByte(out, '{'); open >= 0 {
 		word, _, closed := strings.Cut(out[open:], "}")

@@ -38,7 +38,7 @@ const Masked = secret.Masked
 // list.
 func (c *Config) Explain() []Effective {
 	var out []Effective
-	keys, shown := newCatalogue(), map[string]bool{}
+	keys, shown := allKeys(), map[string]bool{}
 	for _, s := range settings() {
 		if keys.whyIgnored(s.name) != "" || s.get == nil {
 			continue

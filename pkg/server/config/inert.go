@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 	"strings"
+	"sync"
 )
 
 // ineffective is a group of Apache's keys that have no effect here, with the reason. A name that
@@ -75,6 +76,9 @@ type catalogue struct {
 	reasons  map[string]string // reasons why keys have no effect, by name
 	families []ineffective     // groups with only the names that are prefixes
 }
+
+// allKeys returns the catalogue, which does not change.
+var allKeys = sync.OnceValue(newCatalogue)
 
 func newCatalogue() *catalogue {
 	c := &catalogue{settings: map[string]setting{}, reasons: map[string]string{}}

@@ -66,7 +66,7 @@ type reader struct {
 }
 
 func newReader(name string) *reader {
-	r := &reader{cfg: defaults(), file: name, keys: newCatalogue(), defaults: defaults(), serverLine: map[int64]int{}}
+	r := &reader{cfg: defaults(), file: name, keys: allKeys(), defaults: defaults(), serverLine: map[int64]int{}}
 	r.cfg.File = name
 	return r
 }

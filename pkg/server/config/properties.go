@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf16"
 
@@ -130,6 +131,9 @@ func isSeparator(c byte) bool { return strings.IndexByte("=: \t\f", c) >= 0 }
 
 // unescape resolves escapes and converts ISO-8859-1 to UTF-8.
 func unescape(raw []byte) (string, error) {
+	if !slices.ContainsFunc(raw, func(c byte) bool { return c == '\\' || c >= 0x80 }) {
+		return string(raw), nil
+	}
 	units := make([]uint16, 0, len(raw))
 	for i := 0; i < len(raw); i++ {
 		if raw[i] != '\\' || i+1 == len(raw) {

@@ -15,7 +15,7 @@ var (
 )
 
 // Shown returns the value of a key as anybody may see it: [Masked], unless ZooKeeper has the key and it is no secret.
-func Shown(key, value string) string { return newCatalogue().shown(key, value) }
+func Shown(key, value string) string { return allKeys().shown(key, value) }
 
 func (c *catalogue) shown(key, value string) string {
 	name := strings.TrimPrefix(key, "zookeeper.")
@@ -30,7 +30,7 @@ func (c *catalogue) shown(key, value string) string {
 // those of [Shown]. Comments become empty lines. The result has as many line feeds as the text.
 func ShownText(text string) (shown string, masked []string) {
 	var out strings.Builder
-	keys := newCatalogue()
+	keys := allKeys()
 	s := scanner{text: textfile.Decode([]byte(text)), line: 1}
 	skip := func(part []byte) { out.WriteString(strings.Repeat("\n", strings.Count(string(part), "\n"))) }
 	for {

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"gopkg.in/yaml.v3"
@@ -175,13 +176,19 @@ func variable(key string) string {
 	}, strings.ToUpper(key))
 }
 
-// Servers returns the servers of the revision. The value of each secret is its hash.
+// resolved has the results of [Revision.Servers], because a run compares the same revisions many times.
+var resolved sync.Map
+
+// Servers returns the servers of the revision, which must not be changed. The value of each secret is its hash.
 func (r Revision) Servers() ([]inventory.Server, error) {
-	inv, err := r.Parse()
-	if err != nil {
-		return nil, err
-	}
-	return inv.Resolve(nil)
+	once, _ := resolved.LoadOrStore(fmt.Sprint(r.Number, r.Secrets, r.Inventory), sync.OnceValues(func() ([]inventory.Server, error) {
+		inv, err := r.Parse()
+		if err != nil {
+			return nil, err
+		}
+		return inv.Resolve(nil)
+	}))
+	return once.(func() ([]inventory.Server, error))()
 }
 
 // Parse returns the inventory of the revision. The value of each secret under config is its hash.
