@@ -38,7 +38,7 @@ func successor(servers []inventory.Server, statuses []fourletter.Status, name st
 		}
 	}
 	fail := func(on, why string) (inventory.Server, error) {
-		do := "zkctl status -i shows why no server follows"
+		do := live.StartAdvice
 		if len(followers) > 0 {
 			do = "name one of " + strings.Join(followers, ", ")
 		}
@@ -79,7 +79,7 @@ func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error)
 		}
 	}
 	if move.From == "" {
-		return move, &problem.Problem{Op: "move the leader", Err: errors.New("no server of the inventory leads"), Do: "zkctl status -i shows which servers do not serve, and why"}
+		return move, &problem.Problem{Op: "move the leader", Err: errors.New("no server of the inventory leads"), Do: live.StartAdvice}
 	}
 	next, err := successor(servers, statuses, to)
 	if err != nil {

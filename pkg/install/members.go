@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
@@ -246,5 +247,5 @@ func (s *Session) lookAt(ctx context.Context, op, name string, after *inventory.
 	if at = s.hosts.Index(name); at < 0 && err == nil {
 		err = &problem.Problem{Op: op, On: name, Err: errors.New("the inventory has no such host")}
 	}
-	return all, at, cmp.Or(err, s.state.AllInstalled(name))
+	return all, at, cmp.Or(err, check.GivenUp(s.inputs()), s.state.AllInstalled(name))
 }

@@ -150,7 +150,7 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	out := Migration{Settings: []OldSetting{}, Checks: []Finding{}}
 	mg := &migrate.Migrator{Migrants: plan.Migrants{To: inventory.EngineZkctl}}
 	if len(s.hosts.Only)+len(s.hosts.Away) > 0 {
-		return out, &problem.Problem{Op: "finish the migration", Err: errors.New("that needs all hosts"), Do: "run the command without --only, when all hosts can be reached"}
+		return out, &problem.Problem{Op: "finish the migration", Err: errors.New("that needs all hosts"), Do: "run the command without --only, when all hosts can be reached; zkctl remove takes out one that is gone for good"}
 	}
 	if err := s.readMigrants(ctx, mg); err != nil {
 		return out, err

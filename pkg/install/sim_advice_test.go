@@ -11,9 +11,10 @@ import (
 
 // simAdvice turns advice into steps of the form "work by hand; command". The work has the form of the faults of a case.
 //
-//	SAME    the refused command; ALL is the same without --only, and UNEDITED without edits of the inventory
+//	SAME    the refused command; ALL is the same without --only, KEEPING without --delete-data, UNEDITED without edits
 //	EDITS   its edits of the inventory, and its --revert
 //	HOST    one of the hosts in the words, or else in the error; ONLY limits a command to all of them
+//	AWAY    one of the hosts that cannot be reached; WORKING takes them all out of the inventory
 var simAdvice = []struct {
 	words *regexp.Regexp
 	step  string
@@ -23,16 +24,19 @@ var simAdvice = []struct {
 	{regexp.MustCompile(`zkctl doctor says what is wrong with the others`), "status"}, // the ensemble serves
 	{regexp.MustCompile(`\bstart zk[\dzk, and]* first`), "start ONLY EDITS"},
 	{regexp.MustCompile(`add (--revert|--delete-data|--allow-downgrade)`), "SAME $1"},
-	{regexp.MustCompile(`(?:add|with) --start-empty`), "install --start-empty EDITS"},
+	{regexp.MustCompile(`add --start-empty`), "install --start-empty EDITS"},
 	{regexp.MustCompile(`add( --only zk\d)+`), "ALL ONLY"},
 	{regexp.MustCompile(`run the command without --only`), "ALL"},
 	{regexp.MustCompile(`name one of zk.*`), "leader HOST"},
 	{regexp.MustCompile(`--from.*`), "recover --from HOST EDITS"},
 	{regexp.MustCompile(`with --address`), "SAME --address"},
 	{regexp.MustCompile(`restore a backup`), "restore EDITS"},
-	{regexp.MustCompile(`uninstall without --delete-data`), "uninstall ONLY EDITS"},
+	{regexp.MustCompile(`(uninstall without|leave out) --delete-data`), "KEEPING"},
+	{regexp.MustCompile(`zkctl remove takes out`), "remove AWAY EDITS"},
 	{regexp.MustCompile(`start zk.* remove (?:it|them|one of them) first`), "remove HOST EDITS"},
 
+	{regexp.MustCompile(`--start-empty on hosts that work`), "install --start-empty EDITS WORKING"},
+	{regexp.MustCompile(`change its name in the inventory`), "install EDITS"},
 	{regexp.MustCompile(`add hosts to the inventory`), "install +grown"},
 	{regexp.MustCompile(`most of the weight .* zkctl install`), "install ^weights ^heavy"},
 	{regexp.MustCompile(`most of the weight .* again`), "SAME ^weights ^heavy"},
@@ -43,6 +47,8 @@ var simAdvice = []struct {
 	{regexp.MustCompile(`make .* reachable|when it is back|when all hosts can be reached|SSH`), "all:back; SAME"},
 	{regexp.MustCompile(`stop the server there|switch these hosts off`), "all:off; SAME"},
 	{regexp.MustCompile(`if zk\d has the right data, move version-2`), "HOST:right; SAME"},
+	{regexp.MustCompile(`put the file back on the host`), "all:apache; SAME"},
+	{regexp.MustCompile(`copy version-2 there`), "all:copy; SAME"},
 	{regexp.MustCompile(`copy it there`), "all:stores; SAME"},
 }
 
@@ -52,8 +58,17 @@ var (
 	simEdit     = regexp.MustCompile(` [+^]\S+| --revert`)
 )
 
-// simAdvised returns the steps that the refusal of a command names.
-func simAdvised(line string, err error) (steps []string) {
+func (w simWorld) away() (names []string) {
+	for _, h := range w.members() {
+		if h.away {
+			names = append(names, h.name)
+		}
+	}
+	return names
+}
+
+// advised returns the steps that the refusal of a command names.
+func (w simWorld) advised(line string, err error) (steps []string) {
 	advice := strings.ReplaceAll(strings.Join(problem.Remedies(err), "\n"), ",zk", " --only zk")
 	for _, a := range simAdvice {
 		for _, words := range a.words.FindAllString(advice, -1) {
@@ -61,11 +76,15 @@ func simAdvised(line string, err error) (steps []string) {
 			if hosts == nil {
 				hosts = simHostName.FindAllString(err.Error(), 1)
 			}
+			if strings.Contains(a.step, "AWAY") {
+				hosts = w.away()
+			}
 			step := a.words.ReplaceAllString(words, a.step)
 			if strings.Contains(step, "--only EDITS") { // the operator would have to fill in a name
 				continue
 			}
-			step = strings.NewReplacer("SAME", line, "ALL", simOnly.ReplaceAllString(line, ""), "UNEDITED", simEdit.ReplaceAllString(line, ""),
+			step = strings.NewReplacer("SAME", line, "KEEPING", strings.ReplaceAll(line, " --delete-data", ""), "AWAY", "HOST", " WORKING", strings.Join(append([]string{""}, w.away()...), " +without-"),
+				"ALL", simOnly.ReplaceAllString(line, ""), "UNEDITED", simEdit.ReplaceAllString(line, ""),
 				" EDITS", strings.Join(simEdit.FindAllString(line, -1), ""), "ONLY", "--only "+strings.Join(hosts, " --only ")).Replace(step)
 			if !strings.Contains(step, "HOST") {
 				steps, hosts = append(steps, step), nil
@@ -96,7 +115,7 @@ func (t simTry) follow() (accepted simTry, tried string) {
 	all := []simTry{t}
 	for i := 0; i < len(all) && len(all[i].way) < simPatience; i++ {
 		last := all[i]
-		for _, step := range simAdvised(last.line, last.answer.err) {
+		for _, step := range last.world.advised(last.line, last.answer.err) {
 			next := simTry{world: last.world, line: step, way: append(slices.Clone(last.way), step)}
 			if work, line, ok := strings.Cut(step, "; "); ok {
 				next.world, next.line = last.world.after(work), line

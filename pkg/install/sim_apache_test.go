@@ -44,7 +44,9 @@ func (h *simHost) runApache(argv []string) (out string, known bool) {
 		if err := h.Rename(h.t.Context(), argv[4], argv[5]); err != nil {
 			h.t.Error(err)
 		}
-	case script("echo missing"), script("df -P"): // the start program exists, and the free space is unknown
+	case argv[0] == "readlink":
+		out = argv[len(argv)-1]
+	case script("echo missing"), script("the jar of ZooKeeper"), script("df -P"): // its programs exist, and the free space is unknown
 	case slices.Contains(argv, datacopy.Command):
 		var r datacopy.Request
 		if err := json.Unmarshal([]byte(argv[len(argv)-1]), &r); err != nil {

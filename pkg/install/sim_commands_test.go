@@ -59,8 +59,9 @@ func (w simWorld) options(c simCommand) Options {
 	case "rename":
 		o.Edited = renamed(o.Inventory, name, "new-"+name)
 	case "replace":
-		if o.Edited = w.inventory(u); c.has("--address") && simNumber(name) <= len(o.Edited.Hosts) {
-			o.Edited.Hosts[simNumber(name)-1].Address = fmt.Sprint("127.0.0.", simMachines)
+		if o.Edited = w.inventory(u); c.has("--address") {
+			at := slices.IndexFunc(o.Edited.Hosts, func(h inventory.Host) bool { return h.Name == name })
+o.Edited.Hosts[at].Address = fmt.Sprint("127.0.0.", simMachines)
 		}
 	}
 	return o
@@ -90,6 +91,9 @@ func (w simWorld) inSession(line string, accepted func(context.Context, *Session
 	ctx, cancel := context.WithCancel(route.WithNetwork(w.t.Context(), w.dial))
 	defer cancel()
 	c := simCommand(strings.Fields(line))
+	if name := c.value(c[0]); name != "" && w.setup.edited(c...).lacks(simNumber(name)) {
+		return simAnswer{err: errors.New("the inventory has no host " + name)}
+	}
 	o := w.options(c)
 	s, err := Open(ctx, o)
 	if err != nil {

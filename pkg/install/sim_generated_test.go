@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -71,7 +72,7 @@ func simGenerate(seed uint64) string {
 	if !u.allows(command) {
 		command = "install +setting"
 	}
-	if strings.HasSuffix(command, "+shrunk") && u.size() <= 3 && slices.Contains(faults, "zk1:wiped") { // that is a new ensemble on a new host
+	if strings.HasSuffix(command, "+shrunk") && u.size() <= 3 && (slices.Contains(faults, "zk1:wiped") || slices.Contains(faults, "zk1:lost")) { // no host of this inventory knows the ensemble
 		command = "install"
 	}
 	return setup + " | " + strings.Join(faults, " ") + " | " + command
@@ -131,6 +132,7 @@ func (u simSetup) clients() []string {
 // TestGeneratedPlans plans random commands for hosts in random states. The hosts are in memory, and no plan is applied: a
 // model says what it would do.
 func TestGeneratedPlans(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // little of the memory stays in use
 	counts := make(map[string]int)
 	var all strings.Builder
 	simulate(t, func(s *simulation) {
@@ -145,8 +147,8 @@ func TestGeneratedPlans(t *testing.T) {
 				fmt.Fprintf(&all, "== %d: %s\n%s", seed, text, w.describe(try.answer))
 			}
 		}
+		s.t.Log(counts)
 	})
-	t.Log(counts)
 	if *simWrite != "" {
 		if err := os.WriteFile(*simWrite, []byte(all.String()), 0o644); err != nil {
 			t.Fatal(err)

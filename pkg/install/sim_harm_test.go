@@ -140,9 +140,10 @@ func (r simReview) tooLight() []simHarm {
 
 func (r simReview) lockedOut() (harms []simHarm) {
 	was, is := r.setup, r.setup.edited(r.command...)
+	requires := is.has("required") && !r.says("logins needs all hosts, and continues")
 	barred := func(c fourletter.ConnectionLogin) bool {
 		otherPassword := was.has("rotated") != is.has("rotated") && !is.has("previous")
-		return (is.has("tls-only") || is.has("port")) && !c.Secure || c.Secure && !is.secure() || is.has("required") && c.SASL == "" ||
+		return (is.has("tls-only") || is.has("port")) && !c.Secure || c.Secure && !is.secure() || requires && c.SASL == "" ||
 			c.SASL != "" && !is.has("logins") || c.SASL == "app" && (is.has("no-app") || otherPassword)
 	}
 	for _, h := range r.members() {

@@ -151,12 +151,7 @@ func (w simWorld) after(faults string) simWorld {
 	for fault := range strings.FieldsSeq(faults) {
 		name, kind, _ := strings.Cut(fault, ":")
 		for _, h := range w.machines {
-			switch {
-			case kind == "right": // the data of other histories are moved away
-				if !h.away && h.history != w.machines[simNumber(name)-1].history {
-					h.suffer("empty")
-				}
-			case name == "all" || name == h.name:
+			if (name == "all" || name == h.name) && !w.mend(h, kind) {
 				h.suffer(kind)
 			}
 		}
@@ -224,9 +219,6 @@ func (h *simHost) suffer(kind string) {
 		h.clients = append(slices.Clone(h.clients), c)
 		return
 	}
-	if h.mend(kind) {
-		return
-	}
 	switch history, zxid := h.history, h.zxid; kind {
 	case "no-key":
 		delete(h.files, simTLSDir+authority.StoreFile)
@@ -257,13 +249,31 @@ func (h *simHost) suffer(kind string) {
 }
 
 // mend does an operator's work by hand. It returns false for a fault.
-func (h *simHost) mend(kind string) bool {
+func (w simWorld) mend(h *simHost, kind string) bool {
 	switch kind {
 	case "back":
 		h.setRuns(h.runs() || h.away && !h.lost)
 		h.away = h.lost
 	case "off":
 		h.setRuns(h.runs() && !h.away)
+	case "right": // the data of other histories are moved away
+		for _, o := range w.members() {
+			if !o.away && o.history != h.history {
+				o.suffer("empty")
+			}
+		}
+	case "copy":
+		for _, o := range w.members() {
+			if h.apache && !h.away && !o.away && o.zxid > h.zxid {
+				h.setData(o.history, o.zxid)
+			}
+		}
+	case "apache":
+		if h.voters == nil && w.setup.engine(h.id) != "" && h.id <= 3 {
+			h.voters = []int{1, 2, 3}
+			h.installApache()
+			h.setRuns(false)
+		}
 	case "stores":
 		h.put("/etc/key.pem", "a key", 0o600)
 		h.put("/etc/ca.pem", "an authority", 0o644)

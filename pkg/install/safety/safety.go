@@ -213,8 +213,9 @@ func (e ensemble) start() Answer {
 	if len(able) > 0 {
 		missing = fmt.Sprintf("a leader needs %s running with data, and there %s only %s", e.need(), humanize.Plural(len(able), "is", "are"), names(able))
 	}
-	do := "start " + names(down) + " first (zkctl start --only NAME)"
 	away := e.filter(func(s Server) bool { return s.votes() && !s.Reached && !s.Serves })
+	held := e.filter(Server.hasData)
+	do := "restore a backup on a majority of the servers, or add --start-empty to create an empty ensemble"
 	switch {
 	case slices.ContainsFunc(e.all, Server.onlyInMemory):
 		do = rescueAdvice
@@ -222,12 +223,17 @@ func (e ensemble) start() Answer {
 		do = "make " + names(away) + " reachable first: " + humanize.Plural(len(away), "it", "they") + " could not be checked" + orRecover
 	case alone:
 		do = "run the command without --only: a server that was standalone can lead the others only when all of them run"
-	case len(down) == 0 && len(able) > 0:
-		do = "make the data of " + names(able) + " the data of the ensemble, which may lack the last writes (zkctl recover, or zkctl server force-new-ensemble on that host), or restore a backup on a majority of the servers"
-	case len(down) == 0:
-		do = "restore a backup on a majority of the servers, or add --start-empty to create an empty ensemble"
+	case slices.ContainsFunc(held, e.couldLead):
+		do = "start " + names(e.filter(func(s Server) bool { return s.hasData() && !s.Runs })) + " first (zkctl start --only NAME)"
+	case len(held) > 0:
+		do = "make the data of " + names(held) + " the data of the ensemble, which may lack the last writes (zkctl recover, or zkctl server force-new-ensemble on that host), or restore a backup on a majority of the servers"
 	}
 	return refuse(do, "%s %s empty and must copy the data from a leader, but %s", names(empty), humanize.Plural(len(empty), "is", "are"), missing)
+}
+
+// couldLead reports whether a server is down, and a quorum of the voters has data: in the inventory, or in its own list.
+func (e ensemble) couldLead(s Server) bool {
+	return !s.Runs && (Quorum(e.all, Server.hasData) || e.votes.Quorum(s.Members, func(id int) bool { o, _ := e.byID(id); return o.hasData() }))
 }
 
 // otherHistories refuses to start servers together if they have unrelated histories.

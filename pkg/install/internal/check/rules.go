@@ -145,6 +145,11 @@ func IDs(in plan.Inputs) error {
 	return serverid.Check(in.Opts.Inventory, in.Hosts.Servers, in.State.Claims, in.Hosts.Chosen)
 }
 
+// GivenUp is the rule for hosts that return with the history from before a recovery. They must not count as copies of the data.
+func GivenUp(in plan.Inputs) error {
+	return unsafeStep(effect.GivenUp(in.State.Servers, in.State.HasDropped), safety.Members, nil)
+}
+
 // sharingNotes says which other ensembles use a program that the plan replaces.
 func sharingNotes(ad *admit.Admission, pl plan.Plan) []string {
 	var notes []string
@@ -166,8 +171,8 @@ func (j judge) history() error {
 	if plan.Empty() {
 		return nil
 	}
-	if answer := effect.GivenUp(facts, es.HasDropped); !answer.Safe() && slices.Contains(plan.Job.Asks, safety.Members) {
-		return unsafeStep(answer, safety.Members, nil)
+	if err := GivenUp(j.Inputs); err != nil && slices.Contains(plan.Job.Asks, safety.Members) {
+		return err
 	}
 	names := make(map[safety.Kind][]string)
 	for _, st := range j.plan.Starts() {

@@ -243,6 +243,8 @@ func (fl *Fleet) WithoutUnreachable(all []*Machine, skip bool) error {
 	switch {
 	case len(errs) == 0:
 		return nil
+	case len(reached) == 0 && len(fl.Others) > 0:
+		return &problem.Problem{Err: errors.Join(errs...), Do: "zkctl remove takes out a host that is gone for good"}
 	case len(reached) == 0:
 		return errors.Join(errs...)
 	case !skip:

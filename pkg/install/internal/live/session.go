@@ -27,6 +27,7 @@ import (
 
 const (
 	ConfigNode    = "/zookeeper/config"
+	StartAdvice   = "zkctl status -i shows which servers do not serve, and zkctl start starts them; if a majority is lost for good, use zkctl recover"
 	ClientTimeout = 30 * time.Second // for all requests of a client; also its session timeout
 )
 
@@ -136,7 +137,7 @@ func (pr *Prober) Client(ctx context.Context, creds spec.Credentials) (c *client
 	if len(errs) == 0 {
 		errs = append(errs, errors.New("no server serves"))
 	}
-	return nil, "", &problem.Problem{Op: "connect to the ensemble as a client", Err: errors.Join(errs...), Do: "zkctl status -i shows which servers serve"}
+	return nil, "", &problem.Problem{Op: "connect to the ensemble as a client", Err: errors.Join(errs...), Do: StartAdvice}
 }
 
 // OpenAs opens a session with one server. It tries the logins, which may be nil, until one is not refused.
