@@ -210,7 +210,7 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	case at < 0:
 		return c, &problem.Problem{Op: "rename", On: name, Err: errors.New("the inventory has no such host")}
 	case !facts[at].Reached:
-		return c, &problem.Problem{Op: "rename", On: name, Err: errors.New("the host cannot be reached"), Do: "run the command again when it is back"}
+		return c, &problem.Problem{Op: "rename", On: name, Err: errors.New("the host cannot be reached"), Do: "run the command again when it is back; zkctl remove takes out one that is gone for good"}
 	case s.state.Found[name].Conf.File == "":
 		return c, &problem.Problem{Op: "rename", On: name, Err: errors.New("it is not installed"), Do: "change its name in the inventory"}
 	}

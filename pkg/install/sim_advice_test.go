@@ -14,12 +14,15 @@ import (
 //	SAME    the refused command; ALL is the same without --only, KEEPING without --delete-data, UNEDITED without edits
 //	EDITS   its edits of the inventory, and its --revert
 //	HOST    one of the hosts in the words, or else in the error; ONLY limits a command to all of them
+//	ANY     one of the first three hosts
 //	AWAY    one of the hosts that cannot be reached; WORKING takes them all out of the inventory
 var simAdvice = []struct {
 	words *regexp.Regexp
 	step  string
 }{
 	{regexp.MustCompile(`zkctl ((?:install|start|stop|restart|rollback|uninstall|recover|migrate|tls rotate|remove zk\d|replace zk\d)(?: --[a-z-]+(?: zk\d)?)*)`), "$1 EDITS"},
+	{regexp.MustCompile(`zkctl migrate replaces`), "migrate"},
+	{regexp.MustCompile(`migrate the others with --only`), "migrate --only ANY"},
 	{regexp.MustCompile(`zkctl tls enable`), "install +tls"},
 	{regexp.MustCompile(`zkctl doctor says what is wrong with the others`), "status"}, // the ensemble serves
 	{regexp.MustCompile(`\bstart zk[\dzk, and]* first`), "start ONLY EDITS"},
@@ -49,6 +52,7 @@ var simAdvice = []struct {
 	{regexp.MustCompile(`if zk\d has the right data, move version-2`), "HOST:right; SAME"},
 	{regexp.MustCompile(`put the file back on the host`), "all:apache; SAME"},
 	{regexp.MustCompile(`copy version-2 there`), "all:copy; SAME"},
+	{regexp.MustCompile(`( --only zk\d)+, then zkctl server rejoin`), "HOST:empty; SAME"},
 	{regexp.MustCompile(`copy it there`), "all:stores; SAME"},
 }
 
@@ -78,12 +82,14 @@ func (w simWorld) advised(line string, err error) (steps []string) {
 			}
 			if strings.Contains(a.step, "AWAY") {
 				hosts = w.away()
+			} else if strings.Contains(a.step, "ANY") {
+				hosts = []string{"zk1", "zk2", "zk3"}
 			}
 			step := a.words.ReplaceAllString(words, a.step)
 			if strings.Contains(step, "--only EDITS") { // the operator would have to fill in a name
 				continue
 			}
-			step = strings.NewReplacer("SAME", line, "KEEPING", strings.ReplaceAll(line, " --delete-data", ""), "AWAY", "HOST", " WORKING", strings.Join(append([]string{""}, w.away()...), " +without-"),
+			step = strings.NewReplacer("SAME", line, "KEEPING", strings.ReplaceAll(line, " --delete-data", ""), "AWAY", "HOST", "ANY", "HOST", " WORKING", strings.Join(append([]string{""}, w.away()...), " +without-"),
 				"ALL", simOnly.ReplaceAllString(line, ""), "UNEDITED", simEdit.ReplaceAllString(line, ""),
 				" EDITS", strings.Join(simEdit.FindAllString(line, -1), ""), "ONLY", "--only "+strings.Join(hosts, " --only ")).Replace(step)
 			if !strings.Contains(step, "HOST") {
@@ -106,7 +112,7 @@ type simTry struct {
 }
 
 // simPatience limits the steps of a way. Each fault of a case may cause a refusal of its own.
-const simPatience = 6
+const simPatience = 8
 
 // follow takes the advised steps, the shortest ways first, until a command is accepted. Another command than the refused one
 // must have something to do. If there is none, it describes what it has tried.

@@ -46,7 +46,7 @@ func (h *simHost) runApache(argv []string) (out string, known bool) {
 		}
 	case argv[0] == "readlink":
 		out = argv[len(argv)-1]
-	case script("echo missing"), script("the jar of ZooKeeper"), script("df -P"): // its programs exist, and the free space is unknown
+	case script("echo missing"), script("the jar of ZooKeeper"): // its programs exist
 	case slices.Contains(argv, datacopy.Command):
 		var r datacopy.Request
 		if err := json.Unmarshal([]byte(argv[len(argv)-1]), &r); err != nil {
@@ -79,7 +79,7 @@ func (h *simHost) inspect(mark string, queries []string) (out string) {
 
 // engine returns the key for a host of the inventory.
 func (u simSetup) engine(id int) string {
-	if u.has("apache") && !u.has("migrated") && !u.has(fmt.Sprint("migrated-zk", id)) || u.has(fmt.Sprint("back-zk", id)) {
+	if u.has("apache") && id <= u.size() && !u.has("migrated") && !u.has(fmt.Sprint("migrated-zk", id)) || u.has(fmt.Sprint("back-zk", id)) {
 		return ", engine: apache"
 	}
 	return ""

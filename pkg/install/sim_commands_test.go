@@ -61,7 +61,7 @@ func (w simWorld) options(c simCommand) Options {
 	case "replace":
 		if o.Edited = w.inventory(u); c.has("--address") {
 			at := slices.IndexFunc(o.Edited.Hosts, func(h inventory.Host) bool { return h.Name == name })
-o.Edited.Hosts[at].Address = fmt.Sprint("127.0.0.", simMachines)
+			o.Edited.Hosts[at].Address = fmt.Sprint("127.0.0.", simMachines)
 		}
 	}
 	return o

@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"regexp"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/sample"
@@ -15,7 +18,7 @@ import (
 
 var (
 	simFirst = flag.Uint64("plans.first", 1, "the first seed of TestGeneratedPlans")
-	simSeeds = flag.Uint64("plans.seeds", sample.Or[uint64](300, 2000), "number of its seeds")
+	simSeeds = flag.Uint64("plans.seeds", sample.Or[uint64](2000, 10000), "number of its seeds")
 	simWrite = flag.String("plans.write", "", "file for the plan or refusal of each seed")
 )
 
@@ -52,6 +55,8 @@ var (
 	}
 )
 
+var simStranger = regexp.MustCompile(`zk1:(wiped|lost|foreign)`)
+
 // simGenerate returns the case of a seed, in the form of simScenarios.
 func simGenerate(seed uint64) string {
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -72,7 +77,7 @@ func simGenerate(seed uint64) string {
 	if !u.allows(command) {
 		command = "install +setting"
 	}
-	if strings.HasSuffix(command, "+shrunk") && u.size() <= 3 && (slices.Contains(faults, "zk1:wiped") || slices.Contains(faults, "zk1:lost")) { // no host of this inventory knows the ensemble
+	if strings.HasSuffix(command, "+shrunk") && u.size() <= 3 && slices.ContainsFunc(faults, simStranger.MatchString) { // no host of this inventory knows the ensemble
 		command = "install"
 	}
 	return setup + " | " + strings.Join(faults, " ") + " | " + command
@@ -99,7 +104,7 @@ func (u simSetup) faults(r *rand.Rand, percent int) (all []string) {
 			possible = u.has("heavy") && id != 1 || u.weight(id) == 0 || spare >= 0 && !u.weighted()
 		case "lost":
 			lost++
-			possible = lost < u.size()
+			possible = lost < u.size() && u.engine(u.size()) == "" // remove and recover need zkctl's servers
 		case "memory", "foreign": // only zkctl's server knows these states
 			possible = u.engine(id) == ""
 		}
@@ -133,42 +138,52 @@ func (u simSetup) clients() []string {
 // model says what it would do.
 func TestGeneratedPlans(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // little of the memory stays in use
+	seen, answers := make([][]string, *simSeeds), make([]string, *simSeeds)
+	var running sync.WaitGroup
+	parts := min(runtime.GOMAXPROCS(0), 4)
+	for part := range parts {
+		running.Go(func() {
+			t.Run(fmt.Sprint("part ", part), func(t *testing.T) {
+				simulate(t, func(s *simulation) {
+					for i := part; i < len(seen); i += parts {
+						seen[i], answers[i] = s.play(*simFirst + uint64(i))
+					}
+				})
+			})
+		})
+	}
+	running.Wait()
 	counts := make(map[string]int)
-	var all strings.Builder
-	simulate(t, func(s *simulation) {
-		for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
-			text := simGenerate(seed)
-			w, line := s.parseCase(text)
-			try := simTry{world: w, line: line, answer: w.ask(line)}
-			if fault := try.judge(counts); fault != "" {
-				s.t.Errorf("seed %d: %s: %s", seed, text, fault)
-			}
-			if *simWrite != "" {
-				fmt.Fprintf(&all, "== %d: %s\n%s", seed, text, w.describe(try.answer))
-			}
-		}
-		s.t.Log(counts)
-	})
+	for _, what := range slices.Concat(seen...) {
+		counts[what]++
+	}
+	t.Log(counts)
 	if *simWrite != "" {
-		if err := os.WriteFile(*simWrite, []byte(all.String()), 0o644); err != nil {
+		if err := os.WriteFile(*simWrite, []byte(strings.Join(answers, "")), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// judge checks a plan, or the plan to which a refusal leads. It counts what it has seen, and returns a fault or "".
-func (t simTry) judge(counts map[string]int) string {
+// play checks the plan of a seed, or the plan to which its refusal leads. It returns what it has seen, and the first answer.
+func (s *simulation) play(seed uint64) (seen []string, answer string) {
+	text := simGenerate(seed)
+	w, line := s.parseCase(text)
+	t := simTry{world: w, line: line, answer: w.ask(line)}
+	if *simWrite != "" {
+		answer = fmt.Sprintf("== %d: %s\n%s", seed, text, w.describe(t.answer))
+	}
 	if t.answer.err != nil {
 		var tried string
 		if t, tried = t.follow(); tried != "" {
-			return "the advice leads nowhere\n" + tried
+			s.t.Errorf("seed %d: %s: the advice leads nowhere\n%s", seed, text, tried)
+			return nil, answer
 		}
 	}
-	counts[fmt.Sprintf("accepted after %d refusals", len(t.way))]++
 	for _, h := range t.world.harms(strings.Fields(t.line), t.answer) {
-		if counts[h.what]++; !h.said {
-			return fmt.Sprintf("the plan %s without saying so\n%q\n%s", h.what, t.way, t.world.describe(t.answer))
+		if seen = append(seen, h.what); !h.said {
+			s.t.Errorf("seed %d: %s: the plan %s without saying so\n%q\n%s", seed, text, h.what, t.way, w.describe(t.answer))
 		}
 	}
-	return ""
+	return append(seen, fmt.Sprintf("accepted after %d refusals", len(t.way))), answer
 }

@@ -76,11 +76,19 @@ func (r simReview) hasNewest(h *simHost) bool {
 	return h.history == r.history && !r.some(func(o *simHost) bool { return o.history == r.history && o.zxid > h.zxid })
 }
 
+// startsOver reports whether the operator has asked for an empty ensemble, on hosts that have no data.
+func (r simReview) startsOver() bool {
+	return r.command.has("--start-empty") && !r.some(func(h *simHost) bool { return h.history != 0 && !r.setup.edited(r.command...).lacks(h.id) })
+}
+
 func (r simReview) lostData() []simHarm {
 	if !r.some(r.hasNewest) || r.some(func(h *simHost) bool { return r.hasNewest(h) && !r.drops(h) }) {
 		return nil
 	}
-	said := r.command[0] == "restore" || !r.some(func(h *simHost) bool { return h.history != 0 && !r.does(h, "delete the data") })
+	said := r.command[0] == "restore" || r.startsOver() || !r.some(func(h *simHost) bool { return h.history != 0 && !r.does(h, "delete the data") })
+	if r.setup.has("recovered") && r.machines[0].away { // no other host knows of the recovery
+		said = said || r.says("zk1 could not be reached")
+	}
 	if r.command[0] == "recover" { // what can be reached is given up only on request, and by name
 		said = r.says("may be lost") && !r.some(func(h *simHost) bool {
 			return r.hasNewest(h) && !h.away && !(r.command.has("--from") && r.says(h.name+" has .* not used"))
@@ -96,7 +104,7 @@ func (r simReview) displacedData() []simHarm {
 	first := r.machines[0]
 	outvoted := r.setup.has("recovered") && r.hasNewest(first) && r.command[0] == "install" && r.does(first, "write /etc/zkctl/zoo.cfg") &&
 		r.quorum([]int{1, 2, 3}, func(h *simHost) bool { return h.history == simHistory && !r.drops(h) })
-	if founds && r.some(r.hasNewest) || splits || outvoted {
+	if founds && r.some(r.hasNewest) && !r.startsOver() || splits || outvoted {
 		return []simHarm{{"lets another history take over", false}}
 	}
 	return nil

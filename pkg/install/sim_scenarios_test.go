@@ -33,7 +33,16 @@ var simScenarios = map[string][]string{
 	"recover": {
 		"3 | zk2:dead zk3:dead | recover", "3 plain | zk2:empty zk3:dead | recover", "5 | zk1:behind zk3:dead zk4:dead zk5:dead | recover", "3 observer | zk1:dead zk2:dead zk3:behind | recover",
 		"3 | | recover", "3 | zk1:stopped zk2:stopped | recover", "3 | zk2:foreign zk3:dead | recover", "3 | zk2:foreign zk3:dead | recover --from zk1",
+		"3 reconfig recovered | | install --revert", "3 recovered | | remove zk1 --revert", "3 | zk2:behind zk3:foreign | uninstall --delete-data --only zk1",
 		"3 recovered | | install", "3 recovered | | install --revert", "3 recovered | zk1:stopped | install --revert",
+	},
+	"weights": {
+		"3 weights | | remove zk1", "3 weights | | remove zk3", "3 weights | zk1:dead | replace zk1 --address", "3 weights | zk1:dead | recover", "3 weights | zk1:dead | restore",
+		"3 heavy | | uninstall --delete-data --only zk1", "3 heavy | zk2:dead zk3:dead | recover", "3 heavy | zk3:dead | restart --only zk2",
+	},
+	"tls": {
+		"3 tls | zk1:secure zk2:anonymous | install ^tls", "3 tls | zk1:secure zk2:anonymous | install +port", "3 tls | zk2:no-key | restart", "3 tls added | | tls rotate --authority --finish",
+		"3 tls | zk3:dead | replace zk3 --address +colleague",
 	},
 	"logins": {
 		"3 | | install +logins", "3 plain | zk2:anonymous | install +logins +required", "3 logins | zk2:app | install +rotated", "3 logins | zk2:app | install +rotated +previous",

@@ -269,7 +269,7 @@ func (w simWorld) mend(h *simHost, kind string) bool {
 			}
 		}
 	case "apache":
-		if h.voters == nil && w.setup.engine(h.id) != "" && h.id <= 3 {
+		if h.voters == nil && w.setup.engine(h.id) != "" {
 			h.voters = []int{1, 2, 3}
 			h.installApache()
 			h.setRuns(false)

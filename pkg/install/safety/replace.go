@@ -28,9 +28,14 @@ func (e ensemble) replace() Answer {
 		"%s must serve, and %s %s not", e.need(), names(down), humanize.Plural(len(down), "does", "do"))
 }
 
-// canServe reports whether a server serves, or has data with which it could join those that do.
+// canServe reports whether a server serves, or has data with which it could join those that do. If none does, its history
+// must be more common than any other.
 func (e ensemble) canServe(s Server) bool {
-	keptOut := s.History != 0 && slices.ContainsFunc(e.all, func(o Server) bool { return o.Serves && o.History != 0 && o.History != s.History })
+	copies := func(of Server) int { return len(e.filter(func(o Server) bool { return o.History == of.History })) }
+	joins := slices.ContainsFunc(e.all, func(o Server) bool { return o.Serves && o.History == s.History })
+	keptOut := s.History != 0 && slices.ContainsFunc(e.all, func(o Server) bool {
+		return o.History != 0 && o.History != s.History && (o.Serves || !joins && copies(o) >= copies(s))
+	})
 	return s.Serves || s.hasData() && !keptOut
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // Data is the content of a server's data directories.
@@ -144,22 +145,10 @@ type ensemble struct {
 func (e ensemble) chosen(s Server) bool { return slices.Contains(e.step.Servers, s.Name) }
 
 // filter returns the servers for which match returns true.
-func (e ensemble) filter(match func(Server) bool) []Server {
-	var out []Server
-	for _, s := range e.all {
-		if match(s) {
-			out = append(out, s)
-		}
-	}
-	return out
-}
+func (e ensemble) filter(match func(Server) bool) []Server { return lists.Filter(e.all, match) }
 
 func names(servers []Server) string {
-	var out []string
-	for _, s := range servers {
-		out = append(out, s.Name)
-	}
-	return humanize.List(out)
+	return humanize.List(lists.Map(servers, func(s Server) string { return s.Name }))
 }
 
 // found allows a new ensemble only if no earlier ensemble can have written anything.
@@ -219,12 +208,12 @@ func (e ensemble) start() Answer {
 	switch {
 	case slices.ContainsFunc(e.all, Server.onlyInMemory):
 		do = rescueAdvice
+	case !alone && slices.ContainsFunc(held, e.couldLead):
+		do = "start " + names(e.filter(func(s Server) bool { return s.hasData() && !s.Runs })) + " first (zkctl start --only NAME)"
 	case len(away) > 0:
 		do = "make " + names(away) + " reachable first: " + humanize.Plural(len(away), "it", "they") + " could not be checked" + orRecover
 	case alone:
 		do = "run the command without --only: a server that was standalone can lead the others only when all of them run"
-	case slices.ContainsFunc(held, e.couldLead):
-		do = "start " + names(e.filter(func(s Server) bool { return s.hasData() && !s.Runs })) + " first (zkctl start --only NAME)"
 	case len(held) > 0:
 		do = "make the data of " + names(held) + " the data of the ensemble, which may lack the last writes (zkctl recover, or zkctl server force-new-ensemble on that host), or restore a backup on a majority of the servers"
 	}

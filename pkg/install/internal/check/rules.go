@@ -174,6 +174,9 @@ func (j judge) history() error {
 	if err := GivenUp(j.Inputs); err != nil && slices.Contains(plan.Job.Asks, safety.Members) {
 		return err
 	}
+	if kept, _ := effect.Displacing(facts, es.HasDropped); slices.Contains(es.Hosts.Only, kept.Name) && slices.Contains(plan.Job.Asks, safety.Delete) {
+		return unsafeStep(effect.GivenUp(facts, es.HasDropped), safety.Delete, es.Hosts.Only)
+	}
 	names := make(map[safety.Kind][]string)
 	for _, st := range j.plan.Starts() {
 		kind := safety.Start

@@ -2,7 +2,6 @@ package effect
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
@@ -12,10 +11,10 @@ import (
 // Displacing returns the servers that still have the history from before a recovery, and one with the newer history, which
 // they could outvote. hasDropped reports whether a server has taken an id out of its member list.
 func Displacing(facts []safety.Server, hasDropped func(server string, id int) bool) (kept safety.Server, old []string) {
-	known := slices.DeleteFunc(slices.Clone(facts), func(f safety.Server) bool { return f.History == 0 })
-	for _, kept := range known {
-		for _, f := range known {
-			if f.History != kept.History && f.Zxid < kept.Zxid && hasDropped(kept.Name, f.ID) {
+	for _, kept := range facts {
+		for _, f := range facts {
+			known := kept.History != 0 || kept.InMemory && f.Serves // the number is gone with the files
+			if known && f.History != 0 && f.History != kept.History && f.Zxid < kept.Zxid && hasDropped(kept.Name, f.ID) {
 				old = append(old, f.Name)
 			}
 		}

@@ -202,7 +202,7 @@ func (c Copy) sizes(ctx context.Context, s datacopy.Side) (snapshot, logs int64,
 	for _, dir := range versionDirs(s) {
 		entries, err := c.Host.Conn.ReadDir(ctx, dir)
 		if err != nil {
-			return 0, 0, &problem.Problem{Op: "copy the data of", On: c.Server.Name, Err: err, Do: "check the directories in the inventory, and that their disks are mounted"}
+			return 0, 0, &problem.Problem{Op: "copy the data of", On: c.Server.Name, Err: err, Do: "check the directories in the inventory, and that their disks are mounted; if the files are lost, zkctl start or zkctl restart --rescue brings them back"}
 		}
 		for _, e := range entries {
 			switch isLog, zxid, ok := datadir.ParseName(e.Name); {

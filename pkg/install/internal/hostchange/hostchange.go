@@ -104,20 +104,19 @@ func CheckReplace(facts []safety.Server, at int, moves bool, dataDir, address st
 	refuse := func(do, why string) (bool, error) {
 		return false, &problem.Problem{Op: "replace", On: name, Err: errors.New(why), Do: do}
 	}
-	switch {
+	switch a := safety.Check(facts, safety.Step{Kind: safety.Replace, Servers: []string{name}}); {
 	case moves && !facts[at].Reached && facts[at].Serves:
 		return refuse("stop the server there first: the same id must never run twice", "its server still serves at "+address+", but the host cannot be reached")
 	case !moves && !facts[at].Reached:
 		return refuse("make the host reachable, or name its new machine with --address", "the host cannot be reached")
 	case !moves && facts[at].Data != safety.None && facts[at].Serves: // as after an earlier run that was interrupted while it waited
 		return true, nil
-	case !moves && facts[at].Data != safety.None:
+	case !moves && facts[at].Data != safety.None && (a.Safe() || !facts[at].Runs): // else it only waits for the others
 		return refuse("zkctl install repairs the installation and keeps the data; to copy the data from the others again, use zkctl server rejoin on the host",
 			"it still has its data in "+dataDir)
 	case !moves && facts[at].Serves:
 		return refuse("stop it first: zkctl stop --only "+name+" refuses that if no other server has its data", "it serves, although its data directory is empty")
-	}
-	if a := safety.Check(facts, safety.Step{Kind: safety.Replace, Servers: []string{name}}); !a.Safe() {
+	case !a.Safe():
 		return refuse(a.Do, a.Why)
 	}
 	return false, nil

@@ -72,7 +72,8 @@ func Decide(s State, to inventory.Engine) (Action, error) {
 	case s.Engine == to:
 		return Start, nil
 	case s.Engine == inventory.EngineApache && !pending && !s.Runs:
-		return Nothing, refuse(s.Name, "zkctl start --only "+s.Name, "Apache ZooKeeper does not run there, and its settings are read from its process")
+		return Nothing, refuse(s.Name, "zkctl start --only "+s.Name+"; if that host is empty, migrate the others with --only, and install it afterwards",
+			"Apache ZooKeeper does not run there, and its settings are read from its process")
 	case s.Runs:
 		return Replace, nil
 	}
@@ -99,7 +100,7 @@ func CheckServing(actions []Action, serves bool, to inventory.Engine) error {
 	if serves || !slices.Contains(actions, Replace) || slices.Contains(actions, Start) || slices.Contains(actions, ReplaceDown) {
 		return nil
 	}
-	do := "zkctl status shows why"
+	do := "zkctl status shows why, and zkctl start starts the servers that are down"
 	if to == inventory.EngineApache {
 		do += "; to go back all the same, without a backup, run zkctl stop first"
 	}

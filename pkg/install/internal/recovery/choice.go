@@ -178,7 +178,7 @@ func nothingSurvives(all []Survivor) error {
 		return Refuse("restore a backup; or keep what precedes the damage with zkctl txnlog cut on that host, and run this command again",
 			"all data that can be reached are damaged: %w", errors.Join(errs...))
 	}
-	return Refuse("check whether the data disks are mounted; else install the ensemble with --start-empty on hosts that work, and run zkctl restore",
+	return Refuse("check whether the data disks are mounted, and make all hosts reachable; else install the ensemble with --start-empty on hosts that work, and run zkctl restore",
 		"no server that can be reached has data")
 }
 
@@ -205,9 +205,7 @@ func Notes(all []Survivor, c Choice) []string {
 		note("writes after %s may be lost, even if they were acknowledged: only the lost data could tell whether there were any", c.Source.end())
 		note("all clients get \"session expired\" and lose their locks. Zxids and lock tokens continue above all earlier ones")
 	}
-	var servers []safety.Server
 	for _, s := range all {
-		servers = append(servers, s.Server)
 		switch {
 		case c.Serves || s.Name == c.Source.Name:
 		case !s.Reached && s.Answers:
@@ -224,7 +222,7 @@ func Notes(all []Survivor, c Choice) []string {
 	if len(lost) > 0 {
 		note("this ensemble keeps %s out from now on. Take these addresses out of the clients' settings", humanize.List(lost))
 	}
-	if safety.Quorum(servers, func(s safety.Server) bool { return !s.Reached }) {
+	if safety.Quorum(lists.Map(all, func(s Survivor) safety.Server { return s.Server }), func(s safety.Server) bool { return !s.Reached }) {
 		note("if enough of them start again, they elect their own leader, and serve the old data to clients that have their addresses. " +
 			"Writes there never reach this ensemble, and locks there do not exclude its locks. Keep these hosts off, or wipe them")
 	}
