@@ -181,6 +181,7 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	if c.Serves {
 		plan, err := r.after.plan(ctx, setup.Installation(r.mode()))
 		r.add(stage{s: r.after, plan: plan})
+		r.Notes = lists.Unique(append(r.Notes, plan.Notes...)) // with the risks of its restarts
 		return r, err
 	}
 	install, err := r.previewInstall(ctx)

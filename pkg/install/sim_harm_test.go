@@ -85,7 +85,9 @@ func (r simReview) lostData() []simHarm {
 	if !r.some(r.hasNewest) || r.some(func(h *simHost) bool { return r.hasNewest(h) && !r.drops(h) }) {
 		return nil
 	}
-	said := r.command[0] == "restore" || r.startsOver() || !r.some(func(h *simHost) bool { return h.history != 0 && !r.does(h, "delete the data") })
+	said := r.command[0] == "restore" || r.startsOver() || r.command.has("--delete-data") && !r.some(func(h *simHost) bool {
+		return h.history != 0 && !r.setup.edited(r.command...).lacks(h.id) && !r.does(h, "delete the data")
+	})
 	if r.setup.has("recovered") && r.machines[0].away { // no other host knows of the recovery
 		said = said || r.says("zk1 could not be reached")
 	}
