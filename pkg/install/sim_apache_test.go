@@ -46,6 +46,7 @@ func (h *simHost) runApache(argv []string) (out string, known bool) {
 		}
 	case argv[0] == "readlink":
 		out = argv[len(argv)-1]
+	case script("SASL authentication failed"): // the log has no refused login
 	case script("echo missing"), script("the jar of ZooKeeper"): // its programs exist
 	case slices.Contains(argv, datacopy.Command):
 		var r datacopy.Request

@@ -61,7 +61,7 @@ func TestSecondOperator(t *testing.T) {
 func TestSecondOperatorReplacesMachine(t *testing.T) {
 	sample.Omit(t)
 	t.Parallel()
-	w := bootHosts(t, testbed.Plain, 4)
+	w := bootHosts(t, testbed.Plain, 4).scene(t)
 	hosts, own, copied := w.hosts(), filepath.Join(t.TempDir(), "hosts.yaml"), filepath.Join(t.TempDir(), "hosts.yaml")
 	spec := inventorySpec{ssh: "user: root, connectTimeout: 5s", extra: "tls: {managed: true}\n" + deskLogins}
 	for _, file := range []string{own, copied} {

@@ -60,7 +60,7 @@ func (es *Ensemble) WithoutGivenUp(facts []safety.Server) (notes []string) {
 	kept, old := effect.Displacing(facts, es.HasDropped)
 	unfit := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
 		h := es.Found[v.Name]
-		return slices.Contains(old, v.Name) && (!es.Hosts.Chosen(v) || h.Apache || h.Conf.File == "" || h.Current.Paths != v.Paths)
+		return slices.Contains(old, v.Name) && (!es.Hosts.Chosen(v) || h.Apache || h.Conf.File == "" && h.Runs || h.Current.Paths != v.Paths)
 	})
 	if unfit || !kept.Serves {
 		return nil

@@ -50,6 +50,7 @@ func InstallSteps() []ops.Step {
 		{Name: spec.AuthStep, Plan: ops.EachServer(secure.Logins)},
 		{Name: spec.ConfigurationStep, Plan: ops.EachServer(configuration)},
 		{Name: "id", Plan: ops.EachServer(ID)},
+		{Name: spec.StepSetAside, Plan: ops.EachServer(givenUpUninstalled)},
 		{Name: "new ensemble", Plan: ops.EachServer(initialize)},
 		{Name: "profile", Plan: Profile},
 		{Name: "service", Plan: ops.EachServer(service.Service)},
@@ -164,8 +165,15 @@ func initialize(p *ops.Planner, v inventory.Server) {
 
 // givenUp plans the stop of such a server, and sets its data aside.
 func givenUp(p *ops.Planner, v inventory.Server) {
-	if p.State.Found[v.Name].GivenUp {
+	if h := p.State.Found[v.Name]; h.GivenUp && h.Conf.File != "" {
 		Stop(p, v)
+		SetAside(p, v)
+	}
+}
+
+// givenUpUninstalled sets the data of a removed server aside. That needs its program and its zoo.cfg.
+func givenUpUninstalled(p *ops.Planner, v inventory.Server) {
+	if h := p.State.Found[v.Name]; h.GivenUp && h.Conf.File == "" {
 		SetAside(p, v)
 	}
 }
