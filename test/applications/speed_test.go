@@ -25,19 +25,20 @@ var (
 // A meter measures loads on three servers of this machine.
 type meter struct {
 	*site
+	name         string
 	ensemble     *ensemble.Ensemble
 	loads        []string
 	elapsed, cpu map[string][]time.Duration // by load, for each round
 	memory       map[string]int64           // by load, after its last round
 }
 
-func newMeter(t *testing.T, launch ensemble.Launcher) *meter {
+func newMeter(t *testing.T, name string, launch ensemble.Launcher) *meter {
 	e := ensemble.Start(t, ensemble.Options{Servers: 3, Direct: true, Launch: func(int) ensemble.Launcher { return launch },
 		Config: ensemble.Steady(map[string]string{"tickTime": "2000", "preAllocSize": "65536"})})
 	command := func(ctx context.Context, argv ...string) *exec.Cmd {
 		return exec.CommandContext(ctx, argv[0], argv[1:]...)
 	}
-	return &meter{site: &site{dir: t.TempDir(), address: "127.0.0.1", servers: e.Addrs(), command: command}, ensemble: e,
+	return &meter{name: name, site: &site{dir: t.TempDir(), address: "127.0.0.1", servers: e.Addrs(), command: command}, ensemble: e,
 		elapsed: map[string][]time.Duration{}, cpu: map[string][]time.Duration{}, memory: map[string]int64{}}
 }
 
@@ -64,25 +65,31 @@ func (m *meter) measure(t *testing.T, load string, do func()) {
 	m.elapsed[load] = append(m.elapsed[load], time.Since(began))
 	after, memory := m.usage(t)
 	m.cpu[load], m.memory[load] = append(m.cpu[load], after-before), memory
+	t.Logf("round %d: %s on %s: %v, CPU %v, %d MiB", len(m.cpu[load]), load, m.name, time.Since(began), after-before, memory>>20)
 }
 
 // warm returns the median and the range of the second half of the rounds.
 func warm(all []time.Duration) string {
 	d := slices.Sorted(slices.Values(all[len(all)/2:]))
-	return fmt.Sprintf("%d (%d to %d)", d[len(d)/2].Milliseconds(), d[0].Milliseconds(), d[len(d)-1].Milliseconds())
+	median := (d[(len(d)-1)/2] + d[len(d)/2]) / 2
+	return fmt.Sprintf("%d (%d to %d)", median.Milliseconds(), d[0].Milliseconds(), d[len(d)-1].Milliseconds())
 }
 
-func (m *meter) kafka(t *testing.T) {
+// kafka starts the application, and returns a function that measures a round.
+func (m *meter) kafka(t *testing.T) func(round int) {
 	k := newKafka(t, m.site, kafka39())
 	k.zookeeper += "log.segment.delete.delay.ms=0\n"
 	k.boot(t, 3)
 	c, err := client.Open(t.Context(), client.Config{Servers: m.servers, Timeout: 40 * time.Second})
 	must(t, err)
-	defer c.Leave()
-	for round := range 2 * *rounds {
-		topic := fmt.Sprint("wide", round)
+	t.Cleanup(c.Leave)
+	return func(round int) {
+		topic, size := fmt.Sprint("wide", round), *partitions
+		if round < *rounds {
+			size = max(size/5, 1) // a round that only warms the JVMs
+		}
 		m.measure(t, fmt.Sprintf("Kafka creates %d partitions", *partitions), func() {
-			k.driver.do(t, fmt.Sprint("create ", topic, " ", *partitions))
+			k.driver.do(t, fmt.Sprint("create ", topic, " ", size))
 		})
 		m.measure(t, "Kafka changes its controller", func() {
 			must(t, c.Delete(t.Context(), "/kafka/controller", -1))
@@ -92,6 +99,9 @@ func (m *meter) kafka(t *testing.T) {
 			})
 			k.driver.do(t, fmt.Sprint("create probe", round, " 1")) // waits until the controller has read all partitions
 		})
+		if round == 2**rounds-1 {
+			return // Kafka needs minutes to delete the topic
+		}
 		k.driver.do(t, "delete "+topic)
 		eventually(t, "the end of the deletion", func() error {
 			names, _, err := c.Children(t.Context(), "/kafka/brokers/topics")
@@ -103,11 +113,11 @@ func (m *meter) kafka(t *testing.T) {
 	}
 }
 
-func (m *meter) dubbo(t *testing.T) {
+func (m *meter) dubbo(t *testing.T) func(round int) {
 	const providers = 20 // one alone costs the servers too few ticks of the kernel's CPU clock
 	d := newDubbo(t, m.site)
 	d.driver.do(t, fmt.Sprint("subscribe ", *subscribers))
-	for range 2 * *rounds {
+	return func(int) {
 		m.measure(t, fmt.Sprintf("%d subscribers hear of %d Dubbo providers, one by one", *subscribers, providers), func() {
 			for range providers {
 				d.driver.do(t, "announce")
@@ -130,16 +140,20 @@ func TestSpeed(t *testing.T) {
 		return cmd
 	}
 	var rows []string
-	for application, run := range map[string]func(*meter, *testing.T){"Kafka": (*meter).kafka, "Dubbo": (*meter).dubbo} {
-		for server, launch := range map[string]ensemble.Launcher{"Apache": apache, "zkctl": ensemble.Zkctl(t)} {
-			t.Run(application+"-"+server, func(t *testing.T) {
-				m := newMeter(t, launch)
-				run(m, t)
+	for application, start := range map[string]func(*meter, *testing.T) func(int){"Kafka": (*meter).kafka, "Dubbo": (*meter).dubbo} {
+		t.Run(application, func(t *testing.T) {
+			theirs, ours := newMeter(t, "Apache", apache), newMeter(t, "zkctl", ensemble.Zkctl(t))
+			onTheirs, onOurs := start(theirs, t), start(ours, t)
+			for round := range 2 * *rounds { // in turn, so that other work on the machine slows down both
+				onTheirs(round)
+				onOurs(round)
+			}
+			for _, m := range []*meter{theirs, ours} {
 				for _, load := range m.loads {
-					rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %d |", load, server, warm(m.elapsed[load]), warm(m.cpu[load]), m.memory[load]>>20))
+					rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %d |", load, m.name, warm(m.elapsed[load]), warm(m.cpu[load]), m.memory[load]>>20))
 				}
-			})
-		}
+			}
+		})
 	}
 	slices.Sort(rows)
 	t.Logf("\n| load | servers | elapsed, ms | their CPU, ms | their memory, MiB |\n|---|---|---|---|---|\n%s", strings.Join(rows, "\n"))
