@@ -145,10 +145,24 @@ func play(t *testing.T, w *world, op operation, f fault) {
 	if op.after != nil {
 		op.after(t, s)
 	}
+	if op.name == "restore" {
+		before = s.restoredEpoch(t)
+	}
 	s.judge(t, before, f)
 	if op.engine != "" {
 		s.judgeEngines(t)
 	}
+}
+
+// restoredEpoch returns the epoch with which a restore has begun. It follows from the date, and not from elections.
+func (s *scene) restoredEpoch(t *testing.T) (epoch int64) {
+	t.Helper()
+	leader, _ := s.healthy(t).roles()
+	names := execIn(t, s.host(t, leader), "cd /var/lib/zkctl/zkdata/version-2 && ls snapshot.*")
+	if _, err := fmt.Sscanf(names, "snapshot.%x", &epoch); err != nil {
+		t.Fatalf("the snapshots of %s are %q: %v", leader, names, err)
+	}
+	return epoch >> 32
 }
 
 // random returns the random numbers of the seed for a purpose.
