@@ -125,7 +125,7 @@ func (s *Session) connectOne(ctx context.Context, m *gather.Machine) error {
 			m.Host, m.Facts = o.Host.Share(), o.Facts
 			return nil
 		}
-		return &problem.Problem{Op: "connect to", On: m.Name, Err: errors.New("it could not be reached before")}
+		return &problem.Problem{Op: "connect to", On: m.Name, Err: errors.New("it could not be reached before"), Do: "make the host reachable"}
 	}
 	host, err := s.opts.Connect(ctx, m.Servers[0], m.Name)
 	if err != nil {

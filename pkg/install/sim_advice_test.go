@@ -39,12 +39,14 @@ var simAdvice = []struct {
 	{regexp.MustCompile(`start zk.* remove (?:it|them|one of them) first`), "remove HOST EDITS"},
 
 	{regexp.MustCompile(`--start-empty on hosts that work`), "install --start-empty EDITS WORKING"},
+	{regexp.MustCompile(`--revert if most hosts are lost`), "install --start-empty --revert EDITS WORKING"},
 	{regexp.MustCompile(`change its name in the inventory`), "install EDITS"},
+	{regexp.MustCompile(`take lost hosts out`), "ALL WORKING"},
 	{regexp.MustCompile(`add hosts to the inventory`), "install +grown"},
 	{regexp.MustCompile(`most of the weight .* zkctl install`), "install ^weights ^heavy"},
 	{regexp.MustCompile(`most of the weight .* again`), "SAME ^weights ^heavy"},
 	{regexp.MustCompile(`keep all but 1 of them`), "UNEDITED +without-zk3"},
-	{regexp.MustCompile(`put it back into the inventory|migrate with the old settings|get the current secrets|copy the directory`), "UNEDITED"},
+	{regexp.MustCompile(`put it back into the inventory|keep them in the inventory|migrate with the old settings|get the current secrets|copy the directory`), "UNEDITED"},
 	{regexp.MustCompile(`zkctl inventory pull`), "UNEDITED +pulled"},
 
 	{regexp.MustCompile(`make .* reachable|when it is back|when all hosts can be reached|SSH`), "all:back; SAME"},

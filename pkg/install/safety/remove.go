@@ -12,7 +12,9 @@ func (e ensemble) remove() Answer {
 	voters := e.filter(Server.votes)
 	leave := e.filter(func(s Server) bool { return s.votes() && e.chosen(s) })
 	stay := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) })
-	stuck := e.filter(func(s Server) bool { return e.chosen(s) && !s.Reached && s.Mode == "leader" })
+	stuck := e.filter(func(s Server) bool {
+		return e.chosen(s) && !s.Reached && (s.Mode == "leader" || s.Mode == "standalone")
+	})
 	able := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && e.canServe(s) })
 	down := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && !e.canServe(s) })
 	switch {

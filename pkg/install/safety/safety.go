@@ -313,7 +313,7 @@ func (e ensemble) members() Answer {
 	alone := e.filter(func(s Server) bool { return e.chosen(s) && s.single() && s.Data == Held })
 	down := e.filter(func(s Server) bool { return s.votes() && !e.chosen(s) && !s.Runs && !s.Serves })
 	if len(alone) > 0 && len(voters) > 1 && len(down) > 0 {
-		return refuse("run the command without --only, or start "+names(down)+" first: a server that was standalone can lead the others only when all of them run",
+		return refuse("run the command without --only, or start "+names(down)+" first: a server that was standalone can lead the others only when all of them run, so take lost hosts out of the inventory",
 			"%s is standalone and would wait for %s", names(alone), names(down))
 	}
 	if a := e.leaveAtOnce(); !a.Safe() {
@@ -359,8 +359,10 @@ func (e ensemble) leaveAtOnce() Answer {
 		if len(lost) > 0 {
 			lostToo = ", and " + humanize.List(lost) + humanize.Plural(len(lost), " has", " have") + " no data"
 		}
-		atOnce := max(1, len(old)-majority.Of(len(old))-len(lost))
-		do := fmt.Sprintf("keep all but %d of them in the inventory, run zkctl install, and remove the next ones when all servers serve", atOnce)
+		do := "keep them in the inventory, run zkctl install, and remove them when all servers serve"
+		if atOnce := min(len(leave)-1, len(old)-majority.Of(len(old))-len(lost)); atOnce > 0 {
+			do = fmt.Sprintf("keep all but %d of them in the inventory, run zkctl install, and remove the next ones when all servers serve", atOnce)
+		}
 		if !slices.ContainsFunc(e.all, func(s Server) bool { return s.Serves }) {
 			do += orRecover
 		}
@@ -385,26 +387,21 @@ func (e ensemble) delete() Answer {
 		return Answer{}
 	}
 	for _, members := range e.memberLists() {
-		var gone, left []string
-		keeps := make(map[int]bool)
-		for _, id := range members {
-			s, listed := e.byID(id)
-			switch {
-			case listed && e.chosen(s) && (s.Data != None || s.InMemory):
-				gone = append(gone, s.Name)
-			case listed && !e.chosen(s) && !s.InMemory && e.canServe(s):
-				left, keeps[id] = append(left, s.Name), true
-			}
+		gone := e.filter(func(s Server) bool { // an observer may have the last copy
+			return e.chosen(s) && (s.Data != None || s.InMemory) && (slices.Contains(members, s.ID) || !s.votes())
+		})
+		keeps := func(s Server) bool {
+			return slices.Contains(members, s.ID) && !e.chosen(s) && !s.InMemory && e.canServe(s)
 		}
-		if len(gone) == 0 || !e.votes.Quorum(members, func(id int) bool { return !keeps[id] }) {
+		if len(gone) == 0 || !e.votes.Quorum(members, func(id int) bool { s, _ := e.byID(id); return !keeps(s) }) {
 			continue
 		}
 		others := "no other server is known to have data"
-		if len(left) > 0 {
-			others = fmt.Sprintf("only %s of the %d voters %s also known to have data", humanize.List(left), len(members), humanize.Plural(len(left), "is", "are"))
+		if left := e.filter(keeps); len(left) > 0 {
+			others = fmt.Sprintf("only %s of the %d voters %s also known to have data", names(left), len(members), humanize.Plural(len(left), "is", "are"))
 		}
 		return refuse("make the other servers available first, or uninstall without --delete-data; deleting the data of all servers at once is allowed",
-			"the data of %s may contain writes that no other server has: %s", humanize.List(gone), others)
+			"the data of %s may contain writes that no other server has: %s", names(gone), others)
 	}
 	return Answer{}
 }

@@ -62,7 +62,7 @@ func (fl *Fleet) readAuth(ctx context.Context, kept []authplan.User, hosts map[s
 		}
 		password, err := ref.Read(ctx)
 		if err != nil {
-			unfit("the "+whose, err, "")
+			unfit("the "+whose, err, "get the current secrets from whoever has them; zkctl replace and zkctl recover need none")
 		} else if err := authplan.CheckPassword(password); err != nil {
 			unfit("the "+whose, err, "choose another password")
 		}

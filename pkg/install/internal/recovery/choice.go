@@ -178,7 +178,7 @@ func nothingSurvives(all []Survivor) error {
 		return Refuse("restore a backup; or keep what precedes the damage with zkctl txnlog cut on that host, and run this command again",
 			"all data that can be reached are damaged: %w", errors.Join(errs...))
 	}
-	return Refuse("check whether the data disks are mounted, and make all hosts reachable; else install the ensemble with --start-empty on hosts that work, and run zkctl restore",
+	return Refuse("check whether the data disks are mounted, and make all hosts reachable; else install the ensemble with --start-empty on hosts that work (and --revert if most hosts are lost), and run zkctl restore",
 		"no server that can be reached has data")
 }
 
