@@ -8,8 +8,8 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
-	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 

@@ -34,7 +34,7 @@ func (o *installOptions) flags() []cli.Flag {
 		&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true},
 		&cli.BoolFlag{Name: "take-over", Usage: "take over another ZooKeeper installation", Destination: &o.TakeOver},
 		&cli.StringSliceFlag{Name: "ignore-data", Usage: "`DIR` leave the old data in DIR unused; repeatable", Destination: &o.IgnoreData},
-		&cli.BoolFlag{Name: "allow-lockout", Usage: "change logins or ports even if clients are locked out", Destination: &o.Lockout},
+		&cli.BoolFlag{Name: "allow-lockout", Usage: "go on even if connected clients are locked out", Destination: &o.Lockout},
 		o.StartEmptyFlag(), o.DiffFlag(), o.DowngradeFlag(),
 	)
 }

@@ -8,11 +8,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
-	"github.com/zkctl/zkctl/internal/clientaddr"
 )
 
 // An entry is a key of the inventory with the value that one member has.

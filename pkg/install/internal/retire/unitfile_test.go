@@ -64,7 +64,7 @@ func TestSkipExec(t *testing.T) {
 	text := starter + rest
 	for _, c := range []struct {
 		state State
-		want string
+		want  string
 	}{
 		{Guarded, `ExecStartPre=-/bin/sh -c '[ -e "/z" ] || exec "$$@"' zkctl-abc123 /zk/zkServer.sh start`},
 		{Retired, `ExecStartPre=-/bin/sh -c ':' zkctl-abc123 /zk/zkServer.sh start`},
