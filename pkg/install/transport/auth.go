@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // maxAsk is the default of NumberOfPasswordPrompts: how often the user is asked for a password or passphrase.
@@ -32,18 +35,11 @@ type login struct {
 	clock    *stopwatch
 	turn     *sync.RWMutex // held while an agent signs
 	tried    []string      // for the error message
-	agent    net.Conn      // connection to the agent during the login; may be nil
 	kerberos bool          // the host accepts Kerberos tickets
 }
 
 func (l *login) note(format string, args ...any) {
 	l.tried = append(l.tried, fmt.Sprintf(format, args...))
-}
-
-func (l *login) close() {
-	if l.agent != nil {
-		l.agent.Close()
-	}
 }
 
 // errGone ends a login when the connection is lost, so that the user is not asked for more passwords.
@@ -59,9 +55,9 @@ func (l *login) config(cfg *ssh.ClientConfig) {
 			cfg.Auth = append(cfg.Auth, publicKeys(signers))
 		case l.prompter == nil:
 		case m == "keyboard-interactive":
-			cfg.Auth = append(cfg.Auth, ssh.RetryableAuthMethod(ssh.KeyboardInteractive(l.challenge()), l.hop.prompts))
+			cfg.Auth = append(cfg.Auth, ssh.RetryableAuthMethod(ssh.KeyboardInteractive(l.challenge(m)), l.hop.prompts))
 		case m == "password":
-			cfg.Auth = append(cfg.Auth, ssh.RetryableAuthMethod(ssh.PasswordCallback(l.password()), l.hop.prompts))
+			cfg.Auth = append(cfg.Auth, ssh.RetryableAuthMethod(ssh.PasswordCallback(l.password(m)), l.hop.prompts))
 		}
 	}
 	// If a key cannot sign (wrong passphrase, or the agent refuses), continue with the next one, as ssh does.
@@ -85,11 +81,7 @@ func (l *login) config(cfg *ssh.ClientConfig) {
 }
 
 func publicKeys(keys []*keySigner) ssh.AuthMethod {
-	signers := make([]ssh.Signer, len(keys))
-	for i, k := range keys {
-		signers[i] = k
-	}
-	return ssh.PublicKeys(signers...)
+	return ssh.PublicKeys(lists.Map(keys, func(k *keySigner) ssh.Signer { return k })...)
 }
 
 // signers returns the keys to offer, in ssh's order: certificates named in the config, keys of the agent, starting with
@@ -151,15 +143,10 @@ func (l *login) certified(file string, named bool, keys []*keySigner) []*keySign
 		return nil
 	}
 	l.doubt(file, cert)
-	for _, k := range keys {
-		if k.pub != nil && sameKey(k.pub, cert.Key) {
-			return []*keySigner{{login: l, what: file, file: k.file, pub: cert, key: k}}
-		}
-	}
-	for _, k := range keys { // in the old PEM format the public key is unknown until the file is decrypted
-		if k.pub == nil && k.file+"-cert.pub" == file {
-			return []*keySigner{{login: l, what: file, file: k.file, pub: cert, key: k}}
-		}
+	known := lists.First(keys, func(k *keySigner) bool { return k.pub != nil && sameKey(k.pub, cert.Key) })
+	locked := lists.First(keys, func(k *keySigner) bool { return k.pub == nil && k.file+"-cert.pub" == file }) // the old PEM format also encrypts the public key
+	if k := cmp.Or(known, locked); k != nil {
+		return []*keySigner{{login: l, what: file, file: k.file, pub: cert, key: k}}
 	}
 	l.note("%s: its private key is neither in a file nor in the agent", file)
 	return nil
@@ -203,8 +190,7 @@ func (l *login) agentKeys() []ssh.Signer {
 		l.note("agent: %v", err)
 		return nil
 	}
-	l.agent = conn
-	context.AfterFunc(l.ctx, func() { conn.Close() }) // do not wait for an agent that hangs
+	context.AfterFunc(l.ctx, func() { conn.Close() }) // after the login, or if the agent hangs
 	signers, err := agent.NewClient(conn).Signers()
 	if err != nil {
 		l.note("agent: %v", err)
@@ -365,59 +351,45 @@ func (noKey) Marshal() []byte                     { return ssh.Marshal(struct{ T
 func (noKey) Verify([]byte, *ssh.Signature) error { return errors.New("no key") }
 func (noKey) CryptoPublicKey() crypto.PublicKey   { return nil }
 
-// password returns the callback for the password method. It is called again if the host rejects the password.
-func (l *login) password() func() (string, error) {
-	attempt, last := 0, ""
-	return func() (string, error) {
-		attempt++
-		answer, err := l.prompter.Ask(l.ctx, l.passwordQuestion(attempt, last))
-		if err != nil {
-			l.note("password: %v", err)
-		}
-		last = answer
-		return answer, err
+// password returns a function that asks for the password. It is called again if the host rejects the password.
+func (l *login) password(method string) func() (string, error) {
+	q := Question{Kind: LoginPassword, User: l.hop.user, Host: l.hop.on, Text: fmt.Sprintf("password of %s on %s", l.hop.user, l.hop.on)}
+	return func() (_ string, err error) {
+		q.Attempt++
+		q.refused, err = l.ask(method, q)
+		return q.refused, err
 	}
 }
 
-func (l *login) passwordQuestion(attempt int, last string) Question {
-	return Question{Kind: LoginPassword, User: l.hop.user, Host: l.hop.on,
-		Text: fmt.Sprintf("password of %s on %s", l.hop.user, l.hop.on), Attempt: attempt, refused: last}
+func (l *login) ask(method string, q Question) (string, error) {
+	answer, err := l.prompter.Ask(l.ctx, q)
+	if err != nil {
+		l.note("%s: %v", method, err)
+	}
+	return answer, err
 }
 
 // challenge returns the callback for keyboard-interactive. Most hosts use it to ask for the password.
-func (l *login) challenge() ssh.KeyboardInteractiveChallenge {
-	attempt, last := 0, ""
-	return func(name, instruction string, questions []string, echos []bool) ([]string, error) {
-		answers := make([]string, len(questions))
-		for i, text := range questions {
-			text = strings.TrimRight(oneLine(text), ": ")
-			q := Question{Kind: Challenge, User: l.hop.user, Host: l.hop.on, Echo: echos[i], Attempt: 1,
-				Text: fmt.Sprintf("%s (%s on %s)", text, l.hop.user, l.hop.on)}
-			isPassword := len(questions) == 1 && !echos[i] && strings.Contains(strings.ToLower(text), "password")
-			if isPassword {
-				attempt++
-				q = l.passwordQuestion(attempt, last)
+func (l *login) challenge(method string) ssh.KeyboardInteractiveChallenge {
+	password := l.password(method)
+	return func(_, _ string, questions []string, echos []bool) (answers []string, err error) {
+		answers = make([]string, len(questions))
+		for i := 0; i < len(questions) && err == nil; i++ {
+			text := strings.TrimRight(oneLine(questions[i]), ": ")
+			if len(questions) == 1 && !echos[i] && strings.Contains(strings.ToLower(text), "password") {
+				answers[i], err = password()
+			} else {
+				answers[i], err = l.ask(method, Question{Kind: Challenge, User: l.hop.user, Host: l.hop.on, Echo: echos[i], Attempt: 1,
+					Text: fmt.Sprintf("%s (%s on %s)", text, l.hop.user, l.hop.on)})
 			}
-			answer, err := l.prompter.Ask(l.ctx, q)
-			if err != nil {
-				l.note("keyboard-interactive: %v", err)
-				return nil, err
-			}
-			if isPassword {
-				last = answer
-			}
-			answers[i] = answer
 		}
-		return answers, nil
+		return answers, err
 	}
 }
 
 // oneLine makes text from a host safe for a terminal: it replaces control characters with spaces.
 func oneLine(s string) string {
-	return strings.TrimSpace(strings.Map(func(r rune) rune {
-		if r < ' ' || r == 0x7f || r >= 0x80 && r < 0xa0 {
-			return ' '
-		}
-		return r
-	}, s))
+	return strings.TrimSpace(control.ReplaceAllString(strings.ToValidUTF8(s, "?"), " "))
 }
+
+var control = regexp.MustCompile(`\p{Cc}`)

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
-
-	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // connection is an SSH connection to a host. All commands and files for the host use it.
@@ -35,10 +33,7 @@ type connection struct {
 
 	lost error // why the connection was lost; nil after Close; valid after gone is closed
 
-	second struct {
-		sync.Mutex
-		conn *connection // the result of again
-	}
+	second onDemand // the result of again
 }
 
 // newConnection takes ownership of client and starts the keepalive requests.
@@ -60,27 +55,17 @@ func newConnection(on string, tcp *watchedConn, client *ssh.Client, every, patie
 // watch sends keepalive requests and ends the connection if the host does not answer. Any answer counts, including an
 // error.
 func (c *connection) watch(every, patience time.Duration) {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
 	for {
 		select {
 		case <-c.gone:
 			return
-		case <-tick.C:
+		case <-time.After(every):
 		}
-		answered := make(chan error, 1)
-		go func() { answered <- c.ping() }()
-		timer := time.NewTimer(patience)
-		select {
-		case <-c.gone:
-		case err := <-answered:
-			if err != nil {
-				c.end(err)
-			}
-		case <-timer.C:
-			c.end(fmt.Errorf("the host has not answered for %s", patience))
+		silence := time.AfterFunc(patience, func() { c.end(fmt.Errorf("the host has not answered for %s", patience)) })
+		if err := c.ping(); err != nil {
+			c.end(err)
 		}
-		timer.Stop()
+		silence.Stop()
 	}
 }
 
@@ -109,11 +94,7 @@ func (c *connection) end(why error) {
 
 func (c *connection) Close() error {
 	c.end(nil)
-	c.second.Lock()
-	defer c.second.Unlock()
-	if c.second.conn != nil {
-		c.second.conn.end(nil)
-	}
+	c.second.close()
 	return nil
 }
 
@@ -144,12 +125,25 @@ func (c *connection) failure(err error) error {
 	return fmt.Errorf("%w: %w", ErrConnectionLost, c.lost)
 }
 
-// tunnel opens a TCP connection from the host to addr.
-func (c *connection) tunnel(ctx context.Context, addr string) (net.Conn, error) {
-	conn, err := c.client.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return nil, &problem.Problem{Op: "connect to " + addr + " through", On: c.on, Err: c.failure(err),
-			Do: "check that the bastion can reach that address and that its sshd has AllowTcpForwarding"}
+// An onDemand connection is opened on first use, and again after it was lost.
+type onDemand struct {
+	mu   sync.Mutex
+	conn *connection
+}
+
+func (o *onDemand) get(open func() (*connection, error)) (_ *connection, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.conn == nil || !o.conn.alive() {
+		o.conn, err = open()
 	}
-	return conn, nil
+	return o.conn, err
+}
+
+func (o *onDemand) close() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.conn != nil {
+		o.conn.end(nil)
+	}
 }

@@ -58,29 +58,16 @@ type Dialer struct {
 	agent    sync.RWMutex // held while an agent signs
 
 	mu       sync.Mutex
-	bastions map[string]*bastion
-}
-
-// bastion is a shared connection to the last host of a chain of jumps. It is opened on first use.
-type bastion struct {
-	mu   sync.Mutex
-	conn *connection
+	bastions map[string]*onDemand
 }
 
 // NewDialer returns a Dialer. It does not connect yet.
 func NewDialer(opts Options) *Dialer {
-	opts.ConnectTimeout = orDefault(opts.ConnectTimeout, 10*time.Second)
-	opts.KeepAlive = orDefault(opts.KeepAlive, 5*time.Second)
-	opts.Patience = orDefault(opts.Patience, 15*time.Second)
+	opts.ConnectTimeout = cmp.Or(max(opts.ConnectTimeout, 0), 10*time.Second)
+	opts.KeepAlive = cmp.Or(max(opts.KeepAlive, 0), 5*time.Second)
+	opts.Patience = cmp.Or(max(opts.Patience, 0), 15*time.Second)
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
-	return &Dialer{opts: opts, bastions: make(map[string]*bastion)}
-}
-
-func orDefault(d, otherwise time.Duration) time.Duration {
-	if d <= 0 {
-		return otherwise
-	}
-	return d
+	return &Dialer{opts: opts, bastions: make(map[string]*onDemand)}
 }
 
 // Close closes the connections to bastions, and thereby those to all hosts behind them.
@@ -88,11 +75,7 @@ func (d *Dialer) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, b := range d.bastions {
-		b.mu.Lock()
-		if b.conn != nil {
-			b.conn.Close()
-		}
-		b.mu.Unlock()
+		b.close()
 	}
 	clear(d.bastions)
 	return nil
@@ -126,9 +109,10 @@ func (d *Dialer) connect(ctx context.Context, hops []*hop) (*connection, error) 
 		return nil, err
 	}
 	return d.logIn(ctx, last, func(ctx context.Context) (net.Conn, error) {
-		conn, err := via.tunnel(ctx, last.addr())
+		conn, err := via.client.DialContext(ctx, "tcp", last.addr())
 		if err != nil {
-			return nil, &problem.Problem{Op: "connect", On: last.on, Err: err}
+			return nil, &problem.Problem{Op: "connect", On: last.on, Err: &problem.Problem{Op: "connect to " + last.addr() + " through", On: via.on, Err: via.failure(err),
+				Do: "check that the bastion can reach that address and that its sshd has AllowTcpForwarding"}}
 		}
 		return conn, nil
 	})
@@ -138,23 +122,10 @@ func (d *Dialer) connect(ctx context.Context, hops []*hop) (*connection, error) 
 func (d *Dialer) bastion(ctx context.Context, hops []*hop) (*connection, error) {
 	key := strings.Join(lists.Map(hops, (*hop).String), "\n")
 	d.mu.Lock()
-	b := d.bastions[key]
-	if b == nil {
-		b = &bastion{}
-		d.bastions[key] = b
-	}
+	b := cmp.Or(d.bastions[key], &onDemand{})
+	d.bastions[key] = b
 	d.mu.Unlock()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.conn != nil && b.conn.alive() {
-		return b.conn, nil
-	}
-	conn, err := d.connect(ctx, hops)
-	if err != nil {
-		return nil, err
-	}
-	b.conn = conn
-	return conn, nil
+	return b.get(func() (*connection, error) { return d.connect(ctx, hops) })
 }
 
 // dial opens a connection to the first hop, with its ProxyCommand or over TCP.
@@ -182,8 +153,8 @@ func (h *hop) dial(ctx context.Context) (net.Conn, error) {
 	return conn, nil
 }
 
-// shake opens an SSH connection and logs in. Hosts limit the time for a login (LoginGraceTime of sshd), and the user
-// may need longer when many hosts ask for a password. In that case shake connects again and uses the answers given so
+// logIn opens an SSH connection and logs in. Hosts limit the time for a login (LoginGraceTime of sshd), and the user
+// may need longer when many hosts ask for a password. In that case logIn connects again and uses the answers given so
 // far.
 func (d *Dialer) logIn(ctx context.Context, h *hop, open func(context.Context) (net.Conn, error)) (*connection, error) {
 	kept := &answers{prompter: d.opts.Prompter}
@@ -278,7 +249,6 @@ func (d *Dialer) handshake(ctx context.Context, conn *watchedConn, h *hop, clock
 	if d.opts.Prompter != nil {
 		l.prompter = pausing{prompter: kept, clock: clock}
 	}
-	defer l.close()
 	var keyErr error
 	verified := false
 	cfg := &ssh.ClientConfig{User: h.user, HostKeyAlgorithms: algorithms, ClientVersion: "SSH-2.0-zkctl",

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -82,7 +81,7 @@ func question(said string) string {
 			said = rest
 		}
 	}
-	line := strings.Join(strings.Fields(oneLine(strings.ToValidUTF8(said, "?"))), " ")
+	line := strings.Join(strings.Fields(oneLine(said)), " ")
 	r := []rune(strings.TrimRight(line, ": "))
 	return string(r[max(0, len(r)-500):])
 }
@@ -96,16 +95,8 @@ func onlyPassword(text string) bool {
 	})
 }
 
-// answer answers a question.
-func (d *dialog) answer(ctx context.Context, w io.Writer, p prompt) error {
-	answer, err := d.find(ctx, p)
-	if err == nil {
-		_, err = io.WriteString(w, answer+"\n")
-	}
-	return err
-}
-
-func (d *dialog) find(ctx context.Context, p prompt) (string, error) {
+// answer returns the answer to a question.
+func (d *dialog) answer(ctx context.Context, p prompt) (string, error) {
 	d.mu.Lock()
 	if p.password {
 		d.passwords++

@@ -17,12 +17,10 @@ const (
 // A daemon may keep the outputs open for ever, so a long silence also ends them. A pause does not count as silence if the
 // host does not answer, or while the receiver of the output is busy. A stall of this process counts as one pause.
 func (r *running) drain(ctx context.Context, p *process, status exitStatus) exitStatus {
-	done := make(chan struct{})
-	go func() { r.readers.Wait(); close(done) }()
 	for pauses := 0; pauses < drainPauses; pauses++ {
 		out, errOut := r.stdout.steps.Load(), r.stderr.steps.Load()
 		select {
-		case <-done:
+		case <-r.ended:
 			return p.confirm(status)
 		case <-time.After(drainPause):
 		}

@@ -2,13 +2,14 @@ package transport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -60,32 +61,28 @@ type engine struct {
 
 // run runs cmd until it ends. It stops the command if ctx ends first.
 func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
-	if err := checkCommand(cmd); err != nil {
-		return Result{}, e.problem(cmd, err, "")
-	}
-	if err := ctx.Err(); err != nil {
+	if err := cmp.Or(checkCommand(cmd), ctx.Err()); err != nil {
 		return Result{}, e.problem(cmd, err, "")
 	}
 	if res, err := e.keeper.run(ctx, e, cmd); !errors.Is(err, errOwnSession) {
 		return res, err
 	}
-	r := e.newRunning()
+	var hear func([]byte)
 	if cmd.Stdout != nil {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
 		defer cancel(nil)
-		r.stdout.to = func(b []byte) {
+		hear = func(b []byte) {
 			if _, err := cmd.Stdout.Write(b); err != nil {
 				cancel(err)
 			}
 		}
 	}
-	p, err := e.starter.start(ctx, e.script(cmd, r.mark), false)
+	r, p, err := e.begin(ctx, cmd, false, hear)
 	if err != nil {
 		return Result{}, e.problem(cmd, err, "")
 	}
 	defer p.hangup()
-	r.begin(ctx, p, cmd.Stdin)
 	status, err := r.wait(ctx, p)
 	if err != nil {
 		stopErr := r.settle(p)
@@ -153,14 +150,12 @@ func (e *engine) stop(ctx context.Context, group string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithValue(context.WithoutCancel(ctx), stopping{}, true), killLimit)
 	defer cancel()
-	r := e.newRunning()
 	cmd := shell("stop the command", "g="+group+"; "+stopScript)
-	p, err := e.starter.start(ctx, e.script(cmd, r.mark), true)
+	r, p, err := e.begin(ctx, cmd, true, nil)
 	if err != nil {
 		return err
 	}
 	defer p.hangup()
-	r.begin(ctx, p, nil)
 	status, err := r.wait(ctx, p)
 	if err != nil {
 		return err
@@ -195,15 +190,7 @@ func checkCommand(cmd Command) error {
 	return nil
 }
 
-func isVariable(name string) bool {
-	for i, r := range name {
-		letter := r == '_' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z'
-		if !letter && (i == 0 || r < '0' || r > '9') {
-			return false
-		}
-	}
-	return name != ""
-}
+var isVariable = regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString
 
 // name returns the command's name for messages.
 func (c Command) name() string {
@@ -246,42 +233,39 @@ func (c Command) line(prefix string) string {
 	return b.String() + "exec " + prefix + QuoteAll(c.Argv...)
 }
 
-func newMark() string {
-	b := make([]byte, 12)
-	_, _ = rand.Read(b) // never fails
-	return "zkctl-" + hex.EncodeToString(b)
-}
+func newMark() string { return "zkctl-" + rand.Text() }
 
 // running reads the outputs of a process, writes its input, and detects when its script starts.
 type running struct {
 	mark           string
 	stdout, stderr output
-	readers        sync.WaitGroup
+	ended          chan struct{} // closed at the end of both outputs
 	started        chan struct{} // closed after the mark was read from standard output
 	pgid           atomic.Pointer[string]
 	dialog         *dialog     // nil without sudo
 	asked          chan prompt // questions of sudo
 }
 
-func (e *engine) newRunning() *running {
-	r := &running{mark: newMark(), started: make(chan struct{}), asked: make(chan prompt, 1)}
+// begin starts a command, and the goroutines for its pipes. They end when the pipes are closed. hear may be nil.
+func (e *engine) begin(ctx context.Context, cmd Command, urgent bool, hear func([]byte)) (*running, *process, error) {
+	r := &running{mark: newMark(), stdout: output{to: hear}, started: make(chan struct{}), ended: make(chan struct{}), asked: make(chan prompt, 1)}
 	if e.sudo != nil {
 		r.dialog = &dialog{sudo: e.sudo, mark: r.mark}
 	}
-	return r
-}
-
-// begin starts the goroutines for the pipes. They end when the pipes are closed.
-func (r *running) begin(ctx context.Context, p *process, stdin io.Reader) {
-	r.readers.Go(func() { r.stdout.follow(p.stdout, r.sawOut) })
-	r.readers.Go(func() { r.stderr.follow(p.stderr, r.sawErr) })
-	ended := make(chan struct{})
-	go func() { r.readers.Wait(); close(ended) }()
-	go r.feed(ctx, p.stdin, stdin, ended) // not waited for: stdin may block in its own Read
+	p, err := e.starter.start(ctx, e.script(cmd, r.mark), urgent)
+	if err != nil {
+		return nil, nil, err
+	}
+	var readers sync.WaitGroup
+	readers.Go(func() { r.stdout.follow(p.stdout, r.sawOut) })
+	readers.Go(func() { r.stderr.follow(p.stderr, r.sawErr) })
+	go func() { readers.Wait(); close(r.ended) }()
+	go r.feed(ctx, p.stdin, cmd.Stdin) // not waited for: stdin may block in its own Read
+	return r, p, nil
 }
 
 // feed answers sudo's questions. After the script has started, it sends the input.
-func (r *running) feed(ctx context.Context, to io.WriteCloser, stdin io.Reader, ended <-chan struct{}) {
+func (r *running) feed(ctx context.Context, to io.WriteCloser, stdin io.Reader) {
 	defer to.Close()
 	for {
 		select {
@@ -291,10 +275,12 @@ func (r *running) feed(ctx context.Context, to io.WriteCloser, stdin io.Reader, 
 			}
 			return
 		case q := <-r.asked:
-			if r.dialog.answer(ctx, to, q) != nil {
+			answer, err := r.dialog.answer(ctx, q)
+			if err != nil {
 				return // this closes the input, so sudo gives up
 			}
-		case <-ended:
+			_, _ = io.WriteString(to, answer+"\n") // if sudo is gone, the outputs end
+		case <-r.ended:
 			return
 		}
 	}
@@ -368,12 +354,10 @@ func (r *running) wait(ctx context.Context, p *process) (exitStatus, error) {
 
 // settle waits until the script has printed its process group. Without the group the command could not be stopped.
 func (r *running) settle(p *process) error {
-	timer := time.NewTimer(killLimit)
-	defer timer.Stop()
 	select {
 	case <-r.started:
 	case <-p.exit:
-	case <-timer.C:
+	case <-time.After(killLimit):
 		return fmt.Errorf("the host did not report the process within %s", killLimit)
 	}
 	return nil

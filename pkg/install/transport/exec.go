@@ -69,27 +69,16 @@ func (c *connection) begin(ctx context.Context, want request, urgent bool) (*pro
 
 // beginElsewhere sends the request over a second connection to the host, which is kept for later requests.
 func (c *connection) beginElsewhere(ctx context.Context, want request) (*process, error) {
-	second, err := c.secondConnection(ctx)
+	second, err := c.second.get(func() (*connection, error) {
+		if !c.alive() {
+			return nil, c.failure(net.ErrClosed)
+		}
+		return c.again(ctx)
+	})
 	if err != nil {
 		return nil, fmt.Errorf("the host allows no further session on this connection, and a second connection failed: %w", err)
 	}
 	return second.begin(ctx, want, true)
-}
-
-func (c *connection) secondConnection(ctx context.Context) (*connection, error) {
-	c.second.Lock()
-	defer c.second.Unlock()
-	if !c.alive() {
-		return nil, c.failure(net.ErrClosed)
-	}
-	if c.second.conn != nil && c.second.conn.alive() {
-		return c.second.conn, nil
-	}
-	conn, err := c.again(ctx)
-	if err == nil {
-		c.second.conn = conn
-	}
-	return conn, err
 }
 
 var errRefused = errors.New("the host refused to run a command")
@@ -106,25 +95,17 @@ type opened struct {
 func (c *connection) session(ctx context.Context, want request, urgent bool) (*process, error) {
 	got := make(chan opened, 1)
 	go func() { got <- c.open(want) }()
-	gone := func() (*process, error) { // package ssh may wait forever for an answer on a lost connection
-		go func() { c.discard(<-got, urgent) }()
-		return nil, c.failure(net.ErrClosed)
-	}
+	late := make(chan struct{}) // the command may already run, and the caller needs the host's answer to stop it
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(killLimit, func() { close(late) }) })()
 	var o opened
 	select {
 	case o = <-got:
-	case <-c.gone:
-		return gone()
-	case <-ctx.Done():
-		// The command may already run. The caller needs the host's answer to stop it.
-		select {
-		case o = <-got:
-		case <-c.gone:
-			return gone()
-		case <-time.After(killLimit):
-			go func() { c.discard(<-got, urgent) }()
-			return nil, fmt.Errorf("%w; after that the host did not answer for %s", context.Cause(ctx), killLimit)
-		}
+	case <-c.gone: // package ssh may wait forever for an answer on a lost connection
+		go func() { c.discard(<-got, urgent) }()
+		return nil, c.failure(net.ErrClosed)
+	case <-late:
+		go func() { c.discard(<-got, urgent) }()
+		return nil, fmt.Errorf("%w; after that the host did not answer for %s", context.Cause(ctx), killLimit)
 	}
 	if errors.As(o.err, new(*ssh.OpenChannelError)) {
 		return nil, o.err

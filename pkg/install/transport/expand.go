@@ -8,8 +8,11 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // expansion replaces ~, tokens and variables in values of the ssh config.
@@ -22,10 +25,7 @@ func (e expansion) setting(keyword string, s setting, word string) (string, erro
 	if e.home != "" {
 		word = expandHome(word, e.home)
 	}
-	out, err := expandTokens(word, e.tokens)
-	if err == nil {
-		out, err = expandVariables(out)
-	}
+	out, err := expandAll(word, e.tokens)
 	if err != nil {
 		return "", fmt.Errorf("%s: %s: %w", s.place, keyword, err)
 	}
@@ -84,27 +84,23 @@ func expandTokens(s string, values map[byte]string) (string, error) {
 	return out.String(), nil
 }
 
-// expandVariables replaces ${NAME} with the value of the environment variable. It fails if the variable is not set.
-func expandVariables(s string) (string, error) {
-	var out strings.Builder
-	for {
-		before, rest, ok := strings.Cut(s, "${")
-		out.WriteString(before)
-		if !ok {
-			return out.String(), nil
+// expandAll replaces the tokens, and then ${NAME} with the value of the environment variable, which must be set.
+func expandAll(s string, values map[byte]string) (string, error) {
+	s, err := expandTokens(s, values)
+	s = variable.ReplaceAllStringFunc(s, func(ref string) string {
+		name, closed := strings.CutSuffix(ref[2:], "}")
+		value, set := os.LookupEnv(name)
+		if !closed || name == "" {
+			err = fmt.Errorf("%q is not the name of an environment variable in ${}", ref)
+		} else if !set {
+			err = fmt.Errorf("the environment variable %s is not set", name)
 		}
-		name, after, ok := strings.Cut(rest, "}")
-		if !ok || name == "" {
-			return "", fmt.Errorf("%q is not the name of an environment variable in ${}", "${"+rest)
-		}
-		value, ok := os.LookupEnv(name)
-		if !ok {
-			return "", fmt.Errorf("the environment variable %s is not set", name)
-		}
-		out.WriteString(value)
-		s = after
-	}
+		return value
+	})
+	return s, err
 }
+
+var variable = regexp.MustCompile(`\$\{[^}]*\}?`)
 
 // expandHome replaces ~ or ~name at the beginning of a path with the home directory of the user.
 func expandHome(p, home string) string {
@@ -121,4 +117,20 @@ func expandHome(p, home string) string {
 		home = u.HomeDir
 	}
 	return filepath.Join(home, rest)
+}
+
+// files expands the files of a setting. The word none stands for /dev/null.
+func (e expansion) files(keyword string, s setting) (files []string, err error) {
+	files = lists.Map(s.words, noneAsNull)
+	for i := 0; i < len(files) && err == nil; i++ {
+		files[i], err = e.setting(keyword, s, files[i])
+	}
+	return files, err
+}
+
+func noneAsNull(file string) string {
+	if strings.EqualFold(file, "none") {
+		return os.DevNull
+	}
+	return file
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
@@ -98,19 +99,11 @@ func number(s string) int {
 
 // goArch returns the GOARCH for the output of uname -m.
 func goArch(machine string) string {
-	switch machine {
-	case "x86_64":
-		return "amd64"
-	case "aarch64":
-		return "arm64"
-	case "i386", "i486", "i586", "i686":
-		return "386"
-	case "armv6l", "armv7l", "armv8l":
-		return "arm"
-	case "loongarch64":
-		return "loong64"
-	}
-	return machine // ppc64le, s390x and riscv64 have the same names
+	return cmp.Or(map[string]string{
+		"x86_64": "amd64", "aarch64": "arm64", "loongarch64": "loong64",
+		"i386": "386", "i486": "386", "i586": "386", "i686": "386",
+		"armv6l": "arm", "armv7l": "arm", "armv8l": "arm",
+	}[machine], machine) // ppc64le, s390x and riscv64 have the same names
 }
 
 // parseClock parses "seconds.nanoseconds" and returns the maximum error. busybox prints no nanoseconds.

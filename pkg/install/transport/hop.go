@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // hop is one login on the way to a host, with all settings resolved.
@@ -205,7 +206,7 @@ func (d *Dialer) settleIdentities(h *hop, t Target, cfg clientConfig, e expansio
 	return nil
 }
 
-func (d *Dialer) settleHostKeys(h *hop, t Target, cfg clientConfig, e expansion) error {
+func (d *Dialer) settleHostKeys(h *hop, t Target, cfg clientConfig, e expansion) (err error) {
 	h.keys = newHostKeys(t.Name, h.host, h.port, cfg.get("hostkeyalias"))
 	if err := d.knownHosts(h.keys, t, cfg, e); err != nil {
 		return err
@@ -223,18 +224,8 @@ func (d *Dialer) settleHostKeys(h *hop, t Target, cfg clientConfig, e expansion)
 	if s, ok := cfg.values["knownhostscommand"]; ok && !strings.EqualFold(s.text, "none") {
 		h.keys.command = &knownHostsCommand{setting: s, tokens: e.tokens}
 	}
-	revoked := cfg.values["revokedhostkeys"]
-	for _, f := range revoked.words {
-		if strings.EqualFold(f, "none") {
-			continue
-		}
-		f, err := e.setting("RevokedHostKeys", revoked, f)
-		if err != nil {
-			return err
-		}
-		h.keys.revokedFiles = append(h.keys.revokedFiles, f)
-	}
-	return nil
+	h.keys.revokedFiles, err = e.files("RevokedHostKeys", cfg.values["revokedhostkeys"])
+	return err
 }
 
 // knownHosts sets the files with known host keys: first those of the user, of which the first receives new keys, and
@@ -250,31 +241,14 @@ func (d *Dialer) knownHosts(keys *hostKeys, t Target, cfg clientConfig, e expans
 	if len(files) == 0 {
 		files = d.opts.KnownHosts
 	}
-	for _, f := range files {
-		if f = e.given(f); strings.EqualFold(f, "none") {
-			f = os.DevNull
-		}
-		if keys.files = append(keys.files, f); keys.add == "" && !slices.Contains(global, f) {
-			keys.add = f
-		}
-	}
 	if len(files) > 0 {
+		keys.files = lists.Map(lists.Map(files, e.given), noneAsNull)
+		keys.add = lists.First(keys.files, func(f string) bool { return !slices.Contains(global, f) })
 		return nil
 	}
-	user := orWords(cfg.values["userknownhostsfile"], "~/.ssh/known_hosts", "~/.ssh/known_hosts2")
-	for _, f := range user.words {
-		if strings.EqualFold(f, "none") {
-			f = os.DevNull
-		}
-		f, err := e.setting("UserKnownHostsFile", user, f)
-		if err != nil {
-			return err
-		}
-		keys.files = append(keys.files, f)
-	}
-	keys.add = keys.files[0]
-	keys.files = append(keys.files, global...)
-	return nil
+	own, err := e.files("UserKnownHostsFile", orWords(cfg.values["userknownhostsfile"], "~/.ssh/known_hosts", "~/.ssh/known_hosts2"))
+	keys.add, keys.files = own[0], append(own, global...)
+	return err
 }
 
 func orWords(s setting, otherwise ...string) setting {

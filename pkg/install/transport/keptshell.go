@@ -119,7 +119,7 @@ func shortText(r io.Reader) (string, bool) {
 func (k *keeper) open(ctx context.Context, e *engine, first Command) (*keptShell, error) {
 	s := &keptShell{mark: newMark(), waiting: make(map[int]chan []byte)}
 	var err error
-	if s.openShell, err = e.openShell(ctx, shell(first.name(), keptStart), s.hear); err != nil {
+	if s.openShell, err = e.openShell(ctx, shell(first.name(), keptStart), answersTo(s.mark+".", s.hear)); err != nil {
 		return nil, err
 	}
 	fmt.Fprintf(s.requests, keptFunctions, s.mark, 2*keptOutput) // if this fails, so does the first command
@@ -140,28 +140,19 @@ type keptShell struct {
 	*openShell
 	mark  string
 	inUse sync.RWMutex // shared by the commands, which need the shell's input if they have to be stopped
-	heard []byte       // an incomplete answer
 
 	mu      sync.Mutex
 	jobs    int                 // how many were started
 	waiting map[int]chan []byte // for the answers, by the number of the job
 }
 
-// hear passes the answers in the shell's output to their commands.
+// hear passes an answer to its command.
 func (s *keptShell) hear(b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.heard = append(s.heard, b...)
-	for {
-		answer, rest, whole := bytes.Cut(s.heard, []byte(s.mark+"."))
-		if !whole {
-			return
-		}
-		s.heard = rest
-		if answer, job := cutNumber(answer); s.waiting[job] != nil {
-			s.waiting[job] <- answer
-			delete(s.waiting, job)
-		}
+	if answer, job := cutNumber(b); s.waiting[job] != nil {
+		s.waiting[job] <- answer
+		delete(s.waiting, job)
 	}
 }
 

@@ -3,11 +3,10 @@ package transport
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"crypto/sha1"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"net"
@@ -19,12 +18,13 @@ import (
 	"sync"
 
 	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/knownhosts"
 	"golang.org/x/sys/unix"
 
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
-// This package does not use golang.org/x/crypto/ssh/knownhosts, for three reasons. An invalid line must
+// This package does not read with golang.org/x/crypto/ssh/knownhosts, for three reasons. An invalid line must
 // not hide the others (ssh skips it). An entry without a port is also valid for the same key on another
 // port (as in ssh). And the host must be asked for a key that is known (golang.org/issue/29286). For the
 // format see SSH_KNOWN_HOSTS FILE FORMAT in sshd(8).
@@ -324,9 +324,9 @@ func (h *hostKeys) record(key ssh.PublicKey) error {
 		return h.problem(fmt.Errorf("record the key: %s is in UTF-16, which ssh does not read", file), "save the file as UTF-8")
 	}
 	line := h.line(key)
-	if open, err := endsOpen(f); err != nil {
+	if text, err := io.ReadAll(f); err != nil {
 		return failed(err)
-	} else if open {
+	} else if len(text) > 0 && text[len(text)-1] != '\n' {
 		line = "\n" + line
 	}
 	_, err = f.WriteString(line) // a single write in append mode
@@ -340,20 +340,7 @@ func (h *hostKeys) record(key ssh.PublicKey) error {
 func (h *hostKeys) line(key ssh.PublicKey) string {
 	name := h.name
 	if h.hash {
-		salt := make([]byte, sha1.Size)
-		_, _ = rand.Read(salt) // it never fails
-		name = hashName(salt, name)
+		name = knownhosts.HashHostname(name)
 	}
 	return name + " " + string(ssh.MarshalAuthorizedKey(key))
-}
-
-// endsOpen reports whether the file's last line has no newline.
-func endsOpen(f *os.File) (bool, error) {
-	fi, err := f.Stat()
-	if err != nil || fi.Size() == 0 {
-		return false, err
-	}
-	last := make([]byte, 1)
-	_, err = f.ReadAt(last, fi.Size()-1)
-	return last[0] != '\n', err
 }

@@ -99,12 +99,7 @@ func hashedAs(hashed, name string) bool {
 		return false
 	}
 	salt, err := base64.StdEncoding.DecodeString(f[2])
-	return err == nil && hmac.Equal([]byte(hashName(salt, name)), []byte(hashed))
-}
-
-// hashName returns the hash of a name as in known_hosts with HashKnownHosts.
-func hashName(salt []byte, name string) string {
 	mac := hmac.New(sha1.New, salt)
 	mac.Write([]byte(name))
-	return "|1|" + base64.StdEncoding.EncodeToString(salt) + "|" + base64.StdEncoding.EncodeToString(mac.Sum(nil))
+	return err == nil && base64.StdEncoding.EncodeToString(mac.Sum(nil)) == f[3]
 }

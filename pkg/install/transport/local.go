@@ -61,9 +61,7 @@ func (localStarter) start(_ context.Context, script string, _ bool) (*process, e
 		if !isClosed(gone) {
 			_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // fails for commands under sudo, which the engine has stopped
 		}
-		stdin.Close()
-		stdout.Close()
-		stderr.Close()
+		_, _, _ = stdin.Close(), stdout.Close(), stderr.Close()
 	})
 	return &process{stdin: stdin, stdout: stdout, stderr: stderr, exit: exit, hangup: hangup}, nil
 }

@@ -153,12 +153,9 @@ func (m *machine) Upload(ctx context.Context, p string, src Source, meta FileMet
 
 // forward returns a function that calls progress only with growing numbers, even if the transfer is restarted.
 func forward(progress func(int64)) func(int64) {
-	if progress == nil {
-		return nil
-	}
 	var most int64
 	return func(n int64) {
-		if n > most {
+		if n > most && progress != nil {
 			most = n
 			progress(n)
 		}
@@ -177,10 +174,7 @@ func IsTemporary(name string) bool {
 // tempFor returns the name of a temporary file in the directory of p.
 func tempFor(p string) string {
 	base := path.Base(p)
-	if len(base) > 100 {
-		base = base[:100]
-	}
-	return path.Join(path.Dir(p), "."+base+TemporaryTag+strings.TrimPrefix(newMark(), "zkctl-"))
+	return path.Join(path.Dir(p), "."+base[:min(len(base), 100)]+TemporaryTag+rand.Text())
 }
 
 func (m *machine) SetMeta(ctx context.Context, p string, meta FileMeta) error {

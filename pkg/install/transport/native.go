@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,6 +14,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"syscall"
+
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
 // nativeStore accesses the files of this machine as the user of this process.
@@ -85,22 +88,28 @@ func digest(r io.Reader) (string, error) {
 }
 
 func (s nativeStore) put(ctx context.Context, f newFile) error {
-	if fi, err := os.Lstat(f.path); err == nil && fi.IsDir() {
-		return &fs.PathError{Op: "write", Path: f.path, Err: syscall.EISDIR}
+	return s.replace(ctx, "write", f.path, f.temp, func() error { return s.putTemp(ctx, f) })
+}
+
+// replace lets create make the file temp, and renames that to p.
+func (s nativeStore) replace(ctx context.Context, op, p, temp string, create func() error) error {
+	if fi, err := os.Lstat(p); err == nil && fi.IsDir() {
+		return &fs.PathError{Op: op, Path: p, Err: syscall.EISDIR}
 	}
-	if err := s.putTemp(ctx, f); err != nil {
-		os.Remove(f.temp)
+	defer func() { _ = os.Remove(temp) }() // it is left only after an error
+	if err := create(); err != nil {
 		return err
 	}
-	if err := os.Rename(f.temp, f.path); err != nil {
-		os.Remove(f.temp)
-		return err
-	}
-	return syncDir(filepath.Dir(f.path))
+	return s.rename(ctx, temp, p)
 }
 
 func (s nativeStore) putTemp(ctx context.Context, f newFile) error {
-	if err := createTemp(f); err != nil {
+	out, err := os.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(out, f.open())
+	if err := cmp.Or(err, out.Sync(), out.Close()); err != nil {
 		return err
 	}
 	got, err := s.sum(ctx, f.temp)
@@ -111,30 +120,6 @@ func (s nativeStore) putTemp(ctx context.Context, f newFile) error {
 		return &fs.PathError{Op: "write", Path: f.path, Err: ErrChecksum}
 	}
 	return s.setMeta(ctx, f.temp, f.meta)
-}
-
-func createTemp(f newFile) error {
-	out, err := os.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = io.Copy(out, f.open())
-	if err == nil {
-		err = out.Sync()
-	}
-	return errors.Join(err, out.Close())
-}
-
-// syncDir makes a rename in dir durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if errors.Is(err, fs.ErrPermission) {
-		return nil // a directory that is writable but not readable cannot be synced
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 func (nativeStore) setMeta(_ context.Context, p string, meta FileMeta) error {
@@ -212,21 +197,14 @@ func (nativeStore) rename(_ context.Context, oldPath, newPath string) error {
 	if err := os.Rename(oldPath, newPath); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(newPath))
+	if err := (disk.OS{}).SyncDir(filepath.Dir(newPath)); !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return nil // a directory that is writable but not readable cannot be synced
 }
 
-func (nativeStore) symlink(_ context.Context, target, p, temp string) error {
-	if fi, err := os.Lstat(p); err == nil && fi.IsDir() {
-		return &fs.PathError{Op: "symlink", Path: p, Err: syscall.EISDIR}
-	}
-	if err := os.Symlink(target, temp); err != nil {
-		return err
-	}
-	if err := os.Rename(temp, p); err != nil {
-		os.Remove(temp)
-		return err
-	}
-	return nil
+func (s nativeStore) symlink(ctx context.Context, target, p, temp string) error {
+	return s.replace(ctx, "symlink", p, temp, func() error { return os.Symlink(target, temp) })
 }
 
 // ctxReader is a reader that fails after its context has ended. It reports the number of bytes read.
@@ -242,11 +220,8 @@ func (c *ctxReader) Read(b []byte) (int, error) {
 		return 0, context.Cause(c.ctx)
 	}
 	n, err := c.r.Read(b)
-	if n > 0 {
-		c.n += int64(n)
-		if c.tell != nil {
-			c.tell(c.n)
-		}
+	if c.n += int64(n); c.tell != nil {
+		c.tell(c.n)
 	}
 	return n, err
 }

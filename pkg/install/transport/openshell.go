@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"bytes"
 	"context"
 	"io"
 )
@@ -17,15 +18,13 @@ type openShell struct {
 
 // openShell starts a script, and passes its output to hear. ctx limits only the start.
 func (e *engine) openShell(ctx context.Context, cmd Command, hear func([]byte)) (*openShell, error) {
-	r := e.newRunning()
-	p, err := e.starter.start(ctx, e.script(cmd, r.mark), false)
+	stdin, requests := io.Pipe()
+	cmd.Stdin = stdin
+	r, p, err := e.begin(ctx, cmd, false, hear)
 	if err != nil {
 		return nil, e.problem(cmd, err, "")
 	}
-	stdin, requests := io.Pipe()
 	s := &openShell{process: p, requests: requests, gone: make(chan struct{})}
-	r.stdout.to = hear
-	r.begin(ctx, p, stdin)
 	go func() {
 		s.status = r.drain(context.WithoutCancel(ctx), p, <-p.exit)
 		p.hangup()
@@ -45,4 +44,16 @@ func (e *engine) openShell(ctx context.Context, cmd Command, hear func([]byte)) 
 	}
 	s.group, s.asked = r.group(), r.dialog != nil && r.dialog.askedMore()
 	return s, nil
+}
+
+// answersTo returns a receiver of output that passes on each part before a separator.
+func answersTo(separator string, hear func([]byte)) func([]byte) {
+	var rest []byte
+	return func(b []byte) {
+		parts := bytes.Split(append(rest, b...), []byte(separator))
+		rest = parts[len(parts)-1]
+		for _, part := range parts[:len(parts)-1] {
+			hear(part)
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"os/user"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -397,7 +398,7 @@ func FuzzConfig(f *testing.F) {
 			t.Errorf("no line in %v", err)
 		}
 		for k, s := range r.out.values {
-			if _, ok := keywordsInUse[k]; !ok || len(s.words) == 0 {
+			if !slices.Contains(keywordsInUse, k) || len(s.words) == 0 {
 				t.Errorf("keyword %q from nowhere", k)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -24,12 +25,8 @@ func (p *proxyCommand) String() string { return fmt.Sprintf("ProxyCommand %q (%s
 
 // proxySaid returns the standard error of the ProxyCommand of conn, if it has one, to be appended to a message.
 func proxySaid(conn net.Conn) string {
-	c, ok := conn.(*proxyConn)
-	if !ok {
-		return ""
-	}
-	if said := c.said.String(); said != "" {
-		return fmt.Sprintf("; %s says: %s", c.command, said)
+	if c, ok := conn.(*proxyConn); ok && c.said.String() != "" {
+		return fmt.Sprintf("; %s says: %s", c.command, c.said)
 	}
 	return ""
 }
@@ -46,10 +43,8 @@ type proxyConn struct {
 	said    *tail
 	exited  chan struct{}
 	how     error // how the command ended; valid after exited is closed
-	close   func()
-
-	mu     sync.Mutex
-	closed bool
+	once    sync.Once
+	closed  atomic.Bool // before the command had ended
 }
 
 var _ net.Conn = (*proxyConn)(nil)
@@ -68,7 +63,6 @@ func (p *proxyCommand) open(context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	c := &proxyConn{command: p, in: toCommand, out: fromCommand, said: &tail{}, exited: make(chan struct{})}
-	c.close = sync.OnceFunc(c.end)
 	cmd := exec.Command("/bin/sh", "-c", `trap "" INT; exec "$0" -c "$1"`, userShell(), "exec "+p.line)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = in, out, c.said
 	cmd.WaitDelay = proxyGrace // child processes may keep its standard error open
@@ -117,9 +111,7 @@ func (c *proxyConn) failure(err error) error {
 	case <-time.After(proxyGrace):
 		return err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
+	if c.closed.Load() {
 		return err
 	}
 	how := "it ended"
@@ -134,18 +126,12 @@ func (c *proxyConn) failure(err error) error {
 
 // Close closes the connection and ends the command.
 func (c *proxyConn) Close() error {
-	c.close()
+	c.once.Do(c.end)
 	return nil
 }
 
 func (c *proxyConn) end() {
-	select {
-	case <-c.exited: // it ended by itself; see failure
-	default:
-		c.mu.Lock()
-		c.closed = true
-		c.mu.Unlock()
-	}
+	c.closed.Store(!isClosed(c.exited))
 	c.in.Close()
 	_ = c.process.Signal(syscall.SIGHUP)
 	select {
@@ -157,17 +143,14 @@ func (c *proxyConn) end() {
 }
 
 // LocalAddr implements [net.Conn].
-func (c *proxyConn) LocalAddr() net.Addr { return proxyAddr{} }
+func (c *proxyConn) LocalAddr() net.Addr { return proxyAddr }
 
 // RemoteAddr implements [net.Conn].
-func (c *proxyConn) RemoteAddr() net.Addr { return proxyAddr{} }
+func (c *proxyConn) RemoteAddr() net.Addr { return proxyAddr }
 
 // SetDeadline implements [net.Conn].
 func (c *proxyConn) SetDeadline(t time.Time) error {
-	if err := c.SetReadDeadline(t); err != nil {
-		return err
-	}
-	return c.SetWriteDeadline(t)
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
 }
 
 // SetReadDeadline implements [net.Conn].
@@ -176,11 +159,8 @@ func (c *proxyConn) SetReadDeadline(t time.Time) error { return c.out.SetReadDea
 // SetWriteDeadline implements [net.Conn].
 func (c *proxyConn) SetWriteDeadline(t time.Time) error { return c.in.SetWriteDeadline(t) }
 
-// proxyAddr is the address of a host behind a ProxyCommand, which is unknown.
-type proxyAddr struct{}
-
-func (proxyAddr) Network() string { return "proxy" }
-func (proxyAddr) String() string  { return "proxy command" }
+// proxyAddr stands for the address of a host behind a ProxyCommand, which is unknown.
+var proxyAddr = &net.UnixAddr{Net: "proxy", Name: "proxy command"}
 
 // tail is a writer that keeps the last 1000 bytes.
 type tail struct {
@@ -202,5 +182,5 @@ func (t *tail) Write(b []byte) (int, error) {
 func (t *tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return strings.Join(strings.Fields(oneLine(strings.ToValidUTF8(string(t.b), "?"))), " ")
+	return strings.Join(strings.Fields(oneLine(string(t.b))), " ")
 }

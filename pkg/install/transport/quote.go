@@ -2,6 +2,7 @@ package transport
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
@@ -10,7 +11,7 @@ import (
 // Quote quotes s as one word for /bin/sh. s must not contain NUL bytes, which are impossible in arguments. Words that
 // need no quotes are returned unchanged.
 func Quote(s string) string {
-	if s != "" && strings.IndexFunc(s, needsQuote) < 0 {
+	if plainWord.MatchString(s) {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'"'"'`) + "'"
@@ -19,14 +20,8 @@ func Quote(s string) string {
 // QuoteAll quotes the words and joins them with spaces.
 func QuoteAll(words ...string) string { return strings.Join(lists.Map(words, Quote), " ") }
 
-func needsQuote(r rune) bool {
-	switch {
-	case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9':
-		return false
-	}
-	// '=' and '~' have a meaning in some words, so they are quoted too.
-	return !strings.ContainsRune("-_./:,@%+", r)
-}
+// plainWord matches words that need no quotes. '=' and '~' have a meaning in some words.
+var plainWord = regexp.MustCompile(`^[\w./:,@%+-]+$`)
 
 // commandLine returns a command line with which any login shell replaces itself with /bin/sh and runs the script. It
 // works in sh, bash, zsh, csh, tcsh and fish. These differ in the meaning of quotes, backslashes, exclamation marks and

@@ -2,11 +2,9 @@ package transport
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -40,14 +38,13 @@ type rootShell struct {
 	user       starter
 
 	mu      sync.Mutex
-	line    []byte                     // incomplete line of the shell's output
 	running map[string]chan exitStatus // by name
 }
 
 // startRootShell starts the shell with the engine's sudo.
 func startRootShell(ctx context.Context, e *engine) (s *rootShell, err error) {
 	s = &rootShell{user: e.starter, running: make(map[string]chan exitStatus)}
-	s.openShell, err = e.openShell(ctx, shell("become root", rootLoop), s.hear)
+	s.openShell, err = e.openShell(ctx, shell("become root", rootLoop), answersTo("\n", s.hear))
 	return s, err
 }
 
@@ -79,22 +76,13 @@ func (s *rootShell) close() {
 	s.process.hangup()
 }
 
-// hear processes the output of the shell.
-func (s *rootShell) hear(b []byte) {
+// hear passes an exit status to its script.
+func (s *rootShell) hear(line []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.line = append(s.line, b...)
-	for {
-		line, rest, ok := bytes.Cut(s.line, []byte("\n"))
-		if !ok {
-			return
-		}
-		s.line = rest
-		name, status, _ := strings.Cut(string(line), " ")
-		if code, err := strconv.Atoi(status); err == nil && s.running[name] != nil {
-			s.running[name] <- exitStatus{code: code}
-			delete(s.running, name)
-		}
+	if name, code := cutNumber(line); code >= 0 && s.running[string(name)] != nil {
+		s.running[string(name)] <- exitStatus{code: code}
+		delete(s.running, string(name))
 	}
 }
 

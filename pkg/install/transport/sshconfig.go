@@ -192,7 +192,7 @@ func (r *configReader) parse(lines []string, name string, system, active bool, d
 			err = errors.New("a value is missing")
 		}
 		if err != nil {
-			if _, ok := keywordsInUse[keyword]; ok {
+			if slices.Contains(keywordsInUse, keyword) {
 				return fmt.Errorf("%s: %s: %w", s.place, keyword, err)
 			}
 			continue // ssh refuses such a line, but zkctl does not use this keyword
@@ -247,7 +247,7 @@ func (r *configReader) set(keyword string, s setting) {
 		jump, ok := r.out.values["proxyjump"]
 		known = known || r.direct || ok && !strings.EqualFold(jump.text, "none")
 	}
-	if _, ok := keywordsInUse[keyword]; !ok {
+	if !slices.Contains(keywordsInUse, keyword) {
 		r.odd(keyword, s)
 		return
 	}
@@ -275,7 +275,7 @@ func (r *configReader) odd(keyword string, s setting) {
 // doubt records typographic quotes and dashes, which come from word processors and web pages, and Host lines with
 // commas, which match nothing. These are not errors, because they may be intended.
 func (r *configReader) doubt(keyword string, s setting) {
-	if _, ok := keywordsInUse[keyword]; !ok || r.final {
+	if !slices.Contains(keywordsInUse, keyword) || r.final {
 		return
 	}
 	text := strings.Join(s.words, " ")
@@ -289,10 +289,7 @@ func (r *configReader) doubt(keyword string, s setting) {
 
 func (r *configReader) include(patterns []string, system, active bool, depth int) error {
 	for _, p := range patterns {
-		p, err := expandTokens(p, r.tokens())
-		if err == nil {
-			p, err = expandVariables(p)
-		}
+		p, err := expandAll(p, r.tokens())
 		if err != nil {
 			return fmt.Errorf("include: %w", err)
 		}

@@ -3,19 +3,13 @@ package transport
 import "strings"
 
 // keywordsInUse are the keywords that zkctl uses.
-var keywordsInUse = func() map[string]struct{} {
-	set := make(map[string]struct{})
-	for w := range strings.FieldsSeq(`host match include ignoreunknown tag
+var keywordsInUse = strings.Fields(`host match include ignoreunknown tag
 		hostname user port addressfamily bindaddress bindinterface connecttimeout hostkeyalias proxyjump proxycommand proxyusefdpass
 		canonicalizehostname canonicaldomains canonicalizemaxdots canonicalizefallbacklocal canonicalizepermittedcnames
 		identityfile certificatefile identityagent identitiesonly batchmode numberofpasswordprompts preferredauthentications
 		pubkeyauthentication passwordauthentication kbdinteractiveauthentication gssapiauthentication hostbasedauthentication pkcs11provider
 		userknownhostsfile globalknownhostsfile knownhostscommand ciphers hostkeyalgorithms kexalgorithms macs
-		nohostauthenticationforlocalhost verifyhostkeydns stricthostkeychecking hashknownhosts revokedhostkeys`) {
-		set[w] = struct{}{}
-	}
-	return set
-}()
+		nohostauthenticationforlocalhost verifyhostkeydns stricthostkeychecking hashknownhosts revokedhostkeys`)
 
 // keywordAliases maps former names to keywords in use.
 var keywordAliases = map[string]string{

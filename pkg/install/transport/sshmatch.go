@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 )
@@ -149,25 +150,11 @@ func matchList(s string, lists []string) bool {
 	return matchHost(strings.ToLower(s), slices.DeleteFunc(patterns, func(p string) bool { return p == "" || p == "!" }))
 }
 
-// wildcard reports whether a pattern with '*' and '?' matches the whole of s. Its running time is at most proportional
-// to the product of both lengths.
+// wildcard reports whether a pattern with '*' and '?' matches the whole of s.
 func wildcard(pattern, s string) bool {
-	p, i := 0, 0
-	star, from := -1, 0
-	for i < len(s) {
-		switch {
-		case p < len(pattern) && pattern[p] == '*':
-			star, from = p, i
-			p++
-		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == s[i]):
-			p++
-			i++
-		case star >= 0:
-			from++
-			p, i = star+1, from
-		default:
-			return false
-		}
-	}
-	return strings.Trim(pattern[p:], "*") == ""
+	matches, _ := path.Match(onlyWildcards.Replace(pattern), strings.ReplaceAll(s, "/", "\x00")) // the pattern is valid
+	return matches
 }
+
+// onlyWildcards hides the other characters that have a meaning for [path.Match].
+var onlyWildcards = strings.NewReplacer(`\`, `\\`, "[", `\[`, "/", "\x00")

@@ -86,6 +86,6 @@ func (e *Execution) tryLogin(ctx context.Context, v inventory.Server) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }() // if that fails, the session expires
 	return live.Request(ctx, live.ClientTimeout, func(ctx context.Context) error { return c.Sync(ctx, "/") })
 }
