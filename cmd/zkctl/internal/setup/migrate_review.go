@@ -82,12 +82,11 @@ func (r *MigrationReview) print(out io.Writer, inventory string) {
 // takeBack returns the servers that this run has migrated to Apache ZooKeeper.
 func (o *migrateOptions) takeBack(ctx context.Context) error {
 	fmt.Fprintf(o.Env.Stderr, "A client was refused. Going back to Apache ZooKeeper on %s.\n", hostrun.ListWords(o.moved))
-	back := *o
-	back.back, back.Yes, back.noBackup, back.Only = true, true, true, *cli.NewStringSlice(o.moved...)
+	o.back, o.Yes, o.noBackup, o.Only, o.moved = true, true, true, *cli.NewStringSlice(o.moved...), nil
 	if o.Output != cmdutil.OutputTable { // the report of the run is the only document
-		back.Env.Stdout = io.Discard
+		o.Env.Stdout = io.Discard
 	}
-	if err := back.run(ctx); err != nil {
+	if err := o.run(ctx); err != nil {
 		return fmt.Errorf("the way back did not end well; see zkctl status, and run zkctl migrate --back: %s", err.Error()) // its exit status must not count
 	}
 	return nil
