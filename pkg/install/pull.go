@@ -83,11 +83,9 @@ func readAllRecords(ctx context.Context, host transport.Host) (all []hostrecord.
 // appliedOf returns a revision of a record that has at least one.
 func appliedOf(e hostrecord.Ensemble, number int) (Applied, error) {
 	last := e.Revisions[len(e.Revisions)-1]
-	r := last
-	for _, o := range e.Revisions {
-		if o.Number == number || number == 0 && o.Done {
-			r = o
-		}
+	r := lists.Last(e.Revisions, func(o hostrecord.Revision) bool { return o.Number == number || number == 0 && o.Done })
+	if r.Number == 0 {
+		r = last
 	}
 	if number != 0 && r.Number != number {
 		return Applied{}, fmt.Errorf("it has no revision %d; its first is %d, and its last %d", number, e.Revisions[0].Number, last.Number)

@@ -60,7 +60,7 @@ func may() map[string][]string {
 		"pkg/plaintext":         {},
 		"pkg/install/problem":   {},
 		"pkg/install/safety":    {"inventory"},
-		"pkg/install/transport": {"pkg/install/problem", "pkg/textfile"},
+		"pkg/install/transport": {"pkg/install/problem", "pkg/server/storage/disk", "pkg/textfile"},
 		"internal/past": {
 			"internal/logwalk",
 			"pkg/backup", "pkg/server/inspect", "pkg/server/jute", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn",
@@ -97,7 +97,7 @@ func may() map[string][]string {
 		},
 		"pkg/install/internal/handover": {
 			"internal/datacopy", "inventory", "pkg/client", "pkg/install/internal/authplan", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall",
-			"pkg/install/internal/parallel", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/server/config", "pkg/server/storage", "pkg/server/tree", "pkg/textfile",
+			"pkg/install/internal/parallel", "pkg/install/internal/retire", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/server/config", "pkg/server/storage", "pkg/server/tree", "pkg/textfile",
 		},
 		"pkg/install/internal/datamove": {
 			"inventory", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport", "pkg/server/events",
@@ -125,7 +125,7 @@ func may() map[string][]string {
 		},
 		"pkg/install/internal/oldinstall": {
 			"internal/kerberos", "pkg/server/auth/jaas",
-			"inventory", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/takeover", "pkg/install/transport", "pkg/server/config",
+			"inventory", "pkg/install/internal/authplan", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/takeover", "pkg/install/transport", "pkg/server/config",
 		},
 		"pkg/install/internal/retire": {
 			"inventory", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall", "pkg/install/problem", "pkg/install/transport",

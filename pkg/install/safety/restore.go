@@ -1,5 +1,7 @@
 package safety
 
+import "github.com/zkctl/zkctl/pkg/install/internal/lists"
+
 // restore requires a majority of the voters, so that the others cannot serve with the former data. These data must be on
 // disk, where they are kept.
 func (e ensemble) restore() Answer {
@@ -14,17 +16,9 @@ func (e ensemble) restore() Answer {
 // mostCommon returns a server with the history that most servers have. After an interrupted restore, this may not be that
 // of the first one.
 func mostCommon(held []Server) Server {
-	count := make(map[uint64]int)
-	for _, s := range held {
-		if s.History != 0 {
-			count[s.History]++
-		}
+	known := lists.Filter(held, func(s Server) bool { return s.History != 0 })
+	if best, n := lists.Commonest(known, func(s Server) uint64 { return s.History }); n > 0 {
+		return best
 	}
-	best := held[0]
-	for _, s := range held {
-		if count[s.History] > count[best.History] {
-			best = s
-		}
-	}
-	return best
+	return held[0]
 }

@@ -111,8 +111,8 @@ func (d *Dialer) connect(ctx context.Context, hops []*hop) (*connection, error) 
 	return d.logIn(ctx, last, func(ctx context.Context) (net.Conn, error) {
 		conn, err := via.client.DialContext(ctx, "tcp", last.addr())
 		if err != nil {
-			return nil, &problem.Problem{Op: "connect", On: last.on, Err: &problem.Problem{Op: "connect to " + last.addr() + " through", On: via.on, Err: via.failure(err),
-				Do: "check that the bastion can reach that address and that its sshd has AllowTcpForwarding"}}
+			return nil, &problem.Problem{Op: "connect", On: last.on, Err: fmt.Errorf("connect to %s through %s: %w", last.addr(), via.on, via.failure(err)),
+				Do: "check that the bastion can reach that address and that its sshd has AllowTcpForwarding"}
 		}
 		return conn, nil
 	})

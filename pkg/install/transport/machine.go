@@ -177,35 +177,31 @@ func tempFor(p string) string {
 	return path.Join(path.Dir(p), "."+base[:min(len(base), 100)]+TemporaryTag+rand.Text())
 }
 
-func (m *machine) SetMeta(ctx context.Context, p string, meta FileMeta) error {
-	if err := m.check("chmod", &p); err != nil {
+// change is [query] for a function that has no result.
+func (m *machine) change(op, p string, do func(string) error) error {
+	if err := m.check(op, &p); err != nil {
 		return err
 	}
-	return m.on("set mode and owner of", p, m.store.setMeta(ctx, p, meta))
+	return m.on(op, p, do(p))
+}
+
+func (m *machine) SetMeta(ctx context.Context, p string, meta FileMeta) error {
+	return m.change("set mode and owner of", p, func(p string) error { return m.store.setMeta(ctx, p, meta) })
 }
 
 func (m *machine) MkdirAll(ctx context.Context, p string, meta FileMeta) error {
-	if err := m.check("mkdir", &p); err != nil {
-		return err
-	}
-	return m.on("make directory", p, m.store.mkdirAll(ctx, p, meta))
+	return m.change("make directory", p, func(p string) error { return m.store.mkdirAll(ctx, p, meta) })
 }
 
 func (m *machine) Remove(ctx context.Context, p string) error {
-	if err := m.check("remove", &p); err != nil {
-		return err
-	}
-	return m.on("remove", p, m.store.remove(ctx, p))
+	return m.change("remove", p, func(p string) error { return m.store.remove(ctx, p) })
 }
 
 func (m *machine) RemoveAll(ctx context.Context, p string) error {
-	if err := m.check("remove", &p); err != nil {
-		return err
+	if path.Clean(p) == "/" {
+		return m.on("remove", "/", errors.New("this would remove all files"))
 	}
-	if p == "/" {
-		return m.on("remove", p, errors.New("this would remove all files"))
-	}
-	return m.on("remove", p, m.store.removeAll(ctx, p))
+	return m.change("remove", p, func(p string) error { return m.store.removeAll(ctx, p) })
 }
 
 func (m *machine) Rename(ctx context.Context, oldPath, newPath string) error {
@@ -216,11 +212,8 @@ func (m *machine) Rename(ctx context.Context, oldPath, newPath string) error {
 }
 
 func (m *machine) Symlink(ctx context.Context, target, p string) error {
-	if err := m.check("link", &p); err != nil {
-		return err
-	}
 	if target == "" || strings.ContainsRune(target, 0) {
 		return m.on("link", p, fmt.Errorf("%q is not a valid target", target))
 	}
-	return m.on("link", p, m.store.symlink(ctx, target, p, tempFor(p)))
+	return m.change("link", p, func(p string) error { return m.store.symlink(ctx, target, p, tempFor(p)) })
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -240,25 +241,15 @@ done
 if [ $# -gt 0 ]; then printf '%s dirs\n' "$m"; find "$@" ! -name . -prune -exec stat -c ` + statFormat + ` -- {} + 2>/dev/null && printf '%s end\n' "$m"; fi; :`
 
 func (m *machine) fetch(ctx context.Context, wanted map[string]bool) (map[string]remembered, error) {
-	if s, ok := m.store.(*shellStore); ok && len(wanted) > 0 {
-		return s.fetch(ctx, wanted)
+	if _, scripts := m.store.(*shellStore); !scripts || len(wanted) == 0 {
+		return nil, nil
 	}
-	return nil, nil
-}
-
-func (s *shellStore) fetch(ctx context.Context, wanted map[string]bool) (map[string]remembered, error) {
 	paths := slices.Sorted(maps.Keys(wanted))
 	paths = slices.DeleteFunc(paths, func(p string) bool { return strings.Contains(p, "\n") }) // a newline would make stat's output ambiguous
-	kinds := make([]byte, len(paths))
-	for i, p := range paths {
-		kinds[i] = 's'
-		if wanted[p] {
-			kinds[i] = 'c'
-		}
-	}
+	kinds := lists.Map(paths, func(p string) byte { return map[bool]byte{false: 's', true: 'c'}[wanted[p]] })
 	mark := newMark()
 	cmd := shell("read files", fetchScript, append([]string{mark, string(kinds)}, paths...)...)
-	res, err := s.engine.run(ctx, cmd)
+	res, err := m.engine.run(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}

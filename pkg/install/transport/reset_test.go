@@ -29,7 +29,7 @@ func TestResetWhileWriting(t *testing.T) {
 	address := net.JoinHostPort(s.host, s.port)
 	for name, use := range map[string]func(*connection) error{
 		"command": func(c *connection) error { _, err := c.start(t.Context(), "true", false); return err },
-		"tunnel":  func(c *connection) error { _, err := c.tunnel(t.Context(), address); return err },
+		"tunnel":  func(c *connection) error { _, err := c.forward(t.Context(), address); return err },
 		"upload":  func(c *connection) error { return c.upload(t.Context(), newFile{size: sftpFrom}) },
 	} {
 		conn, err := net.Dial("tcp", address)

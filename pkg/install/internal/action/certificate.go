@@ -7,8 +7,8 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -75,17 +75,19 @@ func (cf *Signer) waitCertificate(ctx context.Context, v inventory.Server, text 
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ReloadPatience)
-	defer cancel()
-	err = cf.Live.Until(ctx, func() bool {
-		shown, _ := cf.Live.Handshake(ctx, v)
-		return len(shown) == 0 && ctx.Err() == nil || len(shown) > 0 && shown[0].Equal(want)
-	})
+	err = cf.waitHandshake(ctx, v, func(shown []*x509.Certificate, _ [][]byte) bool { return len(shown) == 0 || shown[0].Equal(want) })
 	if err != nil {
 		return &problem.Problem{Op: "renew the certificate of", On: v.Name, Err: fmt.Errorf("the server still uses the former one: %w", err),
 			Do: "see " + driver.LogFile(v) + " on that host; zkctl restart -i hosts.yaml --only " + v.Name + " lets it read the new one"}
 	}
 	return nil
+}
+
+// waitHandshake waits until the result of [live.Prober.Handshake] is as wanted.
+func (cf *Signer) waitHandshake(ctx context.Context, v inventory.Server, wanted func([]*x509.Certificate, [][]byte) bool) error {
+	ctx, cancel := context.WithTimeout(ctx, ReloadPatience)
+	defer cancel()
+	return cf.Live.Until(ctx, func() bool { return wanted(cf.Live.Handshake(ctx, v)) && ctx.Err() == nil })
 }
 
 // Giving returns the change that gives a server a new key and certificate. next may have a program that waits for its turn.
@@ -151,19 +153,12 @@ func (cf *Signer) writeTrust(ctx context.Context, m *gather.Machine, v inventory
 	if err != nil || !cf.Live.State.Found[v.Name].Reloads(v) {
 		return err
 	}
-	want := make(map[string]bool)
-	for _, cert := range trusted {
-		want[string(cert.RawSubject)] = true
+	set := func(names [][]byte) [][]byte {
+		return slices.CompactFunc(slices.SortedFunc(slices.Values(names), bytes.Compare), bytes.Equal)
 	}
-	ctx, cancel := context.WithTimeout(ctx, ReloadPatience)
-	defer cancel()
-	err = cf.Live.Until(ctx, func() bool {
-		_, accepted := cf.Live.Handshake(ctx, v)
-		got := make(map[string]bool)
-		for _, name := range accepted {
-			got[string(name)] = true
-		}
-		return ctx.Err() == nil && (len(got) == 0 || maps.Equal(got, want))
+	want := set(lists.Map(trusted, func(c *x509.Certificate) []byte { return c.RawSubject }))
+	err = cf.waitHandshake(ctx, v, func(_ []*x509.Certificate, got [][]byte) bool {
+		return len(got) == 0 || slices.EqualFunc(set(got), want, bytes.Equal)
 	})
 	if err != nil {
 		return &problem.Problem{Op: "change the authorities of", On: v.Name, Err: fmt.Errorf("the server still uses the former ones: %w", err),
@@ -177,14 +172,7 @@ func (cf *Signer) writeTrust(ctx context.Context, m *gather.Machine, v inventory
 func serverFiles(ctx context.Context, m *gather.Machine, v inventory.Server, verb string, input []byte) ([]byte, error) {
 	argv := []string{v.Paths.Binary, "server", verb, v.ManagedTLSDir()}
 	res, err := m.Host.Run(ctx, transport.Command{Argv: m.As(v, argv), Dir: "/", Stdin: bytes.NewReader(input)})
-	if exit, failed := errors.AsType[*transport.ExitError](err); failed {
-		reason := error(exit)
-		if line := driver.LastError(string(exit.Stderr)); line != "" {
-			reason = errors.New(line)
-		}
-		err = &problem.Problem{Op: "create the certificate of", On: v.Name, Err: reason}
-	}
-	return res.Stdout, err
+	return res.Stdout, m.Zkctl(v).Failed("create the certificate of", err)
 }
 
 // formerStoreScript keeps copies of the files in its arguments after $2, puts them back, or removes them, as $1 says. $2

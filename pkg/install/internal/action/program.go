@@ -262,7 +262,7 @@ func LendProgram(ctx context.Context, h driver.Host, v inventory.Server, program
 		"/var/tmp", "/tmp", "/dev/shm", "/run", path.Dir(v.Paths.Binary)}})
 	dir := strings.TrimSpace(string(res.Stdout))
 	if err != nil || !strings.HasPrefix(path.Base(dir), spec.WorkPrefix) {
-		return "", nil, fail(gather.LastWords(cmp.Or(err, fmt.Errorf("unexpected output %.200q", dir))))
+		return "", nil, fail(driver.LastWords(cmp.Or(err, fmt.Errorf("unexpected output %.200q", dir))))
 	}
 	file = path.Join(dir, "zkctl")
 	return file, func() error { return Discard(ctx, h.Conn, dir) },

@@ -26,7 +26,7 @@ func (d *discovery) lineOf(ctx context.Context, m *member) (config.Server, error
 	own, hasOwn := listed(m.in, m.id)
 	line := config.Server{ID: int64(m.id), Addresses: []config.Address{{Host: "0.0.0.0", QuorumPort: 2888, ElectionPort: 3888}}}
 	if len(lines) > 0 {
-		line, _ = commonest(lines, peerPart)
+		line, _ = lists.Commonest(lines, peerPart)
 	} else if hasOwn {
 		line = own
 	}
@@ -74,20 +74,6 @@ func clientAddress(ctx context.Context, m *member) (string, error) {
 func peerPart(s config.Server) string {
 	text, _, _ := strings.Cut(s.String(), ";")
 	return text
-}
-
-// commonest returns the first of the items whose key is the most frequent one, and how many have that key.
-func commonest[T any](items []T, key func(T) string) (best T, most int) {
-	count := make(map[string]int)
-	for _, item := range items {
-		count[key(item)]++
-	}
-	for _, item := range items {
-		if n := count[key(item)]; n > most {
-			best, most = item, n
-		}
-	}
-	return best, most
 }
 
 var hostLabel = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9_-]*)(\.|$)`)

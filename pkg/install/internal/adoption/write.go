@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 )
@@ -61,7 +62,7 @@ func (e *Ensemble) shared(keys map[*member]entries) entries {
 				all = append(all, keys[m][at])
 			}
 		}
-		best, n := commonest(all, func(k entry) string { return k.value + "\n" + k.comment })
+		best, n := lists.Commonest(all, func(k entry) string { return k.value + "\n" + k.comment })
 		if len(all) == len(e.members) && 2*n > len(all) {
 			top = append(top, best)
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -199,7 +200,7 @@ func (c Content) jaas(v Version) []byte {
 		fmt.Fprintf(&b, "%s {\n", name)
 		if kerberos {
 			fmt.Fprintf(&b, "    com.sun.security.auth.module.Krb5LoginModule required\n    useKeyTab=true storeKey=true useTicketCache=false\n    %s\n    %s;\n",
-				option("keyTab", v.keytab()), option("principal", c.Kerberos.Principal))
+				Option("keyTab", v.keytab()), Option("principal", c.Kerberos.Principal))
 		}
 		if len(digest) > 0 {
 			fmt.Fprintf(&b, "    org.apache.zookeeper.server.auth.DigestLoginModule required\n    %s;\n", strings.Join(digest, "\n    "))
@@ -214,7 +215,7 @@ func (c Content) jaas(v Version) []byte {
 		if p.Uses.Kerberos != "" {
 			section("QuorumLearner", true, nil)
 		} else {
-			section("QuorumLearner", false, []string{option("username", p.Uses.User), option("password", p.Uses.Password)})
+			section("QuorumLearner", false, []string{Option("username", p.Uses.User), Option("password", p.Uses.Password)})
 		}
 	}
 	return signed(b.Bytes())
@@ -231,20 +232,25 @@ func (p Peering) users() []User {
 
 func userOptions(users []User) (options []string) {
 	for _, u := range users {
-		options = append(options, option("user_"+u.Name, u.Password))
+		options = append(options, Option("user_"+u.Name, u.Password))
 		if u.Previous != "" {
-			options = append(options, option("previous_"+u.Name, u.Previous))
+			options = append(options, Option("previous_"+u.Name, u.Previous))
 		}
 	}
 	return options
 }
 
-func option(key, value string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-."
-	if strings.Trim(key, plain) != "" {
-		key = quote(key)
+// Option returns an option as a JAAS file has it.
+func Option(key, value string) string { return Word(key) + "=" + quote(value) }
+
+var plainWord = regexp.MustCompile(`^[A-Za-z][\w.-]*$`)
+
+// Word quotes a name for a JAAS file, if that is necessary.
+func Word(name string) string {
+	if plainWord.MatchString(name) {
+		return name
 	}
-	return key + "=" + quote(value)
+	return quote(name)
 }
 
 // quote returns a text in quotes, with the escapes of java.io.StreamTokenizer.
@@ -322,11 +328,7 @@ func (f *Found) readPeering(level Level, server, learner jaas.Section, ticket Lo
 		user, password, _ := learner.Login() // without them, it is not among the accepted ones
 		p.Uses = Login{User: user, Password: password}
 	}
-	for _, l := range accepted {
-		if l != p.Uses {
-			p.Also = l
-		}
-	}
+	p.Also = lists.Last(accepted, func(l Login) bool { return l != p.Uses })
 	return p, slices.Contains(accepted, p.Uses)
 }
 

@@ -193,11 +193,7 @@ func (p Peering) up(all []Peering, target Login) Peering {
 	if p.Level < Used && !everywhere(next.Uses) {
 		next.Level = Offered
 	}
-	for _, l := range accepted {
-		if l != next.Uses {
-			next.Also = l
-		}
-	}
+	next.Also = lists.Last(accepted, func(l Login) bool { return l != next.Uses })
 	return next
 }
 

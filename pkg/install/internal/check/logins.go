@@ -72,8 +72,7 @@ func closingPorts(es *facts.Ensemble, plan plan.Plan) map[string]inventory.Ports
 			continue
 		}
 		port := func(key string) int {
-			text, _ := es.Found[v.Name].Conf.Settings.Get(key)
-			n, _ := strconv.Atoi(text) // 0 for none
+			n, _ := strconv.Atoi(es.Found[v.Name].Conf.Settings.Value(key)) // 0 for none
 			return n
 		}
 		now := inventory.Ports{Client: port("clientPort"), SecureClient: port("secureClientPort")}

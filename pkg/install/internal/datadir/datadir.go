@@ -5,6 +5,7 @@ package datadir
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math"
 	"path"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -30,6 +32,22 @@ type Files struct {
 	Zxid      int64    // the last one in a file name; the data include at least this transaction
 	Snapshots []string // their paths; nil if there is a log
 	Sizes     string   // the names and sizes of these snapshots
+
+	Newest     transport.FileInfo // the newest snapshot; zero if there is none
+	NewestZxid int64
+	Count      int             // of the snapshots
+	Logs       map[int64]int64 // the size of each log, by its first zxid
+}
+
+// LogsFrom returns the size of the logs that have the transactions from a zxid on.
+func (f Files) LogsFrom(zxid int64) (size int64) {
+	for _, first := range slices.Sorted(maps.Keys(f.Logs)) {
+		if first <= zxid { // the logs before this one are not needed
+			size = 0
+		}
+		size += f.Logs[first]
+	}
+	return size
 }
 
 // ParseName parses the name of a snapshot or log.
@@ -43,7 +61,7 @@ const firstZxid = 1 << 32
 
 // List lists the snapshots and logs in data directories.
 func List(ctx context.Context, h transport.Host, dirs []string) (Files, error) {
-	files, logs := Files{Data: safety.None}, false
+	files := Files{Data: safety.None, Logs: make(map[int64]int64)}
 	for _, dir := range dirs {
 		dir = path.Join(dir, "version-2")
 		entries, err := hostfile.List(ctx, h, dir)
@@ -63,31 +81,35 @@ func List(ctx context.Context, h transport.Host, dirs []string) (Files, error) {
 				files.Data = safety.Fresh
 			}
 			if isLog {
-				logs = true
+				files.Logs[at] = e.Size
 				continue
+			}
+			if files.Count++; at >= files.NewestZxid {
+				files.Newest, files.NewestZxid = e, at
 			}
 			files.Snapshots = append(files.Snapshots, path.Join(dir, e.Name))
 			files.Sizes += fmt.Sprintf("%s %d\n", e.Name, e.Size)
 		}
 	}
-	if logs {
+	if len(files.Logs) > 0 {
 		files.Snapshots, files.Sizes = nil, ""
 	}
 	return files, nil
 }
 
 // Origin returns the number of the history in a directory version-2, or 0, and whether a standalone server wrote the data.
-// It uses the same rule as the server itself. It reads the file zkctl.origin. If that is missing, it looks for epochs,
-// because only members of an ensemble have them.
+// It uses the same rule as the server itself. It reads the file zkctl.origin, or else its copy. Without both, it looks for
+// epochs, because only members of an ensemble have them.
 func Origin(ctx context.Context, h transport.Host, dir string) (history uint64, alone bool, err error) {
-	text, err := hostfile.Read(ctx, h, path.Join(dir, "zkctl.origin"))
-	if err != nil {
-		return 0, false, err
+	entries, err := hostfile.List(ctx, h, dir)
+	has := func(name string) bool {
+		return slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return e.Name == name })
 	}
-	if text == nil {
-		epoch, err := hostfile.Stat(ctx, h, path.Join(dir, "currentEpoch"))
-		return 0, epoch == nil, err
+	name := lists.First([]string{storage.OriginName, storage.OriginCopyName}, has)
+	if name == "" || name == storage.OriginCopyName && has(RejoinFile) { // an earlier release leaves the copy when it sets a history aside
+		return 0, !has(CurrentEpochFile), err
 	}
+	text, err := hostfile.Read(ctx, h, path.Join(dir, name))
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
 		if number, ok := strings.CutPrefix(line, "database "); ok {
@@ -95,18 +117,7 @@ func Origin(ctx context.Context, h transport.Host, dir string) (history uint64, 
 		}
 		alone = alone || line == "alone"
 	}
-	return history, alone, nil
-}
-
-// NewestSnapshot returns the highest zxid in the names of a server's snapshots.
-func NewestSnapshot(ctx context.Context, h transport.Host, v inventory.Server) (zxid int64, err error) {
-	entries, err := hostfile.List(ctx, h, path.Join(v.Paths.DataDir, "version-2"))
-	for _, e := range entries {
-		if isLog, at, ok := ParseName(e.Name); ok && !isLog {
-			zxid = max(zxid, at)
-		}
-	}
-	return zxid, err
+	return history, alone, err
 }
 
 // Format returns the format of a server's data: see storage.Format.
@@ -122,31 +133,6 @@ func Format(ctx context.Context, h transport.Host, v inventory.Server) (int, err
 		return 0, &problem.Problem{Op: "read " + file + " on", On: v.Name, Err: fmt.Errorf("it contains %.20q instead of a number", text)}
 	}
 	return format, nil
-}
-
-// SnapshotSize returns the maximum size of a snapshot of the current state: that of the newest snapshot, and of the logs since
-// then, which may have created more znodes.
-func SnapshotSize(ctx context.Context, h transport.Host, v inventory.Server) (int64, error) {
-	var newest, snapshot, logs int64
-	var files []transport.FileInfo
-	for _, dir := range Of(v) {
-		entries, err := hostfile.List(ctx, h, path.Join(dir, "version-2"))
-		if err != nil {
-			return 0, err
-		}
-		files = append(files, entries...)
-	}
-	for _, e := range files {
-		if isLog, at, ok := ParseName(e.Name); ok && !isLog && at >= newest {
-			newest, snapshot = at, e.Size
-		}
-	}
-	for _, e := range files {
-		if isLog, at, ok := ParseName(e.Name); ok && isLog && at > newest {
-			logs += e.Size
-		}
-	}
-	return snapshot + logs, nil
 }
 
 // MarkFile returns the file in a data directory that names its server.

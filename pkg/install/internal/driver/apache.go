@@ -193,7 +193,7 @@ func (a Apache) control(ctx context.Context, action string) error {
 		return nil
 	}
 	if err := a.Host.Run(ctx, "/bin/sh", "-c", `(eval "$1") >&2 || [ "$2 $?" = "status 3" ]`, "sh", command, action); err != nil {
-		return &problem.Problem{Op: command + " on", On: a.Server.Name, Err: withoutScript(err), Do: "make that command work on the host, or correct apache.control in the inventory"}
+		return &problem.Problem{Op: command + " on", On: a.Server.Name, Err: LastWords(err), Do: "make that command work on the host, or correct apache.control in the inventory"}
 	}
 	return nil
 }
@@ -233,7 +233,7 @@ func (a Apache) Start(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	err = withoutScript(err)
+	err = LastWords(err)
 	if notRun.MatchString(err.Error()) && a.Server.Apache.Start != "" { // the log has only older messages
 		return &problem.Problem{Op: "start", On: a.Server.Name, Err: err, Do: "correct apache.start in the inventory"}
 	}
@@ -256,14 +256,6 @@ func (a Apache) startScript() (inventory.Server, string) {
 	return v, "unset LC_ALL ZOOCFG ZOOCFGDIR; umask 022\n{ " + command + "\n} </dev/null\n"
 }
 
-// withoutScript returns the error output of a command in the place of its error.
-func withoutScript(err error) error {
-	if exit, ok := errors.AsType[*transport.ExitError](err); ok && len(exit.Stderr) > 0 {
-		return errors.New(strings.ReplaceAll(strings.TrimSpace(string(exit.Stderr)), "\n", "; "))
-	}
-	return err
-}
-
 // StartLimit implements [Driver]. The server may read all its data before it opens the port.
 func (Apache) StartLimit() time.Duration { return 10 * time.Minute }
 
@@ -282,7 +274,7 @@ func (a Apache) Stop(ctx context.Context) error {
 		err = a.stopUnit(ctx)
 	}
 	if err != nil {
-		return &problem.Problem{Op: "stop", On: a.Server.Name, Err: withoutScript(err), Do: "log in as root or as a user with sudo (ssh.user, ssh.sudo)"}
+		return &problem.Problem{Op: "stop", On: a.Server.Name, Err: LastWords(err), Do: "log in as root or as a user with sudo (ssh.user, ssh.sudo)"}
 	}
 	if a.unit() != "" {
 		_ = a.Host.Run(ctx, "systemctl", "reset-failed", a.unit()) // Java ends with status 143; this fails if systemd accepts that

@@ -33,10 +33,5 @@ func (z Zkctl) ChownFromRoot(ctx context.Context) error {
 		return nil
 	}
 	user, group := z.Host.Owner(z.Server)
-	for _, dir := range append(datadir.Of(z.Server), z.Server.Paths.LogDir) {
-		if err := z.Host.Run(ctx, "chown", "-R", user+":"+group, dir); err != nil {
-			return err
-		}
-	}
-	return nil
+	return z.Host.Run(ctx, append([]string{"chown", "-R", user + ":" + group, z.Server.Paths.LogDir}, datadir.Of(z.Server)...)...)
 }

@@ -104,25 +104,16 @@ func BootWords(v inventory.Server) []string {
 }
 
 // WithLine replaces the lines of text that contain all words with line.
-func WithLine(text string, words []string, line string) string {
-	var out []string
-	found := false
+func WithLine(text string, words []string, line string) (out string) {
+	if line != "" {
+		line += "\n"
+	}
 	for l := range strings.Lines(text) {
-		l = strings.TrimSuffix(l, "\n")
-		ours := !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(l, w) })
-		switch {
-		case ours && line != "" && !found:
-			out = append(out, line)
-			found = true
-		case !ours:
-			out = append(out, l)
+		if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(l, w) }) {
+			out += strings.TrimSuffix(l, "\n") + "\n"
+		} else {
+			out, line = out+line, ""
 		}
 	}
-	if !found && line != "" {
-		out = append(out, line)
-	}
-	if len(out) == 0 {
-		return ""
-	}
-	return strings.Join(out, "\n") + "\n"
+	return out + line
 }

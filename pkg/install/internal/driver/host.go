@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -61,4 +62,12 @@ const LimitScript = `ulimit -n "$0" 2>/dev/null || ulimit -n "$(ulimit -H -n)" 2
 // Systemd reports whether systemd manages the server.
 func (h Host) Systemd(v inventory.Server) bool {
 	return v.Service.Manager == inventory.ManagerSystemd || v.Service.Manager == inventory.ManagerAuto && h.Facts.Systemd
+}
+
+// LastWords returns the error output of a command in the place of its error.
+func LastWords(err error) error {
+	if exit, ok := errors.AsType[*transport.ExitError](err); ok && len(exit.Stderr) > 0 {
+		return errors.New(strings.ReplaceAll(strings.TrimSpace(string(exit.Stderr)), "\n", "; "))
+	}
+	return err
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -69,13 +70,8 @@ func (f *Kept) keepCrontab(ctx context.Context, jobs [][]string) error {
 	}
 	text, err := f.h.Output(ctx, "crontab", "-l")
 	for _, words := range jobs {
-		kept := crontabLine{words: words}
-		for line := range strings.Lines(text) {
-			if WithLine(line, words, "") == "" {
-				kept.line = strings.TrimSuffix(line, "\n")
-			}
-		}
-		f.crontab = append(f.crontab, kept)
+		line := lists.Last(strings.Split(text, "\n"), func(l string) bool { return l != "" && WithLine(l, words, "") == "" })
+		f.crontab = append(f.crontab, crontabLine{words, line})
 	}
 	return err
 }

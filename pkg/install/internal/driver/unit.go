@@ -29,14 +29,11 @@ func (u Unit) Start(ctx context.Context) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	said, logErr := u.Host.Output(ctx, "journalctl", "-u", name, "-n", "15", "--no-pager", "-o", "cat")
-	if logErr != nil {
-		said = ""
-	}
+	said, _ := u.Host.Output(ctx, "journalctl", "-u", name, "-n", "15", "--no-pager", "-o", "cat") // it only adds to the error
 	if line := LastError(said); line != "" {
 		err = fmt.Errorf("%s: %w", line, err)
 	}
-	return &problem.Problem{Op: "start", On: u.Server.Name, Err: err, Do: hostAdvice(lastAdvice(said)) + "see " + LogFile(u.Server) + " on that host, or journalctl -u " + quote.Word(name)}
+	return &problem.Problem{Op: "start", On: u.Server.Name, Err: err, Do: hostAdvice(said) + "see " + LogFile(u.Server) + " on that host, or journalctl -u " + quote.Word(name)}
 }
 
 // StartLimit implements [Driver]. It is TimeoutStartSec of the unit.

@@ -191,23 +191,14 @@ func (z Zkctl) Failed(op string, err error) error {
 	if line := LastError(string(exit.Stderr)); line != "" {
 		reason = errors.New(line)
 	}
-	return &problem.Problem{Op: op, On: z.Server.Name, Err: reason, Do: hostAdvice(lastAdvice(string(exit.Stderr))) + "see " + LogPlace(z.Server) + " on that host"}
+	return &problem.Problem{Op: op, On: z.Server.Name, Err: reason, Do: hostAdvice(string(exit.Stderr)) + "see " + LogPlace(z.Server) + " on that host"}
 }
 
-// hostAdvice returns the advice that a command printed on the host, so that another advice can follow.
-func hostAdvice(advice string) string {
-	if advice == "" {
-		return ""
-	}
-	return "on that host: " + advice + "; or "
-}
-
-// lastAdvice returns the last advice ("try: ...") that zkctl printed, or "".
-func lastAdvice(said string) string {
-	last := ""
+// hostAdvice returns the last advice ("try: ...") that zkctl printed on the host, so that another advice can follow.
+func hostAdvice(said string) (last string) {
 	for line := range strings.Lines(said) {
 		if text, ok := strings.CutPrefix(strings.TrimSpace(line), "try: "); ok {
-			last = text
+			last = "on that host: " + text + "; or "
 		}
 	}
 	return last

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -234,11 +235,8 @@ func (h *history) Change(ctx context.Context, m *gather.Machine, host, what stri
 func (h *history) End(ctx context.Context, failed func(*gather.Machine) string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changelog.Grace)
 	defer cancel()
-	_ = h.hosts.Each(ctx, h.hosts.Machines, func(ctx context.Context, m *gather.Machine) error { // a failure only warns
+	_ = h.hosts.Each(ctx, slices.Collect(maps.Keys(h.pages)), func(ctx context.Context, m *gather.Machine) error { // a failure only warns
 		page := h.pages[m]
-		if page == nil {
-			return nil
-		}
 		for _, v := range page.Servers() {
 			h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryEnd, Error: failed(m)})
 		}
@@ -255,19 +253,15 @@ func (ex *Execution) BeginHistory(ctx context.Context, changes func(*gather.Mach
 	o := ex.Opts.Owner
 	h := &history{hosts: ex.Hosts, events: ex.Events, pages: make(map[*gather.Machine]*changelog.Page), about: gather.HistoryEntry{
 		Run: ex.Locks.Held.ID()[:8], Ensemble: ex.Hosts.Servers[0].Ensemble, User: o.User, From: o.Host, Version: ex.Opts.Version, Command: ex.Opts.Command}}
-	var changed []*gather.Machine
 	for _, m := range ex.Hosts.Machines {
 		for _, v := range m.Servers {
-			if !changes(m, v) {
-				continue
+			if changes(m, v) {
+				h.pages[m] = cmp.Or(h.pages[m], &changelog.Page{Host: m.On(), Now: ex.Events.Now})
+				h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryBegin})
 			}
-			if h.pages[m] == nil {
-				changed, h.pages[m] = append(changed, m), &changelog.Page{Host: m.On(), Now: ex.Events.Now}
-			}
-			h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryBegin})
 		}
 	}
-	_ = ex.Hosts.Each(ctx, changed, func(ctx context.Context, m *gather.Machine) error { // an error is reported at the end
+	_ = ex.Hosts.Each(ctx, slices.Collect(maps.Keys(h.pages)), func(ctx context.Context, m *gather.Machine) error { // an error is reported at the end
 		h.pages[m].Write(ctx, false)
 		return nil
 	})

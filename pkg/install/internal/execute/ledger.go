@@ -163,13 +163,11 @@ func (r recorder) recordUpdates(ctx context.Context) (updates map[*gather.Machin
 	var retired []string
 	each := func(begin func(), think func(*gather.Machine)) error {
 		return r.Hosts.Decide(ctx, begin, func() {
-			var errs []error
-			for _, m := range r.Hosts.Reached() {
+			gather.TryEach(r.Hosts, r.Hosts.Reached(), func(m *gather.Machine) {
 				if err := m.Try(func() { think(m) }); slices.Contains(r.Hosts.Machines, m) { // the run only reads the others
-					errs = append(errs, err)
+					m.Fail(err)
 				}
-			}
-			r.Fail(errors.Join(errs...))
+			})
 		})
 	}
 	_ = each(func() { retired, revisions = nil, nil }, func(m *gather.Machine) { // the same errors are returned below

@@ -57,12 +57,10 @@ func (ex *Execution) roll(ctx context.Context, pl plan.Plan, results []HostResul
 	if len(restarts) > 0 {
 		run.Readdressed = ex.Prober.Readdressed(ctx)
 		if ex.State.Auth != nil { // they too must wait for the new member list
-			for _, name := range ex.State.Auth.Strangers {
-				run.Readdressed[name] = true
-			}
+			run.Readdressed = append(run.Readdressed, ex.State.Auth.Strangers...)
 		}
 	}
-	run.Base = slices.DeleteFunc(plan.FormerVoters(ex.State, starts), func(v inventory.Server) bool { return run.Readdressed[v.Name] })
+	run.Base = slices.DeleteFunc(plan.FormerVoters(ex.State, starts), func(v inventory.Server) bool { return slices.Contains(run.Readdressed, v.Name) })
 	starts, restarts = r.startDemoted(ctx, starts, restarts)
 	first, then := r.steps(pl, starts), r.steps(pl, restarts)
 	run.Start(ctx, first, then)
@@ -286,10 +284,8 @@ func (r *Roller) rollPrograms(ctx context.Context, pl plan.Plan) {
 		r.Events.Note(event.PhaseStart, "", "no program was replaced and no server was restarted, because a host could not be prepared")
 		return
 	}
-	for _, v := range r.Hosts.Servers {
-		if v.Role == inventory.Participant && r.State.Found[v.Name].Conf.File != "" {
-			run.Base = append(run.Base, v)
-		}
-	}
+	run.Base = lists.Filter(r.Hosts.Servers, func(v inventory.Server) bool {
+		return v.Role == inventory.Participant && r.State.Found[v.Name].Conf.File != ""
+	})
 	r.restartAll(ctx, pl, run, r.steps(pl, pl.Starts()))
 }

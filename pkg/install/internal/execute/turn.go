@@ -35,9 +35,19 @@ func (ch turnChange) Empty() bool {
 	return len(c.Turn.Changes) == 0 && c.Rename == nil && (c.Program == nil || !c.Program.Late)
 }
 
+// Write keeps the present files of a server and writes the new ones. If its data has to move, the files that name the new
+// directories are written after that: see [Roller.relocate].
 func (ch turnChange) Write(ctx context.Context) (kept bool, err error) {
-	err = ch.r.begin(ctx, ch.st)
-	return ch.st.Do.Turn.Former != nil, err
+	r, st, t := ch.r, ch.st, ch.st.Do.Turn
+	r.files.Lock()
+	defer r.files.Unlock()
+	if t.Former, err = keepFiles(ctx, st.Do.Machine, st.Do.Server); err != nil {
+		return false, &problem.Problem{Op: "read the present files of", On: st.Server, Err: err}
+	}
+	if err := r.place(ctx, st); err != nil || st.Do.Move != nil && !st.Do.Move.Copied {
+		return true, err
+	}
+	return true, r.write(ctx, st)
 }
 
 func (ch turnChange) Switch(ctx context.Context) error {
@@ -80,7 +90,17 @@ type beforeTurn struct {
 	c plan.Launch
 }
 
-func (d beforeTurn) Stop(ctx context.Context) error { return stopServer(ctx, d.c) }
+// Stop stops the server, however it was started.
+func (d beforeTurn) Stop(ctx context.Context) error {
+	c, was := d.c, d.c.Machine.Installed(d.c.Server)
+	switch {
+	case c.Rename != nil && len(c.Rename.Leave) > 0: // this includes the stop
+		return applyRename(ctx, c.Rename, c.Machine)
+	case c.Stray:
+		return driver.Unit{Zkctl: c.Machine.Zkctl(was), Stray: true}.Stop(ctx)
+	}
+	return c.Machine.Driver(was, c.Systemd).Stop(ctx)
+}
 
 func (d beforeTurn) Start(ctx context.Context) error {
 	c := d.c
@@ -100,24 +120,6 @@ type afterTurn struct {
 func (d afterTurn) Start(ctx context.Context) error { return StartServer(ctx, d.c) }
 
 func (d afterTurn) Stop(ctx context.Context) error { return stopChanged(ctx, d.c) }
-
-// begin keeps the present files of a server and writes the new ones. If its data has to move, the files that name the new
-// directories are written after that: see [Roller.relocate].
-func (r *Roller) begin(ctx context.Context, st plan.Start) (err error) {
-	t := st.Do.Turn
-	r.files.Lock()
-	defer r.files.Unlock()
-	if t.Former, err = keepFiles(ctx, st.Do.Machine, st.Do.Server); err != nil {
-		return &problem.Problem{Op: "read the present files of", On: st.Server, Err: err}
-	}
-	if err := r.place(ctx, st); err != nil {
-		return err
-	}
-	if m := st.Do.Move; m != nil && !m.Copied {
-		return nil
-	}
-	return r.write(ctx, st)
-}
 
 // place puts the new program of a server in its place, if there is one.
 func (r *Roller) place(ctx context.Context, st plan.Start) error {
@@ -279,18 +281,6 @@ func starter(c plan.Launch) driver.Driver {
 		v.Service.Name = c.Machine.Installed(v).Service.Name
 	}
 	return c.Machine.Driver(v, c.Systemd)
-}
-
-// stopServer stops the server, however it was started. It does nothing if the server does not run.
-func stopServer(ctx context.Context, c plan.Launch) error {
-	if c.Rename != nil && len(c.Rename.Leave) > 0 { // this includes the stop
-		return applyRename(ctx, c.Rename, c.Machine)
-	}
-	was := c.Machine.Installed(c.Server)
-	if c.Stray {
-		return driver.Unit{Zkctl: c.Machine.Zkctl(was), Stray: true}.Stop(ctx)
-	}
-	return c.Machine.Driver(was, c.Systemd).Stop(ctx)
 }
 
 // startAsBefore starts a server with its former zoo.cfg, program and log, because it failed with the new ones, or the others

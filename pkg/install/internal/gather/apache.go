@@ -150,8 +150,6 @@ func (fl *Fleet) AdmitEngines(ctx context.Context, j spec.Intent) error {
 	return RefuseApache("this operation", fl.Servers)
 }
 
-// This file reads the servers of Apache ZooKeeper, and plans the operations that work with them.
-
 // Apache returns the driver of the server that v.Apache describes.
 func (m *Machine) Apache(v inventory.Server) driver.Apache {
 	return driver.Apache{Host: m.On(), Server: v}
@@ -204,9 +202,7 @@ func ForApachePurge(in oldinstall.Installation, v inventory.Server) (inventory.S
 	for _, c := range in.Cleanups {
 		v.Purge.Keep = max(v.Purge.Keep, c.Keep)
 	}
-	v = driver.AsApache(v)
-	v.Paths.LogDir = v.Paths.DataDir
-	return v, nil
+	return spec.ForBackup(driver.AsApache(v)), nil
 }
 
 // OldFiles returns the result of [retire.Files].

@@ -37,7 +37,12 @@ func NewFleet(opts *spec.Options, events *event.Sender) (fl *Fleet, err error) {
 		return nil, err
 	}
 	fl.All = fl.group()
-	return fl, fl.checkOnly()
+	for _, name := range fl.Only {
+		if fl.Index(name) < 0 {
+			return nil, &problem.Problem{Op: "choose hosts", Err: fmt.Errorf("the inventory has no host %q", name), Do: "name one of " + strings.Join(spec.Names(fl.Servers), ", ")}
+		}
+	}
+	return fl, nil
 }
 
 // An Unreachable is a host to which no connection could be opened.
@@ -50,16 +55,6 @@ type Unreachable struct {
 // ChosenOfZkctl returns the chosen servers that are not Apache's.
 func (fl *Fleet) ChosenOfZkctl() []inventory.Server {
 	return lists.Filter(spec.OfZkctl(fl.Servers), fl.Chosen)
-}
-
-func (fl *Fleet) checkOnly() error {
-	for _, name := range fl.Only {
-		if names := spec.Names(fl.Servers); !slices.Contains(names, name) {
-			return &problem.Problem{Op: "choose hosts", Err: fmt.Errorf("the inventory has no host %q", name),
-				Do: "name one of " + strings.Join(names, ", ")}
-		}
-	}
-	return nil
 }
 
 // Chosen reports whether the run works on a server.
@@ -186,13 +181,11 @@ func (fl *Fleet) Forget() {
 
 // EachReached calls think for every server whose host has a connection, chosen or not, and joins the failures.
 func (fl *Fleet) EachReached(think func(*Machine, inventory.Server)) {
-	var errs []error
-	for _, v := range fl.Servers {
+	TryEach(fl, fl.Servers, func(v inventory.Server) {
 		if m := fl.ConnectedTo(v); m != nil {
-			errs = append(errs, fl.Try(func() { think(m, v) }))
+			think(m, v)
 		}
-	}
-	fl.Fail(errors.Join(errs...))
+	})
 }
 
 // Index returns the position of a server in the inventory, or -1.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -67,7 +67,7 @@ func (e HistoryEntry) isOf(commands ...string) bool {
 func ReadHistory(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]HistoryEntry, error) {
 	text, err := changelog.Tail(ctx, host, v.Paths.LogDir, changelog.Name+".1", changelog.Name, last)
 	if err != nil {
-		return nil, &problem.Problem{Op: "read " + changelog.File(v) + " on", On: v.Name, Err: LastWords(err)}
+		return nil, &problem.Problem{Op: "read " + changelog.File(v) + " on", On: v.Name, Err: driver.LastWords(err)}
 	}
 	var out []HistoryEntry
 	for line := range bytes.Lines(text) {
@@ -116,12 +116,4 @@ func (fl *Fleet) WasNamed(ctx context.Context, name, former string) bool {
 	return err == nil && slices.ContainsFunc(spec.SplitLines(string(record)), func(line string) bool {
 		return strings.Contains(line, fmt.Sprintf(`"host":%q`, former)) || strings.Contains(line, " rename ") && strings.Contains(line, " "+former+" ")
 	})
-}
-
-// LastWords returns the error output of a command on a host as an error.
-func LastWords(err error) error {
-	if exit, ok := errors.AsType[*transport.ExitError](err); ok && len(exit.Stderr) > 0 {
-		return errors.New(strings.TrimSpace(string(exit.Stderr)))
-	}
-	return err
 }

@@ -78,17 +78,13 @@ func (m *Machine) ProgramSum(dst string) string {
 
 // Programs returns the programs of the chosen machines that can be read.
 func (fl *Fleet) Programs() (found []HostProgram) {
-	var errs []error
-	for _, m := range fl.Machines {
-		for _, dst := range m.ProgramPaths() {
-			errs = append(errs, m.Try(func() {
-				if h := m.Program(dst); m.Sure() {
-					found = append(found, h)
-				}
-			}))
-		}
-	}
-	fl.Fail(errors.Join(errs...))
+	TryEach(fl, fl.Machines, func(m *Machine) {
+		TryEach(fl, m.ProgramPaths(), func(dst string) {
+			if h := m.Program(dst); m.Sure() {
+				found = append(found, h)
+			}
+		})
+	})
 	return found
 }
 

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -163,24 +164,14 @@ func (m *Machine) ReadStore(v inventory.Server, keys, trust string) FoundStore {
 }
 
 // certificatesIn returns the certificates of a PEM file in DER.
-func certificatesIn(text []byte) (certs [][]byte) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" {
-			certs = append(certs, block.Bytes)
-		}
-	}
-	return certs
+func certificatesIn(text []byte) [][]byte {
+	return lists.Map(authority.ParseCerts(text), func(c *x509.Certificate) []byte { return c.Raw })
 }
 
 // Certificates returns the chain of the store.
 func (f FoundStore) Certificates() []*x509.Certificate {
-	var out []*x509.Certificate
-	for _, der := range f.Chain {
-		if cert, err := x509.ParseCertificate(der); err == nil {
-			out = append(out, cert)
-		}
-	}
-	return out
+	chain, _ := x509.ParseCertificates(slices.Concat(f.Chain...)) // they were parsed before
+	return chain
 }
 
 // Certificate returns the public copy of a server's certificate on its host, or nil if there is none. It does not read the key.

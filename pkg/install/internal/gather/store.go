@@ -5,10 +5,12 @@ package gather
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -114,16 +116,12 @@ func (s *store) readOpen(ctx context.Context) error {
 	}
 	var mu sync.Mutex
 	return parallel.Each(ctx, max(s.parallel, 1), slices.Sorted(maps.Keys(byHost)), func(host string) string { return host }, func(ctx context.Context, host string) error {
-		var wg sync.WaitGroup
-		for _, q := range byHost[host] {
-			wg.Go(func() {
-				a := s.open[q](ctx)
-				mu.Lock()
-				defer mu.Unlock()
-				s.answers[q] = a
-			})
+		answers := parallel.Map(byHost[host], func(_ int, q question) answer { return s.open[q](ctx) })
+		mu.Lock()
+		defer mu.Unlock()
+		for i, q := range byHost[host] {
+			s.answers[q] = answers[i]
 		}
-		wg.Wait()
 		return nil
 	})
 }
@@ -153,4 +151,9 @@ func (m *Machine) Look(ctx context.Context, think func(*Machine)) error {
 // AskAbout is [Ask] for a function with one argument.
 func AskAbout[A, T any](m *Machine, key string, read func(context.Context, A) (T, error), about A) T {
 	return Ask(m, key, func(ctx context.Context) (T, error) { return read(ctx, about) })
+}
+
+// TryEach calls think for all items, and makes the pass fail with the failures of all.
+func TryEach[T any](fl *Fleet, items []T, think func(T)) {
+	fl.Fail(errors.Join(lists.Map(items, func(item T) error { return fl.Try(func() { think(item) }) })...))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/retire"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -30,17 +31,10 @@ type Return struct {
 	Paths   map[string]string // the copies of the old server's files, by their old paths
 }
 
-// A File is a file of Apache ZooKeeper that must be written.
-type File struct {
-	Path string
-	Data []byte
-	Meta transport.FileMeta
-}
-
 // Config returns the files that give the old server today's members and settings, in the order in which they must be written.
 // It keeps all other lines. If the old server could not start or join, the error says what to do first. Config changes
 // nothing.
-func Config(ctx context.Context, r Return) ([]File, error) {
+func Config(ctx context.Context, r Return) ([]retire.File, error) {
 	a := r.Server.Apache
 	text, err := hostfile.Read(ctx, r.Host.Conn, a.Config)
 	switch {
@@ -71,7 +65,7 @@ func Config(ctx context.Context, r Return) ([]File, error) {
 	}
 	own, err := r.like(ctx, a.Config, edited)
 	if e.dynamic != "" {
-		files = append(files, File{e.dynamic, now.dynamic, own.Meta})
+		files = append(files, retire.File{Path: e.dynamic, Data: now.dynamic, Meta: own.Meta})
 	}
 	return append(files, own), err
 }
@@ -116,25 +110,25 @@ func (r Return) read(ctx context.Context, file string, text []byte) (zooCfg, err
 }
 
 // like returns the file to which a path leads, with new content and with its present mode and owner.
-func (r Return) like(ctx context.Context, file string, data []byte) (File, error) {
+func (r Return) like(ctx context.Context, file string, data []byte) (retire.File, error) {
 	out, err := r.Host.Output(ctx, "readlink", "-f", "--", file)
 	if err != nil {
-		return File{}, err
+		return retire.File{}, err
 	}
 	file = cmp.Or(strings.TrimSuffix(out, "\n"), file)
 	info, err := hostfile.Stat(ctx, r.Host.Conn, file)
 	if info == nil {
 		apache, _ := sides(r.Host, r.Server)
-		return File{file, data, transport.FileMeta{Mode: 0o600, Owner: apache.User, Group: apache.Group}}, err
+		return retire.File{Path: file, Data: data, Meta: transport.FileMeta{Mode: 0o600, Owner: apache.User, Group: apache.Group}}, err
 	}
-	return File{file, data, transport.FileMeta{Mode: info.Mode.Perm(), Owner: info.Owner, Group: info.Group}}, nil
+	return retire.File{Path: file, Data: data, Meta: transport.FileMeta{Mode: info.Mode.Perm(), Owner: info.Owner, Group: info.Group}}, nil
 }
 
 // newerScript prints a line if $2 is missing, or was changed before $1.
 const newerScript = `if [ ! -e "$2" ] || [ -n "$(find -L "$1" -newer "$2")" ]; then echo newer; fi`
 
 // namedFiles returns the JAAS files, keytabs and stores whose copies were changed since, or whose originals are gone.
-func (r Return) namedFiles(ctx context.Context) (files []File, err error) {
+func (r Return) namedFiles(ctx context.Context) (files []retire.File, err error) {
 	originals := slices.Sorted(maps.Keys(r.Paths))
 	for _, original := range originals {
 		data, errCopy := hostfile.Read(ctx, r.Host.Conn, r.Paths[original])

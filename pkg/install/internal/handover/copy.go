@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -175,17 +174,22 @@ func (c Copy) places(ctx context.Context, below string) (data, logs hostfact.Pla
 }
 
 func (c Copy) checkSpace(ctx context.Context) error {
-	r := c.request(datacopy.Check)
-	snapshot, logs, err := c.sizes(ctx, r.From)
-	if err != nil {
-		return err
+	from := c.request(datacopy.Check).From
+	files, err := datadir.List(ctx, c.Host.Conn, []string{from.DataDir, from.LogDir})
+	for _, dir := range versionDirs(from) {
+		if _, missing := c.Host.Conn.ReadDir(ctx, dir); err != nil || missing != nil {
+			return &problem.Problem{Op: "copy the data of", On: c.Server.Name, Err: cmp.Or(err, missing), Do: "check the directories in the inventory, and that their disks are mounted; if the files are lost, zkctl start or zkctl restart --rescue brings them back"}
+		}
+	}
+	if c.Back && strings.Count(files.Newest.Name, ".") > 1 { // it is compressed, and the copy is not
+		files.Newest.Size *= 5
 	}
 	data, log, err := c.places(ctx, storage.VersionDir)
 	if err != nil {
 		return err
 	}
-	need := map[string]int64{data.Mount: 2 * snapshot} // the server writes another one
-	need[log.Mount] += logs
+	need := map[string]int64{data.Mount: 2 * files.Newest.Size} // the server writes another one
+	need[log.Mount] += files.LogsFrom(files.NewestZxid)
 	for _, at := range []hostfact.Place{data, log} {
 		if at.Size > 0 && at.Free < need[at.Mount]+reserve { // if it is unknown, the copy fails when the disk is full
 			return &problem.Problem{Op: "copy the data of", On: c.Server.Name, Do: "free some space there; zkctl purge deletes old snapshots and logs",
@@ -193,36 +197,6 @@ func (c Copy) checkSpace(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// sizes estimates the bytes of the newest snapshot, and of the logs from there on.
-func (c Copy) sizes(ctx context.Context, s datacopy.Side) (snapshot, logs int64, err error) {
-	var newest int64
-	logSizes := map[int64]int64{}
-	for _, dir := range versionDirs(s) {
-		entries, err := c.Host.Conn.ReadDir(ctx, dir)
-		if err != nil {
-			return 0, 0, &problem.Problem{Op: "copy the data of", On: c.Server.Name, Err: err, Do: "check the directories in the inventory, and that their disks are mounted; if the files are lost, zkctl start or zkctl restart --rescue brings them back"}
-		}
-		for _, e := range entries {
-			switch isLog, zxid, ok := datadir.ParseName(e.Name); {
-			case ok && isLog:
-				logSizes[zxid] = e.Size
-			case ok && zxid >= newest:
-				newest, snapshot = zxid, e.Size
-				if c.Back && strings.Count(e.Name, ".") > 1 { // it is compressed, and the copy is not
-					snapshot *= 5
-				}
-			}
-		}
-	}
-	for _, zxid := range slices.Sorted(maps.Keys(logSizes)) {
-		if zxid <= newest { // the logs before this one are not needed
-			logs = 0
-		}
-		logs += logSizes[zxid]
-	}
-	return snapshot, logs, nil
 }
 
 // Mounts returns the mount points of the target's directories for snapshots and for logs.

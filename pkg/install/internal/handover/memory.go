@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"sync"
 
 	"github.com/zkctl/zkctl/internal/datacopy"
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 )
 
 // A memory asks a running server for a znode.
@@ -25,18 +25,14 @@ func (m memory) stat(ctx context.Context, path string) (client.Stat, error) {
 // compare returns how one of the znodes differs from what it was at a zxid, or "".
 func (m memory) compare(ctx context.Context, zxid int64, znodes []datacopy.Znode) (string, error) {
 	const workers = 64 // far below globalOutstandingLimit, at which a server slows all its clients
-	var wrong [workers]string
-	var errs [workers]error
-	var wg sync.WaitGroup
-	for w := range workers {
-		wg.Go(func() {
-			for i := w; i < len(znodes) && wrong[w] == "" && errs[w] == nil; i += workers {
-				wrong[w], errs[w] = m.compareZnode(ctx, zxid, znodes[i])
-			}
-		})
-	}
-	wg.Wait()
-	return cmp.Or(wrong[:]...), cmp.Or(errs[:]...)
+	wrong := make([]string, workers)
+	errs := parallel.Map(wrong, func(w int, _ string) (err error) {
+		for i := w; i < len(znodes) && wrong[w] == "" && err == nil; i += workers {
+			wrong[w], err = m.compareZnode(ctx, zxid, znodes[i])
+		}
+		return err
+	})
+	return cmp.Or(wrong...), cmp.Or(errs...)
 }
 
 // compareZnode returns how a znode differs from what it was at a zxid, unless a later transaction explains that.

@@ -122,7 +122,7 @@ func ReadLog(ctx context.Context, host transport.Host, name string, src LogSourc
 	argv := append([]string{"/bin/sh", "-c", logScript, "sh", path.Dir(src.File), epoch, strconv.Itoa(lines)}, src.Patterns()...)
 	res, err := host.Run(ctx, transport.Command{Argv: argv, Reads: true})
 	if err != nil {
-		return LogPart{}, &problem.Problem{Op: "read " + src.File + " on", On: name, Err: gather.LastWords(err), Do: readable(err)}
+		return LogPart{}, &problem.Problem{Op: "read " + src.File + " on", On: name, Err: driver.LastWords(err), Do: readable(err)}
 	}
 	first, text, _ := bytes.Cut(res.Stdout, []byte("\n"))
 	return LogPart{Text: text, Zone: zone(string(first))}, nil
@@ -146,7 +146,7 @@ func ReadJournal(ctx context.Context, host transport.Host, name string, src LogS
 	}
 	text, err := journal(ctx, host, true, args...)
 	if exit := new(transport.ExitError); err != nil && (src.File == "" || !errors.As(err, &exit)) {
-		return nil, &problem.Problem{Op: "read the journal of " + src.Unit + " on", On: name, Err: gather.LastWords(err)}
+		return nil, &problem.Problem{Op: "read the journal of " + src.Unit + " on", On: name, Err: driver.LastWords(err)}
 	}
 	return text, nil
 }
@@ -192,7 +192,7 @@ func (l *LogTail) nextOfJournal(ctx context.Context, host transport.Host, name s
 	}
 	out, err := journal(ctx, host, false, argv...)
 	if err != nil {
-		return nil, &problem.Problem{Op: "follow the journal of " + l.unit + " on", On: name, Err: gather.LastWords(err)}
+		return nil, &problem.Problem{Op: "follow the journal of " + l.unit + " on", On: name, Err: driver.LastWords(err)}
 	}
 	var text []byte
 	l.cursor = cmp.Or(l.cursor, "-")
@@ -216,7 +216,7 @@ func (l *LogTail) Next(ctx context.Context, host transport.Host, name string) ([
 	}
 	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", tailScript, "sh", l.file, l.inode, strconv.FormatInt(l.offset, 10)}})
 	if err != nil {
-		return nil, &problem.Problem{Op: "follow " + l.file + " on", On: name, Err: gather.LastWords(err)}
+		return nil, &problem.Problem{Op: "follow " + l.file + " on", On: name, Err: driver.LastWords(err)}
 	}
 	head, text, _ := bytes.Cut(res.Stdout, []byte("\n"))
 	var inode string
@@ -272,14 +272,14 @@ func journal(ctx context.Context, host transport.Host, reads bool, args ...strin
 func ReadEvents(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]serverevents.Event, error) {
 	text, err := changelog.Tail(ctx, host, v.Paths.DataDir, serverevents.OldName, serverevents.FileName, last)
 	if err != nil {
-		return nil, &problem.Problem{Op: "read the events in " + v.Paths.DataDir + " on", On: v.Name, Err: gather.LastWords(err), Do: readable(err)}
+		return nil, &problem.Problem{Op: "read the events in " + v.Paths.DataDir + " on", On: v.Name, Err: driver.LastWords(err), Do: readable(err)}
 	}
 	return serverevents.Parse(text), nil
 }
 
 // readable returns the remedy if a command may not read a file.
 func readable(err error) string {
-	if strings.Contains(gather.LastWords(err).Error(), "ermission denied") {
+	if strings.Contains(driver.LastWords(err).Error(), "ermission denied") {
 		return "run zkctl as root or as the server's account; for a host reached over SSH, set ssh.user or ssh.sudo in the inventory"
 	}
 	return ""

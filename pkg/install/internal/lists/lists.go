@@ -71,3 +71,21 @@ func (g *Groups) Add(value string, keys ...string) {
 
 // Line returns a key after its values, as in "a, b: key".
 func (g *Groups) Line(key string) string { return strings.Join(g.Values[key], ", ") + ": " + key }
+
+// Commonest returns the first of the elements whose key is the most frequent one, and how many have that key.
+func Commonest[T any, K comparable](all []T, key func(T) K) (best T, most int) {
+	for _, e := range all {
+		if n := len(Filter(all, func(o T) bool { return key(o) == key(e) })); n > most {
+			best, most = e, n
+		}
+	}
+	return best, most
+}
+
+// Last returns the last element that matches, or the zero value.
+func Last[T any](all []T, match func(T) bool) (found T) {
+	if all = Filter(all, match); len(all) > 0 {
+		found = all[len(all)-1]
+	}
+	return found
+}

@@ -11,12 +11,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
@@ -92,25 +92,17 @@ func (pr *Prober) openFromHosts(ctx context.Context, own *gather.Machine, v inve
 // ForClients returns the statuses as clients see them: a server to which they cannot connect is unreachable. It also
 // returns an error for each chosen server of that kind.
 func (pr *Prober) ForClients(ctx context.Context, statuses []fourletter.Status) ([]fourletter.Status, error) {
-	out, errs := slices.Clone(statuses), make([]error, len(statuses))
-	var wg sync.WaitGroup
-	for i, v := range pr.Hosts.Servers {
-		if out[i].State != fourletter.Serving {
-			continue
-		}
-		wg.Go(func() {
-			var shut *roll.ShutOutError
-			if !errors.As(pr.CheckClients(ctx, v), &shut) {
-				return
-			}
-			out[i] = fourletter.Unasked(shut.Endpoint, shut)
-			out[i].Address = statuses[i].Address
-			if pr.Hosts.Chosen(v) {
+	errs := make([]error, len(statuses))
+	out := parallel.Map(statuses, func(i int, st fourletter.Status) fourletter.Status {
+		var shut *roll.ShutOutError
+		if v := pr.Hosts.Servers[i]; st.State == fourletter.Serving && errors.As(pr.CheckClients(ctx, v), &shut) {
+			st = fourletter.Unasked(shut.Endpoint, shut)
+			if st.Address = statuses[i].Address; pr.Hosts.Chosen(v) {
 				errs[i] = fmt.Errorf("%s: %w", v.Name, shut)
 			}
-		})
-	}
-	wg.Wait()
+		}
+		return st
+	})
 	return out, errors.Join(errs...)
 }
 
@@ -132,31 +124,19 @@ func MovedSince(conf string, asked inventory.Server, servers []inventory.Server)
 // Readdressed returns the names of the servers that got another address and that the running servers know at the former
 // one. Such a server cannot serve until the others have restarted with its new address. The running servers are asked for
 // their lists, because the files on their hosts may be newer.
-func (pr *Prober) Readdressed(ctx context.Context) map[string]bool {
-	out := make(map[string]bool)
+func (pr *Prober) Readdressed(ctx context.Context) []string {
 	if slices.ContainsFunc(pr.Hosts.Servers, spec.Reconfigures) {
-		return out // their lists change with the reconfig operation
+		return nil // their lists change with the reconfig operation
 	}
-	var mu sync.Mutex
-	_ = pr.Hosts.Each(ctx, pr.Hosts.Reached(), func(ctx context.Context, m *gather.Machine) error { // servers that do not answer know nothing
-		for _, v := range pr.Hosts.ServersOn(m) {
-			if m.Installed(v).IsApache() { // its list may spell the addresses differently
-				continue
-			}
-			way, _ := pr.Way(m.Installed(v))
-			conf, err := way.AskByConfig(ctx, way.Server.ConfigFile(), fourletter.Conf)
-			if err != nil {
-				continue
-			}
-			mu.Lock()
-			for _, name := range MovedSince(string(conf), v, pr.Hosts.Servers) {
-				out[name] = true
-			}
-			mu.Unlock()
+	return slices.Concat(parallel.Map(pr.Hosts.Servers, func(_ int, v inventory.Server) []string {
+		m := pr.Hosts.ConnectedTo(v)
+		if m == nil || m.Installed(v).IsApache() { // its list may spell the addresses differently
+			return nil
 		}
-		return nil
-	})
-	return out
+		way, _ := pr.Way(m.Installed(v))
+		conf, _ := way.AskByConfig(ctx, way.Server.ConfigFile(), fourletter.Conf) // a server that does not answer knows nothing
+		return MovedSince(string(conf), v, pr.Hosts.Servers)
+	})...)
 }
 
 // inMemory describes a server whose files are gone, and that has its data only in memory.

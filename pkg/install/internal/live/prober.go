@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/route"
@@ -17,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -129,21 +129,14 @@ func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 
 // Complaints implements [install.Session.Complaints].
 func (pr *Prober) Complaints(ctx context.Context, e fourletter.Ensemble) []string {
-	said := make([]string, len(pr.Hosts.Servers))
-	var wg sync.WaitGroup
-	for i, v := range pr.Hosts.Servers {
-		m := pr.Hosts.MachineOf(v.Name)
-		if m == nil || i >= len(e.Members) || e.Members[i].State == fourletter.Serving {
-			continue
-		}
-		wg.Go(func() {
+	return slices.Concat(parallel.Map(pr.Hosts.Servers, func(i int, v inventory.Server) []string {
+		if m := pr.Hosts.MachineOf(v.Name); m != nil && i < len(e.Members) && e.Members[i].State != fourletter.Serving {
 			if line := m.Driver(v, m.Systemd(v)).LastComplaint(ctx); line != "" {
-				said[i] = fmt.Sprintf("%s logged last: %s", v.Name, line)
+				return []string{v.Name + " logged last: " + line}
 			}
-		})
-	}
-	wg.Wait()
-	return slices.DeleteFunc(said, func(line string) bool { return line == "" })
+		}
+		return nil
+	})...)
 }
 
 // Until polls until is returns true or ctx ends.
@@ -153,16 +146,11 @@ func (pr *Prober) Until(ctx context.Context, is func() bool) error {
 
 // Statuses asks all servers of the inventory in parallel.
 func (pr *Prober) Statuses(ctx context.Context) ([]inventory.Server, []fourletter.Status) {
-	out := make([]fourletter.Status, len(pr.Hosts.Servers))
-	var wg sync.WaitGroup
-	for i, v := range pr.Hosts.Servers {
-		wg.Go(func() {
-			out[i] = pr.Status(ctx, v)
-			out[i].Address = fmt.Sprintf("%s (%s)", v.Name, out[i].Address) // for messages
-		})
-	}
-	wg.Wait()
-	return pr.Hosts.Servers, out
+	return pr.Hosts.Servers, parallel.Map(pr.Hosts.Servers, func(_ int, v inventory.Server) fourletter.Status {
+		st := pr.Status(ctx, v)
+		st.Address = fmt.Sprintf("%s (%s)", v.Name, st.Address) // for messages
+		return st
+	})
 }
 
 // WaitServing waits until a server serves clients.

@@ -24,9 +24,6 @@ func (i *inspection) doubt(key, do, format string, args ...any) {
 
 // shell returns a file that was read before, as a script.
 func (i *inspection) shell(file string) *shellScript {
-	if i.scripts == nil {
-		i.scripts = make(map[string]*shellScript)
-	}
 	if i.scripts[file] == nil {
 		i.scripts[file] = new(parseShell(cmp.Or(i.answers[query{"file", file}], i.answers[query{"script", file}])))
 	}

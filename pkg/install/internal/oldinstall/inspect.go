@@ -88,7 +88,7 @@ func process(s *source, pid string) *inspection {
 		}
 		return nil
 	}
-	i := &inspection{source: s}
+	i := &inspection{source: s, scripts: make(map[string]*shellScript)}
 	in := &i.in
 	in.PID, _ = strconv.Atoi(pid)
 	in.Argv, in.Env = words("cmdline"), words("environ")
@@ -163,7 +163,7 @@ func (i *inspection) readAdminServer() {
 
 // stopped returns a server that is down.
 func stopped(s *source, a inventory.Apache) Installation {
-	i := &inspection{source: s, alone: len(running(s)) == 0, in: Installation{
+	i := &inspection{source: s, scripts: make(map[string]*shellScript), alone: len(running(s)) == 0, in: Installation{
 		Version: a.Version, ConfigFile: a.Config, User: a.User, Group: a.Group, Start: a.Start, Control: a.Control, Log: a.Log, WorkDir: path.Dir(path.Dir(a.Config)),
 	}}
 	if a.Unit != "" && i.unit(a.Unit)["LoadState"] != "not-found" {

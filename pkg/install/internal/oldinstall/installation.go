@@ -110,12 +110,7 @@ func (in Installation) Kept() inventory.Config {
 
 // Flag returns the value of a -D option, or "".
 func (in Installation) Flag(key string) string {
-	for _, p := range slices.Backward(in.Flags) {
-		if p.Key == key {
-			return p.Value
-		}
-	}
-	return ""
+	return lists.Last(in.Flags, func(p config.Property) bool { return p.Key == key }).Value
 }
 
 // Setting returns the value of a key in the configuration file, or else that of its system property, or "".

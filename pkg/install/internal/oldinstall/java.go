@@ -117,12 +117,7 @@ func javaWords(text string, file bool) []string {
 
 // variable returns the value of a variable in an environment, or "".
 func variable(env []string, name string) string {
-	for _, entry := range env {
-		if value, ok := strings.CutPrefix(entry, name+"="); ok {
-			return value
-		}
-	}
-	return ""
+	return strings.TrimPrefix(lists.First(env, func(entry string) bool { return strings.HasPrefix(entry, name+"=") }), name+"=")
 }
 
 // An openFile is a file descriptor of a process.

@@ -5,10 +5,11 @@ import (
 	"fmt"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/kerberos"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/auth/jaas"
 )
 
@@ -25,12 +26,7 @@ func (in Installation) expand(value string) string {
 
 // option returns the value of an option as Java reads it, or "".
 func (in Installation) option(m jaas.Module, key string) string {
-	for _, o := range slices.Backward(m.Options) {
-		if o.Key == key {
-			return in.expand(o.Value)
-		}
-	}
-	return ""
+	return in.expand(lists.Last(m.Options, func(o jaas.Option) bool { return o.Key == key }).Value)
 }
 
 func (in Installation) usesDefaultKeytab(m jaas.Module) bool {
@@ -69,8 +65,8 @@ func (i *inspection) readLogins(file string) {
 				in.DefaultKeytab = cmp.Or(i.krb5().DefaultKeytab(), i.home()+"/krb5.keytab")
 			}
 			keytab := File{"keyTab", in.keytabOf(m)}
-			if keytab.Path != "" && !slices.Contains(in.Files, keytab) {
-				in.Files = append(in.Files, keytab)
+			if keytab.Path != "" {
+				in.Files = lists.Add(in.Files, keytab)
 			}
 			if principal := in.option(m, "principal"); principal != "" && in.Principal == "" && name == cmp.Or(in.Setting("sasl.serverconfig"), "Server") {
 				in.Principal = principal
@@ -121,18 +117,18 @@ func (in Installation) WithKeytabs(text string, paths map[string]string) string 
 	changed := false
 	for _, name := range f.Names() {
 		section, _ := f.Section(name)
-		fmt.Fprintf(&b, "%s {\n", jaasWord(name))
+		fmt.Fprintf(&b, "%s {\n", authplan.Word(name))
 		for _, m := range section.Modules {
-			fmt.Fprintf(&b, "  %s %s", jaasWord(m.Class), m.Flag)
+			fmt.Fprintf(&b, "  %s %s", authplan.Word(m.Class), m.Flag)
 			copied := paths[in.keytabOf(m)]
 			for _, o := range m.Options {
 				if value := in.expand(o.Value); o.Key != "keyTab" || copied == "" {
-					fmt.Fprintf(&b, "\n  %s=%s", jaasWord(o.Key), jaasText(value))
+					b.WriteString("\n  " + authplan.Option(o.Key, value))
 					changed = changed || value != o.Value
 				}
 			}
 			if copied != "" {
-				fmt.Fprintf(&b, "\n  keyTab=%s", jaasText(copied))
+				b.WriteString("\n  " + authplan.Option("keyTab", copied))
 				changed = true
 			}
 			b.WriteString(";\n")
@@ -143,19 +139,6 @@ func (in Installation) WithKeytabs(text string, paths map[string]string) string 
 		return text
 	}
 	return b.String()
-}
-
-var plainWord = regexp.MustCompile(`^[A-Za-z][\w.-]*$`)
-
-func jaasWord(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return jaasText(word)
-}
-
-func jaasText(text string) string {
-	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(text) + `"`
 }
 
 // PortableLogins returns the path of the JAAS file, or "" if there is none or it has keytabs, which belong to one host.

@@ -1,6 +1,7 @@
 package oldinstall
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -175,41 +177,18 @@ func (r Reader) readOldDirs(ctx context.Context, v inventory.Server, dirs []stri
 
 // readOldDir reads one data directory, and with members also the member list in its newest snapshot.
 func (r Reader) readOldDir(ctx context.Context, v inventory.Server, d *takeover.Dir, members bool) error {
-	entries, err := r.Host.Conn.ReadDir(ctx, d.Real)
-	if err != nil {
-		return err
-	}
-	_, alone, err := datadir.Origin(ctx, r.Host.Conn, d.Real)
-	if err != nil {
-		return err
-	}
-	newest := ""
-	for _, e := range entries {
-		switch isLog, zxid, ok := datadir.ParseName(e.Name); {
-		case e.Name == "currentEpoch" && !alone:
-			d.Elected = e.ModTime
-		case !ok:
-		case isLog:
-			d.Logs = true
-		default:
-			if d.SnapshotCount++; zxid >= d.Zxid {
-				d.Snapshots, d.Zxid, newest = true, zxid, e.Name
-			}
-		}
-	}
-	id, err := hostfile.Read(ctx, r.Host.Conn, path.Join(d.Path, "myid"))
-	if err != nil {
-		return err
-	}
-	mark, err := hostfile.Read(ctx, r.Host.Conn, datadir.MarkFile(d.Path))
-	if err != nil {
-		return err
-	}
+	entries, errEntries := r.Host.Conn.ReadDir(ctx, d.Real)
+	files, errFiles := datadir.List(ctx, r.Host.Conn, []string{d.Path})
+	_, alone, errOrigin := datadir.Origin(ctx, r.Host.Conn, d.Real)
+	id, errID := hostfile.Read(ctx, r.Host.Conn, path.Join(d.Path, "myid"))
+	mark, errMark := hostfile.Read(ctx, r.Host.Conn, datadir.MarkFile(d.Path))
+	d.Logs, d.Snapshots, d.SnapshotCount, d.Zxid = len(files.Logs) > 0, files.Count > 0, files.Count, files.NewestZxid
+	d.Elected = lists.First(entries, func(e transport.FileInfo) bool { return e.Name == datadir.CurrentEpochFile && !alone }).ModTime
 	d.MyID, d.Taken = strings.TrimSpace(string(id)), d.Taken || mark != nil && string(mark) != string(datadir.Mark(v))
-	if !members || newest == "" || d.Elected.IsZero() {
-		return nil
+	if err := cmp.Or(errEntries, errFiles, errOrigin, errID, errMark); err != nil || !members || !d.Snapshots || d.Elected.IsZero() {
+		return err
 	}
-	out, err := r.Host.Output(ctx, "/bin/sh", "-c", snapshotMembersScript, "sh", path.Join(d.Real, newest))
+	out, err := r.Host.Output(ctx, "/bin/sh", "-c", snapshotMembersScript, "sh", path.Join(d.Real, files.Newest.Name))
 	d.Members = snapshotMembers(out)
 	return err
 }

@@ -45,10 +45,7 @@ type Lead struct {
 // Search returns the leads to all installations on a host.
 func Search(ctx context.Context, h driver.Host) ([]Lead, error) {
 	out, err := h.Output(ctx, "/bin/sh", "-c", SearchScript, "sh")
-	if err != nil {
-		return nil, err
-	}
-	return parseLeads(out), nil
+	return parseLeads(out), err
 }
 
 // parseLeads parses the output of SearchScript.
@@ -106,10 +103,7 @@ func configsIn(line string) []string {
 		if !strings.HasPrefix(w, "/") {
 			continue
 		}
-		before := ""
-		if i > 0 {
-			before = words[i-1]
-		}
+		before := words[max(i-1, 0)]
 		switch {
 		case strings.HasSuffix(w, ".cfg") || strings.HasSuffix(w, ".properties") && !strings.Contains(w, "log"):
 			out = append(out, w)

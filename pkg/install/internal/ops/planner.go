@@ -116,13 +116,11 @@ type ServerStep = func(*Planner, inventory.Server)
 // EachServer returns a step that does the same for every server of the machine.
 func EachServer(do ServerStep) func(*Planner) {
 	return func(p *Planner) {
-		var errs []error
-		for _, v := range p.Machine.Servers {
+		gather.TryEach(p.Hosts, p.Machine.Servers, func(v inventory.Server) {
 			if !p.SkipsApache || !v.IsApache() {
-				errs = append(errs, p.Machine.Try(func() { do(p, v) }))
+				do(p, v)
 			}
-		}
-		p.Fail(errors.Join(errs...))
+		})
 	}
 }
 

@@ -29,3 +29,14 @@ func Each[H comparable](ctx context.Context, limit int, hosts []H, name func(H) 
 	wg.Wait()
 	return errors.Join(errs...)
 }
+
+// Map calls do for all items at the same time, and returns the results in their order.
+func Map[T, R any](items []T, do func(int, T) R) []R {
+	out := make([]R, len(items))
+	var wg sync.WaitGroup
+	for i, item := range items {
+		wg.Go(func() { out[i] = do(i, item) })
+	}
+	wg.Wait()
+	return out
+}

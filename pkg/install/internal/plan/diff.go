@@ -131,32 +131,23 @@ func diffLines(a, b []string) []edit {
 
 // hunks returns the changes with their context.
 func hunks(edits []edit) string {
+	near := func(i int) bool {
+		return i < len(edits) && slices.ContainsFunc(edits[max(0, i-diffContext):min(len(edits), i+diffContext+1)], func(e edit) bool { return e.op != ' ' })
+	}
 	var b strings.Builder
-	for start := 0; start < len(edits); {
-		if edits[start].op == ' ' {
-			start++
+	for from, to := 0, 0; from < len(edits); from = to + 1 {
+		for to = from; near(to); {
+			to++
+		}
+		if to == from {
 			continue
 		}
-		from, to := max(0, start-diffContext), hunkEnd(edits, start)
 		oldAbove, newAbove := lengths(edits[:from])
 		was, is := lengths(edits[from:to])
 		fmt.Fprintf(&b, "@@ -%d,%d +%d,%d @@\n", oldAbove+min(was, 1), was, newAbove+min(is, 1), is) // an empty range has the line above it
 		for _, e := range edits[from:to] {
 			fmt.Fprintf(&b, "%c%s\n", e.op, e.text)
 		}
-		start = to
 	}
 	return b.String()
-}
-
-// hunkEnd returns the end of the hunk whose first change is at start. Changes belong to one hunk if their contexts
-// touch.
-func hunkEnd(edits []edit, start int) int {
-	end := start + 1
-	for i := start + 1; i < len(edits) && i-end <= 2*diffContext; i++ {
-		if edits[i].op != ' ' {
-			end = i + 1
-		}
-	}
-	return min(len(edits), end+diffContext)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -288,18 +289,13 @@ func (i *inspector) makeAccount(v inventory.Server) string {
 
 // certificates checks that the files named by ssl.* keys exist on the machine. The user has to copy them there.
 func (i *inspector) certificates(v inventory.Server) {
-	before, named := len(i.out), 0
-	for _, c := range v.Config {
-		if !strings.HasPrefix(c.Key, "ssl.") || !strings.HasSuffix(c.Key, "Store.location") && !strings.HasSuffix(c.Key, ".passwordPath") || spec.IsManagedFile(v, c.Value) {
-			continue
-		}
-		named++
-		if !i.m.AnyExists(c.Value) {
-			i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s is not there", c.Key, c.Value)
-		}
+	named := lists.Filter(spec.FilesRead(v), func(c inventory.Setting) bool { return strings.HasPrefix(c.Key, "ssl.") })
+	missing := lists.Filter(named, func(c inventory.Setting) bool { return !i.m.AnyExists(c.Value) })
+	for _, c := range missing {
+		i.find(v.Name, Fail, "copy it there, readable by "+orLogin(v.Service.User), "%s=%s is not there", c.Key, c.Value)
 	}
-	if named > 0 && len(i.out) == before {
-		i.pass(v.Name, "the %d files named by ssl.* keys exist", named)
+	if len(named) > 0 && len(missing) == 0 {
+		i.pass(v.Name, "the %d files named by ssl.* keys exist", len(named))
 	}
 }
 

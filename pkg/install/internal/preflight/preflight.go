@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -327,7 +326,7 @@ func otherPurge(m *gather.Machine, v inventory.Server) string {
 	if !v.IsApache() || m.Try(func() { in = m.StoppedApache(v) }) != nil {
 		return "" // the plan reports an error
 	}
-	if hours, _ := strconv.Atoi(in.Config().Get("autopurge.purgeInterval")); hours > 0 {
+	if hours, _ := in.Autopurge(); hours > 0 {
 		return "autopurge.purgeInterval in " + v.Apache.Config
 	}
 	if len(in.Cleanups) > 0 {

@@ -2,6 +2,7 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -48,12 +49,8 @@ func IsLoopback(address string) bool {
 // that clients use, even if the request comes from the server's own machine.
 func TLSFiles(v inventory.Server) tlsconf.Files {
 	t := v.TLS
-	name := t.ServerName
-	if name == "" {
-		name = v.ClientAddress
-	}
 	return tlsconf.Files{
-		CA: t.CA, Cert: t.Cert, Key: t.Key, KeyPasswordFile: t.KeyPasswordFile, ServerName: name, Insecure: t.Insecure(),
+		CA: t.CA, Cert: t.Cert, Key: t.Key, KeyPasswordFile: t.KeyPasswordFile, ServerName: cmp.Or(t.ServerName, v.ClientAddress), Insecure: t.Insecure(),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -167,14 +168,9 @@ func Hash(ensembleID, key, value string) (string, error) {
 }
 
 // variable returns the name of the environment variable for a key of zoo.cfg.
-func variable(key string) string {
-	return "ZKCTL_" + strings.Map(func(c rune) rune {
-		if c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' {
-			return c
-		}
-		return '_'
-	}, strings.ToUpper(key))
-}
+func variable(key string) string { return "ZKCTL_" + unfit.ReplaceAllString(strings.ToUpper(key), "_") }
+
+var unfit = regexp.MustCompile(`[^A-Z0-9]`)
 
 // resolved has the results of [Revision.Servers], because a run compares the same revisions many times.
 var resolved sync.Map

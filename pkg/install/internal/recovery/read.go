@@ -79,15 +79,15 @@ func readLogEnd(ctx context.Context, z driver.Zkctl, to *Survivor) error {
 	if err := readJSON(ctx, z, &report, append([]string{"txnlog", "verify", "--no-digests", "-o", "json"}, datadir.Of(v)...)...); err != nil {
 		return z.Failed("read the transaction log of", err)
 	}
-	snapshot, err := datadir.NewestSnapshot(ctx, z.Host.Conn, v)
+	files, err := datadir.List(ctx, z.Host.Conn, []string{v.Paths.DataDir})
 	if err != nil {
 		return err
 	}
 	var needed []string // the logs that a start reads
 	lastFile := ""
-	to.Zxid = snapshot
+	to.Zxid = files.NewestZxid
 	for _, f := range report.Files {
-		if _, first, _ := datadir.ParseName(path.Base(f.File)); first <= snapshot+1 {
+		if _, first, _ := datadir.ParseName(path.Base(f.File)); first <= files.NewestZxid+1 {
 			needed = nil
 		}
 		needed = append(needed, f.File)

@@ -33,7 +33,7 @@ type Roll struct {
 
 	// Readdressed has the names of servers that the others know at a former address. They cannot serve until the others have
 	// restarted.
-	Readdressed  map[string]bool
+	Readdressed  []string
 	MayInterrupt bool          // restarts do not wait for a quorum of the others
 	Parallel     int           // number of servers to start at the same time; at least 1
 	Timeout      time.Duration // how long to wait for servers to serve
@@ -137,7 +137,7 @@ func (r *Roll) join(ctx context.Context, starts []*Step) {
 	ctx, cancel := context.WithTimeout(ctx, min(joinPatience, r.Timeout))
 	defer cancel()
 	for _, st := range starts {
-		if r.Readdressed[st.Server.Name] {
+		if slices.Contains(r.Readdressed, st.Server.Name) {
 			continue
 		}
 		if err := r.Ensemble.WaitServing(ctx, st.Server); err != nil {
@@ -195,22 +195,18 @@ func (r *Roll) statusOf(server string, statuses []fourletter.Status) fourletter.
 
 // next returns the index of the server to restart next: see [Roll.Restart] for the order.
 func (r *Roll) next(restarts []*Step, statuses []fourletter.Status) int {
-	best, lowest := 0, 6
-	for i, st := range restarts {
-		cost := 2
+	costs := lists.Map(restarts, func(st *Step) int {
 		switch status := r.statusOf(st.Server.Name, statuses); {
-		case status.State != fourletter.Serving || r.Readdressed[st.Server.Name] || tlsplan.HasInvalidCertificate(status):
-			cost = 0
+		case status.State != fourletter.Serving || slices.Contains(r.Readdressed, st.Server.Name) || tlsplan.HasInvalidCertificate(status):
+			return 0
 		case status.Role == fourletter.ModeObserver:
-			cost = 1
+			return 1
 		case status.Role == fourletter.ModeLeader:
-			cost = 4
+			return 4
 		case st.Demoted != nil: // the others may need its vote until they have restarted
-			cost = 5
+			return 5
 		}
-		if cost < lowest {
-			best, lowest = i, cost
-		}
-	}
-	return best
+		return 2
+	})
+	return slices.Index(costs, slices.Min(costs))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -106,7 +107,7 @@ func (r *Roll) restart(ctx context.Context, st *Step, wasUp bool, statuses []fou
 		err = r.admitsClients(ctx, "restart", st, state)
 		forClients = state != fourletter.Serving // its ports may change until then
 	}
-	if err == nil && wasUp && !r.Readdressed[st.Server.Name] && !r.endsQuorum(st) {
+	if err == nil && wasUp && !slices.Contains(r.Readdressed, st.Server.Name) && !r.endsQuorum(st) {
 		err = r.servesAgain(ctx, st, forClients)
 	}
 	return r.conclude(ctx, st, err, wasUp)

@@ -105,11 +105,10 @@ func (src *Source) prepare(ctx context.Context, v inventory.Server) error {
 	if err := src.Find(ctx, v, "make a snapshot on"); err != nil {
 		return err
 	}
-	size, err := datadir.SnapshotSize(ctx, src.Machine.Host, src.Server)
-	if err != nil {
-		return err
-	}
-	return src.Machine.Look(ctx, func(m *gather.Machine) { m.NeedSpace(src.Server, size) })
+	return src.Machine.Look(ctx, func(m *gather.Machine) {
+		files := m.DataFiles(datadir.Of(src.Server))
+		m.NeedSpace(src.Server, files.Newest.Size+files.LogsFrom(files.NewestZxid+1)) // the logs may have created more znodes
+	})
 }
 
 // Begin creates the temporary directory, and puts zkctl there unless the host has this version. Snapshots that are

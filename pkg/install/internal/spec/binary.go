@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"os/exec"
@@ -20,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
@@ -145,10 +147,7 @@ func (b *Binary) read() error {
 	if err != nil {
 		return fmt.Errorf("it is not a Linux executable: %w", err)
 	}
-	if b.Arch, err = goArch(b.file); err != nil {
-		return err
-	}
-	if b.Arch == "" {
+	if b.Arch = goArch(head); b.Arch == "" {
 		return fmt.Errorf("it is for an unknown machine (%s)", head.Machine)
 	}
 	sum := sha256.New()
@@ -194,17 +193,10 @@ var Headers = map[string]string{
 }
 
 // goArch returns the GOARCH of an ELF file, or "" if Go does not support the machine.
-func goArch(file io.ReaderAt) (string, error) {
-	head := make([]byte, 20)
-	if _, err := file.ReadAt(head, 0); err != nil {
-		return "", err
-	}
-	for arch, header := range Headers {
-		if hex.EncodeToString(slices.Concat(head[4:6], head[18:20])) == header {
-			return arch, nil
-		}
-	}
-	return "", nil
+func goArch(f *elf.File) string {
+	head := []byte{byte(f.Class), byte(f.Data), 0, 0}
+	f.ByteOrder.PutUint16(head[2:], uint16(f.Machine))
+	return lists.First(slices.Collect(maps.Keys(Headers)), func(arch string) bool { return Headers[arch] == hex.EncodeToString(head) })
 }
 
 // Close closes the files.

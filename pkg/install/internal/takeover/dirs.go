@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -127,15 +128,14 @@ func (c comparison) setPaths(data, logs Dir) string {
 	return set(c.Server, fmt.Sprintf("paths: {dataDir: %s, dataLogDir: %s}", scalar(data.Path), scalar(logs.Path)))
 }
 
+var plain = regexp.MustCompile(`^[\w/.-]+$`)
+
 // scalar returns a value as it must be written between the braces of YAML.
 func scalar(value string) string {
-	plain := func(r rune) bool {
-		return r >= '0' && r <= '9' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || strings.ContainsRune("/._-", r)
-	}
 	switch {
 	case strings.ContainsAny(value, "\n\r\t"):
 		return strconv.Quote(value)
-	case value == "" || strings.ContainsFunc(value, func(r rune) bool { return !plain(r) }):
+	case !plain.MatchString(value):
 		return "'" + strings.ReplaceAll(value, "'", "''") + "'"
 	}
 	return value

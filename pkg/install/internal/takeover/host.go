@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -47,12 +48,7 @@ type Config struct {
 
 // Get returns the value of a key, or "". The last line with that key counts.
 func (c Config) Get(key string) string {
-	for _, p := range slices.Backward(c.Properties) {
-		if strings.TrimSpace(p.Key) == key {
-			return strings.TrimSpace(p.Value)
-		}
-	}
-	return ""
+	return strings.TrimSpace(lists.Last(c.Properties, func(p config.Property) bool { return strings.TrimSpace(p.Key) == key }).Value)
 }
 
 // Path returns the value of a key as an absolute path, or "".

@@ -1,0 +1,55 @@
+package datadir
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// versionDir returns a directory version-2 with these files.
+func versionDir(t *testing.T, files map[string]string) string {
+	dir := filepath.Join(t.TempDir(), "version-2")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestOrigin(t *testing.T) {
+	for name, c := range map[string]struct {
+		files   map[string]string
+		history uint64
+		alone   bool
+	}{
+		"Apache, standalone": {nil, 0, true},
+		"Apache, a member":   {map[string]string{"currentEpoch": "1"}, 0, false},
+		"an older copy":      {map[string]string{"zkctl.origin": "database b\nalone\n", "zkctl.origin.copy": "database a\n"}, 0xb, true},
+		"only the copy":      {map[string]string{"zkctl.origin.copy": "database a\n"}, 0xa, false},
+		"set aside":          {map[string]string{"zkctl.origin.copy": "database a\n", "zkctl.rejoin": "1", "currentEpoch": "0"}, 0, false},
+	} {
+		history, alone, err := Origin(t.Context(), transport.Local("zk1", nil), versionDir(t, c.files))
+		if err != nil || history != c.history || alone != c.alone {
+			t.Errorf("%s: got %#x, %t, %v; want %#x, %t", name, history, alone, err, c.history, c.alone)
+		}
+	}
+}
+
+func TestListFindsNeededFiles(t *testing.T) {
+	dir := versionDir(t, map[string]string{"snapshot.9": "", "snapshot.10": "", "log.1": "1", "log.a": "22", "log.20": "4444"})
+	files, err := List(t.Context(), transport.Local("zk1", nil), []string{filepath.Dir(dir)})
+	if err != nil || files.Newest.Name != "snapshot.10" || files.NewestZxid != 0x10 || files.Count != 2 {
+		t.Fatalf("got %+v, %v", files, err)
+	}
+	for zxid, want := range map[int64]int64{0: 7, 0x11: 6, 0x20: 4} {
+		if got := files.LogsFrom(zxid); got != want {
+			t.Errorf("the logs from %#x have %d bytes, want %d", zxid, got, want)
+		}
+	}
+}
