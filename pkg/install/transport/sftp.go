@@ -43,7 +43,7 @@ func sendBySFTP(ctx context.Context, p *process, f newFile) error {
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer func() { go func() { _ = client.Close() }() }() // it waits a round trip for the end of the session
 	out, err := client.OpenFile(f.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL)
 	if err != nil {
 		return err

@@ -7,11 +7,13 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -69,10 +71,14 @@ func SetMeta(file string, meta transport.FileMeta) Action {
 	return func(ctx context.Context, m *gather.Machine) error { return m.Host.SetMeta(ctx, file, meta) }
 }
 
-// MakeDir creates a directory, or takes it over from a lock that has created it.
+// MakeDir creates a directory, or takes it over if the run has created it for a lock or as a parent.
 func MakeDir(dir string, meta transport.FileMeta) Action {
 	return func(ctx context.Context, m *gather.Machine) error {
-		if err := m.Host.MkdirAll(ctx, dir, meta); err != nil {
+		others := lists.Flat(m.Servers, func(v inventory.Server) []string {
+			return []string{spec.RecordFile(v), v.Paths.Binary, v.Paths.LogDir, v.Paths.DataDir, v.Paths.DataLogDir, v.Backup.Dir, spec.AuditFile(v), m.RecordDir()}
+		})
+		mayExist := slices.ContainsFunc(others, func(other string) bool { return strings.HasPrefix(other, dir+"/") })
+		if err := m.Host.MkdirAll(ctx, dir, meta); err != nil || !mayExist {
 			return err
 		}
 		if m.LockDirs.Has(dir) { // copies of data create their directories concurrently, and must only read the map

@@ -141,8 +141,10 @@ func (r recorder) writeRecords(ctx context.Context, results []HostResult) (writt
 }
 
 func (r recorder) writeRecord(ctx context.Context, m *gather.Machine, u recordUpdate) error {
-	if err := sweep(ctx, m, append(slices.Collect(maps.Keys(u.idFiles)), hostrecord.File(m.RecordDir(), r.Gate.ID))); err != nil {
-		return err
+	if r.at != beginning || len(r.Gate.Identity.Revisions) > 0 { // the end of a first installation writes the same files
+		if err := sweep(ctx, m, append(slices.Collect(maps.Keys(u.idFiles)), hostrecord.File(m.RecordDir(), r.Gate.ID))); err != nil {
+			return err
+		}
 	}
 	for _, e := range u.records {
 		if err := hostrecord.Write(ctx, m.Host, m.RecordDir(), e); err != nil {

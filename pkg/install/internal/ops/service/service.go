@@ -125,8 +125,8 @@ func timer(p *ops.Planner, v inventory.Server, unit string, job scheduledJob) {
 	p.Reload = p.Reload || newService || newTimer
 	out := p.Machine.Output("systemctl", "show", "-p", "ActiveState", "-p", "UnitFileState", name)
 	if newTimer || !strings.Contains(out, "ActiveState=active") || !strings.Contains(out, "UnitFileState=enabled") {
-		p.Add(v.Name, "systemctl enable and restart "+name,
-			action.All(action.Run("systemctl", "enable", "--no-reload", name), action.Run("systemctl", "daemon-reload"), action.Run("systemctl", "restart", name))).Is(plan.RestartsTimer, name)
+		p.Add(v.Name, "systemctl enable and restart "+name, // enable includes a daemon-reload
+			action.All(action.Run("systemctl", "enable", name), action.Run("systemctl", "restart", name))).Is(plan.RestartsTimer, name)
 	}
 }
 
