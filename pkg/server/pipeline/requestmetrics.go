@@ -131,19 +131,24 @@ func (p *Pipeline) countWrite(body txn.Body) (bytes int) {
 
 // countCommitted measures transactions when this server learns of their commit. It compares
 // its own clock with the leader's.
-func (p *Pipeline) countCommitted(ts []*txn.Txn) {
-	now := time.Now().UnixMilli()
-	for _, t := range ts {
-		p.m.CommitLatency.Observe(now - t.Time)
+func (p *Pipeline) countCommitted(ts []*txn.Txn) { observeAges(&p.m.CommitLatency, ts) }
+
+// observeAges adds the age of each transaction. Most have the time of their neighbour, and are added together.
+func observeAges(s *metrics.Summary, ts []*txn.Txn) {
+	now, n := time.Now().UnixMilli(), 0
+	for i, t := range ts {
+		if n++; i == len(ts)-1 || ts[i+1].Time != t.Time {
+			s.ObserveN(now-t.Time, n)
+			n = 0
+		}
 	}
 }
 
 // countApplied measures transactions that have been applied, like countCommitted.
 func (p *Pipeline) countApplied(ts []*txn.Txn) {
-	now := time.Now().UnixMilli()
+	observeAges(&p.m.PropagationLatency, ts)
 	p.writers.Advance(p.clock())
 	for _, t := range ts {
-		p.m.PropagationLatency.Observe(now - t.Time)
 		bytes := p.countWrite(t.Body)
 		if t.Type != proto.OpCreateSession && t.Type != proto.OpCloseSession && !claim.Is(t.Cxid) {
 			p.writers.Session(t.ClientID, bytes)

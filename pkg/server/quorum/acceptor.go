@@ -139,7 +139,8 @@ func parseRegistration(first packet, err error) (learnerInfo, zab.Packet, error)
 	if first.kind != typeFollowerInfo && first.kind != typeObserverInfo {
 		return learnerInfo{}, zab.Packet{}, fmt.Errorf("%w: the first packet is of type %d, not FOLLOWERINFO or OBSERVERINFO", errWire, first.kind)
 	}
-	p, _, err := toZab(first)
+	var p zab.Packet
+	_, err = toZab(&first, &p)
 	if err != nil {
 		return learnerInfo{}, zab.Packet{}, err
 	}

@@ -39,21 +39,21 @@ func TestPacketSamples(t *testing.T) {
 		{"FOLLOWERINFO", "0000000b 0000000000000000 00000014 0000000000000001 00010000 0000000000000000" + null,
 			packet{kind: typeFollowerInfo, data: learnerInfo{sid: 1, version: protocolVersion}.append(nil)}},
 		{"LEADERINFO", "00000011 0000000100000000 00000004 00010000" + null,
-			fromZab(zab.Packet{Kind: zab.LeaderInfo, Zxid: zab.MakeZxid(1, 0), Epoch: 1})},
+			fromZab(&zab.Packet{Kind: zab.LeaderInfo, Zxid: zab.MakeZxid(1, 0), Epoch: 1})},
 		{"ACKEPOCH", "00000012 0000000100000009 00000004 00000001" + null,
-			fromZab(zab.Packet{Kind: zab.AckEpoch, Zxid: zab.MakeZxid(1, 9), Epoch: 1})},
+			fromZab(&zab.Packet{Kind: zab.AckEpoch, Zxid: zab.MakeZxid(1, 9), Epoch: 1})},
 		{"ACKEPOCH of a promised epoch", "00000012 0000000100000009 00000004 ffffffff" + null,
-			fromZab(zab.Packet{Kind: zab.AckEpoch, Zxid: zab.MakeZxid(1, 9), Epoch: -1})},
+			fromZab(&zab.Packet{Kind: zab.AckEpoch, Zxid: zab.MakeZxid(1, 9), Epoch: -1})},
 		{"NEWLEADER", "0000000a 0000000200000000 00000009 76657273696f6e3d30" + null,
-			fromZab(zab.Packet{Kind: zab.NewLeader, Zxid: zab.MakeZxid(2, 0), Epoch: 2, Members: new(zab.Membership)})},
-		{"UPTODATE", "0000000c ffffffffffffffff ffffffff" + null, fromZab(zab.Packet{Kind: zab.UpToDate})},
+			fromZab(&zab.Packet{Kind: zab.NewLeader, Zxid: zab.MakeZxid(2, 0), Epoch: 2, Members: new(zab.Membership)})},
+		{"UPTODATE", "0000000c ffffffffffffffff ffffffff" + null, fromZab(&zab.Packet{Kind: zab.UpToDate})},
 		{"REQUEST", "00000001 ffffffffffffffff 00000014 0100001b3c6b0000 00000001 00000001 00000000 00000001 00000002 6970 00000009 3132372e302e302e31",
 			requestPacket(Request{Session: 0x0100001b3c6b0000, Cxid: 1, Op: proto.OpCreate, Body: make([]byte, 4), Auth: []proto.ID{{Scheme: "ip", ID: "127.0.0.1"}}})},
 		{"REVALIDATE", "00000006 ffffffffffffffff 0000000c 0100001b3c6b0000 00001770" + null, revalidatePacket(0x0100001b3c6b0000, 6000)},
 		{"REVALIDATE answer", "00000006 ffffffffffffffff 00000009 0100001b3c6b0000 01" + null, revalidatedPacket(0x0100001b3c6b0000, true)},
 		{"PING reply", "00000005 0000000100000002 00000000" + null,
-			fromZab(zab.Packet{Kind: zab.Ping, Zxid: zab.MakeZxid(1, 2), Data: appendTouches(nil)})},
-		{"PING", "00000005 0000000100000002 ffffffff" + null, fromZab(zab.Packet{Kind: zab.Ping, Zxid: zab.MakeZxid(1, 2)})},
+			fromZab(&zab.Packet{Kind: zab.Ping, Zxid: zab.MakeZxid(1, 2), Data: appendTouches(nil)})},
+		{"PING", "00000005 0000000100000002 ffffffff" + null, fromZab(&zab.Packet{Kind: zab.Ping, Zxid: zab.MakeZxid(1, 2)})},
 		{"SYNC", "00000007 0000000000000000 ffffffff" + null, packet{kind: typeSync}},
 	}
 	for _, tt := range tests {
@@ -109,11 +109,11 @@ func TestZabPacketsRoundTrip(t *testing.T) {
 		{Kind: zab.CommitAndActivate, Zxid: zxid, Leader: 5}, {Kind: zab.InformAndActivate, Zxid: zxid, Leader: 5, Data: []byte("txn")},
 		{Kind: zab.HandOver, Zxid: zxid, Leader: 5}, {Kind: zab.HandOver, Leader: zab.None},
 	} {
-		in, err := readOne(fromZab(want).append(nil))
+		in, err := readOne(fromZab(&want).append(nil))
 		if err != nil {
 			t.Fatalf("%s: %v", want.Kind, err)
 		}
-		got, ok, err := toZab(in)
+		got, ok, err := converted(in)
 		if !ok || err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v, %v, want %+v", want.Kind, got, ok, err, want)
 		}
@@ -126,11 +126,11 @@ func TestShortPackets(t *testing.T) {
 		{kind: typeInformAndActivate, data: make([]byte, 7)}, {kind: typeCommitAndActivate, data: make([]byte, 7)}, {kind: typeHandOver},
 		{kind: typeAckEpoch, data: make([]byte, 3)}, {kind: typeAckEpoch},
 	} {
-		if _, _, err := toZab(p); !errors.Is(err, errWire) {
+		if _, _, err := converted(p); !errors.Is(err, errWire) {
 			t.Errorf("type %d with %d bytes: error %v", p.kind, len(p.data), err)
 		}
 	}
-	if _, ok, err := toZab(packet{kind: 99}); ok || err != nil {
+	if _, ok, err := converted(packet{kind: 99}); ok || err != nil {
 		t.Errorf("an unknown type gives %v, %v, want it ignored", ok, err)
 	}
 }
@@ -259,7 +259,7 @@ func decodeWhole(b []byte) (packet, error) {
 func FuzzPacket(f *testing.F) {
 	f.Add(packet{kind: typePing}.append(nil))
 	f.Add(requestPacket(Request{Session: 1, Body: []byte("x"), Auth: []proto.ID{{Scheme: "ip", ID: "::1"}}}).append(nil))
-	f.Add(fromZab(zab.Packet{Kind: zab.AckEpoch, Epoch: -1}).append(nil))
+	f.Add(fromZab(&zab.Packet{Kind: zab.AckEpoch, Epoch: -1}).append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		got, err := readOne(b)
 		want, wantErr := decodeWhole(b)
@@ -272,7 +272,7 @@ func FuzzPacket(f *testing.F) {
 		if again, err := readOne(got.append(nil)); err != nil || !reflect.DeepEqual(again, got) {
 			t.Fatalf("written and read again as %+v, %v", again, err)
 		}
-		_, _, _ = toZab(got)
+		_, _, _ = converted(got)
 		_, _ = parseRequest(got)
 		_, _ = parseTouches(got.data)
 		_, _ = parseLearnerInfo(got.data)
@@ -310,4 +310,9 @@ func FuzzGreeting(f *testing.F) {
 			t.Fatalf("%+v written and read again as %+v, %v", g, again, err)
 		}
 	})
+}
+
+func converted(in packet) (out zab.Packet, ok bool, err error) {
+	ok, err = toZab(&in, &out)
+	return out, ok, err
 }

@@ -60,7 +60,7 @@ func (l *link) noteQuestion(kind zab.Kind) {
 }
 
 // noteAnswer is called for each packet that a leader receives.
-func (p *Peer) noteAnswer(l *link, in packet) {
+func (p *Peer) noteAnswer(l *link, in *packet) {
 	q := &l.questions
 	switch {
 	case in.kind == typeAck && !q.joined && zab.Zxid(in.zxid).Counter() == 0:

@@ -81,16 +81,16 @@ func TestIdentityOnTheWire(t *testing.T) {
 			t.Errorf("an identity that is cut off: %+v, %v", got.Sender, err)
 		}
 		p.Kind = zab.FollowerInfo
-		info, err := parseLearnerInfo(fromZab(p).data)
+		info, err := parseLearnerInfo(fromZab(&p).data)
 		check("FOLLOWERINFO", info.sender, info.database, err)
 		p.Kind = zab.LeaderInfo
-		got, _, err = toZab(fromZab(p))
+		got, _, err = converted(fromZab(&p))
 		check("LEADERINFO", got.Sender, got.Database, err)
-		if list := leadsIn(fromZab(p).data); list != withVersion(p.Members) {
+		if list := leadsIn(fromZab(&p).data); list != withVersion(p.Members) {
 			t.Errorf("LEADERINFO has the list %q", list)
 		}
 		p.Kind = zab.Record
-		got, _, err = toZab(fromZab(p))
+		got, _, err = converted(fromZab(&p))
 		check("RECORD", got.Sender, database, err)
 	}
 }

@@ -19,7 +19,8 @@ func (p *Peer) execute(r zab.Ready) {
 		p.toDisk(r)
 	}
 	p.commit(r.Commit)
-	for _, out := range r.Send {
+	for i := range r.Send {
+		out := &r.Send[i]
 		switch out.Kind {
 		case zab.Commit, zab.Inform, zab.CommitAndActivate, zab.InformAndActivate:
 			p.answerSyncs(out.To, out.Zxid)
@@ -148,9 +149,9 @@ func leaderText(sid zab.Sid) any {
 }
 
 // send passes a packet to the port that it belongs to.
-func (p *Peer) send(out zab.Packet) {
+func (p *Peer) send(out *zab.Packet) {
 	if out.Kind == zab.Notification {
-		p.election.send(out)
+		p.election.send(*out)
 		return
 	}
 	l := p.links[out.To]

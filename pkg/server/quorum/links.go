@@ -34,12 +34,12 @@ func (p *Peer) startLink(l *link, first ...zab.Packet) {
 	p.running.Go(func() { ended(l.write(p.ctx)) })
 	p.running.Go(func() { ended(p.read(l, limit)) })
 	for _, in := range first {
-		p.step(l, in)
+		p.step(l, &in)
 	}
 }
 
 // receive processes a packet of the quorum port.
-func (p *Peer) receive(l *link, in packet, with received) {
+func (p *Peer) receive(l *link, in *packet, with received) {
 	staged := with.staged
 	if p.links[l.sid] != l {
 		discard(staged)
@@ -52,7 +52,8 @@ func (p *Peer) receive(l *link, in packet, with received) {
 		p.drop(l, err)
 		return
 	}
-	message, ok, err := toZab(in)
+	var message zab.Packet
+	ok, err := toZab(in, &message)
 	switch {
 	case err != nil:
 		p.drop(l, err)
@@ -69,7 +70,7 @@ func (p *Peer) receive(l *link, in packet, with received) {
 	}
 	message.Unable = with.unable
 	p.staged = staged
-	p.step(l, message)
+	p.step(l, &message)
 	if staged != nil {
 		p.settle()
 		discard(p.staged) // unless it is being installed
@@ -78,10 +79,10 @@ func (p *Peer) receive(l *link, in packet, with received) {
 }
 
 // step passes a packet to zab.
-func (p *Peer) step(l *link, in zab.Packet) {
+func (p *Peer) step(l *link, in *zab.Packet) {
 	in.From, in.To = l.sid, p.cfg.Self
 	p.received(in)
-	err := p.zab.Step(in)
+	err := p.zab.Step(*in)
 	if err == nil {
 		return
 	}

@@ -57,7 +57,7 @@ func (p *Peer) committed(ps []zab.Proposal) {
 }
 
 // received counts a packet of the quorum port.
-func (p *Peer) received(in zab.Packet) {
+func (p *Peer) received(in *zab.Packet) {
 	m := p.cfg.Metrics
 	switch in.Kind {
 	case zab.Propose:

@@ -162,7 +162,7 @@ func (r *Reconfig) MembersOf(data []byte) (*zab.Membership, error) {
 }
 
 // addMembers adds the membership that a packet of the quorum port carries.
-func (p *Peer) addMembers(out *zab.Packet, in packet, staged Staged) (err error) {
+func (p *Peer) addMembers(out *zab.Packet, in *packet, staged Staged) (err error) {
 	if p.cfg.Reconfig == nil {
 		text := ""
 		switch out.Kind {

@@ -51,7 +51,7 @@ func parseLearnerInfo(b []byte) (learnerInfo, error) {
 var errOldLearner = fmt.Errorf("%w: the learner does not speak Zab 1.0; it must be ZooKeeper 3.4 or later", errWire)
 
 // fromZab converts a zab message to a packet.
-func fromZab(p zab.Packet) packet {
+func fromZab(p *zab.Packet) packet {
 	out := packet{zxid: int64(p.Zxid)}
 	switch p.Kind {
 	case zab.FollowerInfo, zab.ObserverInfo:
@@ -68,7 +68,7 @@ func fromZab(p zab.Packet) packet {
 			out.data = seal(out.sealHead(), out.data)
 		}
 	case zab.LeaderInfo:
-		out.kind, out.data = typeLeaderInfo, appendIdentity(appendLeads(jute.AppendInt(nil, protocolVersion), p), p.Sender)
+		out.kind, out.data = typeLeaderInfo, appendIdentity(appendLeads(jute.AppendInt(nil, protocolVersion), *p), p.Sender)
 	case zab.AckEpoch:
 		out.kind, out.data = typeAckEpoch, jute.AppendInt(nil, int32(p.Epoch))
 	case zab.Diff:
@@ -151,13 +151,13 @@ func zabKind(t packetType) (zab.Kind, bool) {
 	}
 }
 
-// toZab converts a packet to a zab message. It returns false if zabKind does.
-func toZab(p packet) (zab.Packet, bool, error) {
+// toZab converts a packet to the zab message out, which must be zero. It returns false if zabKind does.
+func toZab(p *packet, out *zab.Packet) (bool, error) {
 	kind, ok := zabKind(p.kind)
 	if !ok {
-		return zab.Packet{}, false, nil
+		return false, nil
 	}
-	out := zab.Packet{Kind: kind, Zxid: zab.Zxid(p.zxid)}
+	out.Kind, out.Zxid = kind, zab.Zxid(p.zxid)
 	switch p.kind {
 	case typeFollowerInfo, typeObserverInfo, typeLeaderInfo, typeNewLeader:
 		out.Epoch = out.Zxid.Epoch()
@@ -167,27 +167,27 @@ func toZab(p packet) (zab.Packet, bool, error) {
 	case typeRecord:
 		d := jute.NewDecoder(p.data)
 		if out.Epoch, out.Sender = d.Long(), identityIn(d.Rest()); out.Sender == nil {
-			return zab.Packet{}, false, fmt.Errorf("%w: RECORD with %d bytes of data", errWire, len(p.data))
+			return false, fmt.Errorf("%w: RECORD with %d bytes of data", errWire, len(p.data))
 		}
 	case typeAckEpoch:
 		if len(p.data) != 4 {
-			return zab.Packet{}, false, fmt.Errorf("%w: ACKEPOCH with %d bytes of data", errWire, len(p.data))
+			return false, fmt.Errorf("%w: ACKEPOCH with %d bytes of data", errWire, len(p.data))
 		}
 		out.Epoch = int64(jute.NewDecoder(p.data).Int())
 	case typeProposal, typeInform:
 		out.Data = p.data
 	case typeInformAndActivate:
 		if len(p.data) < 8 {
-			return zab.Packet{}, false, fmt.Errorf("%w: INFORMANDACTIVATE with %d bytes of data", errWire, len(p.data))
+			return false, fmt.Errorf("%w: INFORMANDACTIVATE with %d bytes of data", errWire, len(p.data))
 		}
 		out.Leader, out.Data = zab.Sid(jute.NewDecoder(p.data).Long()), p.data[8:]
 	case typeCommitAndActivate, typeHandOver:
 		if len(p.data) < 8 {
-			return zab.Packet{}, false, fmt.Errorf("%w: %s with %d bytes of data", errWire, kind, len(p.data))
+			return false, fmt.Errorf("%w: %s with %d bytes of data", errWire, kind, len(p.data))
 		}
 		out.Leader = zab.Sid(jute.NewDecoder(p.data).Long())
 	}
-	return out, true, nil
+	return true, nil
 }
 
 // requestPacket returns the packet that forwards a client's request to the leader: long

@@ -192,7 +192,7 @@ func TestInvalidDataClosesConnection(t *testing.T) {
 		"our own sid":          greeting{sid: int64(leader.self)}.append(nil),
 		"notification garbled": jute.AppendBuffer(bytes.Clone(hello), append(make([]byte, 36), 0, 0, 0, 2, 127, 0, 0, 0)),
 	}
-	register := fromZab(zab.Packet{Kind: zab.FollowerInfo, From: 78}).append(nil)
+	register := fromZab(&zab.Packet{Kind: zab.FollowerInfo, From: 78}).append(nil)
 	quorum := map[string][]byte{
 		"noise": noise, "http": []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), "ping first": packet{kind: typePing}.append(nil),
 		"long":                    jute.AppendInt(make([]byte, 12), 1<<30),
@@ -246,7 +246,7 @@ func fakeLearner(t *testing.T, address string, sid zab.Sid, kind zab.Kind) (net.
 	r := bufio.NewReader(conn)
 	say := func(p zab.Packet) {
 		p.From = sid
-		if _, err := conn.Write(fromZab(p).append(nil)); err != nil {
+		if _, err := conn.Write(fromZab(&p).append(nil)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -85,7 +85,7 @@ func (r *linkReader) pass() bool {
 	}
 	open := r.p.inbox.putWhenRoom(len(b.packets), func() {
 		for i := range b.packets {
-			r.p.receive(r.l, b.packets[i], b.with)
+			r.p.receive(r.l, &b.packets[i], b.with)
 		}
 		clear(b.packets)
 		*b = burst{packets: b.packets[:0]}

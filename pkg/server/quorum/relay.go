@@ -8,7 +8,7 @@ import (
 )
 
 // relay handles the packets that do not concern zab: requests, sessions, syncs.
-func (p *Peer) relay(l *link, in packet) error {
+func (p *Peer) relay(l *link, in *packet) error {
 	if p.place.Role == zab.Leading {
 		return p.relayToLeader(l, in)
 	}
@@ -16,11 +16,11 @@ func (p *Peer) relay(l *link, in packet) error {
 }
 
 // relayToLeader passes a learner's packets to the leader's machine.
-func (p *Peer) relayToLeader(l *link, in packet) error {
+func (p *Peer) relayToLeader(l *link, in *packet) error {
 	p.noteAnswer(l, in)
 	switch in.kind {
 	case typeRequest:
-		r, err := parseRequest(in)
+		r, err := parseRequest(*in)
 		if err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func (p *Peer) relayToLeader(l *link, in packet) error {
 
 // relayToLearner passes the leader's answers to the machine. The answer to a sync follows
 // the commits that it waits for.
-func (p *Peer) relayToLearner(l *link, in packet) error {
+func (p *Peer) relayToLearner(l *link, in *packet) error {
 	switch in.kind {
 	case typeSync:
 		p.settle()

@@ -222,7 +222,7 @@ func TestEnsembleWithSASL(t *testing.T) {
 	e.start(e.all()...)
 	leader := e.leader()
 	e.write(leader, 20, "a")
-	register := fromZab(zab.Packet{Kind: zab.FollowerInfo, From: 78}).append(nil)
+	register := fromZab(&zab.Packet{Kind: zab.FollowerInfo, From: 78}).append(nil)
 	for name, b := range map[string][]byte{
 		"no SASL": register, "garbage": bytes.Repeat([]byte("x"), 100), "half": authPacket{token: []byte("x")}.append(nil)[:12],
 		"unproven": append(authPacket{token: []byte{}}.append(nil), register...),

@@ -10,14 +10,14 @@ import (
 // record, then for a text. Prefetch waits for those of several znodes at the same time.
 
 const (
-	prefetched = 16   // znodes at the same time
-	cachedTree = 2000 // a tree with fewer znodes is in the processor's cache anyway
+	prefetched = 16  // znodes at the same time
+	cachedTree = 200 // a tree with fewer znodes stays in the processor's cache, also under load
 )
 
 // Prefetch reads the memory of znodes that will soon be used, so that it is in the processor's cache
 // then. It ignores paths without a znode.
 func Prefetch[P string | []byte](t *Tree, paths []P) {
-	if t.nodes < cachedTree {
+	if t.nodes < cachedTree || len(paths) < 2 {
 		return
 	}
 	var hashes [prefetched]uint32

@@ -11,12 +11,12 @@ import (
 func TestPrefetch(t *testing.T) {
 	s, paths := newScript(), []string{"", "/", "no path", "/a/", "//", "/none"}
 	s.create("/a", "")
-	for i := range 6 * cachedTree {
+	for i := range 60 * cachedTree {
 		path := fmt.Sprintf("/a/%d", i)
 		s.create(path, strings.Repeat("x", i%textMax))
 		paths = append(paths, path)
 	}
-	for i := range 6 * cachedTree {
+	for i := range 60 * cachedTree {
 		if i%4 > 0 {
 			s.delete(fmt.Sprintf("/a/%d", i))
 		}

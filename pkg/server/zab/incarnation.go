@@ -189,12 +189,7 @@ func (p *Peer) Screen(in Packet) (answer *Packet, err error) {
 // screen takes over what the sender of a packet knows about incarnations, and returns an error if
 // the sender must not count.
 func (p *Peer) screen(in Packet) error {
-	switch in.Kind {
-	case Notification, FollowerInfo, ObserverInfo, LeaderInfo:
-	default:
-		return nil
-	}
-	if p.cfg.Run == 0 || p.differs(in.Database) {
+	if !in.Kind.introduces() || p.cfg.Run == 0 || p.differs(in.Database) {
 		return nil
 	}
 	p.learn(in)
@@ -442,4 +437,9 @@ func (p *Peer) sendRecord(to Sid, version int64, number Zxid, rival uint64) {
 	s := p.identity()
 	s.Rival = rival
 	p.send(to, Packet{Kind: Record, Epoch: version, Zxid: number, Sender: s})
+}
+
+// introduces reports whether packets of this kind say who their sender is.
+func (k Kind) introduces() bool {
+	return k == Notification || k == FollowerInfo || k == ObserverInfo || k == LeaderInfo
 }

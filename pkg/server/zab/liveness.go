@@ -118,8 +118,7 @@ func (p *Peer) health() Health {
 
 // noteHealth records what a packet says about its sender.
 func (p *Peer) noteHealth(in Packet) {
-	introduces := in.Kind == Notification || in.Kind == FollowerInfo || in.Kind == ObserverInfo || in.Kind == LeaderInfo
-	if !introduces || p.cfg.Heartbeat == 0 || !p.votes(in.From) && !p.members.IsObserver(in.From) {
+	if p.cfg.Heartbeat == 0 || !p.votes(in.From) && !p.members.IsObserver(in.From) {
 		return
 	}
 	c := p.live.others[in.From]

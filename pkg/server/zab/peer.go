@@ -141,10 +141,12 @@ func (p *Peer) Step(in Packet) error {
 	if in.From == p.cfg.Self {
 		return fmt.Errorf("%w: %s from server %d, which is our own number: two servers have the same myid", ErrCloseLink, in.Kind, in.From)
 	}
-	if err := p.screen(in); err != nil {
-		return p.refuseDuplicate(in, err)
+	if in.Kind.introduces() { // the frequent kinds skip two copies of the packet
+		if err := p.screen(in); err != nil {
+			return p.refuseDuplicate(in, err)
+		}
+		p.noteHealth(in)
 	}
-	p.noteHealth(in)
 	switch in.Kind {
 	case Notification:
 		return p.onNotification(in)
