@@ -7,6 +7,8 @@ VERSION  ?= $(NUMBER)$(addprefix +,$(if $(filter %-dev,$(NUMBER)),$(shell git de
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 DATE     ?= $(shell date -u -d @$(SOURCE_DATE_EPOCH) +'%Y-%m-%d %H:%M UTC')
 LDFLAGS  := -s -w -X 'main.version=$(VERSION)' -X 'main.commit=$(COMMIT)' -X 'main.date=$(DATE)'
+# The name default.pgo would make each test of cmd/zkctl compile all packages again. PGO=off builds without it.
+PGO      ?= cmd/zkctl/server.pgo
 FUZZTIME ?= 30s
 DURATION ?= 60s
 SEEDS    ?= 2000
@@ -36,10 +38,10 @@ help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## bin/zkctl, static and stamped with its version
-	$(FAST) go build -trimpath -ldflags "$(LDFLAGS)" -o bin/zkctl ./cmd/zkctl
+	$(FAST) go build -trimpath -pgo=$(PGO) -ldflags "$(LDFLAGS)" -o bin/zkctl ./cmd/zkctl
 
 package: ## dist/: archives for each of SYSTEMS and ARCHS, deb and rpm for Linux; one commit gives the same bytes anywhere
-	@$(FAST) VERSION='$(VERSION)' LDFLAGS="$(LDFLAGS)" SOURCE_DATE_EPOCH='$(SOURCE_DATE_EPOCH)' SYSTEMS='$(SYSTEMS)' ARCHS='$(ARCHS)' DIST='$(DIST)' tools/package.sh
+	@$(FAST) VERSION='$(VERSION)' PGO='$(PGO)' LDFLAGS="$(LDFLAGS)" SOURCE_DATE_EPOCH='$(SOURCE_DATE_EPOCH)' SYSTEMS='$(SYSTEMS)' ARCHS='$(ARCHS)' DIST='$(DIST)' tools/package.sh
 
 .PHONY: cross
 cross: ## check that zkctl builds for macOS, for each of ARCHS
@@ -66,8 +68,9 @@ test-all: test-deps test-binary ## every case and campaign, for hours (root on D
 	@$(RUNNER) -name all -p 2 $(PKGS) -- $(TESTFLAGS) -timeout 0
 	$(MAKE) --no-print-directory -k simulate checker nemesis operators soak undo mutants fuzz
 
+# make test saves the time to compile twice. The other tiers test the program as it is released.
 test-binary:
-	CGO_ENABLED=0 $(FAST) go build -ldflags '-s -w' -o bin/test/ ./cmd/zkctl ./test/runner
+	CGO_ENABLED=0 $(FAST) go build $(if $(ZKCTL_TEST_TIER),-pgo=$(PGO)) -ldflags '-s -w' -o bin/test/ ./cmd/zkctl ./test/runner
 
 test-deps: ## install the Debian packages that the integration tier needs (root)
 	@bash test/deps.sh
@@ -157,8 +160,8 @@ findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the 
 	go test -timeout 0 -count=1 -v ./test/findings -findings.all
 
 .PHONY: applications
-applications: test-deps ## Kafka, HBase and Dubbo through operations, failures and migrations, and their speed beside Apache ZooKeeper (root)
-	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -parallel 2 ./test/applications
+applications: test-deps build ## Kafka, HBase and Dubbo through operations, failures and migrations, and their speed beside Apache ZooKeeper (root)
+	ZKCTL_TEST_TIER=all ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl go test -timeout 0 -count=1 -v -parallel 2 ./test/applications
 
 .PHONY: faults stability
 faults: test-deps ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
@@ -181,6 +184,10 @@ mutants: test-deps ## break the code on purpose, one way after the other: do the
 bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache ZooKeeper, about an hour on a quiet machine
 	go test -run '^$$' -bench . -benchmem ./pkg/...
 	go run ./test/bench -docs docs/reference
+
+.PHONY: pgo
+pgo: ## record the profile with which build and package optimize; run it after changes to the server's hot paths
+	tools/pgo.sh cmd/zkctl/server.pgo
 
 fuzz: ## each fuzz target for FUZZTIME
 	@set -e; for pkg in $$(go list ./...); do \

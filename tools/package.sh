@@ -3,7 +3,7 @@
 # and SHA256SUMS. The same source and the same Go give the same bytes, in whatever
 # folder.
 #
-# make package calls it with VERSION, LDFLAGS, SYSTEMS, ARCHS, DIST, and
+# make package calls it with VERSION, LDFLAGS, PGO, SYSTEMS, ARCHS, DIST, and
 # SOURCE_DATE_EPOCH, which is the time of every file.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -20,7 +20,7 @@ version=$(sed -E "s/^v//; s/-dev/-dev.$time/; s/-/~/; s/-/./g" <<<"$VERSION")
 
 build() { # SYSTEM ARCH: the program
   [ -e "$stage/$1-$2/zkctl" ] ||
-    GOOS=$1 GOARCH=$2 go build -trimpath -buildvcs=false -ldflags "$LDFLAGS" -o "$stage/$1-$2/zkctl" ./cmd/zkctl
+    GOOS=$1 GOARCH=$2 go build -trimpath -buildvcs=false -pgo="$PGO" -ldflags "$LDFLAGS" -o "$stage/$1-$2/zkctl" ./cmd/zkctl
 }
 
 # What is the same for all architectures; the program itself writes most of it.

@@ -31,7 +31,7 @@ func executable(ctx context.Context, dir, path, pkg string) (string, error) {
 		return exec.LookPath(path)
 	}
 	path = filepath.Join(dir, filepath.Base(pkg))
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", path, pkg).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "go", "build", "-pgo", "cmd/zkctl/server.pgo", "-o", path, pkg).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s (run this in the top folder of the checkout): %w\n%s", pkg, err, out)
 	}
 	return path, nil
