@@ -57,3 +57,12 @@ func (v Votes) Need(voters int) string {
 	}
 	return strconv.Itoa(Of(voters))
 }
+
+// Counted returns the number of voters by whose majority a status judges a leader. With weights that is one, because the
+// number of its followers says nothing; a leader without a quorum steps down.
+func (v Votes) Counted(voters int) int {
+	if v.Weighted() {
+		return 1
+	}
+	return voters
+}

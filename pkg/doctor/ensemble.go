@@ -20,7 +20,7 @@ func (f Facts) judge() fourletter.Ensemble {
 		statuses[i] = s.Status
 		statuses[i].Address = s.Name
 	}
-	e := fourletter.Evaluate(statuses, f.Voters)
+	e := fourletter.Evaluate(statuses, f.votes().Counted(f.Voters))
 	if e.Leaders() > 1 {
 		e.Verdict = fourletter.Degraded
 	}

@@ -536,7 +536,7 @@ func (h *fakeHost) systemctl(argv []string) (string, int) {
 	case "stop":
 		h.running[unit] = false
 	case "enable", "disable":
-		h.enabled[unit] = argv[0] == "enable"
+		h.enabled[unit], h.reread = argv[0] == "enable", false // both end with a daemon-reload
 	default:
 		h.unexpected("systemctl " + strings.Join(argv, " "))
 	}

@@ -145,6 +145,9 @@ func (s *Survey) Judge(statuses []fourletter.Status) {
 			statuses[i].NoVote = statuses[i].Role == fourletter.ModeFollower && s.IDs[i] > 0 && !listed
 		}
 	}
+	if len(list.Groups) > 0 {
+		voters = 1 // see majority.Votes.Counted
+	}
 	if s.Ensemble = fourletter.Evaluate(statuses, voters); known && s.Leader >= 0 {
 		s.judgeMembers(list)
 	} else if s.Leader >= 0 {

@@ -175,3 +175,13 @@ func TestShortVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestHeavyLeaderServesAlone(t *testing.T) {
+	const list = "server.1=a:1:2\nserver.2=b:1:2\nserver.3=c:1:2\n"
+	down := failing(fourletter.Unreachable, errors.New("refused"), "")
+	for weights, want := range map[string]fourletter.Verdict{"": fourletter.Down, "group.1=1:2:3\nweight.1=3\n": fourletter.Degraded} {
+		if got := testSurvey("prod", 3, leading(1, 0), down, down).listing(0, list+weights).Verdict; got != want {
+			t.Errorf("with %q, the verdict is %v, want %v", weights, got, want)
+		}
+	}
+}

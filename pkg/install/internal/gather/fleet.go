@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
@@ -65,9 +66,10 @@ func (fl *Fleet) Chosen(v inventory.Server) bool {
 // ChosenNames returns the names of the servers to work on.
 func (fl *Fleet) ChosenNames() []string { return spec.Names(lists.Filter(fl.Servers, fl.Chosen)) }
 
-// Voters returns the number of participants in the inventory.
+// Voters returns the number of participants in the inventory, as a status counts them.
 func (fl *Fleet) Voters() int {
-	return len(lists.Filter(fl.Servers, func(v inventory.Server) bool { return v.Role == inventory.Participant }))
+	voters := lists.Filter(fl.Servers, func(v inventory.Server) bool { return v.Role == inventory.Participant })
+	return majority.VotesOf(fl.Servers[0].Config).Counted(len(voters))
 }
 
 // group groups the servers by machine. Machines with a chosen server go to fl.machines, the rest to fl.others.
