@@ -263,3 +263,18 @@ func TestPruneKeepsOtherIDs(t *testing.T) {
 		t.Errorf("deleted %q of %q and left %d: %v", deleted, files, len(list), err)
 	}
 }
+
+func TestPruneKeepsLaterEpochs(t *testing.T) {
+	dir := t.TempDir()
+	givenUp := write(t, dir, Manifest{Ensemble: "shop", Time: noon})
+	_, snapshot, err := Extract(t.Context(), givenUp, t.TempDir(), 9<<32)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := Write(t.Context(), dir, snapshot, Manifest{Ensemble: "shop", Time: noon.Add(-time.Hour)}); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Prune(dir, givenUp, 1); err != nil || len(got) != 0 {
+		t.Errorf("deleted %v, %v", got, err)
+	}
+}

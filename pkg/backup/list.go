@@ -65,7 +65,8 @@ func PruneOlder(dir, newest string, keep int, keepFor time.Duration) (deleted []
 	}
 	list = slices.DeleteFunc(list, func(e Entry) bool {
 		return e.Error != "" || e.Ensemble != m.Ensemble || e.EnsembleID != m.EnsembleID || e.ScheduledOn != m.ScheduledOn ||
-			filepath.Base(e.File) != e.FileName() || filepath.Base(e.File) == filepath.Base(newest)
+			filepath.Base(e.File) != e.FileName() || filepath.Base(e.File) == filepath.Base(newest) ||
+			e.Epoch > m.Epoch // newest is from servers that went back, such as those that a recovery gave up
 	})
 	for _, e := range list[:max(len(list)-max(keep-1, 0), 0)] {
 		if keepFor > 0 && m.Time.Sub(e.Time) < keepFor {
