@@ -98,18 +98,18 @@ func (i *inspection) checkUnit(file, name string) {
 	}
 }
 
-// checkCleanup checks the scripts that a cleanup job in the file caller runs. They are suspended as a whole.
+// checkCleanup checks a cleanup job in the file caller, and the scripts that it runs. They are suspended as a whole.
 func (i *inspection) checkCleanup(steps []Line, caller string) {
 	for n, l := range steps {
-		if l.File == caller || l.File == i.in.ConfigFile {
+		if l.File == i.in.ConfigFile {
 			continue
 		}
-		if steps[n-1].File != l.File {
+		if l.File != caller && steps[n-1].File != l.File {
 			i.doubtShared(l.File, i.shell(l.File).others(0))
 		}
 		text, _, _ := strings.Cut(i.expanded(l), ">")
 		for _, file := range pathsIn(text) {
-			if deleteWords.MatchString(text) && !i.isData(file) && !aboutOurs.MatchString(file) && !strings.Contains(file, "bin/") && !strings.HasPrefix(file, "/version-2") {
+			if deleteWords.MatchString(text) && !i.isData(file) && !aboutOurs.MatchString(file) && !notCleaned.MatchString(file) {
 				i.doubtShared(l.File, []string{"a cleanup of " + file})
 			}
 		}
@@ -123,7 +123,10 @@ func (i *inspection) doubtShared(file string, others []string) {
 }
 
 var (
-	controlWords = regexp.MustCompile(`zkServer|zookeeper-server-st|QuorumPeerMain`)
+	controlWords = regexp.MustCompile(`zkServer|zookeeper-server-st|Q\]?uorumPeer`)
+	treeWords    = regexp.MustCompile(`\b(?:tar|rsync|find|s?cp|zip|restic|borg|rclone|duplicity)\s`)
+	systemPath   = regexp.MustCompile(`^/((usr/)?(s?bin|lib)|etc|dev|proc|sys)/|^/(var|var/lib|var/log|var/tmp|tmp|usr|run)?$`)
+	notCleaned   = regexp.MustCompile(`bin/|^/version-2|\.lock$`)
 	serviceWords = regexp.MustCompile(`\b(?:systemctl|service)\s[^;&|]*|/etc/init\.d/[\w.-]+`)
 )
 
@@ -144,7 +147,7 @@ func (i *inspection) checkUse(steps []Line) {
 // usedBy returns the part of the installation that a command names, or "".
 func (i *inspection) usedBy(command string) string {
 	for _, file := range pathsIn(command) {
-		if i.isData(strings.TrimSuffix(file, "/*")) {
+		if i.reachesData(path.Clean(strings.TrimSuffix(file, "*")), treeWords.MatchString(command)) {
 			return "the old data"
 		} else if file == i.in.ConfigFile || file == i.in.InitScript {
 			return file
@@ -159,4 +162,12 @@ func (i *inspection) usedBy(command string) string {
 		return "the old server's program"
 	}
 	return ""
+}
+
+// reachesData is like isData, but it follows symbolic links. For a recursive command, the directories above the data count too.
+func (i *inspection) reachesData(file string, recursive bool) bool {
+	dir, _, _ := strings.Cut(file, "/version-2")
+	return i.isData(file) || dir != "" && !systemPath.MatchString(dir) && slices.ContainsFunc([]string{i.in.DataDir, i.in.DataLogDir}, func(data string) bool {
+		return i.same(dir, data) || recursive && (strings.HasPrefix(data, dir+"/") || strings.HasPrefix(i.get("real", data), cmp.Or(i.get("real", dir), dir)+"/"))
+	})
 }

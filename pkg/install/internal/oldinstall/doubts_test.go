@@ -40,6 +40,7 @@ func TestCleanupWithVariable(t *testing.T) {
 
 func TestDoubts(t *testing.T) {
 	const start = "/zk/bin/zkServer.sh start /zk/zoo.cfg"
+	const links = "-- real /data --\n/srv/zk/data\n-- real /current --\n/srv/zk/data\n"
 	initScript := func(text string) string { return boot("/etc/init.d/zookeeper", text) }
 	for name, c := range map[string]struct{ facts, want string }{
 		"only the server":        {initScript("up() { su - zk -c \"$BIN start\"; }\nBIN=${BIN:-/zk/bin/zkServer.sh}\ncase $1 in start) mkdir -p /run/zk; up;; restart) $0 start;; esac"), ""},
@@ -61,6 +62,14 @@ func TestDoubts(t *testing.T) {
 		"a start in a variable":  {boot("/etc/rc.local", "S=zkServer.sh\n$S start"), "/etc/rc.local uses the old server's program"},
 		"a known start":          {boot("/etc/rc.local", "rm -f /data/zookeeper_server.pid\n"+start+"\nkafka"), ""},
 		"zkctl's purge":          {boot("/etc/cron.d/job", "0 2 * * * zk /usr/local/bin/zkctl purge /data"), ""},
+		"through a link":         {links + nightly("ls /current/version-2"), "uses the old data"},
+		"a directory above":      {links + nightly("tar cf /b.tar -C /srv/zk/ data"), "uses the old data"},
+		"only its name":          {links + nightly("df /srv/zk"), ""},
+		"a directory beside":     {links + nightly("tar cf /b.tar /srv/z"), ""},
+		"the whole host":         {nightly("find / -name core"), ""},
+		"a process list":         {nightly("pgrep -f [Q]uorumPeerMain || reboot"), "the old server's program"},
+		"two in one line":        {boot("/etc/cron.d/job", "0 2 * * * root find /data/version-2 /srv/app -delete"), "a cleanup of /srv/app"},
+		"one in one line":        {boot("/etc/cron.d/job", "*/5 2 * * * root flock /run/a.lock /usr/bin/find /data/version-2 -delete >/a.log"), ""},
 		"another job":            {nightly("rsync -a /database /b"), ""},
 	} {
 		expectDoubt(t, name, inspected(t, "", c.facts), c.want)
