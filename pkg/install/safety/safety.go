@@ -299,11 +299,8 @@ func (e ensemble) memberLists() [][]int {
 
 // byID returns the server with the given id.
 func (e ensemble) byID(id int) (Server, bool) {
-	i := slices.IndexFunc(e.all, func(s Server) bool { return s.ID == id })
-	if i < 0 {
-		return Server{}, false
-	}
-	return e.all[i], true
+	s := lists.First(e.all, func(s Server) bool { return s.ID == id })
+	return s, s.Name != ""
 }
 
 // members refuses to remove more voters at once than the ensemble can lose. It also refuses to make a standalone server

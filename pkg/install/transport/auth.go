@@ -190,7 +190,7 @@ func (l *login) agentKeys() []ssh.Signer {
 		l.note("agent: %v", err)
 		return nil
 	}
-	context.AfterFunc(l.ctx, func() { conn.Close() }) // after the login, or if the agent hangs
+	context.AfterFunc(l.ctx, func() { _ = conn.Close() }) // after the login, or if the agent hangs
 	signers, err := agent.NewClient(conn).Signers()
 	if err != nil {
 		l.note("agent: %v", err)

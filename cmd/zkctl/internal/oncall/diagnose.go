@@ -17,7 +17,7 @@ import (
 func Diagnose(ctx context.Context, run hostrun.Options, s *hostrun.Session) ([]health.FindingReport, error) {
 	run.Env.Stdout, run.Env.Stderr = io.Discard, io.Discard
 	o := &doctorOptions{Options: run, console: cmdutil.NewConsole(run.Env, run.Output), targets: cmdutil.TargetFlags{Inventories: run.Inventories, Timeout: 5 * time.Second, OnHosts: true}}
-	defer o.console.Close()
+	defer func() { _ = o.console.Close() }() // its output is discarded
 	o.targets.Hosts = func(ctx context.Context, v inventory.Server) (transport.Host, error) { return s.Lend(ctx, v, v.Name) }
 	chosen, err := o.targets.Reach(ctx, o.Env)
 	if err != nil {

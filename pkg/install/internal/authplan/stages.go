@@ -126,12 +126,7 @@ func present(servers []Server, away bool) map[string]Setup {
 }
 
 func fits(p Peering, others map[string]Setup) bool {
-	for _, o := range others {
-		if !p.reaches(o.Servers) || !o.Servers.reaches(p) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(slices.Collect(maps.Values(others)), func(o Setup) bool { return !p.reaches(o.Servers) || !o.Servers.reaches(p) })
 }
 
 // nextPeerings returns the setups after the next stage on the way to goal.

@@ -1,6 +1,7 @@
 package gather
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -85,13 +86,7 @@ func (h HostAddresses) Of(host string) (a netip.Addr, ok bool) {
 		return a.Unmap(), true
 	}
 	all, ok := h.names[host]
-	if at := slices.IndexFunc(all, netip.Addr.Is4); at >= 0 {
-		return all[at], ok
-	}
-	if len(all) > 0 {
-		return all[0], ok
-	}
-	return netip.Addr{}, ok
+	return cmp.Or(lists.First(all, netip.Addr.Is4), cmp.Or(all...)), ok
 }
 
 // Has reports whether an address belongs to one of the machine's interfaces. It is true as well if the interfaces are

@@ -148,14 +148,14 @@ func (lc LockoutCheck) Refuse(ctx context.Context) error {
 	case ctx.Err() != nil:
 		err = &problem.Problem{Op: what, Err: context.Cause(ctx)}
 	case err != nil:
-		err = &problem.Problem{Op: what, Err: err, Do: "the servers must answer the word cons (4lw.commands.whitelist); to go on without the check, run zkctl install --allow-lockout"}
+		err = &problem.Problem{Op: what, Err: err, Do: "the servers must answer the word cons (4lw.commands.whitelist); to go on without the check, add --allow-lockout to zkctl install, tls enable or tls disable"}
 	case len(found) > 0:
 		op, do := "change the logins", "give them a login that the inventory has, and run the command again; a user's previousPassword keeps its former password valid"
 		if len(lc.Closing) > 0 {
 			op, do = "close a port for clients", "move them to a port that stays open, with a login if one is needed, and run the command again"
 		}
 		err = &problem.Problem{Op: op, Err: errors.New("stopped, because these clients would be locked out:\n  " + strings.Join(Describe(found), "\n  ")),
-			Do: do + ". To lock them out, run zkctl install --allow-lockout"}
+			Do: do + ". To lock them out, add --allow-lockout to zkctl install, tls enable or tls disable"}
 	}
 	return end("no connected client is locked out", err)
 }
