@@ -230,6 +230,8 @@ func isOlderCopy(c condition.Condition) bool {
 func (f Facts) advice(c condition.Condition, s Server) string {
 	switch {
 	case !f.managed(s):
+	case c.Code == condition.KeptOut && f.Gate.Recovered != "":
+		return f.hostsReturned()
 	case isOlderCopy(c) && !f.replaceable(s):
 		return "keep its data while no quorum serves, and start the other servers. If most machines were reverted, continue with the newest data that are left: zkctl recover " + f.Inventory
 	case c.Code == condition.DuplicateServer:
@@ -245,6 +247,8 @@ func (f Facts) remedy(c condition.Condition, s Server) []string {
 		return f.rescue(s)
 	case s.Host == nil || s.Host.Err != nil:
 		return commands(f.doctor(s))
+	case code == condition.KeptOut && f.managed(s) && f.Gate.Recovered != "":
+		return []string{"zkctl plan --revert " + f.Inventory}
 	case code == condition.KeptOut && f.managed(s) && !s.lostID(): // which of two servers stays is the decision of the operator
 		return f.rejoin(s)
 	case isOlderCopy(c) && f.managed(s) && f.replaceable(s):
@@ -303,6 +307,9 @@ func outside(f Facts) []Finding {
 			if f.managed(s) && !f.replaceable(s) {
 				found.Advice = "keep its data, which may be the only copy. Repeat an interrupted zkctl recover or install. Else start the other servers, and look again"
 				found.Commands = commands(f.doctor(s))
+				if f.Gate.Recovered != "" {
+					found.Advice, found.Commands = f.hostsReturned(), []string{"zkctl plan --revert " + f.Inventory}
+				}
 				break
 			}
 			found.Advice = "its zoo.cfg needs the server.N lines of the ensemble"

@@ -27,7 +27,12 @@ func unfinished(f Facts) []Finding {
 
 // replaceable reports whether a server could copy the data of a quorum after it has set its own aside.
 func (f Facts) replaceable(s Server) bool {
-	return s.Name != f.Gate.RecoversFrom && slices.ContainsFunc(f.Servers, func(o Server) bool {
+	return s.Name != f.Gate.RecoversFrom && f.Gate.Recovered == "" && slices.ContainsFunc(f.Servers, func(o Server) bool {
 		return o.Name != s.Name && o.Serves() && o.Status.Role == fourletter.ModeLeader
 	})
+}
+
+// hostsReturned returns the advice for servers that are divided by a recovery. The quorum may have the data that it gave up.
+func (f Facts) hostsReturned() string {
+	return "keep the data of " + f.Gate.Recovered + ": zkctl recover chose them, and hosts have returned with the old ones. See docs/disasters.md, If the lost hosts return"
 }

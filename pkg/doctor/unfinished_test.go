@@ -37,3 +37,16 @@ func TestOnlyCopyIsKept(t *testing.T) {
 		}
 	}
 }
+
+func TestRecoveredDataAreKept(t *testing.T) {
+	for _, status := range []fourletter.Status{
+		{State: fourletter.Serving, Role: fourletter.ModeStandalone},
+		{State: fourletter.NotServing, Conditions: []condition.Condition{{Code: condition.KeptOut, Gravity: condition.Error, Do: "rejoin"}}},
+	} {
+		f := healthy()
+		f.Servers[0].Status, f.Gate.Recovered = status, "zk1"
+		if got := fmt.Sprint(Diagnose(f)); !strings.Contains(got, "keep the data of zk1") || strings.Contains(got, " mv ") || strings.Contains(got, "rejoin") {
+			t.Errorf("%s: %s", status.State, got)
+		}
+	}
+}

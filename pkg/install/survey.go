@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/effect"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -64,7 +65,7 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	if v.Undone, v.Source = s.gate.Undone, s.gate.Identity.Source(); v.Refusal == nil {
 		err = s.hosts.Decide(ctx, s.state.ReadHosts, func() { v.Missing, v.LoginsDiffer = s.gate.MissingData(), s.state.DifferentLogins() })
 		if err == nil {
-			v.OtherHistory = s.otherHistories(ctx)
+			err = s.compareHistories(ctx, &v)
 		}
 	}
 	if err == nil && !errors.Is(v.Refusal, ErrMismatch) {
@@ -73,9 +74,8 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	return v, err
 }
 
-// otherHistories describes the stopped servers that package safety would not start with their data. It asks the servers only
-// if the hosts have several histories.
-func (s *Session) otherHistories(ctx context.Context) map[string]string {
+// compareHistories sets OtherHistory and Recovered. It asks the servers only if the hosts have several histories.
+func (s *Session) compareHistories(ctx context.Context, v *Verdict) error {
 	histories := make(map[uint64]bool)
 	for _, h := range s.state.Found {
 		histories[h.History] = true
@@ -90,5 +90,8 @@ func (s *Session) otherHistories(ctx context.Context) map[string]string {
 			refused[f.Name] = a.Why
 		}
 	}
-	return refused
+	return s.hosts.Decide(ctx, s.state.ReadIDs, func() {
+		kept, _ := effect.Displacing(facts, s.state.HasDropped)
+		v.OtherHistory, v.Recovered = refused, kept.Name
+	})
 }

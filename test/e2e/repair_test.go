@@ -126,6 +126,26 @@ func TestRepairAfterHostsReturn(t *testing.T) {
 	}
 }
 
+// The lost hosts return and get a later revision than that of the recovery, so the old inventory looks current.
+func TestReturnedHostsWithLaterRevision(t *testing.T) {
+	d := newDesk(t, 3)
+	d.write("", "")
+	d.run(0, "install --yes")
+	d.server("stop", 2, 3)
+	d.write("", "23")
+	d.run(0, "recover --yes")
+	d.run(0, "znode create /after kept")
+	d.server("stop", 1)
+	d.write("  maxClientCnxns: 70", "1")
+	d.run(3, "install --yes --revert --only zk2,zk3") // on one machine, they see the record of zk1
+	d.server("start", 1)
+	d.write("  maxClientCnxns: 70", "")
+	d.await("doctor", "keep the data of zk1")
+	says(t, d.run(0, "backup --to "+t.TempDir()), "zk1: make a snapshot")
+	says(t, d.run(0, "install --yes --revert"), "the data of zk2 were given up")
+	says(t, d.run(0, "znode get /after"), "kept")
+}
+
 // Hosts that were lost before the first write have no transaction, but could still outvote the recovered server.
 func TestHostsReturnWithoutWrites(t *testing.T) {
 	const keys = "tls: {managed: true}"

@@ -23,7 +23,7 @@ func judgeInventory(ctx context.Context, inv *inventory.Inventory, hosts map[str
 			return nil, errors.New("not connected")
 		}})
 	g := doctor.Gate{Err: err, Pull: "zkctl inventory pull " + v.Source, Missing: v.Missing, OtherHistory: v.OtherHistory,
-		Unfinished: v.Unfinished, InstallFinishes: v.InstallFinishes, RecoversFrom: v.RecoversFrom, LoginsDiffer: v.LoginsDiffer}
+		Unfinished: v.Unfinished, InstallFinishes: v.InstallFinishes, RecoversFrom: v.RecoversFrom, Recovered: v.Recovered, LoginsDiffer: v.LoginsDiffer}
 	if v.Refusal != nil {
 		g.Refusal = strings.ReplaceAll(v.Refusal.Error(), "\n", ". ")
 		g.Mismatch, g.Remedy = errors.Is(v.Refusal, install.ErrMismatch), problem.Remedy(v.Refusal)

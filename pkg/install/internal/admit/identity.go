@@ -178,6 +178,7 @@ type Verdict struct {
 	Unfinished      string // the last run, if it has not finished
 	InstallFinishes bool   // it was applying this inventory
 	RecoversFrom    string // the server whose data an unfinished recovery continues with
+	Recovered       string // a server with the data of a recovery, if others still have those that it gave up
 
 	LoginsDiffer []string // one text for each user whose password is not the same on all servers
 }
