@@ -110,12 +110,15 @@ func (f Facts) quorum(match func(Server) bool) bool {
 	return len(f.names(match)) >= majority.Of(cmp.Or(f.Voters, len(f.Servers)))
 }
 
-// votes returns the groups and weights in the first member list that was read on a host.
+// votes returns the groups and weights in the first member list that is known.
 func (f Facts) votes() majority.Votes {
 	var list []struct{ Key, Value string }
 	for _, s := range f.Servers {
-		if s.Host != nil && list == nil {
-			for line := range strings.Lines(s.Host.Config.Members) {
+		if s.Host != nil {
+			s.Members = cmp.Or(s.Host.Config.Members, s.Members)
+		}
+		if list == nil {
+			for line := range strings.Lines(s.Members) {
 				key, value, _ := strings.Cut(line, "=")
 				list = append(list, struct{ Key, Value string }{key, value})
 			}

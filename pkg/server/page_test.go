@@ -380,3 +380,18 @@ func TestMembersWithoutPortAreNoFault(t *testing.T) {
 		}
 	}
 }
+
+func TestPageCountsWeights(t *testing.T) {
+	cfg, _, err := config.Parse("zoo.cfg", strings.NewReader("dataDir=/nowhere\nserver.1=a:1:2;7\nserver.2=a:3:4;8\nserver.3=a:5:6;9\ngroup.1=1:2:3\nweight.1=5\n"))
+	if cfg == nil {
+		t.Fatal(err)
+	}
+	cfg.MyID = 1
+	s := &Server{cfg: cfg}
+	own, stopped := fourletter.Unasked("a:7", nil), fourletter.Status{State: fourletter.NotServing}
+	own.State, own.Role = fourletter.Serving, fourletter.ModeLeader
+	x := &surveyed{members: s.toAsk(), statuses: []fourletter.Status{own, stopped, stopped}}
+	if x.judge(s, nil); x.ensemble.Verdict != "degraded" {
+		t.Errorf("a leader with most of the weight: %+v", x.ensemble)
+	}
+}

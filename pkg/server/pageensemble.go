@@ -222,7 +222,11 @@ func (x *surveyed) verdict(e fourletter.Ensemble) (verdict string, reasons []str
 // judge evaluates the answers. before is the previous survey, or nil.
 func (x *surveyed) judge(s *Server, before *surveyed) {
 	f := x.facts(s, before)
-	e := fourletter.Evaluate(x.statuses, f.Voters)
+	voters := f.Voters
+	if len(s.members().Groups) > 0 {
+		voters = 1 // see majority.Votes.Counted
+	}
+	e := fourletter.Evaluate(x.statuses, voters)
 	x.ensemble = page.Ensemble{Servers: make([]page.Server, len(x.members)), Findings: []page.Finding{}, Version: s.opts.Version}
 	x.ensemble.Verdict, x.ensemble.Reasons = x.verdict(e)
 	for i, m := range e.Members {
