@@ -46,12 +46,14 @@ type Snapshotter struct {
 	Dir string // on this machine
 }
 
-// sourceRank returns a lower number for a better source, and -1 for a server that is none. Servers in an earlier epoch may never
+// sourceRank returns a lower number for a better source, and -1 for a server that is none. Some servers may never
 // catch up, so they come last: those that a recovery gave up, and Apache's followers before the first write of an epoch.
 func sourceRank(st fourletter.Status, all []fourletter.Status) int {
 	order := []string{fourletter.ModeFollower, fourletter.ModeObserver, fourletter.ModeLeader, fourletter.ModeStandalone}
 	at := slices.Index(order, st.Role)
-	if at >= 0 && slices.ContainsFunc(all, func(o fourletter.Status) bool { return o.Zxid>>32 > st.Zxid>>32 }) {
+	if at >= 0 && slices.ContainsFunc(all, func(o fourletter.Status) bool {
+		return o.Zxid > st.Zxid && (uint32(o.Zxid) == 0 || o.Zxid>>32-st.Zxid>>32 > 1)
+	}) {
 		return len(order)
 	}
 	return at

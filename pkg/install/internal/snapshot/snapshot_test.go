@@ -16,6 +16,7 @@ func TestSourceRank(t *testing.T) {
 		{"a little behind", 0x200000005, 0x100000009, true},
 		{"no write in this epoch", 0x200000000, 0x200000000, true},
 		{"no write in this epoch, Apache", 0x200000000, 0x100000009, false},
+		{"given up by a recovery", 0x3be8bc000000004, 0x200000004, false},
 		{"no write at all, Apache", 0x100000000, 0, false},
 	} {
 		all := []fourletter.Status{{Role: fourletter.ModeLeader, Zxid: tc.leader}, {Role: fourletter.ModeFollower, Zxid: tc.follower}}
