@@ -2,7 +2,7 @@
 # Records three servers under load, and writes the profile with which the compiler optimizes zkctl to the file $1.
 set -euo pipefail
 out=$(realpath "$1") work=$(mktemp -d)
-export PROFILES=$work
+export TMPDIR=$work
 zkctl() { HOME=$work "$work/zkctl" "$1" -i "$work/hosts.yaml" "${@:2}"; }
 trap 'zkctl stop --yes >/dev/null || true; rm -rf "$work"' EXIT
 

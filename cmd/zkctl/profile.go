@@ -11,12 +11,12 @@ import (
 	"syscall"
 )
 
-// With the build tag profile, a server writes a CPU profile to $PROFILES until it gets SIGUSR2. See tools/pgo.sh.
+// With the build tag profile, a server writes a CPU profile to $TMPDIR until it gets SIGUSR2. See tools/pgo.sh.
 func init() {
 	if !slices.Contains(os.Args, "start-foreground") {
 		return
 	}
-	f, err := os.CreateTemp(os.Getenv("PROFILES"), "*.pprof")
+	f, err := os.CreateTemp("", "*.pprof")
 	if err == nil {
 		err = pprof.StartCPUProfile(f)
 	}

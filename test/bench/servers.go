@@ -31,7 +31,11 @@ func executable(ctx context.Context, dir, path, pkg string) (string, error) {
 		return exec.LookPath(path)
 	}
 	path = filepath.Join(dir, filepath.Base(pkg))
-	if out, err := exec.CommandContext(ctx, "go", "build", "-pgo", "cmd/zkctl/server.pgo", "-o", path, pkg).CombinedOutput(); err != nil {
+	profile := "off"
+	if filepath.Base(pkg) == "zkctl" { // as make build does
+		profile = filepath.Join(pkg, "server.pgo")
+	}
+	if out, err := exec.CommandContext(ctx, "go", "build", "-pgo", profile, "-o", path, pkg).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s (run this in the top folder of the checkout): %w\n%s", pkg, err, out)
 	}
 	return path, nil

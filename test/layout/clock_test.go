@@ -29,8 +29,7 @@ func dates() map[string][]string {
 			"New",             // the first part of session ids
 			"newPreparer",     // the time in transactions, like in Apache's server
 			"containerLoop",   // a TTL starts at the time in the transaction
-			"countCommitted",  // metrics compare with the time in transactions
-			"countApplied",    // the same
+			"observeAges",     // metrics compare with the time in transactions
 			"writeMembership", // mtime of the config znode
 			"Connections",     // reported in statistics
 			"answerConnect",   // the same
