@@ -33,6 +33,7 @@ type Memory struct {
 	works    atomic.Bool // a server has accepted a connection from this machine
 	silent   sync.Map    // addresses that gave no answer here, and accepted a connection on their hosts
 	tunneled sync.Map    // names of the servers that were last reached on their hosts
+	answered sync.Map    // by address: whether the last srvr was answered over the network
 }
 
 // A Way leads to one server. It is safe for concurrent use.

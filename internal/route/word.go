@@ -20,6 +20,9 @@ func (w *Way) Client(conf *tls.Config) fourletter.Client {
 // Ask sends a word to a client port. If neither the network nor a tunnel leads there, zkctl on the host sends it.
 func (w *Way) Ask(ctx context.Context, conf *tls.Config, address, word string) ([]byte, error) {
 	answer, err := w.Client(conf).Ask(ctx, address, word)
+	if word == fourletter.Srvr {
+		w.Memory.answered.Store(address, err == nil && !w.Tunneled())
+	}
 	if !noTunnel(err) {
 		return answer, err
 	}
@@ -31,6 +34,12 @@ func (w *Way) Ask(ctx context.Context, conf *tls.Config, address, word string) (
 		return answer, said
 	}
 	return nil, err
+}
+
+// Answered reports whether the last srvr that [Way.Ask] sent to an address was answered without the help of a host.
+func (m *Memory) Answered(address string) bool {
+	is, _ := m.answered.Load(address)
+	return is == true
 }
 
 // AskByConfig lets zkctl on the host send a word, with the port and the certificates in a zoo.cfg there.

@@ -95,7 +95,7 @@ func (pr *Prober) ForClients(ctx context.Context, statuses []fourletter.Status) 
 	errs := make([]error, len(statuses))
 	out := parallel.Map(statuses, func(i int, st fourletter.Status) fourletter.Status {
 		var shut *roll.ShutOutError
-		if v := pr.Hosts.Servers[i]; st.State == fourletter.Serving && errors.As(pr.CheckClients(ctx, v), &shut) {
+		if v := pr.Hosts.Servers[i]; st.State == fourletter.Serving && !pr.routes.Answered(spec.ClientEndpoint(v)) && errors.As(pr.CheckClients(ctx, v), &shut) {
 			st = fourletter.Unasked(shut.Endpoint, shut)
 			if st.Address = statuses[i].Address; pr.Hosts.Chosen(v) {
 				errs[i] = fmt.Errorf("%s: %w", v.Name, shut)
