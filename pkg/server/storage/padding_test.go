@@ -306,6 +306,45 @@ func TestOneWriteForEachSync(t *testing.T) {
 	}
 }
 
+// TestZerosInAdvance counts the syncs that use new pages, which also costs a write of the metadata.
+func TestZerosInAdvance(t *testing.T) {
+	const n = 100
+	for _, c := range []struct {
+		name        string
+		usual, some int // bytes of a batch; every tenth has the second size
+		least, most int
+	}{
+		{"short batches", 20_000, 20_000, 1, n / 5},
+		{"with a longer one now and then", 20_000, 100_000, 1, n / 5},
+		{"long batches are not written twice", 100_000, 100_000, 3 * n / 4, n},
+	} {
+		growing, known, pages := 0, 0, map[int64]bool{}
+		o := testOptions(&watchedFS{
+			FS: faultdisk.New(),
+			write: func(_ string, b []byte, off int64) {
+				for p := off / pageSize; p*pageSize < off+int64(len(b)); p++ {
+					pages[p] = true
+				}
+			},
+			sync: func(string) {},
+		})
+		o.PreAllocKB = 16 << 10
+		s, _ := mustOpen(t, o)
+		for i := range int64(n) {
+			size := c.usual
+			if i%10 == 0 {
+				size = c.some
+			}
+			if mustAppend(t, s, recSize(i+1, size)); len(pages) > known {
+				growing, known = growing+1, len(pages)
+			}
+		}
+		if growing < c.least || growing > c.most {
+			t.Errorf("%s: %d of %d syncs use new pages, want %d to %d", c.name, growing, n, c.least, c.most)
+		}
+	}
+}
+
 // TestLongBatch appends more than is kept in memory before a Sync, and loses power at each operation.
 func TestLongBatch(t *testing.T) {
 	t.Parallel()

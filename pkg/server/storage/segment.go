@@ -17,9 +17,11 @@ const (
 	// zeroStep is how many zeros are written in advance. The first write to a preallocated block
 	// changes the file system's metadata. Without zeros, each sync would also write the journal.
 	zeroStep = 256 << 10
-	// zeroMax is the length of the longest batch for which zeros are written in advance. For longer
+	// zeroMax is the usual length of batches up to which zeros are written in advance. For longer
 	// ones, writing everything twice costs more than the journal.
 	zeroMax = 64 << 10
+	// zeroLongest is the same limit for a single batch. It limits the zeros up to the next mark.
+	zeroLongest = 4 * zeroMax
 	// gapMax is how many zeros are written between a batch and its mark to make it one write.
 	gapMax = 32 << 10
 	// headerStep is how far the mark in the header may be behind.
@@ -51,6 +53,7 @@ type segment struct {
 	header  int64      // from of the mark in the header; 0 if that does not have the key yet
 	longest [2]int64   // length of the longest batch, among the last ones and among those before
 	batches int        // number of the last ones
+	usual   int64      // moving average of the lengths of batches
 
 	cached  int64 // dropCache has decided on everything before this offset
 	records int64 // appended since then
@@ -135,6 +138,7 @@ func (g *segment) sync(b []byte) error {
 		return err
 	}
 	g.pos, g.synced, g.kept = end, end, m
+	g.usual += (m.length - g.usual) / 8
 	g.forgetLongest()
 	return g.writeMark(placedMark{mark{from: end}, otherPlace(m.at)})
 }
@@ -235,7 +239,7 @@ func (g *segment) writeAt(b []byte, off int64) error {
 func (g *segment) zeroAhead(end int64) error {
 	from, to := g.used, min(roundUp(end, pageSize)+zeroStep, g.size)
 	g.used = roundUp(end, pageSize)
-	if !g.force || max(g.longest[0], g.longest[1]) > zeroMax {
+	if !g.force || g.usual > zeroMax || max(g.longest[0], g.longest[1]) > zeroLongest {
 		return nil
 	}
 	if g.zeros == nil {
