@@ -57,6 +57,9 @@ type packet struct {
 // packetOverhead is the length of a packet without data and authinfo.
 const packetOverhead = 20
 
+// packetHead is the length of what comes before the bytes of the data.
+const packetHead = 16
+
 // append appends the packet to b.
 func (p packet) append(b []byte) []byte {
 	return proto.AppendIDs(append(append(p.appendHead(b), p.data...), p.more...), p.auth)
@@ -77,7 +80,7 @@ func (p packet) dataSize() int { return len(p.data) + len(p.more) }
 // each part of authinfo. Memory is allocated only as the bytes arrive. If the stream ends
 // between two packets, the error is [io.EOF].
 func readPacket(r *bufio.Reader, limit int) (packet, error) {
-	head, err := next(r, 16)
+	head, err := next(r, packetHead)
 	if err != nil {
 		return packet{}, err
 	}
@@ -92,37 +95,6 @@ func readPacket(r *bufio.Reader, limit int) (packet, error) {
 		return packet{}, fmt.Errorf("packet of type %d: authinfo: %w", p.kind, noEOF(err))
 	}
 	return p, nil
-}
-
-// wholePacket reports whether the next packet is in the buffer completely, so that reading it
-// does not wait.
-func wholePacket(r *bufio.Reader) bool {
-	b, err := r.Peek(r.Buffered())
-	if err != nil || len(b) < packetOverhead || beginsWith(b, uint32(typeChecksums)) { // link.nextPacket reads on
-		return false
-	}
-	skip := func() bool { // a length and as many bytes
-		if len(b) < 4 {
-			return false
-		}
-		n := max(int64(int32(binary.BigEndian.Uint32(b))), 0)
-		if b = b[4:]; int64(len(b)) < n {
-			return false
-		}
-		b = b[n:]
-		return true
-	}
-	if b = b[12:]; !skip() || len(b) < 4 {
-		return false
-	}
-	ids := int32(binary.BigEndian.Uint32(b))
-	b = b[4:]
-	for texts := 2 * int64(ids); texts > 0; texts-- { // scheme and id of each
-		if !skip() {
-			return false
-		}
-	}
-	return true
 }
 
 // idMemory is what an identity needs beside its texts, in bytes.

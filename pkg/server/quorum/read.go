@@ -35,17 +35,24 @@ type linkReader struct {
 func (p *Peer) read(l *link, limit int) error {
 	r := &linkReader{p: p, l: l, burst: new(burst)}
 	defer r.pause()
+	var scanner packetScanner
 	for {
-		if len(r.burst.packets) == maxBurst && !r.pass() || !wholePacket(l.in) && !r.pause() {
+		var err error
+		if r.burst.packets, err = scanner.scan(l.in, limit, r.burst.packets); err != nil {
+			return err
+		}
+		if len(r.burst.packets) == maxBurst {
+			if !r.pass() {
+				return nil
+			}
+			continue
+		}
+		if !r.pause() {
 			return nil
 		}
 		in, err := l.nextPacket(limit)
 		if err != nil {
 			return err
-		}
-		l.received.Add(1)
-		if in.kind == typeRequest {
-			l.requests.Add(1)
 		}
 		if in.kind != typeSnap && in.kind != typeTrunc {
 			r.burst.packets = append(r.burst.packets, in)
@@ -76,6 +83,7 @@ func (r *linkReader) pass() bool {
 	if len(b.packets) == 0 {
 		return true
 	}
+	r.l.countReceived(b.packets)
 	if r.burst, _ = r.spare.Get().(*burst); r.burst == nil {
 		r.burst = new(burst)
 	}
@@ -105,4 +113,15 @@ func (r *linkReader) pause() bool {
 		r.p.helpers.Leave(false, nil)
 	}
 	return open
+}
+
+func (l *link) countReceived(packets []packet) {
+	requests := int64(0)
+	for i := range packets {
+		if packets[i].kind == typeRequest {
+			requests++
+		}
+	}
+	l.received.Add(int64(len(packets)))
+	l.requests.Add(requests)
 }

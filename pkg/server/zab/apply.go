@@ -49,7 +49,23 @@ func (p *Peer) onPropose(in Packet) error {
 // logAndAck logs a proposal and acknowledges it when it is on disk.
 func (p *Peer) logAndAck(pr Proposal) {
 	p.log(pr)
-	p.whenLogged(pr.Zxid, (*Peer).sendAck)
+	if p.following.sender == nil || !p.extendAck(pr.Zxid) {
+		p.whenLogged(pr.Zxid, (*Peer).sendAck)
+	}
+}
+
+// extendAck lets the ACK of the previous proposal name z instead, if both become durable together.
+// For a leader of zkctl, an ACK covers all earlier proposals. One of Apache needs an ACK for each.
+func (p *Peer) extendAck(z Zxid) bool {
+	if len(p.after) == 0 {
+		return false
+	}
+	last := &p.after[len(p.after)-1]
+	if last.mark != p.out.disk || last.zxid == 0 || last.zxid != z-1 {
+		return false
+	}
+	last.zxid = z
+	return true
 }
 
 func (p *Peer) sendAck(z Zxid) { p.send(p.following.leader, Packet{Kind: Ack, Zxid: z}) }
