@@ -76,7 +76,7 @@ type Manager[W comparable] struct {
 type shard[W comparable] struct {
 	mu        sync.Mutex
 	tables    [2]map[string]*entry[W]
-	byWatcher map[W]*[2]map[string]struct{} // paths of each watcher, by table
+	byWatcher map[W]*[2]pathSet // paths of each watcher, by table
 }
 
 // New returns a Manager without watches.
@@ -85,7 +85,7 @@ func New[W comparable]() *Manager[W] {
 	for i := range m.shards {
 		s := &m.shards[i]
 		s.tables = [2]map[string]*entry[W]{make(map[string]*entry[W]), make(map[string]*entry[W])}
-		s.byWatcher = make(map[W]*[2]map[string]struct{})
+		s.byWatcher = make(map[W]*[2]pathSet)
 	}
 	return m
 }
@@ -136,20 +136,17 @@ func (m *Manager[W]) add(s *shard[W], path string, w W, t Table, modes mode) {
 func (s *shard[W]) addPath(w W, t Table, path string) {
 	h := s.byWatcher[w]
 	if h == nil {
-		h = new([2]map[string]struct{})
+		h = new([2]pathSet)
 		s.byWatcher[w] = h
 	}
-	if h[t] == nil {
-		h[t] = make(map[string]struct{})
-	}
-	h[t][path] = struct{}{}
+	h[t].add(path)
 }
 
 // removePath reverts addPath.
 func (s *shard[W]) removePath(w W, t Table, path string) {
 	h := s.byWatcher[w]
-	delete(h[t], path)
-	if len(h[Data]) == 0 && len(h[Child]) == 0 {
+	h[t].remove(path)
+	if h[Data].len() == 0 && h[Child].len() == 0 {
 		delete(s.byWatcher, w)
 	}
 }
@@ -206,8 +203,8 @@ func (m *Manager[W]) RemoveWatcher(w W) {
 		s := &m.shards[i]
 		s.mu.Lock()
 		if h := s.byWatcher[w]; h != nil {
-			for t, paths := range h {
-				for path := range paths {
+			for t := range h {
+				for path := range h[t].all {
 					m.drop(s, path, w, Table(t), anyMode)
 				}
 			}

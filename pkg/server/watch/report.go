@@ -17,7 +17,7 @@ func (m *Manager[W]) Summary(t Table) Summary {
 	m.each(func(s *shard[W]) {
 		sum.Paths += len(s.tables[t])
 		for w, h := range s.byWatcher {
-			if n := len(h[t]); n > 0 {
+			if n := h[t].len(); n > 0 {
 				watchers[w] = struct{}{}
 				sum.Watches += n
 			}
@@ -36,7 +36,7 @@ func (m *Manager[W]) Most(least int) (most W, n int) {
 	counts := make(map[W]int)
 	m.each(func(s *shard[W]) {
 		for w, h := range s.byWatcher {
-			if here := len(h[Data]) + len(h[Child]); here > least/shards/4 {
+			if here := h[Data].len() + h[Child].len(); here > least/shards/4 {
 				counts[w] += here
 			}
 		}
@@ -54,7 +54,7 @@ func (m *Manager[W]) CountByWatcher() map[W]int {
 	all := make(map[W]int)
 	m.each(func(s *shard[W]) {
 		for w, h := range s.byWatcher {
-			all[w] += len(h[Data]) + len(h[Child])
+			all[w] += h[Data].len() + h[Child].len()
 		}
 	})
 	return all
@@ -65,7 +65,7 @@ func (m *Manager[W]) ByWatcher(t Table) map[W][]string {
 	all := make(map[W][]string)
 	m.each(func(s *shard[W]) {
 		for w, h := range s.byWatcher {
-			for path := range h[t] {
+			for path := range h[t].all {
 				all[w] = append(all[w], path)
 			}
 		}

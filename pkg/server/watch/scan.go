@@ -81,7 +81,7 @@ func (m *Manager[W]) PathsOf(w W, t Table) []string {
 	n := 0
 	m.each(func(s *shard[W]) {
 		if h := s.byWatcher[w]; h != nil {
-			n += len(h[t])
+			n += h[t].len()
 		}
 	})
 	if n == 0 {
@@ -90,7 +90,7 @@ func (m *Manager[W]) PathsOf(w W, t Table) []string {
 	paths := make([]string, 0, n)
 	m.each(func(s *shard[W]) {
 		if h := s.byWatcher[w]; h != nil {
-			for path := range h[t] {
+			for path := range h[t].all {
 				paths = append(paths, path)
 			}
 		}
