@@ -31,9 +31,9 @@ func dates() map[string][]string {
 			"containerLoop",   // a TTL starts at the time in the transaction
 			"observeAges",     // metrics compare with the time in transactions
 			"writeMembership", // mtime of the config znode
-			"Connections",     // reported in statistics
-			"answerConnect",   // the same
-			"replied",         // the same
+			"wallTime",        // reported in statistics
+			// the same
+			// the same
 		},
 	}
 }

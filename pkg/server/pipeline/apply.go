@@ -30,17 +30,17 @@ const turnAfter = 32
 func (p *Pipeline) applyItems(items []applyItem) {
 	p.answers.begin()
 	taken := p.countTaken(items)
-	batch, bytes := p.batch, 0
+	batch, bytes := &p.batch, 0
 	flush := func() {
-		if len(batch) == 0 {
+		if len(batch.Txns()) == 0 {
 			return
 		}
-		if differs := p.applyTxns(batch, bytes); differs != nil {
+		if differs := p.applyTxns(batch.Txns(), bytes); differs != nil {
 			p.broken = true
 			p.stopServing(differs)
 		}
-		clear(batch)
-		batch, bytes = batch[:0], 0
+		batch.Reset()
+		bytes = 0
 		p.batchStats.committed = p.batchStats.committed[:0]
 	}
 	for _, it := range items {
@@ -48,15 +48,14 @@ func (p *Pipeline) applyItems(items []applyItem) {
 			if p.broken {
 				break // after a failure nothing more is applied
 			}
-			t, err := txn.Decode(pr.Data)
-			if err != nil {
+			if err := batch.Add(pr.Data); err != nil {
 				p.broken = true
 				p.fail(fmt.Errorf("committed proposal %v cannot be decoded: %w", pr.Zxid, err))
 				break
 			}
-			batch, bytes = append(batch, t), bytes+len(pr.Data)
+			bytes += len(pr.Data)
 			p.batchStats.committed = append(p.batchStats.committed, it.committed)
-			if len(batch) == p.cfg.Tuning.Value(tuning.Batch, applyBatch) {
+			if len(batch.Txns()) == p.cfg.Tuning.Value(tuning.Batch, applyBatch) {
 				p.cfg.Tuning.Reach(tuning.Batch)
 				flush()
 				p.answers.write(true) // the clients need not wait for the rest
@@ -69,7 +68,7 @@ func (p *Pipeline) applyItems(items []applyItem) {
 		}
 	}
 	flush()
-	p.batch, p.result = batch, treeResult{}
+	p.result = treeResult{} // it may be large
 	p.countDone(taken)
 }
 
@@ -100,7 +99,7 @@ func (p *Pipeline) applyTxns(ts []*txn.Txn, bytes int) *DigestMismatchError {
 			p.tree.PrefetchWritten(ts[i:min(i+turnAfter, len(ts))])
 		}
 		res := &p.result
-		*res = p.tree.ApplyShared(t)
+		p.tree.ApplyInto(t, res)
 		if differs := p.checkDigest(t); differs != nil {
 			if !p.digestsAreWrong(differs) {
 				return differs

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"github.com/zkctl/zkctl/pkg/server/internal/backing"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
@@ -29,12 +30,13 @@ type change struct {
 // rollbackPendingChanges).
 type changes struct {
 	treeReader
-	byPath   map[string]*change
-	order    []*change // oldest first
-	replaced []*change // for each change since the last mark, the value that it replaced in byPath
-	unused   []*change // memory for edit
-	digest   uint64    // of the whole future tree
-	digester tree.Digester
+	byPath      map[string]*change
+	order       []*change // oldest first
+	orderMemory backing.Array[*change]
+	replaced    []*change // for each change since the last mark, the value that it replaced in byPath
+	unused      []*change // memory for edit
+	digest      uint64    // of the whole future tree
+	digester    tree.Digester
 	// grown is the sum of the growth of all changes, grownApplied that of the applied ones.
 	grown, grownApplied int64
 }
@@ -58,11 +60,9 @@ func (c *changes) dropApplied(applied int64) int {
 		n++
 	}
 	c.order = c.order[n:]
-	if len(c.order) == 0 {
-		c.order = nil // release the memory of the applied ones
-	}
 	if len(c.order) == 0 && n > keepChanges { // a map does not shrink
 		c.byPath, c.replaced = make(map[string]*change), nil
+		c.order, c.orderMemory = nil, nil
 	}
 	return n
 }
@@ -104,7 +104,7 @@ func (c *changes) put(zxid int64, was, now *change) {
 	}
 	c.replaced = append(c.replaced, c.byPath[now.path])
 	c.byPath[now.path] = now
-	c.order = append(c.order, now)
+	c.order = c.orderMemory.Append(c.order, now)
 }
 
 // edit records a copy of was that f has modified.
@@ -144,6 +144,7 @@ func (c *changes) undo(m mark) {
 			delete(c.byPath, path)
 		}
 	}
+	clear(c.order[m.n:])
 	c.order = c.order[:m.n]
 	c.digest, c.grown = m.digest, m.grown
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/auth"
+	"github.com/zkctl/zkctl/pkg/server/internal/backing"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -39,10 +40,10 @@ type Conn struct {
 	session        atomic.Int64
 
 	mu          sync.Mutex
-	auth        []proto.ID  // replaced, never changed in place
-	how         LoginFacts  // of the logins that gave auth
-	queue       []request   // requests without an answer; the first one waits for its outcome
-	spareQueue  []request   // an empty slice that is used again for queue
+	auth        []proto.ID // replaced, never changed in place
+	how         LoginFacts // of the logins that gave auth
+	queue       []request  // requests without an answer; the first one waits for its outcome
+	queueMemory backing.Array[request]
 	stalled     bool        // the queue waits for the output, and does not count as outstanding
 	holdsWrites bool        // the queue has writes that are not submitted yet; see order.go
 	handshake   *handshake  // nil unless the handshake waits for the ensemble
@@ -70,6 +71,8 @@ type Conn struct {
 	// submitted a write; and it may wait for the disk then.
 	willWork, working, patient bool
 	expected                   [][]byte // used by Expect
+
+	answering outcome // memory for finish; only with p.mu locked for writing
 
 	stat connStat
 }

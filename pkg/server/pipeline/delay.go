@@ -78,7 +78,7 @@ func (c *Conn) answerCost(req *request) (size int) {
 			size += 4 + len(path)
 		}
 	case proto.OpGetACL:
-		if n, ok := c.p.tree.Get(d.String()); ok {
+		if n, ok := c.p.tree.Find(d.String()); ok {
 			size = len(proto.AppendACLs(nil, n.ACL()))
 		}
 	}
@@ -87,11 +87,11 @@ func (c *Conn) answerCost(req *request) (size int) {
 
 // partCost is answerCost for one getData or getChildren.
 func (c *Conn) partCost(op proto.Op, path string) int {
-	n, ok := c.p.tree.Get(path)
+	n, ok := c.p.tree.Find(path)
 	if !ok {
 		return 0
 	}
-	size := partSize(op, *n)
+	size := partSize(op, n)
 	if size >= minShared && c.p.shared.has(sharedKey{path, op != proto.OpGetData}) {
 		return proto.StatSize
 	}
@@ -102,6 +102,6 @@ func (c *Conn) partCost(op proto.Op, path string) int {
 // does not read the requests of a client that is alive. Call it without a lock.
 func (c *Conn) KeepSession() {
 	if c.SessionTimeout() > 0 && !c.closed.Load() {
-		c.touch(&request{RequestHeader: proto.RequestHeader{Op: proto.OpPing}})
+		c.touch(&request{RequestHeader: proto.RequestHeader{Op: proto.OpPing}, received: c.p.clock()})
 	}
 }

@@ -239,7 +239,7 @@ func (c *Conn) answerConnect(h *handshake) {
 	c.p.stats.Sent.Add(1)
 	c.stat.sent.Add(1)
 	c.stat.lastOp.Store(int32(proto.OpCreateSession))
-	c.stat.lastResponse.Store(time.Now().UnixMilli())
+	c.stat.lastResponse.Store(int64(c.p.clock()))
 }
 
 // A handshake waits until the session has been created or revalidated.

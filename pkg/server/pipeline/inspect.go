@@ -34,11 +34,20 @@ func (p *Pipeline) Connections() []ConnInfo {
 		out = append(out, ConnInfo{
 			Remote: c.remote, Queued: c.Waiting(), Received: s.recv.Load(), Sent: s.sent.Load(),
 			Session: c.session.Load(), Timeout: c.SessionTimeout(), LastOp: proto.Op(s.lastOp.Load()),
-			LastXid: s.lastXid.Load(), LastZxid: s.lastZxid.Load(), LastResponse: time.UnixMilli(s.lastResponse.Load()),
+			LastXid: s.lastXid.Load(), LastZxid: s.lastZxid.Load(), LastResponse: p.wallTime(s.lastResponse.Load()),
 			LastLatency: s.lastLatency.Load(), Latency: &s.latency, Opened: c.opened, Secure: c.secure,
 		})
 	}
 	return out
+}
+
+// wallTime converts ns on the pipeline's clock to the current wall clock. 0 becomes the Unix epoch.
+func (p *Pipeline) wallTime(ns int64) time.Time {
+	if ns == 0 {
+		return time.UnixMilli(0)
+	}
+	now := time.Now()
+	return time.UnixMilli(now.Add(time.Duration(ns) - now.Sub(p.start)).UnixMilli())
 }
 
 // ConnectionCount returns the number of connections.

@@ -85,6 +85,7 @@ type Pipeline struct {
 	watches    *watch.Manager[*Conn]
 	memory     memory
 	frames     sync.Pool     // of *reusedFrame
+	encoders   sync.Pool     // of *replyEncoder
 	multiReads chan struct{} // a semaphore: limits the multiReads that run at the same time
 	bucket     *bucket       // nil without a ConnThrottle
 	throttle   *throttle     // nil without a RequestThrottle
@@ -97,7 +98,7 @@ type Pipeline struct {
 	helpers    *workqueue.Helpers
 	applying   *workqueue.Queue[applyItem]
 	batchStats batchStats
-	batch      []*txn.Txn // empty; memory for applyItems
+	batch      txn.Batch  // empty; memory for applyItems
 	result     treeResult // of the transaction that is being applied
 	broken     bool       // applying has failed, and nothing more is applied; only for its handler
 	writes     *workqueue.Queue[prepItem]

@@ -24,8 +24,9 @@ type write struct {
 
 	// The decoded body of the writes that change znodes by path; see decode.
 	ops     []proto.MultiOp
-	op      [1]proto.MultiOp // memory for ops
-	invalid error            // why there are no ops
+	op      [1]proto.MultiOp     // memory for ops
+	set     proto.SetDataRequest // memory for the body of op
+	invalid error                // why there are no ops
 }
 
 // A preparer validates writes against the future tree and turns each of them into a
@@ -55,6 +56,7 @@ type preparer struct {
 	// The memory for the result of prepare.
 	last       txn.Txn
 	lastDigest txn.Digest
+	lastSet    txn.SetData
 }
 
 // errUnreadable means that a request's body cannot be decoded for its operation.
@@ -166,7 +168,7 @@ func (w *write) decode() {
 	case proto.OpMulti:
 		w.ops, w.invalid = decodeMulti(jute.NewDecoder(w.Body))
 	default:
-		if w.op[0], w.invalid = decodeWrite(w.Op, jute.NewDecoder(w.Body)); w.invalid == nil {
+		if w.op[0], w.invalid = decodeWriteInto(w.Op, jute.NewDecoder(w.Body), &w.set); w.invalid == nil {
 			w.ops = w.op[:]
 		}
 	}
@@ -176,6 +178,11 @@ func (w *write) decode() {
 // that a client sends outside a multi, and no Apache server could read the transaction
 // (ZOOKEEPER-2623).
 func decodeWrite(op proto.Op, d *jute.Decoder) (proto.MultiOp, error) {
+	return decodeWriteInto(op, d, new(proto.SetDataRequest))
+}
+
+// decodeWriteInto is decodeWrite with memory for a setData, the most frequent write.
+func decodeWriteInto(op proto.Op, d *jute.Decoder, set *proto.SetDataRequest) (proto.MultiOp, error) {
 	var body any
 	switch op {
 	case proto.OpCreate, proto.OpCreate2, proto.OpCreateContainer, proto.OpCreateTTL:
@@ -187,9 +194,8 @@ func decodeWrite(op proto.Op, d *jute.Decoder) (proto.MultiOp, error) {
 		r.Decode(d)
 		body = r
 	case proto.OpSetData:
-		r := new(proto.SetDataRequest)
-		r.Decode(d)
-		body = r
+		set.Decode(d)
+		body = set
 	case proto.OpSetACL:
 		r := new(proto.SetACLRequest)
 		r.Decode(d)
@@ -260,7 +266,12 @@ func (p *preparer) replaceData(n *change, path string, data []byte, version int3
 		c.stored.Version = version
 		c.stored.Mzxid, c.stored.Mtime = t.Zxid, t.Time
 	})
-	return &txn.SetData{Path: path, Data: data, Version: version}
+	body := &p.lastSet
+	if t != &p.last { // a part of a multi
+		body = new(txn.SetData)
+	}
+	*body = txn.SetData{Path: path, Data: data, Version: version}
+	return body
 }
 
 func (p *preparer) setACL(r *proto.SetACLRequest, w *write, t *txn.Txn) (txn.Body, error) {

@@ -120,7 +120,7 @@ func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int
 		out, bytes = append(out, zab.Proposal{Zxid: zab.Zxid(t.Zxid), Data: data}), bytes+len(data)
 		n++
 	}
-	cur.prep.last.Body = nil // it may be large
+	cur.prep.last.Body, cur.prep.lastSet = nil, txn.SetData{} // they may be large
 	cur.prep.changes.release()
 	cur.prep.quotas.logWarnings()
 	p.logTooLong(cur.prep)

@@ -58,7 +58,7 @@ func (req *request) matches(o *outcome) bool {
 }
 
 // keepQueue is the greatest capacity of a queue that is kept for later use.
-const keepQueue = 4
+const keepQueue = 128
 
 // An outcome is the result of the write or sync xid; t and res are nil for a sync.
 type outcome struct {
@@ -68,19 +68,24 @@ type outcome struct {
 	res  *treeResult
 }
 
+// detach returns a copy for an answer that waits while later transactions are applied.
+func (o outcome) detach() *outcome {
+	if !o.sync {
+		o.t, o.res = o.t.Detach(), new(*o.res)
+		o.res.Events = nil
+	}
+	return &o
+}
+
 // push queues a request; c.mu is locked.
 func (c *Conn) push(req *request) {
 	if len(c.queue) == 0 {
-		c.queue = c.spareQueue[:0]
 		c.p.stats.sessions.Add(1)
 	}
 	c.p.stats.queued(req, 1)
 	req.held = c.held.Load() != nil
-	c.queue = append(c.queue, *req)
+	c.queue = c.queueMemory.Append(c.queue, *req)
 	req.memory = nil // the copy in the queue has it
-	if n := cap(c.queue); n > cap(c.spareQueue) && n <= keepQueue {
-		c.spareQueue = c.queue
-	}
 	if !c.stalled {
 		c.p.stats.outstanding.Add(1)
 	}
@@ -124,7 +129,7 @@ func (c *Conn) awaitsTxns() bool {
 
 // applied handles transaction t, which belongs to the connection's session. It reports
 // whether this connection, which may be closed, requested it. It runs in the apply
-// goroutine with p.mu locked for writing. res is only valid during the call.
+// goroutine with p.mu locked for writing. t and res are only valid during the call.
 func (c *Conn) applied(t *txn.Txn, res *treeResult) bool {
 	if t.Type == proto.OpCreateSession {
 		c.sessionMade()
@@ -149,8 +154,8 @@ func (c *Conn) finish(o outcome) bool {
 		c.mu.Unlock()
 		return false
 	}
-	if req := c.queue[i]; c.p.cfg.Audit != nil && !o.sync {
-		defer c.audited(&req, o.t, o.res)
+	if c.p.cfg.Audit != nil && !o.sync {
+		defer c.audited(new(c.queue[i]), o.t, o.res)
 	}
 	if c.closed.Load() {
 		c.countStale(&c.queue[i])
@@ -158,15 +163,18 @@ func (c *Conn) finish(o outcome) bool {
 		c.mu.Unlock()
 		return true
 	}
-	if i > 0 && !o.sync { // its answer waits, and the next transaction overwrites the result
-		o.res = new(*o.res)
+	if i == 0 {
+		c.answering = o
+		c.queue[i].outcome = &c.answering
+	} else {
+		c.queue[i].outcome = o.detach()
 	}
-	c.queue[i].outcome = &o
 	c.p.m.Applying.Queue.Observe(int64(len(c.queue)))
 	c.p.m.Applying.Sessions.Observe(c.p.stats.sessions.Load())
 	c.mu.Unlock()
 	if i == 0 {
 		c.p.countDrained(c.advance())
+		c.answering = outcome{}
 	}
 	return true
 }
@@ -239,7 +247,9 @@ func (c *Conn) next() (request, bool) {
 	c.queue[0] = request{}
 	c.queue = c.queue[1:]
 	if len(c.queue) == 0 {
-		c.queue = nil
+		if len(c.queueMemory) > keepQueue {
+			c.queue, c.queueMemory = nil, nil
+		}
 		c.p.stats.sessions.Add(-1)
 	}
 	c.p.dequeued(&req)

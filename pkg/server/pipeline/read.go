@@ -92,11 +92,11 @@ func (c *Conn) execute(op proto.Op, d *jute.Decoder) (body, error) {
 
 // readable returns the znode at path, and an error if the client may not read it.
 func (c *Conn) readable(path string) (tree.Node, error) {
-	n, ok := c.p.tree.Get(path)
+	n, ok := c.p.tree.Find(path)
 	if !ok {
 		return tree.Node{}, proto.ErrNoNode
 	}
-	return *n, c.p.cfg.Auth.Check(n.ACL(), proto.PermRead, c.ids())
+	return n, c.p.cfg.Auth.Check(n.ACL(), proto.PermRead, c.ids())
 }
 
 func decodePathWatch(d *jute.Decoder) (proto.PathWatch, error) {
@@ -174,7 +174,7 @@ func (c *Conn) getACL(d *jute.Decoder) (body, error) {
 	if d.Err() != nil {
 		return nil, d.Err()
 	}
-	n, ok := c.p.tree.Get(path)
+	n, ok := c.p.tree.Find(path)
 	if !ok {
 		return nil, proto.ErrNoNode
 	}

@@ -81,7 +81,7 @@ func (r *treeReader) release() {
 
 // load reads a znode; the tree is locked. It returns nil if there is none.
 func (r *treeReader) load(path string) *change {
-	n, ok := r.tree.Get(path)
+	n, ok := r.tree.Find(path)
 	if !ok {
 		r.loaded[path] = nil
 		return nil

@@ -26,8 +26,7 @@ func (c *Conn) replyWrite(req *request, t *txn.Txn, res *treeResult) {
 			return res.Stat.Append(jute.AppendBuffer(b, t.Body.(*txn.SetData).Data)) // as the transaction's decoder guarantees
 		})
 	default:
-		op := req.Op // see send
-		c.reply(req, code, zxid, func(b []byte) []byte { return appendResult(b, op, res) })
+		c.sendContent(req, code, zxid, replyContent{op: req.Op, result: res})
 	}
 }
 
@@ -90,20 +89,53 @@ func (c *Conn) reply(req *request, code proto.Code, zxid int64, body func([]byte
 
 // send queues an answer with its body, even for an error.
 func (c *Conn) send(req *request, code proto.Code, zxid int64, body func([]byte) []byte) {
-	xid := req.replyXid(code) // if the closure used req, each request would move to the heap
-	c.frame(func(b []byte) []byte {
-		at := len(b)
-		b = proto.ReplyHeader{Xid: xid, Zxid: zxid, Err: code}.Append(b)
-		if body != nil {
-			b = body(b)
-		}
-		size := len(b) - at
-		if c.sharer != nil && c.sharedInFrame > 0 { // other outputs may create several frames at the same time
-			size, c.sharedInFrame = size+c.sharedInFrame, 0
-		}
-		c.p.responded(size)
-		return b
-	})
+	c.sendContent(req, code, zxid, replyContent{body: body})
+}
+
+// replyContent is what follows the header of an answer: a body, the result of a write, or nothing.
+type replyContent struct {
+	body   body
+	op     proto.Op
+	result *treeResult // is omitted after an error
+}
+
+// A replyEncoder is reused, because a closure for [Output.Frame] would need memory for each answer.
+type replyEncoder struct {
+	c      *Conn
+	header proto.ReplyHeader
+	replyContent
+	call func([]byte) []byte // is append
+}
+
+func (e *replyEncoder) append(b []byte) []byte {
+	c, at := e.c, len(b)
+	b = e.header.Append(b)
+	switch {
+	case e.body != nil:
+		b = e.body(b)
+	case e.result != nil && e.header.Err == proto.OK:
+		b = appendResult(b, e.op, e.result)
+	}
+	size := len(b) - at
+	if c.sharer != nil && c.sharedInFrame > 0 { // other outputs may create several frames at the same time
+		size, c.sharedInFrame = size+c.sharedInFrame, 0
+	}
+	c.p.responded(size)
+	return b
+}
+
+// sendContent queues and counts an answer.
+func (c *Conn) sendContent(req *request, code proto.Code, zxid int64, content replyContent) {
+	e, ok := c.p.encoders.Get().(*replyEncoder)
+	if !ok {
+		e = new(replyEncoder)
+		e.call = e.append
+	}
+	e.c, e.header, e.replyContent = c, proto.ReplyHeader{Xid: req.replyXid(code), Zxid: zxid, Err: code}, content
+	c.frame(e.call)
+	*e = replyEncoder{call: e.call}
+	c.p.encoders.Put(e)
+
 	latency := c.p.clock() - req.received
 	c.lease.answered.Store(int64(req.received + latency))
 	c.countStale(req)

@@ -55,11 +55,11 @@ func (c *Conn) touch(req *request) bool {
 	}
 	p, cur := c.p, c.term.Load()
 	id, timeout := c.session.Load(), int32(c.sessionTimeout.Load())
-	if cur.local != nil && cur.local.Touch(id, timeout, p.monotonic()) {
+	if cur.local != nil && cur.local.Touch(id, timeout, req.received.Milliseconds()) {
 		return true
 	}
 	if cur.leading() {
-		err := cur.sessions.Use(id, timeout, p.monotonic(), p.cfg.Self)
+		err := cur.sessions.Use(id, timeout, req.received.Milliseconds(), p.cfg.Self)
 		if errors.Is(err, proto.ErrSessionMoved) && (kindOf(req.Op) == readOp || req.Op == proto.OpSync) {
 			req.refused = proto.ErrSessionMoved
 		}

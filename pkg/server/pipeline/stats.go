@@ -128,7 +128,7 @@ type connStat struct {
 	lastOp       atomic.Int32
 	lastXid      atomic.Int32
 	lastZxid     atomic.Int64
-	lastResponse atomic.Int64 // ms since the Unix epoch
+	lastResponse atomic.Int64 // ns on the pipeline's clock; 0 before the first one
 	lastLatency  atomic.Int64
 	latency      Summary
 }
@@ -144,7 +144,7 @@ func (s *connStat) received(op proto.Op, xid int32) {
 func (s *connStat) replied(req *request, zxid int64, took time.Duration) {
 	s.sent.Add(1)
 	s.lastZxid.Store(zxid)
-	s.lastResponse.Store(time.Now().UnixMilli())
+	s.lastResponse.Store(int64(req.received + took))
 	s.lastLatency.Store(took.Milliseconds())
 	s.latency.add(took.Milliseconds())
 }

@@ -41,7 +41,7 @@ func (c *Conn) setWatches(op proto.Op, d *jute.Decoder) error {
 // the watch if there is none.
 func (c *Conn) catchUp(since int64, list watch.SetWatchesList, paths []string) {
 	for _, path := range paths {
-		n, exists := c.p.tree.Get(path)
+		n, exists := c.p.tree.Find(path)
 		var mzxid, pzxid int64
 		if exists {
 			mzxid, pzxid = n.Mzxid(), n.Pzxid()

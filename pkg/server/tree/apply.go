@@ -34,18 +34,22 @@ type Event struct {
 // is impossible, as happens when a log is replayed over a newer snapshot, the tree does not
 // change and the Result has the error. Transactions come in zxid order. Apply does not keep
 // x, but it keeps its ACLs.
-func (t *Tree) Apply(x *txn.Txn) Result {
+func (t *Tree) Apply(x *txn.Txn) (r Result) {
+	t.applyTxn(x, &r)
+	return r
+}
+
+func (t *Tree) applyTxn(x *txn.Txn, r *Result) {
 	t.renew(t.current.Load())
 	if t.crowded() {
 		t.makeRoom()
 	}
-	r := t.apply(&x.Header, x.Body)
+	t.apply(&x.Header, x.Body, r)
 	if !t.replaying || digestKept(x.Zxid) {
 		t.rehashParent()
 	}
 	t.lastZxid = max(t.lastZxid, x.Zxid)
 	t.noteDigest(x.Zxid)
-	return r
 }
 
 // Replay applies a transaction like Apply, but faster, because nobody needs its Result.
@@ -62,11 +66,11 @@ func (t *Tree) ReplayAll(ts []*txn.Txn) {
 	t.rehashParent()
 }
 
-func (t *Tree) apply(h *txn.Header, body txn.Body) Result {
-	r := Result{Zxid: h.Zxid, Type: h.Type}
+func (t *Tree) apply(h *txn.Header, body txn.Body, r *Result) {
+	*r = Result{Zxid: h.Zxid, Type: h.Type, Events: r.Events[:0]}
 	switch b := body.(type) {
 	case *txn.Create:
-		t.applyCreate(h, b, &r)
+		t.applyCreate(h, b, r)
 	case *txn.Delete:
 		r.Path = b.Path
 		r.Events, r.Code = t.deleteNode(b.Path, h.Zxid)
@@ -74,26 +78,25 @@ func (t *Tree) apply(h *txn.Header, body txn.Body) Result {
 		r.Path = b.Path
 		if n, ok := t.setNode(b.Path, b.Data, b.Version, h.Zxid, h.Time); ok && !t.replaying {
 			r.Stat = n.Stat()
-			r.Events = []Event{{proto.EventDataChanged, b.Path, n.ACL()}}
+			r.Events = append(r.Events, Event{proto.EventDataChanged, b.Path, n.ACL()})
 		} else if !ok {
 			r.Code = proto.ErrNoNode
 		}
 	case *txn.SetACL:
-		t.applySetACL(b, &r)
+		t.applySetACL(b, r)
 	case *txn.Check:
 		r.Path = b.Path
 	case *txn.Multi:
-		t.applyMulti(h, b, &r)
+		t.applyMulti(h, b, r)
 	case *txn.CreateSession:
 		t.addSession(session{h.ClientID, b.Timeout})
 	case *txn.CloseSession:
-		t.applyCloseSession(h, b, &r)
+		t.applyCloseSession(h, b, r)
 	case *txn.Error:
 		r.Code = b.Code
 	default:
 		r.Code = proto.ErrUnimplemented
 	}
-	return r
 }
 
 func (t *Tree) applyCreate(h *txn.Header, c *txn.Create, r *Result) {
@@ -139,10 +142,9 @@ func (t *Tree) applyCreate(h *txn.Header, c *txn.Create, r *Result) {
 	}
 	n := t.node(i)
 	r.Stat = n.Stat()
-	r.Events = []Event{
-		{proto.EventCreated, c.Path, n.ACL()},
-		{proto.EventChildrenChanged, cmp.Or(parentPath, "/"), t.node(parent.ref).ACL()},
-	}
+	r.Events = append(r.Events,
+		Event{proto.EventCreated, c.Path, n.ACL()},
+		Event{proto.EventChildrenChanged, cmp.Or(parentPath, "/"), t.node(parent.ref).ACL()})
 }
 
 // raise counts a creation in the last parent, unless the parent already has a higher cversion
@@ -258,7 +260,7 @@ func (t *Tree) applyMulti(h *txn.Header, m *txn.Multi, r *Result) {
 		part := &r.Parts[i]
 		switch e, isError := p.Body.(*txn.Error); {
 		case failed < 0:
-			*part = t.apply(&sub, p.Body)
+			t.apply(&sub, p.Body, part)
 		case isError:
 			*part = Result{Zxid: h.Zxid, Type: proto.OpError, Code: e.Code}
 		case i < failed:
@@ -279,7 +281,7 @@ func (t *Tree) replayParts(h *txn.Header, parts []txn.Part) {
 		t.prefetchParts(parts, i)
 		sub := *h
 		sub.Type = p.Type
-		t.apply(&sub, p.Body)
+		t.apply(&sub, p.Body, new(Result))
 	}
 }
 

@@ -89,8 +89,10 @@ func (t *Tree) ensureSystem() {
 	add(ConfigPath, -1, []proto.ACL{{Perms: proto.PermRead, ID: proto.ID{Scheme: "world", ID: "anyone"}}})
 }
 
-// Get returns the znode at path; both "" and "/" are the root. It does not allocate, unless
-// the caller lets the result escape to the heap.
+// Find returns the znode at path; both "" and "/" are the root.
+func (t *Tree) Find(path string) (Node, bool) { return t.find(path) }
+
+// Get is Find with a pointer. It allocates unless it is inlined, which a compiler profile can prevent.
 func (t *Tree) Get(path string) (*Node, bool) {
 	n, ok := t.find(path)
 	if !ok {

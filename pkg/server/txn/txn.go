@@ -96,28 +96,36 @@ func (t *Txn) Append(b []byte) []byte {
 // Decode parses a whole transaction. The result may refer to b, so b must not change while
 // it is in use. Errors wrap [jute.ErrMalformed] or [ErrUnsupported].
 func Decode(b []byte) (*Txn, error) {
-	d := jute.NewDecoder(b)
-	both := new(struct { // one allocation
-		txn    Txn
-		digest Digest
-	})
-	t := &both.txn
+	return new(decoded).decode(b, nil)
+}
+
+// decoded is the memory for a transaction without its body.
+type decoded struct {
+	txn    Txn
+	digest Digest
+}
+
+// decode parses a transaction into m, which must be zero. The body of a setData goes to set, unless
+// that is nil.
+func (m *decoded) decode(b []byte, set *SetData) (*Txn, error) {
+	d, t := jute.NewDecoder(b), &m.txn
 	t.Header.Decode(d)
 	if d.Err() != nil {
 		return nil, fmt.Errorf("transaction header: %w", d.Err())
 	}
-	body, err := newBody(t.Type)
-	if err != nil {
+	var err error
+	if t.Type == proto.OpSetData && set != nil {
+		t.Body = set
+	} else if t.Body, err = newBody(t.Type); err != nil {
 		return nil, fmt.Errorf("zxid 0x%x: %w", t.Zxid, err)
 	}
-	t.Body = body
-	decodeBody(body, d, t.Type)
+	decodeBody(t.Body, d, t.Type)
 	if d.Err() != nil {
 		return nil, fmt.Errorf("zxid 0x%x: body of %v: %w", t.Zxid, t.Type, d.Err())
 	}
 	if d.Len() >= digestSize {
-		both.digest = Digest{Version: d.Int(), Tree: uint64(d.Long())}
-		t.Digest = &both.digest
+		m.digest = Digest{Version: d.Int(), Tree: uint64(d.Long())}
+		t.Digest = &m.digest
 	}
 	return t, nil
 }

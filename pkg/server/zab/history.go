@@ -1,5 +1,7 @@
 package zab
 
+import "github.com/zkctl/zkctl/pkg/server/internal/backing"
+
 // history is the state of a peer's transactions: all of them are logged up to one zxid, and
 // committed up to another.
 type history struct {
@@ -10,7 +12,7 @@ type history struct {
 	fromLog   bool       // see Config.FromLog
 	forceSnap bool       // see Config.ForceSnap
 
-	memory backing[Proposal] // of pending
+	memory backing.Array[Proposal] // of pending
 }
 
 func newHistory(c Config) history {
@@ -23,7 +25,7 @@ func newHistory(c Config) history {
 
 // append adds a proposal, which must directly follow the last one.
 func (h *history) append(p Proposal) {
-	h.pending = h.memory.append(h.pending, p)
+	h.pending = h.memory.Append(h.pending, p)
 	h.logged = p.Zxid
 }
 

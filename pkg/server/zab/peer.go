@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/pkg/server/internal/backing"
 )
 
 // Peer is one server's part in the protocol. The package comment describes how to drive it.
@@ -25,7 +27,7 @@ type Peer struct {
 	out     outbox
 	durable uint64     // everything up to the Ready of this mark is on disk
 	after   []deferred // actions that wait for the disk, by ascending mark
-	afterIn backing[deferred]
+	afterIn backing.Array[deferred]
 
 	place         RoleChange // as last reported to the driver
 	left          string     // why the last role that was not looking ended; "" if there was none
@@ -273,7 +275,7 @@ func (p *Peer) whenLogged(z Zxid, do func(*Peer, Zxid)) {
 		do(p, z)
 		return
 	}
-	p.after = p.afterIn.append(p.after, deferred{p.out.disk, do, z})
+	p.after = p.afterIn.Append(p.after, deferred{p.out.disk, do, z})
 }
 
 // startLooking ends the current role and starts an election.

@@ -7,6 +7,7 @@ import (
 	"go/token"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,9 +15,11 @@ import (
 )
 
 // TestImports checks that the package does not import anything with side effects.
-func TestImports(t *testing.T) {
+func TestImports(t *testing.T) { checkImports(t, ".") }
+
+func checkImports(t *testing.T, dir string) {
 	banned := []string{"os", "net", "time", "sync", "context", "log", "log/slog", "math/rand", "math/rand/v2", "crypto/rand"}
-	entries, err := os.ReadDir(".")
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,13 +27,15 @@ func TestImports(t *testing.T) {
 		if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") {
 			continue
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), e.Name(), nil, parser.ImportsOnly)
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(dir, e.Name()), nil, parser.ImportsOnly)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, spec := range file.Imports {
 			path, _ := strconv.Unquote(spec.Path.Value)
-			if slices.Contains(banned, path) || strings.Contains(path, ".") {
+			if path == "github.com/zkctl/zkctl/pkg/server/internal/backing" {
+				checkImports(t, "../internal/backing")
+			} else if slices.Contains(banned, path) || strings.Contains(path, ".") {
 				t.Errorf("%s imports %s: zab has no effects of its own, hand this one to the driver through Ready", e.Name(), path)
 			}
 		}

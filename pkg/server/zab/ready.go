@@ -69,7 +69,7 @@ type outbox struct {
 	taken uint64   // mark of the newest Ready handed over
 	spare []Packet // memory for the next Ready.Send; see Peer.Sent
 
-	appends, commits int // lengths of the last Ready.Append and Ready.Commit, as a guess for the next
+	appends, commits draft // for Ready.Append and Ready.Commit
 }
 
 // take removes and returns the oldest Ready.
@@ -80,6 +80,7 @@ func (o *outbox) take() Ready {
 	r := o.queue[0]
 	o.queue = slices.Delete(o.queue, 0, 1)
 	o.taken = r.Mark
+	r.Append, r.Commit = o.appends.finish(r.Append), o.commits.finish(r.Commit)
 	return r
 }
 
@@ -114,16 +115,29 @@ func (o *outbox) install(z Zxid) {
 
 func (o *outbox) append(p Proposal) {
 	r := o.newestForDisk(func(r *Ready) bool { return r.Epochs != nil || r.Origin != nil })
-	r.Append = appendGuessing(r.Append, p, &o.appends)
+	r.Append = o.appends.append(r.Append, p)
 }
 
-// appendGuessing appends p. A new list gets room for as many proposals as the last one had.
-func appendGuessing(list []Proposal, p Proposal, last *int) []Proposal {
+// A draft is reused memory in which a list of proposals grows until its length is known.
+type draft []Proposal
+
+// append appends p. A new list takes the memory of the draft.
+func (d *draft) append(list []Proposal, p Proposal) []Proposal {
 	if list == nil {
-		list = make([]Proposal, 0, min(*last, keepPackets))
+		list, *d = *d, nil
 	}
-	*last = len(list) + 1
 	return append(list, p)
+}
+
+// finish returns a list that the caller may keep, and takes the memory back.
+func (d *draft) finish(list []Proposal) []Proposal {
+	if list == nil || cap(list) > keepPackets {
+		return list
+	}
+	kept := slices.Clone(list)
+	clear(list)
+	*d = list[:0]
+	return kept
 }
 
 func (o *outbox) seen(m *Membership) {
@@ -144,7 +158,7 @@ func (o *outbox) epochs(e Epochs) { o.newestForDisk(never).Epochs = &e }
 
 func (o *outbox) commit(p Proposal) {
 	r := o.newest(func(r *Ready) bool { return r.Mark == o.snap }) // that snapshot is without this commit
-	r.Commit = appendGuessing(r.Commit, p, &o.commits)
+	r.Commit = o.commits.append(r.Commit, p)
 }
 
 func (o *outbox) send(p Packet) {

@@ -117,3 +117,20 @@ func parts(r Ready) string {
 	add(one(r.Role != nil), "role")
 	return strings.TrimSpace(b.String())
 }
+
+func TestReadyKeepsItsProposals(t *testing.T) {
+	var o outbox
+	var taken []Ready
+	for i, n := range []int{3, 2, keepPackets + 1, 1} {
+		for range n {
+			o.append(Proposal{Zxid: Zxid(i + 1)})
+			o.commit(Proposal{Zxid: Zxid(i + 1)})
+		}
+		taken = append(taken, o.take())
+	}
+	for i, r := range taken {
+		if r.Append[0].Zxid != Zxid(i+1) || r.Commit[0].Zxid != Zxid(i+1) {
+			t.Errorf("Ready %d now appends %v and commits %v", i+1, r.Append[0].Zxid, r.Commit[0].Zxid)
+		}
+	}
+}

@@ -3,13 +3,15 @@ package zab
 import (
 	"cmp"
 	"slices"
+
+	"github.com/zkctl/zkctl/pkg/server/internal/backing"
 )
 
 // window holds the newest committed proposals without a gap, so that a learner that lags a
 // little does not need a snapshot (the committed log of ZKDatabase.java).
 type window struct {
 	items    []Proposal
-	memory   backing[Proposal]
+	memory   backing.Array[Proposal]
 	bytes    int
 	maxCount int
 	maxBytes int // 0: no bound
@@ -18,7 +20,7 @@ type window struct {
 // add appends the newest committed proposal and removes the oldest ones that exceed the
 // limits.
 func (w *window) add(p Proposal) {
-	w.items = w.memory.append(w.items, p)
+	w.items = w.memory.Append(w.items, p)
 	w.bytes += len(p.Data)
 	for len(w.items) > w.maxCount || w.maxBytes > 0 && w.bytes > w.maxBytes && len(w.items) > 1 {
 		w.bytes -= len(w.items[0].Data)

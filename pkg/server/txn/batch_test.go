@@ -1,0 +1,46 @@
+package txn
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/server/proto"
+)
+
+func TestBatchEqualsDecode(t *testing.T) {
+	var b Batch
+	var want, detached []*Txn
+	for range 3 { // the order of the samples changes
+		from := len(want)
+		for name, data := range samples(t) {
+			x, err := Decode(data)
+			if err != nil || b.Add(data) != nil || b.Add(data[:HeaderSize-1]) == nil {
+				t.Fatalf("%s is not decoded, or a part of it is", name)
+			}
+			want = append(want, x)
+		}
+		if !reflect.DeepEqual(b.Txns(), want[from:]) {
+			t.Fatal("the batch has other transactions")
+		}
+		for _, x := range b.Txns() {
+			detached = append(detached, x.Detach())
+		}
+		b.Reset()
+	}
+	if !reflect.DeepEqual(detached, want) {
+		t.Error("detached transactions have changed")
+	}
+}
+
+func TestBatchAllocatesOnlyThePath(t *testing.T) {
+	data := (&Txn{Header: Header{Type: proto.OpSetData}, Body: &SetData{Path: "/a"}, Digest: new(Digest)}).Append(nil)
+	var b Batch
+	if n := testing.AllocsPerRun(100, func() {
+		if err := b.Add(data); err != nil {
+			t.Fatal(err)
+		}
+		b.Reset()
+	}); n > 1 {
+		t.Errorf("%v allocations", n)
+	}
+}
