@@ -32,8 +32,6 @@ func dates() map[string][]string {
 			"observeAges",     // metrics compare with the time in transactions
 			"writeMembership", // mtime of the config znode
 			"wallTime",        // reported in statistics
-			// the same
-			// the same
 		},
 	}
 }
