@@ -185,15 +185,8 @@ func TestOtherRequests(t *testing.T) {
 
 // TestLearner: a learner forwards writes, syncs and new sessions to the leader.
 func TestLearner(t *testing.T) {
-	f := newFixture(t, testConfig(), nil)
-	f.follow(3)
-	made := make(chan *client)
-	go func() { c := f.dial(); _ = c.handshake(0, nil, 0); made <- c }()
-	f.consensus.wait(t, "createSession", func() bool { return len(f.consensus.forwarded) == 1 })
-	id := f.consensus.forwarded[0].Session
-	zxid := int64(zab.MakeZxid(3, 1))
-	f.commit(&txn.Txn{Header: txn.Header{ClientID: id, Zxid: zxid, Type: proto.OpCreateSession}, Body: &txn.CreateSession{Timeout: 10000}})
-	c := <-made
+	f, c := followerWithClient(t, 3)
+	id, zxid := f.consensus.forwarded[0].Session, int64(zab.MakeZxid(3, 1))
 	if c.resp.SessionID != id || c.resp.Timeout != 10000 {
 		t.Fatalf("connected as %+v", c.resp)
 	}

@@ -489,3 +489,18 @@ func sessionPassword(id int64) []byte {
 	p := session.Password(id)
 	return p[:]
 }
+
+// followerWithClient returns a follower and a client, whose session is the first transaction of the epoch.
+func followerWithClient(t *testing.T, epoch int64) (*fixture, *client) {
+	t.Helper()
+	f := newFixture(t, testConfig(), nil)
+	f.follow(epoch)
+	made := make(chan *client)
+	go func() { c := f.dial(); _ = c.handshake(0, nil, 0); made <- c }()
+	f.consensus.wait(t, "createSession", func() bool { return len(f.consensus.forwarded) == 1 })
+	f.commit(&txn.Txn{
+		Header: txn.Header{ClientID: f.consensus.forwarded[0].Session, Zxid: int64(zab.MakeZxid(epoch, 1)), Type: proto.OpCreateSession},
+		Body:   &txn.CreateSession{Timeout: 10000},
+	})
+	return f, <-made
+}

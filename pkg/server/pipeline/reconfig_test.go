@@ -133,16 +133,7 @@ func TestReconfigOneAtATime(t *testing.T) {
 // TestReconfigOnAFollower forwards a request, and answers it when its transaction is
 // applied.
 func TestReconfigOnAFollower(t *testing.T) {
-	f := newFixture(t, testConfig(), nil)
-	f.follow(1)
-	made := make(chan *client)
-	go func() { c := f.dial(); _ = c.handshake(0, nil, 0); made <- c }()
-	f.consensus.wait(t, "createSession", func() bool { return len(f.consensus.forwarded) == 1 })
-	f.commit(&txn.Txn{
-		Header: txn.Header{ClientID: f.consensus.forwarded[0].Session, Zxid: 0x100000001, Type: proto.OpCreateSession},
-		Body:   &txn.CreateSession{Timeout: 10000},
-	})
-	c := <-made
+	f, c := followerWithClient(t, 1)
 	xid := c.send(proto.OpReconfig, reconfig("a"))
 	f.consensus.wait(t, "the request", func() bool {
 		n := len(f.consensus.forwarded)

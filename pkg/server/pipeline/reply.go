@@ -104,7 +104,7 @@ type replyEncoder struct {
 	c      *Conn
 	header proto.ReplyHeader
 	replyContent
-	call func([]byte) []byte // is append
+	call func([]byte) []byte // e.append, bound once
 }
 
 func (e *replyEncoder) append(b []byte) []byte {

@@ -10,19 +10,12 @@ import (
 
 // Answers wait behind a sync while later batches reuse the memory of their transactions and results.
 func TestWaitingAnswersKeepTheirOutcome(t *testing.T) {
-	f := newFixture(t, testConfig(), nil)
-	f.follow(3)
-	made := make(chan *client)
-	go func() { c := f.dial(); _ = c.handshake(0, nil, 0); made <- c }()
-	f.consensus.wait(t, "createSession", func() bool { return len(f.consensus.forwarded) == 1 })
-	id, zxid := f.consensus.forwarded[0].Session, int64(zab.MakeZxid(3, 0))
+	f, c := followerWithClient(t, 3)
+	id, zxid := f.consensus.forwarded[0].Session, int64(zab.MakeZxid(3, 1))
 	commit := func(xid int32, op proto.Op, body txn.Body) {
 		zxid++
 		f.commit(&txn.Txn{Header: txn.Header{ClientID: id, Cxid: xid, Zxid: zxid, Type: op}, Body: body})
 	}
-	commit(0, proto.OpCreateSession, &txn.CreateSession{Timeout: 10000})
-	c := <-made
-
 	c.send(proto.OpSync, text("/"))
 	const writes = 2 * applyBatch
 	for version := range int32(writes) {

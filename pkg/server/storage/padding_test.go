@@ -263,6 +263,15 @@ func (f *watchedFile) Sync() error {
 	return f.File.Sync()
 }
 
+// notePages returns a function for watchedFS.write that adds the written pages to a set.
+func notePages(pages map[int64]bool) func(string, []byte, int64) {
+	return func(_ string, b []byte, off int64) {
+		for p := off / pageSize; p*pageSize < off+int64(len(b)); p++ {
+			pages[p] = true
+		}
+	}
+}
+
 // TestOneWriteForEachSync counts the writes that syncs cost a disk. Adjacent pages are one write.
 func TestOneWriteForEachSync(t *testing.T) {
 	for _, c := range []struct {
@@ -276,12 +285,8 @@ func TestOneWriteForEachSync(t *testing.T) {
 	} {
 		writes, syncs, pages := 0, 0, map[int64]bool{}
 		o := testOptions(&watchedFS{
-			FS: faultdisk.New(),
-			write: func(_ string, b []byte, off int64) {
-				for p := off / pageSize; p*pageSize < off+int64(len(b)); p++ {
-					pages[p] = true
-				}
-			},
+			FS:    faultdisk.New(),
+			write: notePages(pages),
 			sync: func(string) {
 				for p := range pages {
 					if !pages[p-1] {
@@ -320,13 +325,9 @@ func TestZerosInAdvance(t *testing.T) {
 	} {
 		growing, known, pages := 0, 0, map[int64]bool{}
 		o := testOptions(&watchedFS{
-			FS: faultdisk.New(),
-			write: func(_ string, b []byte, off int64) {
-				for p := off / pageSize; p*pageSize < off+int64(len(b)); p++ {
-					pages[p] = true
-				}
-			},
-			sync: func(string) {},
+			FS:    faultdisk.New(),
+			write: notePages(pages),
+			sync:  func(string) {},
 		})
 		o.PreAllocKB = 16 << 10
 		s, _ := mustOpen(t, o)

@@ -20,7 +20,7 @@ const (
 	// zeroMax is the usual length of batches up to which zeros are written in advance. For longer
 	// ones, writing everything twice costs more than the journal.
 	zeroMax = 64 << 10
-	// zeroLongest is the same limit for a single batch. It limits the zeros up to the next mark.
+	// zeroLongest is the limit for the longest recent batch, which decides how far away the next mark is.
 	zeroLongest = 4 * zeroMax
 	// gapMax is how many zeros are written between a batch and its mark to make it one write.
 	gapMax = 32 << 10
