@@ -9,7 +9,7 @@ import (
 )
 
 // Releases returns the commits of the released versions, oldest first.
-func Releases() []string { return []string{"82bbaf7", "bddf668", "39cc7d85"} }
+func Releases() []string { return []string{"82bbaf7", "bddf668", "39cc7d85", "0a0c0bc3"} }
 
 // buildRelease compiles commit $1 in directory $2. With -trimpath, the build
 // cache does not depend on that directory.

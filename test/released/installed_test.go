@@ -123,6 +123,8 @@ func writeInstalled(t *testing.T, version string) {
 			return fs.SkipDir
 		case d.IsDir() || d.Name() == "zkctl.lock" || d.Name() == "zookeeper.log":
 			return nil
+		case d.Name() == ".gitignore": // it would keep the certificate authority out of the commit
+			return nil
 		}
 		text, err := os.ReadFile(in.file(path))
 		if hasPaths(path) {
