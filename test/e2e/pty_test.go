@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"golang.org/x/sys/unix"
+	"github.com/zkctl/zkctl/test/internal/pty"
 )
 
 // terminal is a pseudo terminal on which zkctl runs and the test types.
@@ -27,37 +27,10 @@ type terminal struct {
 	read int // length of the text that expect has passed
 }
 
-// openTerminal opens both ends of a pseudo terminal (pty(7)).
-func openTerminal() (master, slave *os.File, err error) {
-	master, err = os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		return nil, nil, err
-	}
-	conn, err := master.SyscallConn() // Fd would make reads block forever
-	if err != nil {
-		return nil, nil, errors.Join(err, master.Close())
-	}
-	var number int
-	var ioctl error
-	err = conn.Control(func(fd uintptr) {
-		if ioctl = unix.IoctlSetPointerInt(int(fd), unix.TIOCSPTLCK, 0); ioctl == nil {
-			number, ioctl = unix.IoctlGetInt(int(fd), unix.TIOCGPTN)
-		}
-	})
-	if err = errors.Join(err, ioctl); err != nil {
-		return nil, nil, errors.Join(err, master.Close())
-	}
-	slave, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		return nil, nil, errors.Join(err, master.Close())
-	}
-	return master, slave, nil
-}
-
 // terminal starts zkctl on a terminal.
 func (w *world) terminal(t *testing.T, args ...string) *terminal {
 	t.Helper()
-	master, slave, err := openTerminal()
+	master, slave, err := pty.Open()
 	must(t, err)
 	defer slave.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
