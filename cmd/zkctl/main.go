@@ -43,5 +43,7 @@ func run(ctx context.Context, args []string, env cmdutil.Environment) int {
 	if len(args) == 3 && args[1] == guard.Argument {
 		return guard.Main(args[2])
 	}
+	env, flush := env.ProtectTerminals()
+	defer flush()
 	return cmdutil.Run(ctx, cmdutil.NewAppFor(env, commands(env), args), args, env)
 }

@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"golang.org/x/term"
+
+	"github.com/zkctl/zkctl/internal/tty"
 )
 
 // errInterrupted is returned for a line that Ctrl-C has ended.
@@ -32,14 +34,19 @@ func newEditor(in *os.File, out io.Writer, h *history, complete func(line string
 	e.term = term.NewTerminal(struct {
 		io.Reader
 		io.Writer
-	}{e.keys, out}, "")
+	}{e.keys, tty.Direct(out)}, "")
 	e.term.History = h
 	e.term.AutoCompleteCallback = complete
 	return e
 }
 
 // Write prints a message.
-func (e *editor) Write(text []byte) (int, error) { return e.term.Write(text) }
+func (e *editor) Write(text []byte) (int, error) {
+	if _, err := io.WriteString(e.term, tty.Escape(string(text))); err != nil {
+		return 0, err
+	}
+	return len(text), nil
+}
 
 // resize tells the editor the width of the terminal, and returns it.
 func (e *editor) resize() int {

@@ -55,6 +55,8 @@ func printValue(s *command.Session, a command.Args, data []byte) error {
 		_, err = fmt.Fprintln(s.Out, base64.StdEncoding.EncodeToString(data))
 	case a.Has("x"):
 		_, err = io.WriteString(s.Out, hex.Dump(data))
+	case a.Has("raw") && s.Terminal:
+		_, err = io.WriteString(s.Out, text(s, string(data)))
 	case a.Has("raw"):
 		_, err = s.Out.Write(data)
 	case a.Has("indent"):

@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 
+	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -115,7 +116,7 @@ func runEditor(s *command.Session, file string) error {
 	}
 	// As git does: the variable may have options, which a shell splits.
 	cmd := exec.Command("sh", "-c", editor+` "$@"`, editor, file)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.In, s.Out, s.Err
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.In, s.Out, tty.Direct(s.Err)
 	if s.Terminal {
 		// An editor needs the terminal itself, even if the session reads and writes it through something else.
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = orFile(s.In, os.Stdin), orFile(s.Out, os.Stdout), orFile(s.Err, os.Stderr)

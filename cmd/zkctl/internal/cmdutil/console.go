@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -38,7 +39,7 @@ type Console struct {
 
 func NewConsole(env Environment, o Output) *Console {
 	c := &Console{out: env.Stderr, in: env.Stdin, json: o == OutputJSON, screen: Screen{}}
-	f, ok := env.Stderr.(*os.File)
+	f, ok := tty.Direct(env.Stderr).(*os.File)
 	if !c.json && ok && term.IsTerminal(int(f.Fd())) && env.Getenv("TERM") != "dumb" {
 		c.screen = Screen{Live: true, Color: env.Getenv("NO_COLOR") == "", Width: 80}
 		if w, _, err := term.GetSize(int(f.Fd())); err == nil && w > 0 {
@@ -240,7 +241,7 @@ func (l *liveLines) note(e install.Event) {
 
 func (l *liveLines) erase() {
 	if l.drawn > 0 {
-		fmt.Fprintf(l.out, "\x1b[%dA\x1b[J", l.drawn)
+		fmt.Fprintf(tty.Direct(l.out), "\x1b[%dA\x1b[J", l.drawn)
 	}
 	l.drawn = 0
 }
@@ -258,7 +259,7 @@ func (l *liveLines) draw(now time.Time) {
 		} else if !ok {
 			continue
 		}
-		line := fmt.Sprintf("%-*s  %s", width, h, st.text)
+		line := fmt.Sprintf("%-*s  %s", width, h, PlainText(st.text))
 		if room := l.screen.Width - utf8.RuneCountInString(st.progress); room > width+20 {
 			line = shortened(line, room)
 		}
@@ -286,8 +287,7 @@ func (l *liveLines) reset() {
 
 // Interactive reports whether input and output are terminals.
 func (c *Console) Interactive() bool {
-	f, ok := c.out.(*os.File)
-	return c.in != nil && term.IsTerminal(int(c.in.Fd())) && ok && term.IsTerminal(int(f.Fd()))
+	return c.in != nil && term.IsTerminal(int(c.in.Fd())) && tty.Is(c.out)
 }
 
 // Ask prints a question and reads one line, until ctx ends.

@@ -2,9 +2,11 @@ package cmdutil
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"unicode"
 
+	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 )
 
@@ -37,3 +39,27 @@ func OneLine(text string) string { return strings.ReplaceAll(text, "\n", "; ") }
 
 // PlainText makes a string from a client or a server safe for a terminal: what is not printable is shown with its number.
 func PlainText(s string) string { return plaintext.Of(s) }
+
+// ProtectTerminals puts a [tty.Writer] before each output that is a terminal. The caller calls flush at the end.
+func (e Environment) ProtectTerminals() (_ Environment, flush func()) {
+	var writers []*tty.Writer
+	for _, out := range []*io.Writer{&e.Stdout, &e.Stderr} {
+		if tty.Is(*out) {
+			w := tty.NewWriter(*out, e.colors()...)
+			*out, writers = w, append(writers, w)
+		}
+	}
+	return e, func() {
+		for _, w := range writers {
+			w.Flush()
+		}
+	}
+}
+
+// colors returns the sequences of [Screen.Paint], if the user wants colors. None of them hides or moves text.
+func (e Environment) colors() []string {
+	if e.Getenv("TERM") == "dumb" || e.Getenv("NO_COLOR") != "" {
+		return nil
+	}
+	return []string{string(ToneGood), string(ToneWarn), string(ToneBad), string(ToneLead), toneEnd}
+}

@@ -20,6 +20,7 @@ import (
 	"gopkg.in/yaml.v3"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/tty"
 )
 
 // Output is the output format of a command, the value of -o.
@@ -124,6 +125,8 @@ type Screen struct {
 	Width int  // in characters; 0: unlimited
 	Color bool // use escape sequences for colors
 	Live  bool // a terminal that can be redrawn
+
+	Terminal bool // any terminal, also a dumb one
 }
 
 // Screen describes standard output. COLUMNS also sets the width in a pipe, because
@@ -131,10 +134,11 @@ type Screen struct {
 func (e Environment) Screen() Screen {
 	width, _ := strconv.Atoi(e.Getenv("COLUMNS"))
 	s := Screen{Width: max(width, 0)}
-	f, ok := e.Stdout.(*os.File)
+	f, ok := tty.Direct(e.Stdout).(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return s
 	}
+	s.Terminal = true
 	s.Live = e.Getenv("TERM") != "dumb"
 	s.Color = s.Live && e.Getenv("NO_COLOR") == ""
 	if w, _, err := term.GetSize(int(f.Fd())); err == nil && w > 0 {
@@ -154,12 +158,14 @@ const (
 	ToneLead Tone = "\x1b[1m"  // bold
 )
 
+const toneEnd = "\x1b[0m"
+
 // Paint colors text if the screen has colors.
 func (s Screen) Paint(t Tone, text string) string {
 	if !s.Color || t == ToneNone {
 		return text
 	}
-	return string(t) + text + "\x1b[0m"
+	return string(t) + text + toneEnd
 }
 
 // Column is one column of a table.
@@ -187,6 +193,9 @@ func (t *Table) Add(tone Tone, cells ...string) {
 
 // Write prints the table and returns the titles of the columns that did not fit.
 func (t *Table) Write(w io.Writer, s Screen) (dropped []string, err error) {
+	if s.Terminal {
+		t.escape()
+	}
 	shown, dropped := t.fit(s.Width)
 	if len(t.Rows) > longTable {
 		return dropped, t.writeLong(w, s, shown)
@@ -206,6 +215,15 @@ func (t *Table) Write(w io.Writer, s Screen) (dropped []string, err error) {
 		}
 	}
 	return dropped, nil
+}
+
+// escape keeps each cell on its line, and lets the columns be as wide as what is shown.
+func (t *Table) escape() {
+	for _, row := range t.Rows {
+		for i, cell := range row {
+			row[i] = PlainText(cell)
+		}
+	}
 }
 
 // fit returns the columns that fit into width, and the titles of the others.

@@ -167,9 +167,15 @@ func (o *txnlogOptions) dump(ctx context.Context, files inspect.Files, d inspect
 	w := bufio.NewWriterSize(o.env.Stdout, 64<<10)
 	enc := json.NewEncoder(o.output.Stream(w))
 	enc.SetEscapeHTML(false)
+	terminal := o.env.Screen().Terminal
 	findings, err := inspect.Dump(ctx, files.Logs, d, func(e *inspect.Entry) error {
 		if o.output.Structured() {
 			return enc.Encode(e)
+		}
+		if terminal { // an id may have newlines
+			for i, text := range e.ACL {
+				e.ACL[i] = cmdutil.PlainText(text)
+			}
 		}
 		_, err := fmt.Fprintln(w, e)
 		return err

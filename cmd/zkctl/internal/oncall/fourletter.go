@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/tty"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -99,8 +101,40 @@ func (o *wordOptions) run(ctx context.Context, word string) error {
 			reports[i].Answer = &answers[i]
 		}
 	}
+	if o.env.Screen().Terminal && !o.output.Structured() {
+		for i := range answers { // the reports point to them
+			answers[i] = forTerminal(word, answers[i])
+		}
+	}
 	err = o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writeAnswers(w, targets, reports) })
 	return errors.Join(err, errors.Join(errs...))
+}
+
+// sessionLine matches the id of a session in the answer to wchc, or after a tab in that to wchp.
+var sessionLine = regexp.MustCompile(`^\t?0x[0-9a-f]+\r?$`)
+
+// forTerminal escapes an answer. Servers do not check the paths of watches, so these may have newlines. A line that is no entry
+// of their list is shown as part of the path before it.
+func forTerminal(word, answer string) string {
+	if word != fourletter.Wchc && word != fourletter.Wchp {
+		return tty.Escape(answer)
+	}
+	list := strings.TrimRight(answer, "\r\n")
+	lines := strings.Split(list, "\n")
+	var b strings.Builder
+	for i, line := range lines {
+		switch {
+		case i == 0:
+		case sessionLine.MatchString(line),
+			word == fourletter.Wchc && strings.HasPrefix(line, "\t"),
+			word == fourletter.Wchp && sessionLine.MatchString(lines[i-1]):
+			b.WriteByte('\n')
+		default:
+			b.WriteString(`\n`)
+		}
+		b.WriteString(line)
+	}
+	return tty.Escape(b.String() + answer[len(list):])
 }
 
 // findTargets returns the servers to ask.

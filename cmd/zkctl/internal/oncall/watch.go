@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/tty"
 )
 
 // watchInterval is the value of --watch, a flag whose value may be left out.
@@ -105,6 +106,16 @@ func (o *statusOptions) draw(s *health.Survey, at time.Time, first bool) error {
 // flicker.
 func redraw(w io.Writer, text string) error {
 	const home, restOfLine, restOfScreen = "\x1b[H", "\x1b[K", "\x1b[J"
-	_, err := io.WriteString(w, home+strings.ReplaceAll(text, "\n", restOfLine+"\n")+restOfScreen)
+	// Only these sequences go around the tty.Writer.
+	cursor := tty.Direct(w)
+	fmt.Fprint(cursor, home)
+	for line := range strings.Lines(text) {
+		line, ends := strings.CutSuffix(line, "\n")
+		fmt.Fprint(w, strings.TrimRight(line, "\r"))
+		if ends {
+			fmt.Fprint(cursor, restOfLine+"\n")
+		}
+	}
+	_, err := io.WriteString(cursor, restOfScreen)
 	return err
 }

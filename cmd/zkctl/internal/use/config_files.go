@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/internal/userfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -182,7 +183,7 @@ func (o *configRenderOptions) command(ctx context.Context, argv, environment []s
 	start := func(argv ...string) (*exec.Cmd, error) {
 		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 		cmd.Env = append(os.Environ(), environment...)
-		cmd.Stdout, cmd.Stderr = o.env.Stderr, o.env.Stderr
+		cmd.Stdout, cmd.Stderr = tty.Direct(o.env.Stderr), tty.Direct(o.env.Stderr)
 		return cmd, cmd.Start()
 	}
 	cmd, err := start(argv...)

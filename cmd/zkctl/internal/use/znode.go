@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
-	"golang.org/x/term"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/shell"
@@ -175,10 +174,7 @@ func (o *znodeOptions) readsHosts(a command.Args) bool {
 	return o.command.HostsOnly || a.Has("undo") || a.Has("at") && !a.Has("backup") || hostrun.IsOnHost(a.Options["backup"])
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
+func isTerminal(w io.Writer) bool { return tty.Is(w) }
 
 // confirm asks a question, and returns an error if the answer is not yes.
 func confirm(ctx context.Context, env cmdutil.Environment, question string) error {
