@@ -9,8 +9,8 @@ const (
 )
 
 // ofApache are the bugs that Apache ZooKeeper had, as far as a change of a few lines
-// makes them ours; docs/dev/design.md lists them. Each is put to the one test that
-// the list there gives. Their issues at Apache (ZOOKEEPER-), by these tests:
+// makes them ours; docs/dev/design.md lists them. Each is put to one test.
+// Their issues at Apache (ZOOKEEPER-), by these tests:
 //
 // TestJoinInOrder 3911, 4646, 4643, 4685, 4785, 4394, 4925, 3023; TestInterruptedSync 5094, 2355;
 // TestInstallIsOnDisk 3642; TestTraces 3104, 1154, 2832, 3526; TestSlowDiskBetweenRoles 4712, 2845;
