@@ -30,7 +30,6 @@ func newerWrites(t *testing.T, address string) string {
 		{proto.OpCreate2, createBody("/two", nil, 0)},
 		{proto.OpCreateContainer, container},
 		{proto.OpCreateTTL, ttl},
-		{proto.OpDeleteContainer, jute.AppendString(nil, "/container")},
 		{proto.OpReconfig, reconfig},
 		{proto.OpMulti, multi(proto.OpCreate2, createBody("/two", nil, 0))},
 		{proto.OpMulti, multi(proto.OpCreateContainer, container)},
@@ -44,7 +43,7 @@ func newerWrites(t *testing.T, address string) string {
 }
 
 // answersOf34 are the answers of Apache ZooKeeper 3.4 to newerWrites. TestCompatibleWith34 checks that.
-const answersOf34 = "create2: -6\ncreateContainer: -6\ncreateTTL: -6\ndeleteContainer: -6\nreconfig: -6\nmulti: -5\nmulti: -5\nmulti: -5\n"
+const answersOf34 = "create2: -6\ncreateContainer: -6\ncreateTTL: -6\nreconfig: -6\nmulti: -5\nmulti: -5\nmulti: -5\n"
 
 func wantAnswersOf34(t *testing.T, who, address string) {
 	t.Helper()

@@ -378,7 +378,7 @@ func (s *sessionScript) readOnlyRequests(r *raw) {
 	s.ask(r, proto.OpGetAllChildrenNumber, jute.AppendString(nil, "/ro"))
 	s.ask(r, proto.OpWhoAmI, nil)
 	for _, op := range []proto.Op{
-		proto.OpCreate, proto.OpCreate2, proto.OpCreateContainer, proto.OpCreateTTL, proto.OpDelete, proto.OpDeleteContainer,
+		proto.OpCreate, proto.OpCreate2, proto.OpCreateContainer, proto.OpCreateTTL, proto.OpDelete,
 		proto.OpSetData, proto.OpSetACL, proto.OpMulti, proto.OpReconfig, proto.OpSync,
 	} {
 		s.ask(r, op, createBody("/new", nil, 0))

@@ -101,8 +101,10 @@ func ofServers() []mutant {
 func ofRequests() []mutant {
 	return []mutant{
 		{"a read-only server takes writes", pipeline + "/conn.go", "case cur.ReadOnly && kindOf(req.Op) == writeOp:", "case cur.ReadOnly && kindOf(req.Op) == unknownOp:", pipeline, "^TestReadOnly$"},
-		{"a path is not validated", pipeline + "/prepare.go", "func (p *preparer) znode(path string) (*change, error) {\n\tif err := validatePath(path); err != nil {", "func (p *preparer) znode(path string) (*change, error) {\n\tif err := validatePath(path); err != nil && path == \"/\" {", pipeline, "^TestValidation$"},
-		{"a check outside a multi becomes a transaction", pipeline + "/prepare.go", "\tcase proto.OpDelete:\n\t\tr := new(proto.PathVersion)", "\tcase proto.OpDelete, proto.OpCheck:\n\t\tr := new(proto.PathVersion)", pipeline, "^TestForwardedCheck$"},
+		{"a path is not validated", pipeline + "/prepare.go", "if err := checkPath(path); err != nil {", "if err := checkPath(path); err != nil && path == \"/\" {", pipeline, "^TestValidation$"},
+		{"a check outside a multi becomes a transaction", pipeline + "/operations.go", "{unknownOp, inMulti,", "{unknownOp, inMulti | fromLearner,", pipeline, "^TestForwardedOperations$"},
+		{"a follower may forward deleteContainer", pipeline + "/operations.go", "{unknownOp, fromLeader,", "{unknownOp, fromLeader | fromLearner,", pipeline, "^TestForwardedOperations$"},
+		{"setWatches names protected znodes", pipeline + "/watches.go", "path, -1, acl)", "path, -1, acl[:0])", pipeline, "^TestSetWatchesNeedsRead$"},
 		{"the counter of connection tokens overflows", pipeline + "/bucket.go", "passed > math.MaxInt64/int64(max(b.FillCount, 1)) || ", "", pipeline, "^TestBucket$"},
 	}
 }

@@ -9,9 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
-	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -136,31 +134,6 @@ func TestElectionsLeaveTheDiskAlone(t *testing.T) {
 			t.Error("the tree was loaded again")
 		}
 	})
-}
-
-// Every request that a learner forwards becomes a transaction that all servers can read.
-// A check outside a multi would not be one (ZOOKEEPER-2623).
-func TestForwardedCheck(t *testing.T) {
-	const session = 77
-	f := leader(t, nil)
-	f.consensus.holding(true)
-	f.p.Request(2, quorum.Request{Session: session, Op: proto.OpCreateSession, Body: jute.AppendInt(nil, 10000)})
-	for _, path := range []string{"/", "", "x", "/\x00"} {
-		body := jute.AppendInt(jute.AppendString(nil, path), -1)
-		f.p.Request(2, quorum.Request{Session: session, Cxid: 9, Op: proto.OpCheck, Body: body})
-	}
-	var made []zab.Proposal
-	f.consensus.wait(t, "five transactions", func() bool { made = f.consensus.proposed; return len(made) == 5 })
-	for _, pr := range made[1:] {
-		x, err := txn.Decode(pr.Data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if e, ok := x.Body.(*txn.Error); !ok || x.Type != proto.OpError || e.Code != proto.ErrUnimplemented {
-			t.Errorf("a check became %s %+v", x.Type, x.Body)
-		}
-	}
-	f.consensus.holding(false)
 }
 
 // An invalid transaction of an Apache leader, at which Apache servers stop, changes

@@ -151,9 +151,7 @@ func (p *Pipeline) fire(res *tree.Result) {
 		fired := 0
 		p.watches.Trigger(e.Type, e.Path, func(c *Conn) {
 			fired++
-			if p.cfg.Auth.Allowed(e.ACL, proto.PermRead, c.ids()) {
-				c.event(e.Type, e.Path, res.Zxid)
-			}
+			c.event(e.Type, e.Path, res.Zxid, e.ACL)
 		})
 		p.countFired(e.Type, fired)
 	}

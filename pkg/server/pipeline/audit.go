@@ -15,11 +15,10 @@ import (
 // audited logs a client's write that has become a transaction. Each server logs the writes
 // of its own clients (AuditHelper.java, addAuditLog).
 func (c *Conn) audited(req *request, t *txn.Txn, res *treeResult) {
-	a := c.p.cfg.Audit
-	if a == nil {
+	if c.p.cfg.Audit == nil || operationOf(req.Op).audit == "" {
 		return
 	}
-	e := audit.Event{Session: audit.SessionText(c.session.Load()), User: c.users(), IP: hostOnly(c.remote), Result: audit.Success}
+	e := c.auditEvent(req.Op)
 	failed := t.Type == proto.OpError
 	if failed || res.Code != proto.OK {
 		e.Result = audit.Failure
@@ -29,41 +28,48 @@ func (c *Conn) audited(req *request, t *txn.Txn, res *treeResult) {
 		c.auditedMulti(e, req, res, failed)
 		return
 	case proto.OpReconfig:
-		e.Operation, e.Znode = audit.Reconfig, res.Path
+		e.Znode = res.Path
 	default:
 		if !fillEvent(&e, req, res, failed) {
 			return
 		}
 	}
-	a.Write(e)
+	c.p.cfg.Audit.Write(e)
 }
 
-// fillEvent sets the operation and the znode of a single write. It reports false for writes
+// auditRefused logs a request for a path that no client may send.
+func (c *Conn) auditRefused(req *request) {
+	if c.p.cfg.Audit != nil {
+		e := c.auditEvent(req.Op)
+		e.Znode, e.Result = jute.NewDecoder(req.body).String(), audit.Failure
+		c.p.cfg.Audit.Write(e)
+	}
+}
+
+func (c *Conn) auditEvent(op proto.Op) audit.Event {
+	return audit.Event{
+		Session: audit.SessionText(c.session.Load()), User: c.users(), IP: hostOnly(c.remote),
+		Operation: operationOf(op).audit, Result: audit.Success,
+	}
+}
+
+// fillEvent sets the znode and the details of a single write. It reports false for writes
 // that are not logged. For a failed write, the znode is the path in the request.
 func fillEvent(e *audit.Event, req *request, res *treeResult, failed bool) bool {
 	op, err := decodeWrite(req.Op, jute.NewDecoder(req.body))
 	if err != nil {
 		return false
 	}
-	path := ""
 	switch r := op.Body.(type) {
 	case *proto.CreateRequest:
-		e.Operation, path, e.ZnodeType = audit.Create, r.Path, modeName(r.Flags)
-		if e.ZnodeType == "" {
+		if e.ZnodeType = modeName(r.Flags); e.ZnodeType == "" {
 			return false // no valid CreateMode: Apache throws an exception here
 		}
-	case *proto.PathVersion:
-		if req.Op == proto.OpCheck {
-			return false
-		}
-		e.Operation, path = audit.Delete, r.Path
-	case *proto.SetDataRequest:
-		e.Operation, path = audit.SetData, r.Path
 	case *proto.SetACLRequest:
-		e.Operation, path, e.ACL = audit.SetACL, r.Path, aclText(r.ACL)
+		e.ACL = aclText(r.ACL)
 	}
 	if e.Znode = res.Path; failed {
-		e.Znode = path
+		e.Znode = pathOf(op)
 	}
 	return true
 }
@@ -71,7 +77,7 @@ func fillEvent(e *audit.Event, req *request, res *treeResult, failed bool) bool 
 // auditedMulti logs each change of a successful multi, and a failed multi once.
 func (c *Conn) auditedMulti(e audit.Event, req *request, res *treeResult, failed bool) {
 	if failed || slices.ContainsFunc(res.Parts, func(r treeResult) bool { return r.Type == proto.OpError }) {
-		e.Operation, e.Result = audit.Multi, audit.Failure
+		e.Result = audit.Failure
 		c.p.cfg.Audit.Write(e)
 		return
 	}
@@ -83,18 +89,13 @@ func (c *Conn) auditedMulti(e audit.Event, req *request, res *treeResult, failed
 	}
 	for i := range res.Parts {
 		part := e
-		part.Znode = res.Parts[i].Path
-		switch res.Parts[i].Type {
-		case proto.OpCreate, proto.OpCreate2, proto.OpCreateTTL, proto.OpCreateContainer:
-			part.Operation, part.ZnodeType = audit.Create, modes[part.Znode]
-		case proto.OpDelete, proto.OpDeleteContainer:
-			part.Operation = audit.Delete
-		case proto.OpSetData:
-			part.Operation = audit.SetData
-		default:
-			continue
+		part.Operation, part.Znode = operationOf(res.Parts[i].Type).audit, res.Parts[i].Path
+		if part.Operation == audit.Create {
+			part.ZnodeType = modes[part.Znode]
 		}
-		c.p.cfg.Audit.Write(part)
+		if part.Operation != "" {
+			c.p.cfg.Audit.Write(part)
+		}
 	}
 }
 

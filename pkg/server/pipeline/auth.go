@@ -190,51 +190,36 @@ func (c *Conn) replySASL(req *request, code proto.Code, token []byte) {
 //
 // Source: ZooKeeperServer.java (authWriteRequest).
 func (p *Pipeline) checkEagerly(req *request, ids []proto.ID) proto.Code {
-	path, perm, acl, hasACL := eagerTarget(req)
-	if path == "" {
+	op, ok := eagerWrite(req)
+	if !ok {
 		return proto.OK
 	}
-	if hasACL {
-		if _, err := p.cfg.Auth.Fix(acl, ids); err != nil {
-			return codeOf(err)
-		}
-	}
-	var code proto.Code
-	p.View(func(t *tree.Tree) {
-		if n, ok := t.Get(path); ok {
-			code = codeOf(p.cfg.Auth.Check(n.ACL(), perm, ids))
-		}
-	})
-	return code
-}
-
-// eagerTarget returns the znode whose ACL must grant perm for the write, and the ACL in the
-// request, if it has one. The path is empty for writes that only the leader checks.
-func eagerTarget(req *request) (path string, perm int32, acl []proto.ACL, hasACL bool) {
-	switch req.Op {
-	case proto.OpCreate, proto.OpCreate2, proto.OpDelete, proto.OpSetData, proto.OpSetACL:
-	default:
-		return "", 0, nil, false
-	}
-	op, err := decodeWrite(req.Op, jute.NewDecoder(req.body))
-	if err != nil {
-		return "", 0, nil, false
-	}
+	var err error
 	switch r := op.Body.(type) {
 	case *proto.CreateRequest:
-		if up, ok := parentOf(r.Path); ok && !hasNUL(r.Path) && !isSpecial(r.Path) {
-			return rooted(up), proto.PermCreate, r.ACL, true
-		}
-	case *proto.PathVersion:
-		if up, ok := parentOf(r.Path); ok && !hasNUL(r.Path) && !isSpecial(r.Path) {
-			return rooted(up), proto.PermDelete, nil, false
-		}
-	case *proto.SetDataRequest:
-		return r.Path, proto.PermWrite, nil, false
+		_, err = p.cfg.Auth.Fix(r.ACL, ids)
 	case *proto.SetACLRequest:
-		return r.Path, proto.PermAdmin, r.ACL, true
+		_, err = p.cfg.Auth.Fix(r.ACL, ids)
 	}
-	return "", 0, nil, false
+	if err != nil {
+		return codeOf(err)
+	}
+	p.View(func(t *tree.Tree) {
+		if n, ok := t.Get(rooted(aclPath(op.Op, pathOf(op)))); ok {
+			err = authorize(p.cfg.Auth, op.Op, n.ACL(), ids)
+		}
+	})
+	return codeOf(err)
+}
+
+// eagerWrite decodes a write. It reports false for those that only the leader checks.
+func eagerWrite(req *request) (proto.MultiOp, bool) {
+	if req.Op == proto.OpCreateContainer || req.Op == proto.OpCreateTTL {
+		return proto.MultiOp{}, false
+	}
+	op, err := decodeWrite(req.Op, jute.NewDecoder(req.body))
+	path := pathOf(op)
+	return op, err == nil && path != "" && (operationOf(req.Op).on != onParent || checkDeletable(path) == nil)
 }
 
 // CheckRootAccess checks that a client at peer, authenticated by scheme and data, has all

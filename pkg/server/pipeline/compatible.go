@@ -49,7 +49,7 @@ func (r *oldestReader) has(op proto.Op) bool {
 
 // check refuses a write of a client as the release does. It cannot decode a multi with an operation that it does not have.
 func (r *oldestReader) check(w *write) error {
-	if !r.version.Before(5, 3) || w.Op == proto.OpDeleteContainer && w.Session == 0 {
+	if !r.version.Before(5, 3) || w.Op == proto.OpDeleteContainer {
 		return nil
 	}
 	if !r.has(w.Op) {
@@ -67,7 +67,7 @@ func (r *oldestReader) check(w *write) error {
 // release, and then drops the learner with all its clients.
 func (p *Pipeline) checkForOldLeader(req *request) proto.Code {
 	r := oldestReader{version: p.compatibleWith}
-	w := write{Request: quorum.Request{Session: -1, Op: req.Op, Body: req.body}} // any session but 0 is a client's
+	w := write{Request: quorum.Request{Op: req.Op, Body: req.body}}
 	if req.Op == proto.OpMulti && r.version.Before(5, 3) {
 		w.decode()
 	}

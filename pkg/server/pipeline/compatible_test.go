@@ -58,7 +58,7 @@ func TestLearnerRefusesForOldLeader(t *testing.T) {
 	f.commit(&txn.Txn{Header: txn.Header{ClientID: f.consensus.forwarded[0].Session, Zxid: 1<<32 | 1, Type: proto.OpCreateSession}, Body: &txn.CreateSession{Timeout: 10000}})
 	c := <-made
 	container := create("/container", proto.ModeContainer)
-	for _, op := range []proto.Op{proto.OpCreate2, proto.OpCreateContainer, proto.OpDeleteContainer, proto.OpReconfig} {
+	for _, op := range []proto.Op{proto.OpCreate2, proto.OpCreateContainer, proto.OpReconfig} {
 		if got := c.do(op, container).Err; got != proto.ErrUnimplemented {
 			t.Errorf("%v: %v", op, got)
 		}

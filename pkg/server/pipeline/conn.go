@@ -242,37 +242,24 @@ func (c *Conn) handle(req *request) error {
 
 // dispatch executes a request, or queues it. It takes over the request's memory.
 func (c *Conn) dispatch(req *request) error {
+	if !accepts(req.Op, fromClient) {
+		return c.refuseOperation(req)
+	}
 	c.screen(req)
-	switch {
-	case req.reads():
+	if req.reads() {
 		return c.read(req)
-	case kindOf(req.Op) == writeOp:
-		return c.write(req)
+	}
+	return c.write(req)
+}
+
+// refuseOperation returns the error that closes the connection of a client that has sent an operation which is not for clients.
+func (c *Conn) refuseOperation(req *request) error {
+	if req.Op == proto.OpDeleteContainer { // Apache sends no answer either
+		c.auditRefused(req)
+		return fmt.Errorf("a client may not send %v", req.Op)
 	}
 	c.reply(req, proto.ErrUnimplemented, -1, nil)
 	return fmt.Errorf("%w: %v", proto.ErrUnimplemented, req.Op)
-}
-
-type opKind uint8
-
-const (
-	unknownOp opKind = iota
-	readOp
-	writeOp
-)
-
-func kindOf(op proto.Op) opKind {
-	switch op {
-	case proto.OpCreate, proto.OpCreate2, proto.OpCreateContainer, proto.OpCreateTTL, proto.OpDelete,
-		proto.OpDeleteContainer, proto.OpSetData, proto.OpSetACL, proto.OpMulti, proto.OpSync, proto.OpCloseSession,
-		proto.OpReconfig:
-		return writeOp
-	case proto.OpExists, proto.OpGetData, proto.OpGetACL, proto.OpGetChildren, proto.OpGetChildren2, proto.OpPing,
-		proto.OpMultiRead, proto.OpSetWatches, proto.OpSetWatches2, proto.OpGetEphemerals,
-		proto.OpGetAllChildrenNumber, proto.OpAddWatch, proto.OpCheckWatches, proto.OpRemoveWatches, proto.OpWhoAmI:
-		return readOp
-	}
-	return unknownOp
 }
 
 // read answers at once if the queue is empty and the output has room, and queues the request otherwise.

@@ -7,6 +7,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/periodic"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
+	"github.com/zkctl/zkctl/pkg/server/tree"
+	"github.com/zkctl/zkctl/pkg/server/txn"
 )
 
 // containerLoop removes empty containers and expired TTL znodes (ContainerManager.java).
@@ -43,4 +45,27 @@ func (p *Pipeline) containersAtOnce() int {
 		return 0
 	}
 	return int(max(perMinute*p.cfg.ContainerCheck/time.Minute, 1))
+}
+
+// deleteContainer deletes a znode that containerLoop has chosen.
+func (p *preparer) deleteContainer(d *jute.Decoder, t *txn.Txn) (txn.Body, error) {
+	path := d.String()
+	if d.Err() != nil {
+		return nil, errUnreadable
+	}
+	n, err := p.changes.get(path)
+	if err != nil {
+		return nil, err
+	}
+	if n.children > 0 {
+		return nil, proto.ErrNotEmpty
+	}
+	if p.kinds.KindOf(n.owner()) == tree.Ephemeral {
+		return nil, proto.ErrBadVersion
+	}
+	if !p.oldest.has(proto.OpDeleteContainer) {
+		t.Type = proto.OpDelete // it has the same body and effect
+	}
+	p.remove(n, t)
+	return &txn.Delete{Path: path}, nil
 }

@@ -61,7 +61,8 @@ func (p *preparer) checkTTL(m createMode, op proto.Op, ttl int64) error {
 	return nil
 }
 
-func (p *preparer) create(op proto.Op, r *proto.CreateRequest, w *write, t *txn.Txn) (txn.Body, error) {
+// validateCreate is validate for a create.
+func (p *preparer) validateCreate(op proto.Op, r *proto.CreateRequest, w *write) ([]proto.ACL, error) {
 	m, err := parseMode(r.Flags)
 	if err != nil {
 		return nil, err
@@ -72,22 +73,16 @@ func (p *preparer) create(op proto.Op, r *proto.CreateRequest, w *write, t *txn.
 	if err := p.checkCreator(m, w); err != nil {
 		return nil, err
 	}
-	m = m.forOp(op)
-	parent, ok := parentOf(r.Path)
-	if !ok || hasNUL(r.Path) {
+	if _, ok := parentOf(r.Path); !ok || hasNUL(r.Path) {
 		return nil, fmt.Errorf("%w: path %q", proto.ErrBadArguments, r.Path)
 	}
-	acl, err := p.auth.Fix(r.ACL, w.Auth)
-	if err != nil {
-		return nil, err
-	}
-	up, err := p.changes.get(parent)
-	if err != nil {
-		return nil, err
-	}
-	if err := p.auth.Check(up.acl, proto.PermCreate, w.Auth); err != nil {
-		return nil, err
-	}
+	return p.auth.Fix(r.ACL, w.Auth)
+}
+
+// create creates a child of up.
+func (p *preparer) create(up *change, op proto.Op, r *proto.CreateRequest, acl []proto.ACL, w *write, t *txn.Txn) (txn.Body, error) {
+	m, _ := parseMode(r.Flags) // validateCreate has checked them
+	m = m.forOp(op)
 	path := r.Path
 	if m.sequential {
 		path = fmt.Sprintf("%s%010d", path, up.stored.Cversion)
@@ -104,8 +99,8 @@ func (p *preparer) create(op proto.Op, r *proto.CreateRequest, w *write, t *txn.
 }
 
 func (p *preparer) checkNewPath(path string, up *change) error {
-	if err := validatePath(path); err != nil {
-		return fmt.Errorf("%w: %w", proto.ErrBadArguments, err)
+	if err := checkPath(path); err != nil {
+		return err
 	}
 	if _, err := p.changes.get(treePath(path)); err == nil {
 		return proto.ErrNodeExists

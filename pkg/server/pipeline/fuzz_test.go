@@ -162,7 +162,7 @@ func answered(t *testing.T, out *sink, ops ...proto.Op) {
 				h.Err != proto.OK && d.Len() > 0 && ops[h.Xid-1] != proto.OpMultiRead {
 				t.Fatalf("answered %x", b)
 			}
-			if seen[h.Xid] = true; kindOf(ops[h.Xid-1]) != unknownOp {
+			if seen[h.Xid] = true; kindOf(ops[h.Xid-1]) == readOp || kindOf(ops[h.Xid-1]) == writeOp {
 				if h.Xid < last {
 					t.Fatalf("answer to %d after the one to %d", h.Xid, last)
 				}

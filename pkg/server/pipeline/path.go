@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
 // validatePath returns an error if the path of a znode is invalid.
@@ -29,6 +31,22 @@ func validatePath(path string) error {
 		if r == utf8.RuneError || forbiddenRune(r) {
 			return fmt.Errorf("path %q has a forbidden character at byte %d", path, i)
 		}
+	}
+	return nil
+}
+
+// checkPath is validatePath with the code for the client.
+func checkPath(path string) error {
+	if err := validatePath(path); err != nil {
+		return fmt.Errorf("%w: %w", proto.ErrBadArguments, err)
+	}
+	return nil
+}
+
+// checkDeletable returns an error if no znode with this path may be deleted.
+func checkDeletable(path string) error {
+	if _, ok := parentOf(path); !ok || hasNUL(path) || isSpecial(path) {
+		return fmt.Errorf("%w: %q cannot be deleted", proto.ErrBadArguments, path)
 	}
 	return nil
 }

@@ -116,9 +116,23 @@ func codeOf(err error) proto.Code {
 	return proto.ErrSystem
 }
 
+// senderOf returns the way in which a write has reached the leader.
+func (p *preparer) senderOf(w *write) senders {
+	switch {
+	case w.ownClient:
+		return fromClient
+	case w.from != p.self:
+		return fromLearner
+	}
+	return fromLeader
+}
+
 func (p *preparer) body(w *write, t *txn.Txn) (txn.Body, error) {
 	if p.moved(w) {
 		return nil, proto.ErrSessionMoved
+	}
+	if !accepts(w.Op, p.senderOf(w)) {
+		return nil, proto.ErrUnimplemented
 	}
 	if err := p.oldest.check(w); err != nil {
 		return nil, err
@@ -142,11 +156,7 @@ func (p *preparer) body(w *write, t *txn.Txn) (txn.Body, error) {
 	case proto.OpReconfig:
 		return p.reconfig(w, t)
 	case proto.OpDeleteContainer:
-		path := d.String()
-		if d.Err() != nil || nullPath(w.Body) {
-			return nil, errUnreadable
-		}
-		return p.deleteContainer(path, t)
+		return p.deleteContainer(d, t)
 	}
 	if w.invalid != nil {
 		return nil, w.invalid
@@ -174,9 +184,7 @@ func (w *write) decode() {
 	}
 }
 
-// decodeWrite decodes a single write. It refuses check: Apache followers forward a check
-// that a client sends outside a multi, and no Apache server could read the transaction
-// (ZOOKEEPER-2623).
+// decodeWrite decodes a single write.
 func decodeWrite(op proto.Op, d *jute.Decoder) (proto.MultiOp, error) {
 	return decodeWriteInto(op, d, new(proto.SetDataRequest))
 }
@@ -189,7 +197,7 @@ func decodeWriteInto(op proto.Op, d *jute.Decoder, set *proto.SetDataRequest) (p
 		r := new(proto.CreateRequest)
 		r.Decode(d, op)
 		body = r
-	case proto.OpDelete:
+	case proto.OpDelete, proto.OpCheck:
 		r := new(proto.PathVersion)
 		r.Decode(d)
 		body = r
@@ -212,42 +220,78 @@ func decodeWriteInto(op proto.Op, d *jute.Decoder, set *proto.SetDataRequest) (p
 // operation validates one write and records its changes. It sets t.Type if the
 // transaction's type differs from the request's.
 func (p *preparer) operation(op proto.MultiOp, w *write, t *txn.Txn) (txn.Body, error) {
-	if r, ok := op.Body.(*proto.CreateRequest); ok { // it has other checks before that of the session
-		return p.create(op.Op, r, w, t)
+	path, acl, err := p.validate(op, w)
+	if err != nil {
+		return nil, err
 	}
-	if err := p.checkSession(w); err != nil {
+	n, err := p.authorized(op.Op, path, w)
+	if err != nil {
 		return nil, err
 	}
 	switch r := op.Body.(type) {
+	case *proto.CreateRequest:
+		return p.create(n, op.Op, r, acl, w, t)
 	case *proto.SetDataRequest:
-		return p.setData(r, w, t)
+		return p.setData(n, r, t)
 	case *proto.SetACLRequest:
-		return p.setACL(r, w, t)
+		return p.setACL(n, r, acl, t)
 	case *proto.PathVersion:
 		if op.Op == proto.OpCheck {
-			return p.check(r, w)
+			return p.check(n, r)
 		}
-		return p.delete(r, w, t)
+		return p.delete(r, t)
 	}
 	return nil, proto.ErrUnimplemented
 }
 
-// znode returns the znode at path, after a check of the path.
-func (p *preparer) znode(path string) (*change, error) {
-	if err := validatePath(path); err != nil {
-		return nil, fmt.Errorf("%w: %w", proto.ErrBadArguments, err)
+// validate makes the checks of a write that come before that of the permission, in Apache's order. It returns
+// the path in the request, and the ACL that the write sets.
+func (p *preparer) validate(op proto.MultiOp, w *write) (path string, acl []proto.ACL, err error) {
+	if r, ok := op.Body.(*proto.CreateRequest); ok { // it has other checks before that of the session
+		acl, err = p.validateCreate(op.Op, r, w)
+		return r.Path, acl, err
 	}
-	return p.changes.get(treePath(path))
+	if err := p.checkSession(w); err != nil {
+		return "", nil, err
+	}
+	path = pathOf(op)
+	if op.Op == proto.OpDelete {
+		return path, nil, checkDeletable(path)
+	}
+	if err := checkPath(path); err != nil {
+		return "", nil, err
+	}
+	if r, ok := op.Body.(*proto.SetACLRequest); ok {
+		acl, err = p.auth.Fix(r.ACL, w.Auth)
+	}
+	return path, acl, err
 }
 
-func (p *preparer) setData(r *proto.SetDataRequest, w *write, t *txn.Txn) (txn.Body, error) {
-	n, err := p.znode(r.Path)
+// pathOf returns the path in a decoded write.
+func pathOf(op proto.MultiOp) string {
+	switch r := op.Body.(type) {
+	case *proto.CreateRequest:
+		return r.Path
+	case *proto.SetDataRequest:
+		return r.Path
+	case *proto.SetACLRequest:
+		return r.Path
+	case *proto.PathVersion:
+		return r.Path
+	}
+	return ""
+}
+
+// authorized returns the znode whose ACL decides about op on path, or an error if that does not allow it.
+func (p *preparer) authorized(op proto.Op, path string, w *write) (*change, error) {
+	n, err := p.changes.get(aclPath(op, path))
 	if err != nil {
 		return nil, err
 	}
-	if err := p.auth.Check(n.acl, proto.PermWrite, w.Auth); err != nil {
-		return nil, err
-	}
+	return n, authorize(p.auth, op, n.acl, w.Auth)
+}
+
+func (p *preparer) setData(n *change, r *proto.SetDataRequest, t *txn.Txn) (txn.Body, error) {
 	if p.changes.hasQuotas() {
 		if err := p.quotas.set(p.changes.tree, r.Path, len(r.Data)-len(n.data)); err != nil {
 			return nil, err
@@ -274,21 +318,7 @@ func (p *preparer) replaceData(n *change, path string, data []byte, version int3
 	return body
 }
 
-func (p *preparer) setACL(r *proto.SetACLRequest, w *write, t *txn.Txn) (txn.Body, error) {
-	if err := validatePath(r.Path); err != nil {
-		return nil, fmt.Errorf("%w: %w", proto.ErrBadArguments, err)
-	}
-	acl, err := p.auth.Fix(r.ACL, w.Auth)
-	if err != nil {
-		return nil, err
-	}
-	n, err := p.changes.get(treePath(r.Path))
-	if err != nil {
-		return nil, err
-	}
-	if err := p.auth.Check(n.acl, proto.PermAdmin, w.Auth); err != nil {
-		return nil, err
-	}
+func (p *preparer) setACL(n *change, r *proto.SetACLRequest, acl []proto.ACL, t *txn.Txn) (txn.Body, error) {
 	if err := checkVersion(n.stored.Aversion, r.Version); err != nil {
 		return nil, err
 	}
@@ -299,14 +329,7 @@ func (p *preparer) setACL(r *proto.SetACLRequest, w *write, t *txn.Txn) (txn.Bod
 	return &txn.SetACL{Path: r.Path, ACL: acl, Version: now.stored.Aversion}, nil
 }
 
-func (p *preparer) check(r *proto.PathVersion, w *write) (txn.Body, error) {
-	n, err := p.znode(r.Path)
-	if err != nil {
-		return nil, err
-	}
-	if err := p.auth.Check(n.acl, proto.PermRead, w.Auth); err != nil {
-		return nil, err
-	}
+func (p *preparer) check(n *change, r *proto.PathVersion) (txn.Body, error) {
 	if err := checkVersion(n.stored.Version, r.Version); err != nil {
 		return nil, err
 	}
@@ -359,10 +382,10 @@ func decodeMulti(d *jute.Decoder) ([]proto.MultiOp, error) {
 		return nil, d.Err()
 	}
 	for i := range ops {
-		switch r := ops[i].Body.(type) {
-		case *proto.PathWatch:
+		if !accepts(ops[i].Op, inMulti) || kindOf(ops[i].Op) == readOp {
 			return nil, fmt.Errorf("%w: %v inside a multi", proto.ErrMarshalling, ops[i].Op)
-		case *proto.CreateRequest:
+		}
+		if r, ok := ops[i].Body.(*proto.CreateRequest); ok {
 			op, err := createInMulti(ops[i].Op, r)
 			if err != nil {
 				return nil, err
@@ -410,18 +433,7 @@ func (p *preparer) removeChildren(path string, n int32, t *txn.Txn) {
 	}
 }
 
-func (p *preparer) delete(r *proto.PathVersion, w *write, t *txn.Txn) (txn.Body, error) {
-	parent, ok := parentOf(r.Path)
-	if !ok || hasNUL(r.Path) || isSpecial(r.Path) {
-		return nil, fmt.Errorf("%w: %q cannot be deleted", proto.ErrBadArguments, r.Path)
-	}
-	up, err := p.changes.get(parent)
-	if err != nil {
-		return nil, err
-	}
-	if err := p.auth.Check(up.acl, proto.PermDelete, w.Auth); err != nil {
-		return nil, err
-	}
+func (p *preparer) delete(r *proto.PathVersion, t *txn.Txn) (txn.Body, error) {
 	n, err := p.changes.get(treePath(r.Path))
 	if err != nil {
 		return nil, err
@@ -434,25 +446,4 @@ func (p *preparer) delete(r *proto.PathVersion, w *write, t *txn.Txn) (txn.Body,
 	}
 	p.remove(n, t)
 	return &txn.Delete{Path: r.Path}, nil
-}
-
-func (p *preparer) deleteContainer(path string, t *txn.Txn) (txn.Body, error) {
-	if _, ok := parentOf(path); !ok || hasNUL(path) || isSpecial(path) {
-		return nil, fmt.Errorf("%w: %q cannot be deleted", proto.ErrBadArguments, path)
-	}
-	n, err := p.changes.get(path)
-	if err != nil {
-		return nil, err
-	}
-	if n.children > 0 {
-		return nil, proto.ErrNotEmpty
-	}
-	if p.kinds.KindOf(n.owner()) == tree.Ephemeral {
-		return nil, proto.ErrBadVersion
-	}
-	if !p.oldest.has(proto.OpDeleteContainer) {
-		t.Type = proto.OpDelete // it has the same body and effect
-	}
-	p.remove(n, t)
-	return &txn.Delete{Path: path}, nil
 }

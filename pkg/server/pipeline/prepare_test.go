@@ -72,11 +72,6 @@ func TestValidation(t *testing.T) {
 		{"set ACL: ACL before existence", proto.OpSetACL, setACL("/x", -1), proto.ErrInvalidACL},
 		{"set ACL of nothing", proto.OpSetACL, setACL("/x", -1, proto.WorldAnyone()...), proto.ErrNoNode},
 		{"set ACL: aversion", proto.OpSetACL, setACL("/a", 7, proto.WorldAnyone()...), proto.ErrBadVersion},
-
-		{"delete no container", proto.OpDeleteContainer, text("/x"), proto.ErrNoNode},
-		{"delete container with children", proto.OpDeleteContainer, text("/a"), proto.ErrNotEmpty},
-		{"delete container: an ephemeral", proto.OpDeleteContainer, text("/e"), proto.ErrBadVersion},
-		{"delete container: special", proto.OpDeleteContainer, text("/zookeeper/quota"), proto.ErrBadArguments},
 	} {
 		before := f.p.LastZxid()
 		if r := c.do(x.op, x.body); r.Err != x.want {

@@ -34,17 +34,17 @@ func (r *raiser) part(i int, t *txn.Txn) (txn.Body, error) {
 	return r.operation(op, r.w, t)
 }
 
-// raisable returns a znode whose numbers the client may raise. Unless it is new, that takes all the permissions.
-func (r *raiser) raisable(node string, t *txn.Txn, perms ...int32) (*change, error) {
-	if err := r.checkSession(r.w); err != nil {
+// raisable returns a znode whose numbers the client may raise. Unless it is new, that takes the permissions of all the operations.
+func (r *raiser) raisable(node string, t *txn.Txn, like ...proto.Op) (*change, error) {
+	if err := cmp.Or(r.checkSession(r.w), checkPath(node)); err != nil {
 		return nil, err
 	}
-	n, err := r.znode(node)
+	n, err := r.changes.get(treePath(node))
 	if err != nil || n.stored.Czxid == t.Zxid {
 		return n, err
 	}
-	for _, perm := range perms {
-		if err := r.auth.Check(n.acl, perm, r.w.Auth); err != nil {
+	for _, op := range like {
+		if _, err := r.authorized(op, node, r.w); err != nil {
 			return nil, err
 		}
 	}
@@ -55,7 +55,7 @@ func (r *raiser) raiseVersion(node string, req *proto.SetDataRequest, t *txn.Txn
 	if req.Version < 0 {
 		return nil, proto.ErrBadArguments
 	}
-	n, err := r.raisable(node, t, proto.PermAdmin, proto.PermWrite)
+	n, err := r.raisable(node, t, proto.OpSetACL, proto.OpSetData)
 	if err == nil && r.changes.hasQuotas() {
 		err = r.quotas.set(r.changes.tree, node, len(req.Data)-len(n.data))
 	}
@@ -79,7 +79,7 @@ func (r *raiser) raiseCounter(node string, counter int32, req *proto.CreateReque
 	if next, ok := rest[0].Body.(*proto.PathVersion); !ok || next.Path != step.Path {
 		return nil, proto.ErrBadArguments
 	}
-	n, err := r.raisable(cmp.Or(node, "/"), t, proto.PermAdmin)
+	n, err := r.raisable(cmp.Or(node, "/"), t, proto.OpSetACL)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (r *raiser) createCounted(op proto.Op, req *proto.CreateRequest, t *txn.Txn
 	parent, _ := parentOf(req.Path)
 	counter, raised := r.counters[parent]
 	before, missing := r.changes.get(parent)
-	body, err := r.create(op, req, r.w, t)
+	body, err := r.operation(proto.MultiOp{Op: op, Body: req}, r.w, t)
 	created, ok := body.(*txn.Create)
 	if !ok || !raised || missing != nil || created.Path != req.Path || before.stored.Cversion < 0 {
 		return body, err // a sequential child always uses up its number

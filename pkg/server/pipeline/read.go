@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -33,7 +34,7 @@ func (c *Conn) answer(req *request) {
 	d := jute.NewDecoder(req.body)
 	var reply body
 	var err error
-	if nullPath(req.body) && needsPath(req.Op) {
+	if nullPath(req.body) && operationOf(req.Op).on == onZnode {
 		err = proto.ErrMarshalling // a NullPointerException in Apache
 	} else {
 		reply, err = c.execute(req.Op, d)
@@ -51,27 +52,13 @@ func (c *Conn) answer(req *request) {
 	}
 }
 
-// needsPath reports whether the read refuses a null path.
-func needsPath(op proto.Op) bool {
-	switch op {
-	case proto.OpExists, proto.OpGetData, proto.OpGetACL, proto.OpGetChildren, proto.OpGetChildren2, proto.OpGetAllChildrenNumber:
-		return true
-	}
-	return false
-}
-
 func (c *Conn) execute(op proto.Op, d *jute.Decoder) (body, error) {
+	if operationOf(op).on == onZnode {
+		return c.readZnode(op, d)
+	}
 	switch op {
 	case proto.OpPing, proto.OpCloseSession:
 		return nil, nil
-	case proto.OpExists:
-		return c.exists(d)
-	case proto.OpGetData:
-		return c.getData(d)
-	case proto.OpGetChildren, proto.OpGetChildren2:
-		return c.getChildren(op, d)
-	case proto.OpGetACL:
-		return c.getACL(d)
 	case proto.OpMultiRead:
 		return c.multiRead(d)
 	case proto.OpSetWatches, proto.OpSetWatches2:
@@ -82,75 +69,66 @@ func (c *Conn) execute(op proto.Op, d *jute.Decoder) (body, error) {
 		return nil, c.removeWatches(op, d)
 	case proto.OpGetEphemerals:
 		return c.getEphemerals(d)
-	case proto.OpGetAllChildrenNumber:
-		return c.getAllChildrenNumber(d)
 	case proto.OpWhoAmI:
 		return c.whoAmI()
 	}
 	return nil, proto.ErrUnimplemented
 }
 
-// readable returns the znode at path, and an error if the client may not read it.
-func (c *Conn) readable(path string) (tree.Node, error) {
+// authorized returns the znode at path, and an error if its ACL does not allow op to the client.
+func (c *Conn) authorized(op proto.Op, path string) (tree.Node, error) {
 	n, ok := c.p.tree.Find(path)
 	if !ok {
 		return tree.Node{}, proto.ErrNoNode
 	}
-	return n, c.p.cfg.Auth.Check(n.ACL(), proto.PermRead, c.ids())
+	return n, authorize(c.p.cfg.Auth, op, n.ACL(), c.ids())
 }
 
-func decodePathWatch(d *jute.Decoder) (proto.PathWatch, error) {
-	var r proto.PathWatch
-	r.Decode(d)
-	return r, d.Err()
-}
-
-// exists sets its watch even if there is no znode: it then fires when the znode is created.
-func (c *Conn) exists(d *jute.Decoder) (body, error) {
-	r, err := decodePathWatch(d)
-	if err != nil {
-		return nil, err
+// readZnode executes a read of one znode.
+func (c *Conn) readZnode(op proto.Op, d *jute.Decoder) (body, error) {
+	r := proto.PathWatch{Path: d.String()}
+	if op != proto.OpGetACL && op != proto.OpGetAllChildrenNumber {
+		r.Watch = d.Bool()
 	}
-	if hasNUL(r.Path) {
+	switch {
+	case d.Err() != nil:
+		return nil, d.Err()
+	case op == proto.OpExists && hasNUL(r.Path):
 		return nil, proto.ErrBadArguments
 	}
-	n, err := c.readable(r.Path)
-	if r.Watch && (err == nil || err == proto.ErrNoNode) {
-		c.p.watches.Add(r.Path, c, watch.Data)
+	n, err := c.authorized(op, r.Path)
+	if op == proto.OpExists && r.Watch && (err == nil || errors.Is(err, proto.ErrNoNode)) {
+		c.p.watches.Add(r.Path, c, watch.Data) // without a znode, it fires when that is created
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.p.readBytes(r.Path, 0)
-	stat := n.Stat()
-	return stat.Append, nil
+	switch op {
+	case proto.OpExists:
+		c.p.readBytes(r.Path, 0)
+		return n.Stat().Append, nil
+	case proto.OpGetData:
+		return c.getData(r, n), nil
+	case proto.OpGetChildren, proto.OpGetChildren2:
+		return c.getChildren(op, r, n), nil
+	case proto.OpGetACL:
+		return c.getACL(n), nil
+	case proto.OpGetAllChildrenNumber:
+		count := int32(c.p.tree.AllChildrenNumber(r.Path))
+		return func(b []byte) []byte { return jute.AppendInt(b, count) }, nil
+	}
+	return nil, proto.ErrUnimplemented
 }
 
-func (c *Conn) getData(d *jute.Decoder) (body, error) {
-	r, err := decodePathWatch(d)
-	if err != nil {
-		return nil, err
-	}
-	n, err := c.readable(r.Path)
-	if err != nil {
-		return nil, err
-	}
+func (c *Conn) getData(r proto.PathWatch, n tree.Node) body {
 	if r.Watch {
 		c.p.watches.Add(r.Path, c, watch.Data)
 	}
 	c.p.readBytes(r.Path, len(n.SharedData()))
-	return func(b []byte) []byte { return n.Stat().Append(c.appendData(b, r.Path, n)) }, nil
+	return func(b []byte) []byte { return n.Stat().Append(c.appendData(b, r.Path, n)) }
 }
 
-func (c *Conn) getChildren(op proto.Op, d *jute.Decoder) (body, error) {
-	r, err := decodePathWatch(d)
-	if err != nil {
-		return nil, err
-	}
-	n, err := c.readable(r.Path)
-	if err != nil {
-		return nil, err
-	}
+func (c *Conn) getChildren(op proto.Op, r proto.PathWatch, n tree.Node) body {
 	if r.Watch {
 		c.p.watches.Add(r.Path, c, watch.Child)
 	}
@@ -165,27 +143,16 @@ func (c *Conn) getChildren(op proto.Op, d *jute.Decoder) (body, error) {
 			b = n.Stat().Append(b)
 		}
 		return b
-	}, nil
+	}
 }
 
-// getACL needs READ or ADMIN. Without ADMIN, digests are masked.
-func (c *Conn) getACL(d *jute.Decoder) (body, error) {
-	path := d.String()
-	if d.Err() != nil {
-		return nil, d.Err()
-	}
-	n, ok := c.p.tree.Find(path)
-	if !ok {
-		return nil, proto.ErrNoNode
-	}
-	acl, ids, policy := n.ACL(), c.ids(), c.p.cfg.Auth
-	if err := policy.Check(acl, proto.PermRead|proto.PermAdmin, ids); err != nil {
-		return nil, err
-	}
-	if !policy.Allowed(acl, proto.PermAdmin, ids) {
+// getACL masks the digests, unless the client may set the ACL.
+func (c *Conn) getACL(n tree.Node) body {
+	acl := n.ACL()
+	if authorize(c.p.cfg.Auth, proto.OpSetACL, acl, c.ids()) != nil {
 		acl = auth.Mask(acl)
 	}
-	return func(b []byte) []byte { return n.Stat().Append(proto.AppendACLs(b, acl)) }, nil
+	return func(b []byte) []byte { return n.Stat().Append(proto.AppendACLs(b, acl)) }
 }
 
 // multiRead answers each operation separately: if one fails, the others are still answered.
@@ -198,7 +165,7 @@ func (c *Conn) multiRead(d *jute.Decoder) (body, error) {
 		return nil, d.Err()
 	}
 	for _, op := range ops {
-		if _, ok := op.Body.(*proto.PathWatch); !ok {
+		if !accepts(op.Op, inMulti) || kindOf(op.Op) != readOp {
 			return func(b []byte) []byte { return proto.AppendMultiHeader(b, -1, true, -1) }, proto.ErrMarshalling
 		}
 	}
@@ -206,7 +173,7 @@ func (c *Conn) multiRead(d *jute.Decoder) (body, error) {
 	nodes, codes, size := make([]tree.Node, len(ops)), make([]proto.Code, len(ops)), multiHeaderSize
 	shared := 0
 	for i, op := range ops {
-		n, err := c.readable(op.Body.(*proto.PathWatch).Path)
+		n, err := c.authorized(op.Op, op.Body.(*proto.PathWatch).Path)
 		if err == nil && size > c.p.maxMultiRead() {
 			err = proto.ErrSystem
 		}
@@ -274,18 +241,6 @@ func (c *Conn) ephemerals(prefix string) []string {
 		}
 	}
 	return found
-}
-
-func (c *Conn) getAllChildrenNumber(d *jute.Decoder) (body, error) {
-	path := d.String()
-	if d.Err() != nil {
-		return nil, d.Err()
-	}
-	if _, err := c.readable(path); err != nil {
-		return nil, err
-	}
-	n := int32(c.p.tree.AllChildrenNumber(path))
-	return func(b []byte) []byte { return jute.AppendInt(b, n) }, nil
 }
 
 // whoAmI returns the connection's identities; for a digest, the user only.

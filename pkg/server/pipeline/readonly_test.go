@@ -71,7 +71,7 @@ func TestReadOnly(t *testing.T) {
 	}
 	r.must(proto.OpPing, nil)
 	for _, op := range []proto.Op{
-		proto.OpCreate, proto.OpCreate2, proto.OpCreateTTL, proto.OpCreateContainer, proto.OpDelete, proto.OpDeleteContainer,
+		proto.OpCreate, proto.OpCreate2, proto.OpCreateTTL, proto.OpCreateContainer, proto.OpDelete,
 		proto.OpSetData, proto.OpSetACL, proto.OpMulti, proto.OpSync, proto.OpReconfig,
 	} {
 		if got := r.do(op, nil); got.Err != proto.ErrNotReadOnly || got.Zxid != last || got.Len() != 0 {

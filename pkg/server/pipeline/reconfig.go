@@ -94,11 +94,8 @@ func (p *preparer) reconfig(w *write, t *txn.Txn) (txn.Body, error) {
 	if w.plan.err != nil {
 		return nil, w.plan.err
 	}
-	node, err := p.changes.get(tree.ConfigPath)
+	node, err := p.authorized(proto.OpReconfig, "", w)
 	if err != nil {
-		return nil, err
-	}
-	if err := p.auth.Check(node.acl, proto.PermWrite, w.Auth); err != nil {
 		return nil, err
 	}
 	p.changes.edit(t.Zxid, node, func(c *change) {

@@ -151,8 +151,11 @@ func (req *request) replyXid(code proto.Code) int32 {
 	return req.Xid
 }
 
-// event sends a watch event to the client.
-func (c *Conn) event(typ proto.EventType, path string, zxid int64) {
+// event sends a watch event to the client, if acl allows that. It is the ACL of the znode, or nil if there is none.
+func (c *Conn) event(typ proto.EventType, path string, zxid int64, acl []proto.ACL) {
+	if authorize(c.p.cfg.Auth, proto.OpNotification, acl, c.ids()) != nil {
+		return
+	}
 	c.frame(func(b []byte) []byte {
 		at := len(b)
 		b = proto.ReplyHeader{Xid: proto.XidEvent, Zxid: zxid}.Append(b)

@@ -43,11 +43,12 @@ func (c *Conn) catchUp(since int64, list watch.SetWatchesList, paths []string) {
 	for _, path := range paths {
 		n, exists := c.p.tree.Find(path)
 		var mzxid, pzxid int64
+		var acl []proto.ACL
 		if exists {
-			mzxid, pzxid = n.Mzxid(), n.Pzxid()
+			mzxid, pzxid, acl = n.Mzxid(), n.Pzxid(), n.ACL()
 		}
 		if typ, missed := list.Missed(since, exists, mzxid, pzxid); missed {
-			c.event(typ, path, -1)
+			c.event(typ, path, -1, acl)
 		} else {
 			c.p.watches.Add(path, c, list.Table())
 		}
