@@ -90,10 +90,8 @@ func (p *preparer) create(up *change, op proto.Op, r *proto.CreateRequest, acl [
 	if err := p.checkNewPath(path, up); err != nil {
 		return nil, err
 	}
-	if p.changes.hasQuotas() {
-		if err := p.quotas.create(p.changes.tree, path, len(r.Data)); err != nil {
-			return nil, err
-		}
+	if err := p.checkData(path, r.Data, 0, 1); err != nil {
+		return nil, err
 	}
 	return p.add(up, path, acl, r, m, t, w.Session), nil
 }

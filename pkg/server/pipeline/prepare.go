@@ -292,10 +292,8 @@ func (p *preparer) authorized(op proto.Op, path string, w *write) (*change, erro
 }
 
 func (p *preparer) setData(n *change, r *proto.SetDataRequest, t *txn.Txn) (txn.Body, error) {
-	if p.changes.hasQuotas() {
-		if err := p.quotas.set(p.changes.tree, r.Path, len(r.Data)-len(n.data)); err != nil {
-			return nil, err
-		}
+	if err := p.checkData(r.Path, r.Data, len(n.data), 0); err != nil {
+		return nil, err
 	}
 	if err := checkVersion(n.stored.Version, r.Version); err != nil {
 		return nil, err

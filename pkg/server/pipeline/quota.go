@@ -3,6 +3,7 @@ package pipeline
 import (
 	"fmt"
 	"log/slog"
+	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/pkg/server/metrics"
@@ -31,14 +32,43 @@ const (
 	maxWarned = 1000
 )
 
-// create checks a new znode at path with size bytes of data.
-func (q *quotas) create(t *tree.Tree, path string, size int) error {
-	return q.check(t, path, int64(size), 1)
+// checkData checks a write that gives the znode at path new data. It adds count znodes, and replaces old bytes.
+func (p *preparer) checkData(path string, data []byte, old int, count int64) error {
+	if err := checkQuotaZnode(path, data); err != nil || !p.changes.hasQuotas() {
+		return err
+	}
+	return p.quotas.check(p.changes.tree, path, int64(len(data)-old), count)
 }
 
-// set checks a change of a znode's data by diff bytes.
-func (q *quotas) set(t *tree.Tree, path string, diff int) error {
-	return q.check(t, path, int64(diff), 0)
+// checkQuotaZnode refuses limits and usages that stop Apache's servers before 3.9.7: those of the root, and
+// text that they cannot parse (PrepRequestProcessor.java, validateQuotaData).
+func checkQuotaZnode(path string, data []byte) error {
+	name, ok := strings.CutPrefix(path, tree.QuotaPath+"/")
+	if !ok || !strings.HasSuffix(path, "/zookeeper_limits") && !strings.HasSuffix(path, "/zookeeper_stats") {
+		return nil
+	}
+	if !strings.Contains(name, "/") || data == nil || !validQuotaText(string(data)) {
+		return fmt.Errorf("%w: %s is not a valid quota", proto.ErrBadArguments, path)
+	}
+	return nil
+}
+
+// validQuotaText reports whether text is a list of NAME=NUMBER, as StatsTrack.java splits it.
+func validQuotaText(text string) bool {
+	pairs := strings.FieldsFunc(text, func(r rune) bool { return r == ',' || r == ';' })
+	if len(pairs) > 0 && !strings.HasPrefix(text, pairs[0]) {
+		return false
+	}
+	for _, pair := range pairs {
+		parts := strings.Split(strings.TrimRight(pair, "="), "=")
+		if len(parts) < 2 || parts[0] == "" {
+			return false
+		}
+		if _, err := strconv.ParseInt(parts[1], 10, 64); err != nil && parts[1] != "" {
+			return false
+		}
+	}
+	return true
 }
 
 func (q *quotas) check(t *tree.Tree, path string, bytes, count int64) error {

@@ -56,8 +56,8 @@ func (r *raiser) raiseVersion(node string, req *proto.SetDataRequest, t *txn.Txn
 		return nil, proto.ErrBadArguments
 	}
 	n, err := r.raisable(node, t, proto.OpSetACL, proto.OpSetData)
-	if err == nil && r.changes.hasQuotas() {
-		err = r.quotas.set(r.changes.tree, node, len(req.Data)-len(n.data))
+	if err == nil {
+		err = r.checkData(node, req.Data, len(n.data), 0)
 	}
 	if err != nil {
 		return nil, err

@@ -24,7 +24,7 @@ func prepareWhileApplying(t *testing.T, quotas bool) {
 	if quotas {
 		c := f.connect()
 		for _, path := range []string{"/a", "/zookeeper/quota/a", "/zookeeper/quota/a/zookeeper_limits"} {
-			c.send(proto.OpCreate, action{op: proto.OpCreate, path: path, data: "count=3,bytes=-1"}.body())
+			c.send(proto.OpCreate, createData(path, "count=3,bytes=-1"))
 			if got := c.next(); got.Err != proto.OK {
 				t.Fatalf("create %s: %v", path, got.Err)
 			}
