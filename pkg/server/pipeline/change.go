@@ -2,7 +2,6 @@ package pipeline
 
 import (
 	"bytes"
-	"math"
 
 	"github.com/zkctl/zkctl/pkg/server/internal/backing"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -156,10 +155,11 @@ func (ch *change) setData(data []byte) { ch.data, ch.borrowed = data, false }
 // or TTL znode.
 func (ch *change) owner() int64 { return ch.stored.Owner }
 
-// nextVersion returns the version after a change. It overflows like an int in Java.
+// nextVersion returns the version of a znode's data or ACL after a change. It overflows like an int in Java,
+// and skips -1, which a client cannot compare (ZOOKEEPER-4743).
 func nextVersion(v int32) int32 {
-	if v == math.MaxInt32 {
-		return math.MinInt32
+	if v == -2 {
+		return 0
 	}
 	return v + 1
 }

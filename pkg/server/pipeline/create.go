@@ -111,7 +111,7 @@ func (p *preparer) checkNewPath(path string, up *change) error {
 
 // add records the new znode and returns its transaction.
 func (p *preparer) add(up *change, path string, acl []proto.ACL, r *proto.CreateRequest, m createMode, t *txn.Txn, session int64) txn.Body {
-	cversion := nextVersion(up.stored.Cversion)
+	cversion := up.stored.Cversion + 1
 	p.changes.edit(t.Zxid, up, func(c *change) {
 		c.children++
 		if cversion > c.stored.Cversion { // it does not after an overflow: the tree keeps the greatest version

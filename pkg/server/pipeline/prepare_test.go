@@ -183,7 +183,7 @@ func TestCounterOverflow(t *testing.T) {
 	f.lead(1)
 	c := f.connect()
 	r1, r2 := c.must(proto.OpSetData, setData("/p/x", "", math.MaxInt32)), c.must(proto.OpSetACL, setACL("/p/x", -2, proto.WorldAnyone()...))
-	if v, av := r1.stat().Version, r2.stat().Aversion; v != math.MinInt32 || av != -1 {
+	if v, av := r1.stat().Version, r2.stat().Aversion; v != math.MinInt32 || av != 0 {
 		t.Errorf("versions %d and %d", v, av)
 	}
 	for i, want := range []string{"/p/s2147483646", "/p/s2147483647"} {
