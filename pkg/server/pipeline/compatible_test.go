@@ -32,7 +32,7 @@ func TestContainerIsDeletedAsZnodeFor34(t *testing.T) {
 	f := leader(t, func(c *Config) { c.CompatibleWith = "3.4.13" })
 	f.connect().must(proto.OpCreate, create("/a", 0))
 	f.consensus.holding(true)
-	f.p.Request(f.p.cfg.Self, quorum.Request{Op: proto.OpDeleteContainer, Body: jute.AppendString(nil, "/a")})
+	f.p.Request(f.p.cfg.Self, quorum.Request{Op: proto.OpDeleteContainer, Body: jute.AppendLong(text("/a"), f.p.LastZxid())})
 	var data []byte
 	f.consensus.wait(t, "the proposal", func() bool {
 		if len(f.consensus.proposed) > 0 {

@@ -7,7 +7,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/periodic"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
-	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
 
@@ -24,6 +23,7 @@ func (p *Pipeline) containerLoop(cur *term) {
 		}
 		p.mu.RLock()
 		paths := p.tree.ContainerCandidates(time.Now().UnixMilli(), p.cfg.ContainerMaxNeverUsed.Milliseconds())
+		chosen := p.tree.LastZxid()
 		p.mu.RUnlock()
 		if n := p.containersAtOnce(); n > 0 && len(paths) > n {
 			paths = paths[:n]
@@ -31,7 +31,7 @@ func (p *Pipeline) containerLoop(cur *term) {
 		_ = cur.do(func() { // nothing is deleted after the term has ended
 			for _, path := range paths {
 				p.queueWrite(prepItem{write: write{from: p.cfg.Self, Request: quorum.Request{
-					Op: proto.OpDeleteContainer, Body: jute.AppendString(nil, path)}}})
+					Op: proto.OpDeleteContainer, Body: jute.AppendLong(jute.AppendString(nil, path), chosen)}}})
 			}
 		})
 	}
@@ -47,9 +47,9 @@ func (p *Pipeline) containersAtOnce() int {
 	return int(max(perMinute*p.cfg.ContainerCheck/time.Minute, 1))
 }
 
-// deleteContainer deletes a znode that containerLoop has chosen.
+// deleteContainer deletes a znode that containerLoop has chosen at a zxid, unless a client has written it since.
 func (p *preparer) deleteContainer(d *jute.Decoder, t *txn.Txn) (txn.Body, error) {
-	path := d.String()
+	path, chosen := d.String(), d.Long()
 	if d.Err() != nil {
 		return nil, errUnreadable
 	}
@@ -60,7 +60,7 @@ func (p *preparer) deleteContainer(d *jute.Decoder, t *txn.Txn) (txn.Body, error
 	if n.children > 0 {
 		return nil, proto.ErrNotEmpty
 	}
-	if p.kinds.KindOf(n.owner()) == tree.Ephemeral {
+	if n.stored.Mzxid > chosen {
 		return nil, proto.ErrBadVersion
 	}
 	if !p.oldest.has(proto.OpDeleteContainer) {

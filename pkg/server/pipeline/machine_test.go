@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -366,6 +367,28 @@ func TestContainers(t *testing.T) {
 			t.Errorf("/ttl: %v", r.Err)
 		}
 	})
+}
+
+// A client may write between the choice of a znode and its deletion.
+func TestContainerWrittenAfterItWasChosen(t *testing.T) {
+	f := leader(t, func(c *Config) { c.ExtendedTypes = true })
+	c := f.connect()
+	for _, path := range []string{"/due", "/renewed", "/replaced", "/parent", "/gone"} {
+		c.must(proto.OpCreateTTL, createTTL(path, proto.ModePersistentTTL, 1))
+	}
+	chosen := f.p.LastZxid()
+	c.must(proto.OpSetData, setData("/renewed", "", -1))
+	c.must(proto.OpDelete, versioned("/replaced", -1))
+	c.must(proto.OpCreate, create("/replaced", 0))
+	c.must(proto.OpCreate, create("/parent/x", 0))
+	c.must(proto.OpDelete, versioned("/gone", -1))
+	for path, want := range map[string]proto.Code{"/due": proto.ErrNoNode, "/renewed": 0, "/replaced": 0, "/parent": 0, "/gone": proto.ErrNoNode} {
+		f.p.Request(f.p.cfg.Self, quorum.Request{Op: proto.OpDeleteContainer, Body: jute.AppendLong(text(path), chosen)})
+		c.must(proto.OpSync, text("/"))
+		if r := c.do(proto.OpExists, watched(path, false)); r.Err != want {
+			t.Errorf("%s: %v, want %v", path, r.Err, want)
+		}
+	}
 }
 
 // TestTouches collects the active sessions of a learner for its leader.
