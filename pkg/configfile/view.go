@@ -90,6 +90,9 @@ func (v *view) readTogether(ctx context.Context, busy map[request]bool) (bool, e
 		v.s.noMultiRead = true
 		return false, nil
 	}
+	if errors.Is(err, client.ErrBadArguments) { // beyond multiRead.maxOps or multiRead.maxResponseBytes
+		return false, nil
+	}
 	if err != nil {
 		return false, err
 	}

@@ -73,6 +73,10 @@ type Config struct {
 	// RequestThrottle has Apache's limits on the number and the size of requests. The zero
 	// value disables them.
 	RequestThrottle config.RequestThrottle
+	// MultiReadMaxOps limits the operations of a multiRead, and MultiReadMaxResponseBytes the data and names
+	// in its answer (multiRead.maxOps, multiRead.maxResponseBytes). 0 means no limit, but for 1 GiB.
+	MultiReadMaxOps           int
+	MultiReadMaxResponseBytes int64
 	// RequestMemory limits the total size, in bytes, of all requests of more than 4 KiB
 	// that have not been answered. A request that exceeds it is read later.
 	// Default 64 MiB. A leader's outstanding proposals have about half as many bytes at most.

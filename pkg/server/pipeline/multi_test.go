@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"encoding/hex"
+	"slices"
 	"strings"
 	"testing"
 
@@ -166,37 +167,24 @@ func TestMultiRead(t *testing.T) {
 	}
 }
 
-// TestMultiReadIsBounded reads one znode so often that the answer would exceed the limit.
-func TestMultiReadIsBounded(t *testing.T) {
-	f := leader(t, nil)
+func TestMultiReadLimits(t *testing.T) {
+	f := leader(t, func(c *Config) { c.MultiReadMaxOps, c.MultiReadMaxResponseBytes = 4, 20 })
 	c := f.connect()
-	const size, times = 1 << 20, 100
-	c.must(proto.OpCreate, createData("/big", strings.Repeat("x", size)))
-	var ops []proto.MultiOp
-	for range times {
-		ops = append(ops, part(proto.OpGetData, &proto.PathWatch{Path: "/big"}))
-	}
-	r := c.must(proto.OpMultiRead, multi(ops...))
-	if n := r.Len(); n > f.p.maxMultiRead()+2*size {
-		t.Errorf("an answer of %d bytes", n)
-	}
-	got := make(map[proto.Op]int)
-	for {
-		op, done, code := proto.Op(r.d.Int()), r.d.Bool(), proto.Code(r.d.Int())
-		if done || r.d.Err() != nil {
-			break
+	c.must(proto.OpCreate, createData("/a", strings.Repeat("x", 10)))
+	c.must(proto.OpCreate, createData("/a/sixsix", "1")) // its name counts with its length, as 10 bytes
+	get := func(path string) proto.MultiOp { return part(proto.OpGetData, &proto.PathWatch{Path: path}) }
+	list := part(proto.OpGetChildren, &proto.PathWatch{Path: "/a"})
+	for name, x := range map[string]struct {
+		ops  []proto.MultiOp
+		want proto.Code
+	}{
+		"at both limits":      {[]proto.MultiOp{get("/a"), list, get("/none"), get("/none")}, proto.OK},
+		"one byte more":       {[]proto.MultiOp{get("/a"), list, get("/a/sixsix")}, proto.ErrBadArguments},
+		"one operation more":  {slices.Repeat([]proto.MultiOp{get("/none")}, 5), proto.ErrBadArguments},
+		"the same list again": {[]proto.MultiOp{list, list, list}, proto.ErrBadArguments},
+	} {
+		if r := c.do(proto.OpMultiRead, multi(x.ops...)); r.Err != x.want {
+			t.Errorf("%s: %v, want %v", name, r.Err, x.want)
 		}
-		got[op]++
-		if op == proto.OpError {
-			if r.d.Int(); code != proto.ErrSystem {
-				t.Errorf("code %v", code)
-			}
-			continue
-		}
-		r.Buffer()
-		r.stat()
-	}
-	if got[proto.OpError] < 10 || got[proto.OpGetData] < 10 || got[proto.OpError]+got[proto.OpGetData] != times || r.d.Err() != nil {
-		t.Errorf("parts %v, %v", got, r.d.Err())
 	}
 }

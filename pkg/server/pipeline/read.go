@@ -156,13 +156,16 @@ func (c *Conn) getACL(n tree.Node) body {
 }
 
 // multiRead answers each operation separately: if one fails, the others are still answered.
-// If one is a write, the whole request fails, but the end of the list is still sent. Once
-// the answer exceeds maxMultiRead, the remaining operations fail: a request of one megabyte
-// could otherwise read a znode of one megabyte fifty thousand times.
+// If one is a write, the whole request fails, but the end of the list is still sent. It also
+// fails beyond its limits: a request of one megabyte could otherwise read a znode of one
+// megabyte fifty thousand times.
 func (c *Conn) multiRead(d *jute.Decoder) (body, error) {
 	ops := proto.DecodeMulti(d)
 	if d.Err() != nil {
 		return nil, d.Err()
+	}
+	if most := c.p.cfg.MultiReadMaxOps; most > 0 && len(ops) > most {
+		return nil, proto.ErrBadArguments
 	}
 	for _, op := range ops {
 		if !accepts(op.Op, inMulti) || kindOf(op.Op) != readOp {
@@ -171,15 +174,15 @@ func (c *Conn) multiRead(d *jute.Decoder) (body, error) {
 	}
 	const errorSize = multiHeaderSize + 4
 	nodes, codes, size := make([]tree.Node, len(ops)), make([]proto.Code, len(ops)), multiHeaderSize
-	shared := 0
+	shared, room := 0, c.p.maxMultiRead()
 	for i, op := range ops {
 		n, err := c.authorized(op.Op, op.Body.(*proto.PathWatch).Path)
-		if err == nil && size > c.p.maxMultiRead() {
-			err = proto.ErrSystem
-		}
 		if nodes[i], codes[i] = n, codeOf(err); err != nil {
 			size += errorSize
 			continue
+		}
+		if room -= contentSize(op.Op, n); room < 0 {
+			return nil, proto.ErrBadArguments
 		}
 		size += multiHeaderSize + partSize(op.Op, n)
 		shared += c.sharedSize(op.Op, n)
@@ -204,9 +207,22 @@ func (c *Conn) multiRead(d *jute.Decoder) (body, error) {
 // multiHeaderSize is the size in bytes of the header of each result in a multiRead.
 const multiHeaderSize = 9
 
-// maxMultiRead returns the size in bytes after which a multiRead answers the remaining
-// operations with errors.
-func (p *Pipeline) maxMultiRead() int { return int(p.memory.limit / 4) }
+// maxMultiRead returns how many bytes of data and names a multiRead may return.
+func (p *Pipeline) maxMultiRead() int {
+	const ceiling = 1 << 30 // the whole answer must fit into a frame
+	if most := p.cfg.MultiReadMaxResponseBytes; most > 0 {
+		return int(min(most, ceiling))
+	}
+	return ceiling
+}
+
+// contentSize returns the part of partSize that counts for maxMultiRead.
+func contentSize(op proto.Op, n tree.Node) int {
+	if op == proto.OpGetData {
+		return len(n.SharedData())
+	}
+	return n.ChildrenSize() - 4 // without their number
+}
 
 // partSize returns the size in bytes of one result of a multiRead.
 func partSize(op proto.Op, n tree.Node) int {
