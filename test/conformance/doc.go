@@ -33,7 +33,8 @@
 //
 // Other cases are generated from seeds (seeds_test.go), with several clients,
 // all kinds of writes, ACLs and watches. For each seed, a hash of the answers
-// of Apache 3.9 is stored.
+// of Apache 3.9 is stored. TestPermissions generates a case for each operation code
+// and each missing permission, and plays it with leaders and followers.
 //
 //	go test ./test/conformance                      all
 //	go test ./test/conformance -run 'Cases/zkctl/watch-'

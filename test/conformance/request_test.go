@@ -30,7 +30,7 @@ import (
 //	sasl                            [data=D]
 //	reconfig                        [joining=S] [leaving=S] [members=S] [config=N]
 //	whoAmI ping
-//	raw                             OP [HEX]      any body
+//	raw                             OP [HEX|PATH] any body, or a path and version -1
 //	truncated                       REQUEST       all prefixes of its body, one by one
 //
 // The word "xid=N" sets the request's xid. PATH is a bare or quoted word, or
@@ -285,6 +285,9 @@ func (w *writer) request(verb string, args []string) (request, error) {
 	r := request{xid: f.int("xid", 0)}
 	if verb == "raw" {
 		r.op = proto.Op(f.number(f.next(), 32))
+		if len(f.bare) > 0 && strings.HasPrefix(f.bare[0], "~") {
+			r.body = jute.AppendInt(f.str(nil, f.next()), -1)
+		}
 		if len(f.bare) > 0 {
 			body, err := hex.DecodeString(f.next())
 			if err != nil {

@@ -57,18 +57,24 @@ func launcher(t *testing.T, target string, properties []string) ensemble.Launche
 	return ensemble.Zkctl(t)
 }
 
-// start starts a target with a config.
-func start(t *testing.T, target, name string) *player {
+// startServers starts the servers of a target.
+func startServers(t *testing.T, target string, o ensemble.Options, properties ...string) *ensemble.Ensemble {
 	t.Helper()
-	cfg := configs()[name]
 	keys := map[string]string{
 		"minSessionTimeout": "400", "maxSessionTimeout": "60000", "forceSync": "no", "snapCount": "10000000",
 		"DigestAuthenticationProvider.superDigest": superDigest, "znode.container.checkIntervalMs": "86400000",
 	}
-	maps.Copy(keys, cfg.keys)
-	properties := append([]string{"znode.container.checkIntervalMs=86400000"}, cfg.properties...)
-	launch := launcher(t, target, properties)
-	e := ensemble.Start(t, ensemble.Options{Config: keys, Launch: func(int) ensemble.Launcher { return launch }})
+	maps.Copy(keys, o.Config)
+	launch := launcher(t, target, append([]string{"znode.container.checkIntervalMs=86400000"}, properties...))
+	o.Config, o.Launch = keys, func(int) ensemble.Launcher { return launch }
+	return ensemble.Start(t, o)
+}
+
+// start starts a target with a config.
+func start(t *testing.T, target, name string) *player {
+	t.Helper()
+	cfg := configs()[name]
+	e := startServers(t, target, ensemble.Options{Config: cfg.keys}, cfg.properties...)
 	p, err := newPlayer(e.Addr(1))
 	if err != nil {
 		t.Fatal(err)
