@@ -15,7 +15,7 @@ const (
 	Line34 = "3.4.14"
 	Line39 = "3.9.7"
 	// Reference is the release that zkctl reports as its version. Tests that compare answers exactly use it.
-	Reference = "3.9.3"
+	Reference = Line39
 )
 
 // ApacheReleases returns the oldest supported release of Apache ZooKeeper, and the last one of each line.

@@ -11,7 +11,7 @@ import (
 func TestJars(t *testing.T) {
 	releases := []string{Line34, Line39, Reference}
 	if sample.All() {
-		releases = append(ApacheReleases(), Reference)
+		releases = ApacheReleases()
 	}
 	for _, release := range releases {
 		if jars := ReleaseJars(t, release); filepath.Base(jars[0]) != "zookeeper-"+release+".jar" {

@@ -15,7 +15,7 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-// TestAudit compares the audit logs of zkctl with those of Apache's 3.9.3 line
+// TestAudit compares the audit logs of zkctl with those of Apache's 3.9 line
 // by line after the same requests. It uses the logs of the follower that the
 // client is connected to, and of the leader.
 func TestAudit(t *testing.T) {
@@ -33,10 +33,6 @@ func TestAudit(t *testing.T) {
 			t.Fatal(err)
 		}
 		return string(text)
-	})
-	// 3.9.3 does not log createTTL, but later releases do.
-	got["follower"] = slices.DeleteFunc(got["follower"], func(line string) bool {
-		return strings.HasSuffix(line, "znode=/a/ttl\tznode_type=persistent_with_ttl\tresult=success")
 	})
 	for _, role := range []string{"follower", "leader"} {
 		if mine, apaches := strings.Join(got[role], "\n"), strings.Join(want[role], "\n"); mine != apaches || len(want[role]) < 3 {

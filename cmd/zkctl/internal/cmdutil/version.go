@@ -12,7 +12,7 @@ import (
 )
 
 // Compatible is the release of ZooKeeper that the server behaves as.
-const Compatible = "3.9.3"
+const Compatible = "3.9.7"
 
 // Build identifies this zkctl. The commit and its date are empty if they are not known.
 type Build struct{ Version, Commit, Date string }

@@ -42,7 +42,7 @@ func TestBuild(t *testing.T) {
 			}
 		})
 	}
-	if got := (Build{}).complete(nil).Server(); got != "3.9.3-zkctl-dev, built on unknown" {
+	if got := (Build{}).complete(nil).Server(); got != "3.9.7-zkctl-dev, built on unknown" {
 		t.Errorf("a server without build information says %q", got)
 	}
 }
