@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -220,6 +221,26 @@ func TestAdminRights(t *testing.T) {
 	}
 	if resp, _ := get("POST", "/commands/restore", "digest root:secret", []byte("x")); resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("restore that is turned off: %d", resp.StatusCode)
+	}
+}
+
+// TestAdminBehindProxy checks that a client cannot choose its address by sending X-Forwarded-For itself.
+func TestAdminBehindProxy(t *testing.T) {
+	r, _ := runAdmin(t, t.TempDir(), "IPAuthenticationProvider.usexforwardedfor=true\n")
+	if _, err := r.dial(t).SetACL("/", []zk.ACL{{Perms: zk.PermAll, Scheme: "ip", ID: "192.0.2.1"}}, -1); err != nil {
+		t.Fatal(err)
+	}
+	for lines, want := range map[string]int{
+		"192.0.2.1": 200, "192.0.2.9, 192.0.2.1": 200, "192.0.2.9\n192.0.2.1": 200,
+		"192.0.2.1, 192.0.2.9": 403, "192.0.2.1\n192.0.2.9": 403, "192.0.2.1,": 403,
+	} {
+		q := httptest.NewRequestWithContext(t.Context(), "GET", "http://127.0.0.1/commands/snapshot?streaming=false", nil)
+		q.Header = http.Header{"Authorization": {"ip"}, "X-Forwarded-For": strings.Split(lines, "\n")}
+		q.RemoteAddr = "127.0.0.1:1"
+		got := httptest.NewRecorder()
+		if r.adminHandler().ServeHTTP(got, q); got.Code != want {
+			t.Errorf("%q: status %d, want %d: %s", lines, got.Code, want, got.Body)
+		}
 	}
 }
 

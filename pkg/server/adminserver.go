@@ -124,11 +124,13 @@ func (a *adminServer) peer(r *http.Request) auth.Peer {
 	return peer
 }
 
-// clientIP returns the client's address for the scheme ip.
+// clientIP returns the client's address for the scheme ip. Of X-Forwarded-For only the last address counts: the proxy
+// appends it to whatever the client has sent, on the same line or on a new one.
 func (a *adminServer) clientIP(r *http.Request) string {
 	if a.w.s.cfg.Admin.UseXForwardedFor {
-		if first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ","); strings.TrimSpace(first) != "" {
-			return strings.TrimSpace(first)
+		all := strings.Join(r.Header.Values("X-Forwarded-For"), ",")
+		if last := strings.TrimSpace(all[strings.LastIndexByte(all, ',')+1:]); last != "" {
+			return last
 		}
 	}
 	host, _, err := net.SplitHostPort(r.RemoteAddr)

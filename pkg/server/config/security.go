@@ -153,7 +153,7 @@ type Admin struct {
 	// PageEnabled shows the web page. Key admin.page.enabled, which Apache does not have.
 	// Default true.
 	PageEnabled bool
-	// UseXForwardedFor takes the address of the ip scheme from the header
+	// UseXForwardedFor takes the address of the ip scheme from the end of the header
 	// X-Forwarded-For. Key IPAuthenticationProvider.usexforwardedfor. Default false.
 	UseXForwardedFor bool
 }
