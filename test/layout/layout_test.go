@@ -153,7 +153,7 @@ func may() map[string][]string {
 		"pkg/textfile":                        {},
 		"pkg/server/config":                   {"pkg/server/storage/disk", "pkg/server/zab", "pkg/spelling", "pkg/textfile"},
 		"pkg/server/certname":                 {},
-		"pkg/server/tlsconf":                  {"pkg/server/certname", "pkg/server/config", "pkg/server/periodic", "pkg/textfile"},
+		"pkg/server/tlsconf":                  {"pkg/server/certname", "pkg/server/config", "pkg/server/internal/names", "pkg/server/periodic", "pkg/textfile"},
 		"pkg/server/daemon":                   {},
 		"pkg/server/portuse":                  {},
 		"pkg/server/condition":                {},

@@ -24,6 +24,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/server/internal/names"
 )
 
 // Options configure Keys.
@@ -34,7 +35,7 @@ type Options struct {
 	TLS config.TLS
 	// Logger receives messages for the operator.
 	Logger *slog.Logger
-	// LookupAddr returns the names of an address. If it is nil, the DNS is used.
+	// LookupAddr returns the names of an address. If it is nil, they are those in the DNS that resolve to the address again.
 	LookupAddr func(ctx context.Context, addr string) ([]string, error)
 }
 
@@ -56,7 +57,7 @@ type state struct {
 // New reads the stores. Its errors have the key, the file and the remedy.
 func New(opts Options) (*Keys, error) {
 	if opts.LookupAddr == nil {
-		opts.LookupAddr = net.DefaultResolver.LookupAddr
+		opts.LookupAddr = names.Confirmed
 	}
 	if err := refuse(opts.Prefix, opts.TLS); err != nil {
 		return nil, err

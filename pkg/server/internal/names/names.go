@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -35,9 +36,44 @@ func Addresses(ctx context.Context, host string) ([]string, error) {
 	return forward.get(ctx, host, net.DefaultResolver.LookupHost)
 }
 
-// Of returns the names of an IP address. The caller must not change the result.
+// Of returns the names of an IP address that resolve to it again. The caller must not change the result.
 func Of(ctx context.Context, ip string) ([]string, error) {
-	return reverse.get(ctx, ip, net.DefaultResolver.LookupAddr)
+	return reverse.get(ctx, ip, Confirmed)
+}
+
+// Confirmed is [Of] without a cache.
+func Confirmed(ctx context.Context, ip string) ([]string, error) {
+	return confirm(ctx, ip, net.DefaultResolver.LookupAddr, net.DefaultResolver.LookupHost)
+}
+
+// confirm leaves out the names that do not lead back to ip. Whoever owns an address can give it any name, but only the
+// owner of a name sets its addresses. If DNS fails for some names, it returns the others and an error.
+func confirm(ctx context.Context, ip string, namesOf, addressesOf resolver) (names []string, failed error) {
+	want, err := netip.ParseAddr(ip)
+	if err != nil {
+		return nil, err
+	}
+	claimed, err := namesOf(ctx, ip)
+	if len(claimed) == 0 {
+		return nil, err
+	}
+	isWanted := func(text string) bool {
+		a, err := netip.ParseAddr(text)
+		return err == nil && a.Unmap().WithZone("") == want.Unmap().WithZone("")
+	}
+	for _, name := range claimed {
+		var dns *net.DNSError
+		switch addresses, err := addressesOf(ctx, name); {
+		case slices.ContainsFunc(addresses, isWanted):
+			names = append(names, name)
+		case err != nil && (!errors.As(err, &dns) || !dns.IsNotFound):
+			failed = err
+		}
+	}
+	if len(names) == 0 && failed == nil {
+		failed = &net.DNSError{Name: ip, Err: fmt.Sprintf("its names %q do not resolve to this address", claimed), IsNotFound: true}
+	}
+	return names, failed
 }
 
 type resolver func(ctx context.Context, key string) ([]string, error)

@@ -2,6 +2,7 @@ package names
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strings"
 	"testing"
@@ -44,4 +45,32 @@ func TestLastAnswerIsUsed(t *testing.T) {
 			<-c.lookups["zk1"].done
 		}
 	})
+}
+
+func TestNamesMustResolveToTheAddress(t *testing.T) {
+	addresses := func(_ context.Context, name string) ([]string, error) {
+		switch name {
+		case "own.":
+			return []string{"2001:db8::1", "::ffff:192.0.2.1"}, nil
+		case "other.":
+			return []string{"192.0.2.2"}, nil
+		}
+		return nil, &net.DNSError{IsNotFound: name == "unknown.", IsTimeout: name == "silent."}
+	}
+	for _, c := range []struct {
+		claimed, want string
+		gone, silent  bool // the cache drops its former answer, or keeps it
+	}{
+		{claimed: "other. own. unknown.", want: "own."},
+		{claimed: "other. unknown.", gone: true},
+		{claimed: "silent. own.", want: "own.", silent: true},
+	} {
+		claim := func(context.Context, string) ([]string, error) { return strings.Fields(c.claimed), nil }
+		got, err := confirm(t.Context(), "192.0.2.1", claim, addresses)
+		dns := &net.DNSError{}
+		errors.As(err, &dns)
+		if strings.Join(got, " ") != c.want || dns.IsNotFound != c.gone || dns.IsTimeout != c.silent {
+			t.Errorf("%s: got %q, %#v", c.claimed, got, err)
+		}
+	}
 }
