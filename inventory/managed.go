@@ -38,6 +38,7 @@ func managedKeys(dir string) Config {
 // ownStoreKeys are the prefixes of keys that managed TLS sets, or that would replace what it sets.
 var ownStoreKeys = []string{
 	"ssl.keyStore.", "ssl.trustStore.", "ssl.quorum.keyStore.", "ssl.quorum.trustStore.", "ssl.context.supplier.",
+	"ssl.client.keyStore.", "ssl.server.trustStore.", "ssl.quorum.client.keyStore.", "ssl.quorum.server.trustStore.",
 	"ssl.quorum.context.supplier.", "ssl.quorum.clientAuth", "client.certReload", "sslQuorum", "portUnification",
 }
 

@@ -104,7 +104,7 @@ func propertySources(cmdline, environ string, java bool) []config.Source {
 func secretFiles(c *config.Config) []string {
 	var files []string
 	for _, t := range []config.TLS{c.TLS, c.QuorumTLS} {
-		files = append(files, t.KeyStore.Location, t.KeyStore.PasswordPath)
+		files = append(files, t.KeyStore.Location, t.KeyStore.PasswordPath, t.ClientKeyStore.Location, t.ClientKeyStore.PasswordPath)
 	}
 	for key, value := range c.Raw {
 		if value != "" && secret.In(key, value) {

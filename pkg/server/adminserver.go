@@ -87,7 +87,9 @@ func (s *Server) adminTLS(o *admin.Options) error {
 		}
 		return nil
 	}
-	keys, err := tlsconf.New(tlsconf.Options{Prefix: "ssl.quorum.", TLS: s.cfg.QuorumTLS, Logger: s.log})
+	stores := s.cfg.QuorumTLS
+	stores.ClientKeyStore, stores.ServerTrustStore = config.Store{}, config.Store{} // they are only for other servers, as in Apache
+	keys, err := tlsconf.New(tlsconf.Options{Prefix: "ssl.quorum.", TLS: stores, Logger: s.log})
 	if err != nil {
 		return fmt.Errorf("TLS of the AdminServer: %w", err)
 	}

@@ -2,8 +2,8 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/readiness"
@@ -34,21 +34,31 @@ func (s *Server) watchExpiry(ctx context.Context) error {
 	}
 }
 
-// loadedKeys are keys in use, with the file of their key store.
+// loadedKeys are keys in use, with one of their certificates and the file of its key store.
 type loadedKeys struct {
 	keys *tlsconf.Keys
+	cert tls.Certificate
 	file string
 }
 
-func (s *Server) loadedKeys() []loadedKeys {
-	all := []loadedKeys{{s.quorumKeys, s.cfg.QuorumTLS.KeyStore.Location}, {s.keys, s.cfg.TLS.KeyStore.Location}}
-	return slices.DeleteFunc(all, func(k loadedKeys) bool { return k.keys == nil })
+func (s *Server) loadedKeys() (all []loadedKeys) {
+	add := func(k *tlsconf.Keys, file string) {
+		if k != nil {
+			all = append(all, loadedKeys{k, k.Server().Certificates[0], file})
+		}
+	}
+	add(s.quorumKeys, s.cfg.QuorumTLS.KeyStore.Location)
+	add(s.keys, s.cfg.TLS.KeyStore.Location)
+	if file := s.cfg.QuorumTLS.ClientKeyStore.Location; file != "" && s.quorumKeys != nil {
+		all = append(all, loadedKeys{s.quorumKeys, s.quorumKeys.Outgoing(), file})
+	}
+	return all
 }
 
 // invalidity describes a certificate that others refuse because of its dates. It returns "" if there is none.
 func (s *Server) invalidity(now time.Time) string {
 	for _, k := range s.loadedKeys() {
-		if text := readiness.Outdated(k.file, k.keys.Server().Certificates[0].Certificate, k.keys.Roots(), now); text != "" {
+		if text := readiness.Outdated(k.file, k.cert.Certificate, k.keys.Roots(), now); text != "" {
 			return text + ", so new connections with TLS fail"
 		}
 	}
@@ -60,7 +70,7 @@ func (s *Server) expiry(now time.Time) string {
 	var first time.Time
 	file := ""
 	for _, k := range s.loadedKeys() {
-		if end := k.keys.Leaf().NotAfter; file == "" || end.Before(first) {
+		if end := k.cert.Leaf.NotAfter; file == "" || end.Before(first) {
 			first, file = end, k.file
 		}
 	}

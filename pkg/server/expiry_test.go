@@ -2,11 +2,13 @@ package server
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -26,4 +28,22 @@ func TestCertificateExpires(t *testing.T) {
 		_, invalid := r.conditions.Get(condition.CertificateInvalid)
 		return set && invalid
 	})
+}
+
+func TestOutgoingCertificateExpires(t *testing.T) {
+	dir, ca := t.TempDir(), pki.NewAuthority(t, "authority")
+	keys, _ := certificates(t, ca, dir)
+	file := pki.Write(t, dir, "outgoing.pem", ca.Issue(t, pki.Request{Name: "zk1", Expired: true}).StorePEM(t))
+	text := "dataDir=/d\ninitLimit=1\nsyncLimit=1\nserver.1=a:1:2\nserver.2=b:1:2\nsslQuorum=true\nssl.quorum.client.keyStore.location=" + file
+	cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text+strings.ReplaceAll("\n"+keys, "\nssl.", "\nssl.quorum.")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := New(cfg, Options{Logger: slog.New(slog.DiscardHandler)})
+	if err := s.loadQuorumSecurity(); err != nil {
+		t.Fatal(err)
+	}
+	if got := s.expiry(time.Now()); !strings.Contains(got, file+" expired on ") {
+		t.Errorf("got %q", got)
+	}
 }

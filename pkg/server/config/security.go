@@ -18,6 +18,10 @@ type TLS struct {
 	// KeyStore has this server's certificate and key. TrustStore has the authorities that must have
 	// signed the certificates of others. Keys ssl.keyStore.* and ssl.trustStore.*.
 	KeyStore, TrustStore Store
+	// ClientKeyStore replaces KeyStore for outgoing connections, and ServerTrustStore replaces
+	// TrustStore for accepted ones, if they have a Location. Keys ssl.client.keyStore.* and
+	// ssl.server.trustStore.*.
+	ClientKeyStore, ServerTrustStore Store
 	// Protocol is the version of TLS that is offered when EnabledProtocols is
 	// empty, by Java's name: TLSv1.3, TLSv1.2. "": TLSv1.3 and TLSv1.2. Key ssl.protocol.
 	Protocol string

@@ -13,6 +13,8 @@ func tlsSettings(prefix string, at func(*Config) *TLS) []setting {
 	return slices.Concat(
 		storeSettings(prefix+"keyStore.", func(c *Config) *Store { return &at(c).KeyStore }),
 		storeSettings(prefix+"trustStore.", func(c *Config) *Store { return &at(c).TrustStore }),
+		storeSettings(prefix+"client.keyStore.", func(c *Config) *Store { return &at(c).ClientKeyStore }),
+		storeSettings(prefix+"server.trustStore.", func(c *Config) *Store { return &at(c).ServerTrustStore }),
 		[]setting{
 			text(prefix+"protocol", func(c *Config) *string { return &at(c).Protocol }),
 			list(prefix+"enabledProtocols", func(c *Config) *[]string { return &at(c).EnabledProtocols }),

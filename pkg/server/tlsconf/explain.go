@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// explain adds the remedy to the error of a handshake.
-func (k *Keys) explain(err error) error {
-	if do := k.remedy(err); do != "" {
+// explain adds the remedy to the error of a handshake, which has used the authorities in trust.
+func (k *Keys) explain(err error, trust store) error {
+	if do := k.remedy(err, trust); do != "" {
 		return fmt.Errorf("TLS handshake: %w (%s)", err, do)
 	}
 	return fmt.Errorf("TLS handshake: %w", err)
 }
 
-func (k *Keys) remedy(err error) string {
+func (k *Keys) remedy(err error, trust store) string {
 	var header tls.RecordHeaderError
 	var unknown x509.UnknownAuthorityError
 	var invalid x509.CertificateInvalidError
@@ -25,7 +25,7 @@ func (k *Keys) remedy(err error) string {
 	case errors.As(err, &header):
 		return "the other end speaks no TLS: is it configured for the plain port?"
 	case errors.As(err, &unknown):
-		return "add the authority that signed it to " + prefix + "trustStore.location, if it is to be trusted"
+		return "add the authority that signed it to " + trust.prefix + "location, if it is to be trusted"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return "give the other end a new certificate, and compare the clocks"
 	case strings.Contains(err.Error(), "didn't provide a certificate"):

@@ -22,7 +22,7 @@ func (k *Keys) ConnectPeer(ctx context.Context, raw net.Conn, host string) (*tls
 	}
 	conn := tls.Client(raw, cfg)
 	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, k.explain(err)
+		return nil, k.explain(err, k.trustStore())
 	}
 	if !k.opts.TLS.HostnameVerification {
 		return conn, nil

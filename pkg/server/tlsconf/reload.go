@@ -20,7 +20,7 @@ type stamps []string
 // stamp returns the stamps of all files of the stores.
 func (k *Keys) stamp() stamps {
 	var out stamps
-	for _, f := range append(k.keyStore().files(), k.trustStore().files()...) {
+	for _, f := range slices.Concat(k.keyStore().files(), k.trustStore().files(), outgoingKeys(k.opts.Prefix, k.opts.TLS).files(), k.incomingTrust().files()) {
 		info, err := os.Stat(f)
 		if err != nil {
 			out = append(out, f+" is missing")

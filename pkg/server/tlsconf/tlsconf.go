@@ -110,7 +110,38 @@ func (k *Keys) keyStore() store { return store{k.opts.Prefix + "keyStore.", k.op
 
 func (k *Keys) trustStore() store { return store{k.opts.Prefix + "trustStore.", k.opts.TLS.TrustStore} }
 
-// load reads both stores and creates the configurations.
+// outgoingKeys returns the store with the certificate for outgoing connections.
+func outgoingKeys(prefix string, c config.TLS) store {
+	if c.ClientKeyStore.Location != "" {
+		return store{prefix + "client.keyStore.", c.ClientKeyStore}
+	}
+	return store{prefix + "keyStore.", c.KeyStore}
+}
+
+// incomingTrust returns the store with the authorities for accepted connections.
+func (k *Keys) incomingTrust() store {
+	if s := k.opts.TLS.ServerTrustStore; s.Location != "" {
+		return store{k.opts.Prefix + "server.trustStore.", s}
+	}
+	return k.trustStore()
+}
+
+// loadDirections applies the stores that count for one direction only.
+func (k *Keys) loadDirections(s *state) (err error) {
+	if out := outgoingKeys(k.opts.Prefix, k.opts.TLS); out != k.keyStore() {
+		cert, err := out.keyPair()
+		if err != nil {
+			return err
+		}
+		s.client.Certificates = []tls.Certificate{cert}
+	}
+	if in := k.incomingTrust(); in != k.trustStore() {
+		s.server.ClientCAs, err = in.trusted()
+	}
+	return err
+}
+
+// load reads the stores and creates the configurations.
 func (k *Keys) load() (*state, error) {
 	c := k.opts.TLS
 	v, err := parseVersions(k.opts.Prefix, c)
@@ -141,7 +172,7 @@ func (k *Keys) load() (*state, error) {
 	// Servers that connect to each other resume nothing, and some hang up at once: what
 	// they leave unread would turn their goodbye into a reset.
 	s.server.SessionTicketsDisabled = k.opts.Prefix == quorumPrefix
-	return s, nil
+	return s, k.loadDirections(s)
 }
 
 // warn logs questionable settings.
@@ -156,7 +187,11 @@ func (k *Keys) warn() {
 			log.Warn("unsupported cipher suites are ignored; the others in the list are enabled", "key", key, "unknown", strings.Join(chosen.unknown, ","))
 		}
 	}
-	if c.TrustStore.Location == "" && !strings.EqualFold(c.ClientAuth, "none") {
+	trust := k.incomingTrust()
+	if k.opts.Prefix == quorumPrefix { // servers also connect to each other
+		trust = k.trustStore()
+	}
+	if trust.Location == "" && !strings.EqualFold(c.ClientAuth, "none") {
 		log.Warn("certificates are checked against the system's authorities: everyone with a certificate of theirs may connect",
 			"key", k.opts.Prefix+"trustStore.location", "do", "name a file with your own authority")
 	}
@@ -182,6 +217,9 @@ func (k *Keys) tell(what string, s *state) {
 // Session tickets are valid until the certificates are replaced.
 func (k *Keys) Server() *tls.Config { return k.now.Load().server }
 
+// Outgoing returns the current certificate for outgoing connections. It must not be modified.
+func (k *Keys) Outgoing() tls.Certificate { return k.now.Load().client.Certificates[0] }
+
 // Leaf returns this server's current certificate.
 func (k *Keys) Leaf() *x509.Certificate { return k.now.Load().cert.Leaf }
 
@@ -193,7 +231,7 @@ func (k *Keys) Roots() *x509.CertPool { return k.now.Load().roots }
 func (k *Keys) Accept(ctx context.Context, raw net.Conn) (*tls.Conn, error) {
 	conn := tls.Server(raw, k.Server())
 	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, k.explain(err)
+		return nil, k.explain(err, k.incomingTrust())
 	}
 	c := k.opts.TLS
 	if certs := conn.ConnectionState().PeerCertificates; len(certs) > 0 && c.HostnameVerification && c.ClientHostnameVerification {
@@ -240,7 +278,7 @@ func (k *Keys) Connect(ctx context.Context, raw net.Conn, host string) (*tls.Con
 	}
 	conn := tls.Client(raw, rule.Apply(s.client))
 	if err := conn.HandshakeContext(ctx); err != nil {
-		return nil, k.explain(err)
+		return nil, k.explain(err, k.trustStore())
 	}
 	return conn, nil
 }

@@ -433,3 +433,39 @@ func TestLeafComesFirst(t *testing.T) {
 		t.Fatal(first.Subject, err)
 	}
 }
+
+// TestStoresOfOneDirection uses one authority for the certificates of servers, and another for those of clients.
+func TestStoresOfOneDirection(t *testing.T) {
+	f, callers := newFixture(t), pki.NewAuthority(t, "callers")
+	issue := func(name string) string {
+		return pki.Write(t, f.dir, "caller.pem", callers.Issue(t, pki.Request{Name: name}).StorePEM(t))
+	}
+	f.opts.TLS.ClientKeyStore.Location = issue("first")
+	f.opts.TLS.ServerTrustStore.Location = pki.Write(t, f.dir, "callers.pem", callers.CertPEM())
+	k := f.keys()
+	if _, _, err := handshake(t, k, f.client("app")); err == nil {
+		t.Error("a client with a certificate of the servers' authority was accepted")
+	}
+	self, err := Self("ssl.", f.opts.TLS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, client, server := handshake(t, k, self); client != nil || server != nil {
+		t.Errorf("a command on the host: %v, and the server: %v", client, server)
+	}
+	issue("second")
+	k.reload(k.now.Load().seen)
+	here, there := pipe(t)
+	connected := make(chan error, 1)
+	go func() {
+		_, err := k.ConnectPeer(t.Context(), here, "localhost")
+		connected <- err
+	}()
+	conn, err := k.Accept(t.Context(), there)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err, name := <-connected, conn.ConnectionState().PeerCertificates[0].Subject.CommonName; err != nil || name != "second" {
+		t.Errorf("another server got the certificate of %q: %v", name, err)
+	}
+}

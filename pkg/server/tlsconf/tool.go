@@ -119,13 +119,19 @@ func (f Files) Certificate() (tls.Certificate, error) {
 }
 
 // Self returns a configuration for connecting to the server of a zoo.cfg on its own host, if its
-// key store is readable. It uses the server's own certificate. It accepts a server with the same
-// certificate, or with one of a trusted authority, whatever its name.
+// key store is readable. It uses the server's certificate for outgoing connections. It accepts a
+// server with the certificate of the key store, or with one of a trusted authority, whatever its name.
 func Self(prefix string, c config.TLS) (*tls.Config, error) {
 	keys := store{prefix + "keyStore.", c.KeyStore}
 	own, err := keys.keyPair()
 	if err != nil {
 		return nil, err
+	}
+	shown := own
+	if out := outgoingKeys(prefix, c); out != keys {
+		if shown, err = out.keyPair(); err != nil {
+			return nil, err
+		}
 	}
 	roots, err := store{prefix + "trustStore.", c.TrustStore}.trusted()
 	if err != nil {
@@ -133,7 +139,7 @@ func Self(prefix string, c config.TLS) (*tls.Config, error) {
 	}
 	return &tls.Config{
 		MinVersion: tls.VersionTLS12, InsecureSkipVerify: true,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &own, nil },
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &shown, nil },
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if chain := state.PeerCertificates; len(chain) > 0 && chain[0].Equal(own.Leaf) {
 				return nil
