@@ -200,7 +200,8 @@ func (j *judge) http() {
 		j.lines.set("admin.serverAddress", "127.0.0.1")
 	}
 	if j.where(configured(func(c *config.Config) bool {
-		return c.Metrics.Prometheus() && c.Metrics.Port > 0 && !loopback(c.Metrics.Host)
+		anybody := c.Metrics.Port > 0 || c.MetricsSecurePort > 0 && c.MetricsTLS.ClientAuth != "need"
+		return c.Metrics.Prometheus() && anybody && !loopback(c.Metrics.Host)
 	}),
 		httpExposed, "the port for metrics does not listen on loopback only", "set metricsProvider.httpHost under config, or let a firewall admit only Prometheus") {
 		j.lines.set("metricsProvider.httpHost", "127.0.0.1")

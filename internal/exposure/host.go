@@ -103,7 +103,7 @@ func propertySources(cmdline, environ string, java bool) []config.Source {
 // secretFiles returns the files with keys and passwords that a configuration names, and itself if it has a secret.
 func secretFiles(c *config.Config) []string {
 	var files []string
-	for _, t := range []config.TLS{c.TLS, c.QuorumTLS} {
+	for _, t := range []config.TLS{c.TLS, c.QuorumTLS, c.MetricsTLS} {
 		files = append(files, t.KeyStore.Location, t.KeyStore.PasswordPath, t.ClientKeyStore.Location, t.ClientKeyStore.PasswordPath)
 	}
 	for key, value := range c.Raw {

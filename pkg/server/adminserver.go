@@ -28,16 +28,9 @@ type adminServer struct {
 // openHTTP opens the ports of the AdminServer and of the metrics provider, if they are
 // configured. The caller runs their Serve.
 func (s *Server) openHTTP(ctx context.Context) ([]*admin.Server, error) {
-	var ports []*admin.Server
-	if m := s.cfg.Metrics; m.Prometheus() && m.Port > 0 {
-		mux := http.NewServeMux()
-		mux.Handle("/metrics", s.metricsHandler())
-		p, err := admin.Listen(ctx, admin.Options{Address: hostPort(m.Host, m.Port), Handler: mux, Logger: s.log})
-		if err != nil {
-			return nil, fmt.Errorf("metricsProvider.httpPort: %w", err)
-		}
-		s.log.Info("metrics", "address", p.Addr().String())
-		ports = append(ports, p)
+	ports, err := s.openMetrics(ctx)
+	if err != nil {
+		return ports, err
 	}
 	p, err := s.openAdmin(ctx)
 	if p != nil {

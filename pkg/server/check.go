@@ -17,6 +17,9 @@ func Check(cfg *config.Config) error {
 	if err := s.loadKeys(); err != nil {
 		return err
 	}
+	if err := s.loadMetricsKeys(); err != nil {
+		return err
+	}
 	if err := s.loadQuorumSecurity(); err != nil || !cfg.Admin.Enabled {
 		return err
 	}

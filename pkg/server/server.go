@@ -92,6 +92,8 @@ type Server struct {
 	metrics   *metrics.Metrics
 	samples   *sampler // for the charts of the page; nil without the page
 
+	metricsKeys *tlsconf.Keys // of the port for metrics with HTTPS; nil without it
+
 	conditions *condition.Registry // the problems of this server
 	record     recorder
 	space      []*diskSpace
@@ -287,7 +289,7 @@ func (s *Server) serve(outer context.Context) error {
 	for _, h := range s.httpPorts {
 		run("HTTP", h.Serve)
 	}
-	for _, k := range []*tlsconf.Keys{s.keys, s.adminKeys, s.quorumKeys} {
+	for _, k := range []*tlsconf.Keys{s.keys, s.adminKeys, s.metricsKeys, s.quorumKeys} {
 		if k != nil {
 			run("certificates", k.Watch)
 		}

@@ -46,6 +46,8 @@ type Options struct {
 	Metrics *metrics.Metrics
 	// NeedCertificate refuses TLS clients without a certificate.
 	NeedCertificate bool
+	// NoCertificate asks TLS clients for no certificate. NeedCertificate overrides it.
+	NoCertificate bool
 	// Once closes each connection after one answer, as in HTTP/1.0.
 	Once bool
 	// Logger receives the messages for operators.

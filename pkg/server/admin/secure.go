@@ -17,6 +17,9 @@ func secure(ln net.Listener, o Options) net.Listener {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c := o.TLS().Clone()
 		c.ClientAuth = tls.VerifyClientCertIfGiven
+		if o.NoCertificate {
+			c.ClientAuth = tls.NoClientCert
+		}
 		if o.NeedCertificate {
 			c.ClientAuth = tls.RequireAndVerifyClientCert
 		}

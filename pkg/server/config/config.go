@@ -287,6 +287,11 @@ type Config struct {
 	// Admin is the AdminServer, Metrics what is served to Prometheus.
 	Admin   Admin
 	Metrics Metrics
+	// MetricsSecurePort serves the metrics with HTTPS; 0: none. If it is also Metrics.Port, it takes both protocols. Key
+	// metricsProvider.httpsPort.
+	MetricsSecurePort int
+	// MetricsTLS has the stores and rules of that port. Keys metricsProvider.ssl.*.
+	MetricsTLS TLS
 	// PauseMonitor logs when the process, or its machine, did not run for a while.
 	// Key jvm.pause.monitor. Default false. Source: JvmPauseMonitor.java.
 	PauseMonitor bool
@@ -336,7 +341,7 @@ func defaults() *Config {
 		SASL: SASL{ServerContext: "Server"}, TLS: defaultTLS(false), QuorumTLS: defaultTLS(true),
 		QuorumAuth:   QuorumAuth{LearnerContext: "QuorumLearner", ServerContext: "QuorumServer", ServicePrincipal: "zkquorum/localhost"},
 		ConnThrottle: defaultConnThrottle(), RequestThrottle: defaultRequestThrottle(),
-		Admin: defaultAdmin(), Metrics: Metrics{Host: "0.0.0.0", Port: 7000, ExportRuntime: true},
+		Admin: defaultAdmin(), Metrics: Metrics{Host: "0.0.0.0", Port: 7000, ExportRuntime: true}, MetricsTLS: TLS{ClientAuth: "need", CertReload: true},
 		PauseInfo: time.Second, PauseWarn: 10 * time.Second, PauseSleep: time.Second,
 	}
 }

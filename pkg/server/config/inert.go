@@ -50,6 +50,9 @@ func notApplicable() []ineffective {
 			"server.principal", "server.realm", "disableAutoWatchReset", "request.timeout",
 		}},
 		{"hosts in certificates are checked in one way, which suits both modes; Go's FIPS 140-3 module is chosen with GODEBUG=fips140=on", []string{"fips-mode"}},
+		{"the port for metrics asks for a certificate only if it needs one", []string{"metricsProvider.ssl.want.client.auth"}},
+		{"the port for metrics speaks HTTP/1.1", []string{"metricsProvider.httpVersion"}},
+		{"quantiles cover the last five to ten minutes", []string{"metricsProvider.prometheusMetricsSummaryRotateIntervalSeconds"}},
 		{"syncs are grouped by what waits while the last one runs, without a timer", []string{
 			"flushDelay", "maxWriteQueuePollTime", "maxBatchSize",
 		}},

@@ -168,7 +168,7 @@ type Metrics struct {
 	// PrometheusMetricsProvider serves /metrics on Port. Key metricsProvider.className.
 	ClassName string
 	// Host and Port are where metrics are served. Keys metricsProvider.httpHost and
-	// metricsProvider.httpPort. Default 0.0.0.0 and 7000.
+	// metricsProvider.httpPort. Default 0.0.0.0 and 7000; with metricsProvider.httpsPort, the default is no port.
 	Host string
 	Port int
 	// ExportRuntime adds metrics of the runtime. Key metricsProvider.exportJvmInfo. Default true.

@@ -30,7 +30,7 @@ type complaint struct{ problem, do string }
 // settings is the table of all keys with an effect.
 func settings() []setting {
 	all := slices.Concat(storageSettings(), clientSettings(), ensembleSettings(), rightsSettings(),
-		securitySettings(), limitSettings(), monitoringSettings(), adminSettings())
+		securitySettings(), limitSettings(), monitoringSettings(), adminSettings(), metricsTLSSettings())
 	for i := range all {
 		if slices.Contains(javaIntegers(), all[i].name) {
 			all[i] = javaInteger(all[i])

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -103,12 +104,36 @@ func adminSettings() []setting {
 		javaBool("admin.page.enabled", func(c *Config) *bool { return &c.Admin.PageEnabled }),
 		{name: "metricsProvider.className", set: setMetricsProvider, get: func(c *Config) string { return c.Metrics.ClassName }},
 		text("metricsProvider.httpHost", func(c *Config) *string { return &c.Metrics.Host }),
-		number("metricsProvider.httpPort", 0, maxPort, func(c *Config) *int { return &c.Metrics.Port }),
+		number("metricsProvider.httpPort", -1, maxPort, func(c *Config) *int { return &c.Metrics.Port }),
 		javaBool("metricsProvider.exportJvmInfo", func(c *Config) *bool { return &c.Metrics.ExportRuntime }),
 		javaBool("audit.enable", func(c *Config) *bool { return &c.AuditEnabled }),
 		text("auditlog.file", func(c *Config) *string { return &c.AuditFile }),
 		text("audit.impl.class", func(c *Config) *string { return &c.AuditClass }),
 	}
+}
+
+// metricsTLSSettings are the keys for metrics with HTTPS. Source: PrometheusMetricsProvider.java.
+func metricsTLSSettings() []setting {
+	const prefix = "metricsProvider.ssl."
+	return slices.Concat(
+		storeSettings(prefix+"keyStore.", func(c *Config) *Store { return &c.MetricsTLS.KeyStore }),
+		storeSettings(prefix+"trustStore.", func(c *Config) *Store { return &c.MetricsTLS.TrustStore }),
+		[]setting{
+			number("metricsProvider.httpsPort", -1, maxPort, func(c *Config) *int { return &c.MetricsSecurePort }),
+			list(prefix+"enabledProtocols", func(c *Config) *[]string { return &c.MetricsTLS.EnabledProtocols }),
+			list(prefix+"ciphersuites", func(c *Config) *[]string { return &c.MetricsTLS.CipherSuites }),
+			{name: prefix + "need.client.auth", set: setMetricsClientAuth, get: func(c *Config) string { return strconv.FormatBool(c.MetricsTLS.ClientAuth == "need") }},
+		})
+}
+
+// setMetricsClientAuth refuses a mistyped value, which Apache takes for false.
+func setMetricsClientAuth(c *Config, v string) *complaint {
+	need := true
+	bad := strictBool("", func(*Config) *bool { return &need }).set(c, v)
+	if c.MetricsTLS.ClientAuth = "need"; !need {
+		c.MetricsTLS.ClientAuth = "none"
+	}
+	return bad
 }
 
 // setMetricsProvider refuses a class that is not there, as Apache does

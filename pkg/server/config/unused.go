@@ -12,6 +12,8 @@ func (r *reader) checkUnused() {
 		needed  string // the key that is missing, and its value
 	}{
 		{"metricsProvider.httpPort", c.Metrics.Prometheus() || r.faulty("metricsProvider.className"), "no metrics are served for Prometheus", "metricsProvider.className=" + prometheusProvider},
+		{"metricsProvider.httpsPort", c.Metrics.Prometheus() || r.faulty("metricsProvider.className"), "no metrics are served for Prometheus", "metricsProvider.className=" + prometheusProvider},
+		{"metricsProvider.ssl.keyStore.location", c.MetricsSecurePort != 0 || r.faulty("metricsProvider.httpsPort"), "metrics are not served with TLS", "metricsProvider.httpsPort=7443"},
 		{"auditlog.file", c.AuditEnabled, "there is no audit log", "audit.enable=true"},
 		{"enforce.auth.schemes", c.EnforceAuthEnabled, "clients need not authenticate", "enforce.auth.enabled=true"},
 		{"ssl.keyStore.location", c.TLS.Enabled || r.faulty("secureClientPort"), "clients cannot connect with TLS", "secureClientPort=2281"},

@@ -33,6 +33,7 @@ func (r *reader) complete() {
 		c.PurgeRetainCount = minRetain
 	}
 	c.PurgeInterval = max(c.PurgeInterval, 0)
+	r.completeMetrics()
 	r.emptyAddresses()
 	if !slices.Contains(c.Whitelist, "srvr") {
 		c.Whitelist = append(c.Whitelist, "srvr")
@@ -44,6 +45,16 @@ func (r *reader) complete() {
 	r.keepReverseLookup()
 	r.keepSnapshotsReadable()
 	c.collect()
+}
+
+// completeMetrics turns -1 into no port. Beside a port for HTTPS, one for HTTP must be asked for.
+func (r *reader) completeMetrics() {
+	c := r.cfg
+	c.Metrics.Port, c.MetricsSecurePort = max(c.Metrics.Port, 0), max(c.MetricsSecurePort, 0)
+	c.MetricsTLS.Enabled = c.Metrics.Prometheus() && c.MetricsSecurePort != 0
+	if _, written := c.Raw["metricsProvider.httpPort"]; !written && c.MetricsSecurePort != 0 {
+		c.Metrics.Port = 0
+	}
 }
 
 // keepSnapshotsReadable turns off the compression of snapshots for a version in compatibleWith that cannot read them.
@@ -80,7 +91,7 @@ func (r *reader) emptyAddresses() {
 		port  int
 	}{
 		{"clientPortAddress", &c.ClientPortAddress, c.ClientPort}, {"secureClientPortAddress", &c.SecureClientPortAddress, c.SecureClientPort},
-		{"metricsProvider.httpHost", &c.Metrics.Host, c.Metrics.Port}, {"admin.serverAddress", &c.Admin.Address, c.Admin.Port},
+		{"metricsProvider.httpHost", &c.Metrics.Host, max(c.Metrics.Port, c.MetricsSecurePort)}, {"admin.serverAddress", &c.Admin.Address, c.Admin.Port},
 	} {
 		if value, written := c.Raw[a.key]; written && value == "" && a.port != 0 {
 			*a.field = loopback

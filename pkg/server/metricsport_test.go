@@ -1,0 +1,90 @@
+package server
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/test/pki"
+)
+
+const metricsProvider = "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\nmetricsProvider.httpHost=127.0.0.1\n"
+
+// scrape returns the metrics on a port, with TLS unless conf is nil. It returns "" if it is refused.
+func scrape(t *testing.T, port int, conf *tls.Config) string {
+	t.Helper()
+	scheme := "https"
+	if conf == nil {
+		scheme = "http"
+	}
+	q, err := http.NewRequestWithContext(t.Context(), "GET", fmt.Sprintf("%s://127.0.0.1:%d/metrics", scheme, port), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	q.Header.Set("Authorization", "x509")
+	resp, err := (&http.Transport{TLSClientConfig: conf, DisableKeepAlives: true}).RoundTrip(q)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		return ""
+	}
+	return string(text)
+}
+
+func TestMetricsWithTLS(t *testing.T) {
+	ca := pki.NewAuthority(t, "authority")
+	keys, known := certificates(t, ca, t.TempDir())
+	keys = metricsProvider + strings.ReplaceAll("\n"+keys, "\nssl.", "\nmetricsProvider.ssl.")
+	clients := map[string]*tls.Config{"plain": nil, "known": known, "anonymous": {RootCAs: ca.Pool()}}
+	for name, c := range map[string]struct{ lines, served string }{
+		"by default":           {"", "known"},
+		"without certificates": {"metricsProvider.ssl.need.client.auth=false", "known anonymous"},
+		"one port for both":    {"metricsProvider.httpPort=PORT", "known plain"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			port := freePort(t)
+			lines := strings.ReplaceAll("metricsProvider.httpsPort=PORT\n"+c.lines, "PORT", fmt.Sprint(port))
+			r := run(t, t.TempDir(), freePort(t), keys+"X509AuthenticationProvider.superUser=CN=client,O=zkctl tests\n"+
+				"authProvider.1=org.apache.zookeeper.server.auth.X509AuthenticationProvider\n"+lines)
+			if len(r.httpPorts) != 1 {
+				t.Errorf("%d ports are open, want one", len(r.httpPorts))
+			}
+			conn := r.dial(t)
+			if _, err := conn.Create("/hidden", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := conn.SetACL("/", zk.DigestACL(zk.PermAll, "root", "secret"), -1); err != nil {
+				t.Fatal(err)
+			}
+			for client, conf := range clients {
+				text := scrape(t, port, conf)
+				if got, want := strings.Contains(text, "\nznode_count "), strings.Contains(c.served, client); got != want {
+					t.Errorf("the %s client gets metrics: %t, want %t", client, got, want)
+				}
+				if strings.Contains(text, "hidden") {
+					t.Errorf("the %s client counts as the super user", client)
+				}
+			}
+		})
+	}
+}
+
+func TestMetricsWithTLSNeedStores(t *testing.T) {
+	for lines, want := range map[string]string{
+		"": "metricsProvider.ssl.trustStore.location is not set",
+		"metricsProvider.ssl.need.client.auth=false": "metricsProvider.ssl.keyStore.location is not set",
+	} {
+		err := tryRun(t, fmt.Sprintf("admin.enableServer=false\n%smetricsProvider.httpsPort=%d\n%s", metricsProvider, freePort(t), lines))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
