@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,6 +18,8 @@ import (
 	"testing"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
 // runAdmin starts a server with an AdminServer; get sends requests to it.
@@ -241,6 +244,45 @@ func TestAdminBehindProxy(t *testing.T) {
 		if r.adminHandler().ServeHTTP(got, q); got.Code != want {
 			t.Errorf("%q: status %d, want %d: %s", lines, got.Code, want, got.Body)
 		}
+	}
+}
+
+func TestShedConnections(t *testing.T) {
+	r, get := runAdmin(t, t.TempDir(), "")
+	for range 4 { // these clients do not connect again
+		c, err := net.Dial("tcp", r.address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		hello := proto.ConnectRequest{Timeout: 40000, Password: make([]byte, 16)}.Append(nil)
+		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(hello))), hello...)); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.ReadFull(c, make([]byte, 4)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		auth, body   string
+		status       int
+		shed, remain int
+	}{
+		{"", `{"percentage": 100}`, 401, 0, 4},
+		{"ip", ``, 400, 0, 4}, {"ip", `{}`, 400, 0, 4}, {"ip", `{"percentage": 101}`, 400, 0, 4}, {"ip", `{"percentage": "all"}`, 400, 0, 4},
+		{"ip", `{"percentage": 0}`, 200, 0, 4}, {"ip", `{"percentage": 25}`, 200, 1, 3}, {"ip", `{"percentage": "100"}`, 200, 3, 0},
+	} {
+		resp, text := get("POST", "/commands/shed", c.auth, []byte(c.body))
+		var got struct {
+			Shed int `json:"connections_shed"`
+		}
+		if err := json.Unmarshal(text, &got); err != nil || resp.StatusCode != c.status || got.Shed != c.shed {
+			t.Fatalf("%s: %d %s", c.body, resp.StatusCode, text)
+		}
+		eventually(t, "the connections are closed", func() bool { return r.fronts[0].Count() == c.remain })
+	}
+	if _, text := get("GET", "/commands/monitor", "", nil); !regexp.MustCompile(`"global_sessions" ?: ?4\b`).Match(text) {
+		t.Errorf("sessions have ended: %s", text)
 	}
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -99,6 +100,28 @@ func (a *adminServer) closeSession(r admin.Request) admin.Response {
 		return admin.Response{Status: http.StatusServiceUnavailable, Error: err.Error()}
 	}
 	return admin.Response{Data: admin.Object{{Name: "session_id", Value: int64(id)}}}
+}
+
+// maxShedBody limits the body of shed_connections, in bytes.
+const maxShedBody = 4 << 10
+
+// shedConnections disconnects a part of this server's clients, so that they spread over the ensemble
+// (Commands.java, ShedConnectionsCommand).
+func (a *adminServer) shedConnections(r admin.Request) admin.Response {
+	var body struct {
+		Percentage json.Number `json:"percentage"`
+	}
+	err := json.NewDecoder(io.LimitReader(r.Body, maxShedBody)).Decode(&body)
+	percent, invalid := strconv.Atoi(body.Percentage.String())
+	if err != nil || invalid != nil || percent < 0 || percent > 100 {
+		return admin.Response{Status: http.StatusBadRequest, Error: `shed_connections needs a body with a whole number from 0 to 100, such as {"percentage": 25}`}
+	}
+	s, closed := a.w.s, 0
+	for _, f := range s.fronts {
+		closed += f.Shed(percent)
+	}
+	s.log.Info("connections were shed", "connections", closed, "percent", percent, "by", r.HTTP.RemoteAddr)
+	return admin.Response{Data: admin.Object{{Name: "connections_shed", Value: closed}, {Name: "percentage_requested", Value: percent}}}
 }
 
 func limited(every time.Duration) admin.Response {

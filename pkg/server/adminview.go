@@ -55,6 +55,7 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "ruok", NeedsServer: true, Run: data(func() admin.Object { return nil })},
 		{Name: "server_stats", Aliases: []string{"srvr"}, NeedsServer: true, Run: data(a.serverStats)},
 		{Name: "set_trace_mask", Aliases: []string{"stmk"}, Run: a.setTraceMask},
+		{Name: "shed_connections", Aliases: []string{"shed"}, NeedsServer: true, Post: true, Restricted: true, Run: a.shedConnections},
 		{Name: "snapshot", Aliases: []string{"snap"}, NeedsServer: true, Despite: func() bool { return a.w.s.inMemory.Load() != nil }, Restricted: true, Run: a.snapshot},
 		{Name: "stat_reset", Aliases: []string{"srst"}, NeedsServer: true, Run: word(fourletter.Srst)},
 		{Name: "stats", Aliases: []string{"stat"}, NeedsServer: true, Run: data(func() admin.Object { return append(a.serverStats(), a.connections(false)...) })},

@@ -53,6 +53,8 @@ func routes() map[string]route {
 		"/commands/restore":        {who: superOnly, body: "no snapshot", status: http.StatusInternalServerError},
 		"/commands/close_session":  {who: superOnly, body: "-", query: "?session=0x1", status: http.StatusNotFound},
 		"/commands/set_trace_mask": {who: served, query: "?traceMask=306"},
+
+		"/commands/shed_connections": {who: superOnly, body: `{"percentage": 0}`},
 	}
 	commands := func(r route, names string) {
 		for name := range strings.FieldsSeq(names) {

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"sync"
@@ -244,6 +245,26 @@ func (s *Server) closeAll() {
 	for c := range s.conns {
 		_ = c.raw.Close()
 	}
+}
+
+// Shed closes this percentage of the connections of clients, chosen at random, and returns their number. Their sessions go on.
+func (s *Server) Shed(percent int) int {
+	s.mu.Lock()
+	var clients []*conn
+	for c := range s.conns {
+		if c.stage.Load() == stageClient {
+			clients = append(clients, c)
+		}
+	}
+	s.mu.Unlock()
+	rand.Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
+	n := (len(clients)*min(max(percent, 0), 100) + 50) / 100
+	for _, c := range clients[:n] {
+		c.mu.Lock()
+		c.fail()
+		c.mu.Unlock()
+	}
+	return n
 }
 
 // Count returns the number of connections of all kinds, except those whose four-letter word
