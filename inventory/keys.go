@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/zkctl/zkctl/internal/apache"
 )
 
 // keyType is the type of a zoo.cfg key's value.
@@ -21,6 +23,8 @@ const (
 	typeYesNo keyType = "yesno" // yes or no
 	typePort  keyType = "port"
 	typeHost  keyType = "host" // a host name or an IP address to bind
+
+	typeInterval keyType = "interval" // hours, or a number with a unit
 )
 
 // keyTable lists the keys of Apache ZooKeeper 3.4 to 3.9 that may be set in zoo.cfg (QuorumPeerConfig.java,
@@ -36,7 +40,8 @@ count fastleader.maxNotificationInterval multiAddress.reachabilityCheckTimeoutMs
 int clientPortListenBacklog maxClientCnxns maxCnxns nio.numWorkerThreads nio.sessionlessCnxnTimeout
 int nio.shutdownTimeout maxResponseCacheSize maxGetChildrenResponseCacheSize netty.server.outstandingHandshake.limit
 int snapSizeLimitInKb txnLogSizeLimitInKb fsync.warningthresholdms flushDelay maxWriteQueuePollTime
-int autopurge.purgeInterval connectToLearnerMasterLimit observerMasterPort observer.reconnectDelayMs
+interval autopurge.purgeInterval
+int connectToLearnerMasterLimit observerMasterPort observer.reconnectDelayMs
 int observer.election.DelayMs quorumCnxnTimeoutMs electionPortBindRetry leader.maxTimeToWaitForEpoch electionAlg
 int leaderConnectDelayDuringRetryMs leader.ackLoggingFrequency commitProcessor.maxReadBatchSize
 int commitProcessor.shutdownTimeout connection_throttle_tokens connection_throttle_fill_time
@@ -164,6 +169,10 @@ func (k *keySet) check(key, value string) string {
 			return fmt.Sprintf("%s must be a whole number, not %q", key, value)
 		case t == typeCount && n < 1:
 			return fmt.Sprintf("%s must be at least 1, not %d", key, n)
+		}
+	case typeInterval:
+		if _, ok := apache.ParsePurgeInterval(value); !ok {
+			return fmt.Sprintf("%s must be a number of hours, or have the unit ms, s, m, h or d, not %q", key, value)
 		}
 	case typeFloat:
 		if _, err := strconv.ParseFloat(value, 64); err != nil {

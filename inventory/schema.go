@@ -152,6 +152,10 @@ func (t keyType) schema() *jsonschema.Schema {
 		return &jsonschema.Schema{Type: "integer", Minimum: "1"}
 	case typePort:
 		return &jsonschema.Schema{Type: "integer", Minimum: "1", Maximum: "65535"}
+	case typeInterval:
+		return &jsonschema.Schema{AnyOf: []*jsonschema.Schema{
+			{Type: "integer"}, {Type: "string", Pattern: `^[-+]?[0-9]+([mM][sS]|[sSmMhHdD])$`, Description: "one with the unit ms, s, m, h or d"},
+		}}
 	case typeFloat:
 		return &jsonschema.Schema{Type: "number"}
 	case typeBool:

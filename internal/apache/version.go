@@ -1,4 +1,4 @@
-// Package apache has the versions of Apache ZooKeeper.
+// Package apache has the versions of Apache ZooKeeper, and the formats that depend on them.
 package apache
 
 import (

@@ -66,6 +66,8 @@ func (p *inventoryPage) kind(s *jsonschema.Schema) string {
 		return strings.Join(values, ", ")
 	case len(s.AnyOf) == 2 && s.AnyOf[1].Items != nil:
 		return p.kind(s.AnyOf[0]) + ", or a list"
+	case len(s.AnyOf) == 2 && s.AnyOf[0].Type == "integer" && s.AnyOf[1].Description != "":
+		return p.kind(s.AnyOf[0]) + ", or " + s.AnyOf[1].Description
 	case s.AnyOf != nil:
 		return p.kind(s.AnyOf[0])
 	case s.Maximum != "":

@@ -63,7 +63,7 @@ type Config struct {
 	// autopurge.snapRetainCount. Default 3, at least 3. Source: DatadirCleanupManager.java.
 	PurgeRetainCount int
 	// PurgeInterval is the time between purges. Key autopurge.purgeInterval, in
-	// hours. Default 0: no purge. Source: DatadirCleanupManager.java.
+	// hours or with a unit. Default 0: no purge. Source: DatadirCleanupManager.java.
 	PurgeInterval time.Duration
 	// SnapshotCompression is how snapshots are compressed: "" (not), gz or snappy.
 	// Key snapshot.compression.method. Source: SnapStream.java.

@@ -333,3 +333,10 @@ func TestInvalidPropertiesAreNotFatal(t *testing.T) {
 		t.Errorf("raw keys: %v", c.Raw)
 	}
 }
+
+func TestPurgeIntervalWithUnit(t *testing.T) {
+	c, _, err := parse(t, "dataDir=/d\nclientPort=2181\nautopurge.purgeInterval=30m\n")
+	if err != nil || c.PurgeInterval != 30*time.Minute {
+		t.Errorf("got %v, %v", c.PurgeInterval, err)
+	}
+}

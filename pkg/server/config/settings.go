@@ -55,7 +55,7 @@ func storageSettings() []setting {
 		javaBool("datadir.autocreate", func(c *Config) *bool { return &c.DatadirAutocreate }),
 		javaBool("db.autocreate", func(c *Config) *bool { return &c.DBAutocreate }),
 		number("autopurge.snapRetainCount", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.PurgeRetainCount }),
-		hours("autopurge.purgeInterval", func(c *Config) *time.Duration { return &c.PurgeInterval }),
+		{name: "autopurge.purgeInterval", set: setPurgeInterval, get: func(c *Config) string { return apache.FormatPurgeInterval(c.PurgeInterval) }},
 		{name: "compatibleWith", set: setCompatibleWith, get: func(c *Config) string { return c.CompatibleWith }},
 		orDefault(choice("snapshot.compression.method", []string{"gz", "snappy"}, func(c *Config) *string { return &c.SnapshotCompression })),
 	}
@@ -282,8 +282,13 @@ func millis(name string, lo int64, field func(*Config) *time.Duration) setting {
 	return duration(name, lo, time.Millisecond, field)
 }
 
-func hours(name string, field func(*Config) *time.Duration) setting {
-	return duration(name, math.MinInt32, time.Hour, func(c *Config) *time.Duration { return field(c) })
+func setPurgeInterval(c *Config, v string) *complaint {
+	d, ok := apache.ParsePurgeInterval(v)
+	if !ok {
+		return &complaint{fmt.Sprintf("%q is not an interval", v), "write a number of hours, or one with the unit ms, s, m, h or d"}
+	}
+	c.PurgeInterval = d
+	return nil
 }
 
 func duration(name string, lo int64, unit time.Duration, field func(*Config) *time.Duration) setting {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
@@ -44,7 +45,7 @@ func Check(v inventory.Server, old oldinstall.Installation) (notes []string, err
 // directories for snapshots and for logs.
 func Doubts(v inventory.Server, old oldinstall.Installation, mounts [2]string) []oldinstall.Doubt {
 	all := slices.Clone(old.Doubts)
-	if hours, _ := strconv.Atoi(v.Config.Value("autopurge.purgeInterval")); hours <= 0 && (v.Purge.Enabled == nil || !*v.Purge.Enabled) {
+	if interval, _ := apache.ParsePurgeInterval(v.Config.Value("autopurge.purgeInterval")); interval <= 0 && (v.Purge.Enabled == nil || !*v.Purge.Enabled) {
 		all = append(all, oldinstall.Doubt{Key: "purge", What: "nothing will purge the new server's snapshots and logs, so they will fill the disk",
 			Do: "set purge.enabled to true in the inventory"})
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
@@ -120,10 +121,11 @@ func (in Installation) Setting(key string) string {
 
 // Autopurge returns the interval of the server's own purge, and the snapshots that it keeps if that is set. Both are 0 if it is off.
 func (in Installation) Autopurge() (hours, keep int) {
-	if hours, _ = strconv.Atoi(in.Config().Get("autopurge.purgeInterval")); hours > 0 {
+	if interval, _ := apache.ParsePurgeInterval(in.Config().Get("autopurge.purgeInterval")); interval > 0 {
+		hours = max(int(interval.Hours()), 1)
 		keep, _ = strconv.Atoi(in.Config().Get("autopurge.snapRetainCount"))
 	}
-	return max(hours, 0), keep
+	return hours, keep
 }
 
 // Secrets returns the settings that zkctl's server keeps, and that adopt leaves out of the inventory.
