@@ -65,6 +65,9 @@ func (b Book) Find(m config.Server, members []config.Server, own Endpoint) Endpo
 	if m.ClientPort != 0 {
 		l.Host, l.Port = m.ClientHost, m.ClientPort
 	}
+	if m.SecureClientPort != 0 {
+		l.SecureHost, l.SecurePort = m.SecureClientHost, m.SecureClientPort
+	}
 	shares := slices.ContainsFunc(members, func(o config.Server) bool { return o.ID != m.ID && hostOf(o) == hostOf(m) })
 	var e Endpoint
 	switch {

@@ -70,7 +70,10 @@ func onlyTLSBetween(c *config.Config) bool {
 	return c.QuorumTLS.Enabled && !c.QuorumTLS.PortUnification
 }
 
-func offersTLS(c *config.Config) bool { return c.SecureClientPort > 0 || c.TLS.PortUnification }
+func offersTLS(c *config.Config) bool {
+	listed := slices.ContainsFunc(c.Servers, func(s config.Server) bool { return s.SecureClientPort > 0 })
+	return c.SecureClientPort > 0 || c.TLS.PortUnification || listed && c.TLS.KeyStore.Location != ""
+}
 
 // hasPlainPort reports whether a server has a client port without TLS, in zoo.cfg or in the member list.
 func hasPlainPort(c *config.Config) bool {

@@ -64,6 +64,12 @@ func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
 		case has.ClientPort != 0:
 			want.ClientHost, want.ClientPort = has.ClientHost, spec.PlainPort(v)
 		}
+		if has.SecureClientPort != 0 {
+			want.SecureClientHost, want.SecureClientPort = has.SecureClientHost, v.Ports.SecureClient
+			if want.SecureClientPort == 0 && want.ClientPort == 0 { // a changed line needs a port for clients
+				want.ClientHost, want.ClientPort = has.SecureClientHost, spec.PlainPort(v)
+			}
+		}
 		line := fmt.Sprintf("server.%d=%s", want.ID, want)
 		r.members = append(r.members, line)
 		if !ok || has.String() != want.String() {

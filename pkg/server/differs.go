@@ -109,6 +109,7 @@ func (s *Server) updateConfig() {
 		c.PeerType = self.Role
 	}
 	c.ClientPortAddress, c.ClientPort = s.clientAddress()
+	c.SecureClientPortAddress, c.SecureClientPort = s.secureAddress()
 	s.cfg = &c
 }
 

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"strconv"
@@ -84,6 +85,7 @@ func (s *Server) activate(m config.Membership) error {
 		return err
 	}
 	s.moveClientPort(before, m)
+	s.moveSecurePort(m)
 	return nil
 }
 
@@ -114,4 +116,32 @@ func (s *Server) clientAddress() (host string, port int) {
 		return at.ClientHost, at.ClientPort
 	}
 	return s.cfg.ClientPortAddress, s.cfg.ClientPort
+}
+
+// moveSecurePort is moveClientPort for the port with TLS.
+func (s *Server) moveSecurePort(now config.Membership) {
+	self, _ := now.Server(s.cfg.MyID)
+	host, port := s.secureAddress()
+	if self.SecureClientPort == 0 || self.SecureClientPort == port && self.SecureClientHost == cmp.Or(host, "0.0.0.0") {
+		return
+	}
+	addr := net.JoinHostPort(self.SecureClientHost, strconv.Itoa(self.SecureClientPort))
+	if port == 0 {
+		s.log.Warn("the membership has a new port for TLS; restart this server to open it", "address", addr)
+		return
+	}
+	if err := s.fronts[len(s.fronts)-1].Move(context.Background(), addr); err != nil {
+		s.log.Error("cannot move the port for TLS to the address in the membership; it keeps its address", "to", addr, "err", err)
+		return
+	}
+	s.secureServer.Store(&self)
+	s.log.Info("the port for TLS has moved", "to", addr)
+}
+
+// secureAddress is clientAddress for clients with TLS.
+func (s *Server) secureAddress() (host string, port int) {
+	if at := s.secureServer.Load(); at != nil {
+		return at.SecureClientHost, at.SecureClientPort
+	}
+	return s.cfg.SecureClientPortAddress, s.cfg.SecureClientPort
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/test/pki"
 )
 
 // TestClientPortMoves: after a change of the membership has moved the client port, the
@@ -38,6 +39,23 @@ func TestClientPortMoves(t *testing.T) {
 	if conf := string(s.words.answer("conf", nil)); !strings.Contains(conf, fmt.Sprintf("clientPort=%d\n", port)) {
 		t.Errorf("conf shows\n%s", conf)
 	}
+}
+
+func TestSecurePortOfTheMemberList(t *testing.T) {
+	dir := t.TempDir()
+	pki.Write(t, dir, "myid", []byte("1\n"))
+	keys, client := certificates(t, pki.NewAuthority(t, "authority"), dir)
+	member := fmt.Sprintf("server.1=127.0.0.1:%d:%d:participant;;", freePort(t), freePort(t))
+	first, port := hostPort("127.0.0.1", freePort(t)), freePort(t)
+	s := run(t, dir, freePort(t), keys+"initLimit=10\nsyncLimit=5\nstandaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\n"+member+first)
+	eventually(t, "it serves", s.pipeline.Serving)
+	if _, err := connect(t, first, client).IncrementalReconfig([]string{member + hostPort("127.0.0.1", port)}, nil, -1); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "conf shows the new port", func() bool {
+		return strings.Contains(string(s.words.answer("conf", nil)), fmt.Sprintf("secureClientPort=%d\n", port))
+	})
+	connect(t, hostPort("127.0.0.1", port), client)
 }
 
 // TestMembersWithoutZooCfg: if zoo.cfg cannot be written, the data directory keeps the

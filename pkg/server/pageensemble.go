@@ -141,7 +141,8 @@ func (w *words) own(word string) ([]byte, error) {
 func (s *Server) toAsk() []member {
 	var own clientaddr.Endpoint
 	if own.Host, own.Port = s.clientAddress(); own.Port == 0 {
-		own = clientaddr.Endpoint{Host: s.cfg.SecureClientPortAddress, Port: s.cfg.SecureClientPort, TLS: true}
+		own.Host, own.Port = s.secureAddress()
+		own.TLS = true
 	}
 	if !s.cfg.Distributed() {
 		if clientaddr.IsWildcard(own.Host) {

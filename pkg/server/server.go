@@ -77,6 +77,7 @@ type Server struct {
 	lastListed    config.Server                     // this server's last entry in a member list; only for the disk's goroutine
 	zooCfgMembers storage.Members                   // the list in zoo.cfg; likewise
 	clientServer  atomic.Pointer[config.Server]     // has the current client address; nil means that of cfg
+	secureServer  atomic.Pointer[config.Server]     // the same for the port with TLS
 
 	auth      *auth.Policy
 	store     *storage.Store

@@ -236,7 +236,8 @@ func (w *words) conf() fourletter.ConfAnswer {
 	addInt := func(key string, n int64) { add(key, strconv.FormatInt(n, 10)) }
 	_, clientPort := w.s.clientAddress()
 	addInt("clientPort", portOrMinusOne(clientPort))
-	addInt("secureClientPort", portOrMinusOne(c.SecureClientPort))
+	_, securePort := w.s.secureAddress()
+	addInt("secureClientPort", portOrMinusOne(securePort))
 	add("dataDir", filepath.Join(absolute(c.DataDir), "version-2"))
 	addInt("dataDirSize", dataSize)
 	add("dataLogDir", filepath.Join(absolute(c.DataLogDir), "version-2"))

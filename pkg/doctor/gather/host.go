@@ -184,6 +184,7 @@ func (r *reading) wantedPorts() map[int]string {
 			continue
 		}
 		add(s.ClientPort, clientPort)
+		add(s.SecureClientPort, doctor.SecurePort)
 		for _, a := range s.Addresses {
 			add(a.QuorumPort, "quorum")
 			add(a.ElectionPort, "election")

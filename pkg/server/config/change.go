@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -41,11 +42,20 @@ func (m Membership) Apply(c Change, standaloneEnabled bool) (Membership, error) 
 	if err == nil {
 		err = next.checkVoters(standaloneEnabled)
 	}
+	if err == nil && next.listsSecurePorts() && !m.listsSecurePorts() {
+		// Only a list that has one shows that all members can read it.
+		err = errors.New("a change cannot bring the first port for TLS into the list, since older servers could not read it; set secureClientPort in zoo.cfg")
+	}
 	if err != nil {
 		return Membership{}, err
 	}
 	next.Version = m.Version
 	return next, nil
+}
+
+// listsSecurePorts reports whether any line has a port for clients with TLS.
+func (m Membership) listsSecurePorts() bool {
+	return slices.ContainsFunc(m.Servers, func(s Server) bool { return s.SecureClientPort != 0 })
 }
 
 // newList returns the list of a change that has the complete list.
@@ -124,7 +134,7 @@ func (c Change) parseJoining(text string) (Server, error) {
 	if err != nil {
 		return Server{}, err
 	}
-	if s.ClientPort == 0 {
+	if s.ClientPort == 0 && s.SecureClientPort == 0 {
 		return Server{}, errors.New("the client part is missing; add ;[clientHost:]clientPort")
 	}
 	return s, c.checkServer(s)
@@ -173,13 +183,18 @@ func (s Server) listeners() []string {
 	for _, a := range s.Addresses {
 		at = append(at, net.JoinHostPort(a.Host, strconv.Itoa(a.QuorumPort)), net.JoinHostPort(a.Host, strconv.Itoa(a.ElectionPort)))
 	}
-	if s.ClientPort != 0 && !isWildcard(s.ClientHost) {
-		client := net.JoinHostPort(s.ClientHost, strconv.Itoa(s.ClientPort))
-		if host := s.Addresses[0].Host; isLoopback(s.ClientHost) && !isLoopback(host) {
+	addClient := func(bound string, port int) {
+		if port == 0 || isWildcard(bound) {
+			return
+		}
+		client := net.JoinHostPort(bound, strconv.Itoa(port))
+		if host := s.Addresses[0].Host; isLoopback(bound) && !isLoopback(host) {
 			client += " on " + host
 		}
 		at = append(at, client)
 	}
+	addClient(s.ClientHost, s.ClientPort)
+	addClient(s.SecureClientHost, s.SecureClientPort)
 	return at
 }
 

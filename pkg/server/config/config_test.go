@@ -134,6 +134,8 @@ func TestParseServer(t *testing.T) {
 		{"a:1:2|", Server{ID: 1, Addresses: []Address{{"a", 1, 2}}}, "a:1:2:participant"},
 		{"a:1:2:;", Server{ID: 1, Addresses: []Address{{"a", 1, 2}}}, "a:1:2:participant"},
 		{"a:1:2:observer;2181;", Server{ID: 1, Addresses: []Address{{"a", 1, 2}}, Role: Observer, ClientHost: "0.0.0.0", ClientPort: 2181}, "a:1:2:observer;0.0.0.0:2181"},
+		{"a:1:2;3;b:4", Server{ID: 1, Addresses: []Address{{"a", 1, 2}}, ClientHost: "0.0.0.0", ClientPort: 3, SecureClientHost: "b", SecureClientPort: 4}, "a:1:2:participant;0.0.0.0:3;b:4"},
+		{"a:1:2;;4", Server{ID: 1, Addresses: []Address{{"a", 1, 2}}, SecureClientHost: "0.0.0.0", SecureClientPort: 4}, "a:1:2:participant;;0.0.0.0:4"},
 		{"a:1:2|b:3:4", Server{ID: 1, Addresses: []Address{{"a", 1, 2}, {"b", 3, 4}}}, "a:1:2|b:3:4:participant"},
 	}
 	for _, tt := range tests {
@@ -145,7 +147,7 @@ func TestParseServer(t *testing.T) {
 			t.Errorf("%s: the text is %s, want %s", tt.value, got, tt.text)
 		}
 	}
-	for _, bad := range []string{"", "a", "a:1", ":1:2", "a:1:2:3", "a:1:2:participant:x", "a:1:2;b:c", "a:1:2;1;2",
+	for _, bad := range []string{"", "a", "a:1", ":1:2", "a:1:2:3", "a:1:2:participant:x", "a:1:2;b:c", "a:1:2;1;2", "a:1:2;3;3", "a:1:2;3;4;5", "a:1:2;;x",
 		"[::1:1:2", "[::1]", "[::1]x:1:2", "a:1:2||b:3:4", "|a:1:2", "a:1:2:participant|b:1:2:observer", "a:65536:1", "a:-1:2"} {
 		if s, err := ParseServer(1, bad); err == nil {
 			t.Errorf("%q: got %+v, want an error", bad, s)
@@ -204,6 +206,9 @@ func TestOwnServerLine(t *testing.T) {
 		{"same client port in clientPort", "initLimit=1\nsyncLimit=1\nclientPort=2181\n", "a:1:2;10.0.0.1:2181", ""},
 		{"another client port in clientPort", "initLimit=1\nsyncLimit=1\nclientPort=2182\n", "a:1:2;2181", "E zoo.cfg:4: clientPort: says :2182, but server.1 says 0.0.0.0:2181; remove one of the two"},
 		{"no client port", "initLimit=1\nsyncLimit=1\nserver.4=d:1:2;2181\n", "a:1:2", "W zoo.cfg:5: server.1: has no port for clients, and zoo.cfg has none, so no client can connect; add ;2181 to the line, as others have it"},
+		{"secure port in the line", "initLimit=1\nsyncLimit=1\nssl.keyStore.location=/k.pem\n", "a:1:2;;2281", ""},
+		{"secure port without a certificate", "initLimit=1\nsyncLimit=1\n", "a:1:2;;2281", "W zoo.cfg:4: server.1: has a port for TLS, which stays closed without a certificate; set ssl.keyStore.location in zoo.cfg"},
+		{"another secure port", "initLimit=1\nsyncLimit=1\nsecureClientPort=2282\nssl.keyStore.location=/k.pem\n", "a:1:2;;2281", "E zoo.cfg:4: secureClientPort: differs from 0.0.0.0:2281 in server.1; remove one of the two"},
 		{"another role in peerType", "initLimit=1\nsyncLimit=1\npeerType=observer\n", "a:1:2;2181", "W zoo.cfg:4: peerType: observer is the role here, but server.1 says participant, which wins; make the two agree"},
 		{"clientPort is a port of the line", "initLimit=1\nsyncLimit=1\nclientPort=2\n", "a:1:2", "E zoo.cfg:4: clientPort: 2 is a port of server.1=a:1:2:participant too; choose three different ports"},
 	}

@@ -123,7 +123,7 @@ func parseMember(id int64, value string) (Server, error) {
 	if err != nil {
 		return Server{}, err
 	}
-	hosts := []string{s.ClientHost}
+	hosts := []string{s.ClientHost, s.SecureClientHost}
 	for _, a := range s.Addresses {
 		hosts = append(hosts, a.Host)
 	}

@@ -56,6 +56,10 @@ type Server struct {
 	// 0.0.0.0 if there is only a port.
 	ClientHost string
 	ClientPort int
+	// SecureClientHost and SecureClientPort are the same for TLS, after a second ";". Apache
+	// ZooKeeper reads them since 3.10.
+	SecureClientHost string `json:",omitempty"`
+	SecureClientPort int    `json:",omitempty"`
 
 	// The other fields are those of the former quorum.Member. Package quorum reads them, and the
 	// deprecated functions of package membership set them.
@@ -78,6 +82,12 @@ func (s Server) String() string {
 	text := strings.Join(hosts, "|") + ":" + s.Role.String()
 	if s.ClientPort != 0 {
 		text += fmt.Sprintf(";%s:%d", hostText(s.ClientHost), s.ClientPort)
+	}
+	if s.SecureClientPort != 0 {
+		if s.ClientPort == 0 {
+			text += ";"
+		}
+		text += fmt.Sprintf(";%s:%d", hostText(s.SecureClientHost), s.SecureClientPort)
 	}
 	return text
 }
@@ -145,14 +155,15 @@ type Group struct {
 }
 
 // ParseServer parses the value of server.<id>: addresses separated by "|", each
-// host:quorumPort:electionPort[:role], then optionally ;[clientHost:]clientPort. Trailing
+// host:quorumPort:electionPort[:role], then optionally ;[clientHost:]clientPort, then optionally
+// a second such part for TLS. With the second, the first may be empty. Trailing
 // separators are ignored, as by Java's String.split, because templates leave them for missing
 // values. Source: QuorumPeer.java, QuorumServer; ConfigUtils.java, getHostAndPort.
 func ParseServer(id int64, value string) (Server, error) {
 	s := Server{ID: id}
 	members, client, hasClient := strings.Cut(strings.TrimRight(value, ";"), ";")
 	if hasClient {
-		if err := s.parseClient(client); err != nil {
+		if err := s.parseClients(client); err != nil {
 			return Server{}, err
 		}
 	}
@@ -168,25 +179,43 @@ func ParseServer(id int64, value string) (Server, error) {
 		if role != nil {
 			s.Role, said = *role, true
 		}
+		if s.SecureClientPort == addr.QuorumPort || s.SecureClientPort == addr.ElectionPort {
+			return Server{}, fmt.Errorf("it has %d for clients with TLS and for servers", s.SecureClientPort)
+		}
 		s.Addresses = append(s.Addresses, addr)
 	}
 	return s, nil
 }
 
-func (s *Server) parseClient(text string) error {
+// parseClients parses what follows the first semicolon.
+func (s *Server) parseClients(text string) (err error) {
+	plain, secure, hasSecure := strings.Cut(text, ";")
+	if plain != "" {
+		s.ClientHost, s.ClientPort, err = parseClient("client", plain)
+	}
+	if err == nil && hasSecure {
+		s.SecureClientHost, s.SecureClientPort, err = parseClient("secure client", secure)
+	}
+	if err == nil && s.SecureClientPort == s.ClientPort && s.SecureClientHost == s.ClientHost {
+		return fmt.Errorf("the client ports with and without TLS are both %d", s.ClientPort)
+	}
+	return err
+}
+
+func parseClient(what, text string) (host string, port int, err error) {
 	parts, err := splitHost(text)
 	if err != nil {
-		return err
+		return "", 0, err
 	}
 	if len(parts) > 2 {
-		return fmt.Errorf("%q after the semicolon is neither a port nor host:port", text)
+		return "", 0, fmt.Errorf("%q after the semicolon is neither a port nor host:port", text)
 	}
-	s.ClientHost = "0.0.0.0"
+	host = "0.0.0.0"
 	if len(parts) == 2 {
-		s.ClientHost = parts[0]
+		host = parts[0]
 	}
-	s.ClientPort, err = parsePort("client", parts[len(parts)-1])
-	return err
+	port, err = parsePort(what, parts[len(parts)-1])
+	return host, port, err
 }
 
 // parseAddress returns no role if the address has none. One address may have the role for all, and

@@ -16,7 +16,7 @@ func (r *reader) checkUnused() {
 		{"metricsProvider.ssl.keyStore.location", c.MetricsSecurePort != 0 || r.faulty("metricsProvider.httpsPort"), "metrics are not served with TLS", "metricsProvider.httpsPort=7443"},
 		{"auditlog.file", c.AuditEnabled, "there is no audit log", "audit.enable=true"},
 		{"enforce.auth.schemes", c.EnforceAuthEnabled, "clients need not authenticate", "enforce.auth.enabled=true"},
-		{"ssl.keyStore.location", c.TLS.Enabled || r.faulty("secureClientPort"), "clients cannot connect with TLS", "secureClientPort=2281"},
+		{"ssl.keyStore.location", c.TLS.Enabled || c.Membership().listsSecurePorts() || r.faulty("secureClientPort"), "clients cannot connect with TLS", "secureClientPort=2281"},
 		{"ssl.quorum.keyStore.location", c.QuorumTLS.Enabled || c.QuorumTLS.PortUnification || adminTLS || !c.Distributed(), "servers talk to each other without TLS", "sslQuorum=true"},
 	} {
 		if c.Raw[u.key] != "" && !u.used && !r.faulty(u.key) {

@@ -188,7 +188,7 @@ func (r *reader) checkMembers() {
 		r.memberFault(line, "there are observers but only one participant, which runs standalone", "list more participants, or set standaloneEnabled=false")
 	case voters == 1 && c.StandaloneEnabled:
 		unused := "the list is not used"
-		if c.Voters()[0].ClientPort != 0 {
+		if c.listsClientPorts() {
 			unused = "of the list only the port for clients is used"
 		}
 		r.memberWarn(line, "only one server is listed, so it runs standalone and "+unused, "list three servers, or remove the line")
@@ -286,8 +286,9 @@ func (r *reader) checkMultiAddress() {
 // one.
 func (r *reader) setClientPort(self Server) {
 	c := r.cfg
+	r.setSecurePort(self)
 	if self.ClientPort == 0 {
-		if c.ClientPort == 0 && c.SecureClientPort == 0 && c.listsClientPorts() {
+		if c.ClientPort == 0 && c.SecureClientPort == 0 && self.SecureClientPort == 0 && c.listsClientPorts() {
 			key := fmt.Sprintf("server.%d", self.ID)
 			r.warnAt(c.memberFile(), c.member[key].Line, key, "has no port for clients, and "+c.File+" has none, so no client can connect", "add ;2181 to the line, as others have it")
 		}
@@ -303,9 +304,33 @@ func (r *reader) setClientPort(self Server) {
 	r.setDerived(self, "clientPort", "clientPortAddress")
 }
 
+// setSecurePort sets the address for clients with TLS from the member list. A dynamic file overrides zoo.cfg, because a
+// change of the members leaves secureClientPort there. A change must not keep a server from starting, so without a key store
+// the port stays closed.
+func (r *reader) setSecurePort(self Server) {
+	c, key := r.cfg, fmt.Sprintf("server.%d", self.ID)
+	if self.SecureClientPort == 0 {
+		return
+	}
+	sameHost := isWildcard(c.SecureClientPortAddress) || c.SecureClientPortAddress == self.SecureClientHost
+	switch listed := net.JoinHostPort(self.SecureClientHost, strconv.Itoa(self.SecureClientPort)); {
+	case c.TLS.KeyStore.Location == "":
+		r.warnAt(c.memberFile(), c.member[key].Line, key, "has a port for TLS, which stays closed without a certificate", "set ssl.keyStore.location in "+c.File)
+		return
+	case c.SecureClientPort == 0 || c.SecureClientPort == self.SecureClientPort && sameHost:
+	case c.DynamicConfigFile == "":
+		r.fault(c.lines["secureClientPort"], "secureClientPort", fmt.Sprintf("differs from %s in %s", listed, key), "remove one of the two")
+		return
+	default:
+		r.warn(c.lines["secureClientPort"], "secureClientPort", fmt.Sprintf("differs from %s in %s, which wins; Apache ZooKeeper does not start", listed, key), "remove this line")
+	}
+	c.SecureClientPort, c.SecureClientPortAddress, c.TLS.Enabled = self.SecureClientPort, self.SecureClientHost, true
+	r.setDerived(self, "secureClientPort", "secureClientPortAddress")
+}
+
 // listsClientPorts reports whether any line of the member list has a port for clients.
 func (c *Config) listsClientPorts() bool {
-	return slices.ContainsFunc(c.Servers, func(s Server) bool { return s.ClientPort != 0 })
+	return slices.ContainsFunc(c.Servers, func(s Server) bool { return s.ClientPort != 0 || s.SecureClientPort != 0 })
 }
 
 // contradicts reports whether zoo.cfg and this server's line have different client addresses.
@@ -324,7 +349,7 @@ func (r *reader) setStandalonePort() {
 		return
 	}
 	self, key := c.Servers[0], fmt.Sprintf("server.%d", c.Servers[0].ID)
-	if self.ClientPort == 0 {
+	if self.ClientPort == 0 && self.SecureClientPort == 0 {
 		return
 	}
 	line := c.member[key].Line
@@ -334,7 +359,7 @@ func (r *reader) setStandalonePort() {
 			fmt.Sprintf("write %d to that file, or clientPort=%d to %s", self.ID, self.ClientPort, c.File))
 		return
 	}
-	if c.contradicts(self) {
+	if self.ClientPort != 0 && c.contradicts(self) {
 		r.warnAt(c.memberFile(), line, key, fmt.Sprintf("its port for clients is not that of clientPort=%d, which wins; Apache ZooKeeper does not start", c.ClientPort), "remove one of the two")
 		return
 	}

@@ -330,7 +330,7 @@ func (o *rejoinOptions) otherClients(cfg *config.Config, voters []config.Server,
 			continue
 		}
 		if secure {
-			s.ClientPort = 0 // the member list has only ports without TLS
+			s.ClientPort = 0 // that port has no TLS
 		}
 		at := book.Find(s, cfg.Servers, own)
 		if at.Port == 0 {

@@ -230,3 +230,18 @@ func FuzzScalar(f *testing.F) {
 		}
 	})
 }
+
+func TestSecurePortOfTheMemberList(t *testing.T) {
+	const list = "server.1=localhost:2881:3881;2181;127.0.0.1:2281 server.2=localhost:2882:3882;2182;2282 admin.enableServer=false ssl.keyStore.location=/k.pem clientPort=218"
+	hosts := network{"box": {servers: installations{server(1, "/srv/zk1", list+"1"), server(2, "/srv/zk2", list+"2")}}}
+	e, err := Discover(t.Context(), Options{Hosts: []Login{{Target: transport.Target{Address: "box"}}}, Config: "/srv/zk1/zoo.cfg", Connect: hosts.connect})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := fmt.Sprint(e.keysOf(e.members[0]), e.keysOf(e.members[1]))
+	for _, want := range []string{"secureClient 2281", "secureClient 2282", "secureClientPortAddress 127.0.0.1"} {
+		if strings.Count(got, want) != 1 {
+			t.Errorf("want %s once in %s", want, got)
+		}
+	}
+}

@@ -107,6 +107,11 @@ func (m *member) clientPort() string {
 	return cmp.Or(m.in.Config().Get("clientPort"), number(m.line.ClientPort))
 }
 
+// securePort returns the port for clients with TLS, or "".
+func (m *member) securePort() string {
+	return cmp.Or(number(m.line.SecureClientPort), m.in.Config().Get("secureClientPort"))
+}
+
 // boundAddress returns the only address on which the server accepts clients, or "".
 func (m *member) boundAddress() string {
 	address := m.line.ClientHost
@@ -120,7 +125,7 @@ func (m *member) boundAddress() string {
 }
 
 func (list *entries) ports(m *member) {
-	secure := m.in.Config().Get("secureClientPort")
+	secure := m.securePort()
 	list.add("ports", "client", m.clientPort(), "")
 	list.add("ports", "secureClient", secure, "")
 	if secure != "" && m.clientPort() == "" {
@@ -193,6 +198,9 @@ func (list *entries) config(m *member) {
 	}
 	if m.clientPort() != "" {
 		list.add("config", "clientPortAddress", m.boundAddress(), "")
+	}
+	if _, set := kept.Get("secureClientPortAddress"); !set && !clientaddr.IsWildcard(m.line.SecureClientHost) {
+		list.add("config", "secureClientPortAddress", m.line.SecureClientHost, "")
 	}
 	own, ok := listed(m.in, m.in.ID)
 	if _, set := kept.Get("quorumListenOnAllIPs"); ok && !set && clientaddr.IsWildcard(own.Addresses[0].Host) {

@@ -33,6 +33,9 @@ func (d *discovery) lineOf(ctx context.Context, m *member) (config.Server, error
 	if hasOwn && m.assumed == nil && own.ClientPort != 0 {
 		line.ClientHost, line.ClientPort = own.ClientHost, own.ClientPort
 	}
+	if hasOwn && m.assumed == nil && own.SecureClientPort != 0 {
+		line.SecureClientHost, line.SecureClientPort = own.SecureClientHost, own.SecureClientPort
+	}
 	if m.assumed == nil && m.in.Config().Get("peerType") == "observer" && !hasOwn {
 		line.Role = config.Observer
 	}

@@ -25,7 +25,7 @@ func (m *member) store(prefix string) (tls.Certificate, []*x509.Certificate, err
 // readStores makes the section tls and its files from the stores of servers that have no other client port.
 func (e *Ensemble) readStores() {
 	warn := func(format string, args ...any) { e.tlsWarnings = append(e.tlsWarnings, fmt.Sprintf(format, args...)) }
-	if !slices.ContainsFunc(e.members, func(m *member) bool { return m.clientPort() == "" && m.in.Setting("secureClientPort") != "" }) {
+	if !slices.ContainsFunc(e.members, func(m *member) bool { return m.clientPort() == "" && m.securePort() != "" }) {
 		return
 	}
 	own, _, err := e.first.store("ssl.keyStore.")
@@ -33,7 +33,7 @@ func (e *Ensemble) readStores() {
 		warn("clients can only connect with TLS, and zkctl cannot read a key in %s on %s: fill in the section tls below", e.first.in.Setting("ssl.keyStore.location"), e.first.name)
 		return
 	}
-	dir := ".zkctl/tls/" + url.PathEscape(e.members[0].address()+"-"+e.members[0].in.Setting("secureClientPort"))
+	dir := ".zkctl/tls/" + url.PathEscape(e.members[0].address()+"-"+e.members[0].securePort())
 	ca, cert := dir+"/ca.pem", dir+"/client.pem"
 	e.Files = make(map[string][]byte)
 	for _, m := range e.members {

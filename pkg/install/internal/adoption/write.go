@@ -92,7 +92,7 @@ func (e *Ensemble) writeLogin(w *writer) {
 		w.comment("", "Clients must log in with SASL. For zkctl's own commands, name a user of the servers' JAAS file here, or set ZKCTL_AUTH=sasl:USER:PASSWORD. The servers keep that file.")
 		w.WriteString("# auth:\n#   login: {user: NAME, password: {file: PATH}}\n")
 	}
-	if e.first.in.Config().Get("secureClientPort") != "" && e.Files == nil {
+	if e.first.securePort() != "" && e.Files == nil {
 		w.WriteString("\n")
 		w.comment("", "To let zkctl's own commands use the port with TLS, name PEM files on this machine.")
 		w.WriteString("# tls: {ca: ca.pem, cert: zkctl.pem, key: zkctl.key}\n")

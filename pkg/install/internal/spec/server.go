@@ -92,8 +92,10 @@ func MembershipDiff(list config.Membership, servers []inventory.Server) []string
 			out = append(out, fmt.Sprintf("server %d (%s) is not in it", v.ID, v.Name))
 		case has.ClientPort != 0 && has.ClientPort != PlainPort(v):
 			out = append(out, fmt.Sprintf("server %d (%s) has client port %d, not %d", v.ID, v.Name, has.ClientPort, PlainPort(v)))
+		case has.SecureClientPort != 0 && has.SecureClientPort != v.Ports.SecureClient:
+			out = append(out, fmt.Sprintf("server %d (%s) has secure client port %d, not %d", v.ID, v.Name, has.SecureClientPort, v.Ports.SecureClient))
 		default:
-			has.ClientHost, has.ClientPort = "", 0
+			has.ClientHost, has.ClientPort, has.SecureClientPort = "", 0, 0
 			if has.String() != want.String() {
 				out = append(out, fmt.Sprintf("server %d (%s) is %s, not %s", v.ID, v.Name, has, want))
 			}

@@ -170,6 +170,8 @@ func (o *oldServer) applyOwnLine(c Config) {
 	}
 	derive(self.ClientPort != 0, "clientPort", strconv.Itoa(self.ClientPort))
 	derive(!clientaddr.IsWildcard(self.ClientHost), "clientPortAddress", self.ClientHost)
+	derive(self.SecureClientPort != 0, "secureClientPort", strconv.Itoa(self.SecureClientPort))
+	derive(!clientaddr.IsWildcard(self.SecureClientHost), "secureClientPortAddress", self.SecureClientHost)
 	derive(clientaddr.IsWildcard(self.Addresses[0].Host), "quorumListenOnAllIPs", "true")
 	o.parse()
 }
