@@ -27,7 +27,7 @@ const (
 	typeInterval keyType = "interval" // hours, or a number with a unit
 )
 
-// keyTable lists the keys of Apache ZooKeeper 3.4 to 3.9 that may be set in zoo.cfg (QuorumPeerConfig.java,
+// keyTable lists the keys of Apache ZooKeeper 3.4 to 3.10 that may be set in zoo.cfg (QuorumPeerConfig.java,
 // zookeeperAdmin.md), one type per line. It also has the keys that Apache ZooKeeper accepts only on the Java command
 // line, because zkctl's server reads them from zoo.cfg too.
 const keyTable = `
@@ -75,7 +75,7 @@ bool request_stale_latency_check request_stale_connection_check enforceQuota ext
 bool audit.enable messageTracker.Enabled jvm.pause.monitor metricsProvider.exportJvmInfo admin.enableServer
 bool admin.portUnification admin.forceHttps admin.needClientAuth admin.snapshot.enabled admin.restore.enabled admin.page.enabled
 yesno forceSync leaderServes skipACL
-port secureClientPort metricsProvider.httpPort admin.serverPort
+port secureClientPort metricsProvider.httpPort metricsProvider.httpsPort admin.serverPort
 host clientPortAddress secureClientPortAddress metricsProvider.httpHost admin.serverAddress
 text compatibleWith serverCnxnFactory snapshot.compression.method oraclePath DigestAuthenticationProvider.superDigest
 text DigestAuthenticationProvider.digestAlg X509AuthenticationProvider.superUser superUser ssl.authProvider
@@ -92,6 +92,15 @@ text ssl.quorum.trustStore.passwordPath ssl.quorum.trustStore.type ssl.quorum.cl
 text ssl.quorum.enabledProtocols ssl.quorum.ciphersuites ssl.quorum.context.supplier.class
 bool ssl.hostnameVerification ssl.clientHostnameVerification ssl.crl ssl.ocsp ssl.quorum.hostnameVerification
 bool ssl.quorum.clientHostnameVerification ssl.quorum.crl ssl.quorum.ocsp ssl.allowReverseDnsLookup ssl.quorum.allowReverseDnsLookup
+text ssl.client.keyStore.location ssl.client.keyStore.password ssl.client.keyStore.passwordPath ssl.client.keyStore.type
+text ssl.server.trustStore.location ssl.server.trustStore.password ssl.server.trustStore.passwordPath ssl.server.trustStore.type
+text ssl.quorum.client.keyStore.location ssl.quorum.client.keyStore.password ssl.quorum.client.keyStore.passwordPath ssl.quorum.client.keyStore.type
+text ssl.quorum.server.trustStore.location ssl.quorum.server.trustStore.password ssl.quorum.server.trustStore.passwordPath ssl.quorum.server.trustStore.type
+text metricsProvider.ssl.keyStore.location metricsProvider.ssl.keyStore.password metricsProvider.ssl.keyStore.passwordPath metricsProvider.ssl.keyStore.type
+text metricsProvider.ssl.trustStore.location metricsProvider.ssl.trustStore.password metricsProvider.ssl.trustStore.passwordPath metricsProvider.ssl.trustStore.type
+text metricsProvider.ssl.enabledProtocols metricsProvider.ssl.ciphersuites
+bool metricsProvider.ssl.need.client.auth
+int multiRead.maxOps multiRead.maxResponseBytes kerberos.shutdownTimeoutMs
 `
 
 // keySet holds the known keys of zoo.cfg.

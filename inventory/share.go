@@ -168,7 +168,10 @@ func (c *claims) ports(i int, server Server) {
 			c.take("client port "+text, claim{"secure client port", text, at, i})
 		}
 	}
-	for _, key := range []string{"admin.serverPort", "metricsProvider.httpPort"} {
+	for _, key := range []string{"admin.serverPort", "metricsProvider.httpPort", "metricsProvider.httpsPort"} {
+		if key == "metricsProvider.httpsPort" && server.Config.Value(key) == server.Config.Value("metricsProvider.httpPort") {
+			continue // one port takes both protocols
+		}
 		if text, set := server.Config.Get(key); set && text != "0" {
 			c.take(address+text, claim{"config." + key, text, c.s.at(i, "config."+key), i})
 		}

@@ -125,6 +125,10 @@ type Config struct {
 	// ConnThrottle and RequestThrottle protect the server from overload.
 	ConnThrottle    ConnThrottle
 	RequestThrottle RequestThrottle
+	// MultiReadMaxOps limits the operations of a multiRead, and MultiReadMaxResponseBytes the data and names in its answer;
+	// less than 1: no limit. Keys multiRead.maxOps and multiRead.maxResponseBytes. Default 1000 and 64 MiB.
+	MultiReadMaxOps           int
+	MultiReadMaxResponseBytes int64
 
 	// Ensemble.
 
@@ -340,7 +344,7 @@ func defaults() *Config {
 		MaxConcurrentSnapSyncs: 10, MaxConcurrentDiffSyncs: 100, FIPSMode: true,
 		SASL: SASL{ServerContext: "Server"}, TLS: defaultTLS(false), QuorumTLS: defaultTLS(true),
 		QuorumAuth:   QuorumAuth{LearnerContext: "QuorumLearner", ServerContext: "QuorumServer", ServicePrincipal: "zkquorum/localhost"},
-		ConnThrottle: defaultConnThrottle(), RequestThrottle: defaultRequestThrottle(),
+		ConnThrottle: defaultConnThrottle(), RequestThrottle: defaultRequestThrottle(), MultiReadMaxOps: 1000, MultiReadMaxResponseBytes: 64 << 20,
 		Admin: defaultAdmin(), Metrics: Metrics{Host: "0.0.0.0", Port: 7000, ExportRuntime: true}, MetricsTLS: TLS{ClientAuth: "need", CertReload: true},
 		PauseInfo: time.Second, PauseWarn: 10 * time.Second, PauseSleep: time.Second,
 	}

@@ -21,6 +21,7 @@ func unsupported() []ineffective {
 		{"synchronisations of learners are not limited in number", []string{
 			"leader.maxConcurrentSnapSyncs", "leader.maxConcurrentSnapshots", "leader.maxConcurrentDiffSyncs",
 		}},
+		{"the answer to a multiRead has a fixed limit", []string{"multiRead.maxOps", "multiRead.maxResponseBytes"}},
 		{"observers always log", []string{"syncEnabled"}},
 		{"observers connect to the leader", []string{"observerMasterPort"}},
 	}
@@ -48,7 +49,9 @@ func notApplicable() []ineffective {
 		{"only clients read it", []string{
 			"client.secure", "clientCnxnSocket", "sasl.client", "sasl.clientconfig", "sasl.client.username", "sasl.client.canonicalize.hostname",
 			"server.principal", "server.realm", "disableAutoWatchReset", "request.timeout",
+			"sasl.client.allowReverseDnsLookup", "shuffleDnsResponse", "hostProvider.dnsSrvRefreshIntervalSeconds",
 		}},
+		{"no thread renews Kerberos tickets, so a server need not wait for one", []string{"kerberos.shutdownTimeoutMs"}},
 		{"hosts in certificates are checked in one way, which suits both modes; Go's FIPS 140-3 module is chosen with GODEBUG=fips140=on", []string{"fips-mode"}},
 		{"the port for metrics asks for a certificate only if it needs one", []string{"metricsProvider.ssl.want.client.auth"}},
 		{"the port for metrics speaks HTTP/1.1", []string{"metricsProvider.httpVersion"}},

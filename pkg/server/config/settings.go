@@ -326,7 +326,7 @@ func javaIntegers() []string {
 		"connection_throttle_tokens", "connection_throttle_fill_time", "connection_throttle_fill_count", "connection_throttle_freeze_time",
 		"connection_throttle_global_session_weight", "connection_throttle_local_session_weight", "connection_throttle_renew_session_weight",
 		"request_throttle_max_requests", "request_throttle_stall_time", "throttled_op_wait_time", "largeRequestThreshold", "largeRequestMaxBytes",
-		"admin.serverPort", "admin.idleTimeout", "admin.httpVersion",
+		"admin.serverPort", "admin.idleTimeout", "admin.httpVersion", "multiRead.maxOps", "multiRead.maxResponseBytes",
 	}
 }
 

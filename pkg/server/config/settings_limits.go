@@ -31,6 +31,8 @@ func limitSettings() []setting {
 		orDefault(millis("throttled_op_wait_time", anyInt, func(c *Config) *time.Duration { return &req(c).OpWaitTime })),
 		orDefault(number("largeRequestThreshold", anyInt, math.MaxInt32, func(c *Config) *int { return &req(c).LargeThreshold })),
 		orDefault(number("largeRequestMaxBytes", 1, math.MaxInt32, func(c *Config) *int { return &req(c).LargeMaxBytes })),
+		orDefault(number("multiRead.maxOps", anyInt, math.MaxInt32, func(c *Config) *int { return &c.MultiReadMaxOps })),
+		orDefault(number("multiRead.maxResponseBytes", math.MinInt64, math.MaxInt64, func(c *Config) *int64 { return &c.MultiReadMaxResponseBytes })),
 		javaBool("enforceQuota", func(c *Config) *bool { return &c.EnforceQuota }),
 		memoryLimit("memoryLimitInMb"),
 		orDefault(millis("nio.sessionlessCnxnTimeout", 1, func(c *Config) *time.Duration { return &c.SessionlessTimeout })),

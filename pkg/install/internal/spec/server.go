@@ -52,7 +52,10 @@ func PortsOf(v inventory.Server) []WantedPort {
 		ports = append(ports, WantedPort{v, "client", p})
 	}
 	ports = append(ports, WantedPort{v, "quorum", v.Ports.Quorum}, WantedPort{v, "election", v.Ports.Election})
-	for _, key := range []string{"secureClientPort", "admin.serverPort", "metricsProvider.httpPort"} {
+	for _, key := range []string{"secureClientPort", "admin.serverPort", "metricsProvider.httpPort", "metricsProvider.httpsPort"} {
+		if key == "metricsProvider.httpsPort" && v.Config.Value(key) == v.Config.Value("metricsProvider.httpPort") {
+			continue // one port takes both protocols
+		}
 		if port, err := strconv.Atoi(v.Config.Value(key)); err == nil && port > 0 {
 			ports = append(ports, WantedPort{v, key, port})
 		}
