@@ -96,6 +96,9 @@ func (n newServer) value(key string) string { return valueOf(n.Config, n.effecti
 // value returns the value for zkctl's server.
 func (o *oldServer) value(key string) string {
 	value := valueOf(o.Config, o.effective, key)
+	if among(key, "metricsProvider.httpPort metricsProvider.httpsPort") && o.Raw[key] == "-1" {
+		return "" // an inventory leaves out a port that is off
+	}
 	if strings.HasSuffix(key, ".enabledProtocols") {
 		return strings.Join(slices.DeleteFunc(strings.Split(value, ","), isOldTLS), ",")
 	}
@@ -169,6 +172,8 @@ func (o *oldServer) whyUnsupported(key, value string) string {
 	case key == "oraclePath", key == "observerMasterPort" && value != "0":
 		return o.effective[key].Note
 	case among(key, "ssl.*") && (o.TLS.Enabled || o.QuorumTLS.Enabled || o.QuorumTLS.PortUnification):
+		return whyNoTLS(path.Ext(key), value)
+	case among(key, "metricsProvider.ssl.*") && o.MetricsTLS.Enabled:
 		return whyNoTLS(path.Ext(key), value)
 	}
 	return ""

@@ -51,6 +51,8 @@ func (o *oldServer) javaFlag(l line) (Setting, bool) {
 		s.Fate, s.ClientsNotice, s.Note = Unsupported, true, "zkctl reads realms and KDCs only from krb5.conf"
 	case among(l.name, "javax.net.ssl.trustStore") && usesDefaultStore:
 		s.Fate, s.ClientsNotice, s.Note = Unsupported, true, "zkctl does not use Java's trust store; set ssl.trustStore.location or ssl.quorum.trustStore.location"
+	case l.name == "com.sun.net.ssl.checkRevocation" && strings.EqualFold(l.value, "true") && (o.TLS.Enabled || o.QuorumTLS.Enabled):
+		s.Fate, s.ClientsNotice, s.Note = Unsupported, true, "zkctl would accept revoked certificates"
 	case among(l.name, "jdk.tls.* com.sun.net.ssl.* java.security.properties") && (o.TLS.Enabled || o.QuorumTLS.Enabled):
 		s.Fate, s.Note = Unsupported, "it configures Java's TLS; zkctl has ssl.enabledProtocols and ssl.ciphersuites"
 	case among(l.name, "log4j* logback.* kafka.logs.dir zookeeper.auditlog.*"):

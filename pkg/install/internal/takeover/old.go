@@ -52,6 +52,9 @@ func readOld(c Config, version string) *oldServer {
 
 // add adds a line, which overrides the earlier ones with its key.
 func (o *oldServer) add(l line) {
+	if l.key == "admin.enableServer" && o.version.Known() && !o.version.Before(10, 0) { // only true turns it on there
+		l.value = strconv.FormatBool(strings.EqualFold(l.value, "true"))
+	}
 	if l.ignored == "" {
 		o.lines = slices.DeleteFunc(o.lines, func(e line) bool { return e.name == l.name && e.source == l.source })
 		if at := slices.IndexFunc(o.lines, func(e line) bool { return e.key == l.key && e.ignored == "" }); at >= 0 {

@@ -27,7 +27,8 @@ func among(key, names string) bool {
 
 // onlyZkctl reports whether no release of Apache ZooKeeper reads a key of zkctl's server.
 func onlyZkctl(key string) bool {
-	return among(key, "compatibleWith memoryLimitInMb clientHoldTime fastFailover 4lw.checkACL sasl.acceptDigestLogin admin.page.enabled")
+	return among(key, "compatibleWith memoryLimitInMb clientHoldTime fastFailover 4lw.checkACL sasl.acceptDigestLogin admin.page.enabled") ||
+		among(key, "metricsProvider.ssl.keyStore.passwordPath metricsProvider.ssl.trustStore.passwordPath")
 }
 
 // Reads reports whether a version of Apache ZooKeeper reads a key of zkctl's server.
@@ -46,6 +47,8 @@ func reads(v apache.Version, key string) bool {
 		minor, patch int
 		keys         string
 	}{
+		// These come first, because older lines have their prefixes.
+		{10, 0, "metricsProvider.httpsPort metricsProvider.ssl.* ssl.client.* ssl.server.* ssl.quorum.client.* ssl.quorum.server.*"},
 		{1, 0, `dataDir dataLogDir clientPort clientPortAddress tickTime minSessionTimeout maxSessionTimeout maxClientCnxns initLimit
 			syncLimit electionAlg peerType quorumListenOnAllIPs autopurge.* server.* group.* weight.* jute.maxbuffer readonlymode.enabled
 			java.security.* authProvider.* DigestAuthenticationProvider.superDigest SASLAuthenticationProvider.superPassword superUser
@@ -65,6 +68,7 @@ func reads(v apache.Version, key string) bool {
 		{7, 2, "client.certReload"},
 		{8, 1, "ssl.clientHostnameVerification ssl.allowReverseDnsLookup"},
 		{9, 0, "admin.snapshot.enabled admin.restore.enabled admin.rateLimiterIntervalInMS IPAuthenticationProvider.*"},
+		{9, 7, "multiRead.*"},
 	} {
 		if among(key, since.keys) {
 			return !v.Before(since.minor, since.patch)
@@ -96,8 +100,10 @@ func defaultsOf(v apache.Version, given *config.Config) []config.Property {
 		add(v == apache.Version{Minor: 5, Patch: 3}, key, "true")
 	}
 	add(v.Before(5, 0), "snapshot.trust.empty", "true") // a young server has no snapshot, and its log may start in any epoch
-	add(v.Before(5, 0), "admin.enableServer", "false")
-	admin := !v.Before(5, 0) && given.Admin.Enabled
+	add(v.Before(5, 0) || !v.Before(10, 0), "admin.enableServer", "false")
+	add(!v.Before(10, 0), "znode.container.maxNeverUsedIntervalMs", "300000")
+	add(!v.Before(10, 0) && (given.QuorumTLS.Enabled || given.QuorumTLS.PortUnification), "ssl.quorum.allowReverseDnsLookup", "false")
+	admin := !v.Before(5, 0) && given.Admin.Enabled && (v.Before(10, 0) || given.Raw["admin.enableServer"] != "")
 	add(admin, "admin.serverAddress", "0.0.0.0")
 	// Other hosts reach this port. They get no new ways to read or replace the tree.
 	_, bound := given.Raw["admin.serverAddress"]
@@ -129,5 +135,6 @@ func strictnessOf(v apache.Version, was *config.Config) []Setting {
 	checksExists := !v.Before(9, 2) || v.Minor == 8 && !v.Before(8, 4) || v.Minor == 7 && !v.Before(7, 3)
 	add(!was.SkipACL && !checksExists, "exists", "it needs the permission READ, as in Apache ZooKeeper since 3.9.2")
 	add(!was.SkipACL && v.Before(4, 14), "getACL", "it needs the permission READ or ADMIN, as in Apache ZooKeeper since 3.4.14")
+	add(was.Admin.Enabled && was.Admin.UseXForwardedFor && v.Before(9, 6), "X-Forwarded-For", "its last address counts instead of the first, as in Apache ZooKeeper since 3.9.6")
 	return out
 }

@@ -23,6 +23,10 @@ func (o *oldServer) protection(key string) string {
 		return "clients could not use TLS"
 	case among(key, "admin.forceHttps admin.needClientAuth") && on:
 		return "the AdminServer would be open"
+	case key == "metricsProvider.httpsPort" && o.MetricsTLS.Enabled:
+		return "metrics would be served without TLS"
+	case among(key, "ssl.server.trustStore.location ssl.quorum.server.trustStore.location") && o.Raw[key] != "":
+		return "certificates of other authorities would be accepted"
 	case among(key, "ssl.crl ssl.ocsp ssl.quorum.crl ssl.quorum.ocsp") && on:
 		return "revoked certificates would be accepted"
 	case key == jaasKey:
