@@ -412,12 +412,15 @@ func (s *Server) pipelineConfig() pipeline.Config {
 		LeaderIdle: !c.LeaderServes, EnforceQuota: c.EnforceQuota,
 		ConnThrottle:    c.ConnThrottle,
 		RequestThrottle: c.RequestThrottle,
-		RequestMemory:   requestMemory(c),
-		MaxTxn:          maxTxn(c),
-		Tuning:          tuning.FromEnvironment(s.log),
-		MaxBuffer:       c.JuteMaxBuffer,
-		CompatibleWith:  c.CompatibleWith,
-		Logger:          s.log, Metrics: s.metrics,
+
+		MultiReadMaxOps: c.MultiReadMaxOps, MultiReadMaxResponseBytes: c.MultiReadMaxResponseBytes,
+
+		RequestMemory:  requestMemory(c),
+		MaxTxn:         maxTxn(c),
+		Tuning:         tuning.FromEnvironment(s.log),
+		MaxBuffer:      c.JuteMaxBuffer,
+		CompatibleWith: c.CompatibleWith,
+		Logger:         s.log, Metrics: s.metrics,
 		Audit: s.audit, AuditUser: s.auditUser,
 	}
 	if c.Distributed() {

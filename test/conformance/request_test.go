@@ -25,7 +25,7 @@ import (
 //	addWatch                        PATH MODE
 //	checkWatches removeWatches      PATH TYPE
 //	setWatches setWatches2          ZXID [data=L] [exist=L] [child=L] [persistent=L] [recursive=L]
-//	multi multiRead                 OPERATION ; OPERATION ...
+//	multi multiRead                 [N *] OPERATION ; [N *] OPERATION ...
 //	auth                            SCHEME [data=D]
 //	sasl                            [data=D]
 //	reconfig                        [joining=S] [leaving=S] [members=S] [config=N]
@@ -380,11 +380,17 @@ func (w *writer) multi(verb string, args []string) (request, error) {
 			r.xid = int32(n)
 			continue
 		}
+		times := 1
+		if n, err := strconv.Atoi(part[0]); err == nil && len(part) > 2 && part[1] == "*" {
+			times, part = n, part[2:]
+		}
 		sub, err := w.request(part[0], part[1:])
 		if err != nil {
 			return r, fmt.Errorf("%q: %w", part, err)
 		}
-		r.body = append(proto.AppendMultiHeader(r.body, sub.op, false, -1), sub.body...)
+		for range times {
+			r.body = append(proto.AppendMultiHeader(r.body, sub.op, false, -1), sub.body...)
+		}
 	}
 	r.body = proto.AppendMultiHeader(r.body, -1, true, -1)
 	return r, nil

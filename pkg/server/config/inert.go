@@ -21,7 +21,6 @@ func unsupported() []ineffective {
 		{"synchronisations of learners are not limited in number", []string{
 			"leader.maxConcurrentSnapSyncs", "leader.maxConcurrentSnapshots", "leader.maxConcurrentDiffSyncs",
 		}},
-		{"the answer to a multiRead has a fixed limit", []string{"multiRead.maxOps", "multiRead.maxResponseBytes"}},
 		{"observers always log", []string{"syncEnabled"}},
 		{"observers connect to the leader", []string{"observerMasterPort"}},
 	}
