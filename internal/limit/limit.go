@@ -11,8 +11,20 @@ import (
 )
 
 const (
-	// Data is the most bytes of one znode, transaction, template or line of a script.
+	// Settings is the most bytes of a file that people edit, such as zoo.cfg, an inventory or krb5.conf.
+	Settings = 1 << 20
+	// Template is the most bytes in the text of a template.
+	Template = 4 << 20
+	// Keys is the most bytes of a file with keys, certificates, tickets or logins.
+	Keys = 16 << 20
+	// Data is the most bytes of one znode, transaction, rendered file, line of a script or file on a host.
 	Data = 64 << 20
+	// SSH is the most bytes of one of ssh's text files, such as known_hosts.
+	SSH = 128 << 20
+	// Script is the most bytes of a script that has to be decoded as a whole.
+	Script = 256 << 20
+	// Program is the most bytes of an executable.
+	Program = 1 << 30
 	// Export is the default for the most bytes of an exported tree, after it is unpacked.
 	Export = 1 << 30
 	// Depth is the most levels in the path of a new znode.
@@ -30,6 +42,14 @@ func Exceeded(most int64) error {
 		return fmt.Errorf("%w: the limit is %d MiB", ErrExceeded, most>>20)
 	}
 	return fmt.Errorf("%w: the limit is %d bytes", ErrExceeded, most)
+}
+
+// Advice tells what to do about a file that is too large.
+const Advice = "check that it is the right file"
+
+// TooLarge returns the error for a file with more than most bytes.
+func TooLarge(name string, most int64) error {
+	return fmt.Errorf("%s is %w; %s", name, Exceeded(most), Advice)
 }
 
 // ReadAll reads r to its end, unless it has more than most bytes. A regular file is refused before it is read.
@@ -68,9 +88,14 @@ func ReadFile(name string, most int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := ReadAll(f, most)
+	return Read(name, f, most)
+}
+
+// Read is [ReadFile] for a file that is open.
+func Read(name string, r io.Reader, most int64) ([]byte, error) {
+	data, err := ReadAll(r, most)
 	if errors.Is(err, ErrExceeded) {
-		err = fmt.Errorf("%s is %w", name, err)
+		err = TooLarge(name, most)
 	}
 	return data, err
 }

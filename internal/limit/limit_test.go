@@ -27,7 +27,7 @@ func TestReadAll(t *testing.T) {
 			}
 		}
 	}
-	if _, err := ReadFile("/dev/zero", most); err == nil || err.Error() != "/dev/zero is too large: the limit is 9 MiB" {
+	if _, err := ReadFile("/dev/zero", most); err == nil || err.Error() != "/dev/zero is too large: the limit is 9 MiB; check that it is the right file" {
 		t.Errorf("an endless file: %v", err)
 	}
 }

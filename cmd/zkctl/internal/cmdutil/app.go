@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/spelling"
@@ -88,7 +89,7 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 
 // PrintError prints an error and the remedies for the problems in it.
 func PrintError(w io.Writer, err error) {
-	fmt.Fprintf(w, "zkctl: %s\n", strings.ReplaceAll(err.Error(), "\n", "\n  "))
+	fmt.Fprintf(w, "zkctl: %s\n", strings.ReplaceAll(limit.Cut(err.Error()), "\n", "\n  "))
 	for _, do := range problem.Remedies(err) {
 		fmt.Fprintf(w, "  try: %s\n", do)
 	}
