@@ -13,7 +13,7 @@ show() {
   done
 }
 
-if [ -r "$cfg" ]; then part zoo.cfg; cat "$cfg"; else show zoo.cfg "$cfg"; fi
+if [ -r "$cfg" ]; then part zoo.cfg; head -c 2000000 "$cfg"; else show zoo.cfg "$cfg"; fi
 show dynamic "$(setting "$cfg" dynamicConfigFile)"
 show myid "$1/myid"
 

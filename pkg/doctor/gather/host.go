@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/hostfact"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
@@ -126,6 +127,7 @@ func (r *reading) readConfig(file, text, dynamic string) {
 		for _, f := range faults {
 			r.faults = append(r.faults, f.Error())
 		}
+		r.faults = limit.List(r.faults)
 	}
 	if !r.Apache {
 		r.Config.Faults = r.faults

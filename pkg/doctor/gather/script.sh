@@ -27,9 +27,9 @@ fi
 part zone; echo "$zone"
 part file; echo "$cfg"
 part zkctl; [ -x "$zkctl" ] && echo yes
-part config; cat "$cfg" 2>/dev/null
+part config; head -c 2000000 "$cfg" 2>/dev/null
 dynamic=$(key dynamicConfigFile)
-part dynamic; [ -z "$dynamic" ] || cat "$dynamic" 2>/dev/null
+part dynamic; [ -z "$dynamic" ] || head -c 2000000 "$dynamic" 2>/dev/null
 data=$(key dataDir) logs=$(key dataLogDir)
 part denied
 if [ -e "$cfg" ] && [ ! -r "$cfg" ]; then

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"unicode/utf16"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
@@ -170,7 +171,7 @@ func (w writer) activate(cfgFile string, m Membership, self Server) error {
 // there is none, or if it belongs to another server.
 func readSelf(cfgFile string, id int64) (Server, bool, error) {
 	name := cfgFile + selfSuffix
-	text, err := os.ReadFile(name)
+	text, err := limit.ReadFile(name, limit.Settings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Server{}, false, nil
 	}

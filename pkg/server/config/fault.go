@@ -3,6 +3,8 @@ package config
 import (
 	"fmt"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/limit"
 )
 
 // Fault is a problem in a configuration that prevents the server from starting.
@@ -29,20 +31,20 @@ func (f Fault) Error() string {
 	if f.Do != "" {
 		b.WriteString("; " + f.Do)
 	}
-	return b.String()
+	return limit.Cut(b.String())
 }
 
 // Faults are all faults in file order. [Load], [Parse] and [Config.ReadMyID] return this error if a
 // configuration was read but cannot be used.
 type Faults []Fault
 
-// Error returns one line for each fault.
+// Error returns one line for each fault. Of a long list it only counts the rest.
 func (f Faults) Error() string {
 	lines := make([]string, len(f))
 	for i, fault := range f {
 		lines[i] = fault.Error()
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(limit.List(lines), "\n")
 }
 
 // Unwrap allows errors.As to find each [Fault].

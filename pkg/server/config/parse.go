@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/spelling"
 	"github.com/zkctl/zkctl/pkg/textfile"
@@ -21,6 +22,7 @@ import (
 //
 // If the configuration is invalid, the error is a [Faults] with all problems. The Config then has
 // all valid settings, which is enough for a tool that only needs the data directory, for instance.
+// It is nil if the file cannot be read, or is beyond the limits of docs/reference/limits.md.
 //
 // The sources set what Apache ZooKeeper reads from Java system properties; see [Source].
 func Load(path string, sources ...Source) (*Config, []Warning, error) {
@@ -35,13 +37,20 @@ func Load(path string, sources ...Source) (*Config, []Warning, error) {
 // Parse is [Load] for a reader. The name is used in messages. It reads a dynamicConfigFile from
 // disk.
 func Parse(name string, in io.Reader, sources ...Source) (*Config, []Warning, error) {
-	text, err := io.ReadAll(in)
+	text, err := limit.ReadAll(in, limit.Settings)
+	if errors.Is(err, limit.ErrExceeded) {
+		return nil, nil, Faults{{File: name, Problem: err.Error(), Do: limit.Advice}}
+	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("read configuration %s: %w", name, err)
 	}
 	r := newReader(name)
 	r.addSources(sources)
-	for _, p := range r.mergeSources(r.properties(text, r.stripPrefix)) {
+	props, ok := r.properties(text, r.stripPrefix)
+	if !ok {
+		return nil, nil, r.faults
+	}
+	for _, p := range r.mergeSources(props) {
 		r.key(p)
 	}
 	if r.cfg.DynamicConfigFile != "" {
@@ -49,6 +58,9 @@ func Parse(name string, in io.Reader, sources ...Source) (*Config, []Warning, er
 	}
 	r.complete()
 	r.validate()
+	if r.unlisted > 0 {
+		r.warnings = append(r.warnings, Warning{File: name, Problem: fmt.Sprintf("and %d more", r.unlisted)})
+	}
 	return r.cfg, r.warnings, r.faults.asError()
 }
 
@@ -63,6 +75,7 @@ type reader struct {
 	sourceKeys    []string // keys that sources set, in order
 	faults        Faults
 	warnings      []Warning
+	unlisted      int // further warnings
 }
 
 func newReader(name string) *reader {
@@ -76,7 +89,19 @@ func (r *reader) fault(line int, key, problem, do string) {
 	r.faults = append(r.faults, Fault{file, line, key, r.masked(key, problem), r.masked(key, do)})
 }
 
+// omitWarning counts a warning instead, if the list is full.
+func (r *reader) omitWarning() bool {
+	full := len(r.warnings) >= limit.Listed
+	if full {
+		r.unlisted++
+	}
+	return full
+}
+
 func (r *reader) warn(line int, key, problem, do string) {
+	if r.omitWarning() {
+		return
+	}
 	file, line := r.findPosition(line, key)
 	r.warnings = append(r.warnings, Warning{file, line, key, r.masked(key, problem), r.masked(key, do)})
 }
@@ -89,9 +114,12 @@ func (r *reader) masked(key, message string) string {
 	return message
 }
 
+// maxKeys is the most different keys in a file.
+const maxKeys = 5000
+
 // properties returns the properties of a file with trimmed keys, after a conversion by named. Of a
-// repeated key it returns only the last one.
-func (r *reader) properties(text []byte, named func(Property) Property) []Property {
+// repeated key it returns only the last one. The result is false if there are too many keys.
+func (r *reader) properties(text []byte, named func(Property) Property) ([]Property, bool) {
 	props, bad := ParseProperties(text)
 	for _, e := range bad {
 		r.fault(e.Line, "", e.Problem, `write \\ for a backslash, or \u and four hexadecimal digits`)
@@ -103,9 +131,12 @@ func (r *reader) properties(text []byte, named func(Property) Property) []Proper
 			r.warn(props[j].Line, props[j].Key, fmt.Sprintf("is repeated in line %d, which wins", props[i].Line), "remove one of the two lines")
 			props[j].Line = 0
 		}
-		last[props[i].Key] = i
+		if last[props[i].Key] = i; len(last) > maxKeys {
+			r.faults = Faults{{File: r.file, Problem: fmt.Sprintf("too many keys: the limit is %d", maxKeys), Do: limit.Advice}}
+			return nil, false
+		}
 	}
-	return slices.DeleteFunc(props, func(p Property) bool { return p.Line == 0 })
+	return slices.DeleteFunc(props, func(p Property) bool { return p.Line == 0 }), true
 }
 
 // key applies a key of zoo.cfg.
@@ -159,6 +190,9 @@ func (r *reader) checkEffect(s setting, p Property) {
 
 func (r *reader) unknown(p Property) {
 	const problem = "is not a key of zoo.cfg and is ignored"
+	if r.omitWarning() { // the search for a similar key is slow
+		return
+	}
 	typed := asTyped(p.Key)
 	if sign, odd := textfile.Lookalike(typed); odd {
 		key, value, joined := strings.Cut(trim(textfile.Plain(typed)), "=")
@@ -201,7 +235,12 @@ func didYouMean(word, otherwise string) string {
 // dynamicFile reads the member list from its own file, which must not have other keys.
 func (r *reader) dynamicFile() {
 	name := r.cfg.DynamicConfigFile
-	text, err := os.ReadFile(name)
+	text, err := limit.ReadFile(name, limit.Settings)
+	if errors.Is(err, limit.ErrExceeded) {
+		r.unreadServers = true
+		r.fault(r.cfg.lines["dynamicConfigFile"], "dynamicConfigFile", err.Error(), "")
+		return
+	}
 	if err != nil {
 		r.unreadServers = true
 		r.fault(r.cfg.lines["dynamicConfigFile"], "dynamicConfigFile", err.Error(),
@@ -212,7 +251,9 @@ func (r *reader) dynamicFile() {
 	r.file = name
 	defer func() { r.file = r.cfg.File }()
 	asIs := func(p Property) Property { return p }
-	for _, p := range r.properties(text, asIs) {
+	props, ok := r.properties(text, asIs)
+	r.unreadServers = r.unreadServers || !ok
+	for _, p := range props {
 		switch {
 		case isMemberKey(p.Key):
 			r.member(p)
@@ -295,7 +336,11 @@ func (r *reader) ownLine(id int64) (Server, bool) {
 }
 
 func (r *reader) readMyID() (id int64, ok bool) {
-	text, err := os.ReadFile(r.file)
+	text, err := limit.ReadFile(r.file, limit.Settings)
+	if errors.Is(err, limit.ErrExceeded) {
+		r.fault(0, "", limit.Exceeded(limit.Settings).Error(), "write the number of this server, one of "+r.cfg.ids())
+		return 0, false
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		r.fault(0, "", "the file is missing; it holds the number of this server", fmt.Sprintf("create it with one of %s, the one whose line names this host", r.cfg.ids()))
 		return 0, false

@@ -219,7 +219,9 @@ func (r *reader) memberWarn(line int, problem, do string) {
 }
 
 func (r *reader) warnAt(file string, line int, key, problem, do string) {
-	r.warnings = append(r.warnings, Warning{file, line, key, problem, do})
+	if !r.omitWarning() {
+		r.warnings = append(r.warnings, Warning{file, line, key, problem, do})
+	}
 }
 
 // checkGroups holds the rules of QuorumHierarchical.java.

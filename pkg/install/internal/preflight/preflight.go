@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
@@ -241,12 +242,15 @@ func (i *inspector) configuration(v inventory.Server) {
 	if !errors.As(err, &faults) {
 		i.Fail(err)
 	}
-	for _, f := range faults {
-		i.find(v.Name, Fail, "under config of the inventory: "+f.Do, "%s: %s", f.Key, f.Problem)
+	for _, f := range faults[:min(len(faults), limit.Listed)] {
+		i.find(v.Name, Fail, "under config of the inventory: "+f.Do, "%s: %s", cmp.Or(f.Key, f.File), f.Problem)
+	}
+	if more := len(faults) - limit.Listed; more > 0 {
+		i.find(v.Name, Fail, "correct the first ones", "and %d more", more)
 	}
 	warnings = slices.DeleteFunc(warnings, func(w config.Warning) bool { return w.Key == "server" }) // the inventory's warnings cover the number of servers
 	for _, w := range warnings {
-		i.find(v.Name, Warn, w.Do, "%s: %s", w.Key, w.Problem)
+		i.find(v.Name, Warn, w.Do, "%s: %s", cmp.Or(w.Key, w.File), w.Problem)
 	}
 	if len(faults)+len(warnings) == 0 {
 		i.pass(v.Name, "the server accepts its zoo.cfg")

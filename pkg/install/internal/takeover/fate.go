@@ -1,7 +1,6 @@
 package takeover
 
 import (
-	"bytes"
 	"cmp"
 	"maps"
 	"path"
@@ -75,7 +74,7 @@ type newServer struct {
 }
 
 func readNew(zooCfg []byte) newServer {
-	c, _, _ := config.Parse("zoo.cfg", bytes.NewReader(zooCfg)) // its faults are reported elsewhere
+	c := validSettings(zooCfg)
 	return newServer{c, explain(c)}
 }
 

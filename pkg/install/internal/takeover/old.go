@@ -187,7 +187,15 @@ func parse(properties ...config.Property) *config.Config {
 			fmt.Fprintf(&text, "%s=%s\n", Escape(key, " :=#!"), Escape(strings.TrimSpace(p.Value), ""))
 		}
 	}
-	c, _, _ := config.Parse("zoo.cfg", &text)
+	return validSettings(text.Bytes())
+}
+
+// validSettings returns the valid settings of a zoo.cfg. One beyond the limits has none. Its faults are reported elsewhere.
+func validSettings(text []byte) *config.Config {
+	c, _, _ := config.Parse("zoo.cfg", bytes.NewReader(text))
+	if c == nil {
+		c, _, _ = config.Parse("zoo.cfg", bytes.NewReader(nil))
+	}
 	return c
 }
 
