@@ -1,6 +1,8 @@
 package inventory
 
-import "strings"
+import (
+	"strings"
+)
 
 // expander replaces ${NAME} and ${NAME:-default} in values. $${ is a literal ${.
 type expander struct {
@@ -9,6 +11,7 @@ type expander struct {
 
 	allowUnset bool
 	unset      unsetValues // not yet reported to r
+	wrong      int         // references so far that are invalid or not set
 }
 
 func newExpander(lookup func(string) (string, bool), r *report) *expander {
@@ -53,7 +56,7 @@ func (e *expander) text(n *node, key string) string {
 		end := strings.IndexByte(rest, '}')
 		if end < 0 {
 			n.bad = true
-			e.r.fault(n.find(rest), "write $${ for a literal ${", "${ has no closing }")
+			e.r.fault(e.find(n, rest), "write $${ for a literal ${", "${ has no closing }")
 			out.WriteString(rest)
 			return out.String()
 		}
@@ -67,7 +70,7 @@ func (e *expander) variable(n *node, key, ref string) string {
 	name, fallback, hasFallback := strings.Cut(ref[2:len(ref)-1], ":-")
 	if !variableName.MatchString(name) {
 		n.bad = true
-		e.r.fault(n.find(ref), "write $${ for a literal ${", "%q is not the name of an environment variable", name)
+		e.r.fault(e.find(n, ref), "write $${ for a literal ${", "%q is not the name of an environment variable", name)
 		return ref
 	}
 	if key == copyKey && name == backupFileVariable {
@@ -80,7 +83,11 @@ func (e *expander) variable(n *node, key, ref string) string {
 	case hasFallback:
 		return fallback
 	}
-	problem := n.find(ref).problem("set it, or give a default: ${"+name+":-value}", "environment variable "+name+" is not set")
+	at := e.find(n, ref)
+	problem := at.brief("environment variable " + name + " is not set")
+	if e.wrong <= maxProblems {
+		problem = at.problem("set it, or give a default: ${"+name+":-value}", problem.Message)
+	}
 	if e.allowUnset && mayBeUnset(key) {
 		e.unset = append(e.unset, unsetValue{key, problem})
 		if isAuthFile(key) {
@@ -91,6 +98,14 @@ func (e *expander) variable(n *node, key, ref string) string {
 	}
 	n.bad = true
 	return ref
+}
+
+// find returns the position of a wrong reference in n. The search is slow, so after many it returns n.
+func (e *expander) find(n *node, ref string) *node {
+	if e.wrong++; e.wrong > maxProblems {
+		return n
+	}
+	return n.find(ref)
 }
 
 // find returns the position of a part of a value's text. If the file spells the text differently, for example with

@@ -31,7 +31,12 @@ func TestFaults(t *testing.T) {
 				t.Fatalf("got %v, want faults", err)
 			}
 			checkPlaces(t, string(text), faults)
-			golden(t, strings.TrimSuffix(path, ".yaml")+".golden", err.Error()+"\n")
+			var all strings.Builder // Error shows only the first ones
+			for _, p := range faults.Problems {
+				all.WriteString(p.String() + "\n")
+			}
+			all.WriteString(err.Error()[strings.LastIndexByte(err.Error(), '\n')+1:] + "\n")
+			golden(t, strings.TrimSuffix(path, ".yaml")+".golden", all.String())
 		})
 	}
 }

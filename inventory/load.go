@@ -6,10 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-)
 
-// maxSize is the maximum size of one inventory file in bytes.
-const maxSize = 1 << 20
+	"github.com/zkctl/zkctl/internal/limit"
+)
 
 // Stdin is the path for standard input, which [Options].Stdin provides.
 const Stdin = "-"
@@ -70,9 +69,9 @@ func readSource(opts Options, path string) (Source, error) {
 }
 
 func readAll(s Source, r io.Reader) (Source, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxSize+1))
+	text, err := limit.Read(s.Name, r, limit.Settings)
 	if err != nil {
-		return s, fmt.Errorf("inventory %s: %w", s.Name, err)
+		return s, fmt.Errorf("inventory: %w", err)
 	}
 	s.Text = text
 	return s, nil
@@ -92,8 +91,8 @@ func Parse(opts Options, sources ...Source) (*Inventory, error) {
 	var root *node
 	var first *document
 	for i, s := range sources {
-		if len(s.Text) > maxSize {
-			return nil, fmt.Errorf("inventory %s: larger than %d bytes", s.Name, maxSize)
+		if len(s.Text) > limit.Settings {
+			return nil, fmt.Errorf("inventory: %w", limit.TooLarge(s.Name, limit.Settings))
 		}
 		doc := newDocument(s)
 		if first == nil {
@@ -103,6 +102,9 @@ func Parse(opts Options, sources ...Source) (*Inventory, error) {
 			order[s.Name] = i
 		}
 		tree := parseTree(doc, r)
+		if r.tooLarge != nil {
+			return nil, r.tooLarge
+		}
 		markSecrets(tree)
 		hideCopy(tree)
 		env.tree(tree, "")
@@ -114,9 +116,11 @@ func Parse(opts Options, sources ...Source) (*Inventory, error) {
 		}
 		return nil, r.err(order)
 	}
+	if hosts := root.get("hosts"); hosts != nil && len(hosts.items) > maxID {
+		return nil, beyondLimit(hosts, "list only the servers of one ensemble", "there are %d hosts; the limit is %d", len(hosts.items), maxID)
+	}
 	inv := decode(root, opts, r)
-	sortProblems(r.warnings, order)
-	inv.Warnings, inv.unset = r.warnings, env.unset
+	inv.Warnings, inv.unset = r.shownWarnings(order), env.unset
 	if len(r.faults) > 0 { // a missing value may be their cause
 		for _, v := range env.unset {
 			r.add(&r.faults, v.problem)

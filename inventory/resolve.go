@@ -289,6 +289,10 @@ func (s *resolver) placeholders(at *node, text string, server Server, others ...
 	if !strings.Contains(text, "{") {
 		return text
 	}
+	if int64(strings.Count(text, "{"))*int64(max(len(server.Name), len(server.Ensemble))) > maxValue {
+		s.r.fault(at, "use shorter names", "with its placeholders replaced, this value exceeds the limit of %d KiB", maxValue>>10)
+		return text
+	}
 	out := strings.NewReplacer("{name}", server.Name, "{ensemble}", server.Ensemble).Replace(text)
 	if open := strings.IndexByte(out, '{'); open >= 0 {
 		word, _, closed := strings.Cut(out[open:], "}")

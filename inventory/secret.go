@@ -1,11 +1,9 @@
 package inventory
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"reflect"
@@ -17,6 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
@@ -97,7 +96,7 @@ func (s Secret) fetch(ctx context.Context) (raw []byte, keep bool, err error) {
 			return nil, false, fmt.Errorf("read a password: %w", err)
 		}
 		defer f.Close()
-		if raw, err = io.ReadAll(io.LimitReader(f, maxSecret+1)); err != nil {
+		if raw, err = limit.Read(s.File, f, maxSecret); err != nil {
 			return nil, false, fmt.Errorf("read a password: %w", err)
 		}
 		info, err := f.Stat()
@@ -118,22 +117,21 @@ func (s Secret) fetch(ctx context.Context) (raw []byte, keep bool, err error) {
 // run returns the output of the command. The command gets no standard input, which may be data for zkctl. It can still
 // ask for a passphrase on the terminal.
 func (s Secret) run(ctx context.Context) ([]byte, error) {
-	var out, complaint bytes.Buffer
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", s.Command)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.Dir, secret.Environ(), &out, &complaint
+	cmd.Dir, cmd.Env = s.Dir, secret.Environ()
 	cmd.WaitDelay = time.Second // it may start an agent that keeps its output open
-	err := cmd.Run()
+	out, complaint, err := limit.Output(cmd, maxSecret)
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
-		return out.Bytes(), nil
+		return out, nil
 	}
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
-	said := strings.TrimSpace(complaint.String())
+	said := strings.TrimSpace(string(complaint))
 	if said = said[strings.LastIndexByte(said, '\n')+1:]; said == "" {
 		return nil, fmt.Errorf("read a password: %s failed: %w", s, err)
 	}
-	for line := range strings.Lines(out.String()) {
+	for line := range strings.Lines(string(out)) {
 		if line = strings.TrimSpace(line); line != "" {
 			said = strings.ReplaceAll(said, line, secret.Masked)
 		}

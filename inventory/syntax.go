@@ -95,8 +95,10 @@ func (d *document) findMistake(err error) (at *node, hint string) {
 	return nil, ""
 }
 
+var trailingComment = regexp.MustCompile(`(^|\s)#.*`)
+
 func withoutComment(line string) string {
-	return regexp.MustCompile(`(^|\s)#.*`).ReplaceAllString(line, "")
+	return trailingComment.ReplaceAllString(line, "")
 }
 
 // syntaxLine returns the line number in the YAML parser's error, if it has one.

@@ -19,6 +19,8 @@ import (
 const (
 	maxNodes = 20_000
 	maxDepth = 64
+	maxText  = 4 << 20  // bytes of all keys and values
+	maxValue = 64 << 10 // bytes of one, which each host may get a copy of
 )
 
 // kind is the kind of a node.
@@ -87,6 +89,15 @@ func (n *node) problem(hint, message string) Problem {
 		p.hidden = strings.TrimSpace(n.src.masked(n.line)) == secret.Masked
 		quoted := strings.NewReplacer(strconv.Quote(n.text), strconv.Quote(n.masked()))
 		p.Message, p.Hint = quoted.Replace(p.Message), quoted.Replace(p.Hint)
+	}
+	return p
+}
+
+// brief is like problem, but leaves out the line, which is slow to mask. It does not mask the message either.
+func (n *node) brief(message string) Problem {
+	p := Problem{Message: message, bare: true}
+	if n != nil && n.src != nil {
+		p.Position = Position{File: n.src.name, Line: n.line, Column: n.col}
 	}
 	return p
 }
@@ -180,19 +191,35 @@ func (d *document) at(line, col int) *node {
 
 // treeBuilder converts the nodes of yaml.v3. It expands aliases and merge keys, and reports duplicate keys.
 type treeBuilder struct {
-	doc      *document
-	r        *report
-	nodes    int
-	tooLarge bool // reported already
+	doc   *document
+	r     *report
+	nodes int
+	text  int
+}
+
+// fits counts a node with a text of that size, and reports whether the file is still within the limits.
+func (b *treeBuilder) fits(n *node, size, depth int) bool {
+	const hint = "list only the servers of one ensemble, and set what they share at the top level"
+	b.nodes, b.text = b.nodes+1, b.text+size
+	switch {
+	case b.r.tooLarge != nil:
+		return false
+	case b.nodes > maxNodes || depth > maxDepth:
+		b.r.tooLarge = beyondLimit(n, hint, "the file expands to more than %d values or %d levels", maxNodes, maxDepth)
+	case b.text > maxText:
+		b.r.tooLarge = beyondLimit(n, hint, "the file expands to more than %d MiB", maxText>>20)
+	case size > maxValue:
+		b.r.tooLarge = beyondLimit(n, "shorten it", "this value has %d bytes; the limit is %d KiB", size, maxValue>>10)
+	default:
+		return true
+	}
+	b.r.add(&b.r.faults, b.r.tooLarge.Problems[0])
+	return false
 }
 
 func (b *treeBuilder) build(y *yaml.Node, depth int) *node {
 	n := &node{src: b.doc, line: y.Line, col: y.Column}
-	if b.nodes++; b.nodes > maxNodes || depth > maxDepth {
-		if !b.tooLarge {
-			b.tooLarge = true
-			b.r.fault(n, "", "the file expands to more than %d values or %d levels", maxNodes, maxDepth)
-		}
+	if !b.fits(n, len(y.Value), depth) {
 		n.kind = null
 		return n
 	}
@@ -207,6 +234,9 @@ func (b *treeBuilder) build(y *yaml.Node, depth int) *node {
 	case yaml.SequenceNode:
 		n.kind = sequence
 		for _, c := range y.Content {
+			if b.r.tooLarge != nil {
+				break
+			}
 			n.items = append(n.items, b.build(c, depth+1))
 		}
 	default:
@@ -239,7 +269,7 @@ func (b *treeBuilder) scalar(n *node, y *yaml.Node) {
 func (b *treeBuilder) mapping(n *node, y *yaml.Node, depth int) {
 	var merged []pair
 	lines := make(map[string]int) // key -> line number
-	for i := 0; i+1 < len(y.Content); i += 2 {
+	for i := 0; i+1 < len(y.Content) && b.r.tooLarge == nil; i += 2 {
 		key, value := b.build(y.Content[i], depth+1), b.build(y.Content[i+1], depth+1)
 		switch {
 		case y.Content[i].Tag == "!!merge":

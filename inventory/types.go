@@ -549,11 +549,15 @@ func (c Config) Is(key, word string) bool {
 // over. New keys are appended.
 func (c Config) With(over Config) Config {
 	out := slices.Clone(c)
+	index := make(map[string]int, len(c)+len(over))
+	for i, s := range slices.Backward(c) {
+		index[s.Key] = i
+	}
 	for _, s := range over {
-		if i := slices.IndexFunc(out, func(o Setting) bool { return o.Key == s.Key }); i >= 0 {
+		if i, ok := index[s.Key]; ok {
 			out[i].Value = s.Value
 		} else {
-			out = append(out, s)
+			index[s.Key], out = len(out), append(out, s)
 		}
 	}
 	return out

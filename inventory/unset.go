@@ -38,14 +38,15 @@ func (inv *Inventory) UnsetKeys() []string {
 
 func (list unsetValues) need(sections []string) error {
 	var problems []Problem
+	seen := make(map[Problem]bool)
 	for _, v := range list {
 		key := v.key
 		if name, ok := strings.CutPrefix(key, "config."); ok && secret.Key(name) || isAuthFile(key) || key == copyKey {
 			key = secretsSection + "." + key
 		}
 		needed := len(sections) == 0 || slices.ContainsFunc(sections, func(s string) bool { return isBelow(key, s) })
-		if needed && !slices.Contains(problems, v.problem) {
-			problems = append(problems, v.problem)
+		if needed && !seen[v.problem] {
+			seen[v.problem], problems = true, append(problems, v.problem)
 		}
 	}
 	if len(problems) == 0 {
