@@ -1,6 +1,7 @@
 package configfile
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"text/template"
+
+	"github.com/zkctl/zkctl/internal/render"
 )
 
 // integer is a number of a JSON text that Go prints with the same digits.
@@ -49,6 +52,9 @@ func formatNumber(f fmt.State, verb rune, digits string) {
 }
 
 func parseJSON(text string) (any, error) {
+	if err := render.FitsList(strings.Count(text, ",") + strings.Count(text, "[") + strings.Count(text, "{")); err != nil {
+		return nil, err
+	}
 	d := json.NewDecoder(strings.NewReader(strings.TrimPrefix(text, "\ufeff")))
 	d.UseNumber()
 	var v any
@@ -91,7 +97,7 @@ func withNumbers(v any) any {
 func join(list any, separator string) (string, error) {
 	switch list := list.(type) {
 	case []string:
-		return strings.Join(list, separator), nil
+		return render.Join(list, separator)
 	case []any:
 		if hasNull(list) {
 			return "", errNull
@@ -100,14 +106,14 @@ func join(list any, separator string) (string, error) {
 		for i, item := range list {
 			texts[i] = fmt.Sprint(item)
 		}
-		return strings.Join(texts, separator), nil
+		return render.Join(texts, separator)
 	}
 	return "", fmt.Errorf("%s is no list", describe(list))
 }
 
 func toJSON(v any) (string, error) {
 	b, err := json.Marshal(v)
-	return string(b), err
+	return string(b), cmp.Or(err, render.Fits(int64(len(b))))
 }
 
 // rational returns the exact value of a number of a template or a JSON text.

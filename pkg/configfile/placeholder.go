@@ -8,6 +8,8 @@ import (
 	"strings"
 	"text/template"
 	"text/template/parse"
+
+	"github.com/zkctl/zkctl/internal/render"
 )
 
 // Go prints "<no value>" or "<nil>" for null, and "%!d(string=x)" for a wrong format. A service would take such a placeholder
@@ -58,25 +60,24 @@ func hasNull(v any) bool {
 
 // printers returns replacements for the functions of text/template that make text of values.
 func printers() template.FuncMap {
-	checked := func(format func(...any) string) func(...any) (string, error) {
-		return func(values ...any) (string, error) {
-			if hasNull(values) {
-				return "", errNull
-			}
-			return format(values...), nil
+	funcs := render.Printers(func(values []any) error {
+		if hasNull(values) {
+			return errNull
 		}
-	}
-	return template.FuncMap{
-		printName: checked(fmt.Sprint), "println": checked(fmt.Sprintln), "printf": printf,
-		"html": checked(template.HTMLEscaper), "js": checked(template.JSEscaper), "urlquery": checked(template.URLQueryEscaper),
-	}
+		return nil
+	})
+	funcs["printf"] = printf
+	return funcs
 }
 
 func printf(format string, values ...any) (string, error) {
 	if hasNull(values) {
 		return "", errNull
 	}
-	text := fmt.Sprintf(format, values...)
+	text, err := render.Sprintf(format, values...)
+	if err != nil {
+		return "", err
+	}
 	if strings.Contains(text, "%!") && !strings.Contains(format+fmt.Sprint(values...), "%!") {
 		return "", fmt.Errorf("the format %q does not fit its values: %.80s", format, text)
 	}

@@ -69,7 +69,7 @@ func (s *Source) Render(ctx context.Context, templates []*Template) ([][]byte, e
 		var results [][]byte
 		var errs []error
 		for _, t := range templates {
-			text, err := t.execute(&reader{ctx, v})
+			text, err := t.execute(&reader{ctx: ctx, v: v})
 			results, errs = append(results, text), append(errs, err)
 		}
 		for r := range s.values {

@@ -1,14 +1,15 @@
 package configfile
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"text/template"
 
+	"github.com/zkctl/zkctl/internal/render"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -23,7 +24,8 @@ import (
 //	env NAME            an environment variable
 //	parseJSON, toJSON, split, join, replace, trim, lower, upper, contains, hasPrefix, hasSuffix
 //
-// Numbers from parseJSON keep their digits, and can be compared with any number. Printing null is an error.
+// Numbers from parseJSON keep their digits, and can be compared with any number. Printing null is an error. So is
+// exceeding the limits of size, time and memory in docs/reference/limits.md.
 type Template struct{ t *template.Template }
 
 // An Entry is a znode of a list.
@@ -31,7 +33,7 @@ type Entry struct{ Name, Data string }
 
 // ParseTemplate parses a template. name is for error messages.
 func ParseTemplate(name, text string) (*Template, error) {
-	t, err := template.New(name).Option("missingkey=error").Funcs(printers()).Funcs((&reader{}).functions()).Parse(text)
+	t, err := render.Parse(template.New(name).Option("missingkey=error").Funcs(printers()).Funcs((&reader{}).functions()), text)
 	if err == nil {
 		for _, defined := range t.Templates() {
 			checkPrints(defined.Root)
@@ -41,25 +43,34 @@ func ParseTemplate(name, text string) (*Template, error) {
 }
 
 func (t *Template) execute(r *reader) ([]byte, error) {
-	var b bytes.Buffer
 	clone, err := t.t.Clone() // as it can be executed by several sources
-	if err == nil {
-		err = clone.Funcs(r.functions()).Execute(&b, nil)
+	if err != nil {
+		return nil, err
 	}
-	return b.Bytes(), err
+	r.run = render.Start(r.ctx)
+	return r.run.Execute(clone.Funcs(r.functions()), nil)
 }
 
 // reader has the functions of templates.
 type reader struct {
 	ctx context.Context
 	v   *view
+	run *render.Run
+}
+
+// read returns what the requests ask for. Waiting for the servers does not count for the limits of the template.
+func (r *reader) read(requests ...request) ([]answer, error) {
+	if slices.ContainsFunc(requests, func(q request) bool { _, known := r.v.answers[q]; return !known }) {
+		defer r.run.Pause()()
+	}
+	return r.v.read(r.ctx, requests...)
 }
 
 func (r *reader) functions() template.FuncMap {
 	return template.FuncMap{
 		"get": r.get, "getOr": r.getOr, "exists": r.exists, "ls": r.ls, "members": r.members, "tree": r.tree,
 		"env": os.Getenv, "parseJSON": parseJSON, "toJSON": toJSON,
-		"split": strings.Split, "join": join, "replace": strings.ReplaceAll, "trim": strings.TrimSpace,
+		"split": render.Split, "join": join, "replace": render.Replace, "trim": strings.TrimSpace,
 		"lower": strings.ToLower, "upper": strings.ToUpper,
 		"contains": strings.Contains, "hasPrefix": strings.HasPrefix, "hasSuffix": strings.HasSuffix,
 		"eq": equal,
@@ -72,7 +83,7 @@ func (r *reader) functions() template.FuncMap {
 }
 
 func (r *reader) get(path string) (string, error) {
-	a, err := r.v.read(r.ctx, request{path: path})
+	a, err := r.read(request{path: path})
 	if err != nil {
 		return "", err
 	}
@@ -96,7 +107,7 @@ func (r *reader) exists(path string) (bool, error) {
 }
 
 func (r *reader) ls(path string) ([]string, error) {
-	a, err := r.v.read(r.ctx, request{children: true, path: path})
+	a, err := r.read(request{children: true, path: path})
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +123,7 @@ func (r *reader) members(dir string) (list []Entry, err error) {
 	for i, name := range names {
 		requests[i].path = path.Join(dir, name)
 	}
-	answers, err := r.v.read(r.ctx, requests...)
+	answers, err := r.read(requests...)
 	for i, a := range answers {
 		if a.err == nil { // else it was deleted in between, and the view is not used
 			list = append(list, Entry{names[i], string(a.data)})

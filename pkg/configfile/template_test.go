@@ -41,7 +41,7 @@ func TestJSONValues(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := template.execute(&reader{})
+		got, err := template.execute(&reader{ctx: t.Context()})
 		if reason, fails := strings.CutPrefix(want, "error: "); fails && (err == nil || !strings.Contains(err.Error(), reason)) || !fails && (err != nil || string(got) != want) {
 			t.Errorf("%s: %q, %v; want %q", text, got, err, want)
 		}

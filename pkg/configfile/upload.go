@@ -36,13 +36,20 @@ type Upload struct {
 	// Files is the number of files that were read.
 	Files int
 
-	equal []Change // files that are equal to their znodes, with their versions
-	size  int      // of all files, in bytes
+	equal   []Change // files that are equal to their znodes, with their versions
+	size    int      // of all files, in bytes
+	entries int      // of all directories
 }
+
+// maxEntries is the most files and directories of an upload. Symbolic links can make a few of them appear as billions.
+const maxEntries = 100_000
 
 // PlanUpload compares a file with the znode at to, or the files in a directory with the znodes below. With prune, it deletes
 // znodes that have no file, except for ephemerals and their parents.
 func PlanUpload(ctx context.Context, c *client.Client, file, to string, prune bool) (*Upload, error) {
+	if err := limit.CheckPath(to); err != nil {
+		return nil, err
+	}
 	u := new(Upload)
 	info, err := os.Stat(file)
 	if err != nil {
@@ -85,7 +92,7 @@ func (u *Upload) readFile(file string) ([]byte, error) {
 	data, err := limit.ReadFile(file, limit.Data)
 	u.Files++
 	if u.size += len(data); u.size > limit.Data {
-		return nil, fmt.Errorf("the files up to %s are %w", file, limit.Exceeded(limit.Data))
+		return nil, fmt.Errorf("the files up to %s are %w; upload fewer files at once", file, limit.Exceeded(limit.Data))
 	}
 	return data, err
 }
@@ -97,6 +104,9 @@ func (u *Upload) readDirectory(dir, to string, want map[string][]byte, around []
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
+	}
+	if u.entries += len(entries); u.entries > maxEntries {
+		return fmt.Errorf("there are too many files up to %s: the limit is %d; upload fewer files at once", dir, maxEntries)
 	}
 	for _, e := range entries {
 		file, node := strings.TrimSuffix(dir, "/")+"/"+e.Name(), path.Join(to, e.Name())

@@ -93,7 +93,7 @@ func parseRendered(arg string) (f renderedFile, err error) {
 	if from == "" || to == "" || to == from {
 		return f, cmdutil.Usagef("%s: which file is it for? Write %s:FILE", arg, quote.Word(from))
 	}
-	text, err := limit.ReadFile(from, limit.Data)
+	text, err := limit.ReadFile(from, limit.Template)
 	if err != nil {
 		return f, &problem.Problem{Op: "read the template", Err: err}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/render"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
 )
@@ -144,14 +145,13 @@ func (o *membersOptions) line() (func(MemberReport) (string, error), error) {
 			return strings.TrimSuffix(cmdutil.PlainText(m.Name)+"\t"+cmdutil.PlainText(m.Data), "\t"), nil
 		}, nil
 	}
-	t, err := template.New("--template").Parse(o.format)
+	t, err := render.Parse(template.New("--template").Funcs(render.Printers(nil)).Funcs(template.FuncMap{"printf": render.Sprintf}), o.format)
 	if err != nil {
 		return nil, cmdutil.UsageError{Err: err}
 	}
 	format := func(m MemberReport) (string, error) {
-		var b strings.Builder
-		err := t.Execute(&b, m)
-		return b.String(), err
+		text, err := render.Start(context.Background()).Execute(t, m)
+		return string(text), err
 	}
 	if _, err := format(MemberReport{}); err != nil {
 		return nil, cmdutil.UsageError{Err: err}
