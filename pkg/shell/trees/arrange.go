@@ -8,6 +8,9 @@ import (
 	"github.com/zkctl/zkctl/internal/limit"
 )
 
+// maxImplied is the most parents that a file may leave out. A short path can imply a thousand.
+const maxImplied = 1_000_000
+
 // arrange sorts the znodes of a file, adds the missing parents, and notes the children of each.
 func arrange(list []*entry) ([]*entry, error) {
 	known := make(map[string]*entry, len(list)+1)
@@ -20,6 +23,7 @@ func arrange(list []*entry) ([]*entry, error) {
 		}
 		known[e.path] = e
 	}
+	listed := len(list)
 	for _, e := range slices.Clone(list) {
 		for p := e.path; p != "/"; {
 			p = path.Dir(p)
@@ -28,6 +32,9 @@ func arrange(list []*entry) ([]*entry, error) {
 			}
 			known[p] = &entry{path: p, implied: true, at: e.at}
 			list = append(list, known[p])
+		}
+		if len(list)-listed > maxImplied {
+			return nil, fmt.Errorf("%.200s: too many parents are left out: the limit is %d; list them in the file", e.at, maxImplied)
 		}
 	}
 	if known["/"] == nil {

@@ -133,7 +133,7 @@ func (t *transfer) prepare(patient context.Context) error {
 	case t.exists && !t.force && !emptyRoot(ctx, t.dst):
 		return fmt.Errorf("%s: %w; --force overwrites it, and keeps the znodes below it that the source lacks", t.dst.typed, client.ErrNodeExists)
 	}
-	if err := t.checkCounters(patient); err != nil || missing == "" {
+	if err := t.checkSource(patient); err != nil || missing == "" {
 		return err
 	}
 	ctx, cancel = soon(patient)

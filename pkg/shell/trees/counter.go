@@ -130,10 +130,10 @@ func rehearseSteps(ctx context.Context, c *client.Client, list []shortfall) erro
 	return nil
 }
 
-// checkCounters returns an error if the counters of the source cannot be kept.
-func (t *transfer) checkCounters(ctx context.Context) error {
+// checkCounters returns an error if the counters of the source cannot be kept. It calls visit for each znode.
+func (t *transfer) checkCounters(ctx context.Context, visit func(*znode) error) error {
 	if t.counters == resetCounters {
-		return nil
+		return walk(ctx, t.src.c, t.src.path, t.depth, visit)
 	}
 	var list []shortfall
 	index := make(map[string]int) // by the path in the source
@@ -146,7 +146,7 @@ func (t *transfer) checkCounters(ctx context.Context) error {
 			index[z.path] = len(list)
 			list = append(list, shortfall{path: below(t.dst.path, within(t.src.path, z.path)), counter: n, steps: n - int64(len(z.kids))})
 		}
-		return nil
+		return visit(z)
 	})
 	if err == nil && t.exists {
 		err = eachCounter(ctx, t.dst.c, list, func(s *shortfall, have int64) { s.exists, s.steps = true, min(s.steps, s.counter-have) })

@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -60,7 +61,7 @@ func runEdit(ctx context.Context, s *command.Session, a command.Args) error {
 		return err
 	}
 	failed := runEditor(s, file)
-	edited, err := os.ReadFile(file)
+	edited, err := limit.ReadFile(file, limit.Data)
 	if err != nil {
 		return errors.Join(failed, err)
 	}

@@ -3,6 +3,7 @@ package trees
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -150,3 +151,13 @@ func FuzzParseExport(f *testing.F) {
 }
 
 func parse(data []byte) ([]*entry, error) { return parseExport("f", data, 1<<20) }
+
+func TestTooManyImpliedParents(t *testing.T) {
+	var list []*entry
+	for i := range maxImplied/20 + 1 {
+		list = append(list, &entry{path: fmt.Sprintf("/%d%s", i, strings.Repeat("/a", 20)), at: "f"})
+	}
+	if _, err := arrange(list); err == nil || !strings.Contains(err.Error(), "too many parents") {
+		t.Errorf("got %v", err)
+	}
+}

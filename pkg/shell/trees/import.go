@@ -78,6 +78,9 @@ func runImport(ctx context.Context, s *command.Session, a command.Args) error {
 	if err != nil {
 		return err
 	}
+	if err := rehearseWrites(ctx, s.Client, plan.write); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(list, func(e *entry) bool { return e.counter > 0 }) {
 		if plan.raises, err = findDirect(ctx, s.Client, plan.counters); err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -44,7 +45,7 @@ func storeKey(password string) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return "", err
 	}
-	if text, err := os.ReadFile(file); !errors.Is(err, fs.ErrNotExist) {
+	if text, err := limit.ReadFile(file, limit.Settings); !errors.Is(err, fs.ErrNotExist) {
 		if err == nil && len(text) < len(password) {
 			err = fmt.Errorf("%s is too short; delete it", file)
 		}

@@ -3,6 +3,7 @@ package trees
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -239,7 +240,7 @@ func (s *fileSet) entry(f diskFile) (*entry, error) {
 		}
 		return nil, fmt.Errorf("the name of the znode continues after %s, so this has to be a directory", continuation)
 	}
-	if err := client.CheckPath(p); err != nil {
+	if err := cmp.Or(client.CheckPath(p), limit.CheckPath(p)); err != nil {
 		return nil, err
 	}
 	return &entry{path: p, data: f.data, implied: f.dir, at: f.name}, nil
