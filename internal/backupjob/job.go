@@ -12,10 +12,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
@@ -92,7 +92,7 @@ func Parse(text []byte) (j Job, err error) {
 
 // Read reads the file of a job.
 func Read(file string) (Job, error) {
-	text, err := os.ReadFile(file)
+	text, err := limit.ReadFile(file, limit.Settings)
 	if err != nil {
 		return Job{}, err
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"github.com/zkctl/zkctl/internal/limit"
 )
 
 // A ticketCache is the file that kinit writes. The parser of gokrb5 is not used, since it allocates whatever a damaged file
@@ -31,7 +33,7 @@ func cachePath(name string, c *Config) (string, error) {
 		if file, ok := strings.CutPrefix(rest, ":"); ok {
 			return file, nil
 		}
-		primary, _ := os.ReadFile(filepath.Join(rest, "primary")) // without it, the name is tkt
+		primary, _ := limit.ReadFile(filepath.Join(rest, "primary"), limit.Settings) // without it, the name is tkt
 		return filepath.Join(rest, cmp.Or(strings.TrimSpace(string(primary)), "tkt")), nil
 	case "KEYRING", "KCM", "API", "MEMORY", "MSLSA":
 		return "", fmt.Errorf("the ticket cache %s is not a file: run export KRB5CCNAME=FILE:$HOME/.krb5cc and kinit, or use a keytab", name)
@@ -44,7 +46,7 @@ func readCache(name string, c *Config) (*ticketCache, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := os.ReadFile(path)
+	data, err := limit.ReadFile(path, limit.Keys)
 	if err != nil {
 		return nil, fmt.Errorf("no Kerberos ticket: %w: run kinit, or use a keytab", err)
 	}

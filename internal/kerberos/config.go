@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
@@ -27,6 +28,9 @@ type Config struct {
 
 // maxFiles limits the files of a configuration, which may include each other.
 const maxFiles = 200
+
+// maxLevels limits how deep subsections are nested.
+const maxLevels = 64
 
 // LoadConfig reads a krb5.conf. For "", it reads the files in $KRB5_CONFIG or else /etc/krb5.conf, which need not exist.
 func LoadConfig(path string) (*Config, error) {
@@ -101,7 +105,7 @@ func (r *configReader) file(path string) error {
 	if r.files++; r.files > maxFiles {
 		return fmt.Errorf("%s: the files include each other: remove an include line", path)
 	}
-	data, err := os.ReadFile(path)
+	data, err := limit.ReadFile(path, limit.Settings)
 	if err != nil {
 		return err
 	}
@@ -144,6 +148,8 @@ func (r *configReader) parse(name string, data []byte) error {
 			}
 		case line[0] == '[' && strings.Contains(line, "]"):
 			path = []string{strings.ToLower(strings.TrimSpace(line[1:strings.IndexByte(line, ']')]))}
+		case len(path) > maxLevels:
+			return fmt.Errorf("%s:%d: subsections are more than %d levels deep: close each with }", name, i+1, maxLevels)
 		case path == nil: // text before the first section is a comment
 		case line[0] == '}' && len(path) > 1:
 			path = path[:len(path)-1]

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/jcmturner/gokrb5/v8/crypto"
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"github.com/zkctl/zkctl/internal/limit"
 )
 
 // A key is an entry of a keytab.
@@ -47,7 +48,7 @@ func filePath(name string) string {
 
 // readKeys returns the keys of a principal. If it has no name, it is the one with the newest key.
 func readKeys(path string, owner principal) (keys, error) {
-	data, err := os.ReadFile(filePath(path))
+	data, err := limit.ReadFile(filePath(path), limit.Keys)
 	if err != nil {
 		return nil, fmt.Errorf("read the keytab: %w", err)
 	}
@@ -71,7 +72,8 @@ func readKeys(path string, owner principal) (keys, error) {
 	case slices.Contains(owners, owner.String()):
 		return nil, fmt.Errorf("keytab %s has no key of a supported type for %s: export one of type aes256-cts", path, owner)
 	}
-	return nil, fmt.Errorf("keytab %s has no key for %s, only for %q: correct the principal, or use another keytab", path, owner, slices.Compact(owners))
+	return nil, fmt.Errorf("keytab %s has no key for %s, only for %q: correct the principal, or use another keytab", path, owner,
+		limit.List(slices.Compact(owners)))
 }
 
 // decrypt tries all keys of the right type, since the versions in keytabs from Active Directory are often wrong.

@@ -18,6 +18,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -55,7 +56,7 @@ func Trusting(dir string, certs []*x509.Certificate) *Authority {
 // Open reads the certificate of the authority in a directory. The error is [fs.ErrNotExist] if there is none. The key is
 // read only when it is needed, so it can be kept elsewhere in the meantime.
 func Open(dir string) (*Authority, error) {
-	text, err := os.ReadFile(filepath.Join(dir, CertFile))
+	text, err := limit.ReadFile(filepath.Join(dir, CertFile), limit.Keys)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func newTemplate(name string, life time.Duration) (*x509.Certificate, error) {
 // issue signs a certificate. It cannot be valid for longer than that of the authority.
 func (a *Authority) issue(template *x509.Certificate, public any) ([]byte, error) {
 	file := a.KeyPath()
-	text, err := os.ReadFile(file)
+	text, err := limit.ReadFile(file, limit.Keys)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +192,7 @@ func (a *Authority) RenewOperator() error {
 
 // Operator returns the certificate of the operator.
 func (a *Authority) Operator() (*x509.Certificate, error) {
-	text, err := os.ReadFile(filepath.Join(a.Dir, OperatorFile))
+	text, err := limit.ReadFile(filepath.Join(a.Dir, OperatorFile), limit.Keys)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -50,7 +51,7 @@ func (a *Authority) Stage() Step {
 
 // readOthers sets the other authorities from the certificates in CertFile. It ignores those that were added by hand.
 func (a *Authority) readOthers(certs []*x509.Certificate) error {
-	text, err := os.ReadFile(filepath.Join(a.Dir, knownFile))
+	text, err := limit.ReadFile(filepath.Join(a.Dir, knownFile), limit.Keys)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -171,7 +172,7 @@ func (a *Authority) add(ensemble string) error {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(a.Dir, OperatorFile)); errors.Is(err, fs.ErrNotExist) { // it was lost with the key
-		text, err := os.ReadFile(filepath.Join(dir, OperatorFile))
+		text, err := limit.ReadFile(filepath.Join(dir, OperatorFile), limit.Keys)
 		if err == nil {
 			err = disk.WriteAtomic(disk.OS{}, filepath.Join(a.Dir, OperatorFile), text, 0o600)
 		}

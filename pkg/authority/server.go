@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -110,9 +111,9 @@ func Accept(dir string, text []byte) error {
 		return err
 	}
 	pending := filepath.Join(dir, pendingFile)
-	secret, err := os.ReadFile(pending)
+	secret, err := limit.ReadFile(pending, limit.Keys)
 	if errors.Is(err, fs.ErrNotExist) {
-		if now, readErr := os.ReadFile(filepath.Join(dir, ServerCertFile)); readErr == nil && bytes.Equal(now, text) {
+		if now, readErr := limit.ReadFile(filepath.Join(dir, ServerCertFile), limit.Keys); readErr == nil && bytes.Equal(now, text) {
 			return nil
 		}
 	}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"syscall"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -102,7 +102,7 @@ func (s *Server) adminHandler() http.Handler {
 
 // initialConfiguration returns the content of zoo.cfg without secrets.
 func initialConfiguration(c *config.Config) any {
-	text, err := os.ReadFile(c.File)
+	text, err := limit.ReadFile(c.File, limit.Settings)
 	if err != nil {
 		return nil
 	}

@@ -174,7 +174,7 @@ func reconfig(ctx context.Context, s *command.Session, a command.Args) error {
 		if a.Has("members") {
 			return command.Usagef("--members and --file exclude each other")
 		}
-		data, err := limit.ReadFile(file, limit.Data)
+		data, err := limit.ReadFile(file, limit.Settings)
 		if err != nil {
 			return fmt.Errorf("read the members: %w", err)
 		}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/spelling"
 )
 
@@ -27,7 +28,7 @@ func openHistory(file string) (*history, error) {
 	if file == "" {
 		return h, nil
 	}
-	data, err := os.ReadFile(file)
+	data, err := limit.ReadFile(file, limit.Data)
 	if errors.Is(err, fs.ErrNotExist) {
 		return h, nil
 	}

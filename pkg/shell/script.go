@@ -16,7 +16,7 @@ func scriptLines(r io.Reader) (*bufio.Scanner, error) {
 	buffered := bufio.NewReader(r)
 	r = buffered
 	if start, _ := buffered.Peek(2); len(start) == 2 && (start[0] >= 0xef || start[0] == 0 || start[1] == 0) {
-		raw, err := limit.ReadAll(r, limit.Export)
+		raw, err := limit.Read("standard input", r, limit.Script)
 		if err != nil {
 			return nil, fmt.Errorf("read the script: %w", err)
 		}

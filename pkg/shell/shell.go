@@ -102,7 +102,7 @@ func RunScript(ctx context.Context, cfg Config) (err error) {
 	}
 	switch err := lines.Err(); {
 	case errors.Is(err, bufio.ErrTooLong):
-		return &LineError{Line: number, Err: limit.Exceeded(limit.Data)}
+		return &LineError{Line: number, Err: limit.TooLarge("the line", limit.Data)}
 	case err != nil:
 		return &LineError{Line: number, Err: err}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -84,10 +85,7 @@ func unpack(s *command.Session, a command.Args, data []byte, auto bool) ([]byte,
 	z, err := gzip.NewReader(bytes.NewReader(data))
 	if err == nil {
 		var out []byte
-		out, err = io.ReadAll(io.LimitReader(z, maxUnpacked+1))
-		if len(out) > maxUnpacked {
-			err = fmt.Errorf("it has more than %d MB", maxUnpacked>>20)
-		}
+		out, err = limit.ReadAll(z, maxUnpacked)
 		if err == nil {
 			if !a.Has("gunzip") {
 				fmt.Fprintf(s.Err, "(unpacked with gzip, from %d bytes)\n", len(data))

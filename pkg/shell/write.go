@@ -101,7 +101,7 @@ func readAll(ctx context.Context, r io.Reader) ([]byte, error) {
 	}
 	got := make(chan answer, 1)
 	go func() {
-		data, err := limit.ReadAll(r, limit.Data)
+		data, err := limit.Read("standard input", r, limit.Data)
 		got <- answer{data, err}
 	}()
 	select {

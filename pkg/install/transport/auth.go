@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"net"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
@@ -219,7 +219,7 @@ func (l *login) identity(file string) (*keySigner, error) {
 	if pub, err := readPublicKey(file + ".pub"); err == nil {
 		k.pub = pub
 	}
-	data, err := os.ReadFile(file)
+	data, err := limit.ReadFile(file, limit.Keys)
 	if err != nil {
 		if k.pub != nil && errors.Is(err, fs.ErrNotExist) {
 			k.what += ".pub"

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 	"golang.org/x/sys/unix"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -80,7 +81,10 @@ func (c *knownHostsCommand) run(ctx context.Context, name string, key ssh.Public
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stderr = said
 	cmd.WaitDelay = proxyGrace
-	out, err := cmd.Output()
+	out, _, err := limit.Output(cmd, limit.SSH)
+	if err == nil {
+		err = checkLines("its output", out)
+	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: KnownHostsCommand %s: %w: %s", c.place, argv[0], err, said)
 	}

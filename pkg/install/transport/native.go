@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -48,7 +49,9 @@ func describe(fi fs.FileInfo) FileInfo {
 	return info
 }
 
-func (nativeStore) readFile(_ context.Context, p string) ([]byte, error) { return os.ReadFile(p) }
+func (nativeStore) readFile(_ context.Context, p string) ([]byte, error) {
+	return limit.ReadFile(p, limit.Data)
+}
 
 func (nativeStore) readDir(_ context.Context, p string) ([]FileInfo, error) {
 	entries, err := os.ReadDir(p)

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/limit"
 )
 
 // A store accesses the files of a host as one user. Paths are absolute and clean. Errors are those of the operating
@@ -174,7 +176,11 @@ func ownership(meta FileMeta) string {
 }
 
 func (s *shellStore) readFile(ctx context.Context, p string) ([]byte, error) {
-	return s.do(ctx, "read", p, `exec cat -- "$1"`, p)
+	data, err := s.do(ctx, "read", p, `exec head -c "$2" -- "$1"`, p, strconv.Itoa(limit.Data+1))
+	if len(data) > limit.Data {
+		return nil, limit.TooLarge(p, limit.Data)
+	}
+	return data, err
 }
 
 func (s *shellStore) readDir(ctx context.Context, p string) ([]FileInfo, error) {

@@ -95,6 +95,7 @@ type configReader struct {
 	final         bool   // the files are read for the second time
 	wantFinal     bool   // there is a "Match final"
 	ignoreUnknown []string
+	opened, lines int // in this pass over the files
 }
 
 // readConfig reads the files for one host.
@@ -125,7 +126,11 @@ func readConfig(ctx context.Context, q configQuery) (clientConfig, error) {
 // configDir contains the system-wide config.
 const configDir = "/etc/ssh"
 
+// maxIncluded is the most files of a config. A file counts each time that it is included.
+const maxIncluded = 10_000
+
 func (r *configReader) read() error {
+	r.opened, r.lines = 0, 0
 	for _, f := range r.files {
 		if err := r.file(f, filepath.Dir(f) == configDir, true, 0); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -143,6 +148,9 @@ func (r *configReader) file(name string, system, active bool, depth int) error {
 	lines, _, err := readLines(name)
 	if err != nil {
 		return fmt.Errorf("read ssh config: %w", err)
+	}
+	if r.opened, r.lines = r.opened+1, r.lines+len(lines); r.opened > maxIncluded || r.lines > maxLines {
+		return fmt.Errorf("%s: the ssh config includes too much: the limit is %d files with %d lines; remove an Include", name, maxIncluded, maxLines)
 	}
 	if !system {
 		if err := safeConfig(name); err != nil {

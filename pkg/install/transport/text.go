@@ -3,9 +3,11 @@ package transport
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
@@ -13,8 +15,11 @@ import (
 // files in UTF-16, with a byte order mark or with other line ends, and text from web pages may have non-breaking
 // spaces. readLines removes these differences. plain reports whether lines in UTF-8 can be appended to the file.
 func readLines(file string) (lines []string, plain bool, err error) {
-	data, err := os.ReadFile(file)
+	data, err := limit.ReadFile(file, limit.SSH)
 	if err != nil {
+		return nil, false, err
+	}
+	if err := checkLines(file, data); err != nil {
 		return nil, false, err
 	}
 	end := []byte("\x1a") // end-of-file character of DOS
@@ -24,6 +29,16 @@ func readLines(file string) (lines []string, plain bool, err error) {
 		return nil, false, &os.PathError{Op: "read", Path: file, Err: errors.New("it is in UTF-16, but not all of it; save it as UTF-8")}
 	}
 	return splitLines(string(text)), plain, nil
+}
+
+// maxLines is the most lines in one of ssh's text files, and in a config with all that it includes.
+const maxLines = 1_000_000
+
+func checkLines(name string, text []byte) error {
+	if n := max(bytes.Count(text, []byte("\n")), bytes.Count(text, []byte("\r"))); n > maxLines {
+		return fmt.Errorf("%s has %d lines; the limit is %d; %s", name, n, maxLines, limit.Advice)
+	}
+	return nil
 }
 
 func splitLines(text string) []string {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -87,7 +88,7 @@ func (s store) password() (string, error) {
 	if s.PasswordPath == "" {
 		return s.Password, nil
 	}
-	text, err := os.ReadFile(s.PasswordPath)
+	text, err := limit.ReadFile(s.PasswordPath, limit.Keys)
 	if err != nil {
 		return "", &FileError{Key: s.prefix + "passwordPath", File: s.PasswordPath, Err: plain(err), Do: "name a file that the server's user may read"}
 	}
@@ -101,9 +102,6 @@ type contents struct {
 	trust []*x509.Certificate // trusted authorities
 }
 
-// maxStore is the maximum size of a store in bytes.
-const maxStore = 16 << 20
-
 func (s store) read() (contents, error) {
 	f, err := s.format()
 	if err != nil {
@@ -113,11 +111,10 @@ func (s store) read() (contents, error) {
 	if err != nil {
 		return contents{}, err
 	}
-	info, err := os.Stat(s.Location)
-	if err == nil && info.Size() > maxStore {
-		return contents{}, s.fault(fmt.Errorf("%d bytes are too many for a store", info.Size()), "name a file of keys or certificates")
+	data, err := limit.ReadFile(s.Location, limit.Keys)
+	if errors.Is(err, limit.ErrExceeded) {
+		return contents{}, s.fault(limit.Exceeded(limit.Keys), "name a file of keys or certificates")
 	}
-	data, err := os.ReadFile(s.Location)
 	if err != nil {
 		return contents{}, s.fault(plain(err), "name a file that the server's user may read")
 	}

@@ -5,9 +5,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/textfile"
@@ -80,7 +80,7 @@ func (f Files) Authorities() ([]*x509.Certificate, error) {
 
 // readText reads a file that any editor may have written.
 func readText(file string) ([]byte, error) {
-	text, err := os.ReadFile(file)
+	text, err := limit.ReadFile(file, limit.Keys)
 	return textfile.Decode(text), err
 }
 

@@ -60,7 +60,7 @@ func (o *AuthFlags) given(env Environment) (login.Credentials, error) {
 		name = o.source()
 	case text == nil:
 		var err error
-		if text, err = limit.ReadFile(name, limit.Data); err != nil {
+		if text, err = limit.ReadFile(name, limit.Keys); err != nil {
 			return login.Credentials{}, &problem.Problem{Op: "read credentials", Err: err}
 		}
 		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {

@@ -18,6 +18,7 @@ import (
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/logqueue"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -265,7 +266,7 @@ func watchLevel(ctx context.Context, level *slog.LevelVar, path string, log *slo
 			return
 		case <-hup:
 		}
-		text, err := os.ReadFile(path)
+		text, err := limit.ReadFile(path, limit.Settings)
 		if err == nil {
 			err = setLevel(level, strings.TrimSpace(string(text)))
 		}

@@ -2,13 +2,13 @@ package host
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -62,7 +62,7 @@ func (o *serverOptions) shellFileWarnings() []config.Warning {
 	var out []config.Warning
 	for _, name := range []string{"zookeeper-env.sh", "java.env"} {
 		path := filepath.Join(filepath.Dir(o.config), name)
-		text, err := os.ReadFile(path)
+		text, err := limit.ReadFile(path, limit.Settings)
 		if err != nil || !strings.Contains(string(text), "-D") {
 			continue
 		}

@@ -2,12 +2,12 @@ package host
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/templates"
 )
 
@@ -61,7 +61,7 @@ func (s purgeSchedule) read(ctx context.Context) (r retention) {
 	}
 	jobs, _ := filepath.Glob(filepath.Join(s.etc, "cron.d/*-purge"))
 	for _, file := range jobs {
-		text, _ := os.ReadFile(file) // an unreadable schedule enables nothing
+		text, _ := limit.ReadFile(file, limit.Settings) // an unreadable schedule enables nothing
 		addCron(string(text))
 	}
 	if r.keep == 0 {
@@ -75,7 +75,7 @@ func (s purgeSchedule) read(ctx context.Context) (r retention) {
 func readUnit(unit string) (execStart, all string) {
 	dropIns, _ := filepath.Glob(unit + ".d/*.conf")
 	for _, file := range append([]string{unit}, dropIns...) {
-		text, err := os.ReadFile(file)
+		text, err := limit.ReadFile(file, limit.Settings)
 		if err != nil {
 			return "", ""
 		}

@@ -1,18 +1,15 @@
 package host
 
 import (
-	"io"
 	"os"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
-
-// maxCertificate is the maximum size of the certificate that a server accepts.
-const maxCertificate = 1 << 20
 
 // serverNewKey and serverNewCertificate are the host's part of managed TLS: zkctl install runs them over
 // SSH, as the server's account.
@@ -44,7 +41,7 @@ func serverNewCertificate(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			text, err := io.ReadAll(io.LimitReader(env.Stdin, maxCertificate))
+			text, err := limit.Read("standard input", env.Stdin, limit.Keys)
 			if err == nil {
 				err = authority.Accept(dir, text)
 			}

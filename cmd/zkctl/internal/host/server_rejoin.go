@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/internal/quote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -160,7 +161,7 @@ func writeRejoined(w io.Writer, r *Rejoined) error {
 // NextCommand returns the command that starts a server. It depends on the first line of
 // zoo.cfg, which zkctl install writes.
 func NextCommand(path string) string {
-	text, err := os.ReadFile(path)
+	text, err := limit.ReadFile(path, limit.Settings)
 	var name, ensemble string
 	if err == nil {
 		line, _, _ := strings.Cut(string(text), "\n")

@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
@@ -292,7 +293,7 @@ func (o *supportOptions) inventory() error {
 		names = append(names, filepath.Base(path))
 	}
 	for i, name := range support.SafeNames(names) {
-		text, err := os.ReadFile(paths[i])
+		text, err := limit.ReadFile(paths[i], limit.Settings)
 		if err != nil { // such as standard input
 			o.bundle.Lacks("", "the inventory "+paths[i], err)
 			continue

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/zkctl/zkctl/internal/kerberos"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/effect"
@@ -114,8 +115,8 @@ func readKerberos(k inventory.Kerberos) (out authplan.Kerberos, err error) {
 	if _, err := kerberos.NewAcceptor(conf, k.Principal, k.Keytab, nil); err != nil {
 		return out, err
 	}
-	if out.Keytab, err = os.ReadFile(k.Keytab); err == nil && k.Config != "" {
-		out.Config, err = os.ReadFile(k.Config)
+	if out.Keytab, err = limit.ReadFile(k.Keytab, limit.Keys); err == nil && k.Config != "" {
+		out.Config, err = limit.ReadFile(k.Config, limit.Settings)
 	}
 	return out, err
 }

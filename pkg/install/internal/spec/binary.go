@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -143,6 +144,9 @@ func openLinux(path string) (*Binary, error) {
 }
 
 func (b *Binary) read() error {
+	if n, _ := b.file.ReadAt(make([]byte, 1), limit.Program); n > 0 {
+		return fmt.Errorf("it is %w", limit.Exceeded(limit.Program))
+	}
 	head, err := elf.NewFile(b.file)
 	if err != nil {
 		return fmt.Errorf("it is not a Linux executable: %w", err)
@@ -177,7 +181,7 @@ func (b *Binary) ask() program.Info {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), VersionPatience)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, path, "version").Output()
+	out, _, err := limit.Output(exec.CommandContext(ctx, path, "version"), limit.Settings)
 	found, invalid := program.Parse(out)
 	if err != nil || invalid != nil {
 		return program.Info{}

@@ -24,11 +24,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/spelling"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
@@ -79,7 +79,7 @@ func Load(location string) (*File, error) {
 		}
 		path = u.Path
 	}
-	text, err := os.ReadFile(path)
+	text, err := limit.ReadFile(path, limit.Keys)
 	if err != nil {
 		return nil, fmt.Errorf("login configuration (java.security.auth.login.config): %w", err)
 	}
@@ -108,7 +108,7 @@ func (f *File) Warnings() []string {
 			}
 		}
 	}
-	return out
+	return limit.List(out)
 }
 
 // odd checks the first and the last character of a value, as a password may contain
@@ -201,7 +201,7 @@ func (s Section) Warnings() []string {
 		}
 		out = append(out, fmt.Sprintf("%s:%d:%d: %s", s.file, m.Line, m.Column, problem))
 	}
-	return out
+	return limit.List(out)
 }
 
 // className returns the name of a class without its package.
