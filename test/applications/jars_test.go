@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/maven"
 )
 
@@ -91,5 +92,8 @@ func classPath(t *testing.T, artifacts []string) string {
 func TestJars(t *testing.T) {
 	for _, artifacts := range [][]string{kafka39(), dubbo33(), hbase26()} {
 		classPath(t, artifacts)
+	}
+	for _, release := range []string{ensemble.Line39, newestClient} {
+		ensemble.ReleaseJars(t, release)
 	}
 }

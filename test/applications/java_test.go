@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -53,6 +54,8 @@ func (s *site) settings(t *testing.T, heading string, index int) string {
 		for _, port := range []int{2181, 2281} {
 			block = strings.ReplaceAll(block, fmt.Sprintf("10.0.0.%d:%d", i+1, port), server)
 		}
+		host, _, _ := strings.Cut(server, ":")
+		block = strings.ReplaceAll(block, fmt.Sprintf("<host>10.0.0.%d<", i+1), "<host>"+host+"<")
 	}
 	return block
 }
@@ -60,14 +63,18 @@ func (s *site) settings(t *testing.T, heading string, index int) string {
 // java starts the programs of one application.
 type java struct {
 	*site
-	classPath string
-	flags     []string
+	classes, jars string
+	flags         []string
 }
 
 // compile compiles a driver from testdata.
 func (s *site) compile(t *testing.T, driver string, artifacts []string) *java {
 	t.Helper()
-	jars := classPath(t, artifacts)
+	return s.compileWith(t, driver, classPath(t, artifacts))
+}
+
+func (s *site) compileWith(t *testing.T, driver, jars string) *java {
+	t.Helper()
 	classes := t.TempDir()
 	javac := exec.Command(need.Program(t, "javac", "default-jdk-headless"), "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC",
 		"-proc:none", "-cp", jars, "-d", classes, "testdata/Child.java", "testdata/Driver.java", "testdata/"+driver+".java")
@@ -76,7 +83,7 @@ func (s *site) compile(t *testing.T, driver string, artifacts []string) *java {
 	}
 	name, err := os.Hostname()
 	must(t, err)
-	return &java{site: s, classPath: classes + ":" + jars, flags: []string{
+	return &java{site: s, classes: classes, jars: jars, flags: []string{
 		"-Xmx1g", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData",
 		"-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote",
 		"-Duser.home=" + s.dir, "-Djava.io.tmpdir=" + s.dir, "-Djava.net.preferIPv4Stack=true",
@@ -86,10 +93,19 @@ func (s *site) compile(t *testing.T, driver string, artifacts []string) *java {
 	}}
 }
 
-// A process is a JVM. It ends with the test.
+// secure returns the page's options for TLS and a login, and writes the file with the login that they name.
+func (s *site) secure(t *testing.T, user, password string) []string {
+	t.Helper()
+	const section = "Logins and TLS"
+	s.write(t, "jaas.conf", strings.NewReplacer(`"app"`, `"`+user+`"`, "PASSWORD", password).Replace(s.settings(t, section, 2)))
+	return strings.Fields(s.settings(t, section, 1))
+}
+
+// A process is a program of an application. It ends with the test.
 type process struct {
 	site    *site
 	name    string
+	log     string      // the file with its standard error
 	ending  atomic.Bool // it was sent a signal
 	cmd     *exec.Cmd
 	in      io.Writer
@@ -99,12 +115,25 @@ type process struct {
 // start runs a class with arguments. The process has the directory with its name in its class path.
 func (j *java) start(t *testing.T, name string, args ...string) *process {
 	t.Helper()
-	argv := slices.Concat([]string{"java", "-cp", name + ":" + j.classPath}, j.flags, []string{"apps.Child"}, args)
-	p := &process{site: j.site, name: name, cmd: j.command(t.Context(), argv...), answers: make(chan string)}
-	log, err := os.CreateTemp(j.dir, name+"-*.log")
+	return j.launch(t, name, slices.Concat([]string{"java", "-cp", name + ":" + j.classes + ":" + j.jars}, j.flags, []string{"apps.Child"}, args))
+}
+
+// contain runs a program in namespaces of its own, so that its children and its shared memory end with it. It also ends
+// when its standard input does, and so does not outlive the test's process.
+func (s *site) contain(t *testing.T, name string, argv ...string) *process {
+	t.Helper()
+	unshare := need.Program(t, "unshare", "util-linux")
+	return s.launch(t, name, append([]string{unshare, "--pid", "--ipc", "--mount-proc", "--kill-child",
+		"bash", "-c", `"$@" & cat <&0 & wait -n`, name}, argv...))
+}
+
+func (s *site) launch(t *testing.T, name string, argv []string) *process {
+	t.Helper()
+	p := &process{site: s, name: name, cmd: s.command(t.Context(), argv...), answers: make(chan string)}
+	log, err := os.CreateTemp(s.dir, name+"-*.log")
 	must(t, err)
 	defer func() { _ = log.Close() }()
-	p.cmd.Dir, p.cmd.Stderr = j.dir, log
+	p.cmd.Dir, p.cmd.Stderr, p.log = s.dir, log, log.Name()
 	p.in, err = p.cmd.StdinPipe()
 	must(t, err)
 	out, err := p.cmd.StdoutPipe()
@@ -117,8 +146,8 @@ func (j *java) start(t *testing.T, name string, args ...string) *process {
 				p.answers <- answer
 			}
 		}
-		if p.cmd.Wait() != nil && !p.ending.Load() {
-			j.crashed.Store(true)
+		if p.cmd.Wait() != nil && !p.ending.Load() && t.Context().Err() == nil {
+			s.crashed.Store(true)
 		}
 	}()
 	t.Cleanup(func() {
@@ -163,6 +192,21 @@ func (p *process) do(t *testing.T, command string) string {
 		t.Fatalf("%s: %s failed; see its log below", p.name, command)
 	}
 	return answer
+}
+
+// refused waits until a new process with a wrong password has logged the refusal, and ends it. It may also fail by itself.
+func (p *process) refused(t *testing.T) {
+	t.Helper()
+	p.ending.Store(true)
+	refusal := regexp.MustCompile(`AuthFailedException|SessionClosedRequireAuthException`)
+	eventually(t, "the refusal in the log of "+p.name, func() error {
+		text, err := os.ReadFile(p.log)
+		if err == nil && !refusal.Match(text) {
+			return fmt.Errorf("it does not match %v", refusal)
+		}
+		return err
+	})
+	p.end(t, syscall.SIGKILL)
 }
 
 func (p *process) wait(t *testing.T) {

@@ -120,7 +120,7 @@ func TestKafkaSecured(t *testing.T) {
 	sample.Omit(t)
 	t.Parallel()
 	const section = "Kafka with logins and TLS"
-	w, password := secured(t, "kafka")
+	w, password := secured(t, manySnapshots+"; "+owner("kafka"))
 	k := newKafka(t, w.site, kafka39())
 	k.zookeeper += w.settings(t, section, 0)
 	jaas := w.write(t, "jaas.conf", strings.Replace(w.settings(t, section, 1), "PASSWORD", password, 1))

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -76,10 +77,22 @@ func steady(t *testing.T) *world {
 	return w
 }
 
-// secured returns an ensemble with TLS and logins, in which a user owns the path with its name. The site has ca.pem.
-func secured(t *testing.T, user string) (w *world, password string) {
+// owner edits a secure inventory, so that a user takes the place of app, and owns the path with its name.
+func owner(user string) string { return `/hosts-secrets/!s/\bapp\b/` + user + "/" }
+
+// addUser edits a secure inventory, so that it has another user, with the password of app, who owns some paths.
+func addUser(user string, paths ...string) string {
+	edit := `s|^  users:|&\n    - {name: ` + user + `, password: {file: hosts-secrets/app}}|`
+	for _, path := range paths {
+		edit += `; s|^  acls:|&\n    - {path: ` + path + `, acl: [sasl:` + user + `:cdrwa]} #|`
+	}
+	return edit
+}
+
+// secured returns an ensemble with TLS and logins, and the password of the application's user. The site has ca.pem.
+func secured(t *testing.T, edit string) (w *world, password string) {
 	t.Helper()
-	w = installed(t, "--secure", manySnapshots+`; /hosts-secrets/!s/\bapp\b/`+user+"/")
+	w = installed(t, "--secure", edit)
 	read := func(file string) string { return harness.Exec(t, w.Operator, "cat /root/"+file) }
 	ca := read("hosts-tls/ca.pem")
 	w.write(t, "ca.pem", ca)
@@ -167,6 +180,16 @@ func (w *world) ephemerals(t *testing.T) map[string]int64 {
 	}
 	must(t, c.Close())
 	return found
+}
+
+// requireOwner checks that a znode gives all permissions to an id, and none to any other.
+func (w *world) requireOwner(t *testing.T, path, scheme, id string) {
+	t.Helper()
+	acl, _, err := w.session(t).ACL(t.Context(), path)
+	must(t, err)
+	if want := []client.ACL{{Perms: client.PermAll, ID: client.ID{Scheme: scheme, ID: id}}}; !slices.Equal(acl, want) {
+		t.Errorf("%s has the ACL %v, want %v", path, acl, want)
+	}
 }
 
 // awaitChildren waits until a znode has n children.
