@@ -31,9 +31,15 @@ func newDubbo(t *testing.T, s *site) *dubbo {
 	if s.steady {
 		config = strings.ReplaceAll(config, "\n", "&timeout=120000&blockUntilConnectedWait=120\n")
 	}
-	d.flags = append(d.flags, "-Ddubbo.application.logger=slf4j", "-Ddubbo.properties.file="+s.write(t, "dubbo.properties", config+dubboConfig))
-	d.driver = d.start(t, "consumer", "apps.DubboDriver")
+	d.driver = d.consumer(t, config)
 	return d
+}
+
+// consumer starts a driver with settings, which later providers also have.
+func (d *dubbo) consumer(t *testing.T, settings string) *process {
+	t.Helper()
+	d.flags = append(d.flags, "-Ddubbo.application.logger=slf4j", "-Ddubbo.properties.file="+d.write(t, "dubbo.properties", settings+dubboConfig))
+	return d.start(t, "consumer", "apps.DubboDriver")
 }
 
 func startDubbo(t *testing.T, w *world) *dubbo {
@@ -100,5 +106,31 @@ func TestDubboMigration(t *testing.T) {
 	d := startDubbo(t, w)
 	w.migrate(t, d.driver)
 	d.replace(t, syscall.SIGTERM, syscall.SIGKILL)
+	verify(t, d.driver)
+}
+
+func TestDubboSecured(t *testing.T) {
+	sample.Omit(t)
+	t.Parallel()
+	w, password := secured(t, addUser("dubbo", "/dubbo", "/services"))
+	d := &dubbo{java: w.compile(t, "DubboDriver", dubbo33())}
+	d.flags = append(d.flags, strings.Fields(w.settings(t, "Logins and TLS", 1))[:3]...)
+	consumer := func(password string) *process {
+		return d.consumer(t, strings.ReplaceAll(w.settings(t, "Dubbo with logins and TLS", 0), "PASSWORD", password))
+	}
+	wrong := consumer("wrong")
+	fmt.Fprintln(wrong.in, "load")
+	wrong.refused(t)
+	w.awaitChildren(t, "/dubbo", 0)
+
+	d.driver = consumer(password)
+	d.provide(t)
+	d.driver.do(t, "load")
+	w.awaitChildren(t, "/services/provider", 1)
+	for path := range w.ephemerals(t) {
+		w.requireOwner(t, path, "sasl", "dubbo")
+	}
+	w.run(t, d.driver, "restart")
+	d.replace(t, syscall.SIGTERM)
 	verify(t, d.driver)
 }

@@ -2,6 +2,7 @@ package applications
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -27,37 +28,53 @@ hbase.client.retries.number=100
 
 // hbase is a cluster under load.
 type hbase struct {
+	*java
+	section string              // of the page
+	parent  string              // the znode that the section names
 	servers map[string]*process // by port
 	driver  *process
 }
 
-// startHBase starts n masters and n region servers.
-func startHBase(t *testing.T, w *world, n int) *hbase {
+const hbaseMaster = "org.apache.hadoop.hbase.master.HMaster"
+
+func newHBase(t *testing.T, s *site, jars []string) *hbase {
 	t.Helper()
-	j := w.compile(t, "HBaseDriver", hbase26())
+	j := s.compile(t, "HBaseDriver", jars)
 	for _, p := range []string{"java.nio", "sun.nio.ch", "java.lang", "java.lang.reflect", "jdk.internal.misc", "jdk.internal.ref"} {
 		j.flags = append(j.flags, "--add-opens=java.base/"+p+"=ALL-UNNAMED")
 	}
-	h := &hbase{servers: map[string]*process{}}
-	start := func(role string, args ...string) *process {
-		port, config := fmt.Sprint(freeport.One(t)), w.settings(t, "HBase", 0)
-		for line := range strings.Lines(fmt.Sprintf(hbaseConfig, w.dir, port)) {
-			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			config += "<property><name>" + key + "</name><value>" + value + "</value></property>\n"
-		}
-		w.write(t, role+port+"/hbase-site.xml", "<configuration>\n"+config+"</configuration>\n")
-		h.servers[port] = j.start(t, role+port, args...)
-		return h.servers[port]
+	return &hbase{java: j, section: "HBase", parent: "/hbase", servers: map[string]*process{}}
+}
+
+func (h *hbase) startRole(t *testing.T, role string, args ...string) *process {
+	t.Helper()
+	port, config := fmt.Sprint(freeport.One(t)), h.settings(t, h.section, 0)
+	for line := range strings.Lines(fmt.Sprintf(hbaseConfig, h.dir, port)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		config += "<property><name>" + key + "</name><value>" + value + "</value></property>\n"
 	}
+	h.write(t, role+port+"/hbase-site.xml", "<configuration>\n"+config+"</configuration>\n")
+	h.servers[port] = h.start(t, role+port, args...)
+	return h.servers[port]
+}
+
+// boot starts n masters and n region servers.
+func (h *hbase) boot(t *testing.T, w *world, n int) *hbase {
+	t.Helper()
 	for range n {
-		start("master", "org.apache.hadoop.hbase.master.HMaster", "start")
-		start("region", "org.apache.hadoop.hbase.regionserver.HRegionServer", "start")
+		h.startRole(t, "master", hbaseMaster, "start")
+		h.startRole(t, "region", "org.apache.hadoop.hbase.regionserver.HRegionServer", "start")
 	}
-	w.awaitChildren(t, "/hbase/rs", n)
-	w.awaitChildren(t, "/hbase/backup-masters", n-1)
-	h.driver = start("driver", "apps.HBaseDriver")
+	w.awaitChildren(t, h.parent+"/rs", n)
+	w.awaitChildren(t, h.parent+"/backup-masters", n-1)
+	h.driver = h.startRole(t, "driver", "apps.HBaseDriver")
 	h.driver.do(t, "load")
 	return h
+}
+
+func startHBase(t *testing.T, w *world, n int) *hbase {
+	t.Helper()
+	return newHBase(t, w.site, hbase26()).boot(t, w, n)
 }
 
 // fail kills the active master, and then the region server whose address is in ZooKeeper because it has hbase:meta.
@@ -97,5 +114,26 @@ func TestHBaseMigration(t *testing.T) {
 	h := startHBase(t, w, 2)
 	w.migrate(t, h.driver)
 	h.fail(t)
+	verify(t, h.driver)
+}
+
+func TestHBaseSecured(t *testing.T) {
+	sample.Omit(t)
+	t.Parallel()
+	w, password := secured(t, addUser("hbase", "/hbase"))
+	h := newHBase(t, w.site, slices.Concat(hbase26(), netty("4.1.105.Final"), group("io.netty", "4.1.105.Final", "netty-codec")))
+	h.section, h.parent = "HBase with logins and TLS", "/hbase/main"
+	h.flags = append(h.flags, w.secure(t, "hbase", "wrong")...)
+	h.startRole(t, "refused", hbaseMaster, "start").refused(t)
+	w.awaitChildren(t, "/hbase", 0)
+
+	w.secure(t, "hbase", password)
+	h.boot(t, w, 1)
+
+	// The page warns that HBase leaves its znodes open, and says that install closes them.
+	w.requireOwner(t, h.parent+"/master", "world", "anyone")
+	w.run(t, h.driver, "install")
+	w.requireOwner(t, h.parent+"/master", "sasl", "hbase")
+	w.run(t, h.driver, "restart")
 	verify(t, h.driver)
 }
