@@ -160,8 +160,9 @@ findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the 
 	go test -timeout 0 -count=1 -v ./test/findings -findings.all
 
 .PHONY: applications
-applications: test-deps build ## Kafka, HBase and Dubbo through operations, failures and migrations, and their speed beside Apache ZooKeeper (root)
-	ZKCTL_TEST_TIER=all ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl go test -timeout 0 -count=1 -v -parallel 2 ./test/applications
+applications: export ZKCTL_TEST_TIER := all
+applications: test-deps build ## Kafka, HBase, Dubbo, ClickHouse and Patroni through operations and failures; speed beside Apache ZooKeeper (root)
+	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl go test -timeout 0 -count=1 -v -parallel 2 ./test/applications
 
 .PHONY: faults stability
 faults: test-deps ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)

@@ -28,7 +28,7 @@ packages=(
   # the manual pages
   groff:groff-base
 )
-[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server) # applications
+[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server patroni postgresql) # applications
 # A name like javac:default-jdk-headless asks for a command first.
 missing=()
 for p in "${packages[@]}"; do
