@@ -1,6 +1,7 @@
 package limit
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -22,6 +23,14 @@ func List(messages []string) []string {
 		out = append(out, fmt.Sprintf("and %d more", more))
 	}
 	return out
+}
+
+// Join is [errors.Join] for the first [Listed] errors, and one that counts the others.
+func Join(errs []error) error {
+	if more := len(errs) - Listed; more > 0 {
+		errs = append(errs[:Listed:Listed], fmt.Errorf("and %d more", more))
+	}
+	return errors.Join(errs...)
 }
 
 // Cut leaves out the middle of each line with more than [Line] bytes. Secrets must be masked before.

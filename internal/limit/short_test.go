@@ -16,6 +16,9 @@ func TestList(t *testing.T) {
 	if got := List(append(full, "b", "c")); !slices.Equal(got, append(full, "and 2 more")) {
 		t.Errorf("a longer list became %q", got)
 	}
+	if err := Join(slices.Repeat([]error{ErrExceeded}, Listed+3)); !errors.Is(err, ErrExceeded) || !strings.HasSuffix(err.Error(), "\nand 3 more") {
+		t.Errorf("many errors became %v", err)
+	}
 	got := Cut("first\nfile: " + strings.Repeat("ä", Line) + "; remedy")
 	if len(got) > 500 || !strings.HasPrefix(got, "first\nfile: ä") || !strings.HasSuffix(got, "ä; remedy") {
 		t.Errorf("a long line became %q", got)

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -113,7 +113,7 @@ func checkSecrets(ctx context.Context, servers []inventory.Server) error {
 			}
 		}
 	}
-	return errors.Join(errs...)
+	return limit.Join(errs)
 }
 
 func newCheckReport(inv *inventory.Inventory, servers []inventory.Server) CheckReport {

@@ -102,7 +102,7 @@ func (fl *Fleet) readAuth(ctx context.Context, kept []authplan.User, hosts map[s
 			unfit("Kerberos for "+v.Name, err, "check auth.kerberos; klist -k shows the principals in a keytab")
 		}
 	}
-	return w, errors.Join(errs...)
+	return w, limit.Join(errs)
 }
 
 // readKerberos reads the files of a server on this machine, and checks that the keytab has a key of its principal.
