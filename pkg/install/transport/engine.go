@@ -216,7 +216,7 @@ func (e *engine) script(cmd Command, mark string) string {
 	if e.sudo != nil {
 		// The option -p would replace the text of every question of PAM.
 		script = searchPath + `LC_ALL=C; SUDO_PROMPT=` + promptOf(mark) + `; export LC_ALL SUDO_PROMPT; printf %s ` + Quote(sudoBegins(mark)) +
-			` >&2; exec sudo -H -S -- /bin/sh -c ` + Quote(script)
+			` >&2; ` + lookFor("sudo") + `exec sudo -H -S -- /bin/sh -c ` + Quote(script)
 	}
 	return script
 }
@@ -230,7 +230,16 @@ func (c Command) line(prefix string) string {
 	if c.Dir != "" {
 		fmt.Fprintf(&b, "cd -- %s || exit 1; ", Quote(c.Dir))
 	}
-	return b.String() + "exec " + prefix + QuoteAll(c.Argv...)
+	return b.String() + lookFor(c.Argv[0]) + "exec " + prefix + QuoteAll(c.Argv...)
+}
+
+// lookFor returns shell commands that exit with status 127 unless a program is in PATH. The exec of dash reports a missing
+// program as "Permission denied", with status 126, if PATH has a directory that the user may not search.
+func lookFor(program string) string {
+	if strings.Contains(program, "/") {
+		return ""
+	}
+	return fmt.Sprintf(`command -v -- %s >/dev/null || { printf '%%s: not found\n' %[1]s >&2; exit 127; }; `, Quote(program))
 }
 
 func newMark() string { return "zkctl-" + rand.Text() }

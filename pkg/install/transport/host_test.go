@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -64,6 +65,20 @@ func TestRunFails(t *testing.T) {
 			}
 		}
 	})
+}
+
+// After su, PATH can have directories of another user.
+func TestMissingProgramWithClosedPath(t *testing.T) {
+	closed := filepath.Join(t.TempDir(), "closed")
+	must(t, os.Mkdir(closed, 0))
+	cmd := exec.Command("/bin/sh", "-c", Command{Argv: []string{"no-such-program"}}.line(""))
+	cmd.Dir, cmd.Env = "/", []string{"PATH=" + closed + ":/usr/bin:/bin"}
+	if os.Getuid() == 0 { // file modes do not restrict root
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
+	}
+	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 127 || string(out) != "no-such-program: not found\n" {
+		t.Errorf("%v: %s", err, out)
+	}
 }
 
 func TestRunLargeStreams(t *testing.T) {
