@@ -54,7 +54,7 @@ demo: build ## a three-server ensemble on this machine
 SLOW := /pkg/(install|install/transport|server|server/(pipeline|quorum|storage))$$
 
 check: lint ## lint and the quick tests; run it before each commit
-	go test -short -vet=off -p 4 -skip '$(REPEATING)' $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
+	go test -short -vet=off -p 4 $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
 
 test: test-binary ## the tests that need only Go: no root, and nothing is installed
 	@$(RUNNER) -name test -p 5 -record $(PKGS) -- $(TESTFLAGS) -timeout 20m; status=$$?; \
@@ -79,17 +79,6 @@ test-deps: ## install the Debian packages that the integration tier needs (root)
 test-jars: test-deps ## download the Java programs of the integration tier now, and not during its tests
 	ZKCTL_TEST_TIER=integration $(FAST) go test $(TESTFLAGS) -p 1 -timeout 30m -run '^TestJars$$' $$(grep -rl --include='*_test.go' '^func TestJars(' ./test | xargs dirname)
 
-# These tests repeat one operation many times, on a single goroutine or with other processes. The tiers run them.
-REPEATING := Interrupt(ion|ed|edRest.*)$$|^Test(Every(Crash|Operation|Step|Byte|Bit|Length).*|DiskFullAtEveryByte|Simulation|Operators|Histories.*|DataMove|GrowAndShrink|ReinstallWithNewAddresses)$$
-
-# These tests compute for long on a single goroutine, or wait for other programs. The tiers run them.
-SERIAL := ^Test(Compaction|CompactionEnds|ReplayOverFuzzySnapshot|ReplayAll|ChildrenAreSorted|Sizes|Capacity|LongBatch|MembersAfterCut)$$
-SERIAL := $(SERIAL)|^Test(JavaReadsOurFiles|ReadJavaFiles|StoresOfKeytool|EncryptedKeys|PassphraseOnlyWhenTheKeyIsWanted|WrongPassphraseGoesOnToTheNextKey)$$
-SERIAL := $(SERIAL)|^Test(RandomHistories|Allocator|UserCertificate|LoginGraceTime|DaemonDoesNotHang)$$
-
-# These tests of pkg/install use the same goroutines as its shorter ones. The tiers run them.
-ALIKE := ^Test(Reconfig|RenameByHand|OtherPaths|ChangeHostsWhileClientWrites|AddressChanges|GeneratedPlans)$$
-
 # The race detector finds nothing in a package whose code and tests have no sign of concurrency.
 CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
   '^[[:space:]]*go |\.Go\b|sync\.|atomic\.|parallel\.|AfterFunc|http\.|chan ' ./pkg ./internal ./inventory ./templates)))
@@ -101,7 +90,7 @@ race-binary:
 race: race-packages race-servers ## the packages, and servers under kills, under the race detector (root on Debian)
 
 race-packages: test-deps race-binary test-binary
-	@CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(RUNNER) -name race $(CONCURRENT) -- $(TESTFLAGS) -race -short -skip '$(REPEATING)|$(SERIAL)|$(ALIKE)' -timeout 40m
+	@CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(RUNNER) -name race $(CONCURRENT) -- $(TESTFLAGS) -race -short -timeout 40m
 
 race-servers: race-binary test-binary
 	rm -f bin/race.*

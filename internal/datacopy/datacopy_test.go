@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -226,6 +227,7 @@ func TestCopyKeepsTheSnapshot(t *testing.T) {
 }
 
 func TestEveryCrashPoint(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	txns := creates(epoch1+1, epoch1+6)
 	for n, crashed := 0, true; crashed; n++ {

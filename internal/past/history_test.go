@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
 
@@ -41,6 +42,7 @@ func seeds() (list []int64) {
 
 // TestRandomHistories lets three servers write a random history, and compares states and changes with a model.
 func TestRandomHistories(t *testing.T) {
+	testutil.NoRace(t)
 	saw := map[string]int{}
 	for _, seed := range seeds() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

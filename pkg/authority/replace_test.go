@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func must(t *testing.T, err error) {
@@ -75,6 +77,7 @@ func TestReplace(t *testing.T) {
 }
 
 func TestSwitchInterrupted(t *testing.T) {
+	testutil.Repeating(t)
 	for moved := range 3 {
 		added := made(t, create(t), Add)
 		must(t, added.write(CertFile, added.After(Switch).Trusted()))

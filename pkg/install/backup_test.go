@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
@@ -215,6 +216,7 @@ func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 
 // A restore can be interrupted after any step, and the next run completes it.
 func TestInterruptedRestore(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 3)
 	inv := localInventory(t, dir, 1, ports, "")

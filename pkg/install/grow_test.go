@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
@@ -14,6 +15,7 @@ import (
 
 // A standalone server grows to an ensemble of three, shrinks to one and grows again. No acknowledged data may be lost.
 func TestGrowAndShrink(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	three := localInventory(t, dir, 3, ports, "")
@@ -100,6 +102,7 @@ func TestReplaceHost(t *testing.T) {
 // An interruption before the standalone server restarts, or while it is down, must not lose its data. The next run completes
 // the change.
 func TestGrowthInterrupted(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	if testing.Short() {
 		t.Skip("it starts three servers again and again")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -135,6 +136,7 @@ func mustChange(t *testing.T, c *HostChange, err error) {
 // This removes a follower and then the leader of an ensemble, renames a host whose directories have its name, and adds
 // the former leader again, while a client writes.
 func TestChangeHostsWhileClientWrites(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	inv := localInventory(t, t.TempDir(), 4, freePorts(t, 12), "")
 	all := inv

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
@@ -161,6 +162,7 @@ func testUninstall(t *testing.T, dir string, inv *inventory.Inventory) {
 
 // An installation may be interrupted after any of its changes. The next run completes it.
 func TestInterruption(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	cut := 0
 	for done := false; !done; cut += sample.Or(3, 1) { // TestStepsInterrupted cuts after each change, on hosts in memory
@@ -236,6 +238,7 @@ func TestHalfWrittenFiles(t *testing.T) {
 
 // If a restart is interrupted after the stop, the server is down. The next run starts it with the new configuration.
 func TestInterruptedRestart(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 3)
 	inv := localInventory(t, dir, 1, ports, "")

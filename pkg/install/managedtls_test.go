@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
@@ -87,6 +88,7 @@ func (h keepsKeys) check(what string, text []byte) {
 // The switch to TLS and back is interrupted again and again while a client writes. Each run goes on from where the hosts
 // are.
 func TestManagedTLSInterrupted(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	plain, secure := withTLS(t, dir, ports, false), withTLS(t, dir, ports, true)

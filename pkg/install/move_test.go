@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -55,6 +56,7 @@ func elsewhere(inv *inventory.Inventory, dataDir, dataLogDir string) *inventory.
 // The data moves when the inventory has other directories. Snapshots and logs may be separated or combined, and moved
 // back. A move may be interrupted at any point, and the next run completes it.
 func TestDataMove(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 3)
 	inv := localInventory(t, dir, 1, ports, "")
@@ -183,6 +185,7 @@ func withoutService(t *testing.T, dir string, n int, ports []int) *inventory.Inv
 
 // TestOtherPaths changes the paths of one installation in several ways, and returns to the first ones each time.
 func TestOtherPaths(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	ports := freePorts(t, 3)
 	first, second, bad := withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports)

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -37,6 +38,7 @@ func without(inv *inventory.Inventory, name string) *inventory.Inventory {
 // This changes the membership of an ensemble with reconfigEnabled to that of the inventory. Servers are added and
 // removed, including the leader. A new installation afterwards has nothing to do.
 func TestReconfig(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 15)
 	settings := fmt.Sprintf("  reconfigEnabled: true\n  DigestAuthenticationProvider.superDigest: %q\n", superUser("pw"))
@@ -157,6 +159,7 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 // TestReinstallWithNewAddresses changes the members of an ensemble, uninstalls it and installs it again with other
 // addresses and the same data. The servers must continue to use the new addresses.
 func TestReinstallWithNewAddresses(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	dir, settings := t.TempDir(), "  reconfigEnabled: true\n  skipACL: \"yes\"\n"
 	ports := freePorts(t, 18)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -111,6 +112,7 @@ func cutOff(t *testing.T, f fakes, inv *inventory.Inventory, n int, plan func(*S
 
 // The removal and the replacement of a host can be interrupted after any change. The next run completes them.
 func TestHostChangesInterrupted(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	for name, plan := range map[string]func(*Session) (*HostChange, error){
 		"remove": func(s *Session) (*HostChange, error) {

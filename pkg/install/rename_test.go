@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/test/need"
@@ -21,6 +22,7 @@ func renamed(inv *inventory.Inventory, name, to string) *inventory.Inventory {
 // A name that was changed in the inventory by hand is recognized by the mark in the data directory. The change can be
 // interrupted at any point. The host is in memory.
 func TestRenameByHand(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	for _, systemd := range []bool{true, false} {
 		cut := 0

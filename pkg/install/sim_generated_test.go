@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -137,6 +138,7 @@ func (u simSetup) clients() []string {
 // TestGeneratedPlans plans random commands for hosts in random states. The hosts are in memory, and no plan is applied: a
 // model says what it would do.
 func TestGeneratedPlans(t *testing.T) {
+	testutil.NoRace(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // little of the memory stays in use
 	seen, answers := make([][]string, *simSeeds), make([]string, *simSeeds)
 	var running sync.WaitGroup

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/test/need"
@@ -118,6 +119,7 @@ func TestStepsFollowTheInventory(t *testing.T) {
 
 // An installation, a change and a removal may be interrupted after any step. The next run completes them.
 func TestStepsInterrupted(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	eachKind(t, func(t *testing.T, kind string, fresh func() *fakeHost) {
 		first, changed := remoteInventory(t, ""), remoteInventory(t, "  maxClientCnxns: 7\nservice: {maxOpenFiles: 5000}\n")

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -29,6 +30,7 @@ func TestMovedSince(t *testing.T) {
 // A server gets another address in the inventory. It cannot join until the others have restarted, so that no restart may
 // wait for it.
 func TestAddressChanges(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	inv := localInventory(t, t.TempDir(), 3, freePorts(t, 9), "")
 	uninstallAtEnd(t, inv)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -91,6 +92,7 @@ func TestUnfitProgram(t *testing.T) {
 // An upgrade and a rollback may be interrupted after any change. The same command completes them, and then a rollback
 // leads to the version before the upgrade, and no further.
 func TestUpgradeInterrupted(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	eachKind(t, func(t *testing.T, _ string, fresh func() *fakeHost) {
 		for cut := 0; ; cut++ {

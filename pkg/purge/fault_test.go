@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
@@ -127,6 +128,7 @@ func (all files) checkSnapshots(j Job) error {
 // the process or the machine end after it; a removal that was not synced is undone or
 // not. Then it purges again, and the power goes once more.
 func TestEveryStepOfPurgeFails(t *testing.T) {
+	testutil.Repeating(t)
 	type fault struct{ done, stays bool }
 	for _, f := range []fault{{false, false}, {true, false}, {false, true}} {
 		for nth, hit := 0, true; hit; nth++ {

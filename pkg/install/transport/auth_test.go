@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -52,6 +53,7 @@ func (o *fakePrompter) count() int {
 }
 
 func TestPassphraseOnlyWhenTheKeyIsWanted(t *testing.T) {
+	testutil.NoRace(t)
 	c := newClient(t)
 	right := writeKey(t, filepath.Join(c.home, ".ssh", "right"), newECDSA(t), "open sesame")
 	writeKey(t, filepath.Join(c.home, ".ssh", "other"), newEd25519(t), "never asked")
@@ -109,6 +111,7 @@ func TestOldPEM(t *testing.T) {
 }
 
 func TestWrongPassphraseGoesOnToTheNextKey(t *testing.T) {
+	testutil.NoRace(t)
 	c := newClient(t)
 	locked := writeKey(t, filepath.Join(c.home, ".ssh", "locked"), newEd25519(t), "secret")
 	ask := &fakePrompter{answers: map[QuestionKind][]string{Passphrase: {"wrong"}}}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -36,6 +37,7 @@ func writeCert(t *testing.T, file string, cert *ssh.Certificate) {
 
 // The host does not know the user's key. It only trusts the authority that signed the certificate.
 func TestUserCertificate(t *testing.T) {
+	testutil.NoRace(t)
 	c := newClient(t)
 	authority := mustSigner(t)
 	ca := filepath.Join(t.TempDir(), "ca.pub")

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // hosts runs a test with every kind of host.
@@ -134,6 +136,7 @@ func TestCancelKills(t *testing.T) {
 }
 
 func TestDaemonDoesNotHang(t *testing.T) {
+	testutil.NoRace(t)
 	hosts(t, func(t *testing.T, h Host) {
 		dir := t.TempDir()
 		begun := time.Now()

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -77,6 +78,7 @@ func TestManyPasswords(t *testing.T) {
 
 // This is the same test with OpenSSH's server, with a direct connection and through a ProxyCommand.
 func TestLoginGraceTime(t *testing.T) {
+	testutil.NoRace(t)
 	program := need.Program(t, "ssh", "openssh-client")
 	for _, address := range []string{"127.0.0.1", "proxied"} {
 		t.Run(address, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
@@ -133,6 +134,7 @@ func (c faultTest) checkStart(t *testing.T, when string, d *faultdisk.Disk, prop
 
 // TestEveryOperationOfMembershipChangeFails makes each operation of a membership change fail.
 func TestEveryOperationOfMembershipChangeFails(t *testing.T) {
+	testutil.Repeating(t)
 	modifying := []string{"create", "write", "sync", "rename", "remove", "syncdir"}
 	for name, c := range faultTests(t) {
 		for _, f := range []faultdisk.Fault{
@@ -171,6 +173,7 @@ func TestEveryOperationOfMembershipChangeFails(t *testing.T) {
 // TestEveryCrashPointOfMembershipChange stops a membership change at each operation that modifies
 // the disk.
 func TestEveryCrashPointOfMembershipChange(t *testing.T) {
+	testutil.Repeating(t)
 	for name, c := range faultTests(t) {
 		t.Run(name, func(t *testing.T) {
 			for n, stopped := 0, true; stopped; n++ {

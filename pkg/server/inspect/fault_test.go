@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
@@ -99,6 +100,7 @@ func cutOn(t *testing.T, d *faultdisk.Disk, to Zxid, at int64) error {
 // TestEveryCrashPointOfCut: a cut that is interrupted leaves a whole history that
 // ends where it was to be cut, or later, and can be done again.
 func TestEveryCrashPointOfCut(t *testing.T) {
+	testutil.Repeating(t)
 	for _, to := range []Zxid{2, 4, 6, 10} {
 		for ops, done := 0, false; !done; ops++ {
 			for seed := range uint64(4) {
@@ -144,6 +146,7 @@ func TestCutWithFullDisk(t *testing.T) {
 // TestEveryOperationOfCutFails: whatever operation fails, a whole history is left, and the
 // error says so.
 func TestEveryOperationOfCutFails(t *testing.T) {
+	testutil.Repeating(t)
 	for op, done := 0, false; !done; op++ {
 		d := filled(t)
 		d.FailAt(op, syscall.EIO)
@@ -163,6 +166,7 @@ func TestEveryOperationOfCutFails(t *testing.T) {
 // the command can be given again; then it has no history and no vote, and keeps what is
 // known of its promises.
 func TestEveryCrashPointOfSetAside(t *testing.T) {
+	testutil.Repeating(t)
 	setAside := func(d *faultdisk.Disk) error {
 		_, err := SetAside(d, 7, time.Unix(1, 0), "/data", "/logs")
 		return err

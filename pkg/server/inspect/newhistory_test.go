@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
@@ -31,6 +32,7 @@ func recoverMember(t *testing.T, d *faultdisk.Disk, change func(*storage.Store) 
 // After an interruption at any point, the server has all znodes, and never the later epoch with its former number. The next
 // attempt completes the change.
 func TestEveryCrashPointOfNewHistory(t *testing.T) {
+	testutil.Repeating(t)
 	const former, next = 5, 60_000_000
 	for ops, done := 0, false; !done; ops++ {
 		for seed := range uint64(3) {

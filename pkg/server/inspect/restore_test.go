@@ -6,6 +6,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
@@ -35,6 +36,7 @@ func restoreSnapshotOn(t *testing.T, d *faultdisk.Disk, snapshot []byte) error {
 // After an interruption at any point, a member starts with the former history or with the snapshot and its number, or does
 // not start. The next attempt completes the restore.
 func TestEveryCrashPointOfRestoreSnapshot(t *testing.T) {
+	testutil.Repeating(t)
 	member := func() *faultdisk.Disk {
 		d := filled(t)
 		s, err := storage.Open(onDisk(d))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -52,6 +53,7 @@ func reconfigurable(t *testing.T, change func(*Config)) *fixture {
 }
 
 func TestReconfig(t *testing.T) {
+	testutil.NoRace(t)
 	f := reconfigurable(t, nil)
 	c, watcher := f.connect(), f.connect()
 	watcher.must(proto.OpGetData, watched(tree.ConfigPath, true))

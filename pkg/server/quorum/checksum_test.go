@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -35,6 +36,7 @@ func TestBlocksKeepTheBytes(t *testing.T) {
 
 // No byte of a damaged block or of a later one is returned, and the reader does not wait for more.
 func TestEveryBitOfABlockIsChecked(t *testing.T) {
+	testutil.Repeating(t)
 	block := new(blockWriter).encode([]byte("amount=100"))
 	for bit := range 8 * len(block) {
 		r := blocksOf(bytes.NewReader(flipped(bytes.Repeat(block, 3), 8*len(block)+bit)))
@@ -48,6 +50,7 @@ func TestEveryBitOfABlockIsChecked(t *testing.T) {
 
 // A damaged vote is refused, unless the damage is in the mark of its seal.
 func TestEveryBitOfAVoteIsChecked(t *testing.T) {
+	testutil.Repeating(t)
 	sent := vote(2, 1)
 	sent.Version, sent.Sender = 2, &zab.Identity{Run: 7, Address: "a:2888"}
 	b := appendNotification(nil, sent, "members")

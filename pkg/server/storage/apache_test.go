@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
 
@@ -99,6 +100,7 @@ func TestStuckSnapshotHoldsUpNothing(t *testing.T) {
 // A start syncs the log and records that in its mark. Later damage is therefore not mistaken for a
 // torn tail, even if nothing was logged after the start.
 func TestEveryByteOfRecoveredLogIsGuarded(t *testing.T) {
+	testutil.Repeating(t)
 	d := faultdisk.New()
 	s, _ := mustOpen(t, testOptions(d))
 	mustAppend(t, s, recs(1, 4)...)

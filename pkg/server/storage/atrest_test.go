@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
 
@@ -96,6 +97,7 @@ func checkStartError(err error, name string) error {
 
 // TestEveryBitAtRest flips a bit of each byte of each file.
 func TestEveryBitAtRest(t *testing.T) {
+	testutil.Repeating(t)
 	t.Parallel()
 	for _, c := range []Compression{Plain, Gzip, Snappy} {
 		base := diskAtRest(t, c)
@@ -148,6 +150,7 @@ func TestOnlySnapshotAtRest(t *testing.T) {
 
 // TestEveryLengthAtRest truncates each file to each length, including 0, and removes it.
 func TestEveryLengthAtRest(t *testing.T) {
+	testutil.Repeating(t)
 	t.Parallel()
 	base := diskAtRest(t, Plain)
 	for _, name := range filesOf(t, base) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/test/need"
@@ -116,6 +117,7 @@ func cutCheck(t *testing.T, c *script, r *Recovered) {
 }
 
 func TestEveryCrashPointOfTruncate(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	for _, to := range []int64{3, 6, 8, 11} {
 		crashPoints(t, func(c *script, s *Store, r *Recovered) error {
@@ -133,6 +135,7 @@ func TestEveryCrashPointOfTruncate(t *testing.T) {
 }
 
 func TestEveryCrashPointOfInstall(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	for _, at := range []int64{5, 12, 40} {
 		crashPoints(t, func(c *script, s *Store, r *Recovered) error {
@@ -168,6 +171,7 @@ func TestInstallLeavesNoOldRecord(t *testing.T) {
 }
 
 func TestEveryCrashPointOfEpochs(t *testing.T) {
+	testutil.Repeating(t)
 	list := []Epochs{{1, 0}, {1, 1}, {5, 1}, {5, 5}, {12, 12}}
 	for ops := 0; ; ops++ {
 		d := faultdisk.New()

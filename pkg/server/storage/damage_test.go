@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -85,6 +86,7 @@ func javaLog(records []Record, padding int) []byte {
 }
 
 func TestEveryByteOfLogIsGuarded(t *testing.T) {
+	testutil.Repeating(t)
 	base := faultdisk.New()
 	s, _ := mustOpen(t, testOptions(base))
 	for z := int64(1); z <= 4; z++ {
@@ -140,6 +142,7 @@ func TestDamageInLastBatch(t *testing.T) {
 // unnoticed, because a later epoch can follow any transaction. The simulation of ensembles found
 // this bug (seed 8492).
 func TestEveryByteOfOlderLogIsGuarded(t *testing.T) {
+	testutil.Repeating(t)
 	for name, again := range map[string]func(*testing.T, *faultdisk.Disk, *Store) (*faultdisk.Disk, *Store){
 		"rolled": func(t *testing.T, d *faultdisk.Disk, s *Store) (*faultdisk.Disk, *Store) {
 			if err := s.Roll(); err != nil {
@@ -177,6 +180,7 @@ func TestEveryByteOfOlderLogIsGuarded(t *testing.T) {
 }
 
 func TestEveryByteOfSnapshotIsGuarded(t *testing.T) {
+	testutil.Repeating(t)
 	d := faultdisk.New()
 	s, _ := mustOpen(t, testOptions(d))
 	tr := treeAt(4)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -139,6 +140,7 @@ func osOptions(dir string) Options {
 }
 
 func TestReadJavaFiles(t *testing.T) {
+	testutil.NoRace(t)
 	dir := t.TempDir()
 	address, stop := startJava(t, dir, 20)
 	c := dial(t, address)
@@ -190,6 +192,7 @@ func fieldOf(text, name string) string {
 }
 
 func TestJavaReadsOurFiles(t *testing.T) {
+	testutil.NoRace(t)
 	for _, c := range []struct {
 		name        string
 		digest      bool

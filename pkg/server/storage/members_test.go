@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -56,6 +57,7 @@ func TestKeepMembers(t *testing.T) {
 // TestMembersAfterCut: after a truncation or installation, all later membership changes in the log
 // are valid, also after a crash in the middle.
 func TestMembersAfterCut(t *testing.T) {
+	testutil.NoRace(t)
 	for name, replace := range map[string]func(*Store) error{
 		"truncate": func(s *Store) error { return s.Truncate(5) },
 		"install":  func(s *Store) error { return s.Install(treeAt(5).Snapshot(), nil) },

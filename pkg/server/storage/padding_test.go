@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
@@ -37,6 +38,7 @@ func batchSizes() []int {
 // TestEveryCrashPointOfBatches loses power at each operation. It must find all acknowledged records,
 // and damage in them must not look like a torn tail. Only damage in the last batch may.
 func TestEveryCrashPointOfBatches(t *testing.T) {
+	testutil.Repeating(t)
 	t.Parallel()
 	for _, c := range []struct {
 		name       string
@@ -175,6 +177,7 @@ func TestDamagedPagesOfOpenLog(t *testing.T) {
 // TestEveryLengthOfOpenLog cuts a log that was being written. Also if it ends directly after a
 // record, a start must report that the end is lost.
 func TestEveryLengthOfOpenLog(t *testing.T) {
+	testutil.Repeating(t)
 	killed, failed, last := openLogs(t)
 	for _, base := range []*faultdisk.Disk{killed, failed} {
 		whole := get(t, base, log1)
@@ -348,6 +351,7 @@ func TestZerosInAdvance(t *testing.T) {
 
 // TestLongBatch appends more than is kept in memory before a Sync, and loses power at each operation.
 func TestLongBatch(t *testing.T) {
+	testutil.NoRace(t)
 	t.Parallel()
 	for ops := 0; ; ops++ {
 		d := faultdisk.New()

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
@@ -222,6 +223,7 @@ func TestLaterTruncateKeepsReplacedLogs(t *testing.T) {
 // TestEveryCrashPointKeepsWhatIsReplaced simulates a power failure at each operation of a
 // truncation and of an installation. The former history must be either in place or set aside.
 func TestEveryCrashPointKeepsWhatIsReplaced(t *testing.T) {
+	testutil.Repeating(t)
 	t.Parallel()
 	for name, replace := range map[string]func(*Store) error{
 		"to 0":           func(s *Store) error { return s.Truncate(0) },
@@ -260,6 +262,7 @@ func TestEveryCrashPointKeepsWhatIsReplaced(t *testing.T) {
 // TestEveryCrashPointOfRestore: the next start or the same call completes an interrupted restore.
 // Neither history is ever lost.
 func TestEveryCrashPointOfRestore(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	t.Parallel()
 	for _, member := range []bool{false, true} { // it was one in any case
@@ -295,6 +298,7 @@ func TestEveryCrashPointOfRestore(t *testing.T) {
 // TestEveryOperationOfRestoreFails: a disk error stops a restore, and the next start or the same
 // call completes it.
 func TestEveryOperationOfRestoreFails(t *testing.T) {
+	testutil.Repeating(t)
 	t.Parallel()
 	for _, f := range []faultdisk.Fault{{Err: syscall.EIO}, {Err: syscall.EIO, Effect: faultdisk.EffectAll}, {Err: syscall.ENOSPC, Stays: true}} {
 		for n, hit := 0, true; hit; n += stride(1) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
@@ -261,6 +262,7 @@ func whole(t *testing.T, c *script, r *Recovered) {
 }
 
 func TestEveryCrashPointOfAppend(t *testing.T) {
+	testutil.Repeating(t)
 	crashPoints(t, func(c *script, s *Store, _ *Recovered) error {
 		if err := c.append(s, recs(1, 1)...); err != nil {
 			return err
@@ -290,6 +292,7 @@ func TestEveryCrashPointOfAppend(t *testing.T) {
 }
 
 func TestEveryCrashPointOfSnapshot(t *testing.T) {
+	testutil.Repeating(t)
 	crashPoints(t, func(c *script, s *Store, r *Recovered) error {
 		tr := r.Tree
 		for z := int64(1); z < 60; z += 20 {
@@ -318,6 +321,7 @@ func TestEveryCrashPointOfSnapshot(t *testing.T) {
 
 // TestEveryCrashPointOfRecover simulates another crash while a torn tail is being repaired.
 func TestEveryCrashPointOfRecover(t *testing.T) {
+	testutil.Repeating(t)
 	for seed := range uint64(30) {
 		d := faultdisk.New()
 		s, _ := mustOpen(t, testOptions(d))

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -262,6 +263,7 @@ func named(err error, name string) error {
 // No acknowledged transaction may be missing, no truncated one may reappear, and the next start
 // must succeed.
 func TestEveryOperationFails(t *testing.T) {
+	testutil.Repeating(t)
 	for _, c := range []struct {
 		faultdisk.Fault
 		Compression
@@ -327,6 +329,7 @@ var everyCase = flag.Bool("storage.every", sample.All(), "try disks that are ful
 // TestDiskFullAtEveryByte fills the disk at each position of the written data, and at some of the
 // zeros between. After space is available again, the next start finds all acknowledged transactions.
 func TestDiskFullAtEveryByte(t *testing.T) {
+	testutil.Repeating(t)
 	t.Parallel()
 	var written []byte
 	watched := &watchedFS{FS: faultdisk.New(), sync: func(string) {}}
@@ -359,6 +362,7 @@ func TestDiskFullAtEveryByte(t *testing.T) {
 // TestEveryCrashPoint simulates a power failure at each modifying operation. Sectors and
 // names that were not synced may be lost.
 func TestEveryCrashPoint(t *testing.T) {
+	testutil.Repeating(t)
 	t.Parallel()
 	for n := 0; ; n++ {
 		d := faultdisk.New()
@@ -383,6 +387,7 @@ func TestEveryCrashPoint(t *testing.T) {
 // TestEveryOperationOfRecoverFails makes each operation of a start fail that has to repair
 // something: a torn tail, or an interrupted truncation or installation.
 func TestEveryOperationOfRecoverFails(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	t.Parallel()
 	starts := 0

@@ -15,6 +15,7 @@ import (
 	keystore "github.com/pavlo-v-chernykh/keystore-go/v4"
 	"software.sslmate.com/src/go-pkcs12"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/pki"
@@ -149,6 +150,7 @@ func run(t *testing.T, dir, name string, args ...string) {
 
 // Stores as keytool makes them, in both of its formats.
 func TestStoresOfKeytool(t *testing.T) {
+	testutil.NoRace(t)
 	need.Program(t, "keytool", "default-jdk-headless")
 	for _, kind := range []string{"JKS", "PKCS12"} {
 		t.Run(kind, func(t *testing.T) {
@@ -165,6 +167,7 @@ func TestStoresOfKeytool(t *testing.T) {
 
 // Encrypted keys as openssl makes them.
 func TestEncryptedKeys(t *testing.T) {
+	testutil.NoRace(t)
 	need.Program(t, "openssl", "openssl")
 	id := pki.NewAuthority(t, "authority").Issue(t, pki.Request{Name: "zk1"})
 	for _, args := range [][]string{

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -35,6 +36,7 @@ func checkChildren(t testing.TB, n *Node, want []string) {
 // TestChildrenAreSorted creates and deletes children in small and large directories, and
 // lists them after one or many changes. The lists of older snapshots must not change.
 func TestChildrenAreSorted(t *testing.T) {
+	testutil.NoRace(t)
 	type past struct {
 		dir  *Node
 		want []string

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -107,6 +108,7 @@ func (s *script) growInSteps(n int) {
 // TestCompaction leaves most of the pages free in several ways. A compaction must free them, and
 // change neither the tree nor an earlier snapshot.
 func TestCompaction(t *testing.T) {
+	testutil.NoRace(t)
 	for name, load := range map[string]func(*script){
 		"values grow in steps": func(s *script) { s.growInSteps(3000) },
 		"most values are deleted": func(s *script) {
@@ -208,6 +210,7 @@ func TestCompactionWhileWriting(t *testing.T) {
 
 // TestCompactionEnds: parents that cannot move keep their pages, and start no further compaction.
 func TestCompactionEnds(t *testing.T) {
+	testutil.NoRace(t)
 	s := newScript()
 	const parents = 300
 	for p := range parents {
@@ -229,6 +232,7 @@ func TestCompactionEnds(t *testing.T) {
 // TestCapacity keeps a small tree at MaxPaged, with values that leave most of their pages free.
 // Nothing calls Compact, as during the replay of a log.
 func TestCapacity(t *testing.T) {
+	testutil.NoRace(t)
 	o := Options{Capacity: 16 << 20}
 	s := &script{Tree: New(o)}
 	for size := 500; size <= 2000; size += 300 {

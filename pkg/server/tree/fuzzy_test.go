@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -69,6 +70,7 @@ func (w *fuzzyWriter) node(path string) {
 // session, ACL or part of a multi may be missing or left over (ZOOKEEPER-3127, 3144, 3306,
 // 4846).
 func TestReplayOverFuzzySnapshot(t *testing.T) {
+	testutil.NoRace(t)
 	log := javaLog(t)
 	want := New(Options{ExtendedTypes: true})
 	for _, x := range log {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -267,6 +268,7 @@ func TestAgainstModel(t *testing.T) {
 // TestReplayAll replays random transactions, some of them together. The result must be the same as
 // with Apply, including the digests that were kept.
 func TestReplayAll(t *testing.T) {
+	testutil.NoRace(t)
 	for seed := range int64(8) {
 		r := &txnGenerator{Rand: rand.New(rand.NewSource(seed))}
 		want, got := New(Options{}), New(Options{})

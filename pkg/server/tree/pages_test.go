@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 	"github.com/zkctl/zkctl/test/need"
@@ -95,6 +96,7 @@ func checkMemory(t testing.TB, tr *Tree) {
 // TestAllocator takes and frees slots of several sizes in random order. Snapshots keep the
 // contents of the pages. At the end, no page may be left but those that are used next.
 func TestAllocator(t *testing.T) {
+	testutil.NoRace(t)
 	type ref struct{ page, slot uint32 }
 	type page [64]int
 	type past struct {
@@ -249,6 +251,7 @@ func TestEqualHashes(t *testing.T) {
 // TestSizes stores names and data of all lengths around the limits, replaces the data, and
 // deletes everything. Snapshots are alive meanwhile.
 func TestSizes(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	lengths := []int{0, 1, 3, 4, 5, 11, 12, 13, 100, nameMax - 5, nameMax - 4, nameMax, nameMax + 1, textMax - 9, textMax - 6, textMax - 5, textMax - 4, textMax, textMax + 1, 5 * textPage}
 	s := newScript()

@@ -5,12 +5,15 @@ import (
 	"math/rand"
 	"slices"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestHistoriesOfNewEnsembles checks that a leader does not use the number of a new history
 // before it serves. The leader may never serve, and the number must not separate it from
 // the other servers.
 func TestHistoriesOfNewEnsembles(t *testing.T) {
+	testutil.Repeating(t)
 	b := newBench(t, 3, func(c *Config) { c.NewDatabase = 7 })
 	own := Vote{Leader: 3, Round: 1}
 	b.step(Packet{Kind: Notification, From: 1, Vote: own}, Packet{Kind: Notification, From: 2, Vote: own})
@@ -30,6 +33,7 @@ func TestHistoriesOfNewEnsembles(t *testing.T) {
 // that has promised a later epoch, but only if that server has no later transactions or
 // epoch in its history.
 func TestHistoriesThatALeaderYieldsTo(t *testing.T) {
+	testutil.Repeating(t)
 	for _, c := range []struct {
 		name string
 		vote *Vote // last vote of the other server while it was looking for a leader; nil if none was received
@@ -56,6 +60,7 @@ func TestHistoriesThatALeaderYieldsTo(t *testing.T) {
 // vote for an empty server with a later epoch. A leader gets its epoch before any other
 // server has its history.
 func TestHistoriesOfOneServerAreNotGivenUp(t *testing.T) {
+	testutil.Repeating(t)
 	b := newBench(t, 1, func(c *Config) {
 		c.Origin.Alone, c.Alone = true, &Membership{Ensemble: Ensemble{Voters: []Sid{1}}}
 		c.LastZxid = 5
@@ -70,6 +75,7 @@ func TestHistoriesOfOneServerAreNotGivenUp(t *testing.T) {
 // ZooKeeper that has all the data. Whatever faults happen, no leader serves without that
 // data.
 func TestHistoriesOfApacheServerAlone(t *testing.T) {
+	testutil.Repeating(t)
 	const seeds = 300
 	served := 0
 	for seed := range int64(seeds) {

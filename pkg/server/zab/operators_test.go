@@ -9,10 +9,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
-var operatorsFlag = flag.Int64("operators", 1000, "how many seeds of TestOperators to play; a sixth of them with -short")
+var operatorsFlag = flag.Int64("operators", 1000, "how many seeds of TestOperators to play")
 
 // operators simulates administrators who change an ensemble whose members are listed in
 // zoo.cfg. They act in random order, while servers, disks and the network fail.
@@ -27,6 +28,7 @@ type operators struct {
 // all acknowledged data, unless an operator gave it up. After all mistakes are corrected,
 // the ensemble must serve.
 func TestOperators(t *testing.T) {
+	testutil.Repeating(t)
 	need.Integration(t)
 	if *seedFlag != 0 {
 		if err := operate(*seedFlag, t.Logf, map[string]int{}); err != nil {
@@ -35,9 +37,6 @@ func TestOperators(t *testing.T) {
 		return
 	}
 	seeds, did := *operatorsFlag, map[string]int{}
-	if testing.Short() {
-		seeds /= 6
-	}
 	for seed := range seeds {
 		if err := operate(seed+1, nil, did); err != nil {
 			t.Fatalf("seed %d: %v\n  replay: go test -run TestOperators -v -seed %d", seed+1, err, seed+1)

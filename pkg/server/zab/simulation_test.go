@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 var (
 	seedFlag  = flag.Int64("seed", 0, "replay the simulation of this seed alone, with its trace")
-	seedsFlag = flag.Int64("seeds", 300, "how many seeds to simulate; a sixth of them with -short")
+	seedsFlag = flag.Int64("seeds", 300, "how many seeds to simulate")
 	stepsFlag = flag.Int("steps", 3000, "moves of each simulation before the faults end")
 )
 
@@ -45,6 +47,7 @@ type simulation struct {
 // must recover and commit a proposal. The world checks the guarantees of Zab after every
 // move.
 func TestSimulation(t *testing.T) {
+	testutil.Repeating(t)
 	if *seedFlag != 0 {
 		if err := simulate(*seedFlag, t.Logf); err != nil {
 			t.Fatal(err)
@@ -52,9 +55,6 @@ func TestSimulation(t *testing.T) {
 		return
 	}
 	seeds := *seedsFlag
-	if testing.Short() {
-		seeds /= 6
-	}
 	for seed := range seeds {
 		if err := simulate(seed+1, nil); err != nil {
 			t.Errorf("seed %d: %v\n  replay: go test -run TestSimulation -v -seed %d", seed+1, err, seed+1)
