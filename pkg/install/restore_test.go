@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
@@ -77,11 +78,9 @@ func TestRestoreOnMajority(t *testing.T) {
 
 func waitServing(t *testing.T, v inventory.Server) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); new(fourletter.Client).Status(t.Context(), probe.LocalEndpoint(v)).State != fourletter.Serving; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s does not serve", v.Name)
-		}
-	}
+	testutil.Waiter{Limit: time.Minute, Pause: 100 * time.Millisecond}.Until(t, v.Name+" serves", func() bool {
+		return new(fourletter.Client).Status(t.Context(), probe.LocalEndpoint(v)).State == fourletter.Serving
+	})
 }
 
 // After an interrupted restore, the verdict names the server that a start would refuse.

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 )
@@ -61,16 +62,12 @@ func (f gaugeValues) Summary(_, _ string, _ *metrics.Summary, _ bool) {}
 // A server reports the space of both directories, and zkctl reads it.
 func TestDiskSpaceIsReported(t *testing.T) {
 	r := run(t, t.TempDir(), freePort(t), "")
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		s := fourletter.Client{}.Status(t.Context(), r.address)
-		if d := s.DataDir; d != nil && s.DataLogDir != nil {
-			if d.Total <= 0 || d.Free < 0 || d.Free > d.Total {
-				t.Errorf("%+v", *d)
-			}
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("not reported: %+v", s)
-		}
+	var s fourletter.Status
+	testutil.Waiter{Limit: time.Minute, Pause: 10 * time.Millisecond}.Until(t, "the report of both directories", func() bool {
+		s = fourletter.Client{}.Status(t.Context(), r.address)
+		return s.DataDir != nil && s.DataLogDir != nil
+	})
+	if d := s.DataDir; d.Total <= 0 || d.Free < 0 || d.Free > d.Total {
+		t.Errorf("%+v", *d)
 	}
 }

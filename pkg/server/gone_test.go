@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
@@ -50,13 +51,10 @@ func TestAdminSnapshotWithoutFiles(t *testing.T) {
 	if _, ok := got.Get("/kept"); !ok {
 		t.Error("/kept is not in the snapshot")
 	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		if _, text := get("GET", "/commands/ruok", "", nil); bytes.Contains(text, []byte("not currently serving")) {
-			break
-		} else if time.Now().After(deadline) {
-			t.Fatal("the server still serves")
-		}
-	}
+	testutil.Waiter{Limit: time.Minute, Pause: 10 * time.Millisecond}.Until(t, "the server stops serving", func() bool {
+		_, text := get("GET", "/commands/ruok", "", nil)
+		return bytes.Contains(text, []byte("not currently serving"))
+	})
 	if resp, again := get("GET", "/commands/snapshot", "digest root:secret", nil); resp.StatusCode != http.StatusOK || !bytes.Contains(again, []byte("/kept")) {
 		t.Errorf("when it has stopped serving: %d %.200q", resp.StatusCode, again)
 	}

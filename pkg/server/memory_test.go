@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -131,11 +132,9 @@ func TestIdleServerCompacts(t *testing.T) {
 		}
 	}
 	live := r.gauge(t, "tree_live_bytes")
-	for deadline := time.Now().Add(patience); r.gauge(t, "tree_held_bytes") > live+5*mib; time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d bytes are held for %d live ones", r.gauge(t, "tree_held_bytes"), live)
-		}
-	}
+	testutil.Waiter{Limit: patience, Pause: 50 * time.Millisecond}.Until(t, "the tree holds little more than its live bytes", func() bool {
+		return r.gauge(t, "tree_held_bytes") <= live+5*mib
+	})
 	if moves := r.gauge(t, "tree_compaction_moves"); moves == 0 || live < 1500*1000 || r.gauge(t, "memory_held_bytes") < live {
 		t.Errorf("%d moves, %d live bytes", moves, live)
 	}

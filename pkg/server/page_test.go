@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -185,15 +186,11 @@ func TestPageWrites(t *testing.T) {
 	if err == nil || len(acl) > 0 { // like its parent, it is closed to this client
 		t.Errorf("%v %v", acl, err)
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond) { // the sessions of the page are closed
+	testutil.Waiter{Limit: patience, Pause: time.Millisecond}.Until(t, "the sessions of the page are closed", func() bool {
 		var clients page.Clients
-		if p.read("clients", nil, "", &clients); clients.Total == 1 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%+v", clients)
-		}
-	}
+		p.read("clients", nil, "", &clients)
+		return clients.Total == 1
+	})
 }
 
 // TestPageUsers checks that only users with all permissions on / may sign in.
@@ -235,14 +232,10 @@ func TestPageClients(t *testing.T) {
 	if status, text := p.post("close-session", superUser, map[string]string{"session": all.List[0].Session}); status != http.StatusOK {
 		t.Errorf("%d %s", status, text)
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		if _, status, _ := p.node("/e0", ""); status == http.StatusNotFound {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the ephemerals are still there")
-		}
-	}
+	testutil.Waiter{Limit: patience, Pause: time.Millisecond}.Until(t, "the ephemerals are gone", func() bool {
+		_, status, _ := p.node("/e0", "")
+		return status == http.StatusNotFound
+	})
 	for session, want := range map[string]int{"0x77": 409, "x": 400} {
 		if status, text := p.post("close-session", superUser, map[string]string{"session": session}); status != want {
 			t.Errorf("%s: %d %s", session, status, text)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/pki"
@@ -118,18 +119,7 @@ func TestCertificatesAreReplaced(t *testing.T) {
 	}
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout while waiting for: %s", what)
-		}
-		<-tick.C
-	}
-}
+var eventually = testutil.Waiter{Limit: patience, Pause: 20 * time.Millisecond}.Until
 
 // A server with invalid TLS settings does not start, and leaves no port open.
 func TestTLSRefusedAtStart(t *testing.T) {

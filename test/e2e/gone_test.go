@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestLocalRescue deletes the data directories of all servers while they run, and later all their files.
@@ -29,15 +31,9 @@ func TestLocalRescue(t *testing.T) {
 	}
 	for _, name := range []string{"zk1", "zk2", "zk3"} {
 		log := filepath.Join(d.home, ".zkctl/local", name, "log/zookeeper.log")
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-			text, err := os.ReadFile(log)
-			if strings.Contains(string(text), "files-gone") {
-				break
-			}
-			if err != nil || time.Now().After(deadline) {
-				t.Fatalf("%s does not report files-gone: %v", name, err)
-			}
-		}
+		testutil.Waiter{Limit: time.Minute, Pause: 20 * time.Millisecond}.Until(t, name+" reports files-gone", func() bool {
+			return strings.Contains(readText(t, log), "files-gone")
+		})
 	}
 	says(t, d.exits(t, 4, "status", "-i", inv).stdout, "zk2: files-gone (error)", dirs[2], "restart --rescue")
 	says(t, d.exits(t, 4, "doctor", "-i", inv).stdout, "zkctl restart -i "+inv+" --rescue")

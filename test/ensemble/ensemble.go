@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -323,12 +324,9 @@ func (e *Ensemble) WaitAll() {
 // Eventually waits until the condition holds, for at most [Patience].
 func Eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	for began := time.Now(); !condition(); {
-		if time.Since(began) > Patience {
-			t.Fatalf("waited %v for %s", Patience, what)
-		}
-		<-time.After(min(poll+time.Since(began)/10, 5*poll)) // checks must not starve a server that starts
-	}
+	// Checks must not starve a server that starts.
+	next := func(_, waited time.Duration) time.Duration { return min(poll+waited/10, 5*poll) }
+	testutil.Waiter{Limit: Patience, Pause: poll, Next: next}.Until(t, what, condition)
 }
 
 // Follower waits for a follower, and returns the lowest sid of one.

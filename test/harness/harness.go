@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -152,20 +153,10 @@ func Connect(t *testing.T, tb *testbed.Testbed, log *Transcript, hosts []*testbe
 // Within returns a function that calls look until it returns no error, for at most patience. The interval
 // between the calls grows, because each call starts some processes.
 func Within(patience time.Duration) func(t *testing.T, what string, look func() error) {
+	next := func(last, _ time.Duration) time.Duration { return min(2*last, 400*time.Millisecond) }
 	return func(t *testing.T, what string, look func() error) {
 		t.Helper()
-		deadline := time.After(patience)
-		for pause := 50 * time.Millisecond; ; pause = min(2*pause, 400*time.Millisecond) {
-			err := look()
-			if err == nil {
-				return
-			}
-			select {
-			case <-deadline:
-				t.Fatalf("%s: not within %v: %v", what, patience, err)
-			case <-time.After(pause):
-			}
-		}
+		testutil.Waiter{Limit: patience, Pause: 50 * time.Millisecond, Next: next}.NoError(t, what, look)
 	}
 }
 

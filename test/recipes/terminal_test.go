@@ -1,12 +1,14 @@
 package recipes
 
 import (
+	"fmt"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -33,15 +35,12 @@ func TestTerminal(t *testing.T) {
 	shows := func(pattern string) {
 		t.Helper()
 		r := regexp.MustCompile("(?m)" + pattern)
-		for end := time.Now().Add(ensemble.Patience); ; time.Sleep(50 * time.Millisecond) {
-			screen := tmux("capture-pane", "-p")
-			if r.MatchString(screen) {
-				return
+		testutil.Waiter{Limit: ensemble.Patience, Pause: 50 * time.Millisecond}.NoError(t, pattern, func() error {
+			if screen := tmux("capture-pane", "-p"); !r.MatchString(screen) {
+				return fmt.Errorf("the screen shows\n%s", screen)
 			}
-			if time.Now().After(end) {
-				t.Fatalf("the screen never shows %q:\n%s", pattern, screen)
-			}
-		}
+			return nil
+		})
 	}
 	const prompt = `>\s*\z` // before it, an interrupted cat may still take the next line
 	enter("PS1='> '; lock() { " + ensemble.Binary(t) + " lock /tty --servers " + e.ConnectString() + " --session-timeout 120s -- \"$@\"; }; export -f lock")

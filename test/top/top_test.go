@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/tmux"
 )
@@ -36,21 +37,17 @@ func open(t *testing.T, columns, lines int) *terminal {
 // shows waits until the screen has all texts, and returns it.
 func (w *terminal) shows(texts ...string) string {
 	w.t.Helper()
-	for end := time.Now().Add(ensemble.Patience); ; time.Sleep(50 * time.Millisecond) {
-		screen := w.Do("capture-pane", "-p")
-		missing := ""
+	var screen string
+	testutil.Waiter{Limit: ensemble.Patience, Pause: 50 * time.Millisecond}.NoError(w.t, "the screen", func() error {
+		screen = w.Do("capture-pane", "-p")
 		for _, text := range texts {
 			if !strings.Contains(screen, text) {
-				missing = text
+				return fmt.Errorf("it does not show %q:\n%s", text, screen)
 			}
 		}
-		if missing == "" {
-			return screen
-		}
-		if time.Now().After(end) {
-			w.t.Fatalf("the screen does not show %q:\n%s", missing, screen)
-		}
-	}
+		return nil
+	})
+	return screen
 }
 
 func TestTop(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -71,14 +72,7 @@ func (p *program) restart() {
 }
 
 // await waits for an application, which may take minutes to start.
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for end := time.Now().Add(4 * time.Minute); !done(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("waited in vain for %s", what)
-		}
-	}
-}
+var await = testutil.Waiter{Limit: 4 * time.Minute, Pause: 200 * time.Millisecond}.Until
 
 // awaitMore waits until more writes are acknowledged.
 func awaitMore(t *testing.T, when string, acked func() []string) {

@@ -8,22 +8,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
-// waitUntil waits until cond returns true.
-func waitUntil(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	deadline := time.After(30 * time.Second)
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-deadline:
-			t.Fatalf("waited in vain until %s", what)
-		case <-tick.C:
-		}
-	}
-}
+var waitUntil = testutil.Waiter{Limit: 30 * time.Second, Pause: 5 * time.Millisecond}.Until
 
 func waitForPid(t *testing.T, file string) int {
 	t.Helper()

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -111,19 +112,7 @@ func secondPort(t *testing.T, first *Server, silentTimeout time.Duration) *Serve
 	return s
 }
 
-// eventually waits until ok returns true.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout while waiting for: %s", what)
-		}
-		<-tick.C
-	}
-}
+var eventually = testutil.Waiter{Limit: patience, Pause: time.Millisecond}.Until
 
 // A client is a TCP connection to the port.
 type client struct {

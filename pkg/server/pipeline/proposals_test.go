@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -114,11 +113,7 @@ func fillWindow(f *fixture, c *client, writes int) (proposed int) {
 	for i := range writes {
 		c.send(proto.OpSetData, setData("/a", strings.Repeat("x", 1000), int32(i)))
 	}
-	for deadline := time.Now().Add(patience); !f.p.windowFull.Load(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			f.t.Fatal("the window does not fill")
-		}
-	}
+	eventually(f.t, "a full window", f.p.windowFull.Load)
 	f.consensus.mu.Lock()
 	defer f.consensus.mu.Unlock()
 	return len(f.consensus.proposed)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -17,19 +18,7 @@ func throttled(change func(*config.RequestThrottle)) func(*Config) {
 	}
 }
 
-// eventually waits until ok returns true.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout while waiting for: %s", what)
-		}
-		<-tick.C
-	}
-}
+var eventually = testutil.Waiter{Limit: patience, Pause: time.Millisecond}.Until
 
 // TestThrottle processes one request at a time, and answers all in order.
 func TestThrottle(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -24,17 +25,7 @@ import (
 // patience is the timeout of every wait. Only a failing test reaches it.
 const patience = 90 * time.Second
 
-// waitFor waits until a condition holds.
-func waitFor(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for !holds() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %s in vain until %s", patience, what)
-		}
-		<-time.After(2 * time.Millisecond)
-	}
-}
+var waitFor = testutil.Waiter{Limit: patience, Pause: 2 * time.Millisecond}.Until
 
 // subnets numbers the loopback networks of this process's tests.
 var subnets atomic.Int32
