@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/setup"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -56,18 +56,7 @@ func match(t *testing.T, what, text string, patterns ...string) {
 }
 
 // realZkctl returns the path of the program to install. The test binary cannot run as a server.
-func realZkctl(t *testing.T) string {
-	if exe := os.Getenv("ZKCTL_TEST_BINARY"); exe != "" {
-		return exe
-	}
-	exe := filepath.Join(t.TempDir(), "zkctl")
-	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", exe, ".")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return exe
-}
+var realZkctl = ensemble.Binary
 
 // writeLocal writes an inventory of three servers on this machine.
 func writeLocal(t *testing.T, dir, name, config string) string {

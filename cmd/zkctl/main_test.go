@@ -22,14 +22,20 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 )
 
 // TestMain makes the test binary usable as zkctl in the scripts.
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){"zkctl": main, "lock-guard": main})
+	testscript.Main(withBinary{m}, map[string]func(){"zkctl": main, "lock-guard": main})
 }
+
+// withBinary removes the real program after the tests.
+type withBinary struct{ m *testing.M }
+
+func (w withBinary) Run() int { return ensemble.Main(w.m) }
 
 // TestScripts runs the scripts in testdata/script, each in its own directory. In addition to the
 // commands of testscript, there are:

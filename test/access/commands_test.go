@@ -1,13 +1,11 @@
 package access
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // A command is run on a subtree of the ordinary user, and on one of another user.
@@ -76,9 +75,7 @@ func commands() map[string]command {
 
 func TestEveryCommandHasARow(t *testing.T) {
 	help := func(args ...string) string {
-		out, err := exec.CommandContext(t.Context(), ensemble.Binary(t), append(args, "--help")...).Output()
-		must(t, err)
-		return string(out)
+		return cli.Zkctl{Context: t.Context(), Split: true}.Exits(t, 0, append(args, "--help")...).Out
 	}
 	const listed = `(?m)^  ([0-9a-z][\w-]+)  +\S`
 	var names []string
@@ -227,40 +224,13 @@ auth:
 // run runs zkctl. If the output has the text until, it ends the command, and the status is 0.
 func (w *world) run(t *testing.T, u user, until string, args []string) (status int, out string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), ensemble.Patience)
-	defer cancel()
-	at := slices.Index(args, "--")
+	at, dir := slices.Index(args, "--"), t.TempDir()
 	if at < 0 {
 		at = len(args)
 	}
-	cmd := exec.CommandContext(ctx, ensemble.Binary(t), slices.Insert(args, at, w.flags(t, u)...)...)
-	text := &watcher{until: until, found: cancel}
-	cmd.Stdout, cmd.Stderr, cmd.Dir = text, text, t.TempDir()
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + cmd.Dir, "EDITOR=true"}
-	if err := cmd.Run(); cmd.ProcessState == nil {
-		t.Fatal(err)
-	}
-	if status = cmd.ProcessState.ExitCode(); text.seen {
-		status = 0
-	}
-	return status, text.out.String()
-}
-
-// A watcher collects output, and calls found when that has a text.
-type watcher struct {
-	out   bytes.Buffer
-	until string // "" for never
-	found func()
-	seen  bool
-}
-
-func (w *watcher) Write(p []byte) (int, error) {
-	w.out.Write(p)
-	if w.until != "" && strings.Contains(w.out.String(), w.until) {
-		w.seen = true
-		w.found()
-	}
-	return len(p), nil
+	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "EDITOR=true"}
+	r := cli.Zkctl{Context: t.Context(), Timeout: ensemble.Patience, Dir: dir, Env: env, Until: until}.Run(t, slices.Insert(args, at, w.flags(t, u)...)...)
+	return r.Status, r.Out
 }
 
 func TestKillNeedsTheSuperUser(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -77,11 +77,7 @@ func upgradeBinary(t *testing.T, w *world) {
 func (w *world) build(t *testing.T, version, date string) string {
 	t.Helper()
 	path := filepath.Join(w.dir, "zkctl-"+version)
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-ldflags", fmt.Sprintf("-s -w -X main.version=%s -X 'main.date=%s'", version, date), "-o", path, "github.com/zkctl/zkctl/cmd/zkctl")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	must(t, cli.Build(path, "-buildvcs=false", "-ldflags", fmt.Sprintf("-s -w -X main.version=%s -X 'main.date=%s'", version, date)))
 	return path
 }
 

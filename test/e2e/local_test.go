@@ -1,12 +1,9 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -14,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // localUser is a user on this machine without root and SSH.
@@ -45,23 +43,9 @@ func (d *localUser) input(t *testing.T, code int, text string, args ...string) r
 
 func (d *localUser) run(ctx context.Context, t *testing.T, code int, text string, args ...string) result {
 	t.Helper()
-	cmd := exec.CommandContext(ctx, d.bin, args...)
-	cmd.Env = append([]string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH"), "SHELL=/bin/sh"}, d.env...)
-	cmd.Dir = d.dir
-	cmd.Stdin = strings.NewReader(text)
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	began := time.Now()
-	err := cmd.Run()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		t.Fatal(err)
-	}
-	r := result{cmd.ProcessState.ExitCode(), stdout.String(), stderr.String(), time.Since(began)}
-	if r.code != code {
-		t.Fatalf("zkctl %s: exit status %d, want %d\n%s", strings.Join(args, " "), r.code, code, r.all())
-	}
-	return r
+	env, began := append([]string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH"), "SHELL=/bin/sh"}, d.env...), time.Now()
+	r := cli.Zkctl{Path: d.bin, Context: ctx, Dir: d.dir, Env: env, Stdin: strings.NewReader(text), Split: true}.Exits(t, code, args...)
+	return result{r.Status, r.Out, r.Stderr, time.Since(began)}
 }
 
 // demoInventory returns inventory/local.yaml with free ports. A stall of a busy machine causes no election.

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
@@ -34,12 +34,8 @@ func newDesk(t *testing.T, servers int) *desk {
 	d := &desk{t: t, dir: user.home, file: filepath.Join(t.TempDir(), "hosts.yaml")}
 	d.exits = func(code int, args ...string) string { t.Helper(); return user.exits(t, code, args...).all() }
 	d.try = func(args ...string) string {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, filepath.Join(d.dir, "bin/zkctl"), args...)
-		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + d.dir}
-		out, _ := cmd.CombinedOutput() // the caller judges the output
-		return string(out)
+		env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + d.dir}
+		return cli.Zkctl{Path: filepath.Join(d.dir, "bin/zkctl"), Env: env, Timeout: time.Minute}.Try(t, args...).Out
 	}
 	for i := range servers {
 		d.ports = append(d.ports, freeport.Many(t, 5))

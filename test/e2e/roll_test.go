@@ -7,12 +7,12 @@ import (
 	"encoding/pem"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -68,9 +68,8 @@ func (e *localEnsemble) configs(t *testing.T) (all string) {
 func (e *localEnsemble) awaitStatus(t *testing.T, text string, n int) {
 	t.Helper()
 	eventually(t, "the status with "+text, func() error {
-		cmd := exec.CommandContext(t.Context(), e.bin, "status", "-i", "hosts.yaml")
-		cmd.Dir, cmd.Env = e.dir, []string{"HOME=" + e.home}
-		if out, _ := cmd.CombinedOutput(); strings.Count(string(out), text) < n {
+		zkctl := cli.Zkctl{Path: e.bin, Context: t.Context(), Dir: e.dir, Env: []string{"HOME=" + e.home}}
+		if out := zkctl.Try(t, "status", "-i", "hosts.yaml").Out; strings.Count(out, text) < n {
 			return fmt.Errorf("it is\n%s", out)
 		}
 		return nil

@@ -3,7 +3,6 @@ package ensemble
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // The tests in this file repeat what operators do with zoo.cfg and disks, and
@@ -161,7 +161,7 @@ func TestOldServerIsKeptOut(t *testing.T) {
 		e.WaitServing(sid)
 		wantAll(t, e.Addr(sid), "new", 50)
 	}
-	if out, err := exec.Command(Binary(t), "status", "--servers", e.ConnectString()).CombinedOutput(); err == nil || !strings.Contains(string(out), "kept-out") {
+	if out, err := cli.Output(t, "status", "--servers", e.ConnectString()); err == nil || !strings.Contains(out, "kept-out") {
 		t.Errorf("status: %v\n%s", err, out)
 	}
 
@@ -169,10 +169,7 @@ func TestOldServerIsKeptOut(t *testing.T) {
 	for sid := 1; sid <= 3; sid++ {
 		e.Stop(sid)
 	}
-	force := exec.Command(Binary(t), "server", "force-new-ensemble", "--yes", "--config", filepath.Join(e.Dir(3), "zoo.cfg"))
-	if out, err := force.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	cli.Must(t, "server", "force-new-ensemble", "--yes", "--config", filepath.Join(e.Dir(3), "zoo.cfg"))
 	for _, sid := range []int{1, 2} {
 		if out, err := rejoin(t, e, sid, "--yes", "--force"); err != nil {
 			t.Fatalf("%v\n%s", err, out)

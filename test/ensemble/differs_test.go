@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // writeWrongTree gives a stopped server a wrong tree: a valid snapshot of its
@@ -60,15 +60,8 @@ func differs(s fourletter.Status) (c condition.Condition, set bool) {
 // status returns the output and the exit status of zkctl status.
 func status(t *testing.T, e *Ensemble) (string, int) {
 	t.Helper()
-	out, err := exec.Command(Binary(t), "status", "--timeout", "10s", "--servers", strings.Join(e.Addrs(), ",")).Output()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		t.Fatal(err)
-	}
-	if exit != nil {
-		return string(out), exit.ExitCode()
-	}
-	return string(out), 0
+	r := cli.Zkctl{Split: true}.Run(t, "status", "--timeout", "10s", "--servers", strings.Join(e.Addrs(), ","))
+	return r.Out, r.Status
 }
 
 // digest returns the digest of a server's tree, computed from its files.
@@ -314,9 +307,7 @@ func restoreFrom(t *testing.T, e *Ensemble, right int) {
 		}
 		args = append(args, from)
 	}
-	if out, err := exec.Command(Binary(t), args...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %v\n%s", args, err, out)
-	}
+	cli.Must(t, args...)
 	made, err := filepath.Glob(filepath.Join(args[3], "snapshot.*"))
 	if err != nil || len(made) != 1 {
 		t.Fatal(made, err)

@@ -3,7 +3,6 @@ package ensemble
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // In these tests, the numbers that an Ensemble takes are those of machines. The
@@ -159,9 +159,7 @@ func TestReplacedServerReturns(t *testing.T) {
 				startServing(t, e, machine)
 			}
 			e.WaitAll()
-			if out, err := exec.Command(Binary(t), "server", "rejoin", "--yes", "--config", filepath.Join(e.Dir(dead), "zoo.cfg")).CombinedOutput(); err != nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
+			cli.Must(t, "server", "rejoin", "--yes", "--config", filepath.Join(e.Dir(dead), "zoo.cfg"))
 			startServing(t, e, dead)
 			wantAll(t, e.Addr(dead), "n", 20)
 			e.Restart(replacement)

@@ -13,6 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -32,8 +33,7 @@ func inDir(t *testing.T, e *Ensemble, sid int, script string) {
 func onServer(t *testing.T, e *Ensemble, sid int, args ...string) (string, error) {
 	t.Helper()
 	args = append(append([]string{"server"}, args...), "--config", filepath.Join(e.Dir(sid), "zoo.cfg"))
-	out, err := exec.Command(Binary(t), args...).CombinedOutput()
-	return string(out), err
+	return cli.Output(t, args...)
 }
 
 // waitFilesGone waits until a server reports files-gone, and returns the text.
@@ -194,9 +194,7 @@ func TestPurgeIsNoLoss(t *testing.T) {
 		return len(files) > 4
 	})
 	for range 10 {
-		if out, err := exec.Command(Binary(t), "purge", "--config", filepath.Join(e.Dir(1), "zoo.cfg")).CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
+		cli.Must(t, "purge", "--config", filepath.Join(e.Dir(1), "zoo.cfg"))
 	}
 	stop()
 	inDir(t, e, 1, "[ ! -e zkdata/version-2/snapshot.0 ]")

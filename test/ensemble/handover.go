@@ -2,15 +2,16 @@ package ensemble
 
 import (
 	"fmt"
-	"os/exec"
 	"strconv"
+
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // HandOver asks the leader from to make another server the leader, as zkctl
 // leader move does. It does not wait for the new leader.
 func (e *Ensemble) HandOver(from, to int) error {
 	e.t.Helper()
-	out, err := exec.Command(Binary(e.t), "server", "hand-over", "--to", strconv.Itoa(to), e.servers[from-1].config()).CombinedOutput()
+	out, err := cli.Output(e.t, "server", "hand-over", "--to", strconv.Itoa(to), e.servers[from-1].config())
 	if err != nil {
 		return fmt.Errorf("hand over from %d to %d: %w: %s", from, to, err, out)
 	}

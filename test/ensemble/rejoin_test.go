@@ -3,7 +3,6 @@ package ensemble
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // client connects to some of the servers. The caller closes it.
@@ -50,8 +50,7 @@ func rejoin(t *testing.T, e *Ensemble, sid int, args ...string) (string, error) 
 			argv = append(argv, "--servers", e.Addr(other))
 		}
 	}
-	out, err := exec.Command(Binary(t), argv...).CombinedOutput()
-	return string(out), err
+	return cli.Output(t, argv...)
 }
 
 // dataFiles returns the files that match pattern in a server's version-2, and
@@ -99,8 +98,7 @@ func TestRejoinAfterCorruption(t *testing.T) {
 	if err := os.WriteFile(logs[len(logs)-1], text, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	start := exec.Command(Binary(t), "server", "start-foreground", "--config", filepath.Join(e.Dir(victim), "zoo.cfg"))
-	if out, err := start.CombinedOutput(); err == nil || !strings.Contains(string(out), "try: zkctl server rejoin --config") {
+	if out, err := cli.Output(t, "server", "start-foreground", "--config", filepath.Join(e.Dir(victim), "zoo.cfg")); err == nil || !strings.Contains(out, "try: zkctl server rejoin --config") {
 		t.Fatalf("started on damaged data: %v\n%s", err, out)
 	}
 	if out, err := rejoin(t, e, victim); err == nil || !strings.Contains(out, "confirm with --yes") {

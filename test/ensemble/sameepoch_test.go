@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // foundTwice lets an ensemble write, and then founds a new one on servers 1 and 2, which writes with
@@ -59,9 +61,8 @@ func TestStatusFindsAnotherTree(t *testing.T) {
 	e.RestartAll()
 	createMany(t, e.Addr(1), "n", 128) // servers keep the digest of every 128th transaction
 	e.WaitLevel()
-	status := exec.Command(Binary(t), "status", "--servers", e.ConnectString())
-	out, _ := status.CombinedOutput()
-	if status.ProcessState.ExitCode() != 3 || strings.Count(string(out), "has another tree") != 1 || !strings.Contains(string(out), e.Addr(e.Follower())+" has another tree") {
-		t.Errorf("%v:\n%s", status.ProcessState, out)
+	r := cli.Zkctl{}.Exits(t, 3, "status", "--servers", e.ConnectString())
+	if strings.Count(r.Out, "has another tree") != 1 || !strings.Contains(r.Out, e.Addr(e.Follower())+" has another tree") {
+		t.Error(r.Out)
 	}
 }

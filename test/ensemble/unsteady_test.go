@@ -3,11 +3,9 @@ package ensemble
 import (
 	bigendian "encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -15,18 +13,15 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // found returns the findings of zkctl doctor by their codes.
 func found(t *testing.T, e *Ensemble) map[string]string {
 	t.Helper()
-	out, err := exec.Command(Binary(t), "doctor", "--servers", strings.Join(e.Addrs(), ","), "-o", "json").Output()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		t.Fatal(err)
-	}
+	out := cli.Zkctl{Split: true}.Run(t, "doctor", "--servers", strings.Join(e.Addrs(), ","), "-o", "json").Out
 	var d struct{ Findings []struct{ Code, What string } }
-	if err := json.Unmarshal(out, &d); err != nil {
+	if err := json.Unmarshal([]byte(out), &d); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	codes := make(map[string]string)

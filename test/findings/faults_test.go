@@ -4,8 +4,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +14,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -304,11 +303,7 @@ func notCaused() map[doctor.Code]string {
 func otherVersion(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "zkctl")
-	cmd := exec.Command("go", "build", "-ldflags", "-s -w -X main.version=v0.0.1", "-o", path, "github.com/zkctl/zkctl/cmd/zkctl")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
+	must(t, cli.Build(path, "-ldflags", "-s -w -X main.version=v0.0.1"))
 	return path
 }
 

@@ -4,11 +4,10 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
-	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // zkctl backup reads the files of a running Apache server, while clients write. Both Apache's server and zkctl start with
@@ -31,11 +30,7 @@ func TestBackupOfApache(t *testing.T) {
 	}
 	zkctl := func(args ...string) {
 		t.Helper()
-		cmd := exec.Command(ensemble.Binary(t), args...)
-		cmd.Env = append(os.Environ(), "HOME="+dir)
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v\n%s", args, err, out)
-		}
+		cli.Zkctl{Env: append(os.Environ(), "HOME="+dir)}.Exits(t, 0, args...)
 	}
 	zkctl("backup", "-i", inv, "--to", dir)
 	ws.end(t)

@@ -1,12 +1,11 @@
 package interop
 
 import (
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
 
-	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // Each command that gives up writes moves the zxids above all earlier ones, and Apache's servers read the result.
@@ -25,15 +24,9 @@ func TestLaterEpoch(t *testing.T) {
 		}
 		last = stat.Czxid
 	}
-	zkctl := func(args ...string) {
-		t.Helper()
-		if out, err := exec.Command(ensemble.Binary(t), args...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v\n%s", args, err, out)
-		}
-	}
 	on := func(sid int, verb string, args ...string) {
 		t.Helper()
-		zkctl(append([]string{"server", verb, "--config", filepath.Join(e.Dir(sid), "zoo.cfg"), "--yes"}, args...)...)
+		cli.Must(t, append([]string{"server", verb, "--config", filepath.Join(e.Dir(sid), "zoo.cfg"), "--yes"}, args...)...)
 	}
 	stop := func() {
 		e.WaitLevel()
@@ -44,7 +37,7 @@ func TestLaterEpoch(t *testing.T) {
 	grows("/first")
 	stop()
 	dir := t.TempDir()
-	zkctl("snapshot", "create", "--to", dir, filepath.Join(e.Dir(1), "zkdata"), filepath.Join(e.Dir(1), "zkdatalog"))
+	cli.Must(t, "snapshot", "create", "--to", dir, filepath.Join(e.Dir(1), "zkdata"), filepath.Join(e.Dir(1), "zkdatalog"))
 	snapshots, err := filepath.Glob(filepath.Join(dir, "snapshot.*"))
 	if err != nil || len(snapshots) != 1 {
 		t.Fatal(snapshots, err)

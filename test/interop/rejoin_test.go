@@ -3,13 +3,13 @@ package interop
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // A zkctl server with a damaged log rejoins an ensemble with Apache servers.
@@ -50,8 +50,7 @@ func rejoinMixed(t *testing.T, leads, other kind) {
 	server := func(words ...string) (string, error) {
 		argv := append([]string{"server"}, words...)
 		argv = append(argv, "--config", filepath.Join(e.Dir(victim), "zoo.cfg"))
-		out, err := exec.Command(ensemble.Binary(t), argv...).CombinedOutput()
-		return string(out), err
+		return cli.Output(t, argv...)
 	}
 	if out, err := server("start-foreground"); err == nil || !strings.Contains(out, "try: zkctl server rejoin") {
 		t.Fatalf("started on damaged data: %v\n%s", err, out)

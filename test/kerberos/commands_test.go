@@ -1,12 +1,11 @@
 package kerberos
 
 import (
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/kdc"
 )
 
@@ -31,10 +30,9 @@ func TestCommandsLogIn(t *testing.T) {
 		{[]string{byKeytab}, "ping --count 1", "NETWORK", 0},
 		{[]string{byKeytab}, "bench set --connections 2 --keys 2 --duration 1s --rate 50 --warmup 0s", "set", 0},
 	} {
-		cmd := exec.CommandContext(t.Context(), ensemble.Binary(t), append(strings.Fields(tc.command), "--servers", s.Addr(1))...)
-		cmd.Env = append(s.kdc.Env(), tc.env...)
-		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != tc.status || !strings.Contains(string(out), tc.says) {
-			t.Errorf("%v zkctl %s: %v, want status %d and %q\n%s", tc.env, tc.command, err, tc.status, tc.says, out)
+		r := cli.Zkctl{Context: t.Context(), Env: append(s.kdc.Env(), tc.env...)}.Run(t, append(strings.Fields(tc.command), "--servers", s.Addr(1))...)
+		if r.Status != tc.status || !strings.Contains(r.Out, tc.says) {
+			t.Errorf("%v zkctl %s: %v, want status %d and %q\n%s", tc.env, tc.command, r.Err, tc.status, tc.says, r.Out)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/kdc"
 )
 
@@ -118,8 +118,8 @@ func TestServerCheck(t *testing.T) {
 	k.Stop()
 	wantCheck := func(want string) {
 		t.Helper()
-		out, err := exec.Command(ensemble.Binary(t), "server", "check", "--config", filepath.Join(s.Dir(1), "zoo.cfg")).CombinedOutput()
-		if (err == nil) != (want == "") || !strings.Contains(string(out), want) {
+		out, err := cli.Output(t, "server", "check", "--config", filepath.Join(s.Dir(1), "zoo.cfg"))
+		if (err == nil) != (want == "") || !strings.Contains(out, want) {
 			t.Errorf("%v, want %q:\n%s", err, want, out)
 		}
 	}

@@ -1,16 +1,15 @@
 package limits
 
 import (
-	"bytes"
 	"fmt"
 	"math"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -42,13 +41,8 @@ func (o outcome) String() string {
 // zkctl runs a command with some servers.
 func zkctl(t *testing.T, servers string, args ...string) outcome {
 	t.Helper()
-	var out, errs bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), ensemble.Binary(t), append(args, "--servers", servers, "--timeout", "30s")...)
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	if err := cmd.Run(); cmd.ProcessState == nil {
-		t.Fatal(err)
-	}
-	return outcome{out.String(), errs.String(), cmd.ProcessState.ExitCode()}
+	r := cli.Zkctl{Context: t.Context(), Split: true}.Run(t, append(args, "--servers", servers, "--timeout", "30s")...)
+	return outcome{r.Out, r.Stderr, r.Status}
 }
 
 // expect checks the exit status, and that the output has some texts, whatever spaces are between their words.

@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -306,8 +307,7 @@ func TestCredentials(t *testing.T) {
 	}
 	run := func(args ...string) (string, error) {
 		args = append([]string{"bench", "--servers", "127.0.0.1:" + port, "--tls-ca", ca, "--path", "/ann/bench", "--duration", "200ms", "--warmup", "0s"}, args...)
-		out, err := exec.Command(ensemble.Binary(t), args...).CombinedOutput()
-		return string(out), err
+		return cli.Output(t, args...)
 	}
 	if out, err := run("--auth-file", users); err != nil || !strings.Contains(out, "\nset ") {
 		t.Errorf("%v\n%s", err, out)

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // A migration replaces three servers of Apache ZooKeeper on this machine.
@@ -42,10 +42,9 @@ hosts:
 }
 
 func (m migration) zkctl(t *testing.T, args ...string) (string, error) {
-	cmd := exec.Command(ensemble.Binary(t), append(args, "--yes", "-i", filepath.Join(m.dir, "hosts.yaml"))...)
-	cmd.Env = append(os.Environ(), "HOME="+m.dir, "XDG_STATE_HOME="+m.dir)
-	out, err := cmd.CombinedOutput()
-	return string(out), err
+	env := append(os.Environ(), "HOME="+m.dir, "XDG_STATE_HOME="+m.dir)
+	r := cli.Zkctl{Env: env}.Try(t, append(args, "--yes", "-i", filepath.Join(m.dir, "hosts.yaml"))...)
+	return r.Out, r.Err
 }
 
 // refuses checks that zk1 is not taken over with these hosts, and that its

@@ -3,15 +3,14 @@ package page
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // A demo is an installation of inventory/local.yaml with free ports, in a home directory of its own.
@@ -44,13 +43,7 @@ func installDemo(t *testing.T) demo {
 // zkctl runs a command that must succeed, and returns its output.
 func (d demo) zkctl(t *testing.T, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(ensemble.Binary(t), args...)
-	cmd.Dir, cmd.Env = d.home, []string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH")}
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("zkctl %s: %v\n%s", strings.Join(args, " "), err, out)
-	}
-	return string(out)
+	return cli.Zkctl{Dir: d.home, Env: []string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH")}}.Exits(t, 0, args...).Out
 }
 
 // TestDemo opens the page of each server of the demo. They share an address, and their member list has no client ports.

@@ -14,7 +14,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -24,6 +23,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
@@ -88,39 +88,12 @@ func (w *world) collect(where, text string) {
 	w.outputs[where] = append(w.outputs[where], text)
 }
 
-// interrupter collects the output of a command that runs until it is interrupted, and interrupts it.
-type interrupter struct {
-	text  bytes.Buffer
-	until string
-	stop  func()
-}
-
-func (i *interrupter) Write(b []byte) (int, error) {
-	i.text.Write(b)
-	if i.until != "" && strings.Contains(i.text.String(), i.until) {
-		i.stop()
-	}
-	return len(b), nil
-}
-
 // run runs zkctl in the home directory, and returns its output and exit status. It interrupts it when it prints until.
 func (w *world) run(args []string, until string) (string, int) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute) // also in cleanups
-	defer cancel()
-	cmd := exec.CommandContext(ctx, ensemble.Binary(w.t), args...)
-	out := &interrupter{until: until, stop: cancel}
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = w.home, w.env, out, out, 20*time.Second
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	if err := cmd.Run(); cmd.ProcessState == nil {
-		w.t.Fatal(err)
-	}
-	text := out.text.String()
-	w.collect(strings.Join(args, " "), text)
-	if until != "" && strings.Contains(text, until) {
-		return text, 0
-	}
-	return text, cmd.ProcessState.ExitCode()
+	r := cli.Zkctl{Dir: w.home, Env: w.env, Until: until, Timeout: 2 * time.Minute, Grace: 20 * time.Second}.Run(w.t, args...)
+	w.collect(strings.Join(args, " "), r.Out)
+	return r.Out, r.Status
 }
 
 // zkctl runs a command line that must succeed.

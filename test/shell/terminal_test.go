@@ -3,12 +3,12 @@ package shell
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/tmux"
 )
 
@@ -60,9 +60,7 @@ func TestTerminal(t *testing.T) {
 	w.shows("hello\n" + prompt)
 	w.Write("ls /z")
 	w.shows(prompt + "ls /z")
-	if out, err := exec.Command(ensemble.Binary(t), "znode", "set", "/config", "new", "--servers", server).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	cli.Must(t, "znode", "set", "/config", "new", "--servers", server)
 	w.shows("type:NodeDataChanged path:/config\n" + prompt + "ls /z")
 	w.Press("Tab", "Enter")
 	w.shows("[config, quota]\n" + prompt)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -14,6 +13,7 @@ import (
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 var (
@@ -58,7 +58,7 @@ func TestUseLevelsOff(t *testing.T) {
 		l.settle()
 		line := fmt.Sprintf("round %d", round)
 		for sid := 1; sid <= 3; sid++ {
-			zkctl(t, "purge", config(e, sid), "--keep", "3")
+			cli.Must(t, "purge", config(e, sid), "--keep", "3")
 		}
 		for _, m := range measures() {
 			line += "; " + m.name
@@ -82,13 +82,6 @@ func TestUseLevelsOff(t *testing.T) {
 
 func config(e *ensemble.Ensemble, sid int) string {
 	return "--config=" + filepath.Join(e.Dir(sid), "zoo.cfg")
-}
-
-func zkctl(t *testing.T, args ...string) {
-	t.Helper()
-	if out, err := exec.Command(ensemble.Binary(t), args...).CombinedOutput(); err != nil {
-		t.Fatalf("zkctl %v: %v\n%s", args, err, out)
-	}
 }
 
 func resident(t *testing.T, e *ensemble.Ensemble, sid int) int64 {

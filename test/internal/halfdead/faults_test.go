@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/pki"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -155,10 +155,9 @@ func checkReports(t *testing.T, e *Ensemble, f Fault, want outcome, victim int) 
 }
 
 func TestTimingIsThatOfInit(t *testing.T) {
-	out, err := exec.Command(ensemble.Binary(t), "init", "127.0.0.1").Output()
-	must(t, err)
+	out := cli.Zkctl{Split: true}.Exits(t, 0, "init", "127.0.0.1").Out
 	for setting := range strings.FieldsSeq(timing) {
-		if !strings.Contains(string(out), strings.Replace(setting, "=", ": ", 1)+" ") {
+		if !strings.Contains(out, strings.Replace(setting, "=", ": ", 1)+" ") {
 			t.Errorf("zkctl init does not write %s:\n%s", setting, out)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/events"
-	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -81,9 +81,7 @@ func endure(t *testing.T, e *Ensemble, keys int, rate float64) int {
 			t.Fatalf("the leader was %+v and is %+v, servers began %d elections; %d writes, errors %v", first, now, n, r.Answers, r.Errors)
 		}
 		for _, s := range e.servers {
-			if out, err := exec.Command(ensemble.Binary(t), "purge", "--config", s.path("zoo.cfg")).CombinedOutput(); err != nil {
-				t.Fatalf("purge: %v: %s", err, out)
-			}
+			cli.Must(t, "purge", "--config", s.path("zoo.cfg"))
 		}
 	}
 	return written

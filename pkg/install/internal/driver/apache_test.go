@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/test/ensemble"
 )
 
 func TestMain(m *testing.M) {
@@ -27,7 +28,7 @@ func TestMain(m *testing.M) {
 		time.Sleep(500 * time.Millisecond) // a JVM takes this long to fail
 		os.Exit(2)
 	}
-	os.Exit(m.Run())
+	os.Exit(ensemble.Main(m))
 }
 
 // serveAsJava stands in for Apache's server. It listens on the port in the first line of its configuration.

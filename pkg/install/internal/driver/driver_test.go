@@ -18,12 +18,13 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // TestContract runs a server with each driver. The init system is simulated, and so is Apache's JVM.
 func TestContract(t *testing.T) {
-	program := buildZkctl(t)
+	program := ensemble.Binary(t)
 	unit := func(z Zkctl) Driver { return Unit{Zkctl: z} }
 	daemon := func(z Zkctl) Driver { return Daemon{z} }
 	hasCronFile := func(s *system) bool { return s.files[CronFile(s.v.Service.Name)] != "" }
@@ -111,20 +112,6 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// buildZkctl returns the path of the real program. It builds it, unless ZKCTL_TEST_BINARY has a path.
-func buildZkctl(t *testing.T) string {
-	if exe := os.Getenv("ZKCTL_TEST_BINARY"); exe != "" {
-		return exe
-	}
-	exe := filepath.Join(t.TempDir(), "zkctl")
-	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", exe, "github.com/zkctl/zkctl/cmd/zkctl")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return exe
 }
 
 // system is this machine with a simulated init system for one server. It is also the [Plan], and keeps the files of /etc in
