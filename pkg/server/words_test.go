@@ -2,12 +2,10 @@ package server
 
 import (
 	"encoding/binary"
-	"io"
-	"net"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 )
@@ -15,22 +13,7 @@ import (
 // ask sends bytes to the client port and reads until the server closes.
 func (r *running) ask(t *testing.T, send []byte) string {
 	t.Helper()
-	c, err := net.Dial("tcp", r.address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Write(send); err != nil {
-		t.Fatal(err)
-	}
-	answer, err := io.ReadAll(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(answer)
+	return rawconn.Word(t, r.address, send, patience)
 }
 
 // TestTraceMask sets the mask with stmk and reads it with gtmk.

@@ -3,16 +3,15 @@ package checker
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -186,12 +185,7 @@ func (s *stream) read() (*jute.Decoder, error) {
 	if err := s.conn.SetDeadline(time.Now().Add(2 * sessionTimeout)); err != nil {
 		return nil, err
 	}
-	var size uint32
-	if err := binary.Read(s.in, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, size)
-	_, err := io.ReadFull(s.in, frame)
+	frame, err := rawconn.Read(s.in)
 	return jute.NewDecoder(frame), err
 }
 

@@ -2,13 +2,13 @@ package ensemble
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -40,11 +40,7 @@ func TestOutOfFiles(t *testing.T) {
 		return conn
 	}
 	session := func() bool {
-		conn, handshake := leak(e.Addr(1)), [48]byte{3: 44, 17: 9, 31: 16} // its length, a timeout of 590 s, the password's length
-		_, err := conn.Write(handshake[:])
-		if err == nil {
-			_, err = io.ReadFull(conn, handshake[:4])
-		}
+		_, err := rawconn.Handshake(leak(e.Addr(1)), 590*time.Second, false)
 		return err == nil
 	}
 	for session() {

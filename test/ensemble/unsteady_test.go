@@ -1,17 +1,15 @@
 package ensemble
 
 import (
-	bigendian "encoding/binary"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
@@ -30,34 +28,6 @@ func found(t *testing.T, e *Ensemble) map[string]string {
 	}
 	delete(codes, "members-differ") // because of the relays, which have other addresses
 	return codes
-}
-
-// session opens a session and returns its connection. To close that does not end the session.
-func session(t *testing.T, address string, timeout time.Duration) net.Conn {
-	t.Helper()
-	conn, err := net.Dial("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	send(t, conn, proto.ConnectRequest{Timeout: int32(timeout.Milliseconds()), Password: make([]byte, 16)}.Append(nil))
-	return conn
-}
-
-// send sends a request and reads the answer.
-func send(t *testing.T, conn net.Conn, request []byte) {
-	t.Helper()
-	_, err := conn.Write(append(bigendian.BigEndian.AppendUint32(nil, uint32(len(request))), request...))
-	var head [4]byte
-	if err == nil {
-		_, err = io.ReadFull(conn, head[:])
-	}
-	if err == nil {
-		_, err = io.CopyN(io.Discard, conn, int64(bigendian.BigEndian.Uint32(head[:])))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // TestDoctorFindsUnsteady causes each fault of which only the events and the sessions tell.
@@ -90,13 +60,13 @@ func TestDoctorFindsUnsteady(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	watcher := session(t, e.Addr(1), time.Minute)
+	watcher := rawconn.Session(t, e.Addr(1), time.Minute, 0)
 	for n := range 10 {
 		set := proto.SetWatches{Data: []string{}, Child: []string{}}
 		for i := range 20_000 {
 			set.Exist = append(set.Exist, fmt.Sprintf("/none/%d/%d", n, i))
 		}
-		send(t, watcher, append(proto.RequestHeader{Xid: proto.XidSetWatches, Op: proto.OpSetWatches}.Append(nil), set.Append(nil, proto.OpSetWatches)...))
+		rawconn.Ask(t, watcher, append(proto.RequestHeader{Xid: proto.XidSetWatches, Op: proto.OpSetWatches}.Append(nil), set.Append(nil, proto.OpSetWatches)...))
 	}
 	codes := found(t, e)
 	if says := codes["many-ephemerals"]; !strings.Contains(says, fmt.Sprintf("(session 0x%x) owns 20000 ephemeral znodes", conn.SessionID())) {
@@ -107,7 +77,7 @@ func TestDoctorFindsUnsteady(t *testing.T) {
 	}
 
 	for range 30 {
-		session(t, e.Addr(2), TickTime).Close()
+		rawconn.Session(t, e.Addr(2), TickTime, 0).Close()
 	}
 	Eventually(t, "the expired sessions to be found", func() bool {
 		return strings.Contains(found(t, e)["sessions-expired"], " sessions expired within a minute")

@@ -5,12 +5,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -65,7 +65,7 @@ func oldHandshake(zxid int64, timeout int32, session int64, password []byte) []b
 // write sends one frame.
 func (r *raw) write(payload []byte) {
 	r.t.Helper()
-	if _, err := r.conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(payload))), payload...)); err != nil {
+	if _, err := r.conn.Write(rawconn.Frame(payload)); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -75,13 +75,7 @@ func (r *raw) read() ([]byte, error) {
 	if err := r.conn.SetReadDeadline(time.Now().Add(rawPatience)); err != nil {
 		return nil, err
 	}
-	var head [4]byte
-	if _, err := io.ReadFull(r.conn, head[:]); err != nil {
-		return nil, err
-	}
-	frame := make([]byte, binary.BigEndian.Uint32(head[:]))
-	_, err := io.ReadFull(r.conn, frame)
-	return frame, err
+	return rawconn.Read(r.conn)
 }
 
 func (r *raw) readHandshake() error {

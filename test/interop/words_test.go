@@ -2,8 +2,6 @@ package interop
 
 import (
 	"encoding/binary"
-	"io"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +10,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -108,26 +107,11 @@ func (quiet) Printf(string, ...any) {}
 // rawWord sends a word with its arguments and returns the answer.
 func rawWord(t *testing.T, addr, word string) string {
 	t.Helper()
-	c, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
 	send := []byte(word)
 	if word == fourletter.Stmk {
 		send = binary.BigEndian.AppendUint64(send, 306)
 	}
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Write(send); err != nil {
-		t.Fatal(err)
-	}
-	text, err := io.ReadAll(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return rawconn.Word(t, addr, send, patience)
 }
 
 // maskWord replaces numbers, and removes the parts that depend on the machine,

@@ -1,16 +1,15 @@
 package kerberos
 
 import (
-	"encoding/binary"
 	"errors"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -35,24 +34,10 @@ func (s *site) firstToken(login *client.SASL) (token []byte) {
 // present sends a token in a new session of server 1, and returns the code of the answer.
 func (s *site) present(token []byte) proto.Code {
 	s.t.Helper()
-	conn, err := net.Dial("tcp", s.Addr(1))
-	check(s.t, err)
+	conn := rawconn.Session(s.t, s.Addr(1), 30*time.Second, ensemble.Patience)
 	defer func() { _ = conn.Close() }()
-	check(s.t, conn.SetDeadline(time.Now().Add(ensemble.Patience)))
-	ask := func(request []byte) []byte {
-		_, err := conn.Write(jute.AppendBuffer(nil, request))
-		check(s.t, err)
-		var size int32
-		check(s.t, binary.Read(conn, binary.BigEndian, &size))
-		answer := make([]byte, size)
-		_, err = io.ReadFull(conn, answer)
-		check(s.t, err)
-		return answer
-	}
-	connect := proto.ConnectRequest{Timeout: 30000, Password: make([]byte, proto.PasswordSize)}
-	ask(connect.Append(nil))
 	var reply proto.ReplyHeader
-	reply.Decode(jute.NewDecoder(ask(jute.AppendBuffer(proto.RequestHeader{Xid: 1, Op: proto.OpSasl}.Append(nil), token))))
+	reply.Decode(jute.NewDecoder(rawconn.Ask(s.t, conn, jute.AppendBuffer(proto.RequestHeader{Xid: 1, Op: proto.OpSasl}.Append(nil), token))))
 	return reply.Err
 }
 

@@ -1,13 +1,12 @@
 package overload
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -40,18 +39,14 @@ func open(address string) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	hello := proto.ConnectRequest{Timeout: int32(sessionTimeout.Milliseconds()), Password: make([]byte, 16), HasReadOnly: true}.Append(nil)
-	if _, err = c.Write(frame(hello)); err == nil {
-		_, err = c.read()
-	}
-	if err != nil {
+	if _, err := rawconn.Handshake(c, sessionTimeout, true); err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf("handshake: %w", err)
 	}
 	return c, nil
 }
 
-func frame(b []byte) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...) }
+var frame = rawconn.Frame
 
 // request returns the frame of a request.
 func (c *client) request(op proto.Op, body []byte) []byte {
@@ -59,15 +54,7 @@ func (c *client) request(op proto.Op, body []byte) []byte {
 	return frame(append(proto.RequestHeader{Xid: c.xid, Op: op}.Append(nil), body...))
 }
 
-func (c *client) read() ([]byte, error) {
-	var head [4]byte
-	if _, err := io.ReadFull(c, head[:]); err != nil {
-		return nil, err
-	}
-	b := make([]byte, binary.BigEndian.Uint32(head[:]))
-	_, err := io.ReadFull(c, b)
-	return b, err
-}
+func (c *client) read() ([]byte, error) { return rawconn.Read(c) }
 
 // do sends a request and reads its reply.
 func (c *client) do(op proto.Op, body []byte) (*jute.Decoder, error) {

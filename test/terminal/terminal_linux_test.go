@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"regexp"
@@ -17,6 +16,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/pty"
 )
@@ -43,30 +43,15 @@ func text(s string) []byte { return append(numbers(len(s)), s...) }
 // plant connects a client that stays until the test ends. It writes its own requests, because libraries check paths.
 func plant(t *testing.T, address string) {
 	t.Helper()
-	conn, err := net.Dial("tcp", address)
-	must(t, err)
-	t.Cleanup(func() { _ = conn.Close() })
-	must(t, conn.SetDeadline(time.Now().Add(ensemble.Patience)))
-	ask := func(parts ...[]byte) []byte {
-		t.Helper()
-		_, err := conn.Write(text(string(slices.Concat(parts...))))
-		must(t, err)
-		var size uint32
-		must(t, binary.Read(conn, binary.BigEndian, &size))
-		answer := make([]byte, size)
-		_, err = io.ReadFull(conn, answer)
-		must(t, err)
-		return answer
-	}
+	conn := rawconn.Session(t, address, 10*time.Minute, ensemble.Patience)
 	do := func(xid, op int, parts ...[]byte) {
 		t.Helper()
-		if answer := ask(numbers(xid, op), slices.Concat(parts...)); !bytes.Equal(answer[12:16], numbers(0)) {
+		if answer := rawconn.Ask(t, conn, append(numbers(xid, op), slices.Concat(parts...)...)); !bytes.Equal(answer[12:16], numbers(0)) {
 			t.Fatalf("operation %d failed: %x", op, answer)
 		}
 	}
 	const create, setACL, auth, addWatch, all, ephemeralSequential = 1, 7, 100, 106, 31, 3
 	acl := slices.Concat(numbers(2, all), text("world"), text("anyone"), numbers(all), text("digest"), text(hostile+":x"))
-	ask(numbers(0, 0, 0, 600_000, 0, 0), text(string(make([]byte, 16))))
 	do(-4, auth, numbers(0), text("digest"), text(hostile+":password"))
 	do(1, create, text(znode), text(hostile), acl, numbers(0))
 	do(2, create, text(znode+znode+"-lock-"), text(hostile), acl, numbers(ephemeralSequential))

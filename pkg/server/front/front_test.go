@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -123,27 +124,16 @@ type client struct {
 
 func dial(t testing.TB, s *Server) *client {
 	t.Helper()
-	nc, err := net.Dial("tcp", s.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = nc.SetDeadline(time.Now().Add(patience))
-	t.Cleanup(func() { _ = nc.Close() })
-	return &client{t: t, Conn: nc}
+	return &client{t: t, Conn: rawconn.Dial(t, s.Addr().String(), patience)}
 }
 
 // session connects and creates a session.
 func session(t testing.TB, s *Server, timeout int32) *client {
 	t.Helper()
-	c := dial(t, s)
-	c.frame(proto.ConnectRequest{Timeout: timeout, Password: make([]byte, 16), HasReadOnly: true}.Append(nil))
-	if b := c.read(); len(b) != 37 {
-		t.Fatalf("connected with %x", b)
-	}
-	return c
+	return dial(t, s).session(timeout)
 }
 
-func frame(b []byte) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...) }
+var frame = rawconn.Frame
 
 func (c *client) frame(b []byte) { c.raw(frame(b)) }
 
@@ -162,14 +152,8 @@ func (c *client) request(op proto.Op, body []byte) []byte {
 
 func (c *client) read() []byte {
 	c.t.Helper()
-	var head [4]byte
-	if _, err := io.ReadFull(c, head[:]); err != nil {
-		c.t.Fatal(err)
-	}
-	b := make([]byte, binary.BigEndian.Uint32(head[:]))
-	if _, err := io.ReadFull(c, b); err != nil {
-		c.t.Fatal(err)
-	}
+	b, err := rawconn.Read(c)
+	testutil.Must(c.t, err)
 	return b
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/pki"
@@ -50,9 +51,8 @@ func dialTLS(t testing.TB, s *Server, conf *tls.Config) *client {
 
 func (c *client) session(timeout int32) *client {
 	c.t.Helper()
-	c.frame(proto.ConnectRequest{Timeout: timeout, Password: make([]byte, 16), HasReadOnly: true}.Append(nil))
-	if b := c.read(); len(b) != 37 {
-		c.t.Fatalf("connected with %x", b)
+	if b, err := rawconn.Handshake(c, time.Duration(timeout)*time.Millisecond, true); err != nil || len(b) != 37 {
+		c.t.Fatalf("connected with %x: %v", b, err)
 	}
 	return c
 }
