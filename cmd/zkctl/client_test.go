@@ -8,20 +8,17 @@ import (
 	"github.com/go-zookeeper/zk"
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
 // connected returns a client that is connected to one server.
 func connected(ts *testscript.TestScript, address string) *zk.Conn {
-	c, _, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogInfo(false), zk.WithLogger(silent{}))
+	c, _, err := zk.Connect([]string{address}, 10*time.Second, zk.WithLogInfo(false), zk.WithLogger(gozk.Quiet()))
 	ts.Check(err)
 	return c
 }
-
-type silent struct{}
-
-func (silent) Printf(string, ...any) {}
 
 func createNodes(ts *testscript.TestScript, _ bool, args []string) {
 	c := connected(ts, args[0])

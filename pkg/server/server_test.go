@@ -14,6 +14,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -90,27 +91,8 @@ func tryRun(t *testing.T, extra string) error {
 // dial returns a client with a session.
 func (r *running) dial(t *testing.T) *zk.Conn {
 	t.Helper()
-	c, events, err := zk.Connect([]string{r.address}, 40*time.Second, zk.WithLogger(silent{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	deadline := time.After(patience)
-	for {
-		select {
-		case e := <-events:
-			if e.State == zk.StateHasSession {
-				return c
-			}
-		case <-deadline:
-			t.Fatal("no session")
-		}
-	}
+	return gozk.Client{Timeout: 40 * time.Second, Patience: patience}.Connect(t, r.address)
 }
-
-type silent struct{}
-
-func (silent) Printf(string, ...any) {}
 
 func TestStandalone(t *testing.T) {
 	dir, port := t.TempDir(), freePort(t)

@@ -13,6 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/pki"
@@ -39,29 +40,13 @@ func clientOf(t *testing.T, ca *pki.Authority) *tls.Config {
 // connect creates a session, with TLS unless conf is nil.
 func connect(t *testing.T, address string, conf *tls.Config) *zk.Conn {
 	t.Helper()
-	c, events, err := zk.Connect([]string{address}, 40*time.Second, zk.WithLogger(silent{}), zk.WithDialer(
-		func(network, address string, timeout time.Duration) (net.Conn, error) {
-			d := &net.Dialer{Timeout: timeout}
-			if conf == nil {
-				return d.Dial(network, address)
-			}
-			return tls.DialWithDialer(d, network, address, conf)
-		}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	timeout := time.After(patience)
-	for {
-		select {
-		case e := <-events:
-			if e.State == zk.StateHasSession {
-				return c
-			}
-		case <-timeout:
-			t.Fatal("no session")
+	c := gozk.Client{Timeout: 40 * time.Second, Patience: patience}
+	if conf != nil {
+		c.Dialer = func(network, address string, timeout time.Duration) (net.Conn, error) {
+			return tls.DialWithDialer(&net.Dialer{Timeout: timeout}, network, address, conf)
 		}
 	}
+	return c.Connect(t, address)
 }
 
 func TestSecurePortBesideThePlainOne(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -71,11 +72,6 @@ func random(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// silent is a logger for go-zk that discards everything.
-type silent struct{}
-
-func (silent) Printf(string, ...any) {}
-
 // servers is a HostProvider that cycles through the servers, with a pause
 // before each one.
 type servers struct {
@@ -112,7 +108,7 @@ func connect(t *testing.T, c cluster, first int) *zk.Conn {
 func connectTo(t *testing.T, on cluster, addrs []string, first int, timeout time.Duration) *zk.Conn {
 	t.Helper()
 	c, events, err := zk.Connect(addrs, timeout, zk.WithHostProvider(&servers{addrs: addrs, next: first}),
-		zk.WithLogger(silent{}), zk.WithLogInfo(false), zk.WithDialer(on.Dial))
+		zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false), zk.WithDialer(on.Dial))
 	if err != nil {
 		t.Fatal(err)
 	}

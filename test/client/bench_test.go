@@ -6,13 +6,10 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
-
-type quiet struct{}
-
-func (quiet) Printf(string, ...any) {}
 
 // BenchmarkClients compares this client with github.com/go-zookeeper/zk: a program that waits for each answer, and 64
 // goroutines that share one session. The server runs on the same machine and does not sync its log.
@@ -23,7 +20,7 @@ func BenchmarkClients(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer c.Close()
-	other, events, err := zk.Connect(e.Addrs(), 10*time.Second, zk.WithLogger(quiet{}), zk.WithLogInfo(false))
+	other, events, err := zk.Connect(e.Addrs(), 10*time.Second, zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
 	if err != nil {
 		b.Fatal(err)
 	}

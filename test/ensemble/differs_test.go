@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -272,7 +273,7 @@ func waitForOperator(t *testing.T, wrong []int) {
 // tryConnect asks a server for a session and ignores the outcome.
 func tryConnect(t *testing.T, addr string) {
 	t.Helper()
-	c, events, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogInfo(false), zk.WithLogger(silent{}))
+	c, events, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogInfo(false), zk.WithLogger(gozk.Quiet()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,29 +10,13 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
-// client connects to some of the servers. The caller closes it.
-func client(t *testing.T, addrs ...string) *zk.Conn {
-	t.Helper()
-	c, events, err := zk.Connect(addrs, 10*time.Second, zk.WithLogInfo(false), zk.WithLogger(silent{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for e := range events {
-		if e.State == zk.StateHasSession {
-			return c
-		}
-	}
-	t.Fatal("no session")
-	return nil
-}
-
-type silent struct{}
-
-func (silent) Printf(string, ...any) {}
+// client connects to some of the servers.
+var client = gozk.Client{Timeout: 10 * time.Second}.Connect
 
 func create(t *testing.T, c *zk.Conn, path string) {
 	t.Helper()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -94,16 +95,8 @@ func TestAdminRoles(t *testing.T) {
 // useFromAll creates a session with a watch and an ephemeral znode on a server.
 func useFromAll(t *testing.T, addr string, first bool) {
 	t.Helper()
-	c, events, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogger(quiet{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	for ev := range events {
-		if ev.State == zk.StateHasSession {
-			break
-		}
-	}
+	c := dialServer(t, addr)
+	var err error
 	if first {
 		_, err = c.Create("/a", nil, 0, zk.WorldACL(zk.PermAll))
 	} else {
@@ -188,7 +181,7 @@ func addFields(at string, v any, set map[string]bool) {
 // on all servers.
 func TestRestoreEnsemble(t *testing.T) {
 	e := startWithAdmin(t, ensemble.Options{Servers: 3, Config: map[string]string{"admin.enableServer": "true"}})
-	c := dialAll(t, e)
+	c := dialServer(t, e.Addrs()...)
 	if _, err := c.Create("/kept", []byte("first"), 0, zk.WorldACL(zk.PermAll)); err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +224,7 @@ func TestRestoreEnsemble(t *testing.T) {
 
 func wantRestored(t *testing.T, addr string) {
 	t.Helper()
-	c, _, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogger(quiet{}))
+	c, _, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogger(gozk.Quiet()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,20 +238,4 @@ func wantRestored(t *testing.T, addr string) {
 	if _, err := c.Set("/kept", []byte("first"), -1); err != nil {
 		t.Error(err)
 	}
-}
-
-// dialAll returns a client that may have its session on any server.
-func dialAll(t *testing.T, e *ensemble.Ensemble) *zk.Conn {
-	t.Helper()
-	c, events, err := zk.Connect(e.Addrs(), 10*time.Second, zk.WithLogger(quiet{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	for ev := range events {
-		if ev.State == zk.StateHasSession {
-			break
-		}
-	}
-	return c
 }

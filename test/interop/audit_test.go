@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -141,18 +142,5 @@ func askAll(t *testing.T, addr string) {
 	done.Close()
 }
 
-// dialServer returns a client with a session on one server.
-func dialServer(t *testing.T, addr string) *zk.Conn {
-	t.Helper()
-	c, events, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogger(quiet{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	for ev := range events {
-		if ev.State == zk.StateHasSession {
-			break
-		}
-	}
-	return c
-}
+// dialServer returns a client with a session on one of some servers.
+var dialServer = gozk.Client{Timeout: 10 * time.Second}.Connect

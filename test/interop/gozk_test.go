@@ -9,13 +9,9 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
-
-// silent is a logger for go-zk that discards everything.
-type silent struct{}
-
-func (silent) Printf(string, ...any) {}
 
 // pace is the pause of a client between two attempts to connect.
 const connectPause = 20 * time.Millisecond
@@ -58,7 +54,7 @@ const sessionTimeout = 35 * time.Second
 func dial(t *testing.T, address string) *goClient {
 	t.Helper()
 	c := &goClient{t: t, selector: &selector{address: address}}
-	conn, events, err := zk.Connect([]string{address}, sessionTimeout, zk.WithHostProvider(c.selector), zk.WithLogger(silent{}), zk.WithLogInfo(false))
+	conn, events, err := zk.Connect([]string{address}, sessionTimeout, zk.WithHostProvider(c.selector), zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -58,15 +57,7 @@ func answers(t *testing.T, e *ensemble.Ensemble, ephemerals bool) map[string]map
 	t.Helper()
 	all := map[string]map[string]string{}
 	for sid := 1; sid <= e.Len(); sid++ {
-		c, events, err := zk.Connect([]string{e.Addr(sid)}, 10*time.Second, zk.WithLogger(quiet{}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for ev := range events {
-			if ev.State == zk.StateHasSession {
-				break
-			}
-		}
+		c := dialServer(t, e.Addr(sid))
 		if sid == 1 {
 			if _, err := c.Create("/words", []byte("data"), 0, zk.WorldACL(zk.PermAll)); err != nil {
 				t.Fatal(err)
@@ -99,10 +90,6 @@ func answers(t *testing.T, e *ensemble.Ensemble, ephemerals bool) map[string]map
 	}
 	return all
 }
-
-type quiet struct{}
-
-func (quiet) Printf(string, ...any) {}
 
 // rawWord sends a word with its arguments and returns the answer.
 func rawWord(t *testing.T, addr, word string) string {

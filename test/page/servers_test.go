@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -59,29 +60,7 @@ func address(e *ensemble.Ensemble, sid int) string {
 }
 
 // connect returns a client with a session.
-func connect(t *testing.T, servers ...string) *zk.Conn {
-	t.Helper()
-	c, events, err := zk.Connect(servers, 10*time.Second, zk.WithLogger(quiet{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	deadline := time.After(patience)
-	for {
-		select {
-		case e := <-events:
-			if e.State == zk.StateHasSession {
-				return c
-			}
-		case <-deadline:
-			t.Fatal("no session")
-		}
-	}
-}
-
-type quiet struct{}
-
-func (quiet) Printf(string, ...any) {}
+var connect = gozk.Client{Timeout: 10 * time.Second, Patience: patience}.Connect
 
 // hostile is the name of a znode that would run a script if the page treated it as HTML.
 const hostile = `<img src=x onerror=window.hacked=1>`

@@ -12,16 +12,12 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/tmux"
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
-
-// quiet hides the log of the client, whose connection ends with a server.
-type quiet struct{}
-
-func (quiet) Printf(string, ...any) {}
 
 // A terminal shows zkctl top.
 type terminal struct {
@@ -57,7 +53,7 @@ func TestTop(t *testing.T) {
 	w.Enter(ensemble.Binary(t) + " top --interval 1s --servers " + e.ConnectString())
 	w.shows("HEALTHY, "+e.Addr(leader)+" leads", "no findings", "follower", "writes/s")
 
-	conn, _, err := zk.Connect([]string{e.Addr(leader)}, 10*time.Second, zk.WithLogger(quiet{}))
+	conn, _, err := zk.Connect([]string{e.Addr(leader)}, 10*time.Second, zk.WithLogger(gozk.Quiet()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -148,27 +149,8 @@ func (j *javaServer) serves(mode string) func() bool {
 // session opens a client session on the server.
 func (j *javaServer) session() *zk.Conn {
 	j.t.Helper()
-	conn, events, err := zk.Connect([]string{j.client}, 20*time.Second, zk.WithLogger(quiet{}))
-	if err != nil {
-		j.t.Fatal(err)
-	}
-	j.t.Cleanup(conn.Close)
-	timeout := time.After(patience)
-	for {
-		select {
-		case ev := <-events:
-			if ev.State == zk.StateHasSession {
-				return conn
-			}
-		case <-timeout:
-			j.t.Fatalf("no session with %s", j.client)
-		}
-	}
+	return gozk.Client{Timeout: 20 * time.Second, Patience: patience}.Connect(j.t, j.client)
 }
-
-type quiet struct{}
-
-func (quiet) Printf(string, ...any) {}
 
 // transact converts a request to a transaction that Apache ZooKeeper can apply.
 func transact(r Request, zxid zab.Zxid) []byte {

@@ -17,6 +17,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -115,25 +116,7 @@ func ask(address, word string) string {
 	return b.String()
 }
 
-func dial(t *testing.T, address string) *zk.Conn {
-	t.Helper()
-	c, events, err := zk.Connect([]string{address}, 20*time.Second, zk.WithLogInfo(false), zk.WithLogger(quiet{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	for e := range events {
-		if e.State == zk.StateHasSession {
-			return c
-		}
-	}
-	t.Fatal("no session")
-	return nil
-}
-
-type quiet struct{}
-
-func (quiet) Printf(string, ...any) {}
+var dial = gozk.Client{Timeout: 20 * time.Second}.Connect
 
 func osOptions(dir string) Options {
 	return Options{DataDir: dir, PreAllocKB: 64, ForceSync: true, MaxRecord: 2 * jute.DefaultMaxBuffer}
