@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
@@ -18,11 +19,6 @@ import (
 // fakeServer answers the words srvr and envi like a server with the given role.
 func fakeServer(t *testing.T, role string, conditions ...condition.Condition) (address string) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
 	var envi fourletter.EnviAnswer
 	for _, c := range conditions {
 		key, value := c.Pair()
@@ -43,16 +39,7 @@ func fakeServer(t *testing.T, role string, conditions ...condition.Condition) (a
 			_, _ = io.WriteString(conn, fourletter.NotWhitelistedAnswer(string(word)))
 		}
 	}
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go answer(conn)
-		}
-	}()
-	return l.Addr().String()
+	return testutil.Serve(t, func(conn net.Conn) { go answer(conn) })
 }
 
 // TestRejoinFromWrongTree checks that rejoin needs --force if the leader reports that its own tree

@@ -13,18 +13,14 @@ import (
 	"github.com/zkctl/zkctl/internal/datacopy"
 	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 const lastZxid = 3<<32 | 2
 

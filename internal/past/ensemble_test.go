@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
@@ -77,12 +78,7 @@ func (d timedDisk) ReadDir(dir string) ([]disk.Info, error) {
 	return infos, err
 }
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func newEnsemble(t *testing.T, seed int64, r release) *ensemble {
 	e := &ensemble{t: t, release: r, epoch: 1, clock: 1_700_000_000_000, saw: map[string]int{}}

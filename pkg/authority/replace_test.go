@@ -9,12 +9,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func made(t *testing.T, a *Authority, step Step) *Authority {
 	t.Helper()

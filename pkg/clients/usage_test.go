@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -21,32 +21,14 @@ import (
 // that its whitelist does not allow.
 func replay(t *testing.T, name, dir string, hidden ...string) Server {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	answer := func(word string) []byte {
+	address := testutil.ServeWords(t, func(word string) string {
 		if slices.Contains(hidden, word) {
-			return []byte(fourletter.NotWhitelistedAnswer(word))
+			return fourletter.NotWhitelistedAnswer(word)
 		}
 		text, _ := os.ReadFile(filepath.Join("..", "four-letter", "testdata", dir, word+".txt")) // an unknown word is not answered
-		return text
-	}
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			var word [4]byte
-			if _, err := io.ReadFull(c, word[:]); err == nil {
-				_, _ = c.Write(answer(string(word[:])))
-			}
-			c.Close()
-		}
-	}()
-	return Server{Name: name, Address: l.Addr().String(), Client: fourletter.Client{Timeout: 10 * time.Second}}
+		return string(text)
+	})
+	return Server{Name: name, Address: address, Client: fourletter.Client{Timeout: 10 * time.Second}}
 }
 
 func roles(t *testing.T, line string, hidden ...string) []Server {

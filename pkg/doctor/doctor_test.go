@@ -3,12 +3,12 @@ package doctor
 import (
 	"errors"
 	"flag"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -287,14 +287,7 @@ func checkSuggested(t *testing.T, commands []string) {
 	const file = "testdata/commands.txt"
 	slices.Sort(commands)
 	got := strings.Join(slices.Compact(commands), "\n") + "\n"
-	if *update {
-		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if want, err := os.ReadFile(file); err != nil || string(want) != got {
-		t.Errorf("%s differs (%v); go test -update rewrites it:\n%s", file, err, got)
-	}
+	testutil.Golden(t, *update, file, got)
 }
 
 // Without an inventory, a user has only the addresses. Each finding then suggests what works with them.

@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 type writer interface{ Write(w io.Writer) error }
@@ -37,11 +39,7 @@ func printed(t *testing.T, a writer) []byte {
 
 func golden(t testing.TB, name string) []byte {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join("testdata", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
+	return testutil.ReadFile(t, filepath.Join("testdata", name))
 }
 
 // wordOf gives the word that a golden file answers, and whether its answer has content.

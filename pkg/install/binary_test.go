@@ -7,20 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // writeProgram writes an executable below dir, and returns its path.
 func writeProgram(t *testing.T, dir, name string, content []byte) string {
 	t.Helper()
-	file := filepath.Join(dir, name)
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, content, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	return file
+	return testutil.WriteFile(t, filepath.Join(dir, name), string(content), 0o755)
 }
 
 // relabeled returns the executable in a file with the header of another architecture.

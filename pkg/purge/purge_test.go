@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // javaDirs copies the directories that a Java server filled.
@@ -52,12 +54,7 @@ func left(t *testing.T, j Job) string {
 	return strings.Join(slices.Compact(names), " ")
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // TestLikeApache compares with what PurgeTxnLog left of the same directories.
 func TestLikeApache(t *testing.T) {

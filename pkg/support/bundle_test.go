@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -105,15 +106,7 @@ func TestContents(t *testing.T) {
 			t.Errorf("%s has the password", name)
 		}
 	}
-	const golden = "testdata/README.txt"
-	got := texts["zkctl-support-shop/README.txt"]
-	if *update {
-		must(os.MkdirAll("testdata", 0o755))
-		must(os.WriteFile(golden, []byte(got), 0o644))
-	}
-	if text, err := os.ReadFile(golden); err != nil || string(text) != got {
-		t.Errorf("%s differs (%v); go test -update rewrites it:\n%s", golden, err, got)
-	}
+	testutil.Golden(t, *update, "testdata/README.txt", texts["zkctl-support-shop/README.txt"])
 	if got, want := b.Summary(), "findings, status, configuration, logs, four-letter words of 1 server, in 6 files"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}

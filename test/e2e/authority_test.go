@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
@@ -153,8 +154,8 @@ func TestAuthoritiesUnderWriter(t *testing.T) {
 	pki.Write(t, e.dir, "ca.pem", ca.CertPEM())
 	e.issueOwn(t, ca)
 	e.edit(t, "# TLS\n", own)
-	key := readFile(t, e.path("zk2.key"))
-	pki.Write(t, e.dir, "zk2.key", readFile(t, e.path("zk1.key")))
+	key := testutil.ReadFile(t, e.path("zk2.key"))
+	pki.Write(t, e.dir, "zk2.key", testutil.ReadFile(t, e.path("zk1.key")))
 	says(t, e.exits(t, 1, "install", "--yes").stderr, "nothing was changed", "zk2", "belongs to its private key")
 	pki.Write(t, e.dir, "zk2.key", key)
 	for _, form := range []string{"--diff", "--output=json"} {
@@ -180,7 +181,7 @@ func TestAuthoritiesUnderWriter(t *testing.T) {
 
 	e.edit(t, "# TLS\n", own)
 	says(t, e.exits(t, 1, "install", "--yes").stderr, "it would refuse", "put the former authority and the new one into")
-	pki.Write(t, e.dir, "ca.pem", append(ca.CertPEM(), readFile(t, e.path("hosts-tls/ca.pem"))...))
+	pki.Write(t, e.dir, "ca.pem", append(ca.CertPEM(), testutil.ReadFile(t, e.path("hosts-tls/ca.pem"))...))
 	says(t, e.exits(t, 3, "tls", "status").stdout, "zk1 does not have the certificate in")
 	w.use(t, e.clientTLS(t, "ca.pem", "hosts-tls/operator.pem"))
 	r := e.exits(t, 0, "install", "--yes")
@@ -230,7 +231,7 @@ func (e *localEnsemble) replaceLostAuthority(t *testing.T, w *tlsWriter) {
 	says(t, e.exits(t, 3, "tls", "status").stdout, "zk2 still trusts another authority")
 	step(0, "--finish")
 	e.exits(t, 0, "tls", "status")
-	if n := len(authority.ParseCerts(readFile(t, e.path("hosts-tls/ca.pem")))); n != 1 {
+	if n := len(authority.ParseCerts(testutil.ReadFile(t, e.path("hosts-tls/ca.pem")))); n != 1 {
 		t.Errorf("ca.pem has %d authorities", n)
 	}
 	former := e.clientTLS(t, "hosts-tls/ca.pem", "old/operator.pem")

@@ -65,7 +65,7 @@ func TestLocalRescue(t *testing.T) {
 
 	// Now zoo.cfg, the logs and the program go too.
 	must(t, os.Rename(filepath.Join(d.home, ".zkctl/local"), filepath.Join(t.TempDir(), "moved")))
-	e := &localEnsemble{d, string(readFile(t, inv))}
+	e := &localEnsemble{d, string(testutil.ReadFile(t, inv))}
 	e.edit(t, "\nconfig:\n", "\nconfig:\n  maxClientCnxns: 70\n")
 	e.awaitStatus(t, "files-gone (error)", 3)
 	says(t, e.exits(t, 1, "restart", "--rescue", "--yes").stderr, "changes that were not applied", "zkctl inventory pull localhost")

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -46,9 +47,7 @@ func (w *world) installText(t *testing.T, text string) string {
 
 func readText(t *testing.T, file string) string {
 	t.Helper()
-	text, err := os.ReadFile(file)
-	must(t, err)
-	return string(text)
+	return string(testutil.ReadFile(t, file))
 }
 
 // lose cuts the power of hosts. The function that it returns boots them again with their servers.

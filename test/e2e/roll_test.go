@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/pki"
 )
@@ -59,7 +60,7 @@ func (e *localEnsemble) conf(server, file string) string {
 func (e *localEnsemble) configs(t *testing.T) (all string) {
 	t.Helper()
 	for _, server := range []string{"zk1", "zk2", "zk3"} {
-		all += string(readFile(t, e.conf(server, "zoo.cfg")))
+		all += string(testutil.ReadFile(t, e.conf(server, "zoo.cfg")))
 	}
 	return all
 }
@@ -74,13 +75,6 @@ func (e *localEnsemble) awaitStatus(t *testing.T, text string, n int) {
 		}
 		return nil
 	})
-}
-
-func readFile(t *testing.T, path string) []byte {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	must(t, err)
-	return text
 }
 
 // A roll ends at the first server that fails with its new files. That server is put back, and the others were not touched.
@@ -118,7 +112,7 @@ QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required user
 
 	// Nothing restarts while a server could not start again, and install repairs that.
 	file := e.conf("zk2", "zoo.cfg")
-	must(t, os.WriteFile(file, append(readFile(t, file), "tickTime=soon\n"...), 0o644))
+	must(t, os.WriteFile(file, append(testutil.ReadFile(t, file), "tickTime=soon\n"...), 0o644))
 	for _, command := range [][]string{{"restart"}, {"leader", "move"}, {"remove", "zk3"}} {
 		says(t, e.exits(t, 1, append(command, "--yes")...).stderr, "might not form again", "zk2: ", "tickTime", "zkctl install")
 	}
@@ -136,7 +130,7 @@ func shutOutClients(t *testing.T, w *world) {
 	}
 	bad := w.inventory(t, inventorySpec{config: []string{"clientPortAddress: 127.0.0.1"}, extra: "service: {maxOpenFiles: 4000}"})
 	renamed := filepath.Join(t.TempDir(), "hosts.yaml")
-	must(t, os.WriteFile(renamed, []byte(strings.ReplaceAll(string(readFile(t, bad)), "{name: h", "{name: other")), 0o600))
+	must(t, os.WriteFile(renamed, []byte(strings.ReplaceAll(string(testutil.ReadFile(t, bad)), "{name: h", "{name: other")), 0o600))
 	for _, file := range []string{bad, renamed} {
 		r := w.exits(t, 1, "install", "-i", file, "--yes")
 		says(t, r.all(), "clients cannot connect", "clientPortAddress=127.0.0.1", "put back, and it was started again and serves")
@@ -172,8 +166,8 @@ func TestUnusableCertificates(t *testing.T) {
 	e := installLocally(t, "tls: {managed: true}\n")
 	store := func(server string) string { return e.conf(server, "managed-tls/server.pem") }
 	trust := e.conf("zk2", "managed-tls/ca.pem")
-	good, now := readFile(t, store("zk2")), time.Now()
-	key, _ := pem.Decode(readFile(t, store("zk1")))
+	good, now := testutil.ReadFile(t, store("zk2")), time.Now()
+	key, _ := pem.Decode(testutil.ReadFile(t, store("zk1")))
 	_, cert := pem.Decode(good)
 	other := pki.NewAuthority(t, "another")
 	for _, c := range []struct {
@@ -189,7 +183,7 @@ func TestUnusableCertificates(t *testing.T) {
 		{"trusts another authority", trust, other.CertPEM()},
 		{"trusts garbage", trust, []byte("garbage\n")},
 	} {
-		was := readFile(t, c.file)
+		was := testutil.ReadFile(t, c.file)
 		if must(t, os.WriteFile(c.file, c.text, 0o600)); c.text == nil {
 			must(t, os.Remove(c.file))
 		}
@@ -203,7 +197,7 @@ func TestUnusableCertificates(t *testing.T) {
 	}
 
 	for _, server := range []string{"zk1", "zk2", "zk3"} {
-		must(t, os.WriteFile(store(server), e.reissued(t, readFile(t, store(server)), now.AddDate(-1, 0, 0), now.Add(-time.Hour)), 0o600))
+		must(t, os.WriteFile(store(server), e.reissued(t, testutil.ReadFile(t, store(server)), now.AddDate(-1, 0, 0), now.Add(-time.Hour)), 0o600))
 	}
 	e.awaitStatus(t, " expired on ", 3)
 	says(t, e.exits(t, 3, "status").stdout, "DEGRADED", "zkctl tls rotate")

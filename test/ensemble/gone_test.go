@@ -3,7 +3,6 @@ package ensemble
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/need"
@@ -22,11 +22,7 @@ import (
 // inDir runs a script in a server's directory.
 func inDir(t *testing.T, e *Ensemble, sid int, script string) {
 	t.Helper()
-	cmd := exec.Command("/bin/sh", "-ec", script)
-	cmd.Dir = e.Dir(sid)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, out)
-	}
+	testutil.RunIn(t, e.Dir(sid), "/bin/sh", "-ec", script)
 }
 
 // onServer runs a command of zkctl server.

@@ -26,9 +26,7 @@ const hostPatience = 3 * time.Minute
 // Must ends the test if err is not nil.
 func Must(t testing.TB, err error) {
 	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 }
 
 // Boot boots hosts, and removes them when the test ends.

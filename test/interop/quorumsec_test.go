@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/pki"
@@ -72,11 +72,7 @@ func prepared(t *testing.T, keys map[string]string, of ...kind) (*kinds, *ensemb
 
 func writeLogins(t *testing.T, taken, own string) string {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "jaas.conf")
-	if err := os.WriteFile(file, fmt.Appendf(nil, peerLogins, taken, own), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
+	return testutil.WriteFile(t, filepath.Join(t.TempDir(), "jaas.conf"), fmt.Sprintf(peerLogins, taken, own), 0o600)
 }
 
 // leadBy makes a server the leader while clients write. First, the third server
@@ -155,13 +151,7 @@ func TestQuorumSASLRefused(t *testing.T) {
 func rewrite(t *testing.T, e *ensemble.Ensemble, sid int, change func(string) string) {
 	t.Helper()
 	path := filepath.Join(e.Dir(sid), "zoo.cfg")
-	cfg, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(change(string(cfg))), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.WriteFile(t, path, change(string(testutil.ReadFile(t, path))), 0o644)
 }
 
 // peerKeys returns the settings for TLS between servers, with the files of a

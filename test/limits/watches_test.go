@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -89,9 +90,6 @@ func TestLongLists(t *testing.T) {
 // cutter passes words on to a server, and the first half of the answers to one of them back.
 func cutter(t *testing.T, server, word string) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	t.Cleanup(func() { l.Close() })
 	pass := func(from net.Conn) {
 		defer from.Close()
 		request := make([]byte, 1024)
@@ -108,16 +106,7 @@ func cutter(t *testing.T, server, word string) string {
 		}
 		_, _ = from.Write(answer)
 	}
-	go func() {
-		for {
-			from, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go pass(from)
-		}
-	}()
-	return l.Addr().String()
+	return testutil.Serve(t, func(conn net.Conn) { go pass(conn) })
 }
 
 func TestMissingAnswersAreNotEmpty(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -72,12 +73,7 @@ func (j *job) running() (list []int) {
 	return list
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // TestDescendantsEndFirst ends a holder in each way. The next holder must find none of its processes.
 func TestDescendantsEndFirst(t *testing.T) {

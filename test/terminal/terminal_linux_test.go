@@ -16,6 +16,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/pty"
@@ -60,12 +61,7 @@ func plant(t *testing.T, address string) {
 	do(5, addWatch, text("/"+hostile), numbers(1))
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // zkctl returns a command for the server. It replaces the words SERVER, LOGS and ZNODE.
 func zkctl(ctx context.Context, t *testing.T, e *ensemble.Ensemble, line string) *exec.Cmd {

@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // boot creates a testbed. When the test ends, it closes the testbed and checks
@@ -103,12 +105,7 @@ func mustExec(t *testing.T, h *Host, argv ...string) string {
 	return strings.TrimSpace(out)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func TestPlain(t *testing.T) {
 	tb := boot(t, Options{Hosts: 3, Flavour: Plain})

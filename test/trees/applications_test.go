@@ -97,11 +97,8 @@ func noneLost(t *testing.T, acked, stored []string) {
 }
 
 func writeFile(t *testing.T, name, text string) string {
-	file := filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
+	t.Helper()
+	return testutil.WriteFile(t, filepath.Join(t.TempDir(), name), text, 0o600)
 }
 
 const clickHouseConfig = `<yandex>

@@ -2,8 +2,7 @@ package gather
 
 import (
 	"errors"
-	"io"
-	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -168,25 +168,14 @@ func TestHost(t *testing.T) {
 
 // TestInside asks a server through a shell on its host.
 func TestInside(t *testing.T) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer lis.Close()
-	go func() {
-		for {
-			conn, err := lis.Accept()
-			if err != nil {
-				return
-			}
-			word := make([]byte, 4)
-			if _, err := io.ReadFull(conn, word); err == nil && string(word) == fourletter.Srvr {
-				_ = fourletter.SrvrAnswer{Version: "3.8.0", Mode: fourletter.ModeFollower}.Write(conn)
-			}
-			conn.Close()
+	address := testutil.ServeWords(t, func(word string) string {
+		var answer strings.Builder
+		if word == fourletter.Srvr {
+			_ = fourletter.SrvrAnswer{Version: "3.8.0", Mode: fourletter.ModeFollower}.Write(&answer)
 		}
-	}()
-	host := &doctor.Host{ClientAddress: "127.0.0.1", Ports: []doctor.Port{{Number: lis.Addr().(*net.TCPAddr).Port, What: doctor.ClientPort, Own: true}}}
+		return answer.String()
+	})
+	host := &doctor.Host{ClientAddress: "127.0.0.1", Ports: []doctor.Port{{Number: int(netip.MustParseAddrPort(address).Port()), What: doctor.ClientPort, Own: true}}}
 	s, ok := Inside(t.Context(), transport.Local("zk1", nil), "zk1", host)
 	if !ok || s.Status.Role != fourletter.ModeFollower || s.Name != "zk1" {
 		t.Errorf("%t, %+v", ok, s)

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
@@ -134,7 +135,7 @@ func TestAcceptNewInParallel(t *testing.T) {
 	wg.Wait()
 	must(t, errors.Join(errs...))
 	want := "other.example ssh-ed25519 AAAA\n" + s.known(ssh.KeyAlgoED25519)
-	if got := string(mustRead(t, c.knownHosts())); got != want {
+	if got := string(testutil.ReadFile(t, c.knownHosts())); got != want {
 		t.Errorf("known_hosts is\n%swant\n%s", got, want)
 	}
 	if fi, _ := os.Stat(c.knownHosts()); fi.Mode().Perm() != 0o600 {
@@ -320,7 +321,7 @@ func TestUploadCut(t *testing.T) {
 	if !errors.Is(err, ErrConnectionLost) || !strings.Contains(err.Error(), p) {
 		t.Errorf("Upload = %v", err)
 	}
-	if got := string(mustRead(t, p)); got != "old" {
+	if got := string(testutil.ReadFile(t, p)); got != "old" {
 		t.Errorf("the file is half written")
 	}
 }

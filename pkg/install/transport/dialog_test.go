@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -29,8 +30,8 @@ func codeHost(t *testing.T, ask Prompter, sshd, sudoers string, modules ...strin
 	// The password is "s3cret word".
 	const hash = "$6$zkctl$b2uv5bVI8XImLT7ZnFSMS/7c6/aRol.aZQcuZ9xibE8vxgM5RkzbJbwG878lx7HqENLrGsx4XtnMSYtWtxDlJ1"
 	by := withFiles(t, map[string]string{
-		"/etc/passwd":     "ops:x:4321:65534::/:/bin/sh\n" + string(mustRead(t, "/etc/passwd")),
-		"/etc/shadow":     "ops:" + hash + ":19000:0:99999:7:::\n" + string(mustRead(t, "/etc/shadow")),
+		"/etc/passwd":     "ops:x:4321:65534::/:/bin/sh\n" + string(testutil.ReadFile(t, "/etc/passwd")),
+		"/etc/shadow":     "ops:" + hash + ":19000:0:99999:7:::\n" + string(testutil.ReadFile(t, "/etc/shadow")),
 		"/etc/pam.d/sudo": pam,
 		"/etc/sudoers":    "ops ALL=(ALL) ALL\nDefaults timestampdir=" + dir + "/ts, lecture_status_dir=" + dir + "/lectured, lecture=always\n" + sudoers + "\n",
 	})
@@ -150,7 +151,7 @@ func TestRootShellKilled(t *testing.T) {
 	if _, err = root.Run(testContext(t), Command{Argv: []string{"true"}}); !errors.Is(err, errRootShell) || !strings.Contains(err.Error(), "zk1") {
 		t.Errorf("Run = %v", err)
 	}
-	if n := strings.Count(string(mustRead(t, filepath.Join(s.dir, "sudo.log"))), "-H -S --"); n != 1 {
+	if n := strings.Count(string(testutil.ReadFile(t, filepath.Join(s.dir, "sudo.log"))), "-H -S --"); n != 1 {
 		t.Errorf("sudo ran %d times", n)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -23,7 +24,7 @@ func TestDiskFull(t *testing.T) {
 		if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), dir+"/f") {
 			t.Errorf("WriteFile = %v", err)
 		}
-		if got := string(mustRead(t, dir+"/f")); got != "old" {
+		if got := string(testutil.ReadFile(t, dir+"/f")); got != "old" {
 			t.Errorf("the file is now %d bytes", len(got))
 		}
 		if left, _ := os.ReadDir(dir); len(left) != 1 {

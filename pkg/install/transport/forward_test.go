@@ -6,26 +6,17 @@ import (
 	"net"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // greeter accepts connections on loopback, and sends hello to each.
 func greeter(t *testing.T) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	t.Cleanup(func() { ln.Close() })
-	go func() {
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			_, _ = io.WriteString(c, "hello") // the test notices what is missing
-			c.Close()
-		}
-	}()
-	return ln.Addr().String()
+	return testutil.Serve(t, func(c net.Conn) {
+		_, _ = io.WriteString(c, "hello") // the test notices what is missing
+		c.Close()
+	})
 }
 
 func TestConnect(t *testing.T) {

@@ -189,7 +189,7 @@ func TestFiles(t *testing.T) {
 		}
 		sum, err := h.SHA256(ctx, p)
 		must(t, err)
-		if want, _ := digest(bytes.NewReader(mustRead(t, p))); sum != want {
+		if want, _ := digest(bytes.NewReader(testutil.ReadFile(t, p))); sum != want {
 			t.Errorf("SHA256 = %s, want %s", sum, want)
 		}
 		must(t, h.Rename(ctx, p, filepath.Join(conf, "zoo.cfg")))
@@ -276,7 +276,7 @@ func TestFileErrors(t *testing.T) {
 			}
 		}
 		must(t, h.RemoveAll(ctx, filepath.Join(dir, "link")+"/")) // removes the link, not its target
-		if got := mustRead(t, full+"/file"); string(got) != "x" {
+		if got := testutil.ReadFile(t, full+"/file"); string(got) != "x" {
 			t.Errorf("the link was followed")
 		}
 		if left, _ := filepath.Glob(filepath.Join(dir, ".*")); len(left) != 0 {
@@ -301,7 +301,7 @@ func TestUploadBig(t *testing.T) {
 		if last != int64(len(data)) || calls < 2 {
 			t.Errorf("progress ended at %d after %d calls", last, calls)
 		}
-		if !bytes.Equal(mustRead(t, p), data) {
+		if !bytes.Equal(testutil.ReadFile(t, p), data) {
 			t.Error("the file differs")
 		}
 		wantMode(t, p, 0o755)
@@ -325,13 +325,6 @@ func noise(n int) []byte {
 	var seed [32]byte
 	b := make([]byte, n)
 	_, _ = rand.NewChaCha8(seed).Read(b)
-	return b
-}
-
-func mustRead(t *testing.T, p string) []byte {
-	t.Helper()
-	b, err := os.ReadFile(p)
-	must(t, err)
 	return b
 }
 

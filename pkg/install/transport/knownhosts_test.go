@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -58,7 +59,7 @@ func TestNewHostKeyGoesWhereTheConfigSays(t *testing.T) {
 					h.Close()
 				}
 			}
-			if got := string(mustRead(t, global)); got != before {
+			if got := string(testutil.ReadFile(t, global)); got != before {
 				t.Errorf("the global file is now %q", got)
 			}
 			for _, file := range []string{own, other} {

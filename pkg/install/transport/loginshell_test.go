@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -19,7 +20,7 @@ func TestLoginShells(t *testing.T) {
 	} {
 		t.Run(tt.shell, func(t *testing.T) {
 			shell := need.Program(t, tt.shell, tt.pkg)
-			by := withFiles(t, map[string]string{"/etc/passwd": "root:x:0:0:root:/root:" + shell + "\n" + string(mustRead(t, "/etc/passwd"))})
+			by := withFiles(t, map[string]string{"/etc/passwd": "root:x:0:0:root:/root:" + shell + "\n" + string(testutil.ReadFile(t, "/etc/passwd"))})
 			c := newClient(t)
 			s := startSSHDBy(t, by, []ssh.PublicKey{c.key.PublicKey()})
 			startup := filepath.Join(s.dir, tt.startup)
@@ -42,7 +43,7 @@ func TestLoginShells(t *testing.T) {
 			}
 			p := filepath.Join(t.TempDir(), "it's!")
 			must(t, h.WriteFile(testContext(t), p, []byte("x"), FileMeta{Mode: 0o600}))
-			if got := mustRead(t, p); string(got) != "x" {
+			if got := testutil.ReadFile(t, p); string(got) != "x" {
 				t.Errorf("wrote %q", got)
 			}
 		})

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -35,7 +36,7 @@ Host zk1
 	h, err := c.dial(t, Target{Address: "zk1"})
 	must(t, err)
 	pid := waitForPid(t, pidFile)
-	if got, want := string(mustRead(t, filepath.Join(c.home, "tokens"))), fmt.Sprintf("zk1 zk1.internal %s %s\n", end.port, me(t)); got != want {
+	if got, want := string(testutil.ReadFile(t, filepath.Join(c.home, "tokens"))), fmt.Sprintf("zk1 zk1.internal %s %s\n", end.port, me(t)); got != want {
 		t.Errorf("tokens %q, want %q", got, want)
 	}
 	must(t, syscall.Kill(pid, syscall.SIGINT)) // Ctrl-C also interrupts the command

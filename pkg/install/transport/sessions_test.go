@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -107,7 +108,7 @@ func TestLargeFiles(t *testing.T) {
 			p := filepath.Join(dir, "f")
 			for _, size := range []int{1, sftpFrom, 3*sftpFrom + 1} {
 				want := noise(size)
-				if err := h.WriteFile(testContext(t), p, want, FileMeta{Mode: 0o600}); err != nil || !bytes.Equal(mustRead(t, p), want) {
+				if err := h.WriteFile(testContext(t), p, want, FileMeta{Mode: 0o600}); err != nil || !bytes.Equal(testutil.ReadFile(t, p), want) {
 					t.Errorf("%d bytes with %s and %s: %v", size, subsystem, sessions, err)
 				}
 			}

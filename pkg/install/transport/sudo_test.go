@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -108,11 +109,11 @@ func TestSudoPassword(t *testing.T) {
 		}
 		p := filepath.Join(s.dir, "written")
 		must(t, root.WriteFile(testContext(t), p, []byte("data"), FileMeta{Mode: 0o600}))
-		if got := mustRead(t, p); string(got) != "data" {
+		if got := testutil.ReadFile(t, p); string(got) != "data" {
 			t.Errorf("cached %v: wrote %q", cached, got)
 		}
 	}
-	if strings.Contains(string(mustRead(t, filepath.Join(s.dir, "sudo.log"))), "s3cret") {
+	if strings.Contains(string(testutil.ReadFile(t, filepath.Join(s.dir, "sudo.log"))), "s3cret") {
 		t.Error("the password is on a command line")
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestPropertiesLikeJava compares the result with that of java.util.Properties for the same files.
@@ -32,14 +34,7 @@ func TestPropertiesLikeJava(t *testing.T) {
 	}
 }
 
-func read(t *testing.T, name string) []byte {
-	t.Helper()
-	text, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return text
-}
+var read = testutil.ReadFile
 
 func dump(props []Property) string {
 	last := map[string]string{}

@@ -67,14 +67,19 @@ func filled(t *testing.T) *faultdisk.Disk {
 // recovered recovers a disk and describes its content.
 func recovered(t *testing.T, d *faultdisk.Disk) *storage.Recovered {
 	t.Helper()
-	s, err := storage.Open(onDisk(d))
-	if err != nil {
-		t.Fatal(err)
-	}
+	return recoverStore(t, onDisk(d), nil)
+}
+
+// recoverStore recovers a store, and calls change unless it is nil.
+func recoverStore(t *testing.T, o storage.Options, change func(*storage.Store) error) *storage.Recovered {
+	t.Helper()
+	s, err := storage.Open(o)
+	testutil.Must(t, err)
 	defer s.Close()
 	r, err := s.Recover(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	testutil.Must(t, err)
+	if change != nil {
+		testutil.Must(t, change(s))
 	}
 	return r
 }

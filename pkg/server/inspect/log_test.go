@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"flag"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -46,20 +46,7 @@ func find(t *testing.T, kind storage.Kind, args ...string) Files {
 
 func golden(t *testing.T, name, got string) {
 	t.Helper()
-	path := filepath.Join("testdata", name+".golden")
-	if *update {
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got != string(want) {
-		t.Errorf("not as in %s (go test -update rewrites it):\n%s", path, got)
-	}
+	testutil.Golden(t, *update, filepath.Join("testdata", name+".golden"), got)
 }
 
 func TestDumpOfJavaLogs(t *testing.T) {
@@ -278,16 +265,7 @@ func TestStats(t *testing.T) {
 // lastOf is where a server comes to with a directory.
 func lastOf(t *testing.T, dir string) int64 {
 	t.Helper()
-	s, err := storage.Open(storage.Options{DataDir: dir})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	r, err := s.Recover(context.Background())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r.LastZxid
+	return recoverStore(t, storage.Options{DataDir: dir}, nil).LastZxid
 }
 
 func TestCut(t *testing.T) {

@@ -14,19 +14,7 @@ func recoverMember(t *testing.T, d *faultdisk.Disk, change func(*storage.Store) 
 	t.Helper()
 	o := onDisk(d)
 	o.Member = true
-	s, err := storage.Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	r, err := s.Recover(t.Context())
-	if err == nil && change != nil {
-		err = change(s)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r
+	return recoverStore(t, o, change)
 }
 
 // After an interruption at any point, the server has all znodes, and never the later epoch with its former number. The next

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -38,11 +38,7 @@ func watched(t *testing.T) (s *Store, o Options, dir string) {
 
 func sh(t *testing.T, dir, script string) {
 	t.Helper()
-	cmd := exec.Command("/bin/sh", "-ec", script)
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", script, err, out)
-	}
+	testutil.RunIn(t, dir, "/bin/sh", "-ec", script)
 }
 
 // rescueOf returns what another process receives from the Store.

@@ -6,7 +6,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -139,15 +138,6 @@ func TestWrongPassword(t *testing.T) {
 	}
 }
 
-func run(t *testing.T, dir, name string, args ...string) {
-	t.Helper()
-	cmd := exec.Command(name, args...)
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-	}
-}
-
 // Stores as keytool makes them, in both of its formats.
 func TestStoresOfKeytool(t *testing.T) {
 	testutil.NoRace(t)
@@ -156,9 +146,9 @@ func TestStoresOfKeytool(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			dir := t.TempDir()
 			common := []string{"-storetype", kind, "-storepass", "changeit"}
-			run(t, dir, "keytool", append([]string{"-genkeypair", "-keystore", "k.jks", "-alias", "zk1", "-keyalg", "RSA", "-dname", "CN=zk1", "-keypass", "changeit"}, common...)...)
-			run(t, dir, "keytool", append([]string{"-exportcert", "-keystore", "k.jks", "-alias", "zk1", "-file", "zk1.crt"}, common...)...)
-			run(t, dir, "keytool", append([]string{"-importcert", "-noprompt", "-keystore", "t.jks", "-alias", "zk1", "-file", "zk1.crt"}, common...)...)
+			testutil.RunIn(t, dir, "keytool", append([]string{"-genkeypair", "-keystore", "k.jks", "-alias", "zk1", "-keyalg", "RSA", "-dname", "CN=zk1", "-keypass", "changeit"}, common...)...)
+			testutil.RunIn(t, dir, "keytool", append([]string{"-exportcert", "-keystore", "k.jks", "-alias", "zk1", "-file", "zk1.crt"}, common...)...)
+			testutil.RunIn(t, dir, "keytool", append([]string{"-importcert", "-noprompt", "-keystore", "t.jks", "-alias", "zk1", "-file", "zk1.crt"}, common...)...)
 			checkStores(t, config.Store{Location: filepath.Join(dir, "k.jks"), Password: "changeit"},
 				config.Store{Location: filepath.Join(dir, "t.jks"), Password: "changeit"}, nil, nil)
 		})
@@ -177,7 +167,7 @@ func TestEncryptedKeys(t *testing.T) {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			dir := t.TempDir()
 			pki.Write(t, dir, "plain.pem", id.KeyPEM(t))
-			run(t, dir, "openssl", append([]string{"pkcs8", "-topk8", "-in", "plain.pem", "-out", "k.pem", "-passout", "pass:" + password}, args...)...)
+			testutil.RunIn(t, dir, "openssl", append([]string{"pkcs8", "-topk8", "-in", "plain.pem", "-out", "k.pem", "-passout", "pass:" + password}, args...)...)
 			text, err := os.ReadFile(filepath.Join(dir, "k.pem"))
 			if err != nil {
 				t.Fatal(err)
@@ -195,7 +185,7 @@ func TestEncryptedKeys(t *testing.T) {
 	t.Run("scrypt", func(t *testing.T) {
 		dir := t.TempDir()
 		pki.Write(t, dir, "plain.pem", id.KeyPEM(t))
-		run(t, dir, "openssl", "pkcs8", "-topk8", "-in", "plain.pem", "-out", "k.pem", "-passout", "pass:x", "-scrypt")
+		testutil.RunIn(t, dir, "openssl", "pkcs8", "-topk8", "-in", "plain.pem", "-out", "k.pem", "-passout", "pass:x", "-scrypt")
 		_, err := (store{"ssl.keyStore.", config.Store{Location: filepath.Join(dir, "k.pem"), Password: "x"}}).keyPair()
 		if err == nil || !strings.Contains(err.Error(), "convert it with openssl pkcs8 -topk8 -v2 aes256") {
 			t.Fatal(err)

@@ -3,10 +3,10 @@ package tree
 import (
 	"bytes"
 	"encoding/binary"
-	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -25,11 +25,7 @@ const (
 
 func javaFile(t testing.TB, name string) []byte {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join("testdata", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b[fileHeader:]
+	return testutil.ReadFile(t, filepath.Join("testdata", name))[fileHeader:]
 }
 
 // javaLog reads the records. Their format is Adler-32 (8) | length (4) | transaction | 'B'.

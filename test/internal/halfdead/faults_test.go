@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/pki"
@@ -17,12 +18,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func start(t *testing.T, o Options) *Ensemble {
 	t.Helper()

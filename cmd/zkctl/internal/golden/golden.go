@@ -2,11 +2,11 @@
 package golden
 
 import (
-	"bytes"
 	"flag"
-	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // Update is the flag -update of the tests.
@@ -15,18 +15,5 @@ var Update = flag.Bool("update", false, "rewrite testdata/golden and the scripts
 // Check compares output with testdata/golden/name.
 func Check(t *testing.T, name string, got []byte) {
 	t.Helper()
-	path := filepath.Join("testdata", "golden", name)
-	if *Update {
-		if err := os.WriteFile(path, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(got, want) {
-		t.Errorf("not as in %s (go test -update rewrites it):\n%s", path, got)
-	}
+	testutil.Golden(t, *Update, filepath.Join("testdata", "golden", name), string(got))
 }

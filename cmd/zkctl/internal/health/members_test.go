@@ -2,12 +2,11 @@ package health
 
 import (
 	"fmt"
-	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -75,20 +74,9 @@ func TestStatusSaysWhatItKnowsOfTheVotes(t *testing.T) {
 		"clientPort=2181\nserverId=1\n":                  "zk1 does not tell its member list: it was not checked",
 		"serverId=1\nmembership: \nserver.1=a:2888:3888:participant\nserver.2=b:2888:3888:observer\nversion=0": "zk2 has no vote",
 	} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = l.Close() })
-		go func() {
-			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-				_, _ = io.ReadFull(conn, make([]byte, 4))
-				_, _ = io.WriteString(conn, answer)
-				_ = conn.Close()
-			}
-		}()
+		address := testutil.ServeWords(t, func(string) string { return answer })
 		s := testSurvey("orders", 2, leading(1<<32, 1), serving(fourletter.ModeFollower, 1<<32))
-		s.Lists, s.Targets[0].Address, s.Targets[1].Address = make([]string, 2), l.Addr().String(), l.Addr().String()
+		s.Lists, s.Targets[0].Address, s.Targets[1].Address = make([]string, 2), address, address
 		s.askMembers(t.Context(), time.Minute)
 		s.IDs[1] = 2 // one listener plays both servers
 		wantVerdict(t, s, fourletter.Healthy, want)

@@ -1,12 +1,11 @@
 package health
 
 import (
-	"io"
-	"net"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -21,30 +20,15 @@ func beginningLeader(t *testing.T, early string) string {
 		fourletter.Conf: "clientPort=2181\nserverId=3\n",
 		fourletter.Cons: "\n",
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			word := make([]byte, 4)
-			_, _ = io.ReadFull(conn, word)
-			answer, known := answers[string(word)]
-			if string(word) == early {
-				answer, early = "This ZooKeeper instance is not currently serving requests\n", ""
-			} else if !known {
-				answer = fourletter.NotWhitelistedAnswer(string(word))
-			}
-			_, _ = io.WriteString(conn, answer)
-			_ = conn.Close()
+	return testutil.ServeWords(t, func(word string) string {
+		answer, known := answers[word]
+		if word == early {
+			answer, early = "This ZooKeeper instance is not currently serving requests\n", ""
+		} else if !known {
+			answer = fourletter.NotWhitelistedAnswer(word)
 		}
-	}()
-	return l.Addr().String()
+		return answer
+	})
 }
 
 // The words of one survey arrive at different moments. A server that has just begun to serve must not be shown as a

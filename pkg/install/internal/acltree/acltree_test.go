@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/acl"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -16,12 +17,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func open(t *testing.T, address string) *client.Client {
 	t.Helper()

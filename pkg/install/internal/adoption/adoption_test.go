@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -145,14 +146,7 @@ func TestInventories(t *testing.T) {
 		}
 		got, _ := e.Inventory()
 		file := "testdata/" + name + ".yaml"
-		if *update {
-			if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if want, err := os.ReadFile(file); err != nil || string(want) != got {
-			t.Errorf("%s differs (%v):\n%s", file, err, got)
-		}
+		testutil.Golden(t, *update, file, got)
 		if _, err := inventory.Load(inventory.Options{}, file); err != nil {
 			t.Error(err)
 		}

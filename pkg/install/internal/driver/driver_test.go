@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -107,12 +108,7 @@ func checkLife(t *testing.T, s *system, d Driver, l life) {
 	expect("after a failed start", nil, false)
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // system is this machine with a simulated init system for one server. It is also the [Plan], and keeps the files of /etc in
 // memory.

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
@@ -24,12 +25,7 @@ const (
 	newText      = "dataDir=/new\nclientPort=2181\ntickTime=2000\ninitLimit=10\nsyncLimit=5\njute.maxbuffer=4000000\ncompatibleWith=3.8.0\n4lw.commands.whitelist=srvr, mntr\n"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func put(t *testing.T, path, text string) {
 	t.Helper()

@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -60,11 +60,7 @@ func included(q query, answer string) (all []query) {
 
 func recorded(t testing.TB, name string) string {
 	t.Helper()
-	text, err := os.ReadFile("testdata/" + name + ".txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return string(testutil.ReadFile(t, "testdata/"+name+".txt"))
 }
 
 // The facts are from the hosts of test/apachebed. Package adoption tests with the results.
@@ -78,14 +74,7 @@ func TestRecordedHosts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if *update {
-			if err := os.WriteFile("testdata/"+name+".json", append(got, '\n'), 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if want, err := os.ReadFile("testdata/" + name + ".json"); err != nil || string(want) != string(got)+"\n" {
-			t.Errorf("%s differs from its file (%v):\n%s", name, err, got)
-		}
+		testutil.Golden(t, *update, "testdata/"+name+".json", string(got)+"\n")
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func goalFor(s State, config string) goal { return goal{s, "zkctl-abc123", config} }
@@ -21,12 +23,7 @@ func mustScript(t *testing.T, g goal, text string, fields int, jobs ...job) stri
 
 func write(t *testing.T, file, text string) {
 	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(file, []byte(text), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.WriteFile(t, file, text, 0o755)
 }
 
 // shell runs sh -e in dir, and returns the words of its output.
