@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // A suite says how a package is run.
@@ -70,11 +72,18 @@ type listedPackage struct {
 
 var testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)[^(]*)\(`)
 
+var integrationMain = regexp.MustCompile(`(?m)^func TestMain\(.*(?:\n\t.*)*IntegrationMain\(`)
+
+// tests returns the names of the tests. In the basic tier, a package that calls ensemble.IntegrationMain has none, so it is
+// not compiled and linked for nothing.
 func (p listedPackage) tests() (names []string, err error) {
 	for _, file := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
 		text, err := os.ReadFile(filepath.Join(p.Dir, file))
 		if err != nil {
 			return nil, err
+		}
+		if need.Current() == need.TierBasic && integrationMain.Match(text) {
+			return nil, nil
 		}
 		for _, m := range testFunc.FindAllStringSubmatch(string(text), -1) {
 			if m[1] != "TestMain" {

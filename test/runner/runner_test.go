@@ -46,6 +46,19 @@ func TestNoTestFallsBetweenTiers(t *testing.T) {
 	fails(options{rest: true}, "2 passed, 1 skipped, 2 failed", "undefined: typo")
 }
 
+func TestBasicTierDoesNotBuildIntegrationPackages(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("ZKCTL_TEST_ALL", "")
+	write(t, "go.mod", "module m\n")
+	write(t, "a/a_test.go", "package a\nfunc TestA(t *testing.T) {}\nfunc TestMain(m *testing.M) {\n\tos.Exit(ensemble.IntegrationMain(m))\n}")
+	for tier, want := range map[string]int{"": 0, "integration": 1} {
+		t.Setenv("ZKCTL_TEST_TIER", tier)
+		if jobs, err := plan([]string{"./..."}, nil); err != nil || len(jobs) != want {
+			t.Errorf("tier %q: %d jobs, want %d: %v", tier, len(jobs), want, err)
+		}
+	}
+}
+
 func TestSplit(t *testing.T) {
 	jobs := suite{parts: 2}.split([]string{"A", "B", "C", "D"}, []string{"B"})
 	if got, want := fmt.Sprint(len(jobs), jobs[0].skip, jobs[1].skip), "2 [B C] [B A D]"; got != want {
