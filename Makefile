@@ -19,8 +19,8 @@ ARCHS    ?= amd64 arm64
 DIST     ?= dist
 
 export CGO_ENABLED ?= 0
-# The program, the linters and the tests then use the same compiled packages.
-export GOFLAGS := -trimpath $(GOFLAGS)
+# The program, the linters and the tests then use the same compiled packages. All are linked without debug information.
+export GOFLAGS := -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
 # Compilers and linters are faster with less garbage collection. Tests run without it.
 FAST := GOGC=400
 # All packages test the same program, which test-binary links once.
