@@ -80,7 +80,7 @@ func TestSchedulesAfterMigration(t *testing.T) {
 	mustApply(t, s, mustPlan(t, s))
 	v := s.Servers()[0]
 	v.Paths.LogDir, v.Purge.Keep = "/var/log/other", 9
-	for name, do := range map[string]ops.ServerStep{"purge schedule": service.Purge, spec.BackupStep: service.Backup} {
+	for name, do := range map[spec.Step]ops.ServerStep{spec.PurgeStep: service.Purge, spec.BackupStep: service.Backup} {
 		v.Backup.CopyTimeout += inventory.Duration(time.Minute) // it is in the unit
 		pl, err := s.plan(t.Context(), ops.Job{Steps: []ops.Step{{Name: name, Plan: func(p *ops.Planner) { do(p, v); service.ReloadSchedules(p, v) }}}})
 		if err != nil {

@@ -33,7 +33,7 @@ func (c *HostChange) leaving(ctx context.Context, s *Session, name string, facts
 	first, err1 := leaving.PlanAction(ctx, StopServers)
 	second, err2 := leaving.PlanUninstall(ctx, false)
 	for i := range second.Hosts { // the server is stopped then
-		second.Hosts[i].Changes = slices.DeleteFunc(second.Hosts[i].Changes, func(ch Change) bool { return ch.Step == "stop" })
+		second.Hosts[i].Changes = slices.DeleteFunc(second.Hosts[i].Changes, func(ch Change) bool { return ch.of.Step == spec.StepStop })
 	}
 	stop = stage{s: leaving, plan: first, after: func(ctx context.Context) error { return c.after.prober.WaitLeader(ctx, facts, name) }}
 	return stop, stage{s: leaving, plan: second.again()}, cmp.Or(err1, err2)
@@ -45,7 +45,7 @@ func (c *HostChange) reconfigure(ctx context.Context, creds Credentials) error {
 	if err != nil || r.Empty() {
 		return err
 	}
-	c.once("ensemble", plan.Change{Step: "members", What: r.what(), Apply: action.Call(func(ctx context.Context) error { return c.after.ApplyReconfig(ctx, r, creds) })})
+	c.once("ensemble", plan.Change{Step: spec.StepMembers, What: r.what(), Apply: action.Call(func(ctx context.Context) error { return c.after.ApplyReconfig(ctx, r, creds) })})
 	return nil
 }
 
@@ -235,7 +235,7 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	if err != nil {
 		return c, err
 	}
-	rest, err := old.plan(ctx, ops.Job{Steps: []ops.Step{{Name: "configuration", Plan: ops.EachServer(setup.RemoveConfiguration)}}})
+	rest, err := old.plan(ctx, ops.Job{Steps: []ops.Step{{Name: spec.ConfigurationStep, Plan: ops.EachServer(setup.RemoveConfiguration)}}})
 	c.add(stage{s: old, plan: rest})
 	c.note("the former logs of %s stay in %s", name, was.Paths.LogDir)
 	return c, err

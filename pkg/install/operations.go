@@ -178,7 +178,7 @@ func (s *Session) PlanRollback(ctx context.Context) (Plan, error) {
 
 // PlanConfiguration returns what an installation would change apart from the program and the restarts that follow.
 func (s *Session) PlanConfiguration(ctx context.Context) (Plan, error) {
-	return s.plan(ctx, setup.InstallationWithout(spec.Mode{}, "binary", "SELinux label", "start", spec.LaterStep))
+	return s.plan(ctx, setup.InstallationWithout(spec.Mode{}, spec.BinaryStep, spec.LabelStep, spec.StepStart, spec.LaterStep))
 }
 
 func errNotManaged(op string) error {

@@ -78,14 +78,14 @@ func (r *Recovery) describe(c recovery.Choice) {
 // shown: package safety would refuse the starts with the present data.
 func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 	s := r.after
-	plan, err := s.plan(ctx, setup.InstallationWithout(r.mode(), "new ensemble", "start", spec.LaterStep))
+	plan, err := s.plan(ctx, setup.InstallationWithout(r.mode(), spec.FoundingStep, spec.StepStart, spec.LaterStep))
 	if err != nil {
 		return plan, err
 	}
 	s.state.Members = facts.Membership{} // the servers start with the list of the inventory
 	for i := range plan.Hosts {
 		h := &plan.Hosts[i]
-		h.Changes = slices.DeleteFunc(h.Changes, func(c Change) bool { return c.Step == spec.ConfigurationStep && r.installed(c.Server) })
+		h.Changes = slices.DeleteFunc(h.Changes, func(c Change) bool { return c.of.Step == spec.ConfigurationStep && r.installed(c.Server) })
 		for _, name := range h.Servers {
 			h.Starts = append(h.Starts, Start{Server: name, Empty: name != r.Source})
 			if !r.installed(name) {
@@ -104,7 +104,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 		return r.HostChange.Apply(ctx)
 	}
 	out, err := r.s.carryOut(ctx, r.data, func(ex *execute.Execution, results []HostResult) error {
-		for _, name := range []string{spec.StepCopy, spec.StepStop, spec.StepNewHistory, spec.StepSetAside, spec.StepMembers} {
+		for _, name := range []spec.Step{spec.StepCopy, spec.StepStop, spec.StepNewHistory, spec.StepSetAside, spec.StepMembers} {
 			if name == spec.StepStop {
 				if err := r.checkStillLost(ctx); err != nil {
 					return err

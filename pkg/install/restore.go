@@ -42,7 +42,7 @@ func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
 // or an interruption, a new plan does everything again.
 func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
 	return s.carryOut(ctx, plan, func(ex *execute.Execution, results []HostResult) error {
-		for _, name := range []string{spec.StepCopy, spec.StepStop, spec.StepRestore} {
+		for _, name := range []spec.Step{spec.StepCopy, spec.StepStop, spec.StepRestore} {
 			err := ex.RunStep(ctx, plan.whole(), name, results)
 			if err != nil && name == spec.StepCopy {
 				err = fmt.Errorf("the servers still run with their data: %w", err)

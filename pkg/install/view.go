@@ -82,7 +82,9 @@ func hostView(h plan.HostPlan) HostPlan {
 	return HostPlan{h.Host, h.Servers, lists.Map(h.Changes, changeView), starts, h}
 }
 
-func changeView(c plan.Change) Change { return Change{c.Server, c.Step, c.What, c.Diff, c.Risk, c} }
+func changeView(c plan.Change) Change {
+	return Change{c.Server, string(c.Step), c.What, c.Diff, c.Risk, c}
+}
 
 // whole returns the plan for its execution, without the steps that the caller has taken out.
 func (p Plan) whole() plan.Plan {

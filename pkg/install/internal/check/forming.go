@@ -32,7 +32,7 @@ func (j judge) candidates(pl plan.Plan, prepared bool) []gather.Candidate {
 			if at := slices.IndexFunc(h.Starts, func(st plan.Start) bool { return st.Server == v.Name }); at >= 0 {
 				do := h.Starts[at].Do
 				c.Restarts, c.Config = true, do.Turn.Config
-				c.NewUnit = slices.ContainsFunc(do.Turn.Changes, func(ch plan.Change) bool { return ch.Step == "service" })
+				c.NewUnit = slices.ContainsFunc(do.Turn.Changes, func(ch plan.Change) bool { return ch.Step == spec.ServiceStep })
 				c.Replaced = !prepared && do.Program != nil && do.Program.Late
 				if prepared {
 					c.Program = do.Program.Newest(c.Program)
@@ -51,7 +51,7 @@ func (j judge) candidates(pl plan.Plan, prepared bool) []gather.Candidate {
 // repairs reports whether the change is made before the first restart, and gives a server something that it starts with.
 func repairs(c plan.Change, server string) bool {
 	return (c.Server == server || c.Server == "") && (!c.Late || c.Alone) &&
-		slices.Contains([]string{"binary", "account", "directories", spec.CertificateStep, spec.AuthStep, spec.ConfigurationStep, "id", "service"}, c.Step)
+		slices.Contains([]spec.Step{spec.BinaryStep, spec.AccountStep, spec.DirectoriesStep, spec.CertificateStep, spec.AuthStep, spec.ConfigurationStep, spec.IDStep, spec.ServiceStep}, c.Step)
 }
 
 // faultOf returns why a server would not start or would be refused by another one, or nil.

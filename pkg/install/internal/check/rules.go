@@ -118,7 +118,7 @@ func (j judge) mounts() error {
 			case slices.Contains(op.Asks, safety.Delete):
 				errs = append(errs, &problem.Problem{Op: "delete the data of", On: name, Err: errors.New(text),
 					Do: "mount it again. If the disk is lost, uninstall this server without --delete-data"})
-			case writes && !j.Opts.StartEmpty && !op.Leaves() && !op.Has("rescue") && !slices.Contains(op.NewDisks, name): // a rescue asks the running server
+			case writes && !j.Opts.StartEmpty && !op.Leaves() && !op.Has(spec.RescueStep) && !slices.Contains(op.NewDisks, name): // a rescue asks the running server
 				errs = append(errs, &problem.Problem{Op: "use the data of", On: name, Err: errors.New(text),
 					Do: "mount it again, or choose other hosts with --only. If the disk is lost, zkctl replace " + name + " copies the data from the others; if most disks are, zkctl recover; if all are, add --start-empty"})
 			}
@@ -154,7 +154,7 @@ func GivenUp(in plan.Inputs) error {
 func sharingNotes(ad *admit.Admission, pl plan.Plan) []string {
 	var notes []string
 	for i, m := range ad.Hosts.Machines {
-		replaces := slices.ContainsFunc(pl.Hosts[i].Changes, func(c plan.Change) bool { return c.Step == "binary" || c.Step == "program" })
+		replaces := slices.ContainsFunc(pl.Hosts[i].Changes, func(c plan.Change) bool { return c.Step == spec.BinaryStep || c.Step == spec.ProgramStep })
 		for _, in := range ad.Neighbours(m) {
 			note := fmt.Sprintf("ensemble %s uses %s too, and runs the new program from its next restart; set paths.binary to keep them apart", in.Ensemble, in.Binary)
 			if replaces && !slices.Contains(notes, note) && slices.ContainsFunc(m.Servers, func(v inventory.Server) bool { return v.Paths.Binary == in.Binary }) {

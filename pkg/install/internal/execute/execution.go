@@ -136,7 +136,7 @@ func (ex *Execution) Run(ctx context.Context, pl plan.Plan, results []HostResult
 }
 
 // RunStep makes the changes of one step on all machines.
-func (ex *Execution) RunStep(ctx context.Context, pl plan.Plan, name string, results []HostResult) error {
+func (ex *Execution) RunStep(ctx context.Context, pl plan.Plan, name spec.Step, results []HostResult) error {
 	pl.Hosts = slices.Clone(pl.Hosts)
 	for i, h := range pl.Hosts {
 		pl.Hosts[i].Changes = lists.Filter(h.Changes, func(c plan.Change) bool { return c.Step == name })

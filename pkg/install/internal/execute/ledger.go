@@ -59,9 +59,9 @@ type Ledger struct {
 // ImpactOf returns what an operation means for the records.
 func (ld *Ledger) ImpactOf(j spec.Intent) impact {
 	switch {
-	case j.Has(spec.ConfigurationStep) && j.Has("start"):
+	case j.Has(spec.ConfigurationStep) && j.Has(spec.StepStart):
 		return Applies
-	case j.Has("program") && ld.Opts.Binary != nil:
+	case j.Has(spec.ProgramStep) && ld.Opts.Binary != nil:
 		return adopts
 	case j.Leaves() && j.Asks[0] != safety.Stop:
 		return removes

@@ -32,7 +32,7 @@ type Roller struct {
 func (ex *Execution) roll(ctx context.Context, pl plan.Plan, results []HostResult) {
 	r := &Roller{Execution: ex, Results: results}
 	defer r.discardPrograms(ctx, pl)
-	if pl.Job.Has("program") {
+	if pl.Job.Has(spec.ProgramStep) {
 		r.rollPrograms(ctx, pl)
 		return
 	}
@@ -217,7 +217,7 @@ func (r *Roller) steps(pl plan.Plan, starts []plan.Start) []*roll.Step {
 			From: beforeTurn{c.Machine.Driver(c.Machine.Installed(c.Server), c.Turn.Managed), c}, To: afterTurn{starter(c), c},
 			Change: turnChange{r, st}, Progress: &c.Turn.Progress, Done: func(err error) { r.ended(st, err) },
 			Installed: found.Conf.File != "", Standalone: found.Standalone, Voters: found.Conf.Voters(c.Server.ID),
-			NewConfig: c.Turn.Config != nil, Demoted: c.Demoted, KeepsMembers: pl.Job.Has("program") || spec.Reconfigures(c.Server),
+			NewConfig: c.Turn.Config != nil, Demoted: c.Demoted, KeepsMembers: pl.Job.Has(spec.ProgramStep) || spec.Reconfigures(c.Server),
 		}
 	})
 }

@@ -316,7 +316,7 @@ func applyRename(ctx context.Context, r *plan.Rename, m *gather.Machine) error {
 	}
 	for _, c := range r.Changes() {
 		if err := c.Apply(ctx, m); err != nil {
-			return fmt.Errorf("%s: %w", cmp.Or(c.What, c.Step), err)
+			return fmt.Errorf("%s: %w", cmp.Or(c.What, string(c.Step)), err)
 		}
 	}
 	r.Done = true

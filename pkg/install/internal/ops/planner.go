@@ -27,7 +27,7 @@ import (
 
 // Step is a named part of the work on a machine. It adds the necessary changes to the planner.
 type Step struct {
-	Name string
+	Name spec.Step
 	Plan func(*Planner)
 }
 
@@ -40,7 +40,7 @@ type Job struct {
 
 // Intent describes the job.
 func (j Job) Intent() spec.Intent {
-	return spec.Intent{Mode: j.Mode, Asks: j.Asks, Steps: lists.Map(j.Steps, func(st Step) string { return st.Name })}
+	return spec.Intent{Mode: j.Mode, Asks: j.Asks, Steps: lists.Map(j.Steps, func(st Step) spec.Step { return st.Name })}
 }
 
 // Planner collects the changes of one machine.
@@ -52,7 +52,7 @@ type Planner struct {
 	Machine *gather.Machine
 	Mode    spec.Mode
 	Certs   *certs.Certifier // has read the authority if the job has the step for certificates
-	Step    string
+	Step    spec.Step
 	Out     plan.HostPlan
 	Reload  bool                      // unit files change, so systemd needs a daemon-reload
 	Units   map[string]string         // server -> unit file as it should be

@@ -80,8 +80,9 @@ type HostPlan struct {
 
 // A Change is one action on a machine. It is idempotent.
 type Change struct {
-	Server, Step, What, Diff string
-	Risk                     event.Risk
+	Server, What, Diff string
+	Step               spec.Step
+	Risk               event.Risk
 
 	Kind    Kind
 	Target  string // the path or the name that Kind applies to
@@ -114,7 +115,7 @@ func (c *Change) Is(kind Kind, target string) *Change {
 }
 
 // FileChange returns the change that gives a file another content.
-func FileChange(server, step, file string, before, after []byte, do action.Action) Change {
+func FileChange(server string, step spec.Step, file string, before, after []byte, do action.Action) Change {
 	diff, added, removed := UnifiedDiff(file, string(before), string(after))
 	return Change{Server: server, Step: step, What: fmt.Sprintf("write %s (+%d -%d lines)", file, added, removed), Diff: diff, Kind: WritesFile, Target: file, Apply: do}
 }

@@ -61,7 +61,7 @@ func checks() []hostCheck {
 		{"ids", eachServer((*inspector).ids)},
 		{"directories", eachServer((*inspector).directories)},
 		{"certificates", eachServer((*inspector).certificates)},
-		{spec.AuthStep, (*inspector).logins},
+		{"logins", (*inspector).logins},
 		{"git", (*inspector).secretsInGit},
 		{"files", eachServer((*inspector).files)},
 		{"disk", (*inspector).disk},

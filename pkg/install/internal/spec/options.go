@@ -103,7 +103,7 @@ type Mode struct {
 // An Intent is what the gate, the rules and the execution know of an operation.
 type Intent struct {
 	Mode
-	Steps []string      // their names
+	Steps []Step
 	Asks  []safety.Kind // what package safety must check in addition to starts and restarts
 }
 
@@ -113,31 +113,45 @@ func (j Intent) Leaves() bool {
 }
 
 // Has reports whether the operation has a step.
-func (j Intent) Has(step string) bool { return slices.Contains(j.Steps, step) }
+func (j Intent) Has(step Step) bool { return slices.Contains(j.Steps, step) }
+
+// A Step identifies a part of an operation. Users see it as text. Every step that a decision depends on has a constant.
+type Step string
 
 // The steps of a restore. Each one begins when the previous one is done on all machines.
 const (
-	StepCopy    = "copy"
-	StepStop    = "stop"
-	StepRestore = "restore"
-	StepStart   = "start"
+	StepCopy    Step = "copy"
+	StepStop    Step = "stop"
+	StepRestore Step = "restore"
+	StepStart   Step = "start"
 )
 
 // The steps of a recovery besides StepCopy and StepStop. Each one begins when the previous one is done on all machines.
 const (
-	StepNewHistory = "new history"
-	StepSetAside   = "set aside"
-	StepMembers    = "members"
+	StepNewHistory Step = "new history"
+	StepSetAside   Step = "set aside"
+	StepMembers    Step = "members"
 )
 
 // The steps of an installation that other steps and the rules look for.
 const (
-	ConfigurationStep = "configuration"   // writes zoo.cfg
-	CertificateStep   = "certificates"    // creates keys and certificates
-	AuthStep          = "logins"          // writes the files for logins; only operations with this step read all secrets
-	BackupStep        = "backup schedule" // schedules the backups
-	LaterStep         = "later stages"    // plans the stages after the first one
-	MigrationStep     = "migration"       // writes the record of a migration
+	BinaryStep        Step = "binary"
+	LabelStep         Step = "SELinux label"
+	AccountStep       Step = "account"
+	DirectoriesStep   Step = "directories"
+	IDStep            Step = "id"
+	FoundingStep      Step = "new ensemble"
+	ServiceStep       Step = "service"
+	PurgeStep         Step = "purge schedule"
+	SystemdStep       Step = "systemd"
+	ConfigurationStep Step = "configuration"   // writes zoo.cfg
+	CertificateStep   Step = "certificates"    // creates keys and certificates
+	AuthStep          Step = "logins"          // writes the files for logins; only operations with this step read all secrets
+	BackupStep        Step = "backup schedule" // schedules the backups
+	LaterStep         Step = "later stages"    // plans the stages after the first one
+	MigrationStep     Step = "migration"       // writes the record of a migration
+	ProgramStep       Step = "program"         // the only step of an upgrade or a rollback
+	RescueStep        Step = "rescue"          // writes the data in a server's memory to disk
 )
 
 // Count returns 1 if b is true, and 0 otherwise.

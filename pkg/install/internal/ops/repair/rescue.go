@@ -21,14 +21,14 @@ import (
 
 // RescueJob returns the operation that rescues servers whose files are gone. lost is the result of [gather.Fleet.LostConfig].
 func RescueJob(fl *gather.Fleet, lost, newDisk bool) ops.Job {
-	steps := []ops.Step{{Name: "binary", Plan: eachInMemory(lostProgram)}, {Name: "directories", Plan: eachInMemory(lostDirectories)}}
+	steps := []ops.Step{{Name: spec.BinaryStep, Plan: eachInMemory(lostProgram)}, {Name: spec.DirectoriesStep, Plan: eachInMemory(lostDirectories)}}
 	if lost && fl.ManagedTLS() { // no other rescue may depend on the authority
 		steps = append(steps, ops.Step{Name: spec.CertificateStep, Plan: eachWithoutConfig(secure.Certificate)})
 	}
 	if lost && fl.Servers[0].Auth.IsSet() { // nor on the secrets
 		steps = append(steps, ops.Step{Name: spec.AuthStep, Plan: eachWithoutConfig(secure.Logins)})
 	}
-	return ops.Job{Steps: append(steps, ops.Step{Name: "rescue", Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { rescue(p, v, newDisk) })})}
+	return ops.Job{Steps: append(steps, ops.Step{Name: spec.RescueStep, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { rescue(p, v, newDisk) })})}
 }
 
 func rescue(p *ops.Planner, v inventory.Server, newDisk bool) {

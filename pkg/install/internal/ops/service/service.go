@@ -135,7 +135,7 @@ func timer(p *ops.Planner, v inventory.Server, unit string, job scheduledJob) {
 func ReloadSchedules(p *ops.Planner, v inventory.Server) {
 	stale := false
 	for _, c := range p.Out.Changes {
-		if c.Server == v.Name && (c.Step == "purge schedule" || c.Step == spec.BackupStep) {
+		if c.Server == v.Name && (c.Step == spec.PurgeStep || c.Step == spec.BackupStep) {
 			stale = c.Kind == plan.WritesFile && path.Dir(c.Target) == driver.UnitDir || stale && c.Kind != plan.RestartsTimer
 		}
 	}

@@ -69,10 +69,10 @@ func StartWith(p *ops.Planner, v inventory.Server, text []byte, again bool) *pla
 // ActionJob returns the operation for an action.
 func ActionJob(a Action) ops.Job {
 	if a == StopServers {
-		return ops.Job{Mode: spec.Mode{WithApache: true}, Steps: []ops.Step{{Name: "stop", Plan: ops.EachServer(stopChosen)}}, Asks: []safety.Kind{safety.Stop}}
+		return ops.Job{Mode: spec.Mode{WithApache: true}, Steps: []ops.Step{{Name: spec.StepStop, Plan: ops.EachServer(stopChosen)}}, Asks: []safety.Kind{safety.Stop}}
 	}
 	return ops.Job{Mode: spec.Mode{WithApache: true, MayInterrupt: a == RestartAtOnce, AtOnce: a == RestartAtOnce},
-		Steps: []ops.Step{{Name: "start", Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { StartInstalled(p, v, a != StartServers) })}}}
+		Steps: []ops.Step{{Name: spec.StepStart, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { StartInstalled(p, v, a != StartServers) })}}}
 }
 
 // HandOverJob returns the operation with which the leader hands its role to another server.

@@ -32,7 +32,7 @@ func Installation(how spec.Mode) ops.Job {
 }
 
 // InstallationWithout returns an installation that lacks some steps. It is not checked for a change of the members.
-func InstallationWithout(how spec.Mode, names ...string) ops.Job {
+func InstallationWithout(how spec.Mode, names ...spec.Step) ops.Job {
 	return ops.Job{Steps: slices.DeleteFunc(InstallSteps(), func(st ops.Step) bool { return slices.Contains(names, st.Name) }), Mode: how}
 }
 
@@ -40,26 +40,26 @@ func InstallationWithout(how spec.Mode, names ...string) ops.Job {
 func InstallSteps() []ops.Step {
 	return []ops.Step{
 		{Name: spec.StepSetAside, Plan: ops.EachServer(givenUp)},
-		{Name: "binary", Plan: Binary},
-		{Name: "SELinux label", Plan: Label},
-		{Name: "account", Plan: ops.EachServer(Account)},
-		{Name: "directories", Plan: ops.EachServer(Directories)},
+		{Name: spec.BinaryStep, Plan: Binary},
+		{Name: spec.LabelStep, Plan: Label},
+		{Name: spec.AccountStep, Plan: ops.EachServer(Account)},
+		{Name: spec.DirectoriesStep, Plan: ops.EachServer(Directories)},
 		{Name: "data", Plan: ops.EachServer(moveData)},
 		{Name: spec.MigrationStep, Plan: ops.EachServer(migrationRecord)},
 		{Name: spec.CertificateStep, Plan: ops.EachServer(secure.Certificate)},
 		{Name: spec.AuthStep, Plan: ops.EachServer(secure.Logins)},
 		{Name: spec.ConfigurationStep, Plan: ops.EachServer(configuration)},
-		{Name: "id", Plan: ops.EachServer(ID)},
+		{Name: spec.IDStep, Plan: ops.EachServer(ID)},
 		{Name: spec.StepSetAside, Plan: ops.EachServer(givenUpUninstalled)},
-		{Name: "new ensemble", Plan: ops.EachServer(initialize)},
+		{Name: spec.FoundingStep, Plan: ops.EachServer(initialize)},
 		{Name: "profile", Plan: Profile},
-		{Name: "service", Plan: ops.EachServer(service.Service)},
-		{Name: "service", Plan: ops.EachServer(service.RemoveFormerCrontab)},
-		{Name: "purge schedule", Plan: ops.EachServer(service.Purge)},
+		{Name: spec.ServiceStep, Plan: ops.EachServer(service.Service)},
+		{Name: spec.ServiceStep, Plan: ops.EachServer(service.RemoveFormerCrontab)},
+		{Name: spec.PurgeStep, Plan: ops.EachServer(service.Purge)},
 		{Name: spec.BackupStep, Plan: ops.EachServer(service.Backup)},
-		{Name: "systemd", Plan: service.DaemonReload},
+		{Name: spec.SystemdStep, Plan: service.DaemonReload},
 		{Name: "former name", Plan: ops.EachServer(formerName)},
-		{Name: "start", Plan: ops.EachServer(planStart)},
+		{Name: spec.StepStart, Plan: ops.EachServer(planStart)},
 		{Name: spec.LaterStep, Plan: ops.EachServer(later)},
 		{Name: "ACLs", Plan: secure.ACLs},
 	}

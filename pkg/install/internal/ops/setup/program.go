@@ -97,7 +97,7 @@ func replace(p *ops.Planner, r *action.Replacement) {
 
 // programJob returns the operation that replaces the programs with what find returns, and restarts their servers.
 func programJob(find func(p *ops.Planner, dst string) *action.Replacement) ops.Job {
-	return ops.Job{Steps: []ops.Step{{Name: "program", Plan: func(p *ops.Planner) {
+	return ops.Job{Steps: []ops.Step{{Name: spec.ProgramStep, Plan: func(p *ops.Planner) {
 		for _, dst := range slices.Sorted(slices.Values(p.Machine.ProgramPaths())) {
 			replace(p, find(p, dst))
 		}

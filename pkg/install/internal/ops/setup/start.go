@@ -175,12 +175,12 @@ func postpone(p *ops.Planner, v inventory.Server, st driver.Process, t *plan.Tur
 	t.Before, t.Leaves = lastStart(p, v, st), p.Machine.InFormerConfDirs(v)
 	for i := range p.Out.Changes {
 		c := &p.Out.Changes[i]
-		if c.Server != v.Name || c.Late || c.Kind != plan.GivesMeta && !slices.Contains([]string{spec.ConfigurationStep, "service", "purge schedule", spec.BackupStep}, c.Step) {
+		if c.Server != v.Name || c.Late || c.Kind != plan.GivesMeta && !slices.Contains([]spec.Step{spec.ConfigurationStep, spec.ServiceStep, spec.PurgeStep, spec.BackupStep}, c.Step) {
 			continue
 		}
 		c.Late = true
 		t.Changes = append(t.Changes, *c)
-		t.Reload = t.Reload || (c.Step == "service" || c.Step == "purge schedule" || c.Step == spec.BackupStep) && p.Machine.Facts.Systemd
+		t.Reload = t.Reload || (c.Step == spec.ServiceStep || c.Step == spec.PurgeStep || c.Step == spec.BackupStep) && p.Machine.Facts.Systemd
 	}
 	if p.Rewritten[v.Name] {
 		t.Config = serverVersion(p, v, p.ZooCfg(v, 0))

@@ -27,19 +27,19 @@ import (
 func UninstallSteps(deleteData bool) []ops.Step {
 	steps := []ops.Step{
 		{Name: "former name", Plan: ops.EachServer(removeFormerName)},
-		{Name: "purge schedule", Plan: ops.EachServer(service.RemovePurge)},
+		{Name: spec.PurgeStep, Plan: ops.EachServer(service.RemovePurge)},
 		{Name: spec.BackupStep, Plan: ops.EachServer(service.RemoveBackup)},
-		{Name: "stop", Plan: ops.EachServer(Stop)},
-		{Name: "service", Plan: ops.EachServer(service.RemoveService)},
-		{Name: "systemd", Plan: service.DaemonReload},
+		{Name: spec.StepStop, Plan: ops.EachServer(Stop)},
+		{Name: spec.ServiceStep, Plan: ops.EachServer(service.RemoveService)},
+		{Name: spec.SystemdStep, Plan: service.DaemonReload},
 	}
 	if deleteData {
 		steps = append(steps, ops.Step{Name: "data", Plan: ops.EachServer(removeData)}, ops.Step{Name: spec.MigrationStep, Plan: ops.EachServer(RemoveMigration)})
 	}
 	return append(steps,
-		ops.Step{Name: "configuration", Plan: ops.EachServer(RemoveConfiguration)},
+		ops.Step{Name: spec.ConfigurationStep, Plan: ops.EachServer(RemoveConfiguration)},
 		ops.Step{Name: "profile", Plan: RemoveProfile},
-		ops.Step{Name: "binary", Plan: removeBinary},
+		ops.Step{Name: spec.BinaryStep, Plan: removeBinary},
 	)
 }
 
