@@ -39,6 +39,11 @@ func (s Store) Outdated(now time.Time) string {
 	return Outdated(s.File, s.Chain, pool(s.Trusted), now)
 }
 
+// AuthorityOutdated reports whether the store is outdated although the server's own certificate is not.
+func (s Store) AuthorityOutdated(now time.Time) bool {
+	return s.Outdated(now) != "" && Outdated(s.File, s.Chain, nil, now) == ""
+}
+
 // Accepts returns an error if a server with this store would refuse the certificate of another one.
 func (s Store) Accepts(other Store, now time.Time) error {
 	if len(s.Trusted) == 0 {

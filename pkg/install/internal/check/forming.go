@@ -87,7 +87,7 @@ func (j judge) certificateRemedy(c gather.Candidate) string {
 		return "put valid keys and certificates on the hosts, and check their clocks"
 	case c.Server.TLS.IsOwn():
 		return "put valid certificates into the files of tls.servers, and run zkctl tls rotate; if they are new, check the clocks of the hosts"
-	case strings.HasPrefix(c.Report.Fault, "the authority"):
+	case c.Report.Servers != nil && c.Report.Servers.AuthorityOutdated(c.Report.Now):
 		return certs.NewAuthority
 	}
 	return "zkctl tls rotate renews the certificates without a restart; if they are new, check the clocks of the hosts"
