@@ -202,14 +202,9 @@ func (x *surveyed) facts(s *Server, before *surveyed) doctor.Facts {
 }
 
 // verdict returns the verdict and its reasons. Members that were not asked are no reason to call an ensemble degraded.
-func (x *surveyed) verdict(e fourletter.Ensemble) (verdict string, reasons []string) {
+func (x *surveyed) verdict(e, asked fourletter.Ensemble) (verdict string, reasons []string) {
 	verdict = [...]string{"healthy", "degraded", "down"}[e.Verdict]
-	reasons, wrong := []string{}, e.Verdict == fourletter.Down
-	for _, r := range e.Reasons {
-		if !slices.ContainsFunc(x.members, func(m member) bool { return m.noPort && strings.HasPrefix(r, m.address) }) {
-			reasons = append(reasons, r)
-		}
-	}
+	reasons, wrong := append([]string{}, asked.Reasons...), e.Verdict == fourletter.Down
 	for i, m := range e.Members {
 		grave := slices.ContainsFunc(m.Conditions, func(c condition.Condition) bool { return c.Gravity != condition.Warning })
 		wrong = wrong || !x.members[i].noPort && (m.State != fourletter.Serving || m.ReadOnly || m.OtherEpoch || grave)
@@ -228,8 +223,9 @@ func (x *surveyed) judge(s *Server, before *surveyed) {
 		voters = 1 // see majority.Votes.Counted
 	}
 	e := fourletter.Evaluate(x.statuses, voters)
+	asked := slices.DeleteFunc(e.Statuses(), func(st fourletter.Status) bool { return errors.Is(st.Err, errNoPort) })
 	x.ensemble = page.Ensemble{Servers: make([]page.Server, len(x.members)), Findings: []page.Finding{}, Version: s.opts.Version}
-	x.ensemble.Verdict, x.ensemble.Reasons = x.verdict(e)
+	x.ensemble.Verdict, x.ensemble.Reasons = x.verdict(e, fourletter.Evaluate(asked, voters))
 	for i, m := range e.Members {
 		x.ensemble.Servers[i] = pageServer(x.members[i], m)
 		if m.State == fourletter.Serving {
