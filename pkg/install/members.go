@@ -5,16 +5,15 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -96,7 +95,7 @@ func (c *HostChange) planSame(ctx context.Context, s *Session, inv *inventory.In
 	}
 	plan, err := c.after.plan(ctx, setup.Installation(how))
 	c.add(stage{s: c.after, plan: plan})
-	return cmp.Or(c.checkHost(ctx, s, name), err)
+	return cmp.Or(c.checkHost(ctx, name), err)
 }
 
 // withID returns an inventory in which a host has an id.
@@ -108,22 +107,11 @@ func withID(inv *inventory.Inventory, at, id int) *inventory.Inventory {
 }
 
 // checkHost checks a new machine as an installation does, and the connections between it and the others.
-func (c *HostChange) checkHost(ctx context.Context, s *Session, name string) error {
-	findings, err := c.after.Preflight(ctx)
+func (c *HostChange) checkHost(ctx context.Context, name string) error {
+	findings, err := c.after.preflight(ctx, func(in plan.Inputs) []Finding { return preflight.Joining(in, name) })
 	if err != nil {
 		return err
 	}
-	_, away := s.hosts.Reachable(c.after.hosts.Servers)
-	findings = lists.Filter(findings, func(f Finding) bool {
-		mentions := func(host string) bool { return strings.Contains(f.Detail, " ("+host+") ") }
-		switch f.Check {
-		case "ids": // the new machine gets the id of the former one
-			return false
-		case "network":
-			return (f.Host == name || mentions(name)) && !slices.ContainsFunc(away, mentions)
-		}
-		return f.Host == name
-	})
 	for _, f := range findings {
 		if f.Outcome == Warn {
 			c.note("%s: %s", f.Host, f.Detail)
@@ -170,7 +158,7 @@ func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory
 	c.Notes = outlook.Notes
 	others, err := c.planOthers(ctx, s, withID(after, at, serverid.AtNewAddress(s.state.Claims, was, is)), spec.Mode{Repairs: true, MayInterrupt: outlook.NoSpare})
 	if err == nil {
-		err = c.checkHost(ctx, s, is.Name)
+		err = c.checkHost(ctx, is.Name)
 	}
 	if err == nil && byReconfig {
 		err = c.reconfigure(ctx, s.opts.Credentials)
@@ -217,7 +205,7 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	if c.after, err = c.sibling(ctx, s, after, []string{to}); err != nil {
 		return c, err
 	}
-	if err := c.checkHost(ctx, s, to); err != nil {
+	if err := c.checkHost(ctx, to); err != nil {
 		return c, err
 	}
 	outlook := hostchange.Rename(facts, at)

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
@@ -69,6 +70,10 @@ func (s *Session) PlanRescue(ctx context.Context, newDisk bool) (Plan, error) {
 // Preflight checks every machine for problems that would prevent an installation. Findings are in inventory order. The
 // error is not nil if a machine could not be checked. To get an error for findings with [Fail], use [FailedChecks].
 func (s *Session) Preflight(ctx context.Context) (findings []Finding, err error) {
+	return s.preflight(ctx, preflight.All)
+}
+
+func (s *Session) preflight(ctx context.Context, checks func(plan.Inputs) []Finding) (findings []Finding, err error) {
 	if err := s.locks.CheckLocked(ctx); err != nil {
 		return nil, err
 	}
@@ -81,7 +86,7 @@ func (s *Session) Preflight(ctx context.Context) (findings []Finding, err error)
 		s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }, s.hosts.ReadTraits, s.state.ReadMembership, s.state.ReadHosts)); err != nil {
 		return nil, err
 	}
-	think := []func(){func() { findings = preflight.All(s.inputs()) }}
+	think := []func(){func() { findings = checks(s.inputs()) }}
 	if !s.opts.Lock && s.opts.KeepFacts { // the plan needs them next
 		think = append(think, s.hosts.ReadPrograms)
 	}

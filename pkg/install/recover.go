@@ -89,7 +89,7 @@ func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
 		for _, name := range h.Servers {
 			h.Starts = append(h.Starts, Start{Server: name, Empty: name != r.Source})
 			if !r.installed(name) {
-				err = errors.Join(err, r.checkHost(ctx, r.s, name))
+				err = errors.Join(err, r.checkHost(ctx, name))
 			}
 		}
 	}

@@ -76,6 +76,17 @@ func TestReplaceMachine(t *testing.T) {
 	}
 }
 
+// The other hosts must reach the new machine. What they cannot reach of each other does not concern it.
+func TestReplaceMachineBehindFirewall(t *testing.T) {
+	f := runFakes(t, 3)
+	f["new"] = newFakeHost(t, "zk2", true)
+	f["new"].knock, f["zk1"].knock = "refused", "No route to host"
+	_, err := planReplace(t, f, f.inventory(t, 3), moved(f.inventory(t, 3), "zk2"), "zk2")
+	if err == nil || !strings.Contains(err.Error(), "port 21 of zk2 (127.0.0.9) is not reachable") || strings.Contains(err.Error(), "of zk3") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // A server gets a new disk in its machine.
 func TestReplaceDisk(t *testing.T) {
 	f := runFakes(t, 3)

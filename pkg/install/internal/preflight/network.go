@@ -108,9 +108,12 @@ func (i *inspector) oneOfOurs(words []string) bool {
 }
 
 // network checks that this machine can reach the quorum and election ports of the others.
-func (i *inspector) network() {
+func (i *inspector) network() { i.reach(i.Hosts.Servers) }
+
+// reach is network for some of the servers.
+func (i *inspector) reach(servers []inventory.Server) {
 	var pairs, names []string
-	for _, o := range i.Hosts.Servers {
+	for _, o := range servers {
 		if o.Machine() != i.m.Servers[0].Machine() && !i.Hosts.IsAway(o) {
 			pairs, names = append(pairs, o.Address, strconv.Itoa(o.Ports.Quorum), o.Address, strconv.Itoa(o.Ports.Election)), append(names, o.Name, o.Name)
 		}

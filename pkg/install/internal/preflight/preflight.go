@@ -50,6 +50,8 @@ type hostCheck struct {
 	look func(*inspector)
 }
 
+const idsCheck, networkCheck = "ids", "network"
+
 func checks() []hostCheck {
 	return []hostCheck{
 		{"platform", (*inspector).platform},
@@ -58,7 +60,7 @@ func checks() []hostCheck {
 		{"schedule", eachServer((*inspector).schedule)},
 		{"configuration", eachServer((*inspector).configuration)},
 		{"open files", eachServer((*inspector).openFiles)},
-		{"ids", eachServer((*inspector).ids)},
+		{idsCheck, eachServer((*inspector).ids)},
 		{"directories", eachServer((*inspector).directories)},
 		{"certificates", eachServer((*inspector).certificates)},
 		{"logins", (*inspector).logins},
@@ -69,7 +71,7 @@ func checks() []hostCheck {
 		{"ports", eachServer((*inspector).ports)},
 		{"other ZooKeeper", (*inspector).foreign},
 		{"address", (*inspector).address},
-		{"network", (*inspector).network},
+		{networkCheck, (*inspector).network},
 		{"membership", (*inspector).membership},
 		{"former servers", (*inspector).former},
 	}
@@ -386,4 +388,14 @@ func All(in plan.Inputs) (all []Finding) {
 	}
 	in.Fail(errors.Join(errs...))
 	return append(all, clocks(in.Hosts)...)
+}
+
+// Joining is [All] for one server that takes the place and the id of a former one. The other machines must reach it.
+func Joining(in plan.Inputs, name string) []Finding {
+	own := lists.Filter(All(in), func(f Finding) bool { return f.Host == name && f.Check != idsCheck })
+	return append(own, lists.Flat(in.Hosts.Machines, func(m *gather.Machine) []Finding {
+		i := &inspector{Inputs: in, m: m, check: networkCheck}
+		i.reach(lists.Filter(in.Hosts.Servers, func(v inventory.Server) bool { return v.Name == name }))
+		return lists.Filter(i.out, func(f Finding) bool { return f.Outcome == Fail })
+	})...)
 }
