@@ -17,6 +17,8 @@ import (
 // freshPlan is the age up to which a plan is applied without planning again. A user who reads the plan takes longer.
 const freshPlan = 2 * time.Second
 
+var errUnchecked = errors.New("apply: the plan was refused, or is not complete")
+
 // A Result lists what was done and what was not, machine by machine.
 type Result struct {
 	Hosts []HostResult `json:"hosts"` // in inventory order
@@ -46,7 +48,7 @@ func (s *Session) execution() *execute.Execution {
 func (s *Session) carryOut(ctx context.Context, shown Plan, do func(*execute.Execution, []HostResult) error) (Result, error) {
 	plan := shown.whole()
 	if !plan.Checked {
-		return Result{}, errors.New("apply: the plan was refused, or is not complete")
+		return Result{}, errUnchecked
 	}
 	if s.locks.Held == nil {
 		if err := s.locks.LockAll(ctx); err != nil {
@@ -60,7 +62,7 @@ func (s *Session) carryOut(ctx context.Context, shown Plan, do func(*execute.Exe
 	if err := cmp.Or(s.locks.CheckReach(len(s.state.Serving) > 0 && plan.Stops()), s.locks.Held.Check(ctx, s.hosts.Machines[0].Name)); err != nil {
 		return Result{}, err
 	}
-	if s.events.Now().Sub(shown.made) > freshPlan {
+	if plan.Job.Ahead || s.events.Now().Sub(shown.made) > freshPlan {
 		if err := s.checkUnchanged(ctx, shown); err != nil {
 			return Result{}, err
 		}
@@ -111,6 +113,7 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 // checkUnchanged plans again under the lock and fails if there are changes that the shown plan does not have. It is
 // fine if some are no longer needed.
 func (s *Session) checkUnchanged(ctx context.Context, shown Plan) error {
+	shown.job.Ahead = false
 	now, err := s.plan(ctx, shown.job)
 	if err != nil {
 		return err

@@ -5,20 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
 // A HostChange is the plan of an operation on one host that also concerns the others: its removal, for example. It has
@@ -28,9 +23,9 @@ type HostChange struct {
 	Plan  Plan     // the changes of all stages in their order; a host can be in it several times
 
 	stages   []stage
-	sessions []*Session        // that were opened for the change
-	after    *Session          // for the changed inventory
-	renamed  map[string]string // see Options.Renamed
+	sessions []*Session // that were opened for the change
+	after    *Session   // for the changed inventory
+	checked  bool       // all stages have passed the rules
 }
 
 // stage is a part of a change: the plan of a session.
@@ -90,30 +85,23 @@ func (c *HostChange) EditInventory(edit *inventory.Edit) {
 
 // Apply makes the changes, stage by stage. It stops at the first stage that fails.
 func (c *HostChange) Apply(ctx context.Context) (out Result, err error) {
-	if c.after == nil {
-		return c.applyStages(ctx)
+	if !c.checked {
+		return out, errUnchecked
 	}
-	out = Result{Hosts: notDone(c.Plan)}
+	left := c.stages
 	err = c.after.ledger.Recording(ctx, execute.Applies, nil, func() error { // the first stages already depend on the new members
-		out, err = c.applyStages(ctx)
-		return err
+		for _, st := range c.stages {
+			res, err := st.apply(ctx)
+			if out.Hosts, left = append(out.Hosts, res.Hosts...), left[1:]; err == nil && st.after != nil {
+				err = st.after(ctx)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
 	})
-	return out, err
-}
-
-func (c *HostChange) applyStages(ctx context.Context) (Result, error) {
-	var out Result
-	for i, st := range c.stages {
-		res, err := st.apply(ctx)
-		out.Hosts = append(out.Hosts, res.Hosts...)
-		if err == nil && st.after != nil {
-			err = st.after(ctx)
-		}
-		if err != nil {
-			return out.without(c.stages[i+1:]), err
-		}
-	}
-	return out, nil
+	return out.without(left), err
 }
 
 // without adds the changes of stages that were not begun.
@@ -143,11 +131,11 @@ func (st stage) apply(ctx context.Context) (Result, error) {
 
 // sibling opens a session for other hosts or another inventory. It uses the connections of s, and does not try again to
 // reach the hosts that s could not reach.
-func (c *HostChange) sibling(ctx context.Context, s *Session, inv *inventory.Inventory, only []string) (*Session, error) {
+func (c *HostChange) sibling(ctx context.Context, s *Session, inv *inventory.Inventory, only []string, renamed map[string]string) (*Session, error) {
 	opts := s.opts
 	opts.Inventory, opts.Only, opts.SkipUnreachable, opts.Reporter = inv, only, false, withoutConnect{s.events}
-	if slices.ContainsFunc(only, func(name string) bool { return c.renamed[name] != "" }) {
-		opts.Renamed = c.renamed
+	if renamed != nil {
+		opts.Renamed = renamed
 	}
 	opts.Unedited, opts.Edited = nil, nil
 	n, err := open(ctx, opts, s)
@@ -166,35 +154,4 @@ func (w withoutConnect) Report(e Event) {
 	if e.Phase != PhaseConnect {
 		w.to.Report(e)
 	}
-}
-
-// planOthers plans the installation of the changed inventory on the hosts that can be reached. The plan is checked again
-// when it is applied, because the stages before it change the ensemble.
-func (c *HostChange) planOthers(ctx context.Context, s *Session, inv *inventory.Inventory, how spec.Mode) (Plan, error) {
-	servers, err := inv.Resolve(nil)
-	if err != nil {
-		return Plan{}, err
-	}
-	names, away := s.hosts.Reachable(servers)
-	for _, name := range away {
-		c.note("%s could not be reached and keeps its former files: run zkctl install when it is back", name)
-	}
-	if c.after, err = c.sibling(ctx, s, inv, names); err != nil {
-		return Plan{}, err
-	}
-	plan, err := c.after.plan(ctx, setup.InstallationWithout(how))
-	if err = errors.Join(err, check.IDs(c.after.inputs())); err != nil {
-		return plan, err
-	}
-	return plan.again(), c.after.checkForming(ctx, how) // a server leaves before the plan repairs anything
-}
-
-// again returns the plan so that it is checked again when it is applied, whatever its age. An installation is then also
-// checked for the change of the members.
-func (p Plan) again() Plan {
-	p.made = time.Time{}
-	if len(p.job.Asks) == 0 {
-		p.job.Asks = []safety.Kind{safety.Members}
-	}
-	return p
 }

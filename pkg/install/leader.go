@@ -9,8 +9,10 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -91,7 +93,7 @@ func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error)
 		err = &problem.Problem{Op: "move the leader from", On: move.From, Err: errors.New("its host cannot be reached"), Do: "check the SSH connection to that host"}
 	}
 	if err == nil && move.From != move.To {
-		err = s.checkForming(ctx, spec.Mode{})
+		err = s.hosts.Decide(ctx, func() { check.Forming(s.inputs(), plan.Plan{}, false) })
 	}
 	return move, err
 }

@@ -76,8 +76,3 @@ func (s *Session) look(ctx context.Context, edited *inventory.Inventory) ([]safe
 	err := s.readFacts(ctx, spec.Intent{Mode: spec.Mode{Edited: edited}}, true)
 	return s.state.Servers, err
 }
-
-// checkForming refuses an election after which the ensemble might not form again.
-func (s *Session) checkForming(ctx context.Context, how spec.Mode) error {
-	return s.hosts.Decide(ctx, func() { check.Forming(s.inputs(), plan.Plan{Job: spec.Intent{Mode: how}}, false) })
-}

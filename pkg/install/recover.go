@@ -175,13 +175,13 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	if err != nil {
 		return r, err
 	}
-	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil); err != nil {
+	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil, nil); err != nil {
 		return r, err
 	}
 	if c.Serves {
 		plan, err := r.after.plan(ctx, setup.Installation(r.mode()))
 		r.add(stage{s: r.after, plan: plan})
-		r.Notes = lists.Unique(append(r.Notes, plan.Notes...)) // with the risks of its restarts
+		r.Notes, r.checked = lists.Unique(append(r.Notes, plan.Notes...)), err == nil // with the risks of its restarts
 		return r, err
 	}
 	install, err := r.previewInstall(ctx)
@@ -191,5 +191,6 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	r.data, err = s.plan(ctx, repair.RecoveryJob(s.hosts, r.Source, r.after.inputs(), spec.Mode{Edited: r.edited}))
 	r.Plan.Hosts = lists.Filter(r.data.Hosts, func(h HostPlan) bool { return len(h.Changes) > 0 })
 	r.add(stage{s: r.after, plan: install})
+	r.checked = err == nil
 	return r, err
 }

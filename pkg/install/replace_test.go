@@ -81,9 +81,13 @@ func TestReplaceMachineBehindFirewall(t *testing.T) {
 	f := runFakes(t, 3)
 	f["new"] = newFakeHost(t, "zk2", true)
 	f["new"].knock, f["zk1"].knock = "refused", "No route to host"
-	_, err := planReplace(t, f, f.inventory(t, 3), moved(f.inventory(t, 3), "zk2"), "zk2")
+	c, err := planReplace(t, f, f.inventory(t, 3), moved(f.inventory(t, 3), "zk2"), "zk2")
 	if err == nil || !strings.Contains(err.Error(), "port 21 of zk2 (127.0.0.9) is not reachable") || strings.Contains(err.Error(), "of zk3") {
 		t.Errorf("got %v", err)
+	}
+	before := f["zk1"].state()
+	if _, err := c.Apply(t.Context()); err == nil || f["zk1"].state() != before {
+		t.Errorf("the refused change was applied: %v", err)
 	}
 }
 

@@ -15,7 +15,7 @@ const installer = "pkg/install/internal/"
 // stages returns the main packages of the installer. Each may import only those before it.
 func stages() []string {
 	return []string{"event", "spec", "gather", "facts", "live", "admit", "action", "plan", "certs", "preflight", "check", "execute",
-		"ops", "ops/service", "ops/secure", "ops/setup", "ops/repair", "ops/migrate", "hostlog", "snapshot"}
+		"ops", "ops/service", "ops/secure", "ops/setup", "ops/members", "ops/repair", "ops/migrate", "hostlog", "snapshot"}
 }
 
 // decides reports whether a package of the installer plans or checks.

@@ -101,6 +101,9 @@ func (j judge) forming() error {
 	if j.plan.RestartsAny() && !j.plan.Job.Migrates {
 		Forming(j.Inputs, *j.plan, false)
 	}
+	if j.plan.Job.Ahead && !j.plan.Job.Leaves() { // a server leaves before the plan repairs anything
+		Forming(j.Inputs, plan.Plan{Job: j.plan.Job}, false)
+	}
 	return nil
 }
 
@@ -171,7 +174,8 @@ func (j judge) history() error {
 	if plan.Empty() {
 		return nil
 	}
-	if err := GivenUp(j.Inputs); err != nil && slices.Contains(plan.Job.Asks, safety.Members) {
+	members := slices.Contains(plan.Job.Asks, safety.Members) && !plan.Job.Ahead // else they are checked when the stage is due
+	if err := GivenUp(j.Inputs); err != nil && members {
 		return err
 	}
 	if kept, _ := effect.Displacing(facts, es.HasDropped); slices.Contains(es.Hosts.Only, kept.Name) && slices.Contains(plan.Job.Asks, safety.Delete) {
@@ -198,7 +202,7 @@ func (j judge) history() error {
 		}
 	}
 	for _, kind := range plan.Job.Asks {
-		if kind == safety.Members && slices.ContainsFunc(es.Hosts.Servers, spec.Reconfigures) {
+		if kind == safety.Members && (!members || slices.ContainsFunc(es.Hosts.Servers, spec.Reconfigures)) {
 			continue // only the reconfig operation changes the member list
 		}
 		errs = append(errs, checkStep(facts, kind, es.Hosts.ChosenNames()))

@@ -12,7 +12,6 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -106,13 +105,14 @@ func UnfinishedRun(log []HistoryEntry) (last HistoryEntry) {
 
 // WasNamed reports whether the changes that were recorded on the host of a server include some under a former name, or
 // its rename: with the name, the server may have got another directory for this record.
-func (fl *Fleet) WasNamed(ctx context.Context, name, former string) bool {
+func (fl *Fleet) WasNamed(name, former string) bool {
 	at := fl.Index(name)
 	m := fl.MachineOf(name)
 	if at < 0 || m == nil {
 		return false
 	}
-	record, err := hostfile.Read(ctx, m.Host, changelog.File(fl.Servers[at]))
+	var record []byte
+	err := m.Try(func() { record = m.Read(changelog.File(fl.Servers[at])) })
 	return err == nil && slices.ContainsFunc(spec.SplitLines(string(record)), func(line string) bool {
 		return strings.Contains(line, fmt.Sprintf(`"host":%q`, former)) || strings.Contains(line, " rename ") && strings.Contains(line, " "+former+" ")
 	})

@@ -1,3 +1,4 @@
+// Package hostchange says, without I/O, what a change of the members means for clients.
 package hostchange
 
 import (
@@ -32,7 +33,7 @@ func Risks(facts []safety.Server, restarts func(server string) bool, byReconfig 
 	}
 	var out []string
 	if slices.ContainsFunc(facts, func(f safety.Server) bool { return restarts(f.Name) && interrupts(f, facts) }) {
-		out = append(out, onlyTheseVote(vote))
+		out = append(out, OnlyTheseVote(vote))
 	}
 	if !byReconfig {
 		out = append(out, Survives(facts[0].Votes, before, voters)...)
@@ -55,7 +56,13 @@ func interrupts(v safety.Server, facts []safety.Server) bool {
 	return !v.Votes.Quorum(v.Members, func(id int) bool { return stays[id] }) || demotes && !QuorumWithout(facts, v.Name)
 }
 
-func onlyTheseVote(names []string) string {
+// QuorumWithout reports whether the voters that serve are a quorum without the given servers.
+func QuorumWithout(facts []safety.Server, names ...string) bool {
+	return safety.Quorum(facts, func(f safety.Server) bool { return f.Serves && !slices.Contains(names, f.Name) })
+}
+
+// OnlyTheseVote returns the note that each restart interrupts the service.
+func OnlyTheseVote(names []string) string {
 	return fmt.Sprintf("only %s can vote during this change: clients wait for a moment at each restart", humanize.List(names))
 }
 

@@ -29,7 +29,7 @@ func UninstallSteps(deleteData bool) []ops.Step {
 		{Name: "former name", Plan: ops.EachServer(removeFormerName)},
 		{Name: spec.PurgeStep, Plan: ops.EachServer(service.RemovePurge)},
 		{Name: spec.BackupStep, Plan: ops.EachServer(service.RemoveBackup)},
-		{Name: spec.StepStop, Plan: ops.EachServer(Stop)},
+		{Name: spec.StepStop, Plan: ops.EachServer(stopUnlessAhead)},
 		{Name: spec.ServiceStep, Plan: ops.EachServer(service.RemoveService)},
 		{Name: spec.SystemdStep, Plan: service.DaemonReload},
 	}
@@ -41,6 +41,13 @@ func UninstallSteps(deleteData bool) []ops.Step {
 		ops.Step{Name: "profile", Plan: RemoveProfile},
 		ops.Step{Name: spec.BinaryStep, Plan: removeBinary},
 	)
+}
+
+// stopUnlessAhead plans the stop of a server, unless that is left to an earlier stage.
+func stopUnlessAhead(p *ops.Planner, v inventory.Server) {
+	if !p.Mode.Ahead {
+		Stop(p, v)
+	}
 }
 
 // removeData plans the removal of a server's data and logs, and of their directories if these are empty then.

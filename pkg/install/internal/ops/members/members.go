@@ -1,0 +1,222 @@
+// Package members plans the removal, the replacement and the renaming of a host, each as a list of stages.
+package members
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
+	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// An Operation changes one host of a running ensemble. After each of its stages the ensemble can be left alone.
+type Operation struct {
+	Host      string               // its name in the former inventory
+	Inventory *inventory.Inventory // the changed one
+	Only      []string             // the servers of Inventory to install; empty for all
+	Renamed   map[string]string    // see spec.Options; nil to keep that of the session
+	Joins     string               // the server whose machine must pass the checks of an installation; may be empty
+	Reconfig  bool                 // a reconfig request changes the member list before the first stage
+	Stages    []Stage              // exactly one is not Former
+	Notes     []string             // the risks, for the user
+}
+
+// A Stage is a job for the changed inventory or, if Former is set, for the host alone with the former one.
+type Stage struct {
+	ops.Job
+	Former bool
+	Elects bool     // another server must lead before the next stage begins
+	Notes  []string // for the user
+}
+
+func (o *Operation) note(format string, args ...any) {
+	o.Notes = append(o.Notes, fmt.Sprintf(format, args...))
+}
+
+// stop and uninstall end a server and remove its installation, but not its data.
+func stop() Stage { return Stage{Job: setup.ActionJob(setup.StopServers), Former: true, Elects: true} }
+
+func uninstall() Stage {
+	return Stage{Job: ops.Job{Steps: setup.UninstallSteps(false), Asks: []safety.Kind{safety.Uninstall}, Mode: spec.Mode{Ahead: true}}, Former: true}
+}
+
+// installAll returns the stage that installs the changed inventory on the hosts that can be reached.
+func (o *Operation) installAll(in plan.Inputs, how spec.Mode) Stage {
+	servers, err := o.Inventory.Resolve(nil)
+	in.Fail(err)
+	names, away := in.Hosts.Reachable(servers)
+	for _, name := range away {
+		o.note("%s could not be reached and keeps its former files: run zkctl install when it is back", name)
+	}
+	o.Only, how.Ahead = names, true
+	return Stage{Job: setup.Installation(how)}
+}
+
+// installOne makes the installation of one server, on its present machine, the only stage.
+func (o *Operation) installOne(name string, how spec.Mode) {
+	o.Only, o.Joins, o.Stages = []string{name}, name, []Stage{{Job: setup.Installation(how)}}
+}
+
+func refuse(op, name, why, do string) error {
+	return &problem.Problem{Op: op, On: name, Err: errors.New(why), Do: do}
+}
+
+// find returns the position of a server that leaves its machine. The others must be installed.
+func find(in plan.Inputs, op, name string) (at int, err error) {
+	if at = in.Hosts.Index(name); at < 0 {
+		return at, refuse(op, name, "the inventory has no such host", "")
+	}
+	return at, cmp.Or(check.GivenUp(in), in.State.AllInstalled(name))
+}
+
+// Remove returns the operation of [install.Session.PlanRemove].
+func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation, error) {
+	o := Operation{Host: name, Inventory: after, Reconfig: slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)}
+	at, err := find(in, "remove", name)
+	if err != nil {
+		return o, err
+	}
+	facts, leaves := in.State.Servers, in.State.Servers[at]
+	if a := safety.Check(facts, safety.Step{Kind: safety.Remove, Servers: []string{name}}); !a.Safe() {
+		return o, refuse("remove", name, a.Why, a.Do)
+	}
+	if !leaves.Reached {
+		o.note("%s could not be reached: its server may still run, and must not be started again", name)
+	}
+	_, noFiles := probe.ClientTLS(in.Hosts.Servers[at])
+	how := spec.Mode{Repairs: noFiles != nil || in.Hosts.Try(func() { in.Hosts.Secrets(nil, nil) }) != nil}
+	if leaves.Role != inventory.Observer {
+		others := slices.Delete(slices.Clone(facts), at, at+1)
+		stay := lists.Map(lists.Filter(others, func(f safety.Server) bool { return f.Role != inventory.Observer }), func(f safety.Server) string { return f.Name })
+		o.Notes = append(o.Notes, election(leaves)...)
+		how.MayInterrupt = !o.Reconfig && o.noSpare(others, name)
+		o.Notes = append(o.Notes, hostchange.Survives(leaves.Votes, len(stay)+1, stay)...)
+	}
+	if o.Stages = []Stage{o.installAll(in, how)}; leaves.Reached {
+		o.Stages = []Stage{stop(), o.Stages[0], uninstall()}
+	}
+	return o, nil
+}
+
+// Replace returns the operation of [install.Session.PlanReplace].
+func Replace(in plan.Inputs, name string, after *inventory.Inventory) (Operation, error) {
+	o := Operation{Host: name, Inventory: after}
+	at, err := find(in, "replace", name)
+	servers, invalid := after.Resolve(nil)
+	if err := cmp.Or(err, invalid); err != nil {
+		return o, err
+	}
+	f, was, is := in.State.Servers[at], in.Hosts.Servers[at], servers[at]
+	moves := serverid.AddressOf(was) != serverid.AddressOf(is)
+	switch a := safety.Check(in.State.Servers, safety.Step{Kind: safety.Replace, Servers: []string{name}}); {
+	case moves && !f.Reached && f.Serves:
+		return o, refuse("replace", name, "its server still serves at "+was.Address+", but the host cannot be reached", "stop the server there first: the same id must never run twice")
+	case !moves && !f.Reached:
+		return o, refuse("replace", name, "the host cannot be reached", "make the host reachable, or name its new machine with --address")
+	case !moves && f.Data != safety.None && f.Serves: // as after an earlier run that was interrupted while it waited
+		o.note("%s has its data and serves; to copy the data from the others again, run zkctl server rejoin on its host", name)
+		o.installOne(name, spec.Mode{Repairs: true})
+	case !moves && f.Data != safety.None && (a.Safe() || !f.Runs): // else it only waits for the others
+		return o, refuse("replace", name, "it still has its data in "+in.State.Found[name].Current.Paths.DataDir,
+			"zkctl install repairs the installation and keeps the data; to copy the data from the others again, use zkctl server rejoin on the host")
+	case !moves && f.Serves:
+		return o, refuse("replace", name, "it serves, although its data directory is empty", "stop it first: zkctl stop --only "+name+" refuses that if no other server has its data")
+	case !a.Safe():
+		return o, refuse("replace", name, a.Why, a.Do)
+	case !moves:
+		if text := in.Gate.MissingMount(name); text != "" {
+			o.note("%s: %s; the server starts empty on the file system that is there", name, text)
+		}
+		o.installOne(name, spec.Mode{Repairs: true, NewDisks: []string{name}})
+	default:
+		o.move(in, at, is)
+	}
+	return o, nil
+}
+
+// move adds the stages that give the id of a server to a new machine.
+func (o *Operation) move(in plan.Inputs, at int, is inventory.Server) {
+	facts, f, inv := in.State.Servers, in.State.Servers[at], *o.Inventory
+	inv.Hosts = slices.Clone(inv.Hosts)
+	inv.Hosts[at].ID = serverid.AtNewAddress(in.State.Claims, in.Hosts.Servers[at], is)
+	o.Inventory, o.Joins, o.Reconfig = &inv, is.Name, slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)
+	if f.Reached {
+		o.Stages = []Stage{stop(), uninstall()}
+	} else {
+		o.note("the former machine of %s could not be reached: its id %d goes to the new one. Servers of this zkctl keep it out if it returns, but those of Apache ZooKeeper and of earlier releases do not", f.Name, f.ID)
+	}
+	if serve, needed := othersThatVote(facts, f.Name); o.Reconfig && needed && f.Role != inventory.Observer {
+		o.note("only %s can vote until %s has copied the data: if one of them fails, the ensemble does not serve", humanize.List(serve), f.Name)
+	}
+	o.Stages = append(o.Stages, o.installAll(in, spec.Mode{Repairs: true, MayInterrupt: !o.Reconfig && o.noSpare(facts, f.Name)}))
+}
+
+// Rename returns the operation of [install.Session.PlanRename].
+func Rename(in plan.Inputs, name, to string, after *inventory.Inventory) (Operation, error) {
+	o, at := Operation{Host: name, Inventory: after}, in.Hosts.Index(name)
+	switch {
+	case at < 0 && in.Hosts.WasNamed(to, name): // the installation finds out itself what an interrupted run has left to do
+		o.note("the inventory has %s, and not %s: the host has its new name already", to, name)
+		o.installOne(to, spec.Mode{})
+		return o, nil
+	case at < 0:
+		return o, refuse("rename", name, "the inventory has no such host", "")
+	case !in.State.Servers[at].Reached:
+		return o, refuse("rename", name, "the host cannot be reached", "run the command again when it is back; zkctl remove takes out one that is gone for good")
+	case in.State.Found[name].Conf.File == "":
+		return o, refuse("rename", name, "it is not installed", "change its name in the inventory")
+	}
+	f, was := in.State.Servers[at], in.Hosts.Servers[at].Paths
+	noSpare := f.Role != inventory.Observer && !hostchange.QuorumWithout(in.State.Servers, name)
+	o.installOne(to, spec.Mode{MayInterrupt: noSpare})
+	if o.Renamed, o.Stages[0].Notes = map[string]string{to: name}, election(f); noSpare {
+		o.Stages[0].Notes = append(election(f), "clients wait while "+name+" restarts, because the others have no quorum without it")
+	}
+	servers, err := after.Resolve(nil)
+	if slices.ContainsFunc(servers, func(v inventory.Server) bool { return v.Name == to && v.Paths.ConfDir != was.ConfDir }) {
+		o.Stages = append(o.Stages, Stage{Job: ops.Job{Steps: []ops.Step{{Name: spec.ConfigurationStep, Plan: ops.EachServer(setup.RemoveConfiguration)}}},
+			Former: true, Notes: []string{"the former logs of " + name + " stay in " + was.LogDir}})
+	}
+	return o, err
+}
+
+// election returns the note on the stop of a server that leads, or none.
+func election(f safety.Server) []string {
+	if f.Mode != fourletter.ModeLeader {
+		return nil
+	}
+	return []string{f.Name + " leads: clients wait for a moment while the others elect a new leader"}
+}
+
+// noSpare reports, and notes, that there is no quorum while one of the other servers restarts. These restarts must not wait for one.
+func (o *Operation) noSpare(facts []safety.Server, name string) bool {
+	serve, needed := othersThatVote(facts, name)
+	if needed {
+		o.Notes = append(o.Notes, hostchange.OnlyTheseVote(serve))
+	}
+	return needed
+}
+
+// othersThatVote returns the voters that serve, except the given one. needed tells that there is no quorum without one of them.
+func othersThatVote(facts []safety.Server, name string) (serve []string, needed bool) {
+	for _, f := range facts {
+		if f.Role != inventory.Observer && f.Serves && f.Name != name {
+			serve, needed = append(serve, f.Name), needed || !hostchange.QuorumWithout(facts, name, f.Name)
+		}
+	}
+	return serve, needed
+}
