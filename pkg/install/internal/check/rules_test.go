@@ -1,0 +1,293 @@
+package check
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"path"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/internal/readiness"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/effect"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/test/pki"
+)
+
+// A world has three servers with two clients each, of which zk1 leads, and an installation that restarts zk2.
+type world struct {
+	judge
+	t        *testing.T
+	report   readiness.Report // of the files of zk2
+	stale    []string         // servers that use an invalid certificate
+	stranded []string         // znodes that need the former logins
+}
+
+// A row has the changes of the world, and a part of what the rule says about it. "" is a silent acceptance.
+type row struct {
+	name, want string
+	edits      []func(*world)
+}
+
+func when(name, want string, edits ...func(*world)) row { return row{name, want, edits} }
+
+func ahead(w *world)       { w.plan.Job.Ahead = true }
+func noRestart(w *world)   { w.plan.Hosts[1].Starts = nil }
+func mayLockOut(w *world)  { w.Opts.AllowLockout = true }
+func zk3Down(w *world)     { w.State.Servers[2].Serves, w.State.Servers[2].Runs = false, false }
+func brokenFiles(w *world) { w.report.Fault = "myid is missing" }
+func otherID(w *world) {
+	w.State.Claims = []serverid.Claim{{ID: 7, Address: serverid.AddressOf(w.Hosts.Servers[1])}}
+}
+
+func asks(kind safety.Kind) func(*world) {
+	return func(w *world) { w.plan.Job.Asks = []safety.Kind{kind} }
+}
+func does(step spec.Step) func(*world) {
+	return func(w *world) { w.plan.Job.Steps = []spec.Step{step} }
+}
+func stale(names ...string) func(*world) { return func(w *world) { w.stale = names } }
+
+// absentWeight gives a weight to a server that has left.
+func absentWeight(n string) func(*world) {
+	return func(w *world) {
+		w.Hosts.Servers[0].Config = inventory.Config{{Key: "group.1", Value: "1:2:3:4"}, {Key: "weight.4", Value: n}}
+	}
+}
+
+// password sets that of app. The hosts know "old" as a former one.
+func password(text string) func(*world) {
+	p := effect.Password{User: "app", Text: text}
+	return func(w *world) {
+		w.State.Auth.Passwords.Set, w.State.Auth.Hashes = []effect.Password{p}, map[effect.Password]string{p: text}
+	}
+}
+
+func dropsLogin(w *world) {
+	w.State.Auth.Found["zk1"] = authplan.Found{Content: authplan.Content{Clients: authplan.Clients{Users: []authplan.User{{Name: "app", Password: "secret"}}}}}
+}
+
+func strands(w *world) { w.stranded = []string{"/app"} }
+
+func unmounted(w *world) {
+	w.Gate.Identity.Own = map[string][]gate.Installation{"zk2": {{Server: record.Server{Installed: true}, Unmounted: []record.Dir{{Path: "/data/zk", Mount: "/data"}}}}}
+}
+
+// fourLeave makes the three servers the rest of seven voters.
+func fourLeave(w *world) {
+	for i := range w.State.Servers {
+		w.State.Servers[i].Members = []int{1, 2, 3, 4, 5, 6, 7}
+	}
+}
+
+// givenUp lets zk3 return with the history from before a recovery.
+func givenUp(w *world) {
+	w.State.Servers[0].History, w.State.Servers[0].Zxid, w.State.Servers[2].History = 2, 9, 1
+	w.State.Records = map[string]gather.Record{"zk1": {Former: map[string]string{"3": "zk3:2888"}}}
+}
+
+// expired gives zk2 a managed certificate that has expired itself, or whose authority has.
+func expired(itself bool) func(*world) {
+	return func(w *world) {
+		ca := pki.NewAuthority(w.t, "ca")
+		own, old := ca.Issue(w.t, pki.Request{Name: "zk2", Expired: itself}), *ca.Cert
+		old.NotAfter, old.PublicKey = time.Now().Add(-time.Hour), nil
+		trusted, err := x509.CreateCertificate(rand.Reader, &old, &old, ca.Cert.PublicKey, own.Key)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		w.report = readiness.Report{Fault: "any text", TLS: true, Now: time.Now(), Servers: &readiness.Store{Chain: [][]byte{own.Cert.Raw}, Trusted: [][]byte{trusted}}}
+	}
+}
+
+// tables has the rows for each rule, by the name of its method.
+var tables = map[string][]row{
+	"ids": {
+		when("all agree", ""),
+		when("the others list another id", "but 7 according to", otherID),
+		when("in a later stage", "but 7 according to", otherID, ahead),
+		when("for a server that is not chosen", "", otherID, func(w *world) { w.Hosts.Only = []string{"zk1"} }),
+		when("in a stop", "", otherID, asks(safety.Stop)),
+	},
+	"formerPasswords": {
+		when("a new one", "", password("new")),
+		when("a former one", "bring back a former password of app", password("old")),
+		when("with --revert", "", password("old"), func(w *world) { w.Opts.Revert = true }),
+	},
+	"weights": {
+		when("three of five stay", "", absentWeight("2")),
+		when("three of six stay", "too little weight", absentWeight("3")),
+		when("without a new zoo.cfg", "", absentWeight("3"), does(spec.StepStart)),
+	},
+	"risks": {
+		when("one of three restarts", ""),
+		when("one of two restarts", "only zk1 and zk2 can vote", zk3Down),
+		when("voters leave", "the failure of 1 of its servers instead of 3", fourLeave),
+		when("two stop", "does not serve after this plan", noRestart, func(w *world) { w.plan.Hosts[1].Stops = []string{"zk2", "zk3"} }),
+	},
+	"mounts": {
+		when("all are there", ""),
+		when("a start", "use the data of zk2", unmounted),
+		when("a deletion", "delete the data of zk2", unmounted, asks(safety.Delete)),
+		when("no change of that server", "", unmounted, noRestart),
+		when("an uninstall", "", unmounted, asks(safety.Uninstall)),
+		when("a rescue", "", unmounted, does(spec.RescueStep)),
+		when("a new disk", "", unmounted, func(w *world) { w.plan.Job.NewDisks = []string{"zk2"} }),
+		when("with --start-empty", "", unmounted, func(w *world) { w.Opts.StartEmpty = true }),
+	},
+	"history": {
+		when("a restart", ""),
+		when("most voters leave", "change the members", fourLeave),
+		when("before that stage is due", "", fourLeave, ahead),
+		when("given-up data return", "the data of zk3 were given up", givenUp),
+		when("nothing to do", "", givenUp, noRestart),
+		when("the newer history is deleted", "the data of zk3 were given up", givenUp, asks(safety.Delete), func(w *world) { w.Hosts.Only = []string{"zk1"} }),
+		when("--start-empty with data", "create a new ensemble", func(w *world) { w.Opts.StartEmpty = true }),
+	},
+	"quorum": {
+		when("all serve", ""),
+		when("another is down", "it would interrupt the service", zk3Down),
+		when("it starts first", "", zk3Down, func(w *world) { w.plan.Hosts[2].Starts = []plan.Start{{Server: "zk3"}} }),
+		when("with --at-once", "", zk3Down, func(w *world) { w.plan.Job.MayInterrupt = true }),
+	},
+	"forming": {
+		when("all would start", ""),
+		when("one would not", "myid is missing", brokenFiles),
+		when("without a restart", "", brokenFiles, noRestart),
+		when("the plan repairs it", "", brokenFiles, repairsID),
+		when("only after a server has left", "myid is missing", brokenFiles, repairsID, ahead),
+		when("an expired certificate", "zkctl tls rotate renews", expired(true)),
+		when("an expired authority", "zkctl tls rotate --authority", expired(false)),
+		when("another has not read its certificate", "zkctl restart --only zk3", stale("zk3")),
+		when("the one that restarts has not", "", stale("zk2")),
+		when("two have not", "must restart together", stale("zk2", "zk3")),
+	},
+	"reconnects": {
+		when("a follower restarts", "2 clients will have to"),
+		when("the leader restarts", "6 clients will have to", func(w *world) { w.plan.Hosts[1].Starts[0].Server = "zk1" }),
+		when("none restarts", "", noRestart),
+	},
+	"clients": {
+		when("logins and ports stay", ""),
+		when("a login goes", "guarded", dropsLogin),
+		when("a port closes", "guarded", func(w *world) { w.State.Found["zk2"].Conf.Settings[0].Value = "2999" }),
+		when("logins become necessary", "guarded", func(w *world) { w.State.Auth.Stages[0]["zk1"] = authplan.Setup{Clients: authplan.Required} }),
+		when("with --allow-lockout", "", dropsLogin, mayLockOut),
+	},
+	"znodes": {
+		when("the logins stay", "", strands),
+		when("no ACL needs the login", "", dropsLogin),
+		when("an ACL needs it", "change the ACLs of /app guarded", dropsLogin, strands),
+		when("with --allow-lockout", "change the ACLs of /app.", dropsLogin, strands, mayLockOut),
+		when("a super user stays", "", dropsLogin, strands, func(w *world) { w.State.Auth.Clients.SuperUser = "admin" }),
+	},
+}
+
+func repairsID(w *world) { w.plan.Hosts[1].Changes = []plan.Change{{Server: "zk2", Step: spec.IDStep}} }
+
+func TestRules(t *testing.T) {
+	for _, rule := range rules() {
+		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(rule).Pointer()).Name())[1:]
+		rows := tables[name]
+		if !slices.ContainsFunc(rows, func(r row) bool { return r.want == "" }) || !slices.ContainsFunc(rows, func(r row) bool { return r.want != "" }) {
+			t.Errorf("rule %s needs a table with a plan that it accepts, and one that it objects to", name)
+		}
+		for _, r := range rows {
+			t.Run(name+"/"+r.name, func(t *testing.T) {
+				w := newWorld(t)
+				for _, edit := range r.edits {
+					edit(w)
+				}
+				if got := w.verdict(rule); !strings.Contains(got+".", r.want) || r.want == "" && got != "" {
+					t.Errorf("got %q, want %q", got, r.want)
+				}
+			})
+		}
+	}
+}
+
+func newWorld(t *testing.T) *world {
+	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "hosts.yaml",
+		Text: []byte("hosts: [{name: zk1, address: 127.0.0.1}, {name: zk2, address: 127.0.0.2}, {name: zk3, address: 127.0.0.3}]")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	opts := &spec.Options{Inventory: inv}
+	hosts, err := gather.NewFleet(opts, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hosts.Prefetch(t.Context()) // it keeps the facts that verdict gives it
+	auth := &facts.Logins{Found: map[string]authplan.Found{}, Stages: authplan.Stages{{}}, Versions: map[string][]facts.AuthVersion{"zk1": nil}}
+	auth.Goal.Clients = authplan.Offered
+	es := &facts.Ensemble{Hosts: hosts, Found: map[string]gather.Server{}, Serving: map[string]bool{}, Busy: true, Auth: auth}
+	p := &plan.Plan{Job: spec.Intent{Steps: []spec.Step{spec.ConfigurationStep}, Asks: []safety.Kind{safety.Members}}}
+	for i, v := range hosts.Servers {
+		hosts.All[i].Host, hosts.All[i].Facts.Home = &gate.Host{}, "/root"
+		es.Servers = append(es.Servers, safety.Server{Name: v.Name, ID: v.ID, Reached: true, Data: safety.Held, Runs: true, Serves: true, Mode: "follower", Members: []int{1, 2, 3}})
+		conf := gather.Config{Settings: inventory.Config{{Key: "clientPort", Value: "2181"}}, TLS: tlsplan.Found{Level: tlsplan.Preferred, Store: spec.StoreOf(v)}}
+		es.Found[v.Name], es.Serving[v.Name] = gather.Server{Runs: true, Conf: conf, Current: v}, true
+		p.Hosts = append(p.Hosts, plan.HostPlan{Host: v.Name, Servers: []string{v.Name}})
+	}
+	es.Servers[0].Mode, p.Hosts[1].Starts = "leader", []plan.Start{{Server: "zk2", Restart: true, Do: plan.Launch{Turn: &plan.Turn{}}}}
+	return &world{t: t, judge: judge{plan.Inputs{Opts: opts, Hosts: hosts, Gate: &admit.Admission{Hosts: hosts}, State: es, Prober: &live.Prober{Hosts: hosts}}, p}}
+}
+
+func known[T any](fact T) func(context.Context) (T, error) {
+	return func(context.Context) (T, error) { return fact, nil }
+}
+
+// giveFacts answers the questions that the rules ask of hosts and servers.
+func (w *world) giveFacts() {
+	gather.AskFleet(w.Hosts, "stranded", known(w.stranded))
+	gather.AskFleet(w.Hosts, "locked out", known(struct{}{})) // nobody
+	for i, v := range w.Hosts.Servers {
+		m := w.Hosts.All[i]
+		report, _ := json.Marshal(map[string]readiness.Report{"zk2": w.report}[v.Name])
+		argv := m.As(v, []string{v.Paths.Binary, "server", "check", "-o", "json", "--config", v.ConfigFile()})
+		gather.Ask(m, fmt.Sprintf("%q %q", argv, ""), known(transport.Result{Stdout: report}))
+		gather.AskFleet(w.Hosts, "clients "+v.Name, known(2))
+		gather.AskFleet(w.Hosts, "invalid certificate "+v.Name, known(slices.Contains(w.stale, v.Name)))
+		gather.AskFiles(m, "ensembles", func(context.Context, transport.Host, string) ([]record.Ensemble, error) {
+			return []record.Ensemble{{RetiredPasswords: []string{"old"}}}, nil
+		}, "")
+	}
+}
+
+// verdict returns the refusal of a rule, or what it adds to the plan.
+func (w *world) verdict(rule func(judge) error) string {
+	ctx, cancel := context.WithCancel(w.t.Context())
+	err := w.Hosts.Decide(ctx, w.giveFacts)
+	cancel() // any other question fails
+	if err == nil {
+		err = w.Hosts.Decide(ctx, func() { w.Fail(rule(w.judge)) })
+	}
+	if err != nil {
+		return fmt.Sprint(err, problem.Remedies(err))
+	}
+	said := slices.Concat(w.plan.Notes, w.plan.ForClients, []string{w.plan.Outage})
+	if w.plan.Guard != nil {
+		said = append(said, "guarded")
+	}
+	return strings.Join(strings.Fields(strings.Join(said, " ")), " ")
+}
