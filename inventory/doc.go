@@ -10,7 +10,7 @@
 //	unset.go     values whose variables are not set, for commands that do not need them
 //	merge.go     merges the trees of several files
 //	decode.go    converts the tree to an [Inventory]; finds unknown keys, wrong types and values out of range
-//	keys.go      the known zoo.cfg keys and the types of their values
+//	keys.go      checks zoo.cfg keys and their values against the table in internal/apache
 //	resolve.go   applies defaults, overrides and ids; finds conflicts between servers
 //	managed.go   the zoo.cfg settings and the files of tls.managed
 //	apache.go    the section apache: its defaults, and conflicts with zkctl's server

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/invopop/jsonschema"
+
+	"github.com/zkctl/zkctl/internal/apache"
 )
 
 // typesSource is this package's own description of the file; the comments of its fields are the schema's texts.
@@ -130,9 +132,8 @@ func (Schedule) JSONSchema() *jsonschema.Schema {
 // JSONSchema lists the known zoo.cfg keys and also allows other keys.
 func (Config) JSONSchema() *jsonschema.Schema {
 	props := jsonschema.NewProperties()
-	keys := newKeySet()
-	for _, name := range keys.names {
-		props.Set(name, keys.types[name].schema())
+	for _, name := range zooKeys().names {
+		props.Set(name, valueSchema(apache.KeyOf(name).Type))
 	}
 	any := &jsonschema.Schema{AnyOf: []*jsonschema.Schema{{Type: "string"}, {Type: "number"}, {Type: "boolean"}}}
 	return &jsonschema.Schema{
@@ -143,24 +144,24 @@ func (Config) JSONSchema() *jsonschema.Schema {
 	}
 }
 
-// schema returns the schema of a value in YAML.
-func (t keyType) schema() *jsonschema.Schema {
+// valueSchema returns the schema of a value in YAML.
+func valueSchema(t apache.Type) *jsonschema.Schema {
 	switch t {
-	case typeInt:
+	case apache.Int:
 		return &jsonschema.Schema{Type: "integer"}
-	case typeCount:
+	case apache.Count:
 		return &jsonschema.Schema{Type: "integer", Minimum: "1"}
-	case typePort:
+	case apache.Port:
 		return &jsonschema.Schema{Type: "integer", Minimum: "1", Maximum: "65535"}
-	case typeInterval:
+	case apache.Interval:
 		return &jsonschema.Schema{AnyOf: []*jsonschema.Schema{
 			{Type: "integer"}, {Type: "string", Pattern: `^[-+]?[0-9]+([mM][sS]|[sSmMhHdD])$`, Description: "one with the unit ms, s, m, h or d"},
 		}}
-	case typeFloat:
+	case apache.Float:
 		return &jsonschema.Schema{Type: "number"}
-	case typeBool:
+	case apache.Bool:
 		return &jsonschema.Schema{Type: "boolean"}
-	case typeYesNo:
+	case apache.YesNo:
 		// YAML 1.1 parses an unquoted yes as a boolean, so an editor may see either type.
 		return &jsonschema.Schema{Enum: []any{"yes", "no"}}
 	default:

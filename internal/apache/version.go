@@ -1,4 +1,4 @@
-// Package apache has the versions of Apache ZooKeeper, and the formats that depend on them.
+// Package apache has the versions of Apache ZooKeeper, the formats that depend on them, and the keys of zoo.cfg.
 package apache
 
 import (

@@ -157,7 +157,7 @@ func TestInventoryPage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &inventoryPage{Page: NewPage("Inventory keys", "inventory/types.go and inventory/keys.go")}
+	p := &inventoryPage{Page: NewPage("Inventory keys", "inventory/types.go and internal/apache/table.go")}
 	if err := json.Unmarshal(text, &p.top); err != nil {
 		t.Fatal(err)
 	}

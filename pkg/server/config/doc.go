@@ -13,8 +13,8 @@
 //   - Two servers on the same host and port are refused. With Apache ZooKeeper the second one fails to bind.
 //   - A key that protects data is a fault if this server does not support it, because the data would be exposed.
 //
-// Files: properties.go has the file syntax. settings.go, settings_security.go and
-// settings_limits.go have the table of keys, and inert.go has the keys without an effect.
+// Files: properties.go has the file syntax. fields.go binds the keys of the table in
+// internal/apache to fields, and settings.go parses their values.
 // servers.go has the ensemble, and validate.go the rules between keys. flags.go and origin.go
 // handle settings outside the file, and explain.go shows where each value comes from.
 package config

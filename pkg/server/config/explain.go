@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/secret"
 )
 
@@ -32,25 +33,24 @@ type Overridden struct {
 // Masked replaces a secret.
 const Masked = secret.Masked
 
-// Explain returns the effective configuration: all keys with an effect, in the order of this
-// package's tables and with their defaults; the member list; and then the given keys without an
+// Explain returns the effective configuration: all keys with an effect, in the order of the
+// table of keys and with their defaults; the member list; and then the given keys without an
 // effect, sorted by name. Before [Config.ReadMyID] it does not have the client port of the member
 // list.
 func (c *Config) Explain() []Effective {
 	var out []Effective
-	keys, shown := allKeys(), map[string]bool{}
-	for _, s := range settings() {
-		if keys.whyIgnored(s.name) != "" || s.get == nil {
-			continue
+	fields := c.fields()
+	for k := range apache.Keys() {
+		if f, bound := fields[k.Name]; bound && k.NoEffect == "" {
+			out = append(out, c.effective(k.Name, f.get()))
 		}
-		shown[s.name] = true
-		out = append(out, c.effective(s.name, s.get(c)))
 	}
 	out = append(out, c.explainMembers()...)
 	for _, key := range slices.Sorted(maps.Keys(c.Raw)) {
-		switch reason := keys.whyIgnored(key); {
-		case shown[key] || isMemberKey(key):
-		case reason == "" && isCollected(key):
+		_, bound := fields[key]
+		switch reason := apache.KeyOf(key).NoEffect; {
+		case bound && reason == "" || isMemberKey(key):
+		case reason == "" && known(key):
 			out = append(out, c.effective(key, c.Raw[key]))
 		default:
 			e := c.effective(key, c.Raw[key])

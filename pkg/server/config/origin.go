@@ -2,8 +2,9 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/apache"
 )
 
 // Source is a place outside of zoo.cfg that sets Java system properties. Later sources override
@@ -50,36 +51,12 @@ type given struct {
 
 const javaPrefix = "zookeeper."
 
-// commandLineOnly returns the names that Apache ZooKeeper only reads from the Java command line,
-// without the prefix.
-func commandLineOnly() []string {
-	return []string{
-		"jute.maxbuffer", "readonlymode.enabled", "java.security.auth.login.config", "java.security.krb5.conf", "follower.nodelay", "leader.nodelay",
-		"znode.container.checkIntervalMs", "znode.container.maxPerMinute", "znode.container.maxNeverUsedIntervalMs",
-	}
-}
-
-// isFileOnly reports whether Apache ZooKeeper only reads a key from zoo.cfg
-// (QuorumPeerConfig.parseProperties stores it in a field).
-func isFileOnly(key string) bool {
-	switch key {
-	case "dataDir", "dataLogDir", "clientPort", "clientPortAddress", "secureClientPort", "secureClientPortAddress",
-		"clientPortListenBacklog", "tickTime", "minSessionTimeout", "maxSessionTimeout", "maxClientCnxns", "initLimit", "syncLimit",
-		"connectToLearnerMasterLimit", "peerType", "electionAlg", "quorumListenOnAllIPs", "standaloneEnabled", "reconfigEnabled",
-		"dynamicConfigFile", "localSessionsEnabled", "localSessionsUpgradingEnabled", "observerMasterPort", "oraclePath",
-		"sslQuorum", "portUnification", "sslQuorumReloadCertFiles", "quorum.cnxn.threads.size":
-		return true
-	}
-	return slices.ContainsFunc([]string{"autopurge.", "quorum.auth.", "jvm.pause.", "metricsProvider."},
-		func(family string) bool { return strings.HasPrefix(key, family) })
-}
-
 // javaProperty returns the Java system property that sets a key, or "".
 func javaProperty(key string) string {
-	switch {
-	case slices.Contains(commandLineOnly(), key):
+	switch from := apache.KeyOf(key).From; {
+	case from == apache.Flag:
 		return key
-	case isFileOnly(key) || isMemberKey(key):
+	case from == apache.File || isMemberKey(key):
 		return ""
 	case key == "syncEnabled":
 		return javaPrefix + "observer.syncEnabled"
@@ -89,8 +66,7 @@ func javaProperty(key string) string {
 
 // keyOf returns the key that a property of a source sets. If there is none, it returns a warning,
 // which may be empty.
-func (c *catalogue) keyOf(name string, java bool) (key, problem, do string) {
-	known := c.known
+func keyOf(name string, java bool) (key, problem, do string) {
 	bare, prefixed := strings.CutPrefix(name, javaPrefix)
 	switch {
 	case name == javaProperty("syncEnabled"):
@@ -114,7 +90,7 @@ func (c *catalogue) keyOf(name string, java bool) (key, problem, do string) {
 // stripPrefix removes the prefix from a key of zoo.cfg, with a warning.
 func (r *reader) stripPrefix(p Property) Property {
 	bare, prefixed := strings.CutPrefix(p.Key, javaPrefix)
-	if !prefixed || !r.keys.known(bare) || javaProperty(bare) == "" {
+	if !prefixed || !known(bare) || javaProperty(bare) == "" {
 		return p
 	}
 	r.warn(p.Line, p.Key, "must be written without the prefix in this file; Apache ZooKeeper ignores it otherwise", "write "+bare)
@@ -127,7 +103,7 @@ func (r *reader) addSources(sources []Source) {
 	for _, s := range sources {
 		r.file = s.Name
 		for _, p := range s.Properties {
-			key, problem, do := r.keys.keyOf(p.Key, s.Java)
+			key, problem, do := keyOf(p.Key, s.Java)
 			switch {
 			case key != "":
 				r.sourceKeys = append(r.sourceKeys, key)
@@ -146,7 +122,7 @@ func (r *reader) mergeSources(props []Property) []Property {
 	for i, p := range props {
 		inFile := given{value: p.Value, origin: Origin{r.file, p.Line}}
 		outer := r.cfg.given[p.Key]
-		if len(outer) == 0 || !slices.Contains(commandLineOnly(), p.Key) {
+		if len(outer) == 0 || apache.KeyOf(p.Key).From != apache.Flag {
 			r.cfg.given[p.Key] = append(outer, inFile)
 			r.warnOverridden(p, outer)
 			continue

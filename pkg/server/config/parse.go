@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/spelling"
@@ -68,8 +69,7 @@ func Parse(name string, in io.Reader, sources ...Source) (*Config, []Warning, er
 type reader struct {
 	cfg           *Config
 	file          string // the file being read
-	keys          *catalogue
-	defaults      *Config
+	fields        map[string]field
 	serverLine    map[int64]int
 	unreadServers bool     // a server's line could not be read, so the number of servers is unknown
 	sourceKeys    []string // keys that sources set, in order
@@ -79,8 +79,8 @@ type reader struct {
 }
 
 func newReader(name string) *reader {
-	r := &reader{cfg: defaults(), file: name, keys: allKeys(), defaults: defaults(), serverLine: map[int64]int{}}
-	r.cfg.File = name
+	r := &reader{cfg: defaults(), file: name, serverLine: map[int64]int{}}
+	r.cfg.File, r.fields = name, r.cfg.fields()
 	return r
 }
 
@@ -143,48 +143,33 @@ func (r *reader) properties(text []byte, named func(Property) Property) ([]Prope
 func (r *reader) key(p Property) {
 	r.cfg.Raw[p.Key] = p.Value
 	r.cfg.lines[p.Key] = p.Line
-	if s, ok := r.keys.settings[p.Key]; ok {
-		r.apply(s, p)
-		return
-	}
-	switch reason := r.keys.whyIgnored(p.Key); {
+	k := apache.KeyOf(p.Key)
+	switch f, bound := r.fields[p.Key]; {
+	case bound:
+		r.apply(k, f, p)
 	case isMemberKey(p.Key):
 		r.member(p)
-	case reason != "":
-		r.warn(p.Line, p.Key, "has no effect: "+reason, "")
-	case !isCollected(p.Key):
+	case k.NoEffect != "":
+		r.warn(p.Line, p.Key, "has no effect: "+k.NoEffect, "")
+	case k.Name == "":
 		r.unknown(p)
 	}
 }
 
-func (r *reader) apply(s setting, p Property) {
-	bad := s.set(r.cfg, p.Value)
-	if bad != nil {
-		scratch := defaults()
-		*bad = addCause(p, *bad, func(value string) *complaint { return s.set(scratch, value) })
-	}
-	switch {
-	case bad == nil:
-		if s.text {
-			r.checkText(p)
+func (r *reader) apply(k apache.Key, f field, p Property) {
+	if bad := f.store(k, p.Value); bad != nil {
+		scratch := defaults().fields()[p.Key]
+		*bad = addCause(p, *bad, func(value string) *complaint { return scratch.store(k, value) })
+		if k.Invalid == apache.Refuse {
+			r.fault(p.Line, p.Key, bad.problem, bad.do)
+			return
 		}
-		r.checkEffect(s, p)
-	case s.orDefault:
 		r.warn(p.Line, p.Key, bad.problem, bad.do)
-		r.checkEffect(s, p)
-	default:
-		r.fault(p.Line, p.Key, bad.problem, bad.do)
+	} else if f.text {
+		r.checkText(p)
 	}
-}
-
-// checkEffect warns of a valid key that this server does not support, unless the value is the
-// default.
-func (r *reader) checkEffect(s setting, p Property) {
-	reason := r.keys.whyIgnored(p.Key)
-	switch {
-	case reason == "" || s.get(r.cfg) == s.get(r.defaults) || p.Key == "admin.enableServer" && !r.cfg.Admin.Enabled:
-	default:
-		r.warn(p.Line, p.Key, "has no effect: "+reason, "")
+	if k.NoEffect != "" && f.get() != defaults().fields()[p.Key].get() {
+		r.warn(p.Line, p.Key, "has no effect: "+k.NoEffect, "")
 	}
 }
 
@@ -199,7 +184,7 @@ func (r *reader) unknown(p Property) {
 		if !joined {
 			key, value, joined = strings.Cut(key, ":")
 		}
-		if key = trim(key); r.keys.known(key) || isMemberKey(key) {
+		if key = trim(key); known(key) || isMemberKey(key) {
 			if !joined {
 				value = asTyped(p.Value)
 			}
@@ -222,11 +207,18 @@ func didYouMean(word, otherwise string) string {
 		number = "1"
 	}
 	names := []string{"server." + number, "group." + number, "weight." + number}
-	for _, s := range settings() {
-		names = append(names, s.name)
+	var ineffective []string
+	for k := range apache.Keys() {
+		switch {
+		case k.IsFamily():
+		case k.NoEffect == "":
+			names = append(names, k.Name)
+		default:
+			ineffective = append(ineffective, k.Name)
+		}
 	}
 	slices.Sort(names)
-	if guess := spelling.Nearest(word, append(names, ineffectiveNames()...), max(1, len(word)/4)); guess != "" {
+	if guess := spelling.Nearest(word, append(names, ineffective...), max(1, len(word)/4)); guess != "" {
 		return fmt.Sprintf("did you mean %s?", guess)
 	}
 	return otherwise

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -11,250 +12,114 @@ import (
 	"github.com/zkctl/zkctl/internal/apache"
 )
 
-// setting is a key that has an effect.
-type setting struct {
-	name string
+// field is the part of a Config that a key sets.
+type field struct {
 	// set stores the value, or returns a complaint with the valid values.
-	set func(c *Config, value string) *complaint
-	// orDefault is true if Apache ZooKeeper reads the key as a system property and uses the default
-	// for an invalid value. An invalid value is then a warning, not a fault.
-	orDefault bool
+	set func(k apache.Key, value string) *complaint
+	// get returns the value as in zoo.cfg.
+	get func() string
 	// text is true if any value is valid, including mistakes.
 	text bool
-	// get returns the value as in zoo.cfg.
-	get func(c *Config) string
 }
 
 type complaint struct{ problem, do string }
-
-// settings is the table of all keys with an effect.
-func settings() []setting {
-	all := slices.Concat(storageSettings(), clientSettings(), ensembleSettings(), rightsSettings(),
-		securitySettings(), limitSettings(), monitoringSettings(), adminSettings(), metricsTLSSettings())
-	for i := range all {
-		if slices.Contains(javaIntegers(), all[i].name) {
-			all[i] = javaInteger(all[i])
-		}
-	}
-	return all
-}
-
-func storageSettings() []setting {
-	return []setting{
-		text("dataDir", func(c *Config) *string { return &c.DataDir }),
-		text("dataLogDir", func(c *Config) *string { return &c.DataLogDir }),
-		atLeast(number("snapCount", 2, math.MaxInt32, func(c *Config) *int { return &c.SnapCount }), func(c *Config) { c.SnapCount = 2 }),
-		orDefault(number("snapSizeLimitInKb", math.MinInt64, math.MaxInt64, func(c *Config) *int64 { return &c.SnapSizeLimitInKb })),
-		orDefault(number("txnLogSizeLimitInKb", math.MinInt64, math.MaxInt64, func(c *Config) *int64 { return &c.TxnLogSizeLimitInKb })),
-		orDefault(number("preAllocSize", 0, math.MaxInt32, func(c *Config) *int64 { return &c.PreAllocSize })),
-		atLeast(number("commitLogCount", 500, math.MaxInt32, func(c *Config) *int { return &c.CommitLogCount }), func(c *Config) { c.CommitLogCount = 500 }),
-		trueUnless("forceSync", "no", func(c *Config) *bool { return &c.ForceSync }),
-		orDefault(millis("fsync.warningthresholdms", 0, func(c *Config) *time.Duration { return &c.FsyncWarningThreshold })),
-		javaBool("snapshot.trust.empty", func(c *Config) *bool { return &c.SnapshotTrustEmpty }),
-		javaBool("digest.enabled", func(c *Config) *bool { return &c.DigestEnabled }),
-		javaBool("datadir.autocreate", func(c *Config) *bool { return &c.DatadirAutocreate }),
-		javaBool("db.autocreate", func(c *Config) *bool { return &c.DBAutocreate }),
-		number("autopurge.snapRetainCount", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.PurgeRetainCount }),
-		{name: "autopurge.purgeInterval", set: setPurgeInterval, get: func(c *Config) string { return apache.FormatPurgeInterval(c.PurgeInterval) }},
-		{name: "compatibleWith", set: setCompatibleWith, get: func(c *Config) string { return c.CompatibleWith }},
-		orDefault(choice("snapshot.compression.method", []string{"gz", "snappy"}, func(c *Config) *string { return &c.SnapshotCompression })),
-	}
-}
-
-func clientSettings() []setting {
-	return []setting{
-		number("clientPort", 0, maxPort, func(c *Config) *int { return &c.ClientPort }),
-		text("clientPortAddress", func(c *Config) *string { return &c.ClientPortAddress }),
-		number("secureClientPort", 0, maxPort, func(c *Config) *int { return &c.SecureClientPort }),
-		text("secureClientPortAddress", func(c *Config) *string { return &c.SecureClientPortAddress }),
-		strictBool("localSessionsEnabled", func(c *Config) *bool { return &c.LocalSessionsEnabled }),
-		strictBool("localSessionsUpgradingEnabled", func(c *Config) *bool { return &c.LocalSessionsUpgradingEnabled }),
-		javaBool("readonlymode.enabled", func(c *Config) *bool { return &c.ReadOnlyModeEnabled }),
-		millis("clientHoldTime", 0, func(c *Config) *time.Duration { return &c.ClientHoldTime }),
-		strictBool("fastFailover", func(c *Config) *bool { return &c.FastFailover }),
-		number("clientPortListenBacklog", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.ClientPortListenBacklog }),
-		number("maxClientCnxns", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.MaxClientCnxns }),
-		orDefault(number("maxCnxns", math.MinInt32, math.MaxInt32, func(c *Config) *int { return &c.MaxCnxns })),
-		orDefault(number("globalOutstandingLimit", 1, math.MaxInt32, func(c *Config) *int { return &c.GlobalOutstandingLimit })),
-		millis("tickTime", 1, func(c *Config) *time.Duration { return &c.TickTime }),
-		millis("minSessionTimeout", -1, func(c *Config) *time.Duration { return &c.MinSessionTimeout }),
-		millis("maxSessionTimeout", -1, func(c *Config) *time.Duration { return &c.MaxSessionTimeout }),
-		javaBool("clientTcpKeepAlive", func(c *Config) *bool { return &c.ClientTCPKeepAlive }),
-		orDefault(number("jute.maxbuffer", 1024, math.MaxInt32, func(c *Config) *int { return &c.JuteMaxBuffer })),
-		atLeast(number("jute.maxbuffer.extrasize", 1024, math.MaxInt32, func(c *Config) *int { return &c.JuteExtraSize }), func(c *Config) { c.JuteExtraSize = 1024 }),
-	}
-}
-
-func ensembleSettings() []setting {
-	return []setting{
-		{name: "peerType", set: setPeerType, get: func(c *Config) string { return c.PeerType.String() }},
-		{name: "electionAlg", set: checkElectionAlg, get: func(*Config) string { return "3" }},
-		text("dynamicConfigFile", func(c *Config) *string { return &c.DynamicConfigFile }),
-		number("initLimit", 0, math.MaxInt32, func(c *Config) *int { return &c.InitLimit }),
-		number("syncLimit", 0, math.MaxInt32, func(c *Config) *int { return &c.SyncLimit }),
-		strictBool("standaloneEnabled", func(c *Config) *bool { return &c.StandaloneEnabled }),
-		trueUnless("leaderServes", "no", func(c *Config) *bool { return &c.LeaderServes }),
-		strictBool("quorumListenOnAllIPs", func(c *Config) *bool { return &c.QuorumListenOnAllIPs }),
-		strictBool("multiAddress.enabled", func(c *Config) *bool { return &c.MultiAddressEnabled }),
-		orDefault(millis("cnxTimeout", 1, func(c *Config) *time.Duration { return &c.CnxTimeout })),
-		orDefault(number("electionPortBindRetry", 0, math.MaxInt32, func(c *Config) *int { return &c.ElectionPortBindRetry })),
-		orDefault(millis("fastleader.minNotificationInterval", 1, func(c *Config) *time.Duration { return &c.MinNotificationInterval })),
-		orDefault(millis("fastleader.maxNotificationInterval", 1, func(c *Config) *time.Duration { return &c.MaxNotificationInterval })),
-		strictBool("reconfigEnabled", func(c *Config) *bool { return &c.ReconfigEnabled }),
-		strictBool("syncEnabled", func(c *Config) *bool { return &c.SyncEnabled }),
-		number("observerMasterPort", 0, maxPort, func(c *Config) *int { return &c.ObserverMasterPort }),
-		javaBool("forceSnapshotSync", func(c *Config) *bool { return &c.ForceSnapshotSync }),
-		orDefault(ratio("snapshotSizeFactor", math.Inf(-1), 1, func(c *Config) *float64 { return &c.SnapshotSizeFactor })),
-		orDefault(number("leader.maxConcurrentSnapshots", 1, math.MaxInt32, func(c *Config) *int { return &c.MaxConcurrentSnapSyncs })),
-		orDefault(number("leader.maxConcurrentSnapSyncs", 1, math.MaxInt32, func(c *Config) *int { return &c.MaxConcurrentSnapSyncs })),
-		orDefault(number("leader.maxConcurrentDiffSyncs", 1, math.MaxInt32, func(c *Config) *int { return &c.MaxConcurrentDiffSyncs })),
-	}
-}
-
-func rightsSettings() []setting {
-	return []setting{
-		falseUnless("skipACL", "yes", func(c *Config) *bool { return &c.SkipACL }),
-		text("DigestAuthenticationProvider.superDigest", func(c *Config) *string { return &c.SuperDigest }),
-		choice("DigestAuthenticationProvider.digestAlg", digestAlgs(), func(c *Config) *string { return &c.DigestAlg }),
-		javaBool("DigestAuthenticationProvider.enabled", func(c *Config) *bool { return &c.DigestAuthEnabled }),
-		javaBool("extendedTypesEnabled", func(c *Config) *bool { return &c.ExtendedTypesEnabled }),
-		javaBool("emulate353TTLNodes", func(c *Config) *bool { return &c.Emulate353TTLNodes }),
-		javaBool("closeSessionTxn.enabled", func(c *Config) *bool { return &c.CloseSessionTxnEnabled }),
-		orDefault(millis("znode.container.checkIntervalMs", 1, func(c *Config) *time.Duration { return &c.ContainerCheckInterval })),
-		orDefault(number("znode.container.maxPerMinute", 1, math.MaxInt32, func(c *Config) *int { return &c.ContainerMaxPerMinute })),
-		orDefault(millis("znode.container.maxNeverUsedIntervalMs", 0, func(c *Config) *time.Duration { return &c.ContainerMaxNeverUsed })),
-	}
-}
-
-// digestAlgs are the hashes of the digest scheme by their Java names.
-func digestAlgs() []string {
-	return []string{
-		"SHA1", "SHA-1", "SHA", "SHA-224", "SHA-256", "SHA-384", "SHA-512", "SHA-512/224", "SHA-512/256",
-		"SHA3-224", "SHA3-256", "SHA3-384", "SHA3-512",
-	}
-}
-
-func monitoringSettings() []setting {
-	return []setting{
-		{name: "4lw.commands.whitelist", set: setWhitelist, orDefault: true, get: func(c *Config) string { return strings.Join(c.Whitelist, ", ") }},
-		strictBool("4lw.checkACL", func(c *Config) *bool { return &c.WordsCheckACL }),
-		// Earlier versions ignored these keys, so an invalid value does not prevent the start.
-		orDefault(strictBool("jvm.pause.monitor", func(c *Config) *bool { return &c.PauseMonitor })),
-		orDefault(millis("jvm.pause.info-threshold.ms", math.MinInt32, func(c *Config) *time.Duration { return &c.PauseInfo })),
-		orDefault(millis("jvm.pause.warn-threshold.ms", math.MinInt32, func(c *Config) *time.Duration { return &c.PauseWarn })),
-		orDefault(millis("jvm.pause.sleep.time.ms", 1, func(c *Config) *time.Duration { return &c.PauseSleep })),
-	}
-}
 
 const (
 	maxPort  = 65535
 	tooSmall = " is too small"
 )
 
-// orDefault makes a setting use the default for an invalid value, with a warning.
-func orDefault(s setting) setting {
-	strict := s.set
-	s.orDefault = true
-	s.set = func(c *Config, v string) *complaint {
-		bad := strict(c, v)
-		if bad != nil {
-			bad.problem += ", so the default is used"
+// store is set with the key's formats of numbers and its fallback.
+func (f field) store(k apache.Key, v string) *complaint {
+	if k.Hex {
+		if n, ok := decodeInteger(v); ok {
+			v = strconv.FormatInt(n, 10)
 		}
-		return bad
 	}
-	return s
+	bad := f.set(k, v)
+	switch {
+	case bad == nil:
+	case k.Invalid == apache.UseMin && strings.HasSuffix(bad.problem, tooSmall):
+		f.set(k, strconv.FormatInt(k.Min, 10))
+		bad.problem += ", so the smallest is used"
+	case k.Invalid == apache.UseMin, k.Invalid == apache.UseDefault:
+		bad.problem += ", so the default is used"
+	}
+	return bad
 }
 
-// atLeast is orDefault, but replaces a number that is too small by the minimum.
-func atLeast(s setting, raise func(*Config)) setting {
-	strict := s.set
-	s.orDefault = true
-	s.set = func(c *Config, v string) *complaint {
-		bad := strict(c, v)
-		switch {
-		case bad == nil:
-		case strings.HasSuffix(bad.problem, tooSmall):
-			raise(c)
-			bad.problem += ", so the smallest is used"
-		default:
-			bad.problem += ", so the default is used"
-		}
-		return bad
-	}
-	return s
+// custom is a field with a format of its own.
+func (c *Config) custom(set func(*Config, string) *complaint, get func() string) field {
+	return field{set: func(_ apache.Key, v string) *complaint { return set(c, v) }, get: get}
 }
 
-func text(name string, field func(*Config) *string) setting {
-	return setting{name: name, text: true, set: func(c *Config, v string) *complaint {
-		*field(c) = v
+func text(p *string) field {
+	return field{text: true, set: func(_ apache.Key, v string) *complaint {
+		*p = v
 		return nil
-	}, get: func(c *Config) string { return *field(c) }}
+	}, get: func() string { return *p }}
 }
 
-func boolText(field func(*Config) *bool) func(*Config) string {
-	return func(c *Config) string { return strconv.FormatBool(*field(c)) }
+// list is words separated by commas.
+func list(p *[]string) field {
+	return field{text: true, set: func(_ apache.Key, v string) *complaint {
+		*p = nil
+		for word := range strings.SplitSeq(v, ",") {
+			if word = trim(word); word != "" {
+				*p = append(*p, word)
+			}
+		}
+		return nil
+	}, get: func() string { return strings.Join(*p, ",") }}
 }
 
-// strictBool accepts true or false in any case, like QuorumPeerConfig.parseBoolean.
-func strictBool(name string, field func(*Config) *bool) setting {
-	return setting{name: name, set: func(c *Config, v string) *complaint {
-		switch strings.ToLower(v) {
-		case "true", "false":
-			*field(c) = strings.EqualFold(v, "true")
+// choice is one of the key's words, in any case; "" is the default.
+func choice(p *string) field {
+	return field{set: func(k apache.Key, v string) *complaint {
+		words := strings.Fields(k.Words)
+		if i := slices.IndexFunc(words, func(w string) bool { return strings.EqualFold(w, v) }); i >= 0 {
+			*p = words[i]
+		} else if v != "" {
+			return &complaint{fmt.Sprintf("%q is none of %s", v, strings.Join(words, ", ")), "write one of them"}
+		}
+		return nil
+	}, get: func() string { return *p }}
+}
+
+// boolean is true or false in any case, like QuorumPeerConfig.parseBoolean. With UseFalse it is like
+// Boolean.parseBoolean. With UseTrue only the exact word false is false.
+func boolean(p *bool) field {
+	return field{set: func(k apache.Key, v string) *complaint {
+		switch {
+		case k.Invalid == apache.UseTrue:
+			*p = v != "false"
+			return checkWord(v, "false", *p)
+		case strings.EqualFold(v, "true"), strings.EqualFold(v, "false"):
+			*p = strings.EqualFold(v, "true")
 			return nil
+		case k.Invalid == apache.UseFalse:
+			*p = false
+			return &complaint{fmt.Sprintf("%q counts as false", v), "write true or false"}
 		}
 		return &complaint{fmt.Sprintf("%q is neither true nor false", v), "write true or false"}
-	}, get: boolText(field)}
+	}, get: func() string { return strconv.FormatBool(*p) }}
 }
 
-// javaBool is true for "true" in any case and false for everything else, like Boolean.parseBoolean.
-func javaBool(name string, field func(*Config) *bool) setting {
-	return setting{name: name, orDefault: true, set: func(c *Config, v string) *complaint {
-		*field(c) = strings.EqualFold(v, "true")
-		if *field(c) || strings.EqualFold(v, "false") {
-			return nil
+// yesNo is the key's fallback for everything but the exact word for the opposite.
+func yesNo(p *bool) field {
+	return field{set: func(k apache.Key, v string) *complaint {
+		if k.Invalid == apache.UseTrue {
+			*p = v != "no"
+			return checkWord(v, "no", *p)
 		}
-		return &complaint{fmt.Sprintf("%q counts as false", v), "write true or false"}
-	}, get: boolText(field)}
-}
-
-// trueUnless is false for the word off, and true for everything else.
-func trueUnless(name, off string, field func(*Config) *bool) setting {
-	return setting{name: name, orDefault: true, set: func(c *Config, v string) *complaint {
-		*field(c) = v != off
-		return checkWord(v, off, *field(c))
-	}, get: wordText(off, opposite(off), field)}
-}
-
-// falseUnless is true for the word on, and false for everything else.
-func falseUnless(name, on string, field func(*Config) *bool) setting {
-	return setting{name: name, orDefault: true, set: func(c *Config, v string) *complaint {
-		*field(c) = v == on
-		return checkWord(v, on, *field(c))
-	}, get: wordText(opposite(on), on, field)}
-}
-
-// wordText gives the word for false or for true.
-func wordText(no, yes string, field func(*Config) *bool) func(*Config) string {
-	return func(c *Config) string {
-		if *field(c) {
-			return yes
+		*p = v == "yes"
+		return checkWord(v, "yes", *p)
+	}, get: func() string {
+		if *p {
+			return "yes"
 		}
-		return no
-	}
-}
-
-// opposite returns the other word of yes and no, or of true and false.
-func opposite(word string) string {
-	switch word {
-	case "yes":
 		return "no"
-	case "no":
-		return "yes"
-	case "true":
-		return "false"
-	}
-	return "true"
+	}}
 }
 
 // checkWord complains of a word with a surprising effect.
@@ -268,18 +133,56 @@ func checkWord(v, decisive string, result bool) *complaint {
 
 func truthOf(v string) bool { return v == "yes" || v == "true" }
 
-func number[T int | int64](name string, lo, hi int64, field func(*Config) *T) setting {
-	return setting{name: name, set: func(c *Config, v string) *complaint {
-		n, bad := parseNumber(v, lo, hi)
+func number[T int | int64](p *T) field { return scaled(p, 1) }
+
+func millis(p *time.Duration) field { return scaled(p, time.Millisecond) }
+
+func scaled[T ~int | ~int64](p *T, unit T) field {
+	return field{set: func(k apache.Key, v string) *complaint {
+		if k.Type == apache.Port {
+			k.Max = maxPort
+		}
+		n, bad := parseNumber(v, k.Min, cmp.Or(k.Max, math.MaxInt32))
 		if bad == nil {
-			*field(c) = T(n)
+			*p = T(n) * unit
 		}
 		return bad
-	}, get: func(c *Config) string { return strconv.FormatInt(int64(*field(c)), 10) }}
+	}, get: func() string { return strconv.FormatInt(int64(*p/unit), 10) }}
 }
 
-func millis(name string, lo int64, field func(*Config) *time.Duration) setting {
-	return duration(name, lo, time.Millisecond, field)
+// ratio is a number with a fraction.
+func ratio(p *float64) field {
+	return field{set: func(k apache.Key, v string) *complaint {
+		n, err := strconv.ParseFloat(v, 64)
+		switch {
+		case err != nil || math.IsNaN(n):
+			return &complaint{fmt.Sprintf("%q is not a number", v), "write for instance 0.5"}
+		case n < float64(k.Min) && k.Min != math.MinInt64:
+			return &complaint{v + tooSmall, fmt.Sprintf("write at least %d", k.Min)}
+		case n > float64(k.Max):
+			return &complaint{v + " is too large", fmt.Sprintf("write at most %d", k.Max)}
+		}
+		*p = n
+		return nil
+	}, get: func() string { return strconv.FormatFloat(*p, 'g', -1, 64) }}
+}
+
+// leastMemoryInMb is the lowest memory limit with which a server can work.
+const leastMemoryInMb = 64
+
+// memoryLimit is a number of MiB, or 0.
+func memoryLimit(p *int64) field {
+	f := number(p)
+	return field{set: func(k apache.Key, v string) *complaint {
+		bad := f.set(k, v)
+		if bad == nil && *p > 0 && *p < leastMemoryInMb {
+			bad = &complaint{problem: v + tooSmall}
+		}
+		if bad != nil {
+			bad.do = fmt.Sprintf("write a number of MiB from %d on, such as 4096, or 0 for no limit", leastMemoryInMb)
+		}
+		return bad
+	}, get: f.get}
 }
 
 func setPurgeInterval(c *Config, v string) *complaint {
@@ -289,17 +192,6 @@ func setPurgeInterval(c *Config, v string) *complaint {
 	}
 	c.PurgeInterval = d
 	return nil
-}
-
-func duration(name string, lo int64, unit time.Duration, field func(*Config) *time.Duration) setting {
-	hi := min(math.MaxInt32, int64(math.MaxInt64/unit))
-	return setting{name: name, set: func(c *Config, v string) *complaint {
-		n, bad := parseNumber(v, max(lo, -hi), hi)
-		if bad == nil {
-			*field(c) = time.Duration(n) * unit
-		}
-		return bad
-	}, get: func(c *Config) string { return strconv.FormatInt(int64(*field(c)/unit), 10) }}
 }
 
 func parseNumber(v string, lo, hi int64) (int64, *complaint) {
@@ -315,33 +207,7 @@ func parseNumber(v string, lo, hi int64) (int64, *complaint) {
 	return n, nil
 }
 
-// javaIntegers are the keys that Apache reads with Integer.getInteger or
-// Long.getLong: they take hexadecimal (0x, #) and octal numbers (0) as well.
-func javaIntegers() []string {
-	return []string{
-		"jute.maxbuffer", "jute.maxbuffer.extrasize", "snapCount", "snapSizeLimitInKb", "txnLogSizeLimitInKb", "fsync.warningthresholdms", "globalOutstandingLimit", "maxCnxns",
-		"znode.container.checkIntervalMs", "znode.container.maxPerMinute", "znode.container.maxNeverUsedIntervalMs",
-		"electionPortBindRetry", "fastleader.minNotificationInterval", "fastleader.maxNotificationInterval",
-		"leader.maxConcurrentSnapSyncs", "leader.maxConcurrentDiffSyncs", "netty.server.outstandingHandshake.limit", "nio.sessionlessCnxnTimeout",
-		"connection_throttle_tokens", "connection_throttle_fill_time", "connection_throttle_fill_count", "connection_throttle_freeze_time",
-		"connection_throttle_global_session_weight", "connection_throttle_local_session_weight", "connection_throttle_renew_session_weight",
-		"request_throttle_max_requests", "request_throttle_stall_time", "throttled_op_wait_time", "largeRequestThreshold", "largeRequestMaxBytes",
-		"admin.serverPort", "admin.idleTimeout", "admin.httpVersion", "multiRead.maxOps", "multiRead.maxResponseBytes",
-	}
-}
-
-// javaInteger makes a setting accept the formats of java.lang.Long.decode.
-func javaInteger(s setting) setting {
-	decimal := s.set
-	s.set = func(c *Config, v string) *complaint {
-		if n, ok := decodeInteger(v); ok {
-			v = strconv.FormatInt(n, 10)
-		}
-		return decimal(c, v)
-	}
-	return s
-}
-
+// decodeInteger parses the formats of java.lang.Long.decode.
 func decodeInteger(text string) (int64, bool) {
 	digits, base := strings.TrimLeft(text, "+-"), 10
 	sign := text[:len(text)-len(digits)]
@@ -408,4 +274,58 @@ func setWhitelist(c *Config, v string) *complaint {
 func words() []string {
 	return []string{"conf", "cons", "crst", "dirs", "dump", "envi", "gtmk", "hash", "isro", "mntr", "ruok",
 		"srst", "srvr", "stat", "stmk", "wchc", "wchp", "wchs"}
+}
+
+// known reports whether a key is in the table, with or without an effect here. Keys of the member list do not count.
+func known(key string) bool {
+	k := apache.KeyOf(key)
+	return k.Name != "" && (k.NoEffect != "" || !isMemberKey(key))
+}
+
+// setMetricsClientAuth refuses a mistyped value, which Apache takes for false.
+func setMetricsClientAuth(c *Config, v string) *complaint {
+	need := true
+	bad := boolean(&need).set(apache.Key{}, v)
+	if c.MetricsTLS.ClientAuth = "need"; !need {
+		c.MetricsTLS.ClientAuth = "none"
+	}
+	return bad
+}
+
+// setMetricsProvider refuses a class that is not there, as Apache does
+// (MetricsProviderBootstrap.java): without that, metrics would be missing when they
+// are needed.
+func setMetricsProvider(c *Config, v string) *complaint {
+	provider := Metrics{ClassName: v}
+	if !provider.Prometheus() && v != metricsClasses+"impl.DefaultMetricsProvider" && v != metricsClasses+"impl.NullMetricsProvider" {
+		return &complaint{
+			fmt.Sprintf("there is no class %q here, and Java classes cannot be loaded", v),
+			"write metricsProvider.className=" + prometheusProvider + " to serve metrics for Prometheus, or remove the line",
+		}
+	}
+	c.Metrics.ClassName = v
+	return nil
+}
+
+const (
+	metricsClasses     = "org.apache.zookeeper.metrics."
+	prometheusProvider = metricsClasses + "prometheus.PrometheusMetricsProvider"
+)
+
+// collect fills the lists from the keys of the file.
+func (c *Config) collect() {
+	for key, value := range c.Raw {
+		switch {
+		case strings.HasPrefix(key, "authProvider."):
+			c.AuthProviders = append(c.AuthProviders, Pair{key, value})
+		case key == "superUser", strings.HasPrefix(key, "superUser."):
+			c.SuperUsers = append(c.SuperUsers, value)
+		}
+	}
+	slices.SortFunc(c.AuthProviders, func(a, b Pair) int { return strings.Compare(a.Key, b.Key) })
+	slices.Sort(c.SuperUsers)
+}
+
+func hasSuffixFold(s, suffix string) bool {
+	return len(s) >= len(suffix) && strings.EqualFold(s[len(s)-len(suffix):], suffix)
 }

@@ -15,11 +15,9 @@ var (
 )
 
 // Shown returns the value of a key as anybody may see it: [Masked], unless ZooKeeper has the key and it is no secret.
-func Shown(key, value string) string { return allKeys().shown(key, value) }
-
-func (c *catalogue) shown(key, value string) string {
+func Shown(key, value string) string {
 	name := strings.TrimPrefix(key, "zookeeper.")
-	if value != "" && (secret.Key(key) || !c.known(name) && !memberKey.MatchString(name)) {
+	if value != "" && (secret.Key(key) || !known(name) && !memberKey.MatchString(name)) {
 		return Masked
 	}
 	// After a stray backslash, the value contains the next setting.
@@ -30,7 +28,6 @@ func (c *catalogue) shown(key, value string) string {
 // those of [Shown]. Comments become empty lines. The result has as many line feeds as the text.
 func ShownText(text string) (shown string, masked []string) {
 	var out strings.Builder
-	keys := allKeys()
 	s := scanner{text: textfile.Decode([]byte(text)), line: 1}
 	skip := func(part []byte) { out.WriteString(strings.Repeat("\n", strings.Count(string(part), "\n"))) }
 	for {
@@ -41,7 +38,7 @@ func ShownText(text string) (shown string, masked []string) {
 			return out.String(), masked
 		}
 		skip(s.text[end:s.start])
-		line, key := keys.shownLine(logical)
+		line, key := shownLine(logical)
 		if key != "" {
 			masked = append(masked, key)
 		}
@@ -53,14 +50,14 @@ func ShownText(text string) (shown string, masked []string) {
 }
 
 // shownLine returns a logical line without secrets, and its key if it has masked the value.
-func (c *catalogue) shownLine(logical []byte) (line, masked string) {
+func shownLine(logical []byte) (line, masked string) {
 	rawKey, rawValue := splitProperty(logical)
 	key, err := unescape(rawKey)
 	value := string(rawValue)
-	if err != nil || strings.Trim(value, "= \t") == "" && c.shown(key, "x") == Masked && !secret.Key(key) {
+	if err != nil || strings.Trim(value, "= \t") == "" && Shown(key, "x") == Masked && !secret.Key(key) {
 		return Masked, "" // a word without a value may be a password in the wrong line
 	}
-	shown := c.shown(key, value)
+	shown := Shown(key, value)
 	if shown == value {
 		return string(logical), ""
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/install/internal/lists"
@@ -264,14 +265,11 @@ func (o *oldServer) noticed(key string, now newServer) bool {
 	case key == "maxCnxns":
 		return lower(o.MaxCnxns, now.MaxCnxns)
 	case among(key, "admin.*"):
-		return o.Admin.Enabled && !among(key, "admin.page.enabled admin.idleTimeout admin.rateLimiterIntervalInMS admin.snapshot.enabled admin.restore.enabled")
+		return o.Admin.Enabled && !apache.KeyOf(key).Unseen
 	case among(key, "metricsProvider.*"):
 		return o.Metrics.Prometheus()
 	}
-	return !among(key, `snapCount snapSizeLimitInKb txnLogSizeLimitInKb preAllocSize commitLogCount fsync.warningthresholdms snapshot.*
-		snapshotSizeFactor forceSnapshotSync digest.enabled closeSessionTxn.enabled datadir.autocreate db.autocreate initLimit syncLimit
-		cnxTimeout electionPortBindRetry fastleader.* quorumListenOnAllIPs standaloneEnabled clientPortListenBacklog clientTcpKeepAlive
-		globalOutstandingLimit jvm.pause.* auditlog.file 4lw.checkACL memoryLimitInMb clientHoldTime fastFailover client.certReload sslQuorumReloadCertFiles`)
+	return !apache.KeyOf(key).Unseen
 }
 
 // harm returns how data is lost if a server starts with another value for a key, or "".

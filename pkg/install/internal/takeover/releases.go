@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -26,10 +27,7 @@ func among(key, names string) bool {
 }
 
 // onlyZkctl reports whether no release of Apache ZooKeeper reads a key of zkctl's server.
-func onlyZkctl(key string) bool {
-	return among(key, "compatibleWith memoryLimitInMb clientHoldTime fastFailover 4lw.checkACL sasl.acceptDigestLogin admin.page.enabled") ||
-		among(key, "metricsProvider.ssl.keyStore.passwordPath metricsProvider.ssl.trustStore.passwordPath")
-}
+func onlyZkctl(key string) bool { return apache.KeyOf(key).Since == apache.Never }
 
 // Reads reports whether a version of Apache ZooKeeper reads a key of zkctl's server.
 func Reads(version, key string) bool {
@@ -37,44 +35,13 @@ func Reads(version, key string) bool {
 	return !onlyZkctl(key) && reads(v, key)
 }
 
-// reads reports whether a release reads a key that has an effect in zkctl's server. A key that came to several lines
-// counts from the oldest of them, so that in doubt it stays in force.
+// reads reports whether a release reads a key that has an effect in zkctl's server.
 func reads(v apache.Version, key string) bool {
-	if key == whitelistKey {
-		return !v.Before(4, 10) && (v.Minor != 5 || !v.Before(5, 3))
+	if key == whitelistKey && v.Minor == 5 && v.Before(5, 3) {
+		return false
 	}
-	for _, since := range []struct {
-		minor, patch int
-		keys         string
-	}{
-		// These come first, because older lines have their prefixes.
-		{10, 0, "metricsProvider.httpsPort metricsProvider.ssl.* ssl.client.* ssl.server.* ssl.quorum.client.* ssl.quorum.server.*"},
-		{1, 0, `dataDir dataLogDir clientPort clientPortAddress tickTime minSessionTimeout maxSessionTimeout maxClientCnxns initLimit
-			syncLimit electionAlg peerType quorumListenOnAllIPs autopurge.* server.* group.* weight.* jute.maxbuffer readonlymode.enabled
-			java.security.* authProvider.* DigestAuthenticationProvider.superDigest SASLAuthenticationProvider.superPassword superUser
-			allowSaslFailedClients cnxTimeout forceSync fsync.warningthresholdms globalOutstandingLimit kerberos.remove* leaderServes
-			preAllocSize requireKerberosConfig sasl.serverconfig security.auth_to_local skipACL snapCount`},
-		{4, 10, "quorum.auth.*"},
-		{4, 14, "clientPortListenBacklog"},
-		{5, 3, "reconfigEnabled"},
-		{5, 4, "extendedTypesEnabled emulate353TTLNodes"},
-		{5, 5, "sslQuorum* portUnification ssl.quorum.*"},
-		{6, 0, `maxCnxns snapSizeLimitInKb txnLogSizeLimitInKb commitLogCount snapshot.compression.method digest.enabled
-			closeSessionTxn.enabled db.autocreate multiAddress.* enableEagerACLCheck sessionRequireClientSASLAuth ensembleAuthName
-			connection_throttle_* request_throttle_* request_stale_* largeRequest* audit.* jvm.pause.* metricsProvider.*
-			clientTcpKeepAlive admin.portUnification admin.forceHttps`},
-		{7, 0, "enforce.auth.* enforceQuota throttled_op_wait_time DigestAuthenticationProvider.*"},
-		{7, 1, "admin.needClientAuth"},
-		{7, 2, "client.certReload"},
-		{8, 1, "ssl.clientHostnameVerification ssl.allowReverseDnsLookup"},
-		{9, 0, "admin.snapshot.enabled admin.restore.enabled admin.rateLimiterIntervalInMS IPAuthenticationProvider.*"},
-		{9, 7, "multiRead.*"},
-	} {
-		if among(key, since.keys) {
-			return !v.Before(since.minor, since.patch)
-		}
-	}
-	return !v.Before(5, 0)
+	since, _ := apache.ParseVersion(cmp.Or(apache.KeyOf(key).Since, "3.5.0"))
+	return !v.Before(since.Minor, since.Patch)
 }
 
 // defaultsOf returns the defaults of a release that differ from those of zkctl's server or of an inventory. given is
