@@ -7,6 +7,9 @@ import (
 	"strconv"
 )
 
+// Compatible is the version that zkctl's server reports.
+const Compatible = "3.9.7"
+
 // A Version is a release 3.Minor.Patch. The zero value stands for no release in particular, and is before none.
 type Version struct {
 	Minor int

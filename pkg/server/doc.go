@@ -1,4 +1,16 @@
-// Package server is a ZooKeeper-compatible server. To read it, start with
+// Package server runs a ZooKeeper-compatible server inside a Go program. For tests, use
+// [github.com/zkctl/zkctl/pkg/server/servertest].
+//
+// Read a zoo.cfg with [config.Load] or [config.Parse], and call [config.Config.ReadMyID]. Pass it to [New], and call
+// [Server.Run] in a goroutine. [Server.WaitServing] waits until clients are served, and [Server.Addr] returns their
+// address. The defaults are those of zoo.cfg, so the AdminServer listens on 127.0.0.1:8080 unless admin.enableServer is false.
+//
+// A process can run several servers. A server handles no signals, and uses neither the default logger nor the default
+// registry of Prometheus. Only [Options.OwnProcess] and [TuneGC] change the garbage collector.
+//
+// # Reading the code
+//
+// Start with
 //
 //	zab        the protocol of an ensemble, without I/O
 //	storage    the data on disk

@@ -93,7 +93,7 @@ func (s *Server) activate(m config.Membership) error {
 // server.
 func (s *Server) moveClientPort(before, now config.Membership) {
 	self, ok := now.Server(s.cfg.MyID)
-	if !ok || self.ClientPort == 0 || s.cfg.ClientPort == 0 {
+	if !ok || self.ClientPort == 0 || s.cfg.ClientPort == 0 || s.opts.ClientAddr != "" {
 		return
 	}
 	addr := net.JoinHostPort(self.ClientHost, strconv.Itoa(self.ClientPort))

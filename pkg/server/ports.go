@@ -7,6 +7,7 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/front"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
@@ -27,15 +28,23 @@ func (s *Server) loadKeys() (err error) {
 // factories.
 func (s *Server) listen(ctx context.Context) error {
 	c := s.cfg
-	if c.ClientPort != 0 {
+	if c.ClientPort != 0 || s.opts.ClientAddr != "" {
 		f := s.frontConfig()
-		f.Addr = net.JoinHostPort(c.ClientPortAddress, strconv.Itoa(c.ClientPort))
+		host, port := s.clientAddress()
+		f.Addr = net.JoinHostPort(host, strconv.Itoa(port))
+		choose := s.opts.ClientAddr != "" && s.clientServer.Load() == nil // a restart within Run keeps the port
+		if choose {
+			f.Addr = s.opts.ClientAddr
+		}
 		if c.TLS.PortUnification {
 			f.TLS = s.frontTLS()
 			f.TLS.Unify = true
 		}
 		if err := s.open(ctx, f); err != nil {
 			return err
+		}
+		if at, ok := s.Addr().(*net.TCPAddr); ok && choose {
+			s.clientServer.Store(&config.Server{ClientHost: at.IP.String(), ClientPort: at.Port})
 		}
 	}
 	if c.SecureClientPort != 0 {
@@ -53,6 +62,7 @@ func (s *Server) open(ctx context.Context, f front.Config) error {
 	port, err := front.Listen(ctx, f, s.pipeline)
 	if err == nil {
 		s.fronts = append(s.fronts, port)
+		s.firstPort.Store(s.fronts[0])
 	}
 	return err
 }

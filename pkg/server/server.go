@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/internal/tuning"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -40,15 +42,18 @@ const standaloneSid zab.Sid = 1
 // (EphemeralType.java, validateServerId).
 const maxExtendedSid zab.Sid = 0xfe
 
-// Options has the settings of a Server that are not in zoo.cfg.
+// Options has the settings of a Server that are not in zoo.cfg. All of them are optional.
 type Options struct {
 	// Version is shown by srvr and mntr, such as
-	// "3.9.3-zkctl-1.0.0, built on 2026-01-01 00:00 UTC".
+	// "3.9.3-zkctl-1.0.0, built on 2026-01-01 00:00 UTC". The default names only the compatible version.
 	Version string
-	// Logger receives the messages for operators.
+	// Logger receives the messages for operators; nil discards them.
 	Logger *slog.Logger
+	// ClientAddr, as host:port, replaces clientPortAddress and clientPort. With port 0 the system
+	// chooses a port, which [Server.Addr] returns. In zoo.cfg, 0 means that there is no port.
+	ClientAddr string
 	// Ready is called once, after the ports are open and the database is loaded. The
-	// ensemble may not have a leader yet. Ready may be nil.
+	// ensemble may not have a leader yet: see [Server.WaitServing]. Ready may be nil.
 	Ready func()
 	// Events records what happens to the server; nil records nothing. The caller closes it
 	// after Run.
@@ -72,12 +77,15 @@ type Server struct {
 	opts  Options
 	log   *slog.Logger
 	start time.Time
+	ended chan struct{} // closed when Run returns
+	err   error         // the result of Run
 
 	membership    atomic.Pointer[config.Membership] // the active one; nil means that of cfg
 	lastListed    config.Server                     // this server's last entry in a member list; only for the disk's goroutine
 	zooCfgMembers storage.Members                   // the list in zoo.cfg; likewise
 	clientServer  atomic.Pointer[config.Server]     // has the current client address; nil means that of cfg
 	secureServer  atomic.Pointer[config.Server]     // the same for the port with TLS
+	firstPort     atomic.Pointer[front.Server]      // for Addr
 
 	auth      *auth.Policy
 	store     *storage.Store
@@ -128,7 +136,9 @@ type consensus interface {
 
 // New returns a Server for a valid configuration whose myid has been read.
 func New(cfg *config.Config, opts Options) *Server {
-	s := &Server{cfg: cfg, opts: opts, log: opts.Logger, start: time.Now(), metrics: metrics.New(), conditions: condition.New(opts.Logger), record: recorder{log: opts.Events}, space: diskSpaces(cfg)}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
+	opts.Version = cmp.Or(opts.Version, apache.Compatible+"-zkctl-embedded, built on unknown")
+	s := &Server{cfg: cfg, opts: opts, log: opts.Logger, start: time.Now(), ended: make(chan struct{}), metrics: metrics.New(), conditions: condition.New(opts.Logger), record: recorder{log: opts.Events}, space: diskSpaces(cfg)}
 	s.memory = newMemoryWatch(s)
 	if cfg.Admin.Enabled && cfg.Admin.PageEnabled {
 		s.samples = newSampler()
@@ -138,11 +148,14 @@ func New(cfg *config.Config, opts Options) *Server {
 
 // Run serves until ctx ends, and then returns nil. It returns an error if the server cannot
 // continue. It must be called only once.
-func (s *Server) Run(ctx context.Context) error {
+func (s *Server) Run(ctx context.Context) (err error) {
+	defer func() {
+		s.err = err
+		close(s.ended)
+	}()
 	if s.cfg.ExtendedTypesEnabled && s.self() > maxExtendedSid {
 		return fmt.Errorf("myid %d: with extendedTypesEnabled it is at most %d, as sessions of greater ones look like TTL znodes", s.self(), maxExtendedSid)
 	}
-	var err error
 	if s.auth, err = s.newPolicy(); err != nil {
 		return err
 	}
@@ -364,6 +377,60 @@ func (s *Server) Alive(ctx context.Context) error {
 		return nil // the server is restarting, or its files are gone
 	}
 	return errors.Join(p.consensus.Alive(ctx), p.pipeline.Alive(ctx))
+}
+
+// WaitServing returns nil when the server accepts reads and writes. A member of an ensemble needs a
+// leader for that. It returns an error if ctx ends first, or if [Server.Run] has returned.
+func (s *Server) WaitServing(ctx context.Context) error {
+	return s.await(ctx, func(p *pipeline.Pipeline) bool { return p.Serving() && !p.ReadOnly() })
+}
+
+// CloseSession ends a session as if it had expired, and waits until this server has applied that. Only a
+// leader or a standalone server can do so. Errors: [pipeline.ErrNotLeader], [pipeline.ErrNoSession].
+func (s *Server) CloseSession(ctx context.Context, id int64) error {
+	p := s.parts.Load()
+	if p == nil {
+		return pipeline.ErrNotLeader
+	}
+	if err := p.pipeline.CloseSession(id); err != nil {
+		return err
+	}
+	return s.await(ctx, func(p *pipeline.Pipeline) bool {
+		var open bool
+		p.View(func(t *tree.Tree) { _, open = t.SessionTimeout(id) })
+		return !open
+	})
+}
+
+// await waits until done returns true for the pipeline of the running server.
+func (s *Server) await(ctx context.Context, done func(*pipeline.Pipeline) bool) error {
+	for pause := time.Duration(0); ; pause = min(pause+time.Millisecond, 50*time.Millisecond) {
+		select {
+		case <-s.ended:
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+		select {
+		case <-s.ended:
+			return cmp.Or(s.err, errors.New("the server has stopped"))
+		default:
+		}
+		if p := s.parts.Load(); p != nil && done(p.pipeline) {
+			return nil
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+	}
+}
+
+// Addr returns the address of the client port, or that of the port for TLS if there is no other one. It
+// is nil until the port is open, which is before [Options.Ready] is called and [Server.WaitServing] succeeds.
+func (s *Server) Addr() net.Addr {
+	if f := s.firstPort.Load(); f != nil {
+		return f.Addr()
+	}
+	return nil
 }
 
 func (s *Server) watchFailure(ctx context.Context) error {

@@ -7,12 +7,13 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/pkg/program"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
 // Compatible is the release of ZooKeeper that the server behaves as.
-const Compatible = "3.9.7"
+const Compatible = apache.Compatible
 
 // Build identifies this zkctl. The commit and its date are empty if they are not known.
 type Build struct{ Version, Commit, Date string }
