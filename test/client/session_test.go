@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/server/servertest"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/pki"
 )
@@ -22,7 +23,7 @@ import (
 // TestExpiry keeps a client from its servers until they have ended its session.
 func TestExpiry(t *testing.T) {
 	t.Parallel() // it mostly waits
-	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"forceSync": "no"}})
+	e := servertest.New(t, 1)
 	ctx := patient(t)
 	other := open(t, client.Config{Servers: e.Addrs()})
 	var away atomic.Bool
@@ -89,7 +90,7 @@ func TestExpiry(t *testing.T) {
 
 // TestLargeAnswer reads data that the client does not accept. That must fail, and not be repeated without end.
 func TestLargeAnswer(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{})
+	e := servertest.New(t, 1)
 	ctx := patient(t)
 	c := open(t, client.Config{Servers: e.Addrs(), MaxReply: 1000})
 	if _, err := c.Create(ctx, "/large", make([]byte, 2000)); err != nil {
@@ -126,8 +127,9 @@ func tryOnce(t *testing.T, cfg client.Config) error {
 
 // TestOpenFails has no server.
 func TestOpenFails(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{Idle: true})
-	if err := tryOnce(t, client.Config{Servers: e.Addrs()}); !errors.Is(err, client.ErrNotConnected) || !strings.Contains(err.Error(), e.Addr(1)) {
+	e := servertest.New(t, 1)
+	e.Stop(0)
+	if err := tryOnce(t, client.Config{Servers: e.Addrs()}); !errors.Is(err, client.ErrNotConnected) || !strings.Contains(err.Error(), e.Addrs()[0]) {
 		t.Errorf("without a server: %v", err)
 	}
 	for _, cfg := range []client.Config{{}, {Servers: e.Addrs(), Chroot: "x"}} {
@@ -147,9 +149,7 @@ func TestSASL(t *testing.T) {
 	if err := os.WriteFile(file, []byte(loginFile), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{
-		"java.security.auth.login.config": file, "authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
-	}})
+	e := servertest.New(t, 1, "java.security.auth.login.config="+file, "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
 	c := open(t, client.Config{Servers: e.Addrs(), SASL: &client.SASL{User: "bob", Password: "secret"}})
 	ids, err := c.WhoAmI(patient(t))
 	if err != nil || !slices.Contains(ids, client.ID{Scheme: "sasl", ID: "bob"}) {
@@ -162,7 +162,7 @@ func TestSASL(t *testing.T) {
 
 // TestCredentials adds credentials that the server accepts, and others that it refuses.
 func TestCredentials(t *testing.T) {
-	e := ensemble.Start(t, ensemble.Options{})
+	e := servertest.New(t, 1)
 	ctx := patient(t)
 	c := open(t, client.Config{Servers: e.Addrs(), Auth: []client.Auth{{Scheme: "digest", Data: []byte("a:1")}}})
 	if _, err := c.Create(ctx, "/mine", nil, client.WithACL(client.CreatorACL()...)); err != nil {
@@ -193,10 +193,8 @@ func TestTLS(t *testing.T) {
 	ca, dir := pki.NewAuthority(t, "authority"), t.TempDir()
 	pki.Write(t, dir, "ca.pem", ca.CertPEM())
 	pki.Write(t, dir, "server.pem", ca.Issue(t, pki.Request{Name: "zk1", Hosts: []string{"zk1"}}).StorePEM(t))
-	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{
-		"client.portUnification": "true", "ssl.clientAuth": "none",
-		"ssl.keyStore.location": filepath.Join(dir, "server.pem"), "ssl.trustStore.location": filepath.Join(dir, "ca.pem"),
-	}})
+	e := servertest.New(t, 1, "client.portUnification=true", "ssl.clientAuth=none",
+		"ssl.keyStore.location="+filepath.Join(dir, "server.pem"), "ssl.trustStore.location="+filepath.Join(dir, "ca.pem"))
 	c := open(t, client.Config{Servers: e.Addrs(), TLS: &tls.Config{RootCAs: ca.Pool(), ServerName: "zk1"}})
 	if _, err := c.Create(patient(t), "/tls", nil); err != nil {
 		t.Error(err)
