@@ -56,7 +56,7 @@ type Leftover struct {
 //
 // With an error, the result has the settings and the checks as far as they are known.
 func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
-	mg := &migrate.Migrator{MigrationOptions: o, Migrants: plan.Migrants{To: inventory.EngineZkctl}}
+	mg := &migrate.Migrator{MigrationOptions: spec.MigrationOptions(o), Migrants: plan.Migrants{To: inventory.EngineZkctl}}
 	mg.ChecksClients = !o.Back && !slices.Contains(o.Accept, migration.RefusedKey)
 	steps := mg.ForwardSteps()
 	if o.Back {

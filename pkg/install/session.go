@@ -90,6 +90,12 @@ func openAll(ctx context.Context, opts Options, parent *Session) (*Session, erro
 
 // newSession returns a session without connections.
 func newSession(opts Options) (*Session, error) {
+	if opts.Inventory == nil {
+		return nil, errors.New("install: Options.Inventory is not set")
+	}
+	if opts.Connect == nil {
+		opts.Connect = Connector{}.Connect
+	}
 	if opts.Parallel <= 0 {
 		opts.Parallel = 10
 	}
@@ -98,13 +104,13 @@ func newSession(opts Options) (*Session, error) {
 	}
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	events := &event.Sender{To: opts.Reporter, Now: time.Now}
-	hosts, err := gather.NewFleet(&opts, events)
+	hosts, err := gather.NewFleet((*spec.Options)(&opts), events)
 	if err != nil {
 		return nil, err
 	}
 	s := &Session{opts: opts, events: events, hosts: hosts, state: &facts.Ensemble{Hosts: hosts}}
-	s.locks = &admit.Locker{Opts: &s.opts, Events: events, Hosts: hosts}
-	s.gate = &admit.Admission{Opts: &s.opts, Hosts: hosts, Locks: s.locks}
+	s.locks = &admit.Locker{Opts: (*spec.Options)(&s.opts), Events: events, Hosts: hosts}
+	s.gate = &admit.Admission{Opts: (*spec.Options)(&s.opts), Hosts: hosts, Locks: s.locks}
 	s.prober = &live.Prober{Events: events, Hosts: hosts, State: s.state, Timeout: opts.Timeout, Poll: 100 * time.Millisecond}
 	s.ledger = &execute.Ledger{Inputs: s.inputs(), Locks: s.locks}
 	return s, nil
@@ -237,7 +243,7 @@ func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []strin
 }
 
 func (s *Session) inputs() plan.Inputs {
-	return plan.Inputs{Opts: &s.opts, Events: s.events, Hosts: s.hosts, Gate: s.gate, State: s.state, Prober: s.prober}
+	return plan.Inputs{Opts: (*spec.Options)(&s.opts), Events: s.events, Hosts: s.hosts, Gate: s.gate, State: s.state, Prober: s.prober}
 }
 
 // followMembers returns a connected session for the current members: see [Options].FollowMembers. If that is not s, it closes s.

@@ -84,6 +84,9 @@ func (d *Dialer) Close() error {
 // Dial connects to the target and logs in. Errors are [problem.Problem]s; see [ErrAuth],
 // [ErrHostKeyUnknown], [ErrHostKeyChanged] and [ErrHostKeyRevoked].
 func (d *Dialer) Dial(ctx context.Context, t Target) (Host, error) {
+	if d == nil {
+		return nil, &problem.Problem{Op: "connect to", On: t.Address, Err: errors.New("there is no Dialer for SSH"), Do: "create one with transport.NewDialer"}
+	}
 	hops, err := d.route(ctx, t, 0)
 	if err != nil {
 		return nil, err

@@ -72,7 +72,7 @@ type LogReporter struct{ Logger *slog.Logger }
 
 // Report implements [Reporter].
 func (l LogReporter) Report(e Event) {
-	if e.Kind == Progress || e.Kind == Waiting {
+	if l.Logger == nil || e.Kind == Progress || e.Kind == Waiting {
 		return
 	}
 	level := slog.LevelInfo

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -21,7 +22,7 @@ type Ping struct {
 	Credentials spec.Credentials
 	Parent      string            // znode below which an ephemeral znode is created
 	Count       int               // requests of each kind, at least 1
-	Timeout     time.Duration     // for each request
+	Timeout     time.Duration     // for each request; 0 means 10 s
 	Via         fourletter.Dialer // nil: over the network
 }
 
@@ -47,6 +48,7 @@ var pingData = make([]byte, 100)
 
 // Run writes and reads an ephemeral znode through one server. The znode disappears with the session.
 func (p Ping) Run(ctx context.Context, address string) (PingTimes, error) {
+	p.Count, p.Timeout = max(p.Count, 1), cmp.Or(p.Timeout, 10*time.Second)
 	sasl, previous := p.Credentials.SASL, p.Credentials.SASL.Previous()
 	if previous == nil {
 		return p.run(ctx, address, sasl)
