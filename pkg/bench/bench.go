@@ -20,7 +20,7 @@ import (
 // Sizes are the smallest and the largest number of bytes in a value.
 type Sizes struct{ Min, Max int }
 
-// Config describes the ensemble, and how it is used.
+// Config describes the ensemble, and how it is used. The default of Path is /, of Timeout 10 s, and of the counts 1.
 type Config struct {
 	// Client has the servers, the chroot and the credentials. Its Dial must be set, and adds TLS.
 	Client client.Config
@@ -72,6 +72,8 @@ func Open(ctx context.Context, cfg Config) (*Bench, error) {
 	if cfg.Client.Dial == nil || cfg.Client.TLS != nil {
 		return nil, errors.New("bench: Config.Client needs Dial, and cannot have TLS")
 	}
+	cfg.Path, cfg.Timeout = cmp.Or(cfg.Path, "/"), cmp.Or(cfg.Timeout, 10*time.Second)
+	cfg.Connections, cfg.Window, cfg.Keys = max(cfg.Connections, 1), max(cfg.Window, 1), max(cfg.Keys, 1)
 	for _, p := range cfg.Processes {
 		if _, err := p.CPU(); err != nil {
 			return nil, err

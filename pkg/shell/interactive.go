@@ -24,21 +24,21 @@ func Interactive(ctx context.Context, cfg Config) error {
 	s := newShell(cfg)
 	past, err := openHistory(cfg.History)
 	if err != nil {
-		cfg.Report(fmt.Errorf("the history is not available: %w", err))
+		s.Report(fmt.Errorf("the history is not available: %w", err))
 	}
 	c := &completer{shell: s, history: past}
 	s.link.wait(firstPrompt)
-	s.editor = newEditor(cfg.In, cfg.Out, past, c.key)
+	s.editor = newEditor(cfg.In, s.Out, past, c.key)
 	for {
 		line, err := s.editor.read(ctx, s.prompt())
 		switch {
 		case errors.Is(err, errInterrupted):
 			continue
 		case errors.Is(err, io.EOF):
-			fmt.Fprintln(cfg.Out)
+			fmt.Fprintln(s.Out)
 			return s.link.close()
 		case errors.Is(err, errTooLong):
-			cfg.Report(err)
+			s.Report(err)
 			continue
 		case err != nil:
 			return errors.Join(err, s.link.close())
@@ -47,7 +47,7 @@ func Interactive(ctx context.Context, cfg Config) error {
 			continue
 		}
 		if err := past.keep(line); err != nil {
-			cfg.Report(fmt.Errorf("the history was not written: %w", err))
+			s.Report(fmt.Errorf("the history was not written: %w", err))
 			past.file = ""
 		}
 		if strings.HasPrefix(line, "#") {
@@ -56,7 +56,7 @@ func Interactive(ctx context.Context, cfg Config) error {
 		if err := s.command(ctx, line); errors.Is(err, errQuit) {
 			return s.link.close()
 		} else if err != nil {
-			cfg.Report(err)
+			s.Report(err)
 		}
 	}
 }

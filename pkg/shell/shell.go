@@ -2,6 +2,7 @@ package shell
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,16 @@ type Shell struct {
 var errQuit = errors.New("quit")
 
 func newShell(cfg Config) *Shell {
+	if cfg.Open == nil {
+		cfg.Open = func(context.Context, string, func(client.State)) (*client.Client, error) {
+			return nil, errors.New("shell: Config.Open is not set")
+		}
+	}
+	cfg.Out, cfg.Err = cmp.Or(cfg.Out, io.Discard), cmp.Or(cfg.Err, io.Discard)
 	s := &Shell{Config: cfg}
+	if s.Report == nil {
+		s.Report = func(err error) { s.say("%v", err) }
+	}
 	s.commands = slices.Concat(cfg.Commands, s.builtins())
 	slices.SortFunc(s.commands, func(a, b command.Command) int {
 		return strings.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name))
@@ -93,7 +103,7 @@ func RunScript(ctx context.Context, cfg Config) (err error) {
 			case err != nil && (!cfg.KeepGoing || ctx.Err() != nil || errors.Is(err, client.ErrNotConnected)):
 				return &LineError{number, err, false}
 			case err != nil:
-				cfg.Report(&LineError{number, err, false})
+				s.Report(&LineError{number, err, false})
 				if first == nil {
 					first = &LineError{number, err, true}
 				}

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -26,6 +27,15 @@ type Options struct {
 	Sort     string        // one of [Orders] of the view; "" is its first
 	NoColor  bool
 	ASCII    bool // the terminal shows only ASCII
+}
+
+// complete sets the defaults, and checks the fields that have none.
+func (o *Options) complete() error {
+	if len(o.Servers) == 0 || o.Judge == nil {
+		return errors.New("top: Options needs Servers and Judge")
+	}
+	o.Interval = cmp.Or(o.Interval, time.Second)
+	return nil
 }
 
 // Answers are the last answers of a server.

@@ -13,6 +13,9 @@ import (
 
 // Run shows the ensemble on the terminal until the user quits or ctx ends.
 func Run(ctx context.Context, o Options) error {
+	if err := o.complete(); err != nil {
+		return err
+	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGQUIT)
 	defer stop()
 	t, err := openTerminal(o.NoColor)
@@ -103,6 +106,9 @@ func (l *loop) handle(e tcell.Event) (end bool, err error) {
 // Print writes the chosen view as text, n times, or until ctx ends if n is 0. Rates need two answers, so the first text
 // comes after an interval.
 func Print(ctx context.Context, w io.Writer, o Options, n, width int) error {
+	if err := o.complete(); err != nil {
+		return err
+	}
 	m, p := newModel(o, time.Now()), newPoller(ctx, o.Servers)
 	tick := time.NewTicker(o.Interval)
 	defer tick.Stop()

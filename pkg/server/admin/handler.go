@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"html"
@@ -20,13 +21,13 @@ type Config struct {
 	URL string
 	// Commands are all commands.
 	Commands []Command
-	// Serving reports whether clients are served.
+	// Serving reports whether clients are served; nil means always.
 	Serving func() bool
 	// Admit returns the answer to a request that may not use a command, or nil. It is asked before every command, and may
 	// be nil.
 	Admit func(*http.Request, *Command) *Response
 	// Authorize checks that the sender of a request may use the restricted commands. Its errors wrap [ErrNotAuthenticated]
-	// or [ErrNotAuthorized]. If one has a method Remedy, the answer has its text in the field do.
+	// or [ErrNotAuthorized]. If one has a method Remedy, the answer has its text in the field do. Nil refuses everybody.
 	Authorize func(*http.Request, Credentials) error
 	// Metrics handles /metrics; nil disables it.
 	Metrics http.Handler
@@ -42,6 +43,10 @@ const notServing = "This ZooKeeper instance is not currently serving requests"
 
 // Handler returns the handler of an AdminServer.
 func Handler(cfg Config) http.Handler {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Authorize == nil {
+		cfg.Authorize = func(*http.Request, Credentials) error { return ErrNotAuthorized }
+	}
 	h := &handler{cfg: cfg, byName: make(map[string]*Command)}
 	for i := range cfg.Commands {
 		c := &cfg.Commands[i]
@@ -131,7 +136,7 @@ func (h *handler) refuse(c *Command, r *http.Request) *Response {
 		return &Response{Status: http.StatusMethodNotAllowed, Error: "this command requires the method POST"}
 	case !c.Post && r.Method == http.MethodPost:
 		return &Response{Status: http.StatusMethodNotAllowed, Error: "this command does not accept the method POST"}
-	case c.NeedsServer && !h.cfg.Serving() && (c.Despite == nil || !c.Despite()):
+	case c.NeedsServer && h.cfg.Serving != nil && !h.cfg.Serving() && (c.Despite == nil || !c.Despite()):
 		return &Response{Error: notServing}
 	}
 	return nil

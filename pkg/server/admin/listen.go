@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -57,6 +58,7 @@ type Options struct {
 // Listen opens an HTTP port. Call Serve or Close afterwards. If the port is in use, the
 // error names the process.
 func Listen(ctx context.Context, o Options) (*Server, error) {
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", o.Address)
 	if err != nil {
 		return nil, fmt.Errorf("HTTP port %s: %w", o.Address, portuse.Explain(err, o.Address))

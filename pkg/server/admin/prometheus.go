@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -33,7 +34,7 @@ func (c collector) handler(runtime bool, logger *slog.Logger) http.Handler {
 		r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	}
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
-		ErrorLog: promLog{logger}, ErrorHandling: promhttp.ContinueOnError,
+		ErrorLog: promLog{cmp.Or(logger, slog.New(slog.DiscardHandler))}, ErrorHandling: promhttp.ContinueOnError,
 	})
 }
 

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -72,7 +73,7 @@ func ToLogger(log *slog.Logger) *Log {
 }
 
 func start(log *slog.Logger, sink func([]stamped) error) *Log {
-	l := &Log{sink: sink, log: log, done: make(chan struct{})}
+	l := &Log{sink: sink, log: cmp.Or(log, slog.New(slog.DiscardHandler)), done: make(chan struct{})}
 	l.wake.L = &l.mu
 	go l.run()
 	return l

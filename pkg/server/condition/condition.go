@@ -118,7 +118,7 @@ type Registry struct {
 
 // New returns a Registry without conditions. It logs each condition that is set or cleared.
 func New(logger *slog.Logger) *Registry {
-	return &Registry{log: logger, set: make(map[Code]Condition)}
+	return &Registry{log: cmp.Or(logger, slog.New(slog.DiscardHandler)), set: make(map[Code]Condition)}
 }
 
 // Set sets a condition. text describes it in one sentence, do is the next step for the

@@ -54,7 +54,7 @@ func Open(dir string, logger *slog.Logger) *Log {
 }
 
 func open(dir string, logger *slog.Logger, write func(string, []byte) error, retry time.Duration) *Log {
-	l := &Log{dir: dir, logger: logger, retry: retry, append: write, wake: make(chan struct{}, 1), done: make(chan struct{})}
+	l := &Log{dir: dir, logger: cmp.Or(logger, slog.New(slog.DiscardHandler)), retry: retry, append: write, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go l.run()
 	return l
 }

@@ -104,7 +104,7 @@ func (c *conn) run(ctx context.Context) {
 		c.countEnd(err)
 		return
 	}
-	if c.s.cfg.IsWord(string(head[:])) {
+	if c.s.cfg.IsWord != nil && c.s.cfg.IsWord(string(head[:])) {
 		c.stage.Store(stageAsking)
 		if c.answerLongWord(string(head[:]), r) {
 			return

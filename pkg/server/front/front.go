@@ -8,6 +8,7 @@
 package front
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/internal/openfiles"
+	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/portuse"
 )
@@ -35,7 +37,7 @@ type Config struct {
 	MaxPerIP int
 	// MaxConns limits all connections; 0 means no limit.
 	MaxConns int
-	// MaxFrame is the greatest size of a request in bytes (jute.maxbuffer).
+	// MaxFrame is the greatest size of a request in bytes (jute.maxbuffer). Default 1 MiB less one byte.
 	MaxFrame int
 	// SilentTimeout closes connections that do not finish the handshake.
 	SilentTimeout time.Duration
@@ -53,7 +55,7 @@ type Config struct {
 	// TLS enables TLS; nil means plain connections.
 	TLS *TLS
 	// IsWord reports whether four bytes are a four-letter word, and not the length of a
-	// handshake.
+	// handshake. If it is nil, there are no words.
 	IsWord func(word string) bool
 	// Word answers a four-letter word. It can read more bytes of the client from more. If
 	// it returns nil, the connection is closed without an answer.
@@ -98,6 +100,8 @@ func Listen(ctx context.Context, cfg Config, p *pipeline.Pipeline) (*Server, err
 	if err != nil {
 		return nil, err
 	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.MaxFrame = cmp.Or(cfg.MaxFrame, jute.DefaultMaxBuffer)
 	cfg.MaxQueued = int64(cfg.Tuning.Value(tuning.TotalOutput, int(cfg.MaxQueued)))
 	cfg.OutstandingLimit = cfg.Tuning.Value(tuning.Outstanding, cfg.OutstandingLimit)
 	return &Server{

@@ -19,9 +19,9 @@ import (
 type Config struct {
 	// Self is this server's sid; 1 for a standalone server.
 	Self zab.Sid
-	// TickTime is the granularity of session expiry.
+	// TickTime is the granularity of session expiry. Default 3 s.
 	TickTime time.Duration
-	// MinSessionTimeout and MaxSessionTimeout are the bounds for negotiated timeouts.
+	// MinSessionTimeout and MaxSessionTimeout are the bounds for negotiated timeouts. Default 0 and 20 ticks.
 	MinSessionTimeout, MaxSessionTimeout time.Duration
 	// SnapCount is the greatest number of transactions between two snapshots, and at
 	// least 2. The actual number is random, from half of it up.

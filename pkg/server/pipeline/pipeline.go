@@ -33,6 +33,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,6 +129,9 @@ type Pipeline struct {
 // using it.
 func New(cfg Config, store *storage.Store, recovered *storage.Recovered) *Pipeline {
 	cfg.applyDeprecated()
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.TickTime = cmp.Or(cfg.TickTime, 3*time.Second)
+	cfg.MaxSessionTimeout = cmp.Or(cfg.MaxSessionTimeout, 20*cfg.TickTime)
 	if cfg.Auth == nil {
 		cfg.Auth = auth.Default()
 	}

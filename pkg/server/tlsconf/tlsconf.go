@@ -10,6 +10,7 @@
 package tlsconf
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -56,6 +57,7 @@ type state struct {
 
 // New reads the stores. Its errors have the key, the file and the remedy.
 func New(opts Options) (*Keys, error) {
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	if opts.LookupAddr == nil {
 		opts.LookupAddr = names.Confirmed
 	}

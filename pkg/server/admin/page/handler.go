@@ -97,7 +97,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	answer, ok := h.routes[r.URL.Path]
 	switch {
-	case !ok:
+	case !ok || h.Source == nil:
 		http.NotFound(w, r)
 	case foreign(r):
 		http.Error(w, "Another website sent this request.", http.StatusForbidden)
