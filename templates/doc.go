@@ -19,4 +19,6 @@
 // A renderer depends only on its struct. It returns an error for values that the format does not support, and
 // quotes all others. The same values always give the same bytes. The package accesses no files and can be used
 // from several goroutines at once.
+//
+// It serves only zkctl's commands.
 package templates

@@ -7,7 +7,25 @@ import (
 	"log"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/server/servertest"
 )
+
+func Example() {
+	e := servertest.New(nil, 1)
+	defer e.Close()
+	ctx := context.Background()
+	c, err := client.Open(ctx, client.Config{Servers: e.Addrs()})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Create(ctx, "/greeting", []byte("hello")); err != nil {
+		log.Fatal(err)
+	}
+	data, stat, err := c.Get(ctx, "/greeting")
+	fmt.Println(string(data), stat.Version, err)
+	// Output: hello 0 <nil>
+}
 
 // A program reads its configuration, and again after each change.
 func ExampleClient_GetW() {

@@ -1,4 +1,5 @@
 // Package doctor finds out what is wrong with an ensemble, and what to do about it.
+// It serves only zkctl's commands.
 //
 // It has no I/O. [Diagnose] takes [Facts], which are what each server and host reported, and returns findings. Each kind
 // of finding has a stable [Code], one pure function, and an entry in docs/reference/findings.md. The package gather reads the facts.

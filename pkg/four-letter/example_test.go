@@ -1,11 +1,21 @@
 package fourletter_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/server/servertest"
 )
+
+func Example() {
+	e := servertest.New(nil, 1)
+	defer e.Close()
+	status := fourletter.Client{}.Status(context.Background(), e.Addrs()[0])
+	fmt.Println(status.Role, status.Ephemerals, status.Err)
+	// Output: standalone 0 <nil>
+}
 
 func ExampleParseSrvr() {
 	answer, err := fourletter.ParseSrvr([]byte("Zookeeper version: 3.8.0, built on 2022-02-25\n" +

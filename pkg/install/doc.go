@@ -1,5 +1,12 @@
 // Package install brings hosts to the state that an inventory describes. The ensemble keeps serving while it does so.
 //
+// Read an inventory with [inventory.Load], and pass it to [Open] in [Options], with a [Connector] for SSH and the zkctl
+// executable from [OpenBinary]. [Session.Preflight] checks the hosts, and [Session.Plan] lists the changes without making
+// them. [Session.Apply] makes them, and [Session.Verify] checks that the ensemble serves. Upgrades, restarts and
+// the other operations each have a method whose name begins with Plan.
+//
+// # How it works
+//
 // A [Session] is the facade of the packages below internal. Data flows through them in one direction:
 //
 //	hosts -> gather, live -> facts -> ops -> plan -> check -> execute -> hosts

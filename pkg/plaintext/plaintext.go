@@ -1,4 +1,5 @@
 // Package plaintext makes text from clients and servers safe for a terminal.
+// It serves only zkctl's commands.
 package plaintext
 
 import (

@@ -1,6 +1,11 @@
 // Package purge removes snapshots and transaction logs that a ZooKeeper server no longer needs,
 // from the directories of a zkctl server or of Apache's.
 //
+// Fill in a [Job] and call [Job.Run], or [Job.Every] to repeat it. [Job.Plan] only lists the files, and
+// [Job.Apply] removes those of a plan. The server may run meanwhile.
+//
+// # What is removed
+//
 // The rule: let L be the zxid of the oldest of the N newest valid snapshots, where N is at least 3.
 // A purge removes all snapshots before L, and all logs before the one with the transaction after L,
 // which is the log with the largest name not above L. If there are fewer than N valid snapshots, it

@@ -1,5 +1,6 @@
 // Package shell has the commands of zkctl znode, and the shell of zkctl shell. Their names, options and output are those of
 // zkCli.sh where scripts and runbooks depend on them.
+// It serves only zkctl's commands.
 package shell
 
 import (

@@ -1,4 +1,5 @@
 // Package spelling finds the known word that is most similar to an unknown one.
+// It serves only zkctl's commands.
 package spelling
 
 import "strings"

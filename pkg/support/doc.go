@@ -1,4 +1,5 @@
 // Package support collects what somebody needs who helps with an ensemble, and writes it into one archive without secrets.
+// It serves only zkctl's commands.
 //
 //	mask.go      replaces secrets in texts, by the rule of internal/secret
 //	bundle.go    collects the files, and writes the archive

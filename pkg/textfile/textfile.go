@@ -1,5 +1,6 @@
 // Package textfile decodes text files as editors and Windows save them, and finds characters that
 // look like ASCII characters but are different.
+// It serves only zkctl's commands.
 package textfile
 
 import (

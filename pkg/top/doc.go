@@ -1,4 +1,5 @@
 // Package top is the live view of an ensemble: zkctl top.
+// It serves only zkctl's commands.
 //
 // A [model] has the answers of the servers and what the user chose, and turns them into lines for a given size. It has no
 // I/O and no clock, so its tests need neither servers nor a terminal. The poller asks the servers, and the terminal draws

@@ -1,5 +1,6 @@
 // Package daemon starts a server in the background, finds it and stops it, with a pid file like
 // zkServer.sh.
+// It serves only zkctl's commands.
 //
 // A running server keeps a lock (flock) on its pid file. So a pid file that remained after a crash
 // is not mistaken for a running server, even if another process has that pid now.

@@ -1,6 +1,7 @@
 // Package inspect reads the files of a server directly: transaction logs and snapshots of Apache
 // ZooKeeper 3.4 to 3.9 and of this project. It streams logs, so their length does not matter.
 // Functions that need the tree keep it in memory.
+// It serves only zkctl's commands.
 //
 // It can read files while a server writes them; a log may then end in the middle of a record. It
 // changes files only in [Cut], [Create], [SetAside], [Restore] and [ForceNewEnsemble], and never

@@ -1,5 +1,6 @@
 // Package command describes the commands that zkctl znode and zkctl shell share, such as ls and get. The description is used
 // to parse a command line, for its help, and to complete it with Tab.
+// It serves only zkctl's commands.
 package command
 
 import (
