@@ -27,6 +27,9 @@ import (
 //
 // If the plan could lose acknowledged data, the error is an [UnsafeError].
 func (s *Session) Plan(ctx context.Context) (Plan, error) {
+	if s.opts.Binary == nil {
+		return Plan{}, errNoBinary
+	}
 	if err := s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }); err != nil {
 		return Plan{}, err
 	}
@@ -161,6 +164,9 @@ func (s *Session) Programs(ctx context.Context) ([]HostProgram, error) {
 // PlanUpgrade returns the changes that replace zkctl on each host and restart the servers with it. It leaves out all
 // other differences from the inventory: see [Session.PlanConfiguration].
 func (s *Session) PlanUpgrade(ctx context.Context) (Plan, error) {
+	if s.opts.Binary == nil {
+		return Plan{}, errNoBinary
+	}
 	return s.plan(ctx, setup.UpgradeJob())
 }
 

@@ -2,13 +2,16 @@ package install
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 )
 
-// Options configure a [Session]. Only Inventory is required.
+var errNoBinary = errors.New("install: Options.Binary is not set: open the zkctl executable with OpenBinary")
+
+// Options configure a [Session]. Inventory is required, and so is Binary for operations that copy zkctl to a host.
 type Options struct {
 	Inventory *inventory.Inventory
 	Connect   Connect       // usually [Connector.Connect]; nil reaches only hosts with connection: local

@@ -54,7 +54,15 @@ func TestRequiredFields(t *testing.T) {
 	t.Chdir(t.TempDir())
 	ctx := t.Context()
 	s := server.New(&config.Config{}, server.Options{})
+	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Dir: t.TempDir(),
+		Text: []byte("{name: zero, connection: local, paths: {baseDir: " + t.TempDir() + "}, hosts: [{name: zk1, address: 127.0.0.1}]}")})
+	must(t, err)
+	session, err := install.Open(ctx, install.Options{Inventory: inv})
+	must(t, err)
+	defer session.Close()
 	for name, err := range map[string]error{
+		"plan":      errOf(session.Plan(ctx)),
+		"upgrade":   errOf(session.PlanUpgrade(ctx)),
 		"bench":     errOf(bench.Open(ctx, bench.Config{})),
 		"client":    errOf(client.Open(ctx, client.Config{})),
 		"install":   errOf(install.Open(ctx, install.Options{})),
