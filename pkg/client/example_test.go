@@ -18,7 +18,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	if _, err := c.Create(ctx, "/greeting", []byte("hello")); err != nil {
 		log.Fatal(err)
 	}

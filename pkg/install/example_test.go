@@ -16,7 +16,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "hosts.yaml", Dir: dir, Text: fmt.Appendf(nil, `
 name: example
 connection: local
@@ -31,14 +31,14 @@ hosts:
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer binary.Close()
+	defer func() { _ = binary.Close() }()
 
 	ctx := context.Background()
 	s, err := install.Open(ctx, install.Options{Inventory: inv, Binary: binary})
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer s.Close()
+	defer func() { _ = s.Close() }()
 	plan, err := s.Plan(ctx)
 	fmt.Println(len(plan.Hosts), "host; up to date:", plan.Empty(), err)
 	// Output: 1 host; up to date: false <nil>

@@ -15,7 +15,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	empty := &fstest.MapFile{Data: []byte("ZKSN\x00\x00\x00\x02\x00\x00\x00\x01/")} // looks like a snapshot
 	files := fstest.MapFS{"version-2/snapshot.1": empty, "version-2/snapshot.2": empty, "version-2/snapshot.3": empty, "version-2/snapshot.4": empty}
 	if err := os.CopyFS(dir, files); err != nil {

@@ -17,7 +17,7 @@ func Example() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	cfg, _, err := config.Parse("zoo.cfg", strings.NewReader("admin.enableServer=false\ndataDir="+dir))
 	if err != nil {
 		log.Fatal(err)

@@ -59,7 +59,7 @@ func TestRequiredFields(t *testing.T) {
 	must(t, err)
 	session, err := install.Open(ctx, install.Options{Inventory: inv})
 	must(t, err)
-	defer session.Close()
+	defer func() { _ = session.Close() }()
 	for name, err := range map[string]error{
 		"plan":      errOf(session.Plan(ctx)),
 		"upgrade":   errOf(session.PlanUpgrade(ctx)),
@@ -99,7 +99,7 @@ func TestDefaults(t *testing.T) {
 	addrs := servertest.New(t, 1).Addrs()
 	c, err := client.Open(ctx, client.Config{Servers: addrs})
 	must(t, err)
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	hold, err := recipes.Lock(ctx, c, "/lock", recipes.Options{})
 	must(t, err)
 	must(t, errors.Join(hold.Release(), errOf(install.Ping{}.Run(ctx, addrs[0]))))
@@ -154,7 +154,7 @@ func TestChosenPortStays(t *testing.T) {
 func TestPorts(t *testing.T) {
 	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
 	must(t, err)
-	defer store.Close()
+	defer func() { _ = store.Close() }()
 	recovered, err := store.Recover(t.Context())
 	must(t, err)
 	f, err := front.Listen(t.Context(), front.Config{Addr: "127.0.0.1:0"}, pipeline.New(pipeline.Config{}, store, recovered))
