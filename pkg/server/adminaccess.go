@@ -41,7 +41,7 @@ func (a *adminServer) viewer(r *http.Request) *viewer {
 }
 
 // loginRequired says whom a server serves that enforces schemes.
-func (s *Server) loginRequired() string {
+func (s *reporter) loginRequired() string {
 	return "this server serves only users of the scheme " + strings.Join(s.auth.Required(), " or ")
 }
 
@@ -99,7 +99,7 @@ func (notEverything) Remedy() string {
 }
 
 // metricsHandler returns the handler of /metrics.
-func (s *Server) metricsHandler() http.Handler {
+func (s *reporter) metricsHandler() http.Handler {
 	a := &adminServer{w: &s.words}
 	return admin.MetricsHandlerFor(s.metrics, s.cfg.Metrics.ExportRuntime, s.log, func(r *http.Request) bool { return a.viewer(r).seesNamespaces() })
 }

@@ -42,7 +42,7 @@ func (a *adminServer) snapshot(r admin.Request) admin.Response {
 		return limited(a.snapshots.Every)
 	}
 	r.OwnTime()
-	if kept := s.inMemory.Load(); kept != nil {
+	if kept := s.inMemory(); kept != nil {
 		return snapshotFromMemory(r, kept)
 	}
 	info, err := s.pipeline.TakeSnapshot()
@@ -164,7 +164,7 @@ func (a *adminServer) restore(r admin.Request) admin.Response {
 
 var errNoBody = errors.New("the body must be a snapshot, as returned by the command snapshot")
 
-func (s *Server) restoreFrom(ctx context.Context, body io.Reader, standalone *quorum.Standalone) (zab.Zxid, error) {
+func (s *reporter) restoreFrom(ctx context.Context, body io.Reader, standalone *quorum.Standalone) (zab.Zxid, error) {
 	dir, err := os.MkdirTemp(s.cfg.DataDir, "restore-")
 	if err != nil {
 		return 0, fmt.Errorf("save the received snapshot: %w", err)
@@ -216,4 +216,30 @@ func highest(t *tree.Tree) (zxid int64) {
 		return true
 	})
 	return zxid
+}
+
+// A memoryCopy is the state of a server whose files are gone.
+type memoryCopy struct {
+	store  *storage.Store
+	tree   storage.Snapshotter
+	digest *uint64
+}
+
+// countingWriter counts bytes.
+type countingWriter int64
+
+func (c *countingWriter) Write(p []byte) (int, error) {
+	*c += countingWriter(len(p))
+	return len(p), nil
+}
+
+// stream returns the tree as the contents of a snapshot file, and their length.
+func (c *memoryCopy) stream() (io.ReadCloser, int64, error) {
+	var size countingWriter
+	if err := storage.EncodeSnapshot(&size, c.tree, c.digest); err != nil {
+		return nil, 0, err
+	}
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(storage.EncodeSnapshot(w, c.tree, c.digest)) }()
+	return r, int64(size), nil
 }

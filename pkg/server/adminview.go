@@ -56,7 +56,7 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "server_stats", Aliases: []string{"srvr"}, NeedsServer: true, Run: data(a.serverStats)},
 		{Name: "set_trace_mask", Aliases: []string{"stmk"}, Run: a.setTraceMask},
 		{Name: "shed_connections", Aliases: []string{"shed"}, NeedsServer: true, Post: true, Restricted: true, Run: a.shedConnections},
-		{Name: "snapshot", Aliases: []string{"snap"}, NeedsServer: true, Despite: func() bool { return a.w.s.inMemory.Load() != nil }, Restricted: true, Run: a.snapshot},
+		{Name: "snapshot", Aliases: []string{"snap"}, NeedsServer: true, Despite: func() bool { return a.w.s.inMemory() != nil }, Restricted: true, Run: a.snapshot},
 		{Name: "stat_reset", Aliases: []string{"srst"}, NeedsServer: true, Run: word(fourletter.Srst)},
 		{Name: "stats", Aliases: []string{"stat"}, NeedsServer: true, Run: data(func() admin.Object { return append(a.serverStats(), a.connections(false)...) })},
 		{Name: "system_properties", Aliases: []string{"sysp"}, Run: data(a.properties)},
@@ -203,7 +203,7 @@ func (a *adminServer) leader() admin.Object {
 
 // monitor is mntr with JSON numbers.
 func (a *adminServer) monitor(to *viewer) admin.Object {
-	out := admin.Object{{Name: "version", Value: a.w.s.opts.Version}, {Name: "server_state", Value: a.w.mode()}}
+	out := admin.Object{{Name: "version", Value: a.w.s.version}, {Name: "server_state", Value: a.w.mode()}}
 	if p := a.w.s.peer; p != nil {
 		st := p.Status()
 		out.Add("peer_state", peerState(st.Status))
@@ -276,7 +276,7 @@ func (a *adminServer) serverStats() admin.Object {
 		{Name: "uptime", Value: time.Since(s.start).Milliseconds()},
 	}...)
 	out := admin.Object{
-		{Name: "version", Value: s.opts.Version}, {Name: "read_only", Value: a.w.readOnly()},
+		{Name: "version", Value: s.version}, {Name: "read_only", Value: a.w.readOnly()},
 		{Name: "server_stats", Value: stats}, {Name: "client_response", Value: responses},
 	}
 	if p := srvr.Proposals; p != nil {

@@ -14,7 +14,7 @@ import (
 
 // TestBusy writes as a client, and expects its session and the paths in the answer. Failed writes and multis count, too.
 func TestBusy(t *testing.T) {
-	r := run(t, t.TempDir(), freePort(t), "4lw.commands.whitelist=dump\n") // dump also allows busy
+	r, get := runAdmin(t, t.TempDir(), "4lw.commands.whitelist=dump\n") // dump also allows busy
 	c := r.dial(t)
 	if _, err := c.Create("/config", []byte("12345"), 0, zk.WorldACL(zk.PermAll)); err != nil {
 		t.Fatal(err)
@@ -45,15 +45,15 @@ func TestBusy(t *testing.T) {
 	if len(a.Paths) != 2 || a.Paths[0].Path != "/config" || a.Paths[0].Count != 9 || a.Paths[0].Below != 2 || a.Paths[1].Path != "/" || a.Paths[1].Below != 1 {
 		t.Errorf("paths: %+v", a.Paths)
 	}
-	admin := (&adminServer{w: &r.words}).topWriters(r.viewer(nil)).String()
+	_, admin := get("GET", "/commands/top_writers", "", nil)
 	for _, want := range []string{`"writes" : 10`, `"session_id" : ` + fmt.Sprint(c.SessionID()), `"path" : "/config"`, `"below" : 2`} {
-		if !strings.Contains(admin, want) {
+		if !strings.Contains(string(admin), want) {
 			t.Errorf("top_writers has no %s:\n%s", want, admin)
 		}
 	}
 	var b bytes.Buffer
 	r = run(t, t.TempDir(), freePort(t), "4lw.commands.whitelist=srvr\n")
-	if !strings.Contains(string(r.words.answer(fourletter.Busy, &b)), "not in the whitelist") {
+	if !strings.Contains(string(r.frontConfig().Word(fourletter.Busy, &b)), "not in the whitelist") {
 		t.Error("busy is answered without dump in the whitelist")
 	}
 }

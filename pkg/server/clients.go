@@ -7,6 +7,7 @@ import (
 	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/server/front"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/session"
@@ -188,4 +189,12 @@ func (v *viewer) writtenPaths(all []writers.Path) (list []fourletter.PathWrites,
 	}
 	slices.SortStableFunc(list, func(a, b fourletter.PathWrites) int { return cmp.Compare(b.Count, a.Count) })
 	return list, hidden
+}
+
+// unidentifiedConns returns the connections of all client ports that have no session.
+func (s *reporter) unidentifiedConns() (out []front.UnidentifiedConn) {
+	for _, f := range s.fronts {
+		out = append(out, f.UnidentifiedConns()...)
+	}
+	return out
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -71,4 +72,14 @@ func (d *diskSpace) gauges(g *metrics.Gauges) {
 		g.Int(d.metric+"_free_bytes", a.free)
 		g.Int(d.metric+"_total_bytes", a.total)
 	}
+}
+
+// freeSpace returns the bytes that this process may still write to the disk of the log.
+func (s *Server) freeSpace() float32 {
+	for _, d := range s.space {
+		if a := d.latest(); a != nil && d.dir == s.cfg.DataLogDir {
+			return float32(a.free)
+		}
+	}
+	return float32(math.NaN())
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
-	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
@@ -18,7 +17,7 @@ import (
 //
 // Source: ZooKeeperServer.java (registerMetrics), LeaderZooKeeperServer.java,
 // QuorumZooKeeperServer.java.
-func (s *Server) gauges(g *metrics.Gauges) {
+func (s *reporter) gauges(g *metrics.Gauges) {
 	s.pipeline.CountQuickReads()
 	s.requestGauges(g)
 	st := s.words.state()
@@ -42,11 +41,7 @@ func (s *Server) gauges(g *metrics.Gauges) {
 	g.Int("goroutines", int64(runtime.NumGoroutine()))
 	g.Int("outstanding_tls_handshake", s.handshakes())
 	g.Float("connection_drop_probability", s.pipeline.DropProbability())
-	for _, d := range s.space {
-		d.gauges(g)
-	}
-	s.backupGauges(g)
-	s.memory.gauges(g)
+	s.hostGauges(g)
 	s.quorumGauges(g)
 	for _, code := range condition.Codes() {
 		_, set := s.conditions.Get(code)
@@ -67,7 +62,7 @@ func b2i(b bool) int64 {
 	return 0
 }
 
-func (s *Server) requestGauges(g *metrics.Gauges) {
+func (s *reporter) requestGauges(g *metrics.Gauges) {
 	stats, latency := s.pipeline.Stats(), s.pipeline.Latency()
 	g.Float("avg_latency", math.Round(latency.Avg*1e4)/1e4)
 	g.Int("max_latency", latency.Max)
@@ -81,7 +76,7 @@ func (s *Server) requestGauges(g *metrics.Gauges) {
 	g.Int("min_client_response_size", stats.Responses.Min())
 }
 
-func (s *Server) quorumGauges(g *metrics.Gauges) {
+func (s *reporter) quorumGauges(g *metrics.Gauges) {
 	if s.peer == nil {
 		return
 	}
@@ -103,17 +98,9 @@ func (s *Server) quorumGauges(g *metrics.Gauges) {
 	g.Int("min_proposal_size", int64(st.MinProposal))
 }
 
-// countRecovery measures the recovery at the start.
-func (s *Server) countRecovery(r *storage.Recovered) {
-	s.metrics.LoadTime.Observe(r.Took.Milliseconds())
-	s.metrics.StartSnapTime.Observe(r.Snapshot.Took.Milliseconds())
-	s.metrics.StartTxnsTime.Observe((r.Took - r.Snapshot.Took).Milliseconds())
-	s.metrics.StartTxns.Observe(r.Replayed)
-}
-
 // connectionCount returns the number of connections to all client ports. Like Apache, it
 // includes the connection that requests the number.
-func (s *Server) connectionCount() (n int) {
+func (s *reporter) connectionCount() (n int) {
 	for _, f := range s.fronts {
 		n += f.Count()
 	}
@@ -154,4 +141,12 @@ func (w *words) state() (s state) {
 		s.zxid = max(s.zxid, int64(zab.MakeZxid(st.Epochs.Current, 0)))
 	}
 	return s
+}
+
+// handshakes returns the number of TLS handshakes in progress.
+func (s *reporter) handshakes() (n int64) {
+	for _, f := range s.fronts {
+		n += f.Handshakes()
+	}
+	return n
 }

@@ -25,13 +25,6 @@ var errFilesBack = errors.New("the files are back")
 // ErrFilesInPlace is returned by [Server.SendRescue] while the server has its files.
 var ErrFilesInPlace = errors.New("the server's files are in place")
 
-// A memoryCopy is the state of a server whose files are gone.
-type memoryCopy struct {
-	store  *storage.Store
-	tree   storage.Snapshotter
-	digest *uint64
-}
-
 // runWithFiles runs the parts that write to the data directories, for as long as the files are
 // there. Then it keeps the tree.
 func (s *Server) runWithFiles(ctx context.Context) error {
@@ -146,23 +139,4 @@ func (s *Server) SendRescue(w io.Writer) error {
 		return ErrFilesInPlace
 	}
 	return c.store.SendRescue(w, c.tree, c.digest)
-}
-
-// countingWriter counts bytes.
-type countingWriter int64
-
-func (c *countingWriter) Write(p []byte) (int, error) {
-	*c += countingWriter(len(p))
-	return len(p), nil
-}
-
-// stream returns the tree as the contents of a snapshot file, and their length.
-func (c *memoryCopy) stream() (io.ReadCloser, int64, error) {
-	var size countingWriter
-	if err := storage.EncodeSnapshot(&size, c.tree, c.digest); err != nil {
-		return nil, 0, err
-	}
-	r, w := io.Pipe()
-	go func() { w.CloseWithError(storage.EncodeSnapshot(w, c.tree, c.digest)) }()
-	return r, int64(size), nil
 }

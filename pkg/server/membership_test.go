@@ -36,7 +36,7 @@ func TestClientPortMoves(t *testing.T) {
 			return strings.Contains(string(body), text)
 		})
 	}
-	if conf := string(s.words.answer("conf", nil)); !strings.Contains(conf, fmt.Sprintf("clientPort=%d\n", port)) {
+	if conf := string(s.frontConfig().Word("conf", nil)); !strings.Contains(conf, fmt.Sprintf("clientPort=%d\n", port)) {
 		t.Errorf("conf shows\n%s", conf)
 	}
 }
@@ -53,7 +53,7 @@ func TestSecurePortOfTheMemberList(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "conf shows the new port", func() bool {
-		return strings.Contains(string(s.words.answer("conf", nil)), fmt.Sprintf("secureClientPort=%d\n", port))
+		return strings.Contains(string(s.frontConfig().Word("conf", nil)), fmt.Sprintf("secureClientPort=%d\n", port))
 	})
 	connect(t, hostPort("127.0.0.1", port), client)
 }

@@ -21,7 +21,7 @@ const (
 
 // A pageSource implements page.Source for one run of a server.
 type pageSource struct {
-	s        *Server
+	s        *reporter
 	admin    *adminServer
 	survey   *survey
 	searches chan struct{} // a semaphore
@@ -29,7 +29,7 @@ type pageSource struct {
 }
 
 // page returns the handler of the web page, or nil if it is disabled.
-func (s *Server) page(a *adminServer) http.Handler {
+func (s *reporter) page(a *adminServer) http.Handler {
 	if !s.cfg.Admin.PageEnabled {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (p *pageSource) Ensemble(ctx context.Context) page.Ensemble {
 
 // Events implements [page.Source].
 func (p *pageSource) Events(ctx context.Context) ([]page.Event, error) {
-	own, err := p.s.record.log.List()
+	own, err := p.s.events.List()
 	if err != nil && len(own) == 0 {
 		return nil, fmt.Errorf("cannot read the record of events in dataDir: %w", err)
 	}

@@ -30,7 +30,7 @@ const (
 // A survey asks all members of the ensemble for their state while somebody looks at the page. However many browsers do,
 // each member is asked once in surveyAge.
 type survey struct {
-	s *Server
+	s *reporter
 
 	mu      sync.Mutex
 	last    *surveyed
@@ -55,7 +55,7 @@ type member struct {
 	noPort  bool // its port is unknown, so it is not asked
 }
 
-func newSurvey(s *Server) *survey { return &survey{s: s} }
+func newSurvey(s *reporter) *survey { return &survey{s: s} }
 
 // latest returns the last answers, or new ones if these are too old. If ctx ends first, they may be old or missing.
 func (v *survey) latest(ctx context.Context) *surveyed {
@@ -138,7 +138,7 @@ func (w *words) own(word string) ([]byte, error) {
 }
 
 // toAsk returns the members with their addresses for clients.
-func (s *Server) toAsk() []member {
+func (s *reporter) toAsk() []member {
 	var own clientaddr.Endpoint
 	if own.Host, own.Port = s.clientAddress(); own.Port == 0 {
 		own.Host, own.Port = s.secureAddress()
@@ -175,7 +175,7 @@ func (s *Server) toAsk() []member {
 var errNoPort = errors.New("its client port is not known here: run zkctl install, or add ;PORT to its line of the member list")
 
 // facts returns what is known about the members that were asked. before is the previous survey, or nil.
-func (x *surveyed) facts(s *Server, before *surveyed) doctor.Facts {
+func (x *surveyed) facts(s *reporter, before *surveyed) doctor.Facts {
 	f := doctor.Facts{At: x.at}
 	var addresses []string
 	var asked []int
@@ -216,7 +216,7 @@ func (x *surveyed) verdict(e, asked fourletter.Ensemble) (verdict string, reason
 }
 
 // judge evaluates the answers. before is the previous survey, or nil.
-func (x *surveyed) judge(s *Server, before *surveyed) {
+func (x *surveyed) judge(s *reporter, before *surveyed) {
 	f := x.facts(s, before)
 	voters := f.Voters
 	if len(s.members().Groups) > 0 {
@@ -224,7 +224,7 @@ func (x *surveyed) judge(s *Server, before *surveyed) {
 	}
 	e := fourletter.Evaluate(x.statuses, voters)
 	asked := slices.DeleteFunc(e.Statuses(), func(st fourletter.Status) bool { return errors.Is(st.Err, errNoPort) })
-	x.ensemble = page.Ensemble{Servers: make([]page.Server, len(x.members)), Findings: []page.Finding{}, Version: s.opts.Version}
+	x.ensemble = page.Ensemble{Servers: make([]page.Server, len(x.members)), Findings: []page.Finding{}, Version: s.version}
 	x.ensemble.Verdict, x.ensemble.Reasons = x.verdict(e, fourletter.Evaluate(asked, voters))
 	for i, m := range e.Members {
 		x.ensemble.Servers[i] = pageServer(x.members[i], m)

@@ -83,27 +83,3 @@ func (s *Server) frontTLS() *front.TLS {
 	c := s.cfg.TLS
 	return &front.TLS{Accept: s.keys.Accept, DetectTimeout: c.HandshakeDetectionTimeout, MaxHandshakes: c.OutstandingHandshakes}
 }
-
-// portOrMinusOne returns the port as the word conf shows it: -1 if there is none.
-func portOrMinusOne(port int) int64 {
-	if port == 0 {
-		return -1
-	}
-	return int64(port)
-}
-
-// unidentifiedConns returns the connections of all client ports that have no session.
-func (s *Server) unidentifiedConns() (out []front.UnidentifiedConn) {
-	for _, f := range s.fronts {
-		out = append(out, f.UnidentifiedConns()...)
-	}
-	return out
-}
-
-// handshakes returns the number of TLS handshakes in progress.
-func (s *Server) handshakes() (n int64) {
-	for _, f := range s.fronts {
-		n += f.Handshakes()
-	}
-	return n
-}

@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -181,7 +182,9 @@ func (s *Server) look(now time.Time, last bool) {
 	if n == 0 {
 		return
 	}
-	if left := s.words.state().global; n >= manySessions || n > 1 && n > left {
+	var left int64
+	s.pipeline.View(func(t *tree.Tree) { left = int64(t.SessionCount()) })
+	if n >= manySessions || n > 1 && n > left {
 		r.log.Add(events.Event{Kind: events.Sessions, Count: n, Of: n + left, Text: fmt.Sprintf("%d sessions expired", n)})
 	}
 }

@@ -34,7 +34,7 @@ func byRole(t *testing.T) map[string]*running {
 	roles := map[string]*running{}
 	for _, r := range all {
 		eventually(t, "all serve", r.pipeline.Serving)
-		roles[r.words.mode()] = r
+		roles[fourletter.Client{}.Status(t.Context(), r.address).Role] = r
 	}
 	if len(roles) != 3 {
 		t.Fatalf("roles %v", roles)

@@ -39,7 +39,7 @@ func newSampler() *sampler {
 }
 
 // watchSamples takes a sample every few seconds until ctx ends.
-func (s *Server) watchSamples(ctx context.Context) error {
+func (s *reporter) watchSamples(ctx context.Context) error {
 	s.samples.begin(readTotals(s.metrics))
 	for {
 		select {
@@ -65,7 +65,7 @@ func readTotals(m *metrics.Metrics) totals {
 }
 
 // sample adds a sample. A value is NaN if nothing was measured.
-func (s *Server) sample(now time.Time) {
+func (s *reporter) sample(now time.Time) {
 	x := s.samples
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -90,16 +90,6 @@ func (s *Server) sample(now time.Time) {
 }
 
 func average(sum, count int64) float32 { return float32(float64(sum) / float64(count)) } // NaN without any
-
-// freeSpace returns the bytes that this process may still write to the disk of the log.
-func (s *Server) freeSpace() float32 {
-	for _, d := range s.space {
-		if a := d.latest(); a != nil && d.dir == s.cfg.DataLogDir {
-			return float32(a.free)
-		}
-	}
-	return float32(math.NaN())
-}
 
 // Samples implements [page.Source].
 func (p *pageSource) Samples(without int) page.Samples {

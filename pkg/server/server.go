@@ -95,7 +95,7 @@ type Server struct {
 	peer      *quorum.Peer    // the consensus of an ensemble; nil when standalone
 	keys      *tlsconf.Keys   // of the client ports; nil without TLS
 	fronts    []*front.Server // one for each client port
-	words     words
+	report    *reporter       // answers words and HTTP requests
 	httpPorts []*admin.Server // AdminServer and metrics
 	adminKeys *tlsconf.Keys   // of the AdminServer; nil without TLS
 	metrics   *metrics.Metrics
@@ -118,9 +118,8 @@ type Server struct {
 	auditUser string
 
 	// These fields belong to Run's goroutine.
-	started     bool
-	gaugesAdded bool       // metrics has the gauges
-	copying     *stateCopy // nil unless the tree differed
+	started bool
+	copying *stateCopy // nil unless the tree differed
 
 	parts          atomic.Pointer[parts]      // nil while the consensus does not run
 	inMemory       atomic.Pointer[memoryCopy] // nil while the files are in place
@@ -244,16 +243,12 @@ func (s *Server) run(ctx context.Context) error {
 	if s.cfg.Distributed() {
 		s.pipeline.SetMembership(s.members().Text(), s.cfg.Version)
 	}
-	s.words.s, s.words.allowed = s, s.cfg.Whitelist
-	s.words.traceMask.Store(defaultTraceMask)
+	s.newReport()
 	s.countRecovery(recovered)
-	if !s.gaugesAdded {
-		s.gaugesAdded = true
-		s.metrics.GaugesFrom(s.gauges)
-	}
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
+	s.report.fronts = s.fronts
 	if s.httpPorts, err = s.openHTTP(ctx); err != nil {
 		return errors.Join(err, s.closePorts())
 	}
@@ -324,7 +319,7 @@ func (s *Server) serve(outer context.Context) error {
 		go d.watch(ctx) // not waited for, because the disk may hang
 	}
 	if s.samples != nil {
-		run("samples", s.watchSamples)
+		run("samples", s.report.watchSamples)
 	}
 	if s.peer == nil { // a standalone server serves when its loops have answered; a failure ends ctx
 		limited, stop := context.WithTimeout(ctx, 10*time.Second)
@@ -502,12 +497,11 @@ func (s *Server) pipelineConfig() pipeline.Config {
 // frontConfig returns the common configuration of both client ports.
 func (s *Server) frontConfig() front.Config {
 	c := s.cfg
-	return front.Config{
+	return s.report.withWords(front.Config{
 		MaxPerIP: c.MaxClientCnxns, MaxConns: c.MaxCnxns, MaxFrame: c.JuteMaxBuffer,
 		SilentTimeout: c.SessionlessTimeout, OutstandingLimit: s.outstandingLimit(), Backlog: c.ClientPortListenBacklog,
-		KeepAlive: c.ClientTCPKeepAlive, Tuning: tuning.FromEnvironment(s.log),
-		IsWord: s.words.known, Word: s.words.answer, LongWord: s.words.longAnswer, Logger: s.log,
-	}
+		KeepAlive: c.ClientTCPKeepAlive, Tuning: tuning.FromEnvironment(s.log), Logger: s.log,
+	})
 }
 
 // outstandingLimit returns this server's share of globalOutstandingLimit

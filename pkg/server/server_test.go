@@ -225,12 +225,12 @@ func parser[T any](f func([]byte) (T, error)) func([]byte) (any, error) {
 func TestWordsNotListed(t *testing.T) {
 	r := run(t, t.TempDir(), freePort(t), "4lw.commands.whitelist=srvr\n")
 	for word, want := range map[string]bool{fourletter.Srvr: true, fourletter.Ruok: false} {
-		answer := r.words.answer(word, nil)
+		answer := r.frontConfig().Word(word, nil)
 		if refused := string(answer) == fourletter.NotWhitelistedAnswer(word); refused == want {
 			t.Errorf("%s: %q", word, answer)
 		}
 	}
-	if r.words.known("abcd") {
+	if r.frontConfig().IsWord("abcd") {
 		t.Error("abcd is a word")
 	}
 }

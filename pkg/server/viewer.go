@@ -12,14 +12,14 @@ import (
 // A viewer is the sender of a word, or of a request to the AdminServer. It decides which paths the answer may name. It is
 // for one answer, and not safe for concurrent use.
 type viewer struct {
-	s   *Server
+	s   *reporter
 	ids []proto.ID // nil for anybody
 
 	decided, all bool // all is valid; no ACL hides anything from this viewer
 }
 
 // viewer returns the viewer with these identities.
-func (s *Server) viewer(ids []proto.ID) *viewer { return &viewer{s: s, ids: ids} }
+func (s *reporter) viewer(ids []proto.ID) *viewer { return &viewer{s: s, ids: ids} }
 
 // forApache returns the viewer for one of Apache's words. These tell everything, unless 4lw.checkACL is set.
 func (v *viewer) forApache() *viewer {

@@ -27,8 +27,7 @@ import (
 
 // words answers the four-letter words of a server.
 type words struct {
-	s         *Server
-	allowed   []string
+	s         *reporter
 	traceMask atomic.Int64 // set by stmk and shown by gtmk; it has no other effect
 }
 
@@ -37,11 +36,11 @@ const defaultTraceMask = 0o462
 
 // known implements front.Config.IsWord.
 func (w *words) known(word string) bool {
-	return slices.Contains(Words(), word)
+	return slices.Contains(knownWords(), word)
 }
 
-// Words returns the four-letter words that a server knows: Apache's, and those that only this server has.
-func Words() []string {
+// knownWords returns the four-letter words that a server knows: Apache's, and those that only this server has.
+func knownWords() []string {
 	return append(fourletter.Words(), fourletter.Auth, fourletter.Busy, fourletter.Logn, watchquery.Word)
 }
 
@@ -54,7 +53,7 @@ func (w *words) allows(word string) bool {
 	if word == watchquery.Word {
 		return w.allows(fourletter.Wchc) || w.allows(fourletter.Wchp)
 	}
-	return slices.Contains(w.allowed, word) || slices.Contains(w.allowed, "*") || word == fourletter.Busy && w.allows(fourletter.Dump)
+	return slices.Contains(w.s.cfg.Whitelist, word) || slices.Contains(w.s.cfg.Whitelist, "*") || word == fourletter.Busy && w.allows(fourletter.Dump)
 }
 
 // answer implements front.Config.Word.
@@ -181,7 +180,7 @@ func (w *words) mode() string {
 func (w *words) srvr() fourletter.SrvrAnswer {
 	st, stats, latency := w.state(), w.s.pipeline.Stats(), w.s.pipeline.Latency()
 	a := fourletter.SrvrAnswer{
-		Version: w.s.opts.Version, Mode: w.mode(), Zxid: fourletter.Zxid(st.zxid), NodeCount: st.znodes,
+		Version: w.s.version, Mode: w.mode(), Zxid: fourletter.Zxid(st.zxid), NodeCount: st.znodes,
 		Latency:  fourletter.Latency{Min: latency.Min, Avg: latency.Avg, Max: latency.Max},
 		Received: stats.Received.Load(), Sent: stats.Sent.Load(), Outstanding: stats.Outstanding(),
 		Connections: int64(w.s.connectionCount()), ReadOnly: w.s.pipeline.ReadOnly(),
@@ -196,7 +195,7 @@ func (w *words) srvr() fourletter.SrvrAnswer {
 // mntr lists the version and the role of the server, followed by all metrics.
 func (w *words) mntr(to *viewer) fourletter.MntrAnswer {
 	var a fourletter.MntrAnswer
-	a.AddText("version", w.s.opts.Version)
+	a.AddText("version", w.s.version)
 	a.AddText("server_state", w.mode())
 	if p := w.s.peer; p != nil {
 		st := p.Status()
@@ -286,7 +285,7 @@ const absent = "<NA>"
 func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	var a fourletter.EnviAnswer
 	add := func(key, value string) { a.Pairs = append(a.Pairs, fourletter.Pair{Key: key, Value: value}) }
-	add("zookeeper.version", w.s.opts.Version)
+	add("zookeeper.version", w.s.version)
 	host, _ := os.Hostname() // an unknown name is shown as an empty one
 	add("host.name", host)
 	for _, of := range []string{"version", "vendor", "home", "class.path", "library.path", "io.tmpdir", "compiler"} {
@@ -311,13 +310,13 @@ func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	for _, c := range w.s.conditions.List() {
 		add(c.Pair())
 	}
-	for _, e := range w.s.record.log.Told() {
+	for _, e := range w.s.events.Told() {
 		add(e.Key, e.Value)
 	}
-	if since := w.s.undoSince.Load(); since != nil && !since.IsZero() {
+	if since := w.s.undoSince(); since != nil && !since.IsZero() {
 		add(reach.Key, since.Format(time.RFC3339))
 	}
-	if b := w.s.backup.Load(); b != nil {
+	if b := w.s.backup(); b != nil {
 		add(b.Pair())
 	}
 	for _, h := range w.heavySessions() {
@@ -335,4 +334,12 @@ func kernelRelease() string {
 		return ""
 	}
 	return unix.ByteSliceToString(u.Release[:])
+}
+
+// portOrMinusOne returns the port as the word conf shows it: -1 if there is none.
+func portOrMinusOne(port int) int64 {
+	if port == 0 {
+		return -1
+	}
+	return int64(port)
 }
