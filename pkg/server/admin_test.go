@@ -241,7 +241,7 @@ func TestAdminBehindProxy(t *testing.T) {
 		q.Header = http.Header{"Authorization": {"ip"}, "X-Forwarded-For": strings.Split(lines, "\n")}
 		q.RemoteAddr = "127.0.0.1:1"
 		got := httptest.NewRecorder()
-		if r.report.adminHandler().ServeHTTP(got, q); got.Code != want {
+		if r.report.AdminHandler().ServeHTTP(got, q); got.Code != want {
 			t.Errorf("%q: status %d, want %d: %s", lines, got.Code, want, got.Body)
 		}
 	}

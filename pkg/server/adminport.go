@@ -38,7 +38,7 @@ func (s *Server) openAdmin(ctx context.Context) (*admin.Server, error) {
 	if !c.Enabled {
 		return nil, nil //nolint:nilnil // a disabled AdminServer is not an error
 	}
-	o := admin.Options{Address: hostPort(c.Address, c.Port), Idle: c.IdleTimeout, Handler: s.report.adminHandler(), Once: c.HTTPVersion == 10, Logger: s.log}
+	o := admin.Options{Address: hostPort(c.Address, c.Port), Idle: c.IdleTimeout, Handler: s.report.AdminHandler(), Once: c.HTTPVersion == 10, Logger: s.log}
 	if err := s.adminTLS(&o); err != nil {
 		return nil, err
 	}

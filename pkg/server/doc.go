@@ -20,6 +20,6 @@
 //	front      the client port
 //
 // quorum is the only package that runs zab, and zab imports no other package of this
-// module. This package combines the parts for one zoo.cfg, and answers the four-letter
-// words.
+// module. This package combines the parts for one zoo.cfg. internal/report answers the
+// four-letter words and the requests to the AdminServer.
 package server

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/pkg/server/internal/report"
 	"github.com/zkctl/zkctl/pkg/server/periodic"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
@@ -89,7 +90,7 @@ func (s *Server) keepTree(ctx context.Context, gone *storage.GoneError) error {
 	if err != nil {
 		return err
 	}
-	s.inMemory.Store(&memoryCopy{s.store, tree, digest})
+	s.inMemory.Store(&report.MemoryCopy{Store: s.store, Tree: tree, Digest: digest})
 	defer s.inMemory.Store(nil)
 	for pause := s.cfg.TickTime; ; {
 		s.reportGone(gone, tree.Zxid())
@@ -138,5 +139,5 @@ func (s *Server) SendRescue(w io.Writer) error {
 	if c == nil {
 		return ErrFilesInPlace
 	}
-	return c.store.SendRescue(w, c.tree, c.digest)
+	return c.Store.SendRescue(w, c.Tree, c.Digest)
 }

@@ -33,7 +33,7 @@ func (s *Server) openMetrics(ctx context.Context) (ports []*admin.Server, err er
 	if err := s.loadMetricsKeys(); err != nil || !m.Prometheus() {
 		return nil, err
 	}
-	mux, handler := http.NewServeMux(), s.report.metricsHandler()
+	mux, handler := http.NewServeMux(), s.report.MetricsHandler()
 	mux.HandleFunc("/metrics", func(w http.ResponseWriter, r *http.Request) {
 		anonymous := *r
 		anonymous.TLS = nil // the authorities of this port may not issue identities for ACLs

@@ -252,7 +252,7 @@ func TestPageOverview(t *testing.T) {
 	if p.read("events", nil, "", &list); len(list) == 0 || list[len(list)-1].Kind != string(events.Start) {
 		t.Errorf("%+v", list)
 	}
-	r.report.sample(time.Now())
+	r.report.Sample(time.Now())
 	var s page.Samples
 	if p.read("samples", nil, "", &s); len(s.Times) != 1 || len(s.Series) != 7 || s.Total != 1 || s.Series[4].Values[0] != nil && *s.Series[4].Values[0] < 0 {
 		t.Errorf("%+v", s)
@@ -267,8 +267,8 @@ func TestPageOverview(t *testing.T) {
 
 func TestSampleAllocatesNothing(t *testing.T) {
 	r, _ := runPage(t, "")
-	r.report.sample(time.Now())
-	if n := testing.AllocsPerRun(100, func() { r.report.sample(time.Now()) }); n > 1 { // a function that counts the znodes
+	r.report.Sample(time.Now())
+	if n := testing.AllocsPerRun(100, func() { r.report.Sample(time.Now()) }); n > 1 { // a function that counts the znodes
 		t.Errorf("%v allocations for each sample", n)
 	}
 }

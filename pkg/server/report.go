@@ -1,25 +1,26 @@
 package server
 
 import (
+	"github.com/zkctl/zkctl/pkg/server/internal/report"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
 // Words returns the four-letter words that a server knows: Apache's, and those that only this server has.
-func Words() []string { return knownWords() }
+func Words() []string { return report.Words() }
 
 // newReport creates the reporter for the parts of this run.
 func (s *Server) newReport() {
 	if s.report == nil { // the metrics outlast a restart
-		s.metrics.GaugesFrom(func(g *metrics.Gauges) { s.report.gauges(g) })
+		s.metrics.GaugesFrom(func(g *metrics.Gauges) { s.report.Gauges(g) })
 	}
-	s.report = newReporter(reportedParts{
-		cfg: s.cfg, version: s.opts.Version, start: s.start, log: s.log,
-		metrics: s.metrics, conditions: s.conditions, events: s.record.log, samples: s.samples,
-		auth: s.auth, store: s.store, pipeline: s.pipeline, consensus: s.consensus, peer: s.peer,
-		members: s.members, clientAddress: s.clientAddress, secureAddress: s.secureAddress,
-		inMemory: s.inMemory.Load, undoSince: s.undoSince.Load, backup: s.backup.Load,
-		freeSpace: s.freeSpace, hostGauges: s.hostGauges,
+	s.report = report.New(report.Parts{
+		Config: s.cfg, Version: s.opts.Version, Start: s.start, Log: s.log,
+		Metrics: s.metrics, Conditions: s.conditions, Events: s.record.log, Samples: s.samples,
+		Auth: s.auth, Store: s.store, Pipeline: s.pipeline, Consensus: s.consensus, Peer: s.peer,
+		Members: s.members, ClientAddress: s.clientAddress, SecureAddress: s.secureAddress,
+		InMemory: s.inMemory.Load, UndoSince: s.undoSince.Load, Backup: s.backup.Load,
+		FreeSpace: s.freeSpace, HostGauges: s.hostGauges,
 	})
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/front"
+	"github.com/zkctl/zkctl/pkg/server/internal/report"
 	"github.com/zkctl/zkctl/pkg/server/membership"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
@@ -92,14 +93,14 @@ type Server struct {
 	diskLog   *diskLog
 	pipeline  *pipeline.Pipeline
 	consensus consensus
-	peer      *quorum.Peer    // the consensus of an ensemble; nil when standalone
-	keys      *tlsconf.Keys   // of the client ports; nil without TLS
-	fronts    []*front.Server // one for each client port
-	report    *reporter       // answers words and HTTP requests
-	httpPorts []*admin.Server // AdminServer and metrics
-	adminKeys *tlsconf.Keys   // of the AdminServer; nil without TLS
+	peer      *quorum.Peer     // the consensus of an ensemble; nil when standalone
+	keys      *tlsconf.Keys    // of the client ports; nil without TLS
+	fronts    []*front.Server  // one for each client port
+	report    *report.Reporter // answers words and HTTP requests
+	httpPorts []*admin.Server  // AdminServer and metrics
+	adminKeys *tlsconf.Keys    // of the AdminServer; nil without TLS
 	metrics   *metrics.Metrics
-	samples   *sampler // for the charts of the page; nil without the page
+	samples   *report.Sampler // for the charts of the page; nil without the page
 
 	metricsKeys *tlsconf.Keys // of the port for metrics with HTTPS; nil without it
 
@@ -121,9 +122,9 @@ type Server struct {
 	started bool
 	copying *stateCopy // nil unless the tree differed
 
-	parts          atomic.Pointer[parts]      // nil while the consensus does not run
-	inMemory       atomic.Pointer[memoryCopy] // nil while the files are in place
-	wrongDigestsOf atomic.Int64               // the leader in condition.DigestsUnfit
+	parts          atomic.Pointer[parts]             // nil while the consensus does not run
+	inMemory       atomic.Pointer[report.MemoryCopy] // nil while the files are in place
+	wrongDigestsOf atomic.Int64                      // the leader in condition.DigestsUnfit
 }
 
 // consensus is a [quorum.Peer] or a [quorum.Standalone].
@@ -140,7 +141,7 @@ func New(cfg *config.Config, opts Options) *Server {
 	s := &Server{cfg: cfg, opts: opts, log: opts.Logger, start: time.Now(), ended: make(chan struct{}), metrics: metrics.New(), conditions: condition.New(opts.Logger), record: recorder{log: opts.Events}, space: diskSpaces(cfg)}
 	s.memory = newMemoryWatch(s)
 	if cfg.Admin.Enabled && cfg.Admin.PageEnabled {
-		s.samples = newSampler()
+		s.samples = report.NewSampler()
 	}
 	return s
 }
@@ -248,7 +249,7 @@ func (s *Server) run(ctx context.Context) error {
 	if err := s.listen(ctx); err != nil {
 		return err
 	}
-	s.report.fronts = s.fronts
+	s.report.Fronts = s.fronts
 	if s.httpPorts, err = s.openHTTP(ctx); err != nil {
 		return errors.Join(err, s.closePorts())
 	}
@@ -319,7 +320,7 @@ func (s *Server) serve(outer context.Context) error {
 		go d.watch(ctx) // not waited for, because the disk may hang
 	}
 	if s.samples != nil {
-		run("samples", s.report.watchSamples)
+		run("samples", s.report.WatchSamples)
 	}
 	if s.peer == nil { // a standalone server serves when its loops have answered; a failure ends ctx
 		limited, stop := context.WithTimeout(ctx, 10*time.Second)
@@ -497,7 +498,7 @@ func (s *Server) pipelineConfig() pipeline.Config {
 // frontConfig returns the common configuration of both client ports.
 func (s *Server) frontConfig() front.Config {
 	c := s.cfg
-	return s.report.withWords(front.Config{
+	return s.report.WithWords(front.Config{
 		MaxPerIP: c.MaxClientCnxns, MaxConns: c.MaxCnxns, MaxFrame: c.JuteMaxBuffer,
 		SilentTimeout: c.SessionlessTimeout, OutstandingLimit: s.outstandingLimit(), Backlog: c.ClientPortListenBacklog,
 		KeepAlive: c.ClientTCPKeepAlive, Tuning: tuning.FromEnvironment(s.log), Logger: s.log,

@@ -104,7 +104,7 @@ func (w *world) routeNames(t *testing.T) []string {
 	t.Helper()
 	_, list := w.send(t, adminPort, "", anonymous(), "/commands", "")
 	names := append(matches(`href="([^"]+)"`, list), "/commands")
-	for _, pattern := range []string{"admin*.go", "admin/*.go", "admin/page/*.go"} {
+	for _, pattern := range []string{"admin*.go", "internal/report/admin*.go", "admin/*.go", "admin/page/*.go"} {
 		files, err := filepath.Glob("../../pkg/server/" + pattern)
 		must(t, err)
 		for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {

@@ -205,6 +205,13 @@ func may() map[string][]string {
 			"pkg/server/session", "pkg/server/storage", "pkg/server/zab", "pkg/server/quorum", "pkg/server/auth",
 			"pkg/server/metrics", "pkg/server/audit", "pkg/server/writers", "pkg/server/workqueue", "pkg/server/periodic",
 		},
+		"pkg/server/internal/report": {
+			"internal/clientaddr", "internal/epoch", "internal/reach", "internal/watchquery", "pkg/doctor", "pkg/four-letter",
+			"pkg/server/admin", "pkg/server/admin/page", "pkg/server/auth", "pkg/server/condition", "pkg/server/config", "pkg/server/events",
+			"pkg/server/front", "pkg/server/jute", "pkg/server/metrics", "pkg/server/periodic", "pkg/server/pipeline", "pkg/server/proto",
+			"pkg/server/quorum", "pkg/server/samples", "pkg/server/session", "pkg/server/storage", "pkg/server/tlsconf", "pkg/server/tree",
+			"pkg/server/watch", "pkg/server/writers", "pkg/server/zab",
+		},
 		"pkg/server/front":     {"internal/tuning", "pkg/server/internal/openfiles", "pkg/server/jute", "pkg/server/nonblock", "pkg/server/pipeline", "pkg/server/portuse"},
 		"pkg/server/workqueue": {},
 		"pkg/server/nonblock":  {},

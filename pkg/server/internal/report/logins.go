@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 // logins lists how the clients have logged in.
 func (w *words) logins() fourletter.LognAnswer {
 	a := fourletter.LognAnswer{Logins: []fourletter.ConnectionLogin{}}
-	for _, c := range w.s.pipeline.Logins() {
+	for _, c := range w.s.Pipeline.Logins() {
 		names := make(map[string][]string)
 		for _, id := range c.IDs {
 			name := id.ID

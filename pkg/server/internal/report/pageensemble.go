@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"bytes"
@@ -30,7 +30,7 @@ const (
 // A survey asks all members of the ensemble for their state while somebody looks at the page. However many browsers do,
 // each member is asked once in surveyAge.
 type survey struct {
-	s *reporter
+	s *Reporter
 
 	mu      sync.Mutex
 	last    *surveyed
@@ -55,7 +55,7 @@ type member struct {
 	noPort  bool // its port is unknown, so it is not asked
 }
 
-func newSurvey(s *reporter) *survey { return &survey{s: s} }
+func newSurvey(s *Reporter) *survey { return &survey{s: s} }
 
 // latest returns the last answers, or new ones if these are too old. If ctx ends first, they may be old or missing.
 func (v *survey) latest(ctx context.Context) *surveyed {
@@ -100,7 +100,7 @@ func (v *survey) ask(before *surveyed) {
 	secure := client
 	if slices.ContainsFunc(now.members, func(m member) bool { return m.tls && !m.here }) {
 		// Without a readable key, the handshake fails, and the server counts as unreachable.
-		secure.TLS, _ = tlsconf.Self("ssl.", v.s.cfg.TLS)
+		secure.TLS, _ = tlsconf.Self("ssl.", v.s.Config.TLS)
 	}
 	var wg sync.WaitGroup
 	for i, m := range now.members {
@@ -129,7 +129,7 @@ func (v *survey) ask(before *surveyed) {
 
 // own answers a word of this server without its whitelist, which is for clients.
 func (w *words) own(word string) ([]byte, error) {
-	if !w.s.pipeline.Serving() && !fourletter.AnswersWithoutQuorum(word) {
+	if !w.s.Pipeline.Serving() && !fourletter.AnswersWithoutQuorum(word) {
 		return nil, fourletter.ErrNotServing
 	}
 	var b bytes.Buffer
@@ -138,22 +138,22 @@ func (w *words) own(word string) ([]byte, error) {
 }
 
 // toAsk returns the members with their addresses for clients.
-func (s *reporter) toAsk() []member {
+func (s *Reporter) toAsk() []member {
 	var own clientaddr.Endpoint
-	if own.Host, own.Port = s.clientAddress(); own.Port == 0 {
-		own.Host, own.Port = s.secureAddress()
+	if own.Host, own.Port = s.ClientAddress(); own.Port == 0 {
+		own.Host, own.Port = s.SecureAddress()
 		own.TLS = true
 	}
-	if !s.cfg.Distributed() {
+	if !s.Config.Distributed() {
 		if clientaddr.IsWildcard(own.Host) {
 			own.Host, _ = os.Hostname() // "" is shown as an address without a host
 		}
 		return []member{{address: own.String(), here: true, voter: true}}
 	}
 	var out []member
-	book, members := clientaddr.Read(s.cfg.File), s.members().Servers
+	book, members := clientaddr.Read(s.Config.File), s.Members().Servers
 	for _, m := range members {
-		at, here := book.Find(m, members, own), m.ID == s.cfg.MyID
+		at, here := book.Find(m, members, own), m.ID == s.Config.MyID
 		if here && m.ClientPort == 0 {
 			if at.Port, at.TLS = own.Port, own.TLS; !clientaddr.IsWildcard(own.Host) {
 				at.Host = strings.Trim(own.Host, "[]")
@@ -166,7 +166,7 @@ func (s *reporter) toAsk() []member {
 		out = append(out, one)
 	}
 	if !slices.ContainsFunc(out, func(m member) bool { return m.here }) { // it has left the ensemble, or has not joined yet
-		out = append(out, member{id: s.cfg.MyID, address: own.String(), here: true})
+		out = append(out, member{id: s.Config.MyID, address: own.String(), here: true})
 	}
 	return out
 }
@@ -175,7 +175,7 @@ func (s *reporter) toAsk() []member {
 var errNoPort = errors.New("its client port is not known here: run zkctl install, or add ;PORT to its line of the member list")
 
 // facts returns what is known about the members that were asked. before is the previous survey, or nil.
-func (x *surveyed) facts(s *reporter, before *surveyed) doctor.Facts {
+func (x *surveyed) facts(s *Reporter, before *surveyed) doctor.Facts {
 	f := doctor.Facts{At: x.at}
 	var addresses []string
 	var asked []int
@@ -185,8 +185,8 @@ func (x *surveyed) facts(s *reporter, before *surveyed) doctor.Facts {
 		}
 		addresses, asked = append(addresses, m.address), append(asked, i)
 		server := doctor.Server{Name: m.address, Status: x.statuses[i], ID: int(m.id), Voter: m.voter, There: doctor.ShellOn(m.address, "sudo")}
-		if m.here && s.cfg.Distributed() {
-			list := s.members()
+		if m.here && s.Config.Distributed() {
+			list := s.Members()
 			server.Members = list.Text()
 		}
 		f.Servers = append(f.Servers, server)
@@ -216,15 +216,15 @@ func (x *surveyed) verdict(e, asked fourletter.Ensemble) (verdict string, reason
 }
 
 // judge evaluates the answers. before is the previous survey, or nil.
-func (x *surveyed) judge(s *reporter, before *surveyed) {
+func (x *surveyed) judge(s *Reporter, before *surveyed) {
 	f := x.facts(s, before)
 	voters := f.Voters
-	if len(s.members().Groups) > 0 {
+	if len(s.Members().Groups) > 0 {
 		voters = 1 // see majority.Votes.Counted
 	}
 	e := fourletter.Evaluate(x.statuses, voters)
 	asked := slices.DeleteFunc(e.Statuses(), func(st fourletter.Status) bool { return errors.Is(st.Err, errNoPort) })
-	x.ensemble = page.Ensemble{Servers: make([]page.Server, len(x.members)), Findings: []page.Finding{}, Version: s.version}
+	x.ensemble = page.Ensemble{Servers: make([]page.Server, len(x.members)), Findings: []page.Finding{}, Version: s.Version}
 	x.ensemble.Verdict, x.ensemble.Reasons = x.verdict(e, fourletter.Evaluate(asked, voters))
 	for i, m := range e.Members {
 		x.ensemble.Servers[i] = pageServer(x.members[i], m)

@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"cmp"
@@ -36,7 +36,7 @@ func lastOp(op proto.Op) string {
 
 // connections lists the connections; with sessions for the word cons.
 func (w *words) connections(sessions bool) []fourletter.Connection {
-	list := w.s.pipeline.Connections()
+	list := w.s.Pipeline.Connections()
 	slices.SortFunc(list, func(a, b pipeline.ConnInfo) int { return cmp.Compare(a.Remote, b.Remote) })
 	out := w.unidentifiedConns()
 	for _, c := range list {
@@ -68,16 +68,16 @@ func (w *words) sessionStats(c pipeline.ConnInfo) *fourletter.SessionStats {
 	return &fourletter.SessionStats{
 		ID: fourletter.SessionID(c.Session), LastOp: lastOp(c.LastOp), Established: c.Opened, Timeout: c.Timeout,
 		LastCxid: uint64(uint32(c.LastXid)), HasCxid: c.LastXid >= 0, LastZxid: fourletter.Zxid(c.LastZxid),
-		LastResponse: c.LastResponse.Sub(w.s.start).Milliseconds(), LastLatency: c.LastLatency,
+		LastResponse: c.LastResponse.Sub(w.s.Start).Milliseconds(), LastLatency: c.LastLatency,
 		MinLatency: c.Latency.Min(), AvgLatency: int64(c.Latency.Avg()), MaxLatency: c.Latency.Max(),
 	}
 }
 
 // readOnly reports whether this server is read-only.
-func (w *words) readOnly() bool { return w.s.pipeline.ReadOnly() }
+func (w *words) readOnly() bool { return w.s.Pipeline.ReadOnly() }
 
 func (w *words) hash() (a fourletter.HashAnswer) {
-	w.s.pipeline.View(func(t *tree.Tree) {
+	w.s.Pipeline.View(func(t *tree.Tree) {
 		for _, d := range t.DigestLog() {
 			a.Digests = append(a.Digests, fourletter.ZxidDigest{Zxid: fourletter.Zxid(d.Zxid), Digest: d.Digest})
 		}
@@ -89,12 +89,12 @@ func (w *words) hash() (a fourletter.HashAnswer) {
 func (w *words) dump() fourletter.DumpAnswer {
 	a := fourletter.DumpAnswer{HasConnections: true}
 	a.Learner = w.mode() != fourletter.ModeLeader && w.mode() != fourletter.ModeStandalone
-	a.Sets = sessionSets(w.s.pipeline.ExpiryBuckets())
-	if _, a.HasLocal = w.s.pipeline.LocalSessions(); a.HasLocal {
-		a.LocalSets = sessionSets(w.s.pipeline.LocalExpiryBuckets())
+	a.Sets = sessionSets(w.s.Pipeline.ExpiryBuckets())
+	if _, a.HasLocal = w.s.Pipeline.LocalSessions(); a.HasLocal {
+		a.LocalSets = sessionSets(w.s.Pipeline.LocalExpiryBuckets())
 	}
 	if a.Learner {
-		w.s.pipeline.View(func(t *tree.Tree) {
+		w.s.Pipeline.View(func(t *tree.Tree) {
 			for id, timeout := range t.Sessions {
 				a.Global = append(a.Global, fourletter.SessionTimeout{ID: fourletter.SessionID(id), Timeout: time.Duration(timeout) * time.Millisecond})
 			}
@@ -120,7 +120,7 @@ func sessionSets(buckets []session.Bucket, at func(session.Bucket) time.Time) (s
 // stays silent, rounded to nio.sessionlessCnxnTimeout (NIOServerCnxnFactory.java,
 // touchCnxn).
 func (w *words) connectionSets() []fourletter.ConnectionSet {
-	unit := max(w.s.cfg.SessionlessTimeout, time.Second)
+	unit := max(w.s.Config.SessionlessTimeout, time.Second)
 	sets := make(map[int64][]fourletter.DumpConnection)
 	add := func(heard time.Time, timeout time.Duration, c fourletter.DumpConnection) {
 		at := heard.Add(timeout).Truncate(unit).Add(unit).Unix()
@@ -129,7 +129,7 @@ func (w *words) connectionSets() []fourletter.ConnectionSet {
 	for _, c := range w.s.unidentifiedConns() {
 		add(time.Now(), unit, fourletter.DumpConnection{Address: c.Remote})
 	}
-	for _, c := range w.s.pipeline.Connections() {
+	for _, c := range w.s.Pipeline.Connections() {
 		heard := c.Opened
 		if c.LastResponse.After(heard) {
 			heard = c.LastResponse
@@ -152,7 +152,7 @@ const longestList = 50
 
 // busy lists those that wrote most over the last minutes.
 func (w *words) busy(v *viewer) fourletter.BusyAnswer {
-	r := w.s.pipeline.Writers()
+	r := w.s.Pipeline.Writers()
 	a := fourletter.BusyAnswer{Over: r.Over, Total: fourletter.Writes{Count: r.Total.Writes, Bytes: r.Total.Bytes}}
 	for _, s := range r.Sessions[:min(len(r.Sessions), longestList)] {
 		a.Sessions = append(a.Sessions, fourletter.SessionWrites{ID: fourletter.SessionID(s.ID), Writes: fourletter.Writes{Count: s.Writes, Bytes: s.Bytes}})
@@ -192,8 +192,8 @@ func (v *viewer) writtenPaths(all []writers.Path) (list []fourletter.PathWrites,
 }
 
 // unidentifiedConns returns the connections of all client ports that have no session.
-func (s *reporter) unidentifiedConns() (out []front.UnidentifiedConn) {
-	for _, f := range s.fronts {
+func (s *Reporter) unidentifiedConns() (out []front.UnidentifiedConn) {
+	for _, f := range s.Fronts {
 		out = append(out, f.UnidentifiedConns()...)
 	}
 	return out

@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -8,7 +8,7 @@ import (
 // heavySessions returns the session with the most watches and the one with the most ephemerals, if these are
 // extraordinarily many. Otherwise it only compares two counters.
 func (w *words) heavySessions() []fourletter.HeavySession {
-	p := w.s.pipeline
+	p := w.s.Pipeline
 	if !p.Serving() {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"context"
@@ -35,24 +35,24 @@ func fileTime(path string) int64 {
 func (a *adminServer) snapshot(r admin.Request) admin.Response {
 	s := a.w.s
 	switch {
-	case !s.cfg.Admin.SnapshotEnabled:
+	case !s.Config.Admin.SnapshotEnabled:
 		return admin.Response{Status: http.StatusServiceUnavailable, Error: "Snapshot command is disabled (admin.snapshot.enabled)"}
 	case !a.snapshots.Allow(time.Now()):
-		s.metrics.SnapshotsLimited.Inc()
+		s.Metrics.SnapshotsLimited.Inc()
 		return limited(a.snapshots.Every)
 	}
 	r.OwnTime()
-	if kept := s.inMemory(); kept != nil {
+	if kept := s.InMemory(); kept != nil {
 		return snapshotFromMemory(r, kept)
 	}
-	info, err := s.pipeline.TakeSnapshot()
-	if err != nil && s.store.Check() != nil { // the server is about to notice it, too
-		if tree, digest, err := s.pipeline.Frozen(); err == nil {
-			return snapshotFromMemory(r, &memoryCopy{s.store, tree, digest})
+	info, err := s.Pipeline.TakeSnapshot()
+	if err != nil && s.Store.Check() != nil { // the server is about to notice it, too
+		if tree, digest, err := s.Pipeline.Frozen(); err == nil {
+			return snapshotFromMemory(r, &MemoryCopy{s.Store, tree, digest})
 		}
 	}
 	if err != nil {
-		s.log.Error("cannot write the requested snapshot", "err", err)
+		s.Log.Error("cannot write the requested snapshot", "err", err)
 		return admin.Response{Status: http.StatusInternalServerError, Error: err.Error()}
 	}
 	if err := a.viewer(r.HTTP).mayEverything(); err != nil { // a znode may have been protected meanwhile
@@ -75,7 +75,7 @@ func snapshotHeader(zxid, size int64) map[string]string {
 }
 
 // snapshotFromMemory sends the tree of a server whose files are gone. It writes no file.
-func snapshotFromMemory(r admin.Request, kept *memoryCopy) admin.Response {
+func snapshotFromMemory(r admin.Request, kept *MemoryCopy) admin.Response {
 	if r.Query.Get("streaming") == "false" {
 		return admin.Response{Status: http.StatusServiceUnavailable, Error: "the server's files are gone, so it writes no snapshot; leave out streaming=false to receive one"}
 	}
@@ -83,7 +83,7 @@ func snapshotFromMemory(r admin.Request, kept *memoryCopy) admin.Response {
 	if err != nil {
 		return admin.Response{Status: http.StatusInternalServerError, Error: err.Error()}
 	}
-	return admin.Response{Header: snapshotHeader(kept.tree.Zxid(), size), Stream: stream, Size: size}
+	return admin.Response{Header: snapshotHeader(kept.Tree.Zxid(), size), Stream: stream, Size: size}
 }
 
 // closeSession ends the session with the id in the argument session, which deletes its ephemerals and locks. Apache has no
@@ -93,7 +93,7 @@ func (a *adminServer) closeSession(r admin.Request) admin.Response {
 	if err != nil {
 		return admin.Response{Status: http.StatusBadRequest, Error: "close_session needs the argument session, such as session=0x100000fe64a0001"}
 	}
-	switch err := a.w.s.pipeline.CloseSession(int64(id)); {
+	switch err := a.w.s.Pipeline.CloseSession(int64(id)); {
 	case errors.Is(err, pipeline.ErrNoSession):
 		return admin.Response{Status: http.StatusNotFound, Error: err.Error()}
 	case err != nil:
@@ -117,10 +117,10 @@ func (a *adminServer) shedConnections(r admin.Request) admin.Response {
 		return admin.Response{Status: http.StatusBadRequest, Error: `shed_connections needs a body with a whole number from 0 to 100, such as {"percentage": 25}`}
 	}
 	s, closed := a.w.s, 0
-	for _, f := range s.fronts {
+	for _, f := range s.Fronts {
 		closed += f.Shed(percent)
 	}
-	s.log.Info("connections were shed", "connections", closed, "percent", percent, "by", r.HTTP.RemoteAddr)
+	s.Log.Info("connections were shed", "connections", closed, "percent", percent, "by", r.HTTP.RemoteAddr)
 	return admin.Response{Data: admin.Object{{Name: "connections_shed", Value: closed}, {Name: "percentage_requested", Value: percent}}}
 }
 
@@ -136,15 +136,15 @@ func limited(every time.Duration) admin.Response {
 // checksums and znodes have been verified.
 func (a *adminServer) restore(r admin.Request) admin.Response {
 	s := a.w.s
-	standalone, alone := s.consensus.(*quorum.Standalone)
+	standalone, alone := s.Consensus.(*quorum.Standalone)
 	switch {
-	case !s.cfg.Admin.RestoreEnabled:
+	case !s.Config.Admin.RestoreEnabled:
 		return admin.Response{Status: http.StatusServiceUnavailable, Error: "Restore command is disabled (admin.restore.enabled)"}
 	case !alone:
 		return admin.Response{Status: http.StatusServiceUnavailable, Error: "restore is for servers that stand alone: " +
 			"in an ensemble the members would differ until the last one is restored; see docs/backup.md, Restore an ensemble"}
 	case !a.restores.Allow(time.Now()):
-		s.metrics.RestoresLimited.Inc()
+		s.Metrics.RestoresLimited.Inc()
 		return limited(a.restores.Every)
 	}
 	r.OwnTime()
@@ -154,18 +154,18 @@ func (a *adminServer) restore(r admin.Request) admin.Response {
 	case errors.Is(err, errNoBody):
 		return admin.Response{Status: http.StatusBadRequest, Error: err.Error()}
 	case err != nil:
-		s.metrics.RestoreErrors.Inc()
-		s.log.Error("nothing was restored", "err", err)
+		s.Metrics.RestoreErrors.Inc()
+		s.Log.Error("nothing was restored", "err", err)
 		return admin.Response{Status: http.StatusInternalServerError, Error: err.Error()}
 	}
-	s.metrics.RestoreTime.Since(start)
+	s.Metrics.RestoreTime.Since(start)
 	return admin.Response{Data: admin.Object{{Name: "last_zxid", Value: int64(zxid)}}}
 }
 
 var errNoBody = errors.New("the body must be a snapshot, as returned by the command snapshot")
 
-func (s *reporter) restoreFrom(ctx context.Context, body io.Reader, standalone *quorum.Standalone) (zab.Zxid, error) {
-	dir, err := os.MkdirTemp(s.cfg.DataDir, "restore-")
+func (s *Reporter) restoreFrom(ctx context.Context, body io.Reader, standalone *quorum.Standalone) (zab.Zxid, error) {
+	dir, err := os.MkdirTemp(s.Config.DataDir, "restore-")
 	if err != nil {
 		return 0, fmt.Errorf("save the received snapshot: %w", err)
 	}
@@ -174,7 +174,7 @@ func (s *reporter) restoreFrom(ctx context.Context, body io.Reader, standalone *
 	if err := saveTo(path, body); err != nil {
 		return 0, err
 	}
-	t, info, err := storage.ReadSnapshotFile(path, tree.Options{ExtendedTypes: s.cfg.ExtendedTypesEnabled})
+	t, info, err := storage.ReadSnapshotFile(path, tree.Options{ExtendedTypes: s.Config.ExtendedTypesEnabled})
 	if err != nil {
 		return 0, fmt.Errorf("the received snapshot is invalid: %w", err)
 	}
@@ -185,7 +185,7 @@ func (s *reporter) restoreFrom(ctx context.Context, body io.Reader, standalone *
 	if info.HasDigest && info.DigestVersion == tree.DigestVersion && info.DigestZxid == info.LastZxid && info.Digest != t.Digest() {
 		return 0, fmt.Errorf("the snapshot's znodes have digest 0x%x, but it says 0x%x", t.Digest(), info.Digest)
 	}
-	next, err := epoch.Next(ctx, max(epoch.Of(least), epoch.Of(s.pipeline.LastZxid())))
+	next, err := epoch.Next(ctx, max(epoch.Of(least), epoch.Of(s.Pipeline.LastZxid())))
 	if err != nil {
 		return 0, err
 	}
@@ -218,11 +218,11 @@ func highest(t *tree.Tree) (zxid int64) {
 	return zxid
 }
 
-// A memoryCopy is the state of a server whose files are gone.
-type memoryCopy struct {
-	store  *storage.Store
-	tree   storage.Snapshotter
-	digest *uint64
+// A MemoryCopy is the state of a server whose files are gone.
+type MemoryCopy struct {
+	Store  *storage.Store
+	Tree   storage.Snapshotter
+	Digest *uint64
 }
 
 // countingWriter counts bytes.
@@ -234,12 +234,12 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 }
 
 // stream returns the tree as the contents of a snapshot file, and their length.
-func (c *memoryCopy) stream() (io.ReadCloser, int64, error) {
+func (c *MemoryCopy) stream() (io.ReadCloser, int64, error) {
 	var size countingWriter
-	if err := storage.EncodeSnapshot(&size, c.tree, c.digest); err != nil {
+	if err := storage.EncodeSnapshot(&size, c.Tree, c.Digest); err != nil {
 		return nil, 0, err
 	}
 	r, w := io.Pipe()
-	go func() { w.CloseWithError(storage.EncodeSnapshot(w, c.tree, c.digest)) }()
+	go func() { w.CloseWithError(storage.EncodeSnapshot(w, c.Tree, c.Digest)) }()
 	return r, int64(size), nil
 }

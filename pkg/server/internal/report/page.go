@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"context"
@@ -21,7 +21,7 @@ const (
 
 // A pageSource implements page.Source for one run of a server.
 type pageSource struct {
-	s        *reporter
+	s        *Reporter
 	admin    *adminServer
 	survey   *survey
 	searches chan struct{} // a semaphore
@@ -29,12 +29,12 @@ type pageSource struct {
 }
 
 // page returns the handler of the web page, or nil if it is disabled.
-func (s *reporter) page(a *adminServer) http.Handler {
-	if !s.cfg.Admin.PageEnabled {
+func (s *Reporter) page(a *adminServer) http.Handler {
+	if !s.Config.Admin.PageEnabled {
 		return nil
 	}
 	p := &pageSource{s: s, admin: a, survey: newSurvey(s), searches: make(chan struct{}, pageSearches), writes: make(chan struct{}, pageWrites)}
-	return page.Handler(page.Config{Source: p, Gate: p, MaxData: s.cfg.JuteMaxBuffer})
+	return page.Handler(page.Config{Source: p, Gate: p, MaxData: s.Config.JuteMaxBuffer})
 }
 
 // Ensemble implements [page.Source].
@@ -44,7 +44,7 @@ func (p *pageSource) Ensemble(ctx context.Context) page.Ensemble {
 
 // Events implements [page.Source].
 func (p *pageSource) Events(ctx context.Context) ([]page.Event, error) {
-	own, err := p.s.events.List()
+	own, err := p.s.Events.List()
 	if err != nil && len(own) == 0 {
 		return nil, fmt.Errorf("cannot read the record of events in dataDir: %w", err)
 	}
@@ -61,12 +61,12 @@ type pageUser struct {
 
 // Admit implements [page.Gate].
 func (p *pageSource) Admit(r *http.Request) error {
-	if p.s.auth.Suffices(p.admin.viewer(r).ids) {
+	if p.s.Auth.Suffices(p.admin.viewer(r).ids) {
 		return nil
 	}
 	e := &page.Error{Status: http.StatusUnauthorized, Text: p.s.loginRequired(), Do: "sign in"}
 	if _, sent := admin.CredentialsOf(r); sent {
-		p.s.log.Warn("sign-in to the page refused", "from", r.RemoteAddr, "err", e.Text)
+		p.s.Log.Warn("sign-in to the page refused", "from", r.RemoteAddr, "err", e.Text)
 		e.Do = "check the name and the password"
 	}
 	return e
@@ -82,12 +82,12 @@ func (p *pageSource) User(r *http.Request) (page.User, error) {
 	}
 	var err error
 	if u.ids, err = p.admin.identities(r); err == nil && !isConfigured(u.ids) {
-		err = p.s.pipeline.CheckRootAccess(sent.Scheme, []byte(sent.Data), p.admin.peer(r))
+		err = p.s.Pipeline.CheckRootAccess(sent.Scheme, []byte(sent.Data), p.admin.peer(r))
 	}
 	if err == nil {
 		return u, nil
 	}
-	p.s.log.Warn("sign-in to the page refused", "from", r.RemoteAddr, "err", err)
+	p.s.Log.Warn("sign-in to the page refused", "from", r.RemoteAddr, "err", err)
 	if errors.Is(err, proto.ErrNoAuth) {
 		return nil, &page.Error{Status: http.StatusForbidden, Text: "this user and password do not have all permissions on /",
 			Do: "check the password, or use the super user; others can use a ZooKeeper client"}
@@ -104,8 +104,8 @@ func (u *pageUser) CloseSession(session string) error {
 	if err := u.s.viewer(u.ids).mayEverything(); err != nil {
 		return &page.Error{Status: http.StatusForbidden, Text: err.Error(), Do: notEverything{}.Remedy()}
 	}
-	if err = u.s.pipeline.CloseSession(id); err == nil {
-		u.s.log.Warn("session closed on the page", "session", session, "by", u.request.RemoteAddr)
+	if err = u.s.Pipeline.CloseSession(id); err == nil {
+		u.s.Log.Warn("session closed on the page", "session", session, "by", u.request.RemoteAddr)
 		return nil
 	}
 	e := &page.Error{Status: http.StatusConflict, Text: err.Error()}
@@ -117,7 +117,7 @@ func (u *pageUser) CloseSession(session string) error {
 
 // snapshot returns the znodes at this moment. Only the moment locks the tree.
 func (p *pageSource) snapshot() (snap *tree.Snapshot) {
-	p.s.pipeline.View(func(t *tree.Tree) { snap = t.Snapshot() })
+	p.s.Pipeline.View(func(t *tree.Tree) { snap = t.Snapshot() })
 	return snap
 }
 

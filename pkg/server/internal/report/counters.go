@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"cmp"
@@ -14,10 +14,10 @@ const maxCounters = 20
 // highCounters returns the sequence counters that are closest to their end, the highest first. Those that are
 // hidden from the viewer have no path.
 func (w *words) highCounters(v *viewer) (list []fourletter.Counter) {
-	if !w.s.pipeline.Serving() {
+	if !w.s.Pipeline.Serving() {
 		return nil
 	}
-	w.s.pipeline.View(func(t *tree.Tree) {
+	w.s.Pipeline.View(func(t *tree.Tree) {
 		for path, n := range t.HighCounters() {
 			list = append(list, fourletter.Counter{Path: path, Next: n.StoredCVersion(), Created: n.Ctime()})
 		}

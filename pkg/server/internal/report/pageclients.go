@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"cmp"
@@ -14,11 +14,11 @@ const pageClients = 500
 
 // Clients implements [page.Source].
 func (p *pageSource) Clients(q page.ClientQuery) page.Clients {
-	watches := p.s.pipeline.WatchCountBySession()
-	conns := p.s.pipeline.Connections()
+	watches := p.s.Pipeline.WatchCountBySession()
+	conns := p.s.Pipeline.Connections()
 	out := page.Clients{Total: len(conns), List: []page.Client{}}
 	ephemerals := make(map[int64]int, len(conns))
-	p.s.pipeline.View(func(t *tree.Tree) {
+	p.s.Pipeline.View(func(t *tree.Tree) {
 		for _, c := range conns {
 			ephemerals[c.Session] = t.EphemeralCountOf(c.Session)
 		}

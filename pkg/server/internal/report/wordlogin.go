@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"errors"
@@ -12,12 +12,12 @@ import (
 // answerAfterLogin answers the word auth: it performs a login, and answers the next word to that user.
 func (w *words) answerAfterLogin(out io.Writer, r io.Reader) error {
 	var ids []proto.ID
-	sasl := w.s.auth.SASL()
+	sasl := w.s.Auth.SASL()
 	word, more, err := fourletter.ServeLogin(flushing{out}, r, func(scheme string, data []byte) (token []byte, err error) {
 		var added []proto.ID
 		switch {
 		case scheme == "digest":
-			added, _, err = w.s.auth.Login(scheme, data, auth.Peer{})
+			added, _, err = w.s.Auth.Login(scheme, data, auth.Peer{})
 		case scheme != "sasl":
 			err = errors.New("the schemes for words are sasl and digest")
 		case sasl != nil: // otherwise the token is empty, as for clients
@@ -27,8 +27,8 @@ func (w *words) answerAfterLogin(out io.Writer, r io.Reader) error {
 		return token, err
 	})
 	if errors.Is(err, fourletter.ErrLoginRefused) {
-		w.s.pipeline.Stats().AuthFailed.Add(1)
-		w.s.log.Info("four-letter word not answered", "word", fourletter.Auth, "err", err)
+		w.s.Pipeline.Stats().AuthFailed.Add(1)
+		w.s.Log.Info("four-letter word not answered", "word", fourletter.Auth, "err", err)
 	}
 	if err != nil || word == fourletter.Auth || !w.known(word) {
 		return err

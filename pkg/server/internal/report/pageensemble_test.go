@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"fmt"
@@ -13,11 +13,11 @@ import (
 )
 
 // reporterOf returns the reporter of a server whose members and addresses are those of its configuration.
-func reporterOf(c *config.Config) *reporter {
-	return newReporter(reportedParts{
-		cfg: c, members: c.Membership,
-		clientAddress: func() (string, int) { return c.ClientPortAddress, c.ClientPort },
-		secureAddress: func() (string, int) { return c.SecureClientPortAddress, c.SecureClientPort },
+func reporterOf(c *config.Config) *Reporter {
+	return New(Parts{
+		Config: c, Members: c.Membership,
+		ClientAddress: func() (string, int) { return c.ClientPortAddress, c.ClientPort },
+		SecureAddress: func() (string, int) { return c.SecureClientPortAddress, c.SecureClientPort },
 	})
 }
 

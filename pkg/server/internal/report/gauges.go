@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"math"
@@ -13,41 +13,41 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
-// gauges reads the current values of the server's gauges.
+// Gauges reads the current values of the server's gauges.
 //
 // Source: ZooKeeperServer.java (registerMetrics), LeaderZooKeeperServer.java,
 // QuorumZooKeeperServer.java.
-func (s *reporter) gauges(g *metrics.Gauges) {
-	s.pipeline.CountQuickReads()
+func (s *Reporter) Gauges(g *metrics.Gauges) {
+	s.Pipeline.CountQuickReads()
 	s.requestGauges(g)
 	st := s.words.state()
 	g.Int("znode_count", st.znodes)
-	g.Int("watch_count", int64(s.pipeline.WatchCount()))
+	g.Int("watch_count", int64(s.Pipeline.WatchCount()))
 	g.Int("ephemerals_count", st.ephemerals)
 	g.Int("approximate_data_size", st.dataSize)
 	g.Int("global_sessions", st.global)
-	local, _ := s.pipeline.LocalSessions()
+	local, _ := s.Pipeline.LocalSessions()
 	g.Int("local_sessions", int64(local))
-	stats := s.pipeline.Stats()
+	stats := s.Pipeline.Stats()
 	g.Int("auth_failed_count", stats.AuthFailed.Load())
 	g.Int("non_mtls_local_conn_count", stats.PlainLocal.Load())
 	g.Int("non_mtls_remote_conn_count", stats.PlainRemote.Load())
-	g.Int("uptime", time.Since(s.start).Milliseconds())
-	g.Int("fsync_threshold_exceed_count", s.store.Stats().SlowSyncs)
+	g.Int("uptime", time.Since(s.Start).Milliseconds())
+	g.Int("fsync_threshold_exceed_count", s.Store.Stats().SlowSyncs)
 	if open, limit, ok := fileDescriptors(); ok {
 		g.Int("open_file_descriptor_count", open)
 		g.Int("max_file_descriptor_count", limit)
 	}
 	g.Int("goroutines", int64(runtime.NumGoroutine()))
 	g.Int("outstanding_tls_handshake", s.handshakes())
-	g.Float("connection_drop_probability", s.pipeline.DropProbability())
-	s.hostGauges(g)
+	g.Float("connection_drop_probability", s.Pipeline.DropProbability())
+	s.HostGauges(g)
 	s.quorumGauges(g)
 	for _, code := range condition.Codes() {
-		_, set := s.conditions.Get(code)
+		_, set := s.Conditions.Get(code)
 		g.Int(code.Metric(), b2i(set))
 	}
-	for ns, q := range s.pipeline.QuotaByNamespace() {
+	for ns, q := range s.Pipeline.QuotaByNamespace() {
 		g.Keyed("quota_count_limit_per_namespace", ns, q.CountLimit)
 		g.Keyed("quota_bytes_limit_per_namespace", ns, q.BytesLimit)
 		g.Keyed("quota_count_usage_per_namespace", ns, q.Count)
@@ -62,8 +62,8 @@ func b2i(b bool) int64 {
 	return 0
 }
 
-func (s *reporter) requestGauges(g *metrics.Gauges) {
-	stats, latency := s.pipeline.Stats(), s.pipeline.Latency()
+func (s *Reporter) requestGauges(g *metrics.Gauges) {
+	stats, latency := s.Pipeline.Stats(), s.Pipeline.Latency()
 	g.Float("avg_latency", math.Round(latency.Avg*1e4)/1e4)
 	g.Int("max_latency", latency.Max)
 	g.Int("min_latency", latency.Min)
@@ -76,11 +76,11 @@ func (s *reporter) requestGauges(g *metrics.Gauges) {
 	g.Int("min_client_response_size", stats.Responses.Min())
 }
 
-func (s *reporter) quorumGauges(g *metrics.Gauges) {
-	if s.peer == nil {
+func (s *Reporter) quorumGauges(g *metrics.Gauges) {
+	if s.Peer == nil {
 		return
 	}
-	st := s.peer.Status()
+	st := s.Peer.Status()
 	g.Int("quorum_size", int64(st.QuorumSize))
 	if st.Role != zab.Leading {
 		return
@@ -100,8 +100,8 @@ func (s *reporter) quorumGauges(g *metrics.Gauges) {
 
 // connectionCount returns the number of connections to all client ports. Like Apache, it
 // includes the connection that requests the number.
-func (s *reporter) connectionCount() (n int) {
-	for _, f := range s.fronts {
+func (s *Reporter) connectionCount() (n int) {
+	for _, f := range s.Fronts {
 		n += f.Count()
 	}
 	return n
@@ -126,26 +126,26 @@ type state struct {
 }
 
 func (w *words) state() (s state) {
-	w.s.pipeline.View(func(t *tree.Tree) {
+	w.s.Pipeline.View(func(t *tree.Tree) {
 		s = state{
 			zxid: t.LastZxid(), znodes: int64(t.NodeCount()), ephemerals: int64(t.EphemeralCount()),
 			dataSize: t.DataSize(), global: int64(t.SessionCount()),
 		}
 	})
-	if w.s.peer == nil {
+	if w.s.Peer == nil {
 		return s
 	}
 	// While a server serves, its zxid belongs to the current epoch, even before the epoch's
 	// first transaction (Leader.java, startZkServer).
-	if st := w.s.peer.Status(); w.s.pipeline.Serving() && !w.s.pipeline.ReadOnly() {
+	if st := w.s.Peer.Status(); w.s.Pipeline.Serving() && !w.s.Pipeline.ReadOnly() {
 		s.zxid = max(s.zxid, int64(zab.MakeZxid(st.Epochs.Current, 0)))
 	}
 	return s
 }
 
 // handshakes returns the number of TLS handshakes in progress.
-func (s *reporter) handshakes() (n int64) {
-	for _, f := range s.fronts {
+func (s *Reporter) handshakes() (n int64) {
+	for _, f := range s.Fronts {
 		n += f.Handshakes()
 	}
 	return n

@@ -1,8 +1,9 @@
-package server
+package report
 
 import (
 	"net"
 	"net/http"
+	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/limit"
@@ -19,13 +20,15 @@ type adminServer struct {
 	initial   any // zoo.cfg as it was at the start, without secrets; nil when it cannot be read
 }
 
-// adminHandler returns the handler of the AdminServer's port.
-func (s *reporter) adminHandler() http.Handler {
-	a := &adminServer{w: &s.words, initial: initialConfiguration(s.cfg)}
-	a.snapshots.Every, a.restores.Every = s.cfg.Admin.RateLimiterInterval, s.cfg.Admin.RateLimiterInterval
+func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+
+// AdminHandler returns the handler of the AdminServer's port.
+func (s *Reporter) AdminHandler() http.Handler {
+	a := &adminServer{w: &s.words, initial: initialConfiguration(s.Config)}
+	a.snapshots.Every, a.restores.Every = s.Config.Admin.RateLimiterInterval, s.Config.Admin.RateLimiterInterval
 	return admin.Handler(admin.Config{
-		URL: s.cfg.Admin.CommandURL, Commands: a.commands(), Serving: s.pipeline.Serving, Admit: a.admit, Authorize: a.authorize,
-		Metrics: s.metricsHandler(), Page: s.page(a), Logger: s.log,
+		URL: s.Config.Admin.CommandURL, Commands: a.commands(), Serving: s.Pipeline.Serving, Admit: a.admit, Authorize: a.authorize,
+		Metrics: s.MetricsHandler(), Page: s.page(a), Logger: s.Log,
 	})
 }
 
@@ -51,7 +54,7 @@ func (a *adminServer) peer(r *http.Request) auth.Peer {
 // clientIP returns the client's address for the scheme ip. Of X-Forwarded-For only the last address counts: the proxy
 // appends it to whatever the client has sent, on the same line or on a new one.
 func (a *adminServer) clientIP(r *http.Request) string {
-	if a.w.s.cfg.Admin.UseXForwardedFor {
+	if a.w.s.Config.Admin.UseXForwardedFor {
 		all := strings.Join(r.Header.Values("X-Forwarded-For"), ",")
 		if last := strings.TrimSpace(all[strings.LastIndexByte(all, ',')+1:]); last != "" {
 			return last

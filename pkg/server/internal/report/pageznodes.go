@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"context"
@@ -39,11 +39,11 @@ func rights(has func(perm int32) bool) string {
 	return b.String()
 }
 
-func (u *pageUser) may(n *tree.Node, perm int32) bool { return u.s.auth.Allowed(n.ACL(), perm, u.ids) }
+func (u *pageUser) may(n *tree.Node, perm int32) bool { return u.s.Auth.Allowed(n.ACL(), perm, u.ids) }
 
 // served returns an error if this server would not serve a client now.
 func (u *pageUser) served() error {
-	if !u.s.pipeline.Serving() {
+	if !u.s.Pipeline.Serving() {
 		return &page.Error{Status: http.StatusServiceUnavailable, Text: "this server does not serve clients now, and its znodes may be outdated", Do: "open the page of a server that serves"}
 	}
 	return nil

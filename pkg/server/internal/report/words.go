@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"bytes"
@@ -27,7 +27,7 @@ import (
 
 // words answers the four-letter words of a server.
 type words struct {
-	s         *reporter
+	s         *Reporter
 	traceMask atomic.Int64 // set by stmk and shown by gtmk; it has no other effect
 }
 
@@ -36,11 +36,11 @@ const defaultTraceMask = 0o462
 
 // known implements front.Config.IsWord.
 func (w *words) known(word string) bool {
-	return slices.Contains(knownWords(), word)
+	return slices.Contains(Words(), word)
 }
 
-// knownWords returns the four-letter words that a server knows: Apache's, and those that only this server has.
-func knownWords() []string {
+// Words returns the four-letter words that a server knows: Apache's, and those that only this server has.
+func Words() []string {
 	return append(fourletter.Words(), fourletter.Auth, fourletter.Busy, fourletter.Logn, watchquery.Word)
 }
 
@@ -53,7 +53,7 @@ func (w *words) allows(word string) bool {
 	if word == watchquery.Word {
 		return w.allows(fourletter.Wchc) || w.allows(fourletter.Wchp)
 	}
-	return slices.Contains(w.s.cfg.Whitelist, word) || slices.Contains(w.s.cfg.Whitelist, "*") || word == fourletter.Busy && w.allows(fourletter.Dump)
+	return slices.Contains(w.s.Config.Whitelist, word) || slices.Contains(w.s.Config.Whitelist, "*") || word == fourletter.Busy && w.allows(fourletter.Dump)
 }
 
 // answer implements front.Config.Word.
@@ -63,13 +63,13 @@ func (w *words) answer(word string, more io.Reader) []byte {
 
 // answerTo returns the answer to a word that is not long.
 func (w *words) answerTo(v *viewer, word string, more io.Reader) []byte {
-	stats := w.s.pipeline.Stats()
+	stats := w.s.Pipeline.Stats()
 	stats.Received.Add(1)
 	defer stats.Sent.Add(1)
 	if !w.allows(word) {
 		return []byte(fourletter.NotWhitelistedAnswer(word))
 	}
-	if !w.s.pipeline.Serving() && !fourletter.AnswersWithoutQuorum(word) {
+	if !w.s.Pipeline.Serving() && !fourletter.AnswersWithoutQuorum(word) {
 		return []byte(w.notServing(word))
 	}
 	if word == fourletter.Stmk {
@@ -80,7 +80,7 @@ func (w *words) answerTo(v *viewer, word string, more io.Reader) []byte {
 	}
 	var b bytes.Buffer
 	if err := w.print(v, word, &b); err != nil {
-		w.s.log.Warn("four-letter word not answered", "word", word, "err", err)
+		w.s.Log.Warn("four-letter word not answered", "word", word, "err", err)
 	}
 	return b.Bytes()
 }
@@ -109,17 +109,17 @@ func (w *words) fixed(word string) (string, bool) {
 		return fourletter.Imok, true
 	case fourletter.Isro:
 		switch {
-		case w.s.pipeline.ReadOnly():
+		case w.s.Pipeline.ReadOnly():
 			return fourletter.ReadOnly, true
-		case w.s.pipeline.Serving():
+		case w.s.Pipeline.Serving():
 			return fourletter.ReadWrite, true
 		}
 		return fourletter.ReadUnknown, true
 	case fourletter.Srst:
-		w.s.pipeline.ResetStats()
+		w.s.Pipeline.ResetStats()
 		return fourletter.StatsReset, true
 	case fourletter.Crst:
-		w.s.pipeline.ResetConnectionStats()
+		w.s.Pipeline.ResetConnectionStats()
 		return fourletter.ConnectionsReset, true
 	case fourletter.Gtmk:
 		return strconv.FormatInt(w.traceMask.Load(), 10), true
@@ -142,13 +142,13 @@ func (w *words) print(v *viewer, word string, out io.Writer) error {
 	case fourletter.Envi:
 		return w.envi(v).Write(out)
 	case fourletter.Dirs:
-		data, log, err := w.s.store.DirSizes()
+		data, log, err := w.s.Store.DirSizes()
 		if err != nil {
 			return err
 		}
 		return fourletter.DirsAnswer{Data: data, Log: log}.Write(out)
 	case fourletter.Wchs:
-		c := w.s.pipeline.WatchCounts()
+		c := w.s.Pipeline.WatchCounts()
 		return fourletter.WchsAnswer{Connections: int64(c.Watchers), Paths: int64(c.Paths), Total: int64(c.Watches)}.Write(out)
 	case fourletter.Hash:
 		return w.hash().Write(out)
@@ -162,13 +162,13 @@ func (w *words) print(v *viewer, word string, out io.Writer) error {
 
 // mode returns the server's role as srvr shows it.
 func (w *words) mode() string {
-	if w.s.peer == nil {
+	if w.s.Peer == nil {
 		return fourletter.ModeStandalone
 	}
-	if w.s.pipeline.ReadOnly() {
+	if w.s.Pipeline.ReadOnly() {
 		return fourletter.ModeReadOnly
 	}
-	switch w.s.peer.Status().Role {
+	switch w.s.Peer.Status().Role {
 	case zab.Leading:
 		return fourletter.ModeLeader
 	case zab.Observing:
@@ -178,14 +178,14 @@ func (w *words) mode() string {
 }
 
 func (w *words) srvr() fourletter.SrvrAnswer {
-	st, stats, latency := w.state(), w.s.pipeline.Stats(), w.s.pipeline.Latency()
+	st, stats, latency := w.state(), w.s.Pipeline.Stats(), w.s.Pipeline.Latency()
 	a := fourletter.SrvrAnswer{
-		Version: w.s.version, Mode: w.mode(), Zxid: fourletter.Zxid(st.zxid), NodeCount: st.znodes,
+		Version: w.s.Version, Mode: w.mode(), Zxid: fourletter.Zxid(st.zxid), NodeCount: st.znodes,
 		Latency:  fourletter.Latency{Min: latency.Min, Avg: latency.Avg, Max: latency.Max},
 		Received: stats.Received.Load(), Sent: stats.Sent.Load(), Outstanding: stats.Outstanding(),
-		Connections: int64(w.s.connectionCount()), ReadOnly: w.s.pipeline.ReadOnly(),
+		Connections: int64(w.s.connectionCount()), ReadOnly: w.s.Pipeline.ReadOnly(),
 	}
-	if p := w.s.peer; p != nil && a.Mode == fourletter.ModeLeader {
+	if p := w.s.Peer; p != nil && a.Mode == fourletter.ModeLeader {
 		st := p.Status()
 		a.Proposals = &fourletter.ProposalSizes{Last: int64(st.LastProposal), Min: int64(st.MinProposal), Max: int64(st.MaxProposal)}
 	}
@@ -195,9 +195,9 @@ func (w *words) srvr() fourletter.SrvrAnswer {
 // mntr lists the version and the role of the server, followed by all metrics.
 func (w *words) mntr(to *viewer) fourletter.MntrAnswer {
 	var a fourletter.MntrAnswer
-	a.AddText("version", w.s.version)
+	a.AddText("version", w.s.Version)
 	a.AddText("server_state", w.mode())
-	if p := w.s.peer; p != nil {
+	if p := w.s.Peer; p != nil {
 		st := p.Status()
 		a.AddText("peer_state", peerState(st.Status))
 		if st.Role == zab.Observing {
@@ -225,17 +225,17 @@ func peerState(s zab.Status) string {
 }
 
 func (w *words) conf() fourletter.ConfAnswer {
-	c := w.s.cfg
-	dataSize, logSize, err := w.s.store.DirSizes()
+	c := w.s.Config
+	dataSize, logSize, err := w.s.Store.DirSizes()
 	if err != nil {
-		w.s.log.Warn("sizes of the data directories", "err", err)
+		w.s.Log.Warn("sizes of the data directories", "err", err)
 	}
 	var a fourletter.ConfAnswer
 	add := func(key, value string) { a.Pairs = append(a.Pairs, fourletter.Pair{Key: key, Value: value}) }
 	addInt := func(key string, n int64) { add(key, strconv.FormatInt(n, 10)) }
-	_, clientPort := w.s.clientAddress()
+	_, clientPort := w.s.ClientAddress()
 	addInt("clientPort", portOrMinusOne(clientPort))
-	_, securePort := w.s.secureAddress()
+	_, securePort := w.s.SecureAddress()
 	addInt("secureClientPort", portOrMinusOne(securePort))
 	add("dataDir", filepath.Join(absolute(c.DataDir), "version-2"))
 	addInt("dataDirSize", dataSize)
@@ -254,7 +254,7 @@ func (w *words) conf() fourletter.ConfAnswer {
 	addInt("initLimit", int64(c.InitLimit))
 	addInt("syncLimit", int64(c.SyncLimit))
 	addInt("electionAlg", 3)
-	for _, m := range w.s.members().Servers {
+	for _, m := range w.s.Members().Servers {
 		if m.ID == c.MyID {
 			addInt("electionPort", int64(m.Addresses[0].ElectionPort))
 			addInt("quorumPort", int64(m.Addresses[0].QuorumPort))
@@ -265,7 +265,7 @@ func (w *words) conf() fourletter.ConfAnswer {
 			addInt("peerType", peerType)
 		}
 	}
-	a.Membership = w.s.members().Text()
+	a.Membership = w.s.Members().Text()
 	return a
 }
 
@@ -285,7 +285,7 @@ const absent = "<NA>"
 func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	var a fourletter.EnviAnswer
 	add := func(key, value string) { a.Pairs = append(a.Pairs, fourletter.Pair{Key: key, Value: value}) }
-	add("zookeeper.version", w.s.version)
+	add("zookeeper.version", w.s.Version)
 	host, _ := os.Hostname() // an unknown name is shown as an empty one
 	add("host.name", host)
 	for _, of := range []string{"version", "vendor", "home", "class.path", "library.path", "io.tmpdir", "compiler"} {
@@ -307,16 +307,16 @@ func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	add("os.memory.max", strconv.FormatInt(debug.SetMemoryLimit(-1)/mb, 10)+"MB")
 	add("os.memory.total", strconv.FormatUint(m.Sys/mb, 10)+"MB")
 	add("go.version", runtime.Version())
-	for _, c := range w.s.conditions.List() {
+	for _, c := range w.s.Conditions.List() {
 		add(c.Pair())
 	}
-	for _, e := range w.s.events.Told() {
+	for _, e := range w.s.Events.Told() {
 		add(e.Key, e.Value)
 	}
-	if since := w.s.undoSince(); since != nil && !since.IsZero() {
+	if since := w.s.UndoSince(); since != nil && !since.IsZero() {
 		add(reach.Key, since.Format(time.RFC3339))
 	}
-	if b := w.s.backup(); b != nil {
+	if b := w.s.Backup(); b != nil {
 		add(b.Pair())
 	}
 	for _, h := range w.heavySessions() {

@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"fmt"
@@ -27,7 +27,7 @@ func (a *adminServer) events(r admin.Request) admin.Response {
 			return admin.Response{Error: fmt.Sprintf("limit=%q: not a number from 1", text)}
 		}
 	}
-	all, err := a.w.s.events.List()
+	all, err := a.w.s.Events.List()
 	if err != nil {
 		return admin.Response{Error: err.Error()}
 	}

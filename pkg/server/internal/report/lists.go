@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"bufio"
@@ -63,10 +63,10 @@ func (w *words) longAnswerTo(v *viewer, word string, more io.Reader) func(io.Wri
 		return nil
 	case !allowed:
 		write = refuse(fourletter.NotWhitelistedAnswer(word))
-	case !w.s.pipeline.Serving():
+	case !w.s.Pipeline.Serving():
 		write = refuse(fourletter.NotServingAnswer)
 	}
-	stats := w.s.pipeline.Stats()
+	stats := w.s.Pipeline.Stats()
 	stats.Received.Add(1)
 	stats.Sent.Add(1)
 	return write
@@ -85,7 +85,7 @@ func readQuery(more io.Reader) (watchquery.Query, error) {
 func (v *viewer) watchRows(q watchquery.Query) iter.Seq[watchquery.Row] {
 	kinds := [...]string{watch.KindData: "data", watch.KindChildren: "children", watch.KindPersistent: "persistent", watch.KindPersistentRecursive: "recursive"}
 	return func(yield func(watchquery.Row) bool) {
-		for x := range v.s.pipeline.Watches() {
+		for x := range v.s.Pipeline.Watches() {
 			row := watchquery.Row{Session: x.Session, Address: x.Remote, Path: x.Path, Kind: kinds[x.Kind]}
 			if q.ShowsPaths() && v.hide(x.Path) {
 				row.Path, row.Hidden = "", true
@@ -99,7 +99,7 @@ func (v *viewer) watchRows(q watchquery.Query) iter.Seq[watchquery.Row] {
 
 // watchesBySession is pipeline.Pipeline.WatchesBySession without the hidden paths.
 func (v *viewer) watchesBySession(yield func(int64, []string) bool) {
-	for id, paths := range v.s.pipeline.WatchesBySession() {
+	for id, paths := range v.s.Pipeline.WatchesBySession() {
 		if paths = slices.DeleteFunc(paths, v.hide); len(paths) > 0 && !yield(id, paths) {
 			return
 		}
@@ -108,7 +108,7 @@ func (v *viewer) watchesBySession(yield func(int64, []string) bool) {
 
 // watchesByPath is pipeline.Pipeline.WatchesByPath without the hidden paths.
 func (v *viewer) watchesByPath(yield func(string, []int64) bool) {
-	for path, ids := range v.s.pipeline.WatchesByPath() {
+	for path, ids := range v.s.Pipeline.WatchesByPath() {
 		if !v.hide(path) && !yield(path, ids) {
 			return
 		}
@@ -120,7 +120,7 @@ func (v *viewer) hiddenWatches() (n int64) {
 	if v.seesAll() {
 		return 0
 	}
-	for path, ids := range v.s.pipeline.WatchesByPath() {
+	for path, ids := range v.s.Pipeline.WatchesByPath() {
 		if v.hide(path) {
 			n += int64(len(ids))
 		}
@@ -165,7 +165,7 @@ func writeLine(b *bufio.Writer, indent, text string) error {
 // owners returns the sessions with ephemerals, and a function for those paths of each that are not hidden.
 func (v *viewer) owners() (sessions []int64, paths func(int64) iter.Seq[string]) {
 	var all func(int64) iter.Seq[string]
-	v.s.pipeline.View(func(t *tree.Tree) { sessions, all = t.Owners() })
+	v.s.Pipeline.View(func(t *tree.Tree) { sessions, all = t.Owners() })
 	return sessions, func(id int64) iter.Seq[string] { return v.visible(all(id)) }
 }
 
@@ -176,7 +176,7 @@ func (v *viewer) hiddenEphemerals() (n int64) {
 	}
 	var sessions []int64
 	var paths func(int64) iter.Seq[string]
-	v.s.pipeline.View(func(t *tree.Tree) { sessions, paths = t.Owners() })
+	v.s.Pipeline.View(func(t *tree.Tree) { sessions, paths = t.Owners() })
 	for _, id := range sessions {
 		for path := range paths(id) {
 			if v.hide(path) {
@@ -197,8 +197,8 @@ func withHidden(o admin.Object, n int64) admin.Object {
 
 func (a *adminServer) dump(v *viewer) admin.Object {
 	expiry := admin.Object{}
-	buckets, _ := a.w.s.pipeline.ExpiryBuckets()
-	local, _ := a.w.s.pipeline.LocalExpiryBuckets()
+	buckets, _ := a.w.s.Pipeline.ExpiryBuckets()
+	local, _ := a.w.s.Pipeline.LocalExpiryBuckets()
 	for _, b := range append(buckets, local...) {
 		expiry.Add(strconv.FormatInt(b.At, 10), b.IDs)
 	}

@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"context"
@@ -69,7 +69,7 @@ func (u *pageUser) Delete(ctx context.Context, d page.Delete) error {
 // write sends a request as a client does, with a session of its own. So everything that applies to clients applies to it.
 func (u *pageUser) write(ctx context.Context, what, path string, op proto.Op, body []byte) error {
 	request := append(proto.RequestHeader{Xid: 1, Op: op}.Append(nil), body...)
-	if most := u.s.cfg.JuteMaxBuffer; len(request) > most {
+	if most := u.s.Config.JuteMaxBuffer; len(request) > most {
 		return &page.Error{Status: http.StatusRequestEntityTooLarge, Text: fmt.Sprintf("%s %s: the request has %d bytes, and at most %d are allowed (jute.maxbuffer)", what, path, len(request), most)}
 	}
 	if err := u.served(); err != nil {
@@ -145,7 +145,7 @@ var (
 func (u *pageUser) exchange(ctx context.Context, request []byte) (proto.Code, error) {
 	peer := u.admin.peer(u.request)
 	out := &pageClient{replies: make(chan []byte, 8), closed: make(chan struct{})}
-	conn := u.s.pipeline.NewConn(out, pipeline.Client{Remote: u.request.RemoteAddr, IP: peer.IP, Certificates: peer.Certificates, Secure: u.request.TLS != nil, IDs: u.ids})
+	conn := u.s.Pipeline.NewConn(out, pipeline.Client{Remote: u.request.RemoteAddr, IP: peer.IP, Certificates: peer.Certificates, Secure: u.request.TLS != nil, IDs: u.ids})
 	defer conn.Close()
 	hello := proto.ConnectRequest{Timeout: int32(writeTimeout.Milliseconds()), Password: make([]byte, proto.PasswordSize)}
 	if err := conn.Connect(ctx, hello.Append(nil)); err != nil {

@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"iter"
@@ -12,18 +12,18 @@ import (
 // A viewer is the sender of a word, or of a request to the AdminServer. It decides which paths the answer may name. It is
 // for one answer, and not safe for concurrent use.
 type viewer struct {
-	s   *reporter
+	s   *Reporter
 	ids []proto.ID // nil for anybody
 
 	decided, all bool // all is valid; no ACL hides anything from this viewer
 }
 
 // viewer returns the viewer with these identities.
-func (s *reporter) viewer(ids []proto.ID) *viewer { return &viewer{s: s, ids: ids} }
+func (s *Reporter) viewer(ids []proto.ID) *viewer { return &viewer{s: s, ids: ids} }
 
 // forApache returns the viewer for one of Apache's words. These tell everything, unless 4lw.checkACL is set.
 func (v *viewer) forApache() *viewer {
-	if v.s.cfg.WordsCheckACL {
+	if v.s.Config.WordsCheckACL {
 		return v
 	}
 	return &viewer{s: v.s, decided: true, all: true}
@@ -31,20 +31,20 @@ func (v *viewer) forApache() *viewer {
 
 // mayAll reports whether every znode gives the viewer the permission.
 func (v *viewer) mayAll(perm int32) (may bool) {
-	if v.s.auth.Unlimited(v.ids) {
+	if v.s.Auth.Unlimited(v.ids) {
 		return true
 	}
-	v.s.pipeline.View(func(t *tree.Tree) {
+	v.s.Pipeline.View(func(t *tree.Tree) {
 		// /zookeeper/config is read-only from the start, and that protects nothing.
 		readOnly := []proto.ACL{{Perms: proto.PermRead, ID: proto.ID{Scheme: "world", ID: "anyone"}}}
 		config, ok := t.Get("/zookeeper/config")
 		builtIn := ok && slices.Equal(config.ACL(), readOnly)
 		for acl, znodes := range t.ACLs() {
-			if !v.s.auth.Allowed(acl, perm, v.ids) && (!builtIn || znodes > 1 || !slices.Equal(acl, readOnly)) {
+			if !v.s.Auth.Allowed(acl, perm, v.ids) && (!builtIn || znodes > 1 || !slices.Equal(acl, readOnly)) {
 				return
 			}
 		}
-		may = v.s.auth.Suffices(v.ids)
+		may = v.s.Auth.Suffices(v.ids)
 	})
 	return may
 }
@@ -60,16 +60,16 @@ func (v *viewer) seesAll() bool {
 // look reports whether the viewer may read the znode at a path and all znodes above it, as far as they exist. If so, existing
 // is the last of them.
 func (v *viewer) look(path string) (existing string, may bool) {
-	if !v.s.auth.Suffices(v.ids) {
+	if !v.s.Auth.Suffices(v.ids) {
 		return "", false
 	}
-	v.s.pipeline.View(func(t *tree.Tree) {
+	v.s.Pipeline.View(func(t *tree.Tree) {
 		for p := range downTo(path) {
 			n, ok := t.Get(p)
 			if !ok {
 				return
 			}
-			if existing, may = p, v.s.auth.Allowed(n.ACL(), proto.PermRead, v.ids); !may {
+			if existing, may = p, v.s.Auth.Allowed(n.ACL(), proto.PermRead, v.ids); !may {
 				return
 			}
 		}
@@ -120,8 +120,8 @@ func (v *viewer) seesNamespaces() bool {
 // eachMetric passes the metrics that the viewer may see to a function.
 func (v *viewer) eachMetric(f metrics.FlatVisitor) {
 	if v.seesNamespaces() {
-		v.s.metrics.Each(f)
+		v.s.Metrics.Each(f)
 	} else {
-		v.s.metrics.Each(metrics.WithoutNamespaces(f))
+		v.s.Metrics.Each(metrics.WithoutNamespaces(f))
 	}
 }

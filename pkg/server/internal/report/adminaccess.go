@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"fmt"
@@ -27,7 +27,7 @@ func (a *adminServer) identities(r *http.Request) ([]proto.ID, error) {
 	if !sent {
 		return nil, nil
 	}
-	ids, err := a.w.s.auth.SignIn(c.Scheme, []byte(c.Data), a.peer(r))
+	ids, err := a.w.s.Auth.SignIn(c.Scheme, []byte(c.Data), a.peer(r))
 	if err != nil {
 		return nil, fmt.Errorf("%w with scheme %s: %w", admin.ErrNotAuthenticated, secret.Scheme(c.Scheme), err)
 	}
@@ -41,8 +41,8 @@ func (a *adminServer) viewer(r *http.Request) *viewer {
 }
 
 // loginRequired says whom a server serves that enforces schemes.
-func (s *reporter) loginRequired() string {
-	return "this server serves only users of the scheme " + strings.Join(s.auth.Required(), " or ")
+func (s *Reporter) loginRequired() string {
+	return "this server serves only users of the scheme " + strings.Join(s.Auth.Required(), " or ")
 }
 
 // admit implements admin.Config.Admit.
@@ -52,14 +52,14 @@ func (a *adminServer) admit(r *http.Request, c *admin.Command) *admin.Response {
 		return nil
 	}
 	// A server that listens on all addresses may be asked by the name of its host, which can stand for a loopback address.
-	if instead, wrong := page.Misdirected(r); wrong && (c.Restricted || page.Loopback(s.cfg.Admin.Address)) {
+	if instead, wrong := page.Misdirected(r); wrong && (c.Restricted || page.Loopback(s.Config.Admin.Address)) {
 		return &admin.Response{Status: http.StatusMisdirectedRequest, Error: "on a loopback address, this command needs a name that means this machine: use " + instead}
 	}
-	if s.auth.Suffices(a.viewer(r).ids) {
+	if s.Auth.Suffices(a.viewer(r).ids) {
 		return nil
 	}
 	if _, sent := admin.CredentialsOf(r); sent {
-		s.log.Warn("admin command refused", "from", r.RemoteAddr, "command", r.URL.Path, "err", s.loginRequired())
+		s.Log.Warn("admin command refused", "from", r.RemoteAddr, "command", r.URL.Path, "err", s.loginRequired())
 	}
 	return &admin.Response{
 		Status: http.StatusUnauthorized,
@@ -98,10 +98,10 @@ func (notEverything) Remedy() string {
 	return "check the password, or use a super user (superUser or DigestAuthenticationProvider.superDigest in zoo.cfg): others need all permissions on all znodes"
 }
 
-// metricsHandler returns the handler of /metrics.
-func (s *reporter) metricsHandler() http.Handler {
+// MetricsHandler returns the handler of /metrics.
+func (s *Reporter) MetricsHandler() http.Handler {
 	a := &adminServer{w: &s.words}
-	return admin.MetricsHandlerFor(s.metrics, s.cfg.Metrics.ExportRuntime, s.log, func(r *http.Request) bool { return a.viewer(r).seesNamespaces() })
+	return admin.MetricsHandlerFor(s.Metrics, s.Config.Metrics.ExportRuntime, s.Log, func(r *http.Request) bool { return a.viewer(r).seesNamespaces() })
 }
 
 // isConfigured reports whether the server has checked the password or the ticket of a user with these identities.

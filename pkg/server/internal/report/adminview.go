@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"cmp"
@@ -56,7 +56,7 @@ func (a *adminServer) commands() []admin.Command {
 		{Name: "server_stats", Aliases: []string{"srvr"}, NeedsServer: true, Run: data(a.serverStats)},
 		{Name: "set_trace_mask", Aliases: []string{"stmk"}, Run: a.setTraceMask},
 		{Name: "shed_connections", Aliases: []string{"shed"}, NeedsServer: true, Post: true, Restricted: true, Run: a.shedConnections},
-		{Name: "snapshot", Aliases: []string{"snap"}, NeedsServer: true, Despite: func() bool { return a.w.s.inMemory() != nil }, Restricted: true, Run: a.snapshot},
+		{Name: "snapshot", Aliases: []string{"snap"}, NeedsServer: true, Despite: func() bool { return a.w.s.InMemory() != nil }, Restricted: true, Run: a.snapshot},
 		{Name: "stat_reset", Aliases: []string{"srst"}, NeedsServer: true, Run: word(fourletter.Srst)},
 		{Name: "stats", Aliases: []string{"stat"}, NeedsServer: true, Run: data(func() admin.Object { return append(a.serverStats(), a.connections(false)...) })},
 		{Name: "system_properties", Aliases: []string{"sysp"}, Run: data(a.properties)},
@@ -73,7 +73,7 @@ func (a *adminServer) commands() []admin.Command {
 // conditions lists the problems of this server. Apache has no such command.
 func (a *adminServer) conditions() admin.Object {
 	list := []admin.Object{}
-	for _, c := range a.w.s.conditions.List() {
+	for _, c := range a.w.s.Conditions.List() {
 		list = append(list, admin.Object{
 			{Name: "code", Value: string(c.Code)}, {Name: "gravity", Value: string(c.Gravity)}, {Name: "text", Value: c.Text}, {Name: "do", Value: c.Do},
 		})
@@ -98,12 +98,12 @@ func (a *adminServer) topWriters(v *viewer) admin.Object {
 }
 
 func (a *adminServer) configuration() admin.Object {
-	c := a.w.s.cfg
+	c := a.w.s.Config
 	id := int64(0)
 	if c.Distributed() {
 		id = c.MyID
 	}
-	_, clientPort := a.w.s.clientAddress()
+	_, clientPort := a.w.s.ClientAddress()
 	return admin.Object{
 		{Name: "client_port", Value: portOrMinusOne(clientPort)},
 		{Name: "data_dir", Value: absolute(c.DataDir) + "/version-2"},
@@ -121,7 +121,7 @@ func (a *adminServer) configuration() admin.Object {
 // only the first ones.
 func (a *adminServer) connections(full bool) admin.Object {
 	plain, secure := []admin.Object{}, []admin.Object{}
-	list := a.w.s.pipeline.Connections()
+	list := a.w.s.Pipeline.Connections()
 	slices.SortFunc(list, func(a, b pipeline.ConnInfo) int { return cmp.Compare(a.Remote, b.Remote) })
 	for _, c := range list {
 		o := admin.Object{
@@ -146,14 +146,14 @@ func (a *adminServer) session(c pipeline.ConnInfo) admin.Object {
 		{Name: "session_id", Value: c.Session}, {Name: "last_operation", Value: lastOp(c.LastOp)},
 		{Name: "established", Value: c.Opened.UnixMilli()}, {Name: "session_timeout", Value: c.Timeout.Milliseconds()},
 		{Name: "last_cxid", Value: c.LastXid}, {Name: "last_zxid", Value: c.LastZxid},
-		{Name: "last_response_time", Value: c.LastResponse.Sub(a.w.s.start).Milliseconds()},
+		{Name: "last_response_time", Value: c.LastResponse.Sub(a.w.s.Start).Milliseconds()},
 		{Name: "last_latency", Value: c.LastLatency}, {Name: "min_latency", Value: c.Latency.Min()},
 		{Name: "avg_latency", Value: int64(c.Latency.Avg())}, {Name: "max_latency", Value: c.Latency.Max()},
 	}
 }
 
 func (a *adminServer) dirs(admin.Request) admin.Response {
-	data, logs, err := a.w.s.store.DirSizes()
+	data, logs, err := a.w.s.Store.DirSizes()
 	if err != nil {
 		return admin.Response{Error: err.Error()}
 	}
@@ -178,7 +178,7 @@ func (a *adminServer) hash() admin.Object {
 }
 
 func (a *adminServer) lastSnapshot() admin.Object {
-	info := a.w.s.store.Stats().LastSnapshot
+	info := a.w.s.Store.Stats().LastSnapshot
 	if info.Path == "" {
 		return admin.Object{{Name: "zxid", Value: "ffffffffffffffff"}, {Name: "timestamp", Value: int64(0)}}
 	}
@@ -186,12 +186,12 @@ func (a *adminServer) lastSnapshot() admin.Object {
 }
 
 func (a *adminServer) leader() admin.Object {
-	p := a.w.s.peer
+	p := a.w.s.Peer
 	if p == nil {
 		return admin.Object{{Name: "error", Value: "server is not initialized"}}
 	}
 	st := p.Status()
-	leader, _ := a.w.s.members().Server(int64(st.Leader))
+	leader, _ := a.w.s.Members().Server(int64(st.Leader))
 	host := ""
 	if len(leader.Addresses) > 0 {
 		host = ipOf(leader.Addresses[0].Host)
@@ -203,8 +203,8 @@ func (a *adminServer) leader() admin.Object {
 
 // monitor is mntr with JSON numbers.
 func (a *adminServer) monitor(to *viewer) admin.Object {
-	out := admin.Object{{Name: "version", Value: a.w.s.version}, {Name: "server_state", Value: a.w.mode()}}
-	if p := a.w.s.peer; p != nil {
+	out := admin.Object{{Name: "version", Value: a.w.s.Version}, {Name: "server_state", Value: a.w.mode()}}
+	if p := a.w.s.Peer; p != nil {
 		st := p.Status()
 		out.Add("peer_state", peerState(st.Status))
 		if st.Role == zab.Observing {
@@ -224,7 +224,7 @@ func (a *adminServer) monitor(to *viewer) admin.Object {
 // observers lists the observers that follow this leader.
 func (a *adminServer) observers(ctx context.Context) admin.Object {
 	list, synced := []admin.Object{}, 0
-	if p := a.w.s.peer; p != nil {
+	if p := a.w.s.Peer; p != nil {
 		st := p.Status()
 		synced = st.SyncedObservers
 		for _, l := range p.Links(ctx) {
@@ -243,7 +243,7 @@ func (a *adminServer) observers(ctx context.Context) admin.Object {
 }
 
 func (a *adminServer) resetObservers() admin.Object {
-	if p := a.w.s.peer; p != nil {
+	if p := a.w.s.Peer; p != nil {
 		p.ResetLinks()
 	}
 	return nil
@@ -255,14 +255,14 @@ func sizes(last, least, greatest int64) admin.Object {
 
 func (a *adminServer) serverStats() admin.Object {
 	s := a.w.s
-	srvr, r := a.w.srvr(), &s.pipeline.Stats().Responses
+	srvr, r := a.w.srvr(), &s.Pipeline.Stats().Responses
 	responses := sizes(r.Last(), r.Min(), r.Max())
 	stats := admin.Object{
 		{Name: "packets_sent", Value: srvr.Sent}, {Name: "packets_received", Value: srvr.Received},
-		{Name: "fsync_threshold_exceed_count", Value: s.store.Stats().SlowSyncs},
+		{Name: "fsync_threshold_exceed_count", Value: s.Store.Stats().SlowSyncs},
 		{Name: "client_response_stats", Value: responses},
 	}
-	if data, logs, err := s.store.DirSizes(); err == nil {
+	if data, logs, err := s.Store.DirSizes(); err == nil {
 		stats = append(stats, admin.Object{{Name: "data_dir_size", Value: data}, {Name: "log_dir_size", Value: logs}}...)
 	}
 	stats = append(stats, admin.Object{
@@ -270,13 +270,13 @@ func (a *adminServer) serverStats() admin.Object {
 		{Name: "server_state", Value: a.w.mode()}, {Name: "outstanding_requests", Value: srvr.Outstanding},
 		{Name: "avg_latency", Value: srvr.Latency.Avg}, {Name: "max_latency", Value: srvr.Latency.Max},
 		{Name: "min_latency", Value: srvr.Latency.Min}, {Name: "num_alive_client_connections", Value: srvr.Connections},
-		{Name: "auth_failed_count", Value: s.pipeline.Stats().AuthFailed.Load()},
-		{Name: "non_mtlsremote_conn_count", Value: s.pipeline.Stats().PlainRemote.Load()},
-		{Name: "non_mtlslocal_conn_count", Value: s.pipeline.Stats().PlainLocal.Load()},
-		{Name: "uptime", Value: time.Since(s.start).Milliseconds()},
+		{Name: "auth_failed_count", Value: s.Pipeline.Stats().AuthFailed.Load()},
+		{Name: "non_mtlsremote_conn_count", Value: s.Pipeline.Stats().PlainRemote.Load()},
+		{Name: "non_mtlslocal_conn_count", Value: s.Pipeline.Stats().PlainLocal.Load()},
+		{Name: "uptime", Value: time.Since(s.Start).Milliseconds()},
 	}...)
 	out := admin.Object{
-		{Name: "version", Value: s.version}, {Name: "read_only", Value: a.w.readOnly()},
+		{Name: "version", Value: s.Version}, {Name: "read_only", Value: a.w.readOnly()},
 		{Name: "server_stats", Value: stats}, {Name: "client_response", Value: responses},
 	}
 	if p := srvr.Proposals; p != nil {
@@ -301,8 +301,8 @@ func (a *adminServer) setTraceMask(r admin.Request) admin.Response {
 
 // properties lists the configured settings with the names of Java's system properties.
 func (a *adminServer) properties() (out admin.Object) {
-	for _, e := range a.w.s.cfg.Explain() {
-		if _, given := a.w.s.cfg.Raw[e.Key]; given {
+	for _, e := range a.w.s.Config.Explain() {
+		if _, given := a.w.s.Config.Raw[e.Key]; given {
 			out.Add("zookeeper."+e.Key, config.Shown(e.Key, e.Value))
 		}
 	}
@@ -312,7 +312,7 @@ func (a *adminServer) properties() (out admin.Object) {
 
 func (a *adminServer) votingView() admin.Object {
 	view := admin.Object{}
-	for _, m := range a.w.s.members().Servers {
+	for _, m := range a.w.s.Members().Servers {
 		if m.Role == config.Observer {
 			continue
 		}
@@ -325,7 +325,7 @@ func (a *adminServer) votingView() admin.Object {
 		switch {
 		case m.ClientPort != 0:
 			client = hostPort(m.ClientHost, m.ClientPort)
-		case m.ID == a.w.s.cfg.MyID:
+		case m.ID == a.w.s.Config.MyID:
 			client = a.clientAddress()
 		}
 		view.Add(strconv.FormatInt(m.ID, 10), admin.Object{
@@ -337,7 +337,7 @@ func (a *adminServer) votingView() admin.Object {
 }
 
 func (a *adminServer) clientAddress() string {
-	host, port := a.w.s.clientAddress()
+	host, port := a.w.s.ClientAddress()
 	if port == 0 {
 		return ""
 	}
@@ -345,20 +345,20 @@ func (a *adminServer) clientAddress() string {
 }
 
 func (a *adminServer) watchSummary() admin.Object {
-	c := a.w.s.pipeline.WatchCounts()
+	c := a.w.s.Pipeline.WatchCounts()
 	return admin.Object{{Name: "num_connections", Value: c.Watchers}, {Name: "num_paths", Value: c.Paths}, {Name: "num_total_watches", Value: c.Watches}}
 }
 
 // zabState shows the state of a member in the protocol.
 func (a *adminServer) zabState() admin.Object {
-	p := a.w.s.peer
+	p := a.w.s.Peer
 	if p == nil {
 		return admin.Object{{Name: "voting", Value: false}, {Name: "zabstate", Value: ""}}
 	}
 	st, zxid := p.Status(), a.w.state().zxid
-	self, listed := a.w.s.members().Server(a.w.s.cfg.MyID)
+	self, listed := a.w.s.Members().Server(a.w.s.Config.MyID)
 	if !listed { // it has left the ensemble, or has not joined yet
-		self = a.w.s.cfg.Self()
+		self = a.w.s.Config.Self()
 	}
 	return admin.Object{
 		{Name: "myid", Value: self.ID}, {Name: "is_leader", Value: st.Role == zab.Leading},

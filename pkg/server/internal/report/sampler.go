@@ -1,4 +1,4 @@
-package server
+package report
 
 import (
 	"context"
@@ -21,8 +21,8 @@ const (
 // sampleNames are the figures of a sample, in their order.
 var sampleNames = [...]string{"requests", "latency", "connections", "outstanding", "sync", "znodes", "free"} //nolint:gochecknoglobals // constant
 
-// A sampler keeps the figures of the last hours for the charts of the page. It reads counters that exist anyway.
-type sampler struct {
+// A Sampler keeps the figures of the last hours for the charts of the page. It reads counters that exist anyway.
+type Sampler struct {
 	ring *samples.Ring
 
 	mu     sync.Mutex
@@ -34,24 +34,25 @@ type sampler struct {
 // totals are counters since the start, or since the statistics were reset.
 type totals struct{ requests, latency, syncs, syncTime int64 }
 
-func newSampler() *sampler {
-	return &sampler{ring: samples.New(int(sampleHours*time.Hour/sampleEvery), len(sampleNames))}
+// NewSampler returns a Sampler without samples.
+func NewSampler() *Sampler {
+	return &Sampler{ring: samples.New(int(sampleHours*time.Hour/sampleEvery), len(sampleNames))}
 }
 
-// watchSamples takes a sample every few seconds until ctx ends.
-func (s *reporter) watchSamples(ctx context.Context) error {
-	s.samples.begin(readTotals(s.metrics))
+// WatchSamples takes a sample every few seconds until ctx ends.
+func (s *Reporter) WatchSamples(ctx context.Context) error {
+	s.Samples.begin(readTotals(s.Metrics))
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-periodic.After(sampleEvery):
-			s.sample(time.Now())
+			s.Sample(time.Now())
 		}
 	}
 }
 
-func (x *sampler) begin(t totals) {
+func (x *Sampler) begin(t totals) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.at, x.totals = time.Now(), t
@@ -64,27 +65,27 @@ func readTotals(m *metrics.Metrics) totals {
 	}
 }
 
-// sample adds a sample. A value is NaN if nothing was measured.
-func (s *reporter) sample(now time.Time) {
-	x := s.samples
+// Sample adds a sample. A value is NaN if nothing was measured.
+func (s *Reporter) Sample(now time.Time) {
+	x := s.Samples
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	before, took := x.totals, now.Sub(x.at)
-	x.at, x.totals = now, readTotals(s.metrics)
+	x.at, x.totals = now, readTotals(s.Metrics)
 	if x.totals.requests < before.requests || x.totals.syncs < before.syncs {
 		before = totals{} // the statistics were reset
 	}
 	requests, syncs := x.totals.requests-before.requests, x.totals.syncs-before.syncs
 	znodes := 0
-	s.pipeline.View(func(t *tree.Tree) { znodes = t.NodeCount() })
+	s.Pipeline.View(func(t *tree.Tree) { znodes = t.NodeCount() })
 	x.row = [...]float32{
 		float32(float64(requests) / took.Seconds()),
 		average(x.totals.latency-before.latency, requests),
 		float32(s.connectionCount()),
-		float32(s.pipeline.Stats().Outstanding()),
+		float32(s.Pipeline.Stats().Outstanding()),
 		average(x.totals.syncTime-before.syncTime, syncs),
 		float32(znodes),
-		s.freeSpace(),
+		s.FreeSpace(),
 	}
 	x.ring.Add(now, x.row[:])
 }
@@ -93,9 +94,9 @@ func average(sum, count int64) float32 { return float32(float64(sum) / float64(c
 
 // Samples implements [page.Source].
 func (p *pageSource) Samples(without int) page.Samples {
-	list, total := p.s.samples.ring.After(without)
+	list, total := p.s.Samples.ring.After(without)
 	out := page.Samples{
-		Run: p.s.start.UnixMilli(), Seconds: int(sampleEvery.Seconds()), Hours: sampleHours, Total: total,
+		Run: p.s.Start.UnixMilli(), Seconds: int(sampleEvery.Seconds()), Hours: sampleHours, Total: total,
 		Times: make([]int64, len(list)), Series: make([]page.Series, len(sampleNames)),
 	}
 	for i, name := range sampleNames {
