@@ -204,7 +204,7 @@ clean: ## remove what the targets made
 
 .PHONY: api api-add
 api: ## does the code keep what released versions had? Go API, commands, JSON, inventory, metrics, files
-	go test -count=1 -run '^TestReleased' ./test/released ./cmd/zkctl ./pkg/install/internal/migration
+	go test -count=1 -run '^TestReleased' ./test/released ./cmd/zkctl ./pkg/install/internal/apache/migrate
 
 api-add: ## on main: add what is new to the lists of make api
 	go test -count=1 -run '^TestReleased' ./test/released ./cmd/zkctl -args -released.add

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/internal/exposure"
+	"github.com/zkctl/zkctl/internal/securityscan"
 	"github.com/zkctl/zkctl/pkg/doctor"
 )
 
@@ -22,7 +22,7 @@ func TestFindingsAreDocumented(t *testing.T) {
 		entries = append(entries, doctor.Code(m[1]))
 	}
 	slices.Sort(entries)
-	if codes := slices.Sorted(slices.Values(append(doctor.Codes(), exposure.Codes()...))); !slices.Equal(entries, codes) {
+	if codes := slices.Sorted(slices.Values(append(doctor.Codes(), securityscan.Codes()...))); !slices.Equal(entries, codes) {
 		t.Errorf("docs/reference/findings.md has\n%s\nand the codes are\n%s", entries, codes)
 	}
 }

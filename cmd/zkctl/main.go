@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/internal/guard"
+	"github.com/zkctl/zkctl/internal/procgroup"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/program"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -40,8 +40,8 @@ func main() {
 
 // run is the whole program: it returns the exit status.
 func run(ctx context.Context, args []string, env cmdutil.Environment) int {
-	if len(args) == 3 && args[1] == guard.Argument {
-		return guard.Main(args[2])
+	if len(args) == 3 && args[1] == procgroup.Argument {
+		return procgroup.Main(args[2])
 	}
 	env, flush := env.ProtectTerminals()
 	defer flush()

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
 // ShellOn returns how a shell command is run as root on the host with an address, such as "ssh zk3 sudo". If that is this
@@ -17,7 +17,7 @@ func ShellOn(address, here string) string {
 	if ip := net.ParseIP(host); err != nil || host == "" || host == "localhost" || ip.IsLoopback() {
 		return here
 	}
-	return "ssh " + quote.Operand(host) + " sudo"
+	return "ssh " + shellquote.Operand(host) + " sudo"
 }
 
 // login returns the command that logs in to the host of the server, or "" if that is this host.
@@ -36,12 +36,12 @@ func (s Server) on(format string, args ...any) string {
 	args = slices.Clone(args)
 	for i, a := range args {
 		if text, ok := a.(string); ok {
-			args[i] = quote.Path(text)
+			args[i] = shellquote.Path(text)
 		}
 	}
 	command := fmt.Sprintf(format, args...)
 	if strings.HasPrefix(s.There, "ssh ") && strings.ContainsAny(command, `|;&"$*'`) {
-		command = quote.Word(command) // two shells read it: this one, and that of the host
+		command = shellquote.Word(command) // two shells read it: this one, and that of the host
 	}
 	return strings.TrimSpace(s.There + " " + command)
 }
@@ -162,8 +162,8 @@ func (s Server) edit(file string) string {
 // write returns the command that writes a plain word into a file on the host of the server. The redirection needs a shell
 // of its own, which runs as root.
 func (s Server) write(word, file string) string {
-	script := "echo " + word + " >" + quote.Script(file)
-	if quote.Word(file) == file {
+	script := "echo " + word + " >" + shellquote.Script(file)
+	if shellquote.Word(file) == file {
 		return s.on("sh -c %s", quoted(`"`+script+`"`))
 	}
 	return s.on("sh -c %s", script)

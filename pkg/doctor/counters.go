@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -39,7 +39,7 @@ func counters(f Facts) []Finding {
 	}) {
 		if x, ok := counterFinding(c.Counter, f.At); ok {
 			if c.Path != "" {
-				x.Commands = []string{"zkctl znode stat " + f.ask(c.on) + " " + quote.Word(c.Path)}
+				x.Commands = []string{"zkctl znode stat " + f.ask(c.on) + " " + shellquote.Word(c.Path)}
 			}
 			out = append(out, x)
 		}

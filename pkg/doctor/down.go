@@ -11,7 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/majority"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -314,7 +314,7 @@ func dataCorrupt(f Facts, s Server) (Finding, bool) {
 		found.Commands = commands(s.log(), f.stop(s))
 	case alone:
 		found.Advice = "restore a backup, or see docs/disasters.md"
-		found.Commands = []string{s.on("%s snapshot verify %s", s.zkctl(), quoted(quote.Paths(s.Host.DataDirs...)))}
+		found.Commands = []string{s.on("%s snapshot verify %s", s.zkctl(), quoted(shellquote.Paths(s.Host.DataDirs...)))}
 	case s.Host.Apache:
 		found.Advice = "while the others have a quorum, stop the server and move version-2 away. It then copies the data from the leader"
 		found.Commands = append(f.setAside(s, "damaged"), f.start(s))

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
@@ -104,7 +104,7 @@ func (f Facts) admitted(found Finding) Finding {
 
 // refuses reports whether a command must not be suggested with an inventory that the gate admits.
 func (f Facts) refuses(command string) bool {
-	words := quote.Fields(command)
+	words := shellquote.Fields(command)
 	if len(words) < 2 || words[0] != "zkctl" {
 		return false
 	}

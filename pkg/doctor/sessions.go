@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
@@ -136,7 +136,7 @@ func (c client) from() string {
 	if c.Address == "" {
 		return ""
 	}
-	return " --from " + quote.Word(c.Address)
+	return " --from " + shellquote.Word(c.Address)
 }
 
 // heaviest returns the session for which of is greatest.
@@ -151,5 +151,5 @@ func heaviest(s Server, of func(fourletter.HeavySession) int64) (out client) {
 
 // ask returns the flag that names the servers for commands that ask them.
 func (f Facts) ask(s Server) string {
-	return cmp.Or(f.Network, "--servers "+quote.Word(s.Status.Address))
+	return cmp.Or(f.Network, "--servers "+shellquote.Word(s.Status.Address))
 }

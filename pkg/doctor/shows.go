@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
 // showing has the beginnings of the suggested commands that change nothing.
@@ -17,7 +17,7 @@ func (x Finding) OnlyShows() bool {
 	if len(x.Commands) == 0 {
 		return true
 	}
-	words := quote.Fields(x.Commands[len(x.Commands)-1])
+	words := shellquote.Fields(x.Commands[len(x.Commands)-1])
 	if len(words) > 0 && words[0] == "ssh" {
 		words = strings.Fields(strings.ReplaceAll(strings.Join(afterLogin(words[1:]), " "), "'", ""))
 	}

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/reach"
+	"github.com/zkctl/zkctl/internal/wire/reach"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/adoption"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/adopt"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -42,14 +42,14 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 	if len(opts.Hosts) == 0 {
 		return Adopted{}, errors.New("adopt: no host is given")
 	}
-	events := &event.Sender{To: opts.Reporter, Now: time.Now}
+	events := &spec.Sender{To: opts.Reporter, Now: time.Now}
 	var open []transport.Host
 	defer func() {
 		for _, h := range open {
 			_ = h.Close() // it was only read
 		}
 	}()
-	search := adoption.Options{Config: opts.Config, Connect: func(ctx context.Context, l adoption.Login) (adoption.Machine, error) {
+	search := adopt.Options{Config: opts.Config, Connect: func(ctx context.Context, l adopt.Login) (adopt.Machine, error) {
 		host := transport.Local(l.Name, opts.Connector.Prompter)
 		if !l.Local {
 			defer events.Quietly(PhaseConnect, l.Name, "connect")()
@@ -73,9 +73,9 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 	}}
 	for i, t := range opts.Hosts {
 		t.Name = t.Address
-		search.Hosts = append(search.Hosts, adoption.Login{Target: t, Local: opts.Local && i == 0})
+		search.Hosts = append(search.Hosts, adopt.Login{Target: t, Local: opts.Local && i == 0})
 	}
-	ensemble, err := adoption.Discover(ctx, search)
+	ensemble, err := adopt.Discover(ctx, search)
 	if err != nil {
 		return Adopted{}, err
 	}
@@ -87,10 +87,10 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 	return a, nil
 }
 
-// adoptedMachine implements [adoption.Machine]. Its facts are those of the login user.
+// adoptedMachine implements [adopt.Machine]. Its facts are those of the login user.
 type adoptedMachine struct {
 	host   driver.Host
-	events *event.Sender
+	events *spec.Sender
 	noRoot error // why sudo does not work; nil if it does
 }
 
@@ -102,7 +102,7 @@ func (m adoptedMachine) Home() string {
 }
 
 // needsRoot reports whether the login user cannot replace a server.
-func (m adoptedMachine) needsRoot(in oldinstall.Installation) bool {
+func (m adoptedMachine) needsRoot(in discover.Installation) bool {
 	return in.User != m.host.Facts.User || in.Unit != "" || in.InitScript != "" || len(in.Starters)+len(in.Cleanups) > 0
 }
 
@@ -110,10 +110,10 @@ func (m adoptedMachine) Account() (hostname, user string) {
 	return m.host.Facts.Hostname, m.host.Facts.User
 }
 
-func (m adoptedMachine) Running(ctx context.Context) ([]oldinstall.Installation, error) {
+func (m adoptedMachine) Running(ctx context.Context) ([]discover.Installation, error) {
 	name := m.host.Conn.Name()
 	end := m.events.Quietly(PhaseConnect, name, "look for Apache ZooKeeper")
-	all, err := oldinstall.InspectAll(ctx, m.host)
+	all, err := discover.InspectAll(ctx, m.host)
 	end()
 	if err == nil && m.noRoot != nil {
 		if all = slices.DeleteFunc(all, m.needsRoot); len(all) == 0 {
@@ -128,10 +128,10 @@ func (m adoptedMachine) Running(ctx context.Context) ([]oldinstall.Installation,
 	return all, err
 }
 
-func (m adoptedMachine) Stopped(ctx context.Context, like inventory.Apache) (oldinstall.Installation, error) {
-	return oldinstall.InspectStopped(ctx, m.host, like)
+func (m adoptedMachine) Stopped(ctx context.Context, like inventory.Apache) (discover.Installation, error) {
+	return discover.InspectStopped(ctx, m.host, like)
 }
 
 func (m adoptedMachine) Resolve(ctx context.Context, name string) (string, error) {
-	return oldinstall.Resolve(ctx, m.host, name)
+	return discover.Resolve(ctx, m.host, name)
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -32,7 +31,7 @@ type orderedWriter struct {
 
 func startOrderedWriter(t *testing.T, v inventory.Server) *orderedWriter {
 	t.Helper()
-	c, err := openClient(t.Context(), probe.LocalEndpoint(v), nil, Credentials{})
+	c, err := openClient(t.Context(), spec.LocalEndpoint(v), nil, Credentials{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 )
 
 // openClient connects to a server and opens a session: see live.openSession.

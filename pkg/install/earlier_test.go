@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -117,10 +117,10 @@ func TestNewestLog(t *testing.T) {
 		}
 	}
 	s := session(t, localInventory(t, dir, 1, []int{1, 2, 3}, ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
-	if got, err := oldinstall.LastZxid(t.Context(), s.hosts.Machines[0].Host, dir); err != nil || got != 0x10000000a {
+	if got, err := discover.LastZxid(t.Context(), s.hosts.Machines[0].Host, dir); err != nil || got != 0x10000000a {
 		t.Errorf("got 0x%x, %v", got, err)
 	}
-	if out, err := exec.Command("/bin/sh", "-n", "-c", oldinstall.SearchScript).CombinedOutput(); err != nil {
+	if out, err := exec.Command("/bin/sh", "-n", "-c", discover.SearchScript).CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
 }

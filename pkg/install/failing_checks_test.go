@@ -15,9 +15,9 @@ import (
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -99,7 +99,7 @@ func failingChecks() []failingCheck {
 		{check: "schedule", says: "to run the backup", keys: "backup: {enabled: true, dir: /backups}", fault: noCron},
 		{check: "configuration", says: "ssl.clientAuth", keys: "config: {ssl.clientAuth: maybe}"},
 		{check: "open files", says: "can open 100 files", warns: true, fault: user},
-		{check: "ids", says: "old.test:2888, which still runs", fault: lists("server.2=old.test:2888:3888\n"), prints: outputs{probe.Script: "old.test 3888 open\n"}},
+		{check: "ids", says: "old.test:2888, which still runs", fault: lists("server.2=old.test:2888:3888\n"), prints: outputs{spec.Script: "old.test 3888 open\n"}},
 		{check: "directories", says: "/var is not writable", prints: place("no\t/\t9000000 9000000\t")},
 		{check: "certificates", says: "/my.pem is not there", keys: "config: {ssl.keyStore.location: /my.pem}"},
 		{check: "logins", says: "secret", keys: logins},

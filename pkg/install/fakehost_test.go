@@ -22,16 +22,16 @@ import (
 
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
-	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -375,11 +375,11 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 				return strings.HasPrefix(p, path.Dir(f)+"/."+path.Base(f)+transport.TemporaryTag)
 			})
 		}
-	case probe.Script:
+	case spec.Script:
 		return fmt.Sprintf("%s %s %s \n", args[0], args[1], h.knock), 0, nil
-	case oldinstall.SearchScript:
+	case discover.SearchScript:
 		return h.leads, 0, nil
-	case oldinstall.NewestLogScript:
+	case discover.NewestLogScript:
 		f := h.files[args[0]+"/log.100000001"]
 		if f == nil {
 			return "", 1, nil

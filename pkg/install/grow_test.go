@@ -9,7 +9,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -129,7 +129,7 @@ func TestGrowthInterrupted(t *testing.T) {
 		if _, err := s.Apply(t.Context(), mustPlan(t, s)); !errors.Is(err, errCut) {
 			t.Fatalf("it was not cut: %v", err)
 		}
-		if st := new(fourletter.Client).Status(t.Context(), probe.LocalEndpoint(serverOf(t, one, "zk1"))); (st.State == fourletter.Serving) != (cut <= 5) {
+		if st := new(fourletter.Client).Status(t.Context(), spec.LocalEndpoint(serverOf(t, one, "zk1"))); (st.State == fourletter.Serving) != (cut <= 5) {
 			t.Errorf("cut after %d changes of the starts: zk1 is %v", cut, st.State)
 		}
 		install(t, three, nil)

@@ -14,14 +14,13 @@ import (
 
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
-	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
@@ -313,7 +312,7 @@ func changesHost(argv []string) bool {
 	}
 	if len(argv) > 2 && argv[0] == "/bin/sh" {
 		switch argv[2] {
-		case driver.StateScript, gather.AccountScript, driver.LinkedScript, setup.UsersScript, gather.Listening, probe.Script, hostfact.PlaceScript, oldinstall.SearchScript, oldinstall.NewestLogScript, driver.ComplaintScript, gather.SystemScript + gather.AddressScript, driver.RootScript, gather.TypeScript, driver.ProgramScript,
+		case driver.StateScript, gather.AccountScript, driver.LinkedScript, setup.UsersScript, gather.Listening, spec.Script, hostfact.PlaceScript, discover.SearchScript, discover.NewestLogScript, driver.ComplaintScript, gather.SystemScript + gather.AddressScript, driver.RootScript, gather.TypeScript, driver.ProgramScript,
 			lock.ReadScript, lock.KeepScript, changelog.Script, gather.StoreScript, gather.VersionScript:
 			return false
 		}

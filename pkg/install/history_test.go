@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 

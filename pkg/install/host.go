@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -32,10 +32,10 @@ func AsInstalled(ctx context.Context, host transport.Host, v inventory.Server) i
 	if apache, err := gather.HasApache(ctx, driver.Host{Conn: host}, v); err == nil && apache != v.IsApache() {
 		v.Engine = spec.EngineOf(apache)
 	}
-	if r, err := migration.Read(ctx, host, v); err == nil && !v.IsApache() {
+	if r, err := migrate.Read(ctx, host, v); err == nil && !v.IsApache() {
 		v.Config = r.WithCopies(v.Config)
 	}
-	records, _, _ := hostrecord.Read(ctx, host, hostrecord.SystemDir)
+	records, _, _ := record.Read(ctx, host, record.SystemDir)
 	for _, e := range records {
 		for _, o := range e.Servers {
 			if e.Name == v.Ensemble && o.Installed && o.Qualified && o.ConfDir == v.Paths.ConfDir {
@@ -59,7 +59,7 @@ func PurgeApache(ctx context.Context, host transport.Host, v inventory.Server, p
 	if h.Facts, err = host.Facts(ctx); err != nil {
 		return res, err
 	}
-	in, err := oldinstall.InspectStopped(ctx, h, v.Apache)
+	in, err := discover.InspectStopped(ctx, h, v.Apache)
 	if err == nil {
 		v, err = gather.ForApachePurge(in, v)
 	}

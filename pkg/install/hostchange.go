@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -148,7 +148,7 @@ func (c *HostChange) sibling(ctx context.Context, s *Session, inv *inventory.Inv
 }
 
 // withoutConnect passes on the events of a session, except those of connections, which exist already.
-type withoutConnect struct{ to *event.Sender }
+type withoutConnect struct{ to *spec.Sender }
 
 func (w withoutConnect) Report(e Event) {
 	if e.Phase != PhaseConnect {

@@ -15,7 +15,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -43,7 +43,7 @@ func startWriter(t *testing.T, servers []inventory.Server) *writer {
 			case <-pace.C:
 			}
 			if c == nil {
-				if c, _ = openClient(t.Context(), probe.LocalEndpoint(servers[i%len(servers)]), nil, Credentials{}); c == nil {
+				if c, _ = openClient(t.Context(), spec.LocalEndpoint(servers[i%len(servers)]), nil, Credentials{}); c == nil {
 					continue
 				}
 			}
@@ -91,7 +91,7 @@ func (w *writer) check(t *testing.T, servers []inventory.Server) {
 	t.Helper()
 	w.end()
 	for _, v := range servers {
-		c, err := openClient(t.Context(), probe.LocalEndpoint(v), nil, Credentials{})
+		c, err := openClient(t.Context(), spec.LocalEndpoint(v), nil, Credentials{})
 		if err != nil {
 			t.Fatal(err)
 		}

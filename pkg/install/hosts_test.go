@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
 )
 
 // A host without systemd, init scripts and /etc/cron.d only has the crontab of root. Its commands must run the server

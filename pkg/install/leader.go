@@ -10,10 +10,10 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"

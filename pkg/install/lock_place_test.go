@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
 )
 
 // otherConfDir returns an inventory that names other directories for zoo.cfg.

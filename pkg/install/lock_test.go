@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
 )
 
 // operator returns a session that locks the hosts before its first plan, like the commands of zkctl that change hosts.

@@ -20,8 +20,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/need"
 )

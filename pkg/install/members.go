@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/members"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 

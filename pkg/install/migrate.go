@@ -7,21 +7,20 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/handover"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	apachemigrate "github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
 // ErrClientRefused means that a migration has stopped, because a new server refused a login or a certificate.
-var ErrClientRefused = migration.ErrClientRefused
+var ErrClientRefused = apachemigrate.ErrClientRefused
 
 // A Migration is a plan for [Session.Apply], with its reasons.
 type Migration struct {
@@ -57,7 +56,7 @@ type Leftover struct {
 // With an error, the result has the settings and the checks as far as they are known.
 func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
 	mg := &migrate.Migrator{MigrationOptions: spec.MigrationOptions(o), Migrants: plan.Migrants{To: inventory.EngineZkctl}}
-	mg.ChecksClients = !o.Back && !slices.Contains(o.Accept, migration.RefusedKey)
+	mg.ChecksClients = !o.Back && !slices.Contains(o.Accept, apachemigrate.RefusedKey)
 	steps := mg.ForwardSteps()
 	if o.Back {
 		mg.To, steps = inventory.EngineApache, mg.BackSteps()
@@ -68,7 +67,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 		return out, err
 	}
 	if o.Back {
-		if err := migration.CheckOpen(mg.States()); err != nil {
+		if err := apachemigrate.CheckOpen(mg.States()); err != nil {
 			return out, err
 		}
 	}
@@ -83,14 +82,14 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 			ClientsNotice: st.ClientsNotice, Accepted: st.Accepted, Note: st.Note})
 	}
 	if err == nil {
-		err = migration.CheckServing(mg.Actions(), len(s.state.Serving) > 0, mg.To)
+		err = apachemigrate.CheckServing(mg.Actions(), len(s.state.Serving) > 0, mg.To)
 	}
 	if err == nil && !o.Back {
 		out.Checks, err = s.checkMigrants(ctx, mg)
 	}
 	doubts, others := mg.Doubts()
 	out.Checks = append(out.Checks, doubts...)
-	if err = errors.Join(err, FailedChecks(out.Checks), migration.CheckAccepted(settings, others...)); err != nil {
+	if err = errors.Join(err, FailedChecks(out.Checks), apachemigrate.CheckAccepted(settings, others...)); err != nil {
 		return out, err
 	}
 	if o.Backup != nil && p.of.RestartsAny() && len(s.state.Serving) > 0 { // an interrupted run may have left too few servers for a backup
@@ -155,7 +154,7 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	if err := s.readMigrants(ctx, mg); err != nil {
 		return out, err
 	}
-	if err := migration.CheckFinish(mg.States()); err != nil {
+	if err := apachemigrate.CheckFinish(mg.States()); err != nil {
 		return out, err
 	}
 	records := maps.Clone(s.state.Migrations.Records)
@@ -165,11 +164,11 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 			continue
 		}
 		v.Apache = r.Apache // the inventory no longer has it
-		paths, err := handover.Leftovers(ctx, s.hosts.ConnectedTo(v).On(), v)
+		paths, err := apachemigrate.Leftovers(ctx, s.hosts.ConnectedTo(v).On(), v)
 		if err != nil {
 			return out, err
 		}
-		records[v.Name], out.Leftovers = r.In(migration.Finished), append(out.Leftovers, Leftover{Server: v.Name, Package: r.Old.Package, Paths: paths, Keep: migration.Enclosed(v)})
+		records[v.Name], out.Leftovers = r.In(apachemigrate.Finished), append(out.Leftovers, Leftover{Server: v.Name, Package: r.Old.Package, Paths: paths, Keep: apachemigrate.Enclosed(v)})
 	}
 	if len(records) == 0 && s.opts.Edit == nil {
 		return out, &problem.Problem{Op: "finish the migration", Err: errors.New("this ensemble was not migrated"), Do: "zkctl adopt and zkctl migrate begin a migration"}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/need"
@@ -24,7 +24,7 @@ import (
 // createZnode creates a znode through a server of the inventory.
 func createZnode(t *testing.T, v inventory.Server, path string) error {
 	t.Helper()
-	c, err := openClient(t.Context(), probe.LocalEndpoint(v), nil, Credentials{})
+	c, err := openClient(t.Context(), spec.LocalEndpoint(v), nil, Credentials{})
 	if err != nil {
 		return err
 	}

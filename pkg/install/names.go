@@ -5,24 +5,21 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/admit"
-	"github.com/zkctl/zkctl/pkg/install/internal/certs"
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostlog"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/snapshot"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
-	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
-	"github.com/zkctl/zkctl/pkg/install/internal/snapshot"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/certs"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -35,9 +32,9 @@ import (
 
 type (
 	// A Phase is a part of a run.
-	Phase = event.Phase
+	Phase = spec.Phase
 	// A Kind is the type of an [Event].
-	Kind = event.Kind
+	Kind = spec.Kind
 	// An Event is something that happened during a run.
 	//
 	//	Time, Deadline    time.Time // Deadline: when a step that begins gives up; zero for never
@@ -46,20 +43,20 @@ type (
 	//	Host, What, Error string // Host is empty for the whole run, and Error unless Kind is Failed
 	//	Sent, Size        int64  // bytes, if Kind is Progress
 	//	Risk              Risk
-	Event = event.Event
+	Event = spec.Event
 	// A Reporter receives the events of a run.
 	//
 	//	Report(Event) // never called concurrently
-	Reporter = event.Reporter
+	Reporter = spec.Reporter
 	// Reporters is a []Reporter. Its method Report passes each event to all of them.
-	Reporters = event.Reporters
+	Reporters = spec.Reporters
 	// LogReporter logs all events except Progress and Waiting.
 	//
 	//	Logger *slog.Logger
 	//	Report(Event)
-	LogReporter = event.LogReporter
+	LogReporter = spec.LogReporter
 	// A Risk tells why a user must not overlook a change.
-	Risk = event.Risk
+	Risk = spec.Risk
 	// A Connect function connects to the machine of a server.
 	//
 	//	func(ctx context.Context, s inventory.Server, name string) (transport.Host, error)
@@ -202,17 +199,17 @@ type (
 	//
 	//	File, Unit string // the log file and the unit of systemd; each may be empty
 	//	Patterns() []string
-	LogSource = hostlog.LogSource
+	LogSource = gather.LogSource
 	// A LogPart is a piece of a server's log.
 	//
 	//	Text []byte
 	//	Zone *time.Location // of times that have no zone
-	LogPart = hostlog.LogPart
+	LogPart = gather.LogPart
 	// A LogTail reads what is appended to a log file, or to the journal of a server without one.
 	//
 	//	Next(ctx context.Context, host transport.Host, name string) ([]byte, error)
 	//	Journal() bool
-	LogTail = hostlog.LogTail
+	LogTail = gather.LogTail
 	// A Snapshot is a snapshot of a running ensemble in a file on this machine.
 	//
 	//	File, Server string
@@ -222,21 +219,21 @@ type (
 
 // The values of [Phase], [Kind], [Risk], [HistoryEntry].Result, [Outcome] and [Action].
 const (
-	PhaseConnect       = event.PhaseConnect
-	PhasePreflight     = event.PhasePreflight
-	PhasePlan          = event.PhasePlan
-	PhaseApply         = event.PhaseApply
-	PhaseStart         = event.PhaseStart
-	PhaseVerify        = event.PhaseVerify
-	Begin              = event.Begin
-	Done               = event.Done
-	Failed             = event.Failed
-	Note               = event.Note
-	Progress           = event.Progress
-	Waiting            = event.Waiting
-	RiskLoss           = event.RiskLoss
-	RiskDisruption     = event.RiskDisruption
-	PhaseCopy          = event.PhaseCopy
+	PhaseConnect       = spec.PhaseConnect
+	PhasePreflight     = spec.PhasePreflight
+	PhasePlan          = spec.PhasePlan
+	PhaseApply         = spec.PhaseApply
+	PhaseStart         = spec.PhaseStart
+	PhaseVerify        = spec.PhaseVerify
+	Begin              = spec.Begin
+	Done               = spec.Done
+	Failed             = spec.Failed
+	Note               = spec.Note
+	Progress           = spec.Progress
+	Waiting            = spec.Waiting
+	RiskLoss           = spec.RiskLoss
+	RiskDisruption     = spec.RiskDisruption
+	PhaseCopy          = spec.PhaseCopy
 	HistoryBegin       = gather.HistoryBegin
 	HistoryDone        = gather.HistoryDone
 	HistoryFailed      = gather.HistoryFailed
@@ -273,7 +270,7 @@ func ClientEndpoint(v inventory.Server) string { return spec.ClientEndpoint(v) }
 
 // TLSFiles returns the TLS settings for requests to a server. The server's certificate must be valid for the address
 // that clients use, even if the request comes from the server's own machine.
-func TLSFiles(v inventory.Server) tlsconf.Files { return probe.TLSFiles(v) }
+func TLSFiles(v inventory.Server) tlsconf.Files { return spec.TLSFiles(v) }
 
 // Member returns a server of an inventory as an entry of a member list, without the client port.
 func Member(v inventory.Server) config.Server { return serverid.Member(v) }
@@ -312,30 +309,30 @@ func ReadHistory(ctx context.Context, host transport.Host, v inventory.Server, l
 func FailedChecks(findings []Finding) error { return preflight.FailedChecks(findings) }
 
 // LogOf returns where a server of the inventory writes its messages.
-func LogOf(v inventory.Server) LogSource { return hostlog.LogOf(v) }
+func LogOf(v inventory.Server) LogSource { return gather.LogOf(v) }
 
 // CheckLog returns an error if the log of a server is empty because Apache ZooKeeper runs there and writes its messages
 // elsewhere.
 func CheckLog(ctx context.Context, host transport.Host, v inventory.Server) error {
-	return hostlog.CheckLog(ctx, host, v)
+	return gather.CheckLog(ctx, host, v)
 }
 
 // ReadLog returns what a server logged since a time of the host's clock, or its last lines if from is zero; at most lines
 // lines. The result may begin up to an hour earlier, because times in a log can repeat when the clocks change.
 func ReadLog(ctx context.Context, host transport.Host, name string, src LogSource, from time.Time, lines int) (LogPart, error) {
-	return hostlog.ReadLog(ctx, host, name, src, from, lines)
+	return gather.ReadLog(ctx, host, name, src, from, lines)
 }
 
 // ReadJournal returns what systemd and a server that crashed wrote to the journal, in journalctl's format short-unix. If the
 // server has a log file, a journal that cannot be read is empty.
 func ReadJournal(ctx context.Context, host transport.Host, name string, src LogSource, from time.Time, lines int) ([]byte, error) {
-	return hostlog.ReadJournal(ctx, host, name, src, from, lines)
+	return gather.ReadJournal(ctx, host, name, src, from, lines)
 }
 
 // NewLogTail returns a LogTail that begins at the end of the file at the first call of Next.
-func NewLogTail(src LogSource) *LogTail { return hostlog.NewLogTail(src) }
+func NewLogTail(src LogSource) *LogTail { return gather.NewLogTail(src) }
 
 // ReadEvents returns the last events in a server's record, oldest first. Apache's servers have no record.
 func ReadEvents(ctx context.Context, host transport.Host, v inventory.Server, last int) ([]serverevents.Event, error) {
-	return hostlog.ReadEvents(ctx, host, v, last)
+	return gather.ReadEvents(ctx, host, v, last)
 }

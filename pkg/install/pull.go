@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -39,8 +39,8 @@ func Pull(ctx context.Context, host transport.Host, ensemble string, revision in
 		return Applied{}, &problem.Problem{Op: "get the inventory from", On: host.Name(), Err: err, Do: do}
 	}
 	all, damaged, err := readAllRecords(ctx, host)
-	names := lists.Map(all, func(e hostrecord.Ensemble) string { return fmt.Sprintf("%s (id %s)", e.Name, e.ID) })
-	found := slices.DeleteFunc(all, func(e hostrecord.Ensemble) bool { return ensemble != "" && e.Name != ensemble && e.ID != ensemble })
+	names := lists.Map(all, func(e record.Ensemble) string { return fmt.Sprintf("%s (id %s)", e.Name, e.ID) })
+	found := slices.DeleteFunc(all, func(e record.Ensemble) bool { return ensemble != "" && e.Name != ensemble && e.ID != ensemble })
 	switch {
 	case len(found) > 1:
 		return fail(errors.New("it has several ensembles: "+strings.Join(names, ", ")), "name one with --ensemble NAME, or --ensemble ID")
@@ -61,29 +61,29 @@ func Pull(ctx context.Context, host transport.Host, ensemble string, revision in
 }
 
 // readAllRecords returns the records of the login user and those of root. The first ones are valid with an error.
-func readAllRecords(ctx context.Context, host transport.Host) (all []hostrecord.Ensemble, damaged []string, err error) {
+func readAllRecords(ctx context.Context, host transport.Host) (all []record.Ensemble, damaged []string, err error) {
 	facts, err := host.Facts(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	if all, damaged, err = hostrecord.Read(ctx, host, hostrecord.UserDir(facts.Home)); err != nil && !errors.Is(err, fs.ErrPermission) {
+	if all, damaged, err = record.Read(ctx, host, record.UserDir(facts.Home)); err != nil && !errors.Is(err, fs.ErrPermission) {
 		return nil, nil, err
 	}
-	if info, err := hostfile.Stat(ctx, host, hostrecord.SystemDir); err != nil || info == nil {
+	if info, err := hostfile.Stat(ctx, host, record.SystemDir); err != nil || info == nil {
 		return all, damaged, err
 	}
 	root, err := host.Root(ctx)
 	if err != nil {
 		return all, damaged, err
 	}
-	more, moreDamaged, err := hostrecord.Read(ctx, root, hostrecord.SystemDir)
+	more, moreDamaged, err := record.Read(ctx, root, record.SystemDir)
 	return append(all, more...), append(damaged, moreDamaged...), err
 }
 
 // appliedOf returns a revision of a record that has at least one.
-func appliedOf(e hostrecord.Ensemble, number int) (Applied, error) {
+func appliedOf(e record.Ensemble, number int) (Applied, error) {
 	last := e.Revisions[len(e.Revisions)-1]
-	r := lists.Last(e.Revisions, func(o hostrecord.Revision) bool { return o.Number == number || number == 0 && o.Done })
+	r := lists.Last(e.Revisions, func(o record.Revision) bool { return o.Number == number || number == 0 && o.Done })
 	if r.Number == 0 {
 		r = last
 	}
@@ -95,7 +95,7 @@ func appliedOf(e hostrecord.Ensemble, number int) (Applied, error) {
 	if !last.Done && (number == 0 || number == last.Number) {
 		a.Warnings = append(a.Warnings, fmt.Sprintf("%s began revision %d on %s UTC and has not finished it: %s", last.Author, last.Number, last.Time.UTC().Format(time.DateTime), last.Command))
 	}
-	if !slices.ContainsFunc(e.Servers, func(v hostrecord.Server) bool { return v.Installed }) {
+	if !slices.ContainsFunc(e.Servers, func(v record.Server) bool { return v.Installed }) {
 		a.Warnings = append(a.Warnings, "the server on this host was uninstalled, so other hosts may have a newer revision")
 	}
 	servers, err := r.Servers()

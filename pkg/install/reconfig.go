@@ -11,14 +11,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -82,7 +81,7 @@ func reconfigOf(list config.Membership, servers []inventory.Server) Reconfig {
 		}
 	}
 	voters := lists.Filter(servers, func(v inventory.Server) bool { return v.Role != inventory.Observer })
-	r.Notes = hostchange.Survives(majority.Votes{}, len(list.Voters()), spec.Names(voters))
+	r.Notes = risk.Survives(majority.Votes{}, len(list.Voters()), spec.Names(voters))
 	return r
 }
 
@@ -115,7 +114,7 @@ const (
 // waits before it begins to wait.
 func untilFollowed(ctx context.Context, patience time.Duration, ask func() error, waits func()) (err error) {
 	end, waits := time.Now().Add(patience), sync.OnceFunc(waits)
-	_ = probe.Until(ctx, reconfigPause, func() bool { // the last answer says more than the end of ctx
+	_ = spec.Until(ctx, reconfigPause, func() bool { // the last answer says more than the end of ctx
 		if err = ask(); !errors.Is(err, proto.ErrNewConfigNoQuorum) || time.Now().After(end) {
 			return true
 		}

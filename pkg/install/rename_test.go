@@ -7,7 +7,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -46,8 +46,8 @@ func TestRenameByHand(t *testing.T) {
 			if again := mustPlan(t, fakeSession(t, h, after, nil)); !again.Empty() {
 				t.Errorf("cut after %d changes: a third run would %q", cut, lines(again))
 			}
-			delete(h.files, HistoryFile(s.Servers()[0]))                           // it has the former name
-			delete(h.files, hostrecord.File(hostrecord.SystemDir, s.EnsembleID())) // and so has the first revision
+			delete(h.files, HistoryFile(s.Servers()[0]))                   // it has the former name
+			delete(h.files, record.File(record.SystemDir, s.EnsembleID())) // and so has the first revision
 			// Links of an init script whose file is gone do nothing.
 			state := strings.NewReplacer("zkctl-zk1-purge.timer:false", "", "zkctl-zk1.service:false", "", "zkctl-zk1:false", "", "zkctl-zk1:true", "").Replace(h.state())
 			if strings.Contains(state, "zk1") || !strings.Contains(state, `server=a\n`) || !h.running["zkctl-a.service"] && systemd || !h.daemon && !systemd {

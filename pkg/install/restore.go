@@ -8,8 +8,8 @@ import (
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/snapshot"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair"
-	"github.com/zkctl/zkctl/pkg/install/internal/snapshot"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )

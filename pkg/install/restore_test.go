@@ -12,8 +12,8 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -79,7 +79,7 @@ func TestRestoreOnMajority(t *testing.T) {
 func waitServing(t *testing.T, v inventory.Server) {
 	t.Helper()
 	testutil.Waiter{Limit: time.Minute, Pause: 100 * time.Millisecond}.Until(t, v.Name+" serves", func() bool {
-		return new(fourletter.Client).Status(t.Context(), probe.LocalEndpoint(v)).State == fourletter.Serving
+		return new(fourletter.Client).Status(t.Context(), spec.LocalEndpoint(v)).State == fourletter.Serving
 	})
 }
 

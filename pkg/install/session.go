@@ -8,18 +8,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/admit"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -29,7 +28,7 @@ import (
 // A Session is one run on the machines of an inventory. It must not be used concurrently.
 type Session struct {
 	opts   Options
-	events *event.Sender
+	events *spec.Sender
 	parent *Session // whose connections this session uses; nil for none
 
 	// The parts: see the comment of the package.
@@ -103,7 +102,7 @@ func newSession(opts Options) (*Session, error) {
 		opts.Timeout = 2 * time.Minute
 	}
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
-	events := &event.Sender{To: opts.Reporter, Now: time.Now}
+	events := &spec.Sender{To: opts.Reporter, Now: time.Now}
 	hosts, err := gather.NewFleet((*spec.Options)(&opts), events)
 	if err != nil {
 		return nil, err

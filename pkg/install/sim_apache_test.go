@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/datacopy"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
 	"github.com/zkctl/zkctl/test/need"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"github.com/zkctl/zkctl/test/need"
 )
 

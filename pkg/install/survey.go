@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/effect"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -91,7 +91,7 @@ func (s *Session) compareHistories(ctx context.Context, v *Verdict) error {
 		}
 	}
 	return s.hosts.Decide(ctx, s.state.ReadIDs, func() {
-		kept, _ := effect.Displacing(facts, s.state.HasDropped)
+		kept, _ := risk.Displacing(facts, s.state.HasDropped)
 		v.OtherHistory, v.Recovered = refused, kept.Name
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/logwalk"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
@@ -56,10 +56,10 @@ func (s *Server) checkTree(r *storage.Recovered) (fuzzy bool, err error) {
 	}
 	if in.HasDigest {
 		return false, fmt.Errorf("%w: %s; zkctl txnlog verify %s shows the first difference; restore a backup, or set digest.enabled=false to serve this tree",
-			storage.ErrCorrupt, d.Error(), quote.Paths(s.dirs()...))
+			storage.ErrCorrupt, d.Error(), shellquote.Paths(s.dirs()...))
 	}
 	s.conditions.Set(condition.TreeDiffers, d.Error()+"; the server uses this tree, as no other server has the state",
-		"zkctl txnlog verify "+quote.Paths(s.dirs()...)+" shows the first difference; then restore a backup, or correct the data")
+		"zkctl txnlog verify "+shellquote.Paths(s.dirs()...)+" shows the first difference; then restore a backup, or correct the data")
 	return false, nil
 }
 

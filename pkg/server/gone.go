@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/internal/report"
 	"github.com/zkctl/zkctl/pkg/server/periodic"
@@ -113,7 +113,7 @@ func (s *Server) reportGone(gone *storage.GoneError, zxid int64) {
 	if gone.OtherDisk {
 		first, flags = "do not stop this process; mount the disk as before, and the server continues; if the disk is lost", "--rescue --new-disk"
 	}
-	do := fmt.Sprintf("%s: zkctl restart %s -i INVENTORY, or on this host: zkctl server stop %[2]s --config %s, and start the server", first, flags, quote.Word(s.cfg.File))
+	do := fmt.Sprintf("%s: zkctl restart %s -i INVENTORY, or on this host: zkctl server stop %[2]s --config %s, and start the server", first, flags, shellquote.Word(s.cfg.File))
 	s.conditions.Set(condition.FilesGone, fmt.Sprintf("%v; the server has stopped serving, and keeps its data up to 0x%x in memory", gone, zxid), do)
 }
 

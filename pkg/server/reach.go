@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/reach"
+	"github.com/zkctl/zkctl/internal/wire/reach"
 	"github.com/zkctl/zkctl/pkg/server/periodic"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"

@@ -15,8 +15,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/zkctl/zkctl/internal/harmless"
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/internal/secret/allowlist"
 )
 
 // A Bundle collects files, in a directory beside the archive, until it writes them. It is safe for concurrent use.
@@ -86,7 +86,7 @@ func (b *Bundle) Text(name, about string, form Form, text string) error {
 
 // Inventory adds an inventory without its comments, and with only those values of config that are known to be harmless.
 func (b *Bundle) Inventory(name, text string) error {
-	var filter harmless.Filter
+	var filter allowlist.Filter
 	text, err := filter.Inventory(text)
 	if err != nil {
 		b.Lacks("", name, err)
@@ -97,14 +97,14 @@ func (b *Bundle) Inventory(name, text string) error {
 }
 
 // learn adds the secrets that a filter has found.
-func (b *Bundle) learn(filter harmless.Filter) {
+func (b *Bundle) learn(filter allowlist.Filter) {
 	for _, value := range filter.Secrets {
 		b.Secrets.Learn(value)
 	}
 }
 
 // filtered adds a text that has passed a filter, and counts what the filter has masked.
-func (b *Bundle) filtered(name, about string, form Form, text string, filter harmless.Filter) error {
+func (b *Bundle) filtered(name, about string, form Form, text string, filter allowlist.Filter) error {
 	err := b.Text(name, about, form, text)
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/harmless"
 	"github.com/zkctl/zkctl/internal/hostfact"
+	"github.com/zkctl/zkctl/internal/secret/allowlist"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -85,7 +85,7 @@ type hostFile struct {
 	File
 	form   Form
 	text   string
-	filter harmless.Filter
+	filter allowlist.Filter
 }
 
 // addParts adds the output of host.sh.

@@ -17,52 +17,52 @@ const module = "github.com/zkctl/zkctl/"
 
 // common returns the packages that all others may import.
 func common() []string {
-	return []string{"internal/apache", "internal/hostfact", "internal/humanize", "internal/limit", "internal/majority", "internal/quote", "internal/secret", "internal/userfile", "pkg/install/internal/lists"}
+	return []string{"internal/apache", "internal/hostfact", "internal/humanize", "internal/limit", "internal/majority", "internal/shellquote", "internal/secret", "internal/userfile", "internal/lists"}
 }
 
 // may lists, for each package, which packages of this module it may import. A
 // package that is not listed may import anything below cmd.
 func may() map[string][]string {
 	return map[string][]string{
-		"internal/acl":          {"pkg/client"},
-		"inventory":             {"internal/acl", "pkg/client", "pkg/authority", "pkg/spelling", "pkg/textfile"},
-		"internal/backupjob":    {"pkg/four-letter", "pkg/textfile"},
-		"internal/clientaddr":   {"pkg/server/config"},
-		"internal/datacopy":     {"internal/apache", "internal/logwalk", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
-		"internal/logwalk":      {"pkg/server/txn"},
-		"internal/route":        {"inventory", "pkg/four-letter", "pkg/install/problem", "pkg/install/transport"},
-		"internal/hostfact":     {},
-		"internal/epoch":        {},
-		"internal/exposure":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth", "pkg/server/auth/jaas", "pkg/server/config"},
-		"internal/guard":        {"pkg/recipes/process"},
-		"internal/login":        {"inventory", "pkg/client", "pkg/server/auth/jaas", "pkg/server/config", "pkg/textfile"},
-		"internal/harmless":     {"pkg/server/config", "pkg/textfile"},
-		"internal/humanize":     {},
-		"internal/kerberos":     {"pkg/textfile"},
-		"internal/limit":        {},
-		"internal/quote":        {},
-		"internal/secret":       {},
-		"internal/apache":       {},
-		"internal/tty":          {"pkg/plaintext"},
-		"internal/userfile":     {},
-		"internal/watchquery":   {},
-		"templates":             {},
-		"pkg/four-letter":       {"internal/reach", "pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
-		"pkg/client":            {"internal/kerberos", "pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
-		"pkg/clients":           {"internal/watchquery", "pkg/client", "pkg/four-letter"},
-		"pkg/shell/command":     {"internal/past", "pkg/client", "pkg/plaintext", "pkg/shell/internal/treeconn"},
-		"pkg/shell/trees":       {"internal/acl", "internal/past", "internal/raise", "internal/tty", "pkg/client", "pkg/plaintext", "pkg/server/proto", "pkg/server/tree", "pkg/shell/command", "pkg/textfile"},
-		"pkg/shell":             {"internal/acl", "internal/tty", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling", "pkg/textfile"},
-		"pkg/recipes":           {"pkg/client"},
-		"pkg/bench":             {"pkg/client", "pkg/server/jute", "pkg/server/proto"},
-		"pkg/configfile":        {"internal/render", "pkg/client"},
-		"internal/render":       {"internal/limit"},
-		"pkg/recipes/process":   {},
-		"pkg/top":               {"internal/watchquery", "pkg/clients", "pkg/doctor", "pkg/four-letter", "pkg/plaintext", "pkg/server/events"},
-		"pkg/plaintext":         {},
-		"pkg/install/problem":   {},
-		"pkg/install/safety":    {"inventory"},
-		"pkg/install/transport": {"pkg/install/problem", "pkg/server/storage/disk", "pkg/textfile"},
+		"internal/acl":              {"pkg/client"},
+		"inventory":                 {"internal/acl", "pkg/client", "pkg/authority", "pkg/spelling", "pkg/textfile"},
+		"internal/backupjob":        {"pkg/four-letter", "pkg/textfile"},
+		"internal/clientaddr":       {"pkg/server/config"},
+		"internal/datacopy":         {"internal/apache", "internal/logwalk", "pkg/install/problem", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn"},
+		"internal/logwalk":          {"pkg/server/txn"},
+		"internal/route":            {"inventory", "pkg/four-letter", "pkg/install/problem", "pkg/install/transport"},
+		"internal/hostfact":         {},
+		"internal/epoch":            {},
+		"internal/securityscan":     {"internal/acl", "inventory", "pkg/client", "pkg/doctor", "pkg/install/transport", "pkg/server/auth", "pkg/server/auth/jaas", "pkg/server/config"},
+		"internal/procgroup":        {"pkg/recipes/process"},
+		"internal/login":            {"inventory", "pkg/client", "pkg/server/auth/jaas", "pkg/server/config", "pkg/textfile"},
+		"internal/secret/allowlist": {"pkg/server/config", "pkg/textfile"},
+		"internal/humanize":         {},
+		"internal/kerberos":         {"pkg/textfile"},
+		"internal/limit":            {},
+		"internal/shellquote":       {},
+		"internal/secret":           {},
+		"internal/apache":           {},
+		"internal/tty":              {"pkg/plaintext"},
+		"internal/userfile":         {},
+		"internal/watchquery":       {},
+		"templates":                 {},
+		"pkg/four-letter":           {"internal/wire/reach", "pkg/server/certname", "pkg/server/condition", "pkg/server/events"},
+		"pkg/client":                {"internal/kerberos", "pkg/server/auth/digestmd5", "pkg/server/jute", "pkg/server/proto"},
+		"pkg/clients":               {"internal/watchquery", "pkg/client", "pkg/four-letter"},
+		"pkg/shell/command":         {"internal/past", "pkg/client", "pkg/plaintext", "pkg/shell/internal/treeconn"},
+		"pkg/shell/trees":           {"internal/acl", "internal/past", "internal/wire/raise", "internal/tty", "pkg/client", "pkg/plaintext", "pkg/server/proto", "pkg/server/tree", "pkg/shell/command", "pkg/textfile"},
+		"pkg/shell":                 {"internal/acl", "internal/tty", "pkg/client", "pkg/plaintext", "pkg/shell/command", "pkg/shell/trees", "pkg/spelling", "pkg/textfile"},
+		"pkg/recipes":               {"pkg/client"},
+		"pkg/bench":                 {"pkg/client", "pkg/server/jute", "pkg/server/proto"},
+		"pkg/configfile":            {"internal/render", "pkg/client"},
+		"internal/render":           {"internal/limit"},
+		"pkg/recipes/process":       {},
+		"pkg/top":                   {"internal/watchquery", "pkg/clients", "pkg/doctor", "pkg/four-letter", "pkg/plaintext", "pkg/server/events"},
+		"pkg/plaintext":             {},
+		"pkg/install/problem":       {},
+		"pkg/install/safety":        {"inventory"},
+		"pkg/install/transport":     {"pkg/install/problem", "pkg/server/storage/disk", "pkg/textfile"},
 		"internal/past": {
 			"internal/logwalk",
 			"pkg/backup", "pkg/server/inspect", "pkg/server/jute", "pkg/server/proto", "pkg/server/storage", "pkg/server/storage/disk", "pkg/server/tree", "pkg/server/txn",
@@ -70,75 +70,75 @@ func may() map[string][]string {
 		"pkg/shell/internal/treeconn": {
 			"pkg/client", "pkg/server/jute", "pkg/server/proto",
 		},
-		"pkg/install/internal/takeover": {
-			"internal/clientaddr", "inventory", "pkg/install/internal/serverid", "pkg/server/config",
+		"pkg/install/internal/apache/compare": {
+			"internal/clientaddr", "inventory", "pkg/install/internal/identity/serverid", "pkg/server/config",
 		},
-		"pkg/install/internal/record": {
-			"inventory", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/config",
+		"pkg/install/internal/identity/record": {
+			"inventory", "pkg/install/internal/host/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/config",
 		},
-		"pkg/install/internal/gate": {
-			"inventory", "pkg/install/internal/serverid", "pkg/install/internal/record", "pkg/install/problem", "pkg/install/transport",
+		"pkg/install/internal/identity/gate": {
+			"inventory", "pkg/install/internal/identity/serverid", "pkg/install/internal/identity/record", "pkg/install/problem", "pkg/install/transport",
 		},
-		"pkg/install/internal/hostfile": {
+		"pkg/install/internal/host/hostfile": {
 			"pkg/install/transport",
 		},
-		"pkg/install/internal/datadir": {
-			"internal/epoch", "pkg/server/storage", "inventory", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
+		"pkg/install/internal/host/datadir": {
+			"internal/epoch", "pkg/server/storage", "inventory", "pkg/install/internal/host/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 		},
-		"pkg/install/internal/driver": {
-			"inventory", "templates", "pkg/install/internal/datadir", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/daemon",
+		"pkg/install/internal/host/driver": {
+			"inventory", "templates", "pkg/install/internal/host/datadir", "pkg/install/internal/host/hostfile", "pkg/install/problem", "pkg/install/transport", "pkg/server/daemon",
 		},
-		"pkg/install/internal/authplan": {"inventory", "pkg/four-letter", "pkg/server/auth/jaas"},
-		"pkg/install/internal/effect":   {"inventory", "pkg/install/internal/authplan", "pkg/install/safety", "pkg/server/zab"},
-		"pkg/install/internal/acltree":  {"pkg/client"},
-		"pkg/install/internal/tlsplan": {
+		"pkg/install/internal/secure/authplan": {"inventory", "pkg/four-letter", "pkg/server/auth/jaas"},
+		"pkg/install/internal/risk":            {"inventory", "pkg/install/internal/secure/authplan", "pkg/install/safety", "pkg/server/zab"},
+		"pkg/install/internal/secure/acltree":  {"pkg/client"},
+		"pkg/install/internal/secure/tlsplan": {
 			"inventory", "pkg/authority", "pkg/four-letter", "pkg/install/problem", "pkg/server/certname", "pkg/server/condition",
 		},
-		"pkg/install/internal/roll": {
-			"inventory", "pkg/four-letter", "pkg/install/internal/driver", "pkg/install/internal/tlsplan", "pkg/install/problem", "pkg/install/safety",
+		"pkg/install/internal/execute/roll": {
+			"inventory", "pkg/four-letter", "pkg/install/internal/host/driver", "pkg/install/internal/secure/tlsplan", "pkg/install/problem", "pkg/install/safety",
 		},
-		"pkg/install/internal/handover": {
-			"internal/datacopy", "inventory", "pkg/client", "pkg/install/internal/authplan", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall",
-			"pkg/install/internal/parallel", "pkg/install/internal/retire", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/server/config", "pkg/server/storage", "pkg/server/tree", "pkg/textfile",
+		"pkg/install/internal/apache/migrate": {
+			"internal/datacopy", "inventory", "pkg/client", "pkg/install/internal/secure/authplan", "pkg/install/internal/host/datadir", "pkg/install/internal/host/driver", "pkg/install/internal/host/hostfile", "pkg/install/internal/apache/discover",
+			"internal/parallel", "pkg/install/internal/apache/disable", "pkg/install/internal/apache/compare", "pkg/install/problem", "pkg/install/transport", "pkg/server/config", "pkg/server/storage", "pkg/server/tree", "pkg/textfile",
 		},
-		"pkg/install/internal/datamove": {
-			"inventory", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport", "pkg/server/events",
+		"pkg/install/internal/host/datamove": {
+			"inventory", "pkg/install/internal/host/datadir", "pkg/install/internal/host/driver", "pkg/install/internal/host/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport", "pkg/server/events",
 		},
-		"pkg/install/internal/serverid": {
+		"pkg/install/internal/identity/serverid": {
 			"inventory", "pkg/install/problem", "pkg/server/config",
 		},
-		"pkg/install/internal/hostchange": {
+		"pkg/install/internal/risk": {
 			"inventory", "pkg/four-letter", "pkg/install/problem", "pkg/install/safety",
 		},
-		"pkg/install/internal/recovery": {
-			"internal/epoch", "inventory", "pkg/four-letter", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
+		"pkg/install/internal/ops/repair/recovery": {
+			"internal/epoch", "inventory", "pkg/four-letter", "pkg/install/internal/host/datadir", "pkg/install/internal/host/driver", "pkg/install/internal/host/hostfile", "pkg/install/problem", "pkg/install/safety", "pkg/install/transport",
 		},
-		"pkg/install/internal/parallel": {
+		"internal/parallel": {
 			"pkg/install/problem",
 		},
-		"pkg/install/internal/lock": {
-			"inventory", "pkg/install/internal/gate", "pkg/install/internal/parallel", "pkg/install/problem", "pkg/install/transport",
+		"pkg/install/internal/host/lock": {
+			"inventory", "pkg/install/internal/identity/gate", "internal/parallel", "pkg/install/problem", "pkg/install/transport",
 		},
-		"pkg/install/internal/changelog": {
-			"inventory", "pkg/install/internal/driver", "pkg/install/internal/lock", "pkg/install/problem", "pkg/install/transport",
+		"pkg/install/internal/host/changelog": {
+			"inventory", "pkg/install/internal/host/driver", "pkg/install/internal/host/lock", "pkg/install/problem", "pkg/install/transport",
 		},
-		"pkg/install/internal/probe": {
+		"pkg/install/internal/spec": {
 			"internal/route", "inventory", "pkg/server/tlsconf",
 		},
-		"pkg/install/internal/oldinstall": {
+		"pkg/install/internal/apache/discover": {
 			"internal/kerberos", "pkg/server/auth/jaas",
-			"inventory", "pkg/install/internal/authplan", "pkg/install/internal/datadir", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/takeover", "pkg/install/transport", "pkg/server/config",
+			"inventory", "pkg/install/internal/secure/authplan", "pkg/install/internal/host/datadir", "pkg/install/internal/host/driver", "pkg/install/internal/host/hostfile", "pkg/install/internal/apache/compare", "pkg/install/transport", "pkg/server/config",
 		},
-		"pkg/install/internal/retire": {
-			"inventory", "pkg/install/internal/driver", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall", "pkg/install/problem", "pkg/install/transport",
+		"pkg/install/internal/apache/disable": {
+			"inventory", "pkg/install/internal/host/driver", "pkg/install/internal/host/hostfile", "pkg/install/internal/apache/discover", "pkg/install/problem", "pkg/install/transport",
 		},
-		"pkg/install/internal/adoption": {
+		"pkg/install/internal/apache/adopt": {
 			"internal/clientaddr", "pkg/authority", "internal/route", "pkg/server/tlsconf",
-			"inventory", "pkg/install/internal/driver", "pkg/install/internal/oldinstall", "pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport", "pkg/plaintext", "pkg/server/config",
+			"inventory", "pkg/install/internal/host/driver", "pkg/install/internal/apache/discover", "pkg/install/internal/apache/compare", "pkg/install/problem", "pkg/install/transport", "pkg/plaintext", "pkg/server/config",
 		},
-		"pkg/install/internal/migration": {
-			"inventory", "pkg/install/internal/handover", "pkg/install/internal/hostfile", "pkg/install/internal/oldinstall", "pkg/install/internal/roll",
-			"pkg/install/internal/takeover", "pkg/install/problem", "pkg/install/transport",
+		"pkg/install/internal/apache/migrate": {
+			"inventory", "pkg/install/internal/apache/migrate", "pkg/install/internal/host/hostfile", "pkg/install/internal/apache/discover", "pkg/install/internal/execute/roll",
+			"pkg/install/internal/apache/compare", "pkg/install/problem", "pkg/install/transport",
 		},
 		"pkg/authority": {"pkg/server/storage/disk"},
 		"pkg/doctor":    {"pkg/four-letter", "pkg/server/condition", "pkg/server/config", "pkg/server/events", "pkg/server/zab"},
@@ -146,7 +146,7 @@ func may() map[string][]string {
 			"internal/backupjob", "internal/route", "inventory", "pkg/doctor", "pkg/four-letter", "pkg/install", "pkg/install/problem", "pkg/install/transport",
 			"pkg/server/config",
 		},
-		"pkg/support":                         {"internal/harmless", "pkg/install/transport", "pkg/server/config"},
+		"pkg/support":                         {"internal/secret/allowlist", "pkg/install/transport", "pkg/server/config"},
 		"pkg/program":                         {},
 		"pkg/backup":                          {"pkg/server/inspect", "pkg/server/storage", "pkg/server/tree"},
 		"pkg/purge":                           {"pkg/server/storage/replaced"},
@@ -200,13 +200,13 @@ func may() map[string][]string {
 		},
 		"pkg/server/pipeline": {
 			"internal/tuning", "pkg/server/internal/backing", "pkg/server/internal/claim",
-			"internal/raise",
+			"internal/wire/raise",
 			"pkg/server/config", "pkg/server/jute", "pkg/server/proto", "pkg/server/txn", "pkg/server/tree", "pkg/server/watch",
 			"pkg/server/session", "pkg/server/storage", "pkg/server/zab", "pkg/server/quorum", "pkg/server/auth",
 			"pkg/server/metrics", "pkg/server/audit", "pkg/server/writers", "pkg/server/workqueue", "pkg/server/periodic",
 		},
 		"pkg/server/internal/report": {
-			"internal/clientaddr", "internal/epoch", "internal/reach", "internal/watchquery", "pkg/doctor", "pkg/four-letter",
+			"internal/clientaddr", "internal/epoch", "internal/wire/reach", "internal/watchquery", "pkg/doctor", "pkg/four-letter",
 			"pkg/server/admin", "pkg/server/admin/page", "pkg/server/auth", "pkg/server/condition", "pkg/server/config", "pkg/server/events",
 			"pkg/server/front", "pkg/server/jute", "pkg/server/metrics", "pkg/server/periodic", "pkg/server/pipeline", "pkg/server/proto",
 			"pkg/server/quorum", "pkg/server/samples", "pkg/server/session", "pkg/server/storage", "pkg/server/tlsconf", "pkg/server/tree",

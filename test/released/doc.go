@@ -18,5 +18,5 @@
 // binary of a release. The keys among them were made for these tests only.
 // The folder migrated is copied from a host of test/migration, after zkctl migrate
 // and a scheduled backup. TestReleasedBackupJob opens it, and so does
-// TestReleasedRecord in pkg/install/internal/migration.
+// TestReleasedRecord in pkg/install/internal/apache/migrate.
 package released

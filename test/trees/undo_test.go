@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/past"
-	"github.com/zkctl/zkctl/internal/raise"
+	"github.com/zkctl/zkctl/internal/wire/raise"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 )

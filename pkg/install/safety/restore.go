@@ -1,6 +1,6 @@
 package safety
 
-import "github.com/zkctl/zkctl/pkg/install/internal/lists"
+import "github.com/zkctl/zkctl/internal/lists"
 
 // restore requires a majority of the voters, so that the others cannot serve with the former data. These data must be on
 // disk, where they are kept.

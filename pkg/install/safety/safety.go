@@ -14,9 +14,9 @@ import (
 	"strconv"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 )
 
 // Data is the content of a server's data directories.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // maxAsk is the default of NumberOfPasswordPrompts: how often the user is asked for a password or passphrase.

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // expansion replaces ~, tokens and variables in values of the ssh config.

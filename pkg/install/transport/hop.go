@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/quote"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
 // hop is one login on the way to a host, with all settings resolved.
@@ -272,5 +272,5 @@ func (h *hop) remark() string {
 
 // byHand returns the command with which the user can try the login.
 func (h *hop) byHand() string {
-	return "ssh -p " + quote.Word(h.port) + " " + quote.Operand(h.user+"@"+h.host)
+	return "ssh -p " + shellquote.Word(h.port) + " " + shellquote.Operand(h.user+"@"+h.host)
 }

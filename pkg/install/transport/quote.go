@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Quote quotes s as one word for /bin/sh. s must not contain NUL bytes, which are impossible in arguments. Words that

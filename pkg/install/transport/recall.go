@@ -14,7 +14,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 

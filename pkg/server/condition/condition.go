@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
 // A Code identifies a condition in scripts, alerts and documents. Its name and its meaning
@@ -171,4 +171,4 @@ func (r *Registry) List() []Condition {
 }
 
 // line joins the lines of a text, since the word envi has one line for each condition.
-func line(text string) string { return strings.Join(quote.Fields(text), " ") }
+func line(text string) string { return strings.Join(shellquote.Fields(text), " ") }

@@ -8,7 +8,7 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
@@ -160,11 +160,11 @@ func describeForeign(fsys disk.FS, path string) (what, do string, err error) {
 	}
 	switch {
 	case bytes.HasPrefix(head, []byte("ZKSN")):
-		return "it is a snapshot, not a transaction log", "zkctl snapshot dump " + quote.Path(path), nil
+		return "it is a snapshot, not a transaction log", "zkctl snapshot dump " + shellquote.Path(path), nil
 	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
-		return "it is compressed, which no server does to a log", "gunzip it first, or a snapshot: zkctl snapshot dump " + quote.Path(path), nil
+		return "it is compressed, which no server does to a log", "gunzip it first, or a snapshot: zkctl snapshot dump " + shellquote.Path(path), nil
 	case bytes.HasPrefix(head, []byte("\x82SNAPPY\x00")):
-		return "it is a compressed snapshot, not a transaction log", "zkctl snapshot dump " + quote.Path(path), nil
+		return "it is a compressed snapshot, not a transaction log", "zkctl snapshot dump " + shellquote.Path(path), nil
 	}
 	return string(storage.FlawHeader), adviceDamage, nil
 }

@@ -3,7 +3,7 @@ package pipeline
 import (
 	"cmp"
 
-	"github.com/zkctl/zkctl/internal/raise"
+	"github.com/zkctl/zkctl/internal/wire/raise"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/zkctl/zkctl/internal/raise"
+	"github.com/zkctl/zkctl/internal/wire/raise"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/past"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -120,7 +120,7 @@ func (f *editFinder) suspect(op past.Op) (best *lastEdit) {
 }
 
 func commandLine(flags []string, words ...string) string {
-	return "  zkctl znode " + plaintext.Of(quote.Words(append(words, flags...)...))
+	return "  zkctl znode " + plaintext.Of(shellquote.Words(append(words, flags...)...))
 }
 
 func undoLine(top string, list spans, flags []string) string {

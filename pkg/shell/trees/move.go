@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -226,7 +226,7 @@ func (t *transfer) interrupted(err error, source string) error {
 	if t.counters != "" {
 		words = append(words, "--counters", string(t.counters))
 	}
-	return fmt.Errorf("%w\n%s; %s\nto continue: %s", err, t.state(), source, quote.Words(words...))
+	return fmt.Errorf("%w\n%s; %s\nto continue: %s", err, t.state(), source, shellquote.Words(words...))
 }
 
 // verify returns an error if the copy differs from the source.

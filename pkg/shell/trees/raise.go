@@ -7,7 +7,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/zkctl/zkctl/internal/raise"
+	"github.com/zkctl/zkctl/internal/wire/raise"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
@@ -121,5 +121,5 @@ func hintFile(err error, typed string) error {
 	if _, missing := os.Stat(typed); missing != nil || !strings.HasPrefix(typed, "/") {
 		return err
 	}
-	return errors.Join(err, fmt.Errorf("for the file %s, write %s", typed, quote.Word("/"+typed)))
+	return errors.Join(err, fmt.Errorf("for the file %s, write %s", typed, shellquote.Word("/"+typed)))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
-	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -60,7 +60,7 @@ func (f *TargetFlags) Selected(env Environment) (Selection, error) {
 		for _, t := range targets {
 			addresses = append(addresses, t.Address)
 		}
-		s.Flag = "--servers " + quote.Word(strings.Join(addresses, ","))
+		s.Flag = "--servers " + shellquote.Word(strings.Join(addresses, ","))
 		return s, err
 	}
 	s.Flag = InventoryArgs(paths)
@@ -125,7 +125,7 @@ func (f *TargetFlags) configured(file string) (Selection, error) {
 	if err != nil {
 		return Selection{}, err
 	}
-	s := Selection{Here: cfg, Own: -1, Flag: "--servers " + quote.Word(own.Address)}
+	s := Selection{Here: cfg, Own: -1, Flag: "--servers " + shellquote.Word(own.Address)}
 	book, like := clientaddr.Read(file), clientaddr.Endpoint{Port: cmp.Or(cfg.ClientPort, cfg.SecureClientPort)}
 	if like.TLS = own.TLS != nil; like.TLS {
 		like.Port = cmp.Or(cfg.SecureClientPort, cfg.ClientPort)

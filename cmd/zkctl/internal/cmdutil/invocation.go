@@ -7,9 +7,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
 // Invocation describes the command line of this run. The context of every command has it.
@@ -91,4 +91,4 @@ func (i *Invocation) String() string {
 }
 
 // ShellWords joins words so that a shell reads them as they are.
-func ShellWords(argv []string) string { return quote.Words(argv...) }
+func ShellWords(argv []string) string { return shellquote.Words(argv...) }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -135,7 +135,7 @@ func SudoThere(s *inventory.Server) string {
 	if s.SSH.User != "" {
 		login = s.SSH.User + "@" + login
 	}
-	words += quote.Operand(login)
+	words += shellquote.Operand(login)
 	if sudo {
 		words += " sudo"
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/logqueue"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -81,14 +81,14 @@ func Advise(err error, cfg *config.Config) error {
 	var differs *pipeline.DigestMismatchError
 	switch {
 	case errors.As(err, &differs) && !cfg.Distributed():
-		dirs := quote.Paths(dataDirs(cfg)...)
+		dirs := shellquote.Paths(dataDirs(cfg)...)
 		return &problem.Problem{Op: "serve", Err: err,
 			Do: "zkctl txnlog verify " + dirs + ", and zkctl snapshot verify " + dirs + "; start it again, and restore a backup if zkctl status still says tree-differs"}
 	case errors.Is(err, syscall.EADDRINUSE):
 		return &problem.Problem{Op: "start", Err: err, Do: "stop that process, or set another port in " + cfg.File}
 	case errors.Is(err, syscall.ENOSPC):
 		return &problem.Problem{Op: "keep the log", Err: err,
-			Do: "free space on the file systems of dataDir and dataLogDir (zkctl purge --dry-run --config " + quote.Word(cfg.File) + " shows what may go), then start again"}
+			Do: "free space on the file systems of dataDir and dataLogDir (zkctl purge --dry-run --config " + shellquote.Word(cfg.File) + " shows what may go), then start again"}
 	}
 	return damaged(err, cfg)
 }
@@ -112,7 +112,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	defer flushLog()
 	pid, err := daemon.Hold(o.pidFile)
 	if err != nil {
-		return &problem.Problem{Op: "start", Err: err, Do: "zkctl server stop --config " + quote.Word(o.config) + ", or restart"}
+		return &problem.Problem{Op: "start", Err: err, Do: "zkctl server stop --config " + shellquote.Word(o.config) + ", or restart"}
 	}
 	stopRescue := func() {}
 	defer func() {
@@ -312,7 +312,7 @@ func (o *serverOptions) changeLevel(name string) error {
 		return err
 	}
 	if pid == 0 {
-		return &problem.Problem{Op: "change the log level", Err: errors.New("no server runs with " + path), Do: "zkctl server start --log-level " + quote.Word(name)}
+		return &problem.Problem{Op: "change the log level", Err: errors.New("no server runs with " + path), Do: "zkctl server start --log-level " + shellquote.Word(name)}
 	}
 	if err := os.WriteFile(filepath.Join(filepath.Dir(o.pidFile), levelFile), []byte(name+"\n"), 0o644); err != nil {
 		return err

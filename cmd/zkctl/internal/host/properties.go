@@ -9,8 +9,8 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -82,7 +82,7 @@ func (o *serverOptions) environmentWords() string {
 			fmt.Fprintf(o.env.Stderr, "zkctl: %s contains a secret, so the command takes it from its environment\n", name)
 			fmt.Fprintf(&b, `%s="${%[1]s:?}" `, name)
 		case value != "":
-			b.WriteString(name + "=" + quote.Script(value) + " ")
+			b.WriteString(name + "=" + shellquote.Script(value) + " ")
 		}
 	}
 	return b.String()

@@ -19,7 +19,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -386,7 +386,7 @@ func serverPrintCmd(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			_, err = io.WriteString(o.env.Stdout, o.environmentWords()+quote.Script(argv...)+"\n")
+			_, err = io.WriteString(o.env.Stdout, o.environmentWords()+shellquote.Script(argv...)+"\n")
 			return err
 		},
 	}

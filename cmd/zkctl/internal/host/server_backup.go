@@ -17,7 +17,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/backupjob"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -162,7 +162,7 @@ func (r *backupRun) run(ctx context.Context, scheduled bool) error {
 		r.record.First = r.record.Tried
 	}
 	if err = r.job.WriteRecord(r.record); err != nil {
-		return &problem.Problem{Op: "record the backup", Err: err, Do: "check the space and the rights of " + quote.Path(filepath.Dir(r.job.Record))}
+		return &problem.Problem{Op: "record the backup", Err: err, Do: "check the space and the rights of " + shellquote.Path(filepath.Dir(r.job.Record))}
 	}
 	err = r.steps(ctx, patience)
 	r.record.Busy, r.record.Error = false, ""

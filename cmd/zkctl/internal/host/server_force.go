@@ -12,7 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -82,7 +82,7 @@ func (o *forceOptions) force(c *cli.Context) error {
 	case errors.Is(err, storage.ErrCorrupt):
 		return forceError(err, "use the data of another server, or restore a backup")
 	case errors.Is(err, inspect.ErrInUse):
-		return forceError(err, "zkctl server stop --config "+quote.Word(o.config))
+		return forceError(err, "zkctl server stop --config "+shellquote.Word(o.config))
 	case errors.Is(err, inspect.ErrNoHistory):
 		return forceError(err, "run the command on a server that has data; zkctl server replaced lists the replaced data of this one")
 	case errors.Is(err, fs.ErrPermission):

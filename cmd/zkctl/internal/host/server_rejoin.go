@@ -19,7 +19,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/majority"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/purge"
@@ -117,7 +117,7 @@ func (o *rejoinOptions) rejoin(c *cli.Context) error {
 	}
 	switch {
 	case errors.Is(err, inspect.ErrInUse):
-		return rejoinError(err, "zkctl server stop --config "+quote.Word(o.config))
+		return rejoinError(err, "zkctl server stop --config "+shellquote.Word(o.config))
 	case errors.Is(err, fs.ErrPermission):
 		return rejoinError(err, cmdutil.AsRoot)
 	case err != nil:
@@ -131,7 +131,7 @@ func rejoinError(err error, do string) error { return &problem.Problem{Op: "rejo
 // checkServer returns an error if no other server has the state, or if this server runs.
 func (o *rejoinOptions) checkServer(cfg *config.Config) error {
 	if !cfg.Distributed() {
-		return rejoinError(fmt.Errorf("%s names no other server to copy from", o.config), "restore a backup; zkctl txnlog verify "+quote.Paths(dataDirs(cfg)...)+" shows what is lost")
+		return rejoinError(fmt.Errorf("%s names no other server to copy from", o.config), "restore a backup; zkctl txnlog verify "+shellquote.Paths(dataDirs(cfg)...)+" shows what is lost")
 	}
 	if _, err := os.Stat(cfg.DataDir); err != nil {
 		return rejoinError(fmt.Errorf("dataDir of %s: %w", o.config, err), "is it the zoo.cfg of this host, and the disk mounted?")
@@ -140,7 +140,7 @@ func (o *rejoinOptions) checkServer(cfg *config.Config) error {
 		return rejoinError(err, "write this server's number to "+filepath.Join(cfg.DataDir, "myid")+", if this is the right directory")
 	}
 	if pid, err := daemon.Running(o.pidFile); err == nil && pid != 0 {
-		return rejoinError(fmt.Errorf("this server runs as process %d", pid), "zkctl server stop --config "+quote.Word(o.config))
+		return rejoinError(fmt.Errorf("this server runs as process %d", pid), "zkctl server stop --config "+shellquote.Word(o.config))
 	}
 	return nil
 }
@@ -166,10 +166,10 @@ func NextCommand(path string) string {
 	if err == nil {
 		line, _, _ := strings.Cut(string(text), "\n")
 		if n, _ := fmt.Sscanf(line, "# Written by zkctl for server %s of ensemble %s", &name, &ensemble); n == 2 {
-			return "zkctl start --only " + quote.Word(name) + " -i hosts.yaml, where the inventory of " + quote.Word(strings.TrimSuffix(ensemble, ".")) + " is"
+			return "zkctl start --only " + shellquote.Word(name) + " -i hosts.yaml, where the inventory of " + shellquote.Word(strings.TrimSuffix(ensemble, ".")) + " is"
 		}
 	}
-	return "zkctl server start --config " + quote.Word(path)
+	return "zkctl server start --config " + shellquote.Word(path)
 }
 
 // makeVersionDirs creates version-2 on an empty or new disk.
@@ -348,9 +348,9 @@ func damaged(err error, cfg *config.Config) error {
 	if !errors.Is(err, storage.ErrCorrupt) {
 		return err
 	}
-	do := "zkctl txnlog verify " + quote.Paths(dataDirs(cfg)...) + ", then restore a backup"
+	do := "zkctl txnlog verify " + shellquote.Paths(dataDirs(cfg)...) + ", then restore a backup"
 	if cfg.Distributed() {
-		do = "zkctl server rejoin --config " + quote.Word(cfg.File) + " --yes, while the others serve"
+		do = "zkctl server rejoin --config " + shellquote.Word(cfg.File) + " --yes, while the others serve"
 	}
 	return &problem.Problem{Op: "start", Err: err, Do: do}
 }

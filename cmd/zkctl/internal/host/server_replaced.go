@@ -11,7 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/purge"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -100,7 +100,7 @@ func (o *replacedOptions) restore(c *cli.Context, cfg *config.Config, name strin
 		return &problem.Problem{Op: "server replaced restore", On: name, Err: err, Do: do}
 	}
 	if _, _, ok := replaced.Parse(name); !ok {
-		return restoreError(errors.New("this is not the name of replaced data"), "zkctl server replaced --config "+quote.Word(o.config)+" lists the names; nothing was changed")
+		return restoreError(errors.New("this is not the name of replaced data"), "zkctl server replaced --config "+shellquote.Word(o.config)+" lists the names; nothing was changed")
 	}
 	release, err := purge.Hold(c.Context, cfg.DataDir)
 	if err != nil {
@@ -116,9 +116,9 @@ func (o *replacedOptions) restore(c *cli.Context, cfg *config.Config, name strin
 	}
 	switch {
 	case errors.Is(err, inspect.ErrInUse):
-		return restoreError(err, "zkctl server stop --config "+quote.Word(o.config))
+		return restoreError(err, "zkctl server stop --config "+shellquote.Word(o.config))
 	case errors.Is(err, storage.ErrNotWhole):
-		return restoreError(err, "zkctl server replaced --config "+quote.Word(o.config)+" lists what there is; nothing was changed")
+		return restoreError(err, "zkctl server replaced --config "+shellquote.Word(o.config)+" lists what there is; nothing was changed")
 	case errors.Is(err, fs.ErrPermission):
 		return restoreError(err, cmdutil.AsRoot)
 	case err != nil:
@@ -132,13 +132,13 @@ func (o *replacedOptions) restore(c *cli.Context, cfg *config.Config, name strin
 
 func writeRestored(w io.Writer, r *Restored) error {
 	fmt.Fprintf(w, "Restored %s: the history ends with %v.\n", r.Name, r.Last)
-	fmt.Fprintf(w, "The former data are set aside; to undo this: zkctl server replaced restore %s --config %s --yes\n", quote.Word(r.Former), quote.Word(r.Config))
+	fmt.Fprintf(w, "The former data are set aside; to undo this: zkctl server replaced restore %s --config %s --yes\n", shellquote.Word(r.Former), shellquote.Word(r.Config))
 	if !r.Foreign {
 		_, err := fmt.Fprintf(w, "Now: %s\n", r.Next)
 		return err
 	}
 	_, err := fmt.Fprintf(w, "The other servers of the ensemble have another history, and this one does not start with them as it is. To make these data\n"+
 		"those of the ensemble, stop all servers, and here: zkctl server force-new-ensemble\n"+
-		"To follow the others instead: zkctl server rejoin --config %s --yes, which sets these data aside again.\n", quote.Word(r.Config))
+		"To follow the others instead: zkctl server rejoin --config %s --yes, which sets these data aside again.\n", shellquote.Word(r.Config))
 	return err
 }

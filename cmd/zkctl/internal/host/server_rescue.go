@@ -16,7 +16,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -74,7 +74,7 @@ func (o *serverOptions) checkNotInMemory(ctx context.Context, op string) error {
 	}
 	defer p.Close()
 	return &problem.Problem{Op: op, Err: fmt.Errorf("refused because process %d may have the last copy of the data: %s", p.PID, filesGoneOf(p).Text),
-		Do: fmt.Sprintf("zkctl server stop --rescue --config %s writes the data to disk and stops it; to give them up: kill %d", quote.Word(o.config), p.PID)}
+		Do: fmt.Sprintf("zkctl server stop --rescue --config %s writes the data to disk and stops it; to give them up: kill %d", shellquote.Word(o.config), p.PID)}
 }
 
 // receive asks a server whose files are gone for its data. The caller closes the process.
@@ -82,14 +82,14 @@ func (o *serverOptions) receive(ctx context.Context, op string) (*daemon.Process
 	p, err := daemon.Find(ctx, o.pidFile)
 	switch {
 	case errors.Is(err, daemon.ErrNoControl):
-		return nil, nil, &problem.Problem{Op: op, Err: errors.New("no server of this version runs with " + o.config), Do: "zkctl server status --config " + quote.Word(o.config)}
+		return nil, nil, &problem.Problem{Op: op, Err: errors.New("no server of this version runs with " + o.config), Do: "zkctl server status --config " + shellquote.Word(o.config)}
 	case errors.Is(err, fs.ErrPermission):
 		return nil, nil, &problem.Problem{Op: op, Err: err, Do: "run it as the account that the server runs as, or with sudo"}
 	case err != nil:
 		return nil, nil, &problem.Problem{Op: op, Err: err}
 	case p.State == "":
 		p.Close()
-		return nil, nil, &problem.Problem{Op: op, Err: fmt.Errorf("process %d has its files, so there is nothing to rescue", p.PID), Do: "zkctl server status --config " + quote.Word(o.config)}
+		return nil, nil, &problem.Problem{Op: op, Err: fmt.Errorf("process %d has its files, so there is nothing to rescue", p.PID), Do: "zkctl server status --config " + shellquote.Word(o.config)}
 	}
 	var r *storage.Rescue
 	data, err := p.Data()

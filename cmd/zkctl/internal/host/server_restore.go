@@ -16,7 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/epoch"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -100,7 +100,7 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	case errors.As(err, new(cmdutil.UsageError)):
 		return err
 	case errors.Is(err, inspect.ErrInUse):
-		return fail(err, "zkctl server stop --config "+quote.Word(o.config))
+		return fail(err, "zkctl server stop --config "+shellquote.Word(o.config))
 	case errors.Is(err, backup.ErrDamaged):
 		return datadir.BackupError(err)
 	case errors.Is(err, fs.ErrPermission):
@@ -110,7 +110,7 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	}
 	return o.output.Print(o.env.Stdout, r, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "Restored the backup: the history ends with %v.\n"+
-			"The former data are set aside; to undo this: zkctl server replaced restore %s --config %s --yes\nNow: %s\n", r.Last, quote.Word(r.Former), quote.Word(r.Config), r.Next)
+			"The former data are set aside; to undo this: zkctl server replaced restore %s --config %s --yes\nNow: %s\n", r.Last, shellquote.Word(r.Former), shellquote.Word(r.Config), r.Next)
 		return err
 	})
 }

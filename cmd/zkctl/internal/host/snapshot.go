@@ -18,7 +18,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -69,7 +69,7 @@ func newest(c *cli.Context, arg string) (string, error) {
 		switch kind, _ := storage.ParseName(name); kind {
 		case storage.KindSnapshot:
 		case storage.KindLog:
-			return "", &problem.Problem{Op: commandName(c), Err: fmt.Errorf("%s is named as a transaction log", arg), Do: "zkctl txnlog dump " + quote.Path(arg)}
+			return "", &problem.Problem{Op: commandName(c), Err: fmt.Errorf("%s is named as a transaction log", arg), Do: "zkctl txnlog dump " + shellquote.Path(arg)}
 		default:
 			return "", &problem.Problem{
 				Op: commandName(c), Err: fmt.Errorf("%s is not named snapshot.<zxid>, so its zxid is not known", arg),
@@ -347,7 +347,7 @@ func (o *snapshotOptions) create(c *cli.Context) error {
 	}
 	made, err := inspect.Create(c.Context, opts)
 	if err != nil {
-		return &problem.Problem{Op: "snapshot create", Err: err, Do: "zkctl txnlog verify " + quote.Path(c.Args().First()) + " shows the last valid transaction; --zxid stops there"}
+		return &problem.Problem{Op: "snapshot create", Err: err, Do: "zkctl txnlog verify " + shellquote.Path(c.Args().First()) + " shows the last valid transaction; --zxid stops there"}
 	}
 	err = o.output.Print(o.env.Stdout, made, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "%s: %d znodes at %v, %s; %d transactions on top of %s\n", made.File, made.Znodes, made.Zxid, humanize.Size(made.Bytes), made.Replayed, cmp.Or(made.Base, "an empty tree"))

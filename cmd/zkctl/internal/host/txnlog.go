@@ -20,7 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -399,7 +399,7 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 	}
 	r, err := inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: c.Args().Slice(), DryRun: o.dryRun, Now: time.Now()})
 	if r == nil {
-		return &problem.Problem{Op: "txnlog cut", Err: err, Do: "zkctl txnlog verify " + quote.Path(c.Args().First()) + "; nothing was changed"}
+		return &problem.Problem{Op: "txnlog cut", Err: err, Do: "zkctl txnlog verify " + shellquote.Path(c.Args().First()) + "; nothing was changed"}
 	}
 	if file := o.env.ZooCfgOf(c.Args().First()); file != "" && !o.dryRun && r.Snapshots+r.Logs+len(r.Shortened) > 0 {
 		hostrun.RecordHere(c.Context, o.env, file, fmt.Sprintf("cut %s after %v", humanize.Count(r.Lost, "transaction"), r.Zxid), err)

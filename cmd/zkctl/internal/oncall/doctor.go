@@ -20,8 +20,8 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
@@ -68,7 +68,7 @@ func DoctorCommand(env cmdutil.Environment) *cli.Command {
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdutil.Usagef("doctor takes no arguments; name the inventory with -i, or servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
+				return cmdutil.Usagef("doctor takes no arguments; name the inventory with -i, or servers with --servers %s", shellquote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
 			if o.auth.AuthFile != env.Getenv("ZKCTL_AUTH_FILE") && !o.security {
 				return cmdutil.Usagef("--auth-file is for --security; without it, doctor does not log in")
@@ -349,7 +349,7 @@ func WriteParagraph(w io.Writer, label, text string) {
 	}
 	const width = 78
 	line := label
-	for i, word := range quote.Fields(text) {
+	for i, word := range shellquote.Fields(text) {
 		if i > 0 && len(line)+1+len(word) > width {
 			fmt.Fprintf(w, "  %s\n", line)
 			line = "  " + word

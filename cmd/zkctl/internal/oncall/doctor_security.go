@@ -9,7 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
-	"github.com/zkctl/zkctl/internal/exposure"
+	"github.com/zkctl/zkctl/internal/securityscan"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -21,9 +21,9 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selectio
 	if err != nil {
 		return err
 	}
-	facts := exposure.Facts{Servers: make([]exposure.Server, len(chosen.Targets))}
+	facts := securityscan.Facts{Servers: make([]securityscan.Server, len(chosen.Targets))}
 	o.examine = func(i int, host transport.Host, found *doctor.Host) {
-		facts.Servers[i].Host = exposure.ReadHost(ctx, host, found)
+		facts.Servers[i].Host = securityscan.ReadHost(ctx, host, found)
 	}
 	plain := o.gather(ctx, chosen)
 	var entries []inventory.Server
@@ -37,12 +37,12 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selectio
 			f.Host.Err = s.Host.Err
 		}
 	}
-	exposure.Knock(ctx, facts.Servers, cfg, o.targets.Timeout)
-	facts.Tree, facts.Local = exposure.Walk(ctx, cfg, o.targets.Timeout), exposure.ReadLocal(entries)
+	securityscan.Knock(ctx, facts.Servers, cfg, o.targets.Timeout)
+	facts.Tree, facts.Local = securityscan.Walk(ctx, cfg, o.targets.Timeout), securityscan.ReadLocal(entries)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	open := exposure.Judge(facts)
+	open := securityscan.Judge(facts)
 	report := DoctorReport{Ensemble: chosen.Ensemble, Time: time.Now().UTC(), Findings: []health.FindingReport{}, Notes: open.Notes, Inventory: open.Lines}
 	for _, f := range open.Findings {
 		f.What = cmdutil.PlainText(f.What) // it has paths of znodes

@@ -12,7 +12,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -56,7 +56,7 @@ func LeaderCommand(env cmdutil.Environment) *cli.Command {
 				}
 			}
 			if c.Args().Present() {
-				return cmdutil.Usagef("leader takes no arguments but move; name servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
+				return cmdutil.Usagef("leader takes no arguments but move; name servers with --servers %s", shellquote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
 			return o.run(c.Context)
 		},

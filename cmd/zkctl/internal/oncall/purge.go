@@ -18,8 +18,8 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
-	"github.com/zkctl/zkctl/internal/reach"
+	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/internal/wire/reach"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -137,7 +137,7 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 			}
 			switch {
 			case c.Args().Present():
-				return cmdutil.Usagef("purge takes no arguments; name the zoo.cfg with --config %s", quote.Word(c.Args().First()))
+				return cmdutil.Usagef("purge takes no arguments; name the zoo.cfg with --config %s", shellquote.Word(c.Args().First()))
 			case hosts && c.IsSet("config"):
 				return cmdutil.Usagef("--config and -i exclude each other")
 			case hosts, o.config == "" && len(cmdutil.InventoryPaths(o.env, nil)) > 0:

@@ -15,7 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -71,7 +71,7 @@ func SessionsCommand(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "session", Usage: "`ID` only this session (0x...), with all its znodes", Destination: &o.id}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdutil.Usagef("sessions takes no argument; --path %s shows who owns the znodes there", quote.Word(c.Args().First()))
+				return cmdutil.Usagef("sessions takes no argument; --path %s shows who owns the znodes there", shellquote.Word(c.Args().First()))
 			}
 			return o.run(c.Context)
 		},

@@ -9,7 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
 type statusOptions struct {
@@ -34,7 +34,7 @@ func StatusCommand(env cmdutil.Environment) *cli.Command {
 			&cli.GenericFlag{Name: "watch", Aliases: []string{"w"}, Value: &o.watch, Usage: "`INTERVAL` repeat every INTERVAL, or every 2s without one"}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdutil.Usagef("status takes no arguments; name servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
+				return cmdutil.Usagef("status takes no arguments; name servers with --servers %s", shellquote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
 			return o.run(c.Context)
 		},

@@ -21,8 +21,8 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/internal/quote"
 	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
@@ -71,7 +71,7 @@ func SupportBundleCommand(env cmdutil.Environment) *cli.Command {
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdutil.Usagef("support-bundle takes no arguments; name the file with -o %s", quote.Word(c.Args().First()))
+				return cmdutil.Usagef("support-bundle takes no arguments; name the file with -o %s", shellquote.Word(c.Args().First()))
 			}
 			if o.logSize == 0 {
 				return cmdutil.Usagef("--log-size must be greater than 0; --no-logs leaves out the logs")

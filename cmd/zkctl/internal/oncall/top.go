@@ -11,7 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/clients"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -55,7 +55,7 @@ func TopCommand(env cmdutil.Environment) *cli.Command {
 			&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Usage: "`N` with --batch: end after N times", Destination: &o.count, Action: cmdutil.InRange("count", 1, 0)}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdutil.Usagef("top takes no arguments; name servers with --servers %s", quote.Word(strings.Join(c.Args().Slice(), ",")))
+				return cmdutil.Usagef("top takes no arguments; name servers with --servers %s", shellquote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
 			if err := o.check(); err != nil {
 				return err

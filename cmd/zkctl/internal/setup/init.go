@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -69,6 +69,6 @@ func writeNew(env cmdutil.Environment, file string, text []byte) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(env.Stderr, "wrote %s; edit it, then: zkctl install -i %s\n", file, quote.Word(file))
+	_, err = fmt.Fprintf(env.Stderr, "wrote %s; edit it, then: zkctl install -i %s\n", file, shellquote.Word(file))
 	return err
 }

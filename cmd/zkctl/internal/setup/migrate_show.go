@@ -8,7 +8,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -95,7 +95,7 @@ func printLeftovers(out io.Writer, leftovers []install.Leftover) {
 			fmt.Fprintf(out, "  %s: the package %s\n", l.Server, plaintext.Of(l.Package))
 		}
 		for _, path := range l.Paths {
-			fmt.Fprintf(out, "  %s: %s\n", l.Server, plaintext.Of(quote.Path(path)))
+			fmt.Fprintf(out, "  %s: %s\n", l.Server, plaintext.Of(shellquote.Path(path)))
 		}
 	}
 	for _, l := range leftovers {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/configfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -91,7 +91,7 @@ func parseRendered(arg string) (f renderedFile, err error) {
 		to = strings.TrimSuffix(strings.TrimSuffix(from, ".tmpl"), ".tpl")
 	}
 	if from == "" || to == "" || to == from {
-		return f, cmdutil.Usagef("%s: which file is it for? Write %s:FILE", arg, quote.Word(from))
+		return f, cmdutil.Usagef("%s: which file is it for? Write %s:FILE", arg, shellquote.Word(from))
 	}
 	text, err := limit.ReadFile(from, limit.Template)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/recipes"
@@ -131,11 +131,11 @@ func commandPathArgument(c *cli.Context, what string) (string, error) {
 	path, argv := c.Args().First(), cmdutil.CommandOf(c.Context)
 	switch {
 	case c.NArg() > 1:
-		return "", cmdutil.Usagef("%s: write -- before the command: zkctl %s %s -- %s", what, what, quote.Word(path), cmdutil.ShellWords(c.Args().Tail()))
+		return "", cmdutil.Usagef("%s: write -- before the command: zkctl %s %s -- %s", what, what, shellquote.Word(path), cmdutil.ShellWords(c.Args().Tail()))
 	case path == "":
 		return "", cmdutil.Usagef("%s: name the path of a znode and a command: zkctl %s /path -- COMMAND", what, what)
 	case len(argv) == 0:
-		return "", cmdutil.Usagef("%s %s: name a command: zkctl %s %s -- COMMAND", what, path, what, quote.Word(path))
+		return "", cmdutil.Usagef("%s %s: name a command: zkctl %s %s -- COMMAND", what, path, what, shellquote.Word(path))
 	}
 	return path, checkNode(what, path)
 }
@@ -212,7 +212,7 @@ func finished(what string, status int, err error) error {
 // lockFailed selects the exit status for a lock that was not acquired.
 func lockFailed(ctx context.Context, path string, err error) error {
 	if errors.Is(err, recipes.ErrTaken) || errors.Is(err, errWaited) {
-		return cmdutil.StatusError{Err: &problem.Problem{Err: fmt.Errorf("lock %s: %w", path, err), Do: "zkctl lock ls " + quote.Word(path) + " shows who holds it"}, Status: exitTaken}
+		return cmdutil.StatusError{Err: &problem.Problem{Err: fmt.Errorf("lock %s: %w", path, err), Do: "zkctl lock ls " + shellquote.Word(path) + " shows who holds it"}, Status: exitTaken}
 	}
 	if errors.Is(err, recipes.ErrNumbersUsedUp) {
 		return &problem.Problem{Err: err, Do: "use another path, or delete that znode while nobody holds the lock; tokens keep growing"}

@@ -15,7 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
 )
@@ -119,6 +119,6 @@ func warnOfUnknown(ctx context.Context, env cmdutil.Environment, c *client.Clien
 	list, _ := recipes.Unknown(ctx, c, path)
 	if slices.ContainsFunc(list, func(r recipes.Request) bool { return r.Session != 0 }) {
 		fmt.Fprintf(env.Stderr, "zkctl: warning: other programs use %s with a recipe that zkctl does not know, and are not excluded; zkctl lock ls %s shows them\n",
-			cmdutil.PlainText(path), quote.Word(path))
+			cmdutil.PlainText(path), shellquote.Word(path))
 	}
 }

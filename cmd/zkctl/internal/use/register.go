@@ -14,8 +14,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/internal/guard"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/procgroup"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
 )
@@ -51,7 +51,7 @@ func RegisterCommand(env cmdutil.Environment) *cli.Command {
 			path, argv := c.Args().First(), cmdutil.CommandOf(c.Context)
 			switch {
 			case c.NArg() > 1:
-				return cmdutil.Usagef("register: write -- before the command: zkctl register %s -- %s", quote.Word(path), cmdutil.ShellWords(c.Args().Tail()))
+				return cmdutil.Usagef("register: write -- before the command: zkctl register %s -- %s", shellquote.Word(path), cmdutil.ShellWords(c.Args().Tail()))
 			case path == "":
 				return cmdutil.Usagef("register: name the path of the list: zkctl register /services/web --data ADDRESS")
 			case argv != nil && len(argv) == 0:
@@ -198,7 +198,7 @@ func (o *registerOptions) runCheck(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	defer r.Close()
-	check, err := guard.Start(guard.Command{Path: "/bin/sh", Args: []string{"sh", "-c", o.check}, Env: os.Environ(), Files: []*os.File{in, w, w}})
+	check, err := procgroup.Start(procgroup.Command{Path: "/bin/sh", Args: []string{"sh", "-c", o.check}, Env: os.Environ(), Files: []*os.File{in, w, w}})
 	if err := errors.Join(err, w.Close()); err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/internal/guard"
+	"github.com/zkctl/zkctl/internal/procgroup"
 	"github.com/zkctl/zkctl/pkg/recipes"
 	"github.com/zkctl/zkctl/pkg/recipes/process"
 )
@@ -31,7 +31,7 @@ type supervisor struct {
 	signals chan os.Signal
 	ending  syscall.Signal // the last signal that asked the command to end; 0 if there was none
 	stderr  io.Writer
-	running atomic.Pointer[guard.Process]
+	running atomic.Pointer[procgroup.Process]
 }
 
 // endings are the signals that end zkctl while no command runs.
@@ -93,12 +93,12 @@ func guardDeadline(until time.Time) time.Time {
 }
 
 // start runs the command with additional variables in its environment.
-func (s *supervisor) start(hold *recipes.Hold, environment []string, t *terminal) (*guard.Process, error) {
-	command := guard.Command{Path: s.program, Args: s.argv, Env: withVariables(environment), Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Foreground: t.handed}
+func (s *supervisor) start(hold *recipes.Hold, environment []string, t *terminal) (*procgroup.Process, error) {
+	command := procgroup.Command{Path: s.program, Args: s.argv, Env: withVariables(environment), Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}, Foreground: t.handed}
 	if hold != nil {
 		command.Deadline = guardDeadline(hold.Until())
 	}
-	c, err := guard.Start(command)
+	c, err := procgroup.Start(command)
 	switch {
 	case errors.Is(err, syscall.ETIMEDOUT) && hold != nil:
 		return nil, lostError{cmp.Or(hold.Err(), recipes.ErrInDanger)}
@@ -129,13 +129,13 @@ func (s *supervisor) renew(until time.Time) {
 }
 
 // terminate asks all processes of the command to end. Stopped ones must continue for that.
-func terminate(c *guard.Process) {
+func terminate(c *procgroup.Process) {
 	c.SignalAll(syscall.SIGTERM)
 	c.SignalAll(syscall.SIGCONT)
 }
 
 // kill kills all processes of the command, and reports those that go on.
-func (s *supervisor) kill(c *guard.Process) {
+func (s *supervisor) kill(c *procgroup.Process) {
 	c.Kill()
 	select {
 	case <-c.Gone:
@@ -237,7 +237,7 @@ func (s *supervisor) onlyEndings() {
 func lastMoment(hold *recipes.Hold) time.Time { return hold.Until().Add(-hold.Timeout() / 12) }
 
 // suspend stops zkctl as its command was stopped, with the other processes of its job. It returns after it continues.
-func (s *supervisor) suspend(hold *recipes.Hold, c *guard.Process, t *terminal) {
+func (s *supervisor) suspend(hold *recipes.Hold, c *procgroup.Process, t *terminal) {
 	t.take()
 	if process.Controlled() { // else nobody could continue it, for example in a container
 		_ = syscall.Kill(0, syscall.SIGSTOP)
@@ -247,7 +247,7 @@ func (s *supervisor) suspend(hold *recipes.Hold, c *guard.Process, t *terminal) 
 }
 
 // resume lets a stopped command continue if it still has its lock.
-func (s *supervisor) resume(hold *recipes.Hold, c *guard.Process, t *terminal) {
+func (s *supervisor) resume(hold *recipes.Hold, c *procgroup.Process, t *terminal) {
 	if hold != nil && time.Now().After(lastMoment(hold)) {
 		c.Kill()
 		return
@@ -259,7 +259,7 @@ func (s *supervisor) resume(hold *recipes.Hold, c *guard.Process, t *terminal) {
 }
 
 // finish ends the processes that the command has left, and waits for them. They get a moment to end by themselves.
-func (s *supervisor) finish(hold *recipes.Hold, c *guard.Process) {
+func (s *supervisor) finish(hold *recipes.Hold, c *procgroup.Process) {
 	gone := func(patience time.Duration) bool {
 		for end := time.Now().Add(patience); time.Now().Before(end) && (hold == nil || time.Now().Before(lastMoment(hold))); {
 			select {

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/certs"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/certs"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 

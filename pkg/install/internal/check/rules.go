@@ -11,13 +11,12 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/admit"
-	"github.com/zkctl/zkctl/pkg/install/internal/effect"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/roll"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -91,7 +90,7 @@ func (j judge) weights() error {
 // risks says what the plan means for clients and for other ensembles.
 func (j judge) risks() error {
 	p, es := j.plan, j.State
-	p.Notes = slices.Concat(hostchange.Risks(es.Servers, p.Restarts, slices.ContainsFunc(j.Hosts.Servers, spec.Reconfigures)), sharingNotes(j.Gate, *p))
+	p.Notes = slices.Concat(risk.Risks(es.Servers, p.Restarts, slices.ContainsFunc(j.Hosts.Servers, spec.Reconfigures)), sharingNotes(j.Gate, *p))
 	p.Outage = outageOf(es.Servers, *p)
 	return nil
 }
@@ -150,7 +149,7 @@ func IDs(in plan.Inputs) error {
 
 // GivenUp is the rule for hosts that return with the history from before a recovery. They must not count as copies of the data.
 func GivenUp(in plan.Inputs) error {
-	return unsafeStep(effect.GivenUp(in.State.Servers, in.State.HasDropped), safety.Members, nil)
+	return unsafeStep(risk.GivenUp(in.State.Servers, in.State.HasDropped), safety.Members, nil)
 }
 
 // sharingNotes says which other ensembles use a program that the plan replaces.
@@ -178,8 +177,8 @@ func (j judge) history() error {
 	if err := GivenUp(j.Inputs); err != nil && members {
 		return err
 	}
-	if kept, _ := effect.Displacing(facts, es.HasDropped); slices.Contains(es.Hosts.Only, kept.Name) && slices.Contains(plan.Job.Asks, safety.Delete) {
-		return unsafeStep(effect.GivenUp(facts, es.HasDropped), safety.Delete, es.Hosts.Only)
+	if kept, _ := risk.Displacing(facts, es.HasDropped); slices.Contains(es.Hosts.Only, kept.Name) && slices.Contains(plan.Job.Asks, safety.Delete) {
+		return unsafeStep(risk.GivenUp(facts, es.HasDropped), safety.Delete, es.Hosts.Only)
 	}
 	names := make(map[safety.Kind][]string)
 	for _, st := range j.plan.Starts() {
@@ -273,5 +272,5 @@ func outageOf(facts []safety.Server, plan plan.Plan) string {
 			}
 		}
 	}
-	return effect.Outage(facts, effect.Stops{Stopped: stopped, Started: started, Rolled: rolled})
+	return risk.Outage(facts, risk.Stops{Stopped: stopped, Started: started, Rolled: rolled})
 }

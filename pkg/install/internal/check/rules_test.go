@@ -16,18 +16,18 @@ import (
 
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/admit"
-	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/effect"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/record"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -77,9 +77,9 @@ func absentWeight(n string) func(*world) {
 
 // password sets that of app. The hosts know "old" as a former one.
 func password(text string) func(*world) {
-	p := effect.Password{User: "app", Text: text}
+	p := risk.Password{User: "app", Text: text}
 	return func(w *world) {
-		w.State.Auth.Passwords.Set, w.State.Auth.Hashes = []effect.Password{p}, map[effect.Password]string{p: text}
+		w.State.Auth.Passwords.Set, w.State.Auth.Hashes = []risk.Password{p}, map[risk.Password]string{p: text}
 	}
 }
 

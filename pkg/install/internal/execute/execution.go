@@ -11,12 +11,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/admit"
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -71,13 +70,13 @@ func (ex *Execution) change(ctx context.Context, plan plan.Plan, results []HostR
 // ChangeOne makes one change, and reports it.
 func (ex *Execution) ChangeOne(ctx context.Context, m *gather.Machine, c plan.Change) error {
 	host := cmp.Or(c.Server, m.Name)
-	ex.Events.Report(event.Event{Phase: event.PhaseApply, Host: host, Kind: event.Begin, What: c.What, Risk: c.Risk})
+	ex.Events.Report(spec.Event{Phase: spec.PhaseApply, Host: host, Kind: spec.Begin, What: c.What, Risk: c.Risk})
 	if err := ex.guarded(ctx, m, host, c.What, func(ctx context.Context) error { return c.Apply(ctx, m) }); err != nil {
 		err = fmt.Errorf("%s: %w", c.Step, err)
-		ex.Events.ReportFailure(event.PhaseApply, host, c.What, err)
+		ex.Events.ReportFailure(spec.PhaseApply, host, c.What, err)
 		return err
 	}
-	ex.Events.Report(event.Event{Phase: event.PhaseApply, Host: host, Kind: event.Done, What: c.What, Risk: c.Risk})
+	ex.Events.Report(spec.Event{Phase: spec.PhaseApply, Host: host, Kind: spec.Done, What: c.What, Risk: c.Risk})
 	return nil
 }
 
@@ -201,7 +200,7 @@ func failures(results []HostResult) error {
 // history records the changes of a run on the hosts.
 type history struct {
 	hosts  *gather.Fleet
-	events *event.Sender
+	events *spec.Sender
 	about  gather.HistoryEntry // the fields that all entries have in common
 	pages  map[*gather.Machine]*changelog.Page
 }
@@ -242,7 +241,7 @@ func (h *history) End(ctx context.Context, failed func(*gather.Machine) string) 
 		}
 		page.Write(ctx, true)
 		if err := page.Err(); err != nil {
-			h.events.Note(event.PhaseApply, m.Name, "warning: the changes could not be recorded in "+changelog.File(m.Servers[0])+": "+err.Error())
+			h.events.Note(spec.PhaseApply, m.Name, "warning: the changes could not be recorded in "+changelog.File(m.Servers[0])+": "+err.Error())
 		}
 		return nil
 	})

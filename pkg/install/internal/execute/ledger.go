@@ -13,15 +13,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/admit"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -105,7 +104,7 @@ type recorder struct {
 
 // recordUpdate has what must be written on a machine.
 type recordUpdate struct {
-	records []hostrecord.Ensemble
+	records []record.Ensemble
 	idFiles map[string]transport.FileMeta
 }
 
@@ -127,7 +126,7 @@ func (r recorder) writeRecords(ctx context.Context, results []HostResult) (writt
 			err = r.writeRecord(ctx, m, updates[m])
 		}
 		if err != nil && !slices.Contains(r.Hosts.Machines, m) {
-			r.Events.Note(event.PhaseApply, m.Name, "warning: "+err.Error())
+			r.Events.Note(spec.PhaseApply, m.Name, "warning: "+err.Error())
 			return nil
 		}
 		mu.Lock()
@@ -142,12 +141,12 @@ func (r recorder) writeRecords(ctx context.Context, results []HostResult) (writt
 
 func (r recorder) writeRecord(ctx context.Context, m *gather.Machine, u recordUpdate) error {
 	if r.at != beginning || len(r.Gate.Identity.Revisions) > 0 { // the end of a first installation writes the same files
-		if err := sweep(ctx, m, append(slices.Collect(maps.Keys(u.idFiles)), hostrecord.File(m.RecordDir(), r.Gate.ID))); err != nil {
+		if err := sweep(ctx, m, append(slices.Collect(maps.Keys(u.idFiles)), record.File(m.RecordDir(), r.Gate.ID))); err != nil {
 			return err
 		}
 	}
 	for _, e := range u.records {
-		if err := hostrecord.Write(ctx, m.Host, m.RecordDir(), e); err != nil {
+		if err := record.Write(ctx, m.Host, m.RecordDir(), e); err != nil {
 			return &problem.Problem{Op: "update the record in " + m.RecordDir(), Err: err}
 		}
 	}
@@ -161,7 +160,7 @@ func (r recorder) writeRecord(ctx context.Context, m *gather.Machine, u recordUp
 
 // recordUpdates compares the records of the connected machines with what they should be. It also returns the revisions.
 // Machines that cannot be read are left out.
-func (r recorder) recordUpdates(ctx context.Context) (updates map[*gather.Machine]recordUpdate, revisions []hostrecord.Revision, err error) {
+func (r recorder) recordUpdates(ctx context.Context) (updates map[*gather.Machine]recordUpdate, revisions []record.Revision, err error) {
 	var retired []string
 	each := func(begin func(), think func(*gather.Machine)) error {
 		return r.Hosts.Decide(ctx, begin, func() {
@@ -174,7 +173,7 @@ func (r recorder) recordUpdates(ctx context.Context) (updates map[*gather.Machin
 	}
 	_ = each(func() { retired, revisions = nil, nil }, func(m *gather.Machine) { // the same errors are returned below
 		own := r.ownRecord(m.Ensembles())
-		retired, revisions = append(retired, own.RetiredPasswords...), hostrecord.Newest(revisions, own.Revisions)
+		retired, revisions = append(retired, own.RetiredPasswords...), record.Newest(revisions, own.Revisions)
 	})
 	if revisions, err = r.nextRevisions(revisions); err != nil {
 		return nil, nil, err
@@ -188,15 +187,15 @@ func (r recorder) recordUpdates(ctx context.Context) (updates map[*gather.Machin
 }
 
 // ownRecord returns the record of the session's ensemble, or an empty one.
-func (r recorder) ownRecord(records []hostrecord.Ensemble) hostrecord.Ensemble {
-	if at := slices.IndexFunc(records, func(e hostrecord.Ensemble) bool { return e.ID == r.Gate.ID }); at >= 0 {
+func (r recorder) ownRecord(records []record.Ensemble) record.Ensemble {
+	if at := slices.IndexFunc(records, func(e record.Ensemble) bool { return e.ID == r.Gate.ID }); at >= 0 {
 		return records[at]
 	}
-	return hostrecord.Ensemble{ID: r.Gate.ID, Name: r.Hosts.Servers[0].Ensemble}
+	return record.Ensemble{ID: r.Gate.ID, Name: r.Hosts.Servers[0].Ensemble}
 }
 
 // nextRevisions returns the revisions with the session's inventory, if the operation records it.
-func (r recorder) nextRevisions(revisions []hostrecord.Revision) ([]hostrecord.Revision, error) {
+func (r recorder) nextRevisions(revisions []record.Revision) ([]record.Revision, error) {
 	if r.impact != Applies && (r.impact != adopts || len(revisions) > 0 || !r.State.DescribesHosts()) {
 		return revisions, nil
 	}
@@ -209,18 +208,18 @@ func (r recorder) nextRevisions(revisions []hostrecord.Revision) ([]hostrecord.R
 	}
 	next.Time, next.Done = r.Events.Now().UTC().Truncate(time.Second), r.at == finished || r.impact == adopts
 	next.EarlierUnknown = len(revisions) == 0 && r.Gate.HasServed()
-	return hostrecord.Add(revisions, next)
+	return record.Add(revisions, next)
 }
 
 // recordUpdate returns what must be written on one machine.
-func (r recorder) recordUpdate(m *gather.Machine, have []hostrecord.Ensemble, revisions []hostrecord.Revision, retired []string) (u recordUpdate) {
+func (r recorder) recordUpdate(m *gather.Machine, have []record.Ensemble, revisions []record.Revision, retired []string) (u recordUpdate) {
 	u.idFiles = make(map[string]transport.FileMeta)
 	before := r.ownRecord(have)
 	after := before
 	after.Servers, after.Revisions, after.RetiredPasswords = slices.Clone(before.Servers), revisions, retired
 	for _, v := range r.Hosts.ServersOn(m) {
-		var old *hostrecord.Server
-		if i := slices.IndexFunc(after.Servers, func(o hostrecord.Server) bool {
+		var old *record.Server
+		if i := slices.IndexFunc(after.Servers, func(o record.Server) bool {
 			return o.Name == v.Name || usesFilesOf(v, o) || o.Name == m.Renamed[v.Name].Name
 		}); i >= 0 {
 			old = new(after.Servers[i])
@@ -233,12 +232,12 @@ func (r recorder) recordUpdate(m *gather.Machine, have []hostrecord.Ensemble, re
 		after.Servers = append(after.Servers, *entry)
 		r.addIDFile(m, v, *entry, u.idFiles)
 	}
-	slices.SortFunc(after.Servers, func(a, b hostrecord.Server) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(after.Servers, func(a, b record.Server) int { return cmp.Compare(a.Name, b.Name) })
 	if len(before.Servers)+len(after.Servers) > 0 && !reflect.DeepEqual(before, after) {
 		u.records = append(u.records, after)
 	}
 	u.records = append(u.records, r.displaced(m, have)...)
-	if len(u.records) > 0 && m.RecordDir() != hostrecord.SystemDir { // an account without a home directory keeps no records
+	if len(u.records) > 0 && m.RecordDir() != record.SystemDir { // an account without a home directory keeps no records
 		if m.RecordDir() == "" || m.PlaceOf(m.RecordDir()).ReadOnly {
 			u.records = nil
 		}
@@ -247,10 +246,10 @@ func (r recorder) recordUpdate(m *gather.Machine, have []hostrecord.Ensemble, re
 }
 
 // displaced returns the records of other ensembles that lose a server to this one, without that server.
-func (r recorder) displaced(m *gather.Machine, have []hostrecord.Ensemble) (changed []hostrecord.Ensemble) {
+func (r recorder) displaced(m *gather.Machine, have []record.Ensemble) (changed []record.Ensemble) {
 	for _, other := range have { // the gate has found that these servers are gone, or were never complete
 		n := len(other.Servers)
-		other.Servers = slices.DeleteFunc(slices.Clone(other.Servers), func(o hostrecord.Server) bool {
+		other.Servers = slices.DeleteFunc(slices.Clone(other.Servers), func(o record.Server) bool {
 			return slices.ContainsFunc(m.Servers, func(v inventory.Server) bool {
 				anew := r.Opts.StartEmpty && other.Name == v.Ensemble && o.Name == v.Name && spec.UsesPortOf(v, o) && !r.isNeighbour(m, o)
 				return r.Hosts.Chosen(v) && (usesFilesOf(v, o) || anew)
@@ -264,17 +263,17 @@ func (r recorder) displaced(m *gather.Machine, have []hostrecord.Ensemble) (chan
 }
 
 // isNeighbour reports whether a recorded server is installed, and belongs to another ensemble.
-func (r recorder) isNeighbour(m *gather.Machine, o hostrecord.Server) bool {
+func (r recorder) isNeighbour(m *gather.Machine, o record.Server) bool {
 	return slices.ContainsFunc(r.Gate.Neighbours(m), func(in gate.Installation) bool { return in.ConfDir == o.ConfDir })
 }
 
 // usesFilesOf reports whether a server has the zoo.cfg or the data directory of a recorded one.
-func usesFilesOf(v inventory.Server, o hostrecord.Server) bool {
-	return o.Installed && o.ConfDir == v.Paths.ConfDir || slices.ContainsFunc(o.DataDirs, func(d hostrecord.Dir) bool { return d.Path == v.Paths.DataDir })
+func usesFilesOf(v inventory.Server, o record.Server) bool {
+	return o.Installed && o.ConfDir == v.Paths.ConfDir || slices.ContainsFunc(o.DataDirs, func(d record.Dir) bool { return d.Path == v.Paths.DataDir })
 }
 
 // addIDFile adds the file for the ensemble's id in a server's data directory to files, unless it has the id already.
-func (r recorder) addIDFile(m *gather.Machine, v inventory.Server, entry hostrecord.Server, files map[string]transport.FileMeta) {
+func (r recorder) addIDFile(m *gather.Machine, v inventory.Server, entry record.Server, files map[string]transport.FileMeta) {
 	if !entry.Installed || len(entry.DataDirs) == 0 {
 		return
 	}
@@ -288,7 +287,7 @@ func (r recorder) addIDFile(m *gather.Machine, v inventory.Server, entry hostrec
 
 // entryOf returns what the record should say about a server, or nil. old is what it says now. Only an uninstall removes
 // a server from the record: missing files may be on a disk that is not mounted.
-func (r recorder) entryOf(m *gather.Machine, v inventory.Server, old *hostrecord.Server) *hostrecord.Server {
+func (r recorder) entryOf(m *gather.Machine, v inventory.Server, old *record.Server) *record.Server {
 	if old != nil && (!r.Hosts.Chosen(v) || (r.at == beginning || r.at == withdrawn) && old.Installed) {
 		return old
 	}
@@ -310,9 +309,9 @@ func (r recorder) entryOf(m *gather.Machine, v inventory.Server, old *hostrecord
 }
 
 // leftOf returns the entry of a removed server, or nil if its host has none of its data.
-func (r recorder) leftOf(m *gather.Machine, v inventory.Server, old *hostrecord.Server) *hostrecord.Server {
-	left := hostrecord.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}
-	left.DataDirs = lists.Filter(old.DataDirs, func(d hostrecord.Dir) bool {
+func (r recorder) leftOf(m *gather.Machine, v inventory.Server, old *record.Server) *record.Server {
+	left := record.Server{Name: old.Name, ID: old.ID, Address: old.Address, LogDir: old.LogDir}
+	left.DataDirs = lists.Filter(old.DataDirs, func(d record.Dir) bool {
 		return m.AnyExists(datadir.MarkFile(d.Path)) || slices.Contains(r.Gate.Identity.Unmounted(v.Name), d)
 	})
 	if len(left.DataDirs) == 0 {
@@ -322,8 +321,8 @@ func (r recorder) leftOf(m *gather.Machine, v inventory.Server, old *hostrecord.
 }
 
 // observe returns the entry of an installed server.
-func (r recorder) observe(m *gather.Machine, v inventory.Server, old *hostrecord.Server) *hostrecord.Server {
-	entry := &hostrecord.Server{Name: v.Name, ID: v.ID, Installed: true, Address: v.Address, Ports: spec.PortNumbers(v), ConfDir: v.Paths.ConfDir,
+func (r recorder) observe(m *gather.Machine, v inventory.Server, old *record.Server) *record.Server {
+	entry := &record.Server{Name: v.Name, ID: v.ID, Installed: true, Address: v.Address, Ports: spec.PortNumbers(v), ConfDir: v.Paths.ConfDir,
 		Binary: v.Paths.Binary, LogDir: v.Paths.LogDir, Profile: *v.Service.Profile, Qualified: r.Gate.Identity.Qualified[v.Name]}
 	rec := m.Record(v)
 	service := m.ConfigOfService(v.Service.Name)
@@ -331,12 +330,12 @@ func (r recorder) observe(m *gather.Machine, v inventory.Server, old *hostrecord
 		entry.Service = v.Service.Name
 	}
 	for _, dir := range datadir.Of(v) {
-		d := hostrecord.Dir{Path: dir}
+		d := record.Dir{Path: dir}
 		marked := m.AnyExists(datadir.MarkFile(dir))
 		if marked {
 			d.Mount = m.PlaceOf(dir).Mount
 		} else if old != nil {
-			d.Mount = lists.First(old.DataDirs, func(o hostrecord.Dir) bool { return o.Path == dir }).Mount
+			d.Mount = lists.First(old.DataDirs, func(o record.Dir) bool { return o.Path == dir }).Mount
 		}
 		entry.DataDirs = append(entry.DataDirs, d)
 	}

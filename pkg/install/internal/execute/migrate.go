@@ -9,15 +9,14 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/handover"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // ownServer is the driver of zkctl's server in a migration. It stops the server however it was started.
@@ -44,23 +43,23 @@ func (d ownServer) Stop(ctx context.Context) error {
 	return stopChanged(ctx, d.c)
 }
 
-// migrate makes the turns of a migration: see [migration.Run].
+// migrate makes the turns of a migration: see [migrate.Run].
 func (r *Roller) migrate(ctx context.Context, pl plan.Plan) {
 	if slices.ContainsFunc(r.Results, func(res HostResult) bool { return res.err != nil }) {
-		r.Events.Note(event.PhaseStart, "", "no server was stopped because a host failed; fix that host and run the command again")
+		r.Events.Note(spec.PhaseStart, "", "no server was stopped because a host failed; fix that host and run the command again")
 		return
 	}
 	trees := &treeCheck{Execution: r.Execution, lent: make(map[*gather.Machine]string)}
 	defer trees.close()
-	var turns []migration.Turn
+	var turns []migrate.Turn
 	for i, m := range r.Hosts.Machines {
 		for _, v := range m.Servers {
-			if pl.Migration.Servers[v.Name].Action != migration.Nothing {
+			if pl.Migration.Servers[v.Name].Action != migrate.Nothing {
 				turns = append(turns, r.migrationTurn(pl.Migration, trees, pl.Hosts[i], m, v))
 			}
 		}
 	}
-	if len(turns) > 0 && !slices.ContainsFunc(turns, func(t migration.Turn) bool { return t.Switch.Action != migration.Replace }) {
+	if len(turns) > 0 && !slices.ContainsFunc(turns, func(t migrate.Turn) bool { return t.Switch.Action != migrate.Replace }) {
 		if err := trees.compare(ctx, ""); err != nil { // a later difference would be taken for the fault of a new server
 			turns[0].Step.Done(fmt.Errorf("no server was stopped: %w", err))
 			return
@@ -74,11 +73,11 @@ func (r *Roller) migrate(ctx context.Context, pl plan.Plan) {
 			return
 		}
 	}
-	migration.Run(ctx, run, turns)
+	migrate.Run(ctx, run, turns)
 }
 
 // migrationTurn returns the turn of one server.
-func (r *Roller) migrationTurn(mg *plan.Migrants, trees *treeCheck, h plan.HostPlan, m *gather.Machine, v inventory.Server) migration.Turn {
+func (r *Roller) migrationTurn(mg *plan.Migrants, trees *treeCheck, h plan.HostPlan, m *gather.Machine, v inventory.Server) migrate.Turn {
 	one, start := mg.Servers[v.Name], plan.Start{Server: v.Name}
 	at := slices.IndexFunc(h.Starts, func(st plan.Start) bool { return st.Server == v.Name })
 	if at >= 0 {
@@ -96,7 +95,7 @@ func (r *Roller) migrationTurn(mg *plan.Migrants, trees *treeCheck, h plan.HostP
 			r.record(start, func(res *HostResult) { Fail(res, err) })
 		}
 	}
-	t := migration.Turn{Step: step, Switch: &migration.Switch{Host: host, To: mg.To, Action: one.Action}}
+	t := migrate.Turn{Step: step, Switch: &migrate.Switch{Host: host, To: mg.To, Action: one.Action}}
 	t.Compare = func(ctx context.Context) error { return trees.compare(ctx, v.Name) }
 	t.Tidy = func(ctx context.Context) error {
 		if at >= 0 {
@@ -130,7 +129,7 @@ type treeCheck struct {
 func (tc *treeCheck) close() {
 	for _, remove := range tc.removes {
 		if err := remove(); err != nil {
-			tc.Events.Note(event.PhaseVerify, "", "warning: "+err.Error())
+			tc.Events.Note(spec.PhaseVerify, "", "warning: "+err.Error())
 		}
 	}
 }
@@ -140,14 +139,14 @@ func (tc *treeCheck) compare(ctx context.Context, name string) error {
 	if len(tc.Hosts.Servers) < 2 {
 		return nil
 	}
-	end := tc.Events.Begin(ctx, event.PhaseVerify, name, "compare the trees")
-	summary, err := handover.CompareTrees(ctx, func(ctx context.Context, failure error) ([]handover.Tree, error) {
+	end := tc.Events.Begin(ctx, spec.PhaseVerify, name, "compare the trees")
+	summary, err := migrate.CompareTrees(ctx, func(ctx context.Context, failure error) ([]migrate.Tree, error) {
 		if failure != nil {
 			reason, _, _ := strings.Cut(failure.Error(), "\n")
-			tc.Events.Note(event.PhaseVerify, name, "trying again after: "+reason)
+			tc.Events.Note(spec.PhaseVerify, name, "trying again after: "+reason)
 		}
 		servers, err := tc.serving(ctx, name)
-		trees := make([]handover.Tree, len(servers))
+		trees := make([]migrate.Tree, len(servers))
 		for i := 0; i < len(servers) && err == nil; i++ {
 			trees[i], err = tc.tree(ctx, servers[i])
 		}
@@ -182,8 +181,8 @@ func (tc *treeCheck) serving(ctx context.Context, name string) (out []inventory.
 }
 
 // tree describes a server to package handover.
-func (tc *treeCheck) tree(ctx context.Context, v inventory.Server) (handover.Tree, error) {
-	t := handover.Tree{Server: v, Connect: func(ctx context.Context) (*client.Client, error) { return tc.session(ctx, v) }}
+func (tc *treeCheck) tree(ctx context.Context, v inventory.Server) (migrate.Tree, error) {
+	t := migrate.Tree{Server: v, Connect: func(ctx context.Context) (*client.Client, error) { return tc.session(ctx, v) }}
 	m := tc.Hosts.ConnectedTo(v)
 	if m == nil {
 		return t, nil

@@ -9,11 +9,11 @@ import (
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
-	"github.com/zkctl/zkctl/pkg/install/internal/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -22,7 +22,7 @@ import (
 const refusalScript = `tail -c 4000000 "$1" 2>/dev/null | grep -aE 'SASL authentication failed|connection closed.* client=.* why="(SASL|auth with scheme|TLS handshake: .*(tls:|x509:|certificate))' | tail -n 1`
 
 // checkClients adds to each turn the check that the new servers accept the clients of the old ones.
-func (e *Execution) checkClients(ctx context.Context, run *roll.Roll, turns []migration.Turn) error {
+func (e *Execution) checkClients(ctx context.Context, run *roll.Roll, turns []migrate.Turn) error {
 	alone := len(e.Hosts.Servers) == 1 && e.tryLogin(ctx, e.Hosts.Servers[0]) == nil // otherwise the comparison of the trees logs in
 	before, err := e.refusals(ctx)
 	statuses := run.Ensemble.Statuses(ctx)
@@ -33,7 +33,7 @@ func (e *Execution) checkClients(ctx context.Context, run *roll.Roll, turns []mi
 				return errors.Join(err, e.checkRefusals(ctx, before))
 			}
 			statuses = run.WaitForClients(ctx, v.Name, statuses)
-			end := e.Events.Begin(ctx, event.PhaseVerify, v.Name, "check the logins of the clients")
+			end := e.Events.Begin(ctx, spec.PhaseVerify, v.Name, "check the logins of the clients")
 			if alone {
 				err = e.tryLogin(ctx, v)
 			}
@@ -64,8 +64,8 @@ func (e *Execution) checkRefusals(ctx context.Context, before map[string]string)
 	now, err := e.refusals(ctx)
 	for _, v := range e.Hosts.Servers {
 		if line := now[v.Name]; line != "" && line != before[v.Name] {
-			return &problem.Problem{On: v.Name, Err: fmt.Errorf("%w: %s", migration.ErrClientRefused, line),
-				Do: "correct that client or the settings; if Apache ZooKeeper refuses it too, go on with --accept " + migration.RefusedKey}
+			return &problem.Problem{On: v.Name, Err: fmt.Errorf("%w: %s", migrate.ErrClientRefused, line),
+				Do: "correct that client or the settings; if Apache ZooKeeper refuses it too, go on with --accept " + migrate.RefusedKey}
 		}
 	}
 	return err

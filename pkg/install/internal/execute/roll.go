@@ -6,17 +6,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 )
 
 // Roller makes the starts of a plan into the steps of a roll, and records their results.
@@ -69,7 +68,7 @@ func (ex *Execution) roll(ctx context.Context, pl plan.Plan, results []HostResul
 		return
 	}
 	if failures(results) != nil {
-		ex.Events.Note(event.PhaseStart, "", "no server was restarted because another host failed; fix that host and run the command again")
+		ex.Events.Note(spec.PhaseStart, "", "no server was restarted because another host failed; fix that host and run the command again")
 		return
 	}
 	run.Join(ctx, first, then)
@@ -88,27 +87,27 @@ func (e rolled) Statuses(ctx context.Context) []fourletter.Status {
 }
 
 func (e rolled) Wait(ctx context.Context, server, what string, is func() (string, bool)) error {
-	e.Events.Report(event.Event{Phase: event.PhaseStart, Host: server, Kind: event.Begin, What: what, Deadline: event.DeadlineOf(ctx)})
-	defer e.Events.Report(event.Event{Phase: event.PhaseStart, Host: server, Kind: event.Done})
+	e.Events.Report(spec.Event{Phase: spec.PhaseStart, Host: server, Kind: spec.Begin, What: what, Deadline: spec.DeadlineOf(ctx)})
+	defer e.Events.Report(spec.Event{Phase: spec.PhaseStart, Host: server, Kind: spec.Done})
 	last := ""
 	return e.Prober.Until(ctx, func() bool {
 		state, ok := is()
-		e.Events.Waits(event.PhaseStart, server, state, &last)
+		e.Events.Waits(spec.PhaseStart, server, state, &last)
 		return ok
 	})
 }
 
 func (e rolled) Do(ctx context.Context, server, what string, limit time.Duration, do func(context.Context) error) error {
-	deadline := event.DeadlineOf(ctx)
+	deadline := spec.DeadlineOf(ctx)
 	if limit > 0 {
 		deadline = e.Events.Now().Add(limit)
 	}
-	e.Events.Report(event.Event{Phase: event.PhaseStart, Host: server, Kind: event.Begin, What: what, Deadline: deadline})
+	e.Events.Report(spec.Event{Phase: spec.PhaseStart, Host: server, Kind: spec.Begin, What: what, Deadline: deadline})
 	if err := e.guarded(ctx, e.Hosts.MachineOf(server), server, what, do); err != nil {
-		e.Events.ReportFailure(event.PhaseStart, server, what, err)
+		e.Events.ReportFailure(spec.PhaseStart, server, what, err)
 		return err
 	}
-	e.Events.Report(event.Event{Phase: event.PhaseStart, Host: server, Kind: event.Done, What: what})
+	e.Events.Report(spec.Event{Phase: spec.PhaseStart, Host: server, Kind: spec.Done, What: what})
 	return nil
 }
 
@@ -245,7 +244,7 @@ func (r *Roller) discardPrograms(ctx context.Context, plan plan.Plan) {
 			continue
 		}
 		if err := st.Do.Program.Discard(ctx); err != nil {
-			r.Events.Note(event.PhaseStart, st.Server, "the next run removes the upload: "+err.Error())
+			r.Events.Note(spec.PhaseStart, st.Server, "the next run removes the upload: "+err.Error())
 		}
 	}
 }
@@ -281,7 +280,7 @@ func (r *Roller) ended(st plan.Start, err error) {
 func (r *Roller) rollPrograms(ctx context.Context, pl plan.Plan) {
 	run := r.newRoll(pl)
 	if failures(r.Results) != nil {
-		r.Events.Note(event.PhaseStart, "", "no program was replaced and no server was restarted, because a host could not be prepared")
+		r.Events.Note(spec.PhaseStart, "", "no program was replaced and no server was restarted, because a host could not be prepared")
 		return
 	}
 	run.Base = lists.Filter(r.Hosts.Servers, func(v inventory.Server) bool {

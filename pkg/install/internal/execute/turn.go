@@ -8,16 +8,15 @@ import (
 	"path"
 	"slices"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -79,7 +78,7 @@ func (ch turnChange) Undo(ctx context.Context) error {
 		err = restore()
 	}
 	for _, dir := range left {
-		r.Events.Note(event.PhaseStart, st.Server, "its data moved back; delete the copy when you no longer need it: rm -r "+quote.Path(dir))
+		r.Events.Note(spec.PhaseStart, st.Server, "its data moved back; delete the copy when you no longer need it: rm -r "+shellquote.Path(dir))
 	}
 	return err
 }

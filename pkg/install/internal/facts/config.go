@@ -3,15 +3,15 @@ package facts
 import (
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/effect"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/templates"
 )
@@ -50,10 +50,10 @@ func (es *Ensemble) PlanStages(j spec.Intent, ensembleID string) {
 		es.Auth = es.planAuth(j.Mode)
 	}
 	if a := es.Auth; a != nil && es.Hosts.Sure() {
-		a.Passwords = effect.Passwords(a.installedAccounts(), accounts(a.Clients, a.Goal.Servers))
-		a.Hashes = make(map[effect.Password]string)
+		a.Passwords = risk.Passwords(a.installedAccounts(), accounts(a.Clients, a.Goal.Servers))
+		a.Hashes = make(map[risk.Password]string)
 		for _, p := range slices.Concat(a.Passwords.Replaced, a.Passwords.Set, a.Passwords.Accepted) {
-			hash, err := hostrecord.Hash(ensembleID, "password of "+p.User, p.Text)
+			hash, err := record.Hash(ensembleID, "password of "+p.User, p.Text)
 			a.Hashes[p] = hash
 			es.Hosts.Fail(err)
 		}
@@ -167,21 +167,21 @@ func (es *Ensemble) AwaitsReconfig(v inventory.Server) bool {
 // migrations has the hosts' records of a migration from Apache ZooKeeper.
 type migrations struct {
 	Plain   []inventory.Server // as the inventory has them
-	Records migration.Records
+	Records migrate.Records
 	At      map[string]string // the directory of each record
 	Err     error             // of records that could not be read; only operations that write a zoo.cfg need them
 }
 
 // ReadMigrations reads the records of the servers, and gives them the settings that these add.
 func (es *Ensemble) ReadMigrations() {
-	found := migrations{Plain: es.Migrations.Plain, Records: make(migration.Records), At: make(map[string]string)}
+	found := migrations{Plain: es.Migrations.Plain, Records: make(migrate.Records), At: make(map[string]string)}
 	read := func(m *gather.Machine, v inventory.Server) {
 		places := append([]inventory.Server{v}, m.InFormerConfDirs(v)...)
 		if was, ok := m.Renamed[v.Name]; ok {
 			places = append(places, was)
 		}
 		for _, at := range places {
-			if r := gather.AskFiles(m, "migration "+at.Paths.ConfDir, migration.Read, at); r.Phase != "" {
+			if r := gather.AskFiles(m, "migration "+at.Paths.ConfDir, migrate.Read, at); r.Phase != "" {
 				found.Records[v.Name], found.At[v.Name] = r, at.Paths.ConfDir
 				return
 			}
@@ -193,7 +193,7 @@ func (es *Ensemble) ReadMigrations() {
 }
 
 // ApplyMigrations gives the servers of the session the settings of these records.
-func (es *Ensemble) ApplyMigrations(records migration.Records) {
+func (es *Ensemble) ApplyMigrations(records migrate.Records) {
 	fl := es.Hosts
 	fl.Servers = records.Apply(es.Migrations.Plain)
 	for _, m := range fl.Connected() {

@@ -11,14 +11,13 @@ import (
 
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/effect"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -57,7 +56,7 @@ func (es *Ensemble) HasDropped(server string, id int) bool {
 // WithoutGivenUp lets a plan treat servers as stopped and empty if they return with the history from before a recovery. It
 // returns a note on that. If the plan cannot set all their data aside, it changes nothing, and package check refuses the plan.
 func (es *Ensemble) WithoutGivenUp(facts []safety.Server) (notes []string) {
-	kept, old := effect.Displacing(facts, es.HasDropped)
+	kept, old := risk.Displacing(facts, es.HasDropped)
 	unfit := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
 		h := es.Found[v.Name]
 		return slices.Contains(old, v.Name) && (!es.Hosts.Chosen(v) || h.Apache || h.Conf.File == "" && h.Runs || h.Current.Paths != v.Paths)
@@ -156,7 +155,7 @@ func (es *Ensemble) ListensElsewhere(v inventory.Server) bool {
 	if !h.Runs || h.Conf.File == "" {
 		return false
 	}
-	key, _ := probe.ClientBinding(v)
+	key, _ := spec.ClientBinding(v)
 	port, _ := v.ClientPort()
 	return h.Conf.Settings.Value(key) != v.Config.Value(key) || h.Conf.Settings.Value(strings.TrimSuffix(key, "Address")) != strconv.Itoa(port)
 }

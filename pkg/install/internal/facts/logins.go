@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/effect"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -26,8 +26,8 @@ type Logins struct {
 
 	Strangers []string // see findStrangers
 
-	Passwords effect.PasswordChange      // what the plan does to them
-	Hashes    map[effect.Password]string // of these passwords
+	Passwords risk.PasswordChange      // what the plan does to them
+	Hashes    map[risk.Password]string // of these passwords
 }
 
 // planAuth plans the logins of all stages, or none if neither the inventory nor the hosts have any of zkctl.
@@ -165,7 +165,7 @@ func (a *Logins) Notes() []string {
 	if a == nil {
 		return nil
 	}
-	out := lists.Map(a.Passwords.Set, func(p effect.Password) string { return "the password of " + p.User + " changes" })
+	out := lists.Map(a.Passwords.Set, func(p risk.Password) string { return "the password of " + p.User + " changes" })
 	if !a.Stages.Complete(a.Goal) {
 		out = append(out, "the change of the logins needs all hosts, and continues when zkctl install reaches them")
 	}
@@ -253,7 +253,7 @@ func (a *Logins) installedAccounts() (users []authplan.User) {
 // RetiredAfter returns the hashes of the retired passwords after the plan, sorted. a may be nil.
 func (a *Logins) RetiredAfter(before []string) []string {
 	if a != nil {
-		hash := func(p effect.Password) string { return a.Hashes[p] }
+		hash := func(p risk.Password) string { return a.Hashes[p] }
 		replaced, set := lists.Map(a.Passwords.Replaced, hash), lists.Map(a.Passwords.Set, hash)
 		before = slices.DeleteFunc(append(replaced, before...), func(h string) bool { return slices.Contains(set, h) })
 	}
@@ -278,5 +278,5 @@ func (es *Ensemble) DifferentLogins() []string {
 			users[v.Name] = accounts(f.Clients, f.Setup.Servers)
 		}
 	})
-	return effect.DifferentLogins(users)
+	return risk.DifferentLogins(users)
 }

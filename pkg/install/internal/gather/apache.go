@@ -9,14 +9,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
-	"github.com/zkctl/zkctl/pkg/install/internal/retire"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/disable"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -85,22 +85,22 @@ func (m *Machine) CheckAdopted(v inventory.Server) {
 func (m *Machine) CheckApache(v inventory.Server) { m.Verify("Apache "+v.Name, m.Apache(v).Check) }
 
 // StoppedApache reads the installation of Apache's server from its files.
-func (m *Machine) StoppedApache(v inventory.Server) oldinstall.Installation {
-	return Ask(m, "installation "+v.Name, func(ctx context.Context) (oldinstall.Installation, error) {
-		return oldinstall.InspectStopped(ctx, m.On(), v.Apache)
+func (m *Machine) StoppedApache(v inventory.Server) discover.Installation {
+	return Ask(m, "installation "+v.Name, func(ctx context.Context) (discover.Installation, error) {
+		return discover.InspectStopped(ctx, m.On(), v.Apache)
 	})
 }
 
 // RunningApache reads the installation of Apache's server from its process.
-func (m *Machine) RunningApache(v inventory.Server) oldinstall.Installation {
-	return Ask(m, "running installation "+v.Name, func(ctx context.Context) (oldinstall.Installation, error) {
-		return oldinstall.Inspect(ctx, m.On(), v.Apache.Config)
+func (m *Machine) RunningApache(v inventory.Server) discover.Installation {
+	return Ask(m, "running installation "+v.Name, func(ctx context.Context) (discover.Installation, error) {
+		return discover.Inspect(ctx, m.On(), v.Apache.Config)
 	})
 }
 
 // Leads returns the signs of ZooKeeper installations on the machine.
-func (m *Machine) Leads() []oldinstall.Lead {
-	return Ask(m, "leads", func(ctx context.Context) ([]oldinstall.Lead, error) { return oldinstall.Search(ctx, m.On()) })
+func (m *Machine) Leads() []discover.Lead {
+	return Ask(m, "leads", func(ctx context.Context) ([]discover.Lead, error) { return discover.Search(ctx, m.On()) })
 }
 
 // RefuseApache returns an error that matches [ErrApache] if one of the servers is Apache's. op names the operation.
@@ -188,7 +188,7 @@ const ApacheRepair = "put the file back on the host, or correct the section apac
 
 // ForApachePurge returns a server as the purge of Apache's data sees it. That keeps at least as many snapshots as Apache's own
 // purge and the cleanup jobs on the host. Its log is beside the data, where the account can write.
-func ForApachePurge(in oldinstall.Installation, v inventory.Server) (inventory.Server, error) {
+func ForApachePurge(in discover.Installation, v inventory.Server) (inventory.Server, error) {
 	conf := in.Config()
 	switch dir := conf.Get("dataDir"); {
 	case dir == "":
@@ -205,20 +205,20 @@ func ForApachePurge(in oldinstall.Installation, v inventory.Server) (inventory.S
 	return spec.ForBackup(driver.AsApache(v)), nil
 }
 
-// OldFiles returns the result of [retire.Files].
-func (m *Machine) OldFiles(v inventory.Server, old oldinstall.Installation) ([]retire.File, map[string]string) {
+// OldFiles returns the result of [disable.Files].
+func (m *Machine) OldFiles(v inventory.Server, old discover.Installation) ([]disable.File, map[string]string) {
 	type result struct {
-		copies []retire.File
+		copies []disable.File
 		paths  map[string]string
 	}
 	r := Ask(m, "old files "+v.Name, func(ctx context.Context) (r result, err error) {
-		r.copies, r.paths, err = retire.Files(ctx, m.On(), old, v)
+		r.copies, r.paths, err = disable.Files(ctx, m.On(), old, v)
 		return r, err
 	})
 	return r.copies, r.paths
 }
 
 // Retirement returns what is left to do around the old server.
-func (m *Machine) Retirement(to retire.State, old oldinstall.Installation, v inventory.Server) []retire.Change {
-	return Ask(m, fmt.Sprint("retire ", to, " ", v.Name), func(ctx context.Context) ([]retire.Change, error) { return retire.Reach(ctx, m.On(), old, v, to) })
+func (m *Machine) Retirement(to disable.State, old discover.Installation, v inventory.Server) []disable.Change {
+	return Ask(m, fmt.Sprint("retire ", to, " ", v.Name), func(ctx context.Context) ([]disable.Change, error) { return disable.Reach(ctx, m.On(), old, v, to) })
 }

@@ -18,13 +18,11 @@ import (
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datamove"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -127,19 +125,19 @@ func (m *Machine) MyID(v inventory.Server) int {
 }
 
 // Ensembles returns the records of the machine. A damaged one counts as missing, so that the next run writes it again.
-func (m *Machine) Ensembles() []hostrecord.Ensemble {
+func (m *Machine) Ensembles() []record.Ensemble {
 	if m.RecordDir() == "" {
 		return nil
 	}
-	return AskFiles(m, "ensembles", func(ctx context.Context, h transport.Host, dir string) ([]hostrecord.Ensemble, error) {
-		found, damaged, err := hostrecord.Read(ctx, h, dir)
+	return AskFiles(m, "ensembles", func(ctx context.Context, h transport.Host, dir string) ([]record.Ensemble, error) {
+		found, damaged, err := record.Read(ctx, h, dir)
 		if errors.Is(err, fs.ErrPermission) && m.Facts.UID != 0 { // the home directory is not the user's own
 			return nil, nil
 		}
 		for _, file := range damaged {
 			if !slices.Contains(m.damaged, file) {
 				m.damaged = append(m.damaged, file)
-				m.Events.Note(event.PhaseConnect, m.Name, "warning: "+file+" is damaged and is ignored")
+				m.Events.Note(spec.PhaseConnect, m.Name, "warning: "+file+" is damaged and is ignored")
 			}
 		}
 		return found, err
@@ -157,11 +155,11 @@ func (m *Machine) HasAccount(v inventory.Server) (user, group bool) {
 	return slices.Contains(have, "user"), slices.Contains(have, "group")
 }
 
-// Knock connects from the machine to pairs of a host and a port, and returns the results by "host port": see [probe.Script].
+// Knock connects from the machine to pairs of a host and a port, and returns the results by "host port": see [spec.Script].
 // It returns nil if the machine lacks the programs for that.
 func (m *Machine) Knock(pairs ...string) map[string]string {
 	results := make(map[string]string)
-	for line := range strings.Lines(m.Script(probe.Script, pairs...)) {
+	for line := range strings.Lines(m.Script(spec.Script, pairs...)) {
 		if f := strings.SplitN(strings.TrimSpace(line), " ", 3); len(f) == 3 {
 			results[f[0]+" "+f[1]] = f[2]
 		} else if f[0] == "unable" {
@@ -225,9 +223,9 @@ func (m *Machine) RecordDir() string {
 	sudo := m.Servers[0].SSH.Sudo
 	switch {
 	case m.Facts.UID == 0 && (!m.Local || sudo != nil && *sudo):
-		return hostrecord.SystemDir
+		return record.SystemDir
 	case path.IsAbs(m.Facts.Home):
-		return hostrecord.UserDir(m.Facts.Home)
+		return record.UserDir(m.Facts.Home)
 	}
 	return ""
 }

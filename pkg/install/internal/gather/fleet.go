@@ -8,13 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
-	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -22,7 +21,7 @@ import (
 // A Fleet has the servers of the inventory and their machines. It does not change once the session is open.
 type Fleet struct {
 	*store
-	events   *event.Sender
+	events   *spec.Sender
 	Servers  []inventory.Server // all of the inventory
 	All      []*Machine         // in inventory order, including those that are away
 	Machines []*Machine         // machines with chosen servers, in inventory order
@@ -32,7 +31,7 @@ type Fleet struct {
 }
 
 // NewFleet returns the fleet of an inventory, without connections.
-func NewFleet(opts *spec.Options, events *event.Sender) (fl *Fleet, err error) {
+func NewFleet(opts *spec.Options, events *spec.Sender) (fl *Fleet, err error) {
 	fl = &Fleet{store: &store{parallel: opts.Parallel}, events: events, Only: opts.Only}
 	if fl.Servers, err = opts.Inventory.Resolve(nil); err != nil {
 		return nil, err

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/changelog"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"

@@ -9,10 +9,10 @@ import (
 
 	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/effect"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -70,7 +70,7 @@ func (fl *Fleet) readAuth(ctx context.Context, kept []authplan.User, hosts map[s
 		return password
 	}
 	for i, u := range a.Users {
-		if has, ok := effect.Agreed(kept, u.Name); ok {
+		if has, ok := risk.Agreed(kept, u.Name); ok {
 			w.Clients.Users[i] = has
 			continue
 		}
@@ -83,7 +83,7 @@ func (fl *Fleet) readAuth(ctx context.Context, kept []authplan.User, hosts map[s
 			unfit("Kerberos between the servers", err, "give auth.kerberos.principal the form SERVICE/{address}@REALM")
 		}
 	} else if a.Servers.IsSet() {
-		has, ok := effect.Agreed(kept, ServersAccount)
+		has, ok := risk.Agreed(kept, ServersAccount)
 		if !ok {
 			has.Password = read("password of the servers", a.Servers.Password)
 		}

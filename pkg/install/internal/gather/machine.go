@@ -9,12 +9,11 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -22,7 +21,7 @@ import (
 // Machine is one host with its chosen servers.
 type Machine struct {
 	*store
-	Events     *event.Sender
+	Events     *spec.Sender
 	Name       string
 	Servers    []inventory.Server
 	Host       *gate.Host // as root if the inventory says so

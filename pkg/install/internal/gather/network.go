@@ -11,12 +11,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/compare"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -147,8 +147,8 @@ func (fl *Fleet) ListensOnAll(v inventory.Server) bool {
 }
 
 // ResolveOld resolves the names of the old and the new members on a machine, and returns its own addresses.
-func (m *Machine) ResolveOld(servers []inventory.Server, h takeover.Host) (map[string][]netip.Addr, []netip.Addr) {
-	members := slices.Concat(lists.Map(servers, serverid.Member), lists.Flat(h.Configs, takeover.Config.Members))
+func (m *Machine) ResolveOld(servers []inventory.Server, h compare.Host) (map[string][]netip.Addr, []netip.Addr) {
+	members := slices.Concat(lists.Map(servers, serverid.Member), lists.Flat(h.Configs, compare.Config.Members))
 	for _, d := range h.Dirs {
 		members = append(members, d.Members...)
 	}

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/parallel"
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )

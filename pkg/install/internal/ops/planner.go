@@ -9,16 +9,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/certs"
-	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datamove"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/certs"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -81,7 +80,7 @@ func Plan(in plan.Inputs, j Job) plan.Plan {
 			p.Step = st.Name
 			if err := m.Try(func() { st.Plan(p) }); err != nil {
 				errs, p.Out = append(errs, err), emptyPart(m)
-				p.Out.Notes = []event.Event{{Phase: event.PhasePlan, Host: m.Name, Kind: event.Failed, What: "plan", Error: err.Error()}}
+				p.Out.Notes = []spec.Event{{Phase: spec.PhasePlan, Host: m.Name, Kind: spec.Failed, What: "plan", Error: err.Error()}}
 				break
 			}
 		}
@@ -149,7 +148,7 @@ func (p *Planner) AddStart(st plan.Start) *plan.Start {
 
 // Note tells the user something about a host.
 func (p *Planner) Note(host, what string) {
-	p.Out.Notes = append(p.Out.Notes, event.Event{Phase: event.PhasePlan, Host: host, Kind: event.Note, What: what})
+	p.Out.Notes = append(p.Out.Notes, spec.Event{Phase: spec.PhasePlan, Host: host, Kind: spec.Note, What: what})
 }
 
 // Refuse makes the plan fail.

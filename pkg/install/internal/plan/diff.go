@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/internal/harmless"
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/internal/secret/allowlist"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -63,9 +63,9 @@ func mask(edits []edit, path, before, after string) {
 		// Lines that others may have written.
 		switch {
 		case e.op == '-' && strings.HasSuffix(path, ".service"):
-			edits[i].text = strings.TrimSpace(new(harmless.Filter).Unit(e.text))
+			edits[i].text = strings.TrimSpace(new(allowlist.Filter).Unit(e.text))
 		case e.op == ' ' && strings.HasPrefix(path, CrontabOf):
-			edits[i].text = strings.TrimSpace(new(harmless.Filter).Shell(e.text))
+			edits[i].text = strings.TrimSpace(new(allowlist.Filter).Shell(e.text))
 		}
 	}
 }

@@ -6,14 +6,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/admit"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -22,7 +21,7 @@ import (
 // Inputs has what operations, rules and executions work with.
 type Inputs struct {
 	Opts   *spec.Options
-	Events *event.Sender
+	Events *spec.Sender
 	Hosts  *gather.Fleet
 	Gate   *admit.Admission
 	State  *facts.Ensemble
@@ -72,8 +71,8 @@ type HostPlan struct {
 	// files of the locked servers. Of files that ensembles share, only those that change are included.
 	Files []string
 
-	Notes []event.Event // for the user, while the plan is made
-	Stops []string      // the running servers that its changes stop
+	Notes []spec.Event // for the user, while the plan is made
+	Stops []string     // the running servers that its changes stop
 
 	Then []HostPlan // the parts of this machine in Plan.Then
 }
@@ -82,7 +81,7 @@ type HostPlan struct {
 type Change struct {
 	Server, What, Diff string
 	Step               spec.Step
-	Risk               event.Risk
+	Risk               spec.Risk
 
 	Kind    Kind
 	Target  string // the path or the name that Kind applies to

@@ -3,18 +3,18 @@ package plan
 import (
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/compare"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/disable"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
-	"github.com/zkctl/zkctl/pkg/install/internal/retire"
-	"github.com/zkctl/zkctl/pkg/install/internal/roll"
-	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datamove"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 )
 
 // Launch starts and stops one server.
@@ -80,14 +80,14 @@ type Migrants struct {
 
 // A Migrant is one server in a migration.
 type Migrant struct {
-	State  migration.State
-	Action migration.Action
-	Record migration.Record // as it will be written
-	Copies []retire.File
+	State  migrate.State
+	Action migrate.Action
+	Record migrate.Record // as it will be written
+	Copies []disable.File
 	Notes  []string
-	Doubts []oldinstall.Doubt
+	Doubts []discover.Doubt
 
-	Settings []takeover.Setting // set by the plan
+	Settings []compare.Setting // set by the plan
 }
 
 // FormerVoters returns the participants except those that are started for the first time. Restarts must leave a quorum

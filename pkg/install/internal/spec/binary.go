@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"

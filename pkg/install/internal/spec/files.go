@@ -9,17 +9,17 @@ import (
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
-	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/datamove"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datamove"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // FilesOf returns the files and directories that a plan reads for a server.
 func FilesOf(v inventory.Server) []string {
-	files := []string{v.Paths.ConfDir, v.ConfigFile(), RecordFile(v), AuthDir(v), v.ManagedTLSDir(), v.Paths.LogDir, datamove.NoteFile(v), migration.File(v), ProfileFile, driver.InitFile(v.Service.Name)}
+	files := []string{v.Paths.ConfDir, v.ConfigFile(), RecordFile(v), AuthDir(v), v.ManagedTLSDir(), v.Paths.LogDir, datamove.NoteFile(v), migrate.File(v), ProfileFile, driver.InitFile(v.Service.Name)}
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
 		files = append(files, path.Join(dir, "myid"), path.Join(dir, IDName), path.Join(dir, "initialize"))

@@ -14,7 +14,6 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/client"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -41,7 +40,7 @@ type Options struct {
 	KeepFacts        bool
 	Command          string
 	Version          string
-	Reporter         event.Reporter
+	Reporter         Reporter
 	Credentials      Credentials
 	Logger           *slog.Logger
 	Edit             *inventory.Edit

@@ -8,14 +8,13 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
-	hostrecord "github.com/zkctl/zkctl/pkg/install/internal/record"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -73,7 +72,7 @@ const ListenOnAllKey = "quorumListenOnAllIPs"
 
 // Apart reports whether two servers run on different machines and talk over the network.
 func Apart(a, b inventory.Server) bool {
-	return a.Machine() != b.Machine() && !probe.IsLoopback(a.Address) && !probe.IsLoopback(b.Address)
+	return a.Machine() != b.Machine() && !IsLoopback(a.Address) && !IsLoopback(b.Address)
 }
 
 // Reconfigures reports whether a server has reconfigEnabled.
@@ -201,7 +200,7 @@ func EngineOf(apache bool) inventory.Engine {
 }
 
 // UsesPortOf reports whether the client port of a server is a port of a recorded one.
-func UsesPortOf(v inventory.Server, o hostrecord.Server) bool {
+func UsesPortOf(v inventory.Server, o record.Server) bool {
 	client, _ := v.ClientPort()
 	return slices.Contains(o.Ports, client)
 }

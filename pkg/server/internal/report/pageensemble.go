@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
@@ -191,7 +191,7 @@ func (x *surveyed) facts(s *Reporter, before *surveyed) doctor.Facts {
 		}
 		f.Servers = append(f.Servers, server)
 	}
-	f.Network = "--servers " + quote.Word(strings.Join(addresses, ","))
+	f.Network = "--servers " + shellquote.Word(strings.Join(addresses, ","))
 	f.CountVoters()
 	if before != nil && x.at.Sub(before.at) < time.Minute && len(before.statuses) == len(x.statuses) && f.Busy() {
 		for k, i := range asked { // who was busy a moment ago, too, is

@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/zkctl/zkctl/internal/reach"
 	"github.com/zkctl/zkctl/internal/watchquery"
+	"github.com/zkctl/zkctl/internal/wire/reach"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/metrics"

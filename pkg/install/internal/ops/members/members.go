@@ -8,16 +8,15 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostchange"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/probe"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -97,14 +96,14 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 	if !leaves.Reached {
 		o.note("%s could not be reached: its server may still run, and must not be started again", name)
 	}
-	_, noFiles := probe.ClientTLS(in.Hosts.Servers[at])
+	_, noFiles := spec.ClientTLS(in.Hosts.Servers[at])
 	how := spec.Mode{Repairs: noFiles != nil || in.Hosts.Try(func() { in.Hosts.Secrets(nil, nil) }) != nil}
 	if leaves.Role != inventory.Observer {
 		others := slices.Delete(slices.Clone(facts), at, at+1)
 		stay := lists.Map(lists.Filter(others, func(f safety.Server) bool { return f.Role != inventory.Observer }), func(f safety.Server) string { return f.Name })
 		o.Notes = append(o.Notes, election(leaves)...)
 		how.MayInterrupt = !o.Reconfig && o.noSpare(others, name)
-		o.Notes = append(o.Notes, hostchange.Survives(leaves.Votes, len(stay)+1, stay)...)
+		o.Notes = append(o.Notes, risk.Survives(leaves.Votes, len(stay)+1, stay)...)
 	}
 	if o.Stages = []Stage{o.installAll(in, how)}; leaves.Reached {
 		o.Stages = []Stage{stop(), o.Stages[0], uninstall()}
@@ -181,7 +180,7 @@ func Rename(in plan.Inputs, name, to string, after *inventory.Inventory) (Operat
 		return o, refuse("rename", name, "it is not installed", "change its name in the inventory")
 	}
 	f, was := in.State.Servers[at], in.Hosts.Servers[at].Paths
-	noSpare := f.Role != inventory.Observer && !hostchange.QuorumWithout(in.State.Servers, name)
+	noSpare := f.Role != inventory.Observer && !risk.QuorumWithout(in.State.Servers, name)
 	o.installOne(to, spec.Mode{MayInterrupt: noSpare})
 	if o.Renamed, o.Stages[0].Notes = map[string]string{to: name}, election(f); noSpare {
 		o.Stages[0].Notes = append(election(f), "clients wait while "+name+" restarts, because the others have no quorum without it")
@@ -206,7 +205,7 @@ func election(f safety.Server) []string {
 func (o *Operation) noSpare(facts []safety.Server, name string) bool {
 	serve, needed := othersThatVote(facts, name)
 	if needed {
-		o.Notes = append(o.Notes, hostchange.OnlyTheseVote(serve))
+		o.Notes = append(o.Notes, risk.OnlyTheseVote(serve))
 	}
 	return needed
 }
@@ -215,7 +214,7 @@ func (o *Operation) noSpare(facts []safety.Server, name string) bool {
 func othersThatVote(facts []safety.Server, name string) (serve []string, needed bool) {
 	for _, f := range facts {
 		if f.Role != inventory.Observer && f.Serves && f.Name != name {
-			serve, needed = append(serve, f.Name), needed || !hostchange.QuorumWithout(facts, name, f.Name)
+			serve, needed = append(serve, f.Name), needed || !risk.QuorumWithout(facts, name, f.Name)
 		}
 	}
 	return serve, needed

@@ -6,17 +6,16 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/zkctl/zkctl/internal/quote"
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/compare"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/handover"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/preflight"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 )
 
 // A Migrator has what the plan of a migration knows beyond a session.
@@ -51,7 +50,7 @@ func (mg *Migrator) Read(in plan.Inputs) {
 func (mg *Migrator) Decide(in plan.Inputs) {
 	in.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
 		if one := mg.Servers[v.Name]; in.Hosts.Chosen(v) {
-			todo, err := migration.Decide(one.State, mg.To)
+			todo, err := migrate.Decide(one.State, mg.To)
 			if one.Action = todo; !m.Fail(err) && !mg.Back && todo.HandsOver() {
 				inspect(one, m, v, in.State.Migrations.Records[v.Name])
 			}
@@ -60,19 +59,19 @@ func (mg *Migrator) Decide(in plan.Inputs) {
 }
 
 // States returns the states of the servers on connected hosts.
-func (mg *Migrator) States() []migration.State {
-	return lists.Map(mg.all, func(one *plan.Migrant) migration.State { return one.State })
+func (mg *Migrator) States() []migrate.State {
+	return lists.Map(mg.all, func(one *plan.Migrant) migrate.State { return one.State })
 }
 
 // Actions returns what is left to do for each server.
-func (mg *Migrator) Actions() []migration.Action {
-	return lists.Map(mg.all, func(one *plan.Migrant) migration.Action { return one.Action })
+func (mg *Migrator) Actions() []migrate.Action {
+	return lists.Map(mg.all, func(one *plan.Migrant) migrate.Action { return one.Action })
 }
 
 // Settings returns the settings of the old servers that are replaced.
-func (mg *Migrator) Settings() (all []migration.Setting) {
+func (mg *Migrator) Settings() (all []migrate.Setting) {
 	for _, one := range mg.all {
-		all = migration.Merge(all, one.State.Name, one.Settings, mg.Accept)
+		all = migrate.Merge(all, one.State.Name, one.Settings, mg.Accept)
 	}
 	return all
 }
@@ -82,7 +81,7 @@ func (mg *Migrator) Doubts() (checks []preflight.Finding, others []string) {
 	others = slices.Clone(mg.Accept)
 	for _, one := range mg.all {
 		for _, d := range one.Doubts {
-			f := preflight.Finding{Host: one.State.Name, Check: "old installation", Outcome: preflight.Fail, Detail: d.What, Remedy: d.Do + "; or go on with --accept " + quote.Word(d.Key)}
+			f := preflight.Finding{Host: one.State.Name, Check: "old installation", Outcome: preflight.Fail, Detail: d.What, Remedy: d.Do + "; or go on with --accept " + shellquote.Word(d.Key)}
 			if slices.Contains(mg.Accept, d.Key) {
 				f.Outcome, f.Detail, f.Remedy = preflight.Warn, d.What+" (accepted)", d.Do
 			}
@@ -99,9 +98,9 @@ func (mg *Migrator) Effects(servers []inventory.Server) []string {
 		switch one := mg.Servers[v.Name]; {
 		case one == nil || !one.Action.HandsOver():
 		case mg.Back:
-			names.Add(v.Name, migration.ReturnWarnings(v)...)
+			names.Add(v.Name, migrate.ReturnWarnings(v)...)
 		default:
-			names.Add(v.Name, migration.Surroundings(one.Record.Old)...)
+			names.Add(v.Name, migrate.Surroundings(one.Record.Old)...)
 		}
 	}
 	return lists.Map(names.Keys, names.Line)
@@ -113,11 +112,11 @@ func (mg *Migrator) Notes() (notes []string) {
 	for _, one := range mg.all {
 		if one.Settings != nil {
 			notes = append(notes, one.Notes...)
-			jmx = jmx || takeover.UsesJMX(one.Record.Old.Config(), one.Record.Old.JVM)
+			jmx = jmx || compare.UsesJMX(one.Record.Old.Config(), one.Record.Old.JVM)
 		}
 	}
 	if jmx {
-		notes = append(notes, "the old servers offer JMX, and zkctl's do not; "+takeover.JMXTable+" has the metric for each attribute")
+		notes = append(notes, "the old servers offer JMX, and zkctl's do not; "+compare.JMXTable+" has the metric for each attribute")
 	}
 	return notes
 }
@@ -128,8 +127,8 @@ func (mg *Migrator) HandsOver(m *gather.Machine) bool {
 }
 
 // inspect makes the record of a server that is to become zkctl's, from the one on its host.
-func inspect(one *plan.Migrant, m *gather.Machine, v inventory.Server, has migration.Record) {
-	r := has.In(migration.Prepared)
+func inspect(one *plan.Migrant, m *gather.Machine, v inventory.Server, has migrate.Record) {
+	r := has.In(migrate.Prepared)
 	if one.State.Runs {
 		m.During("read the old server of", v.Name, func() { r.Old = r.Refresh(m.RunningApache(v)) })
 	}
@@ -137,12 +136,12 @@ func inspect(one *plan.Migrant, m *gather.Machine, v inventory.Server, has migra
 		return
 	}
 	var err error
-	if one.Notes, err = migration.Check(v, r.Old); m.Fail(err) {
+	if one.Notes, err = migrate.Check(v, r.Old); m.Fail(err) {
 		return
 	}
-	mounts := gather.Ask(m, "mounts "+v.Name, handover.Copy{Host: m.On(), Server: v}.Mounts)
+	mounts := gather.Ask(m, "mounts "+v.Name, migrate.Copy{Host: m.On(), Server: v}.Mounts)
 	if one.Copies, r.Paths = m.OldFiles(v, r.Old); m.Sure() && !has.HasOld() { // otherwise the run that wrote the record has settled them
-		one.Doubts = migration.Doubts(v, r.Old, mounts)
+		one.Doubts = migrate.Doubts(v, r.Old, mounts)
 	}
 	r.Apache, r.Secrets = v.Apache, r.Old.Secrets()
 	if r.Logins = r.Old.PortableLogins(); r.Paths[r.Logins] == "" {

@@ -6,21 +6,20 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/compare"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/disable"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/handover"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
-	"github.com/zkctl/zkctl/pkg/install/internal/oldinstall"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/retire"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/takeover"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -46,20 +45,20 @@ func (mg *Migrator) ForwardSteps() []ops.Step {
 		{Name: spec.AuthStep, Plan: mg.before(secure.Logins)},
 		{Name: spec.ConfigurationStep, Plan: mg.before(standby)},
 		{Name: spec.IDStep, Plan: mg.before(setup.ID)},
-		{Name: "old server", Plan: mg.before(mg.retire(retire.Guarded))},
+		{Name: "old server", Plan: mg.before(mg.retire(disable.Guarded))},
 		{Name: spec.ServiceStep, Plan: mg.before(service.Service)},
 		{Name: spec.SystemdStep, Plan: machine(service.DaemonReload)},
 		{Name: "check", Plan: mg.before(checkStandby)},
 		{Name: "check", Plan: mg.before(mg.checkApache)},
 		{Name: spec.StepStart, Plan: ops.EachServer(mg.turn)},
 		{Name: "inventory", Plan: ops.EachServer(mg.editInventory)},
-		{Name: "old server", Plan: mg.after(mg.retire(retire.Retired))},
+		{Name: "old server", Plan: mg.after(mg.retire(disable.Retired))},
 		{Name: spec.PurgeStep, Plan: mg.after(service.Purge)},
 		{Name: spec.BackupStep, Plan: mg.after(service.Backup)},
 		{Name: spec.SystemdStep, Plan: mg.after(service.ReloadSchedules)},
 		{Name: "profile", Plan: mg.after(once(setup.Profile))},
 		{Name: spec.MigrationStep, Plan: mg.after(func(p *ops.Planner, v inventory.Server) {
-			setup.WriteMigration(p, v, mg.Servers[v.Name].Record.In(migration.Migrated), "note the end of its turn")
+			setup.WriteMigration(p, v, mg.Servers[v.Name].Record.In(migrate.Migrated), "note the end of its turn")
 		})},
 	}
 }
@@ -68,7 +67,7 @@ func (mg *Migrator) ForwardSteps() []ops.Step {
 func (mg *Migrator) BackSteps() []ops.Step {
 	return []ops.Step{
 		{Name: spec.ConfigurationStep, Plan: mg.before(mg.returnFiles)},
-		{Name: "old server", Plan: mg.before(mg.retire(retire.Guarded))},
+		{Name: "old server", Plan: mg.before(mg.retire(disable.Guarded))},
 		{Name: "profile", Plan: mg.before(once(setup.RemoveProfile))},
 		{Name: "check", Plan: mg.before(mg.checkApache)},
 		{Name: spec.StepStart, Plan: ops.EachServer(mg.turn)},
@@ -76,7 +75,7 @@ func (mg *Migrator) BackSteps() []ops.Step {
 		{Name: spec.PurgeStep, Plan: mg.after(service.Purge)},
 		{Name: spec.BackupStep, Plan: mg.after(service.Backup)},
 		{Name: spec.ServiceStep, Plan: mg.after(removeOwnService)},
-		{Name: "old server", Plan: mg.after(mg.retire(retire.Untouched))},
+		{Name: "old server", Plan: mg.after(mg.retire(disable.Untouched))},
 		{Name: spec.MigrationStep, Plan: mg.after(setup.RemoveMigration)},
 	}
 }
@@ -94,7 +93,7 @@ func (mg *Migrator) before(do ops.ServerStep) func(*ops.Planner) {
 func (mg *Migrator) after(do ops.ServerStep) func(*ops.Planner) {
 	return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
 		first := len(p.Out.Changes)
-		if mg.Servers[v.Name].Action != migration.Nothing {
+		if mg.Servers[v.Name].Action != migrate.Nothing {
 			do(p, v)
 		}
 		for i := first; i < len(p.Out.Changes); i++ {
@@ -124,12 +123,12 @@ func (mg *Migrator) compare(p *ops.Planner, v inventory.Server) {
 	named := v
 	named.Config = one.Record.WithOldPaths(v.Config)
 	text := p.ZooCfg(named, 0)
-	one.Settings = takeover.Settings(old.Config(), old.JVM, old.Version, text)
-	dir := takeover.Dir{Path: old.DataDir, Snapshots: true, MyID: strconv.Itoa(old.ID)}
-	host := takeover.Host{Configs: []takeover.Config{old.Config()}, Dirs: map[string]takeover.Dir{dir.Path: dir}}
+	one.Settings = compare.Settings(old.Config(), old.JVM, old.Version, text)
+	dir := compare.Dir{Path: old.DataDir, Snapshots: true, MyID: strconv.Itoa(old.ID)}
+	host := compare.Host{Configs: []compare.Config{old.Config()}, Dirs: map[string]compare.Dir{dir.Path: dir}}
 	host.Names, host.Own = p.Machine.ResolveOld(p.Hosts.Servers, host)
 	errs := []error{checkHandover(p, v, false)} // a failed turn starts it again
-	for _, d := range takeover.Members(host, takeover.Wanted{Server: v, Servers: p.Hosts.Servers, ZooCfg: text}, old.Config()) {
+	for _, d := range compare.Members(host, compare.Wanted{Server: v, Servers: p.Hosts.Servers, ZooCfg: text}, old.Config()) {
 		if d.Refuse {
 			errs = append(errs, &problem.Problem{Op: "migrate", On: v.Name, Err: errors.New(d.What), Do: d.Do})
 		}
@@ -156,14 +155,14 @@ func migrantCertificate(p *ops.Planner, v inventory.Server) {
 
 // standby plans zoo.cfg under the name that it has until the server's turn.
 func standby(p *ops.Planner, v inventory.Server) {
-	p.File(v.Name, migration.Standby(v), p.ZooCfg(v, 0), p.ConfigMeta(v))
+	p.File(v.Name, migrate.Standby(v), p.ZooCfg(v, 0), p.ConfigMeta(v))
 }
 
 // checkHandover returns why the data cannot be copied, and why Apache's server cannot be started.
 func checkHandover(p *ops.Planner, v inventory.Server, back bool) error {
 	return errors.Join(
 		p.Machine.Try(func() {
-			p.Machine.Verify("copy "+v.Name, handover.Copy{Host: p.Machine.On(), Server: v, Back: back}.Check)
+			p.Machine.Verify("copy "+v.Name, migrate.Copy{Host: p.Machine.On(), Server: v, Back: back}.Check)
 		}),
 		p.Machine.Try(func() { p.Machine.Verify("command "+v.Name, p.Machine.Apache(v).CheckCommand) }))
 }
@@ -186,18 +185,18 @@ func (mg *Migrator) checkApache(p *ops.Planner, v inventory.Server) {
 }
 
 // retire returns the step that brings the old server into a state.
-func (mg *Migrator) retire(to retire.State) ops.ServerStep {
+func (mg *Migrator) retire(to disable.State) ops.ServerStep {
 	return func(p *ops.Planner, v inventory.Server) { planRetirement(p, v, mg.Servers[v.Name].Record, to) }
 }
 
 // planRetirement plans changes around the old server. Changes before them may edit the same files, so the first one reads the host
 // again, and makes all that are needed then.
-func planRetirement(p *ops.Planner, v inventory.Server, r migration.Record, to retire.State) {
+func planRetirement(p *ops.Planner, v inventory.Server, r migrate.Record, to disable.State) {
 	if !r.HasOld() {
 		return
 	}
 	do := action.Afresh(func(m *gather.Machine) action.Action {
-		return action.All(lists.Map(m.Retirement(to, r.Old, v), func(c retire.Change) action.Action { return action.Call(c.Apply) })...)
+		return action.All(lists.Map(m.Retirement(to, r.Old, v), func(c disable.Change) action.Action { return action.Call(c.Apply) })...)
 	})
 	planned := p.Machine.Retirement(to, r.Old, v)
 	for i, c := range planned {
@@ -212,9 +211,9 @@ func planRetirement(p *ops.Planner, v inventory.Server, r migration.Record, to r
 // returnFiles plans the files of Apache ZooKeeper for today's members and settings, or refuses the way back.
 func (mg *Migrator) returnFiles(p *ops.Planner, v inventory.Server) {
 	r, text := mg.Servers[v.Name].Record, p.Machine.Read(v.ConfigFile())
-	files := gather.AskAbout(p.Machine, "return "+v.Name+spec.Digest(text), handover.Config, handover.Return{Host: p.Machine.On(), Old: r.Old, Server: v, Servers: p.Hosts.Servers, ZooCfg: text, Paths: r.Paths})
+	files := gather.AskAbout(p.Machine, "return "+v.Name+spec.Digest(text), migrate.Config, migrate.Return{Host: p.Machine.On(), Old: r.Old, Server: v, Servers: p.Hosts.Servers, ZooCfg: text, Paths: r.Paths})
 	p.Fail(checkHandover(p, v, true))
-	setup.WriteMigration(p, v, r.In(migration.Returning), "note the start of the way back")
+	setup.WriteMigration(p, v, r.In(migrate.Returning), "note the start of the way back")
 	for _, f := range files {
 		p.File(v.Name, f.Path, f.Data, f.Meta)
 	}
@@ -232,10 +231,10 @@ func removeOwnService(p *ops.Planner, v inventory.Server) {
 // turn plans the start of the new server, or the restart that replaces the old one.
 func (mg *Migrator) turn(p *ops.Planner, v inventory.Server) {
 	one := mg.Servers[v.Name]
-	if one.Action >= migration.Start {
-		start := plan.Start{Server: v.Name, Restart: one.Action == migration.Replace, Empty: p.State.Found[v.Name].Data == safety.None}
+	if one.Action >= migrate.Start {
+		start := plan.Start{Server: v.Name, Restart: one.Action == migrate.Replace, Empty: p.State.Found[v.Name].Data == safety.None}
 		if start.Restart {
-			start.Why = fmt.Sprintf("%s takes the place of %s, with a copy of the data", migration.Name(mg.To), migration.Name(one.State.Engine))
+			start.Why = fmt.Sprintf("%s takes the place of %s, with a copy of the data", migrate.Name(mg.To), migrate.Name(one.State.Engine))
 		}
 		start.Do = plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Turn: &plan.Turn{}}
 		start.Do.Server.Engine = inventory.EngineZkctl
@@ -244,12 +243,12 @@ func (mg *Migrator) turn(p *ops.Planner, v inventory.Server) {
 		}
 		p.Out.Starts = append(p.Out.Starts, start)
 	}
-	if one.Action != migration.Nothing { // the roll makes this change, because a failure puts the old server back
+	if one.Action != migrate.Nothing { // the roll makes this change, because a failure puts the old server back
 		what := "check that it serves, with the same tree as any other server"
 		if mg.ChecksClients {
 			what += ", and refuses no client"
 		}
-		if one.Action != migration.Confirm {
+		if one.Action != migrate.Confirm {
 			what = "after its start, " + what
 		}
 		p.Out.Changes = append(p.Out.Changes, plan.Change{Server: v.Name, Step: p.Step, What: what, Late: true})
@@ -263,7 +262,7 @@ func (mg *Migrator) editInventory(p *ops.Planner, v inventory.Server) {
 			mg.mu.Lock()
 			defer mg.mu.Unlock()
 			return mg.Record(v.Name, mg.To)
-		})).Late = mg.Servers[v.Name].Action != migration.Nothing
+		})).Late = mg.Servers[v.Name].Action != migrate.Nothing
 	}
 }
 
@@ -274,8 +273,8 @@ func FinishMigration(p *ops.Planner, v inventory.Server) {
 	if !r.HasOld() {
 		return
 	}
-	setup.WriteMigration(p, v, r.In(migration.Finished), "close the way back")
-	planRetirement(p, v, r, retire.Retired)
-	r.Old = oldinstall.Installation{Package: r.Old.Package}
-	setup.WriteMigration(p, v, r.In(migration.Finished), "forget the old server")
+	setup.WriteMigration(p, v, r.In(migrate.Finished), "close the way back")
+	planRetirement(p, v, r, disable.Retired)
+	r.Old = discover.Installation{Package: r.Old.Package}
+	setup.WriteMigration(p, v, r.In(migrate.Finished), "forget the old server")
 }

@@ -7,14 +7,13 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -60,7 +59,7 @@ func rescue(p *ops.Planner, v inventory.Server, newDisk bool) {
 		start.Do.Rec.TLS = p.State.Levels[0][v.Name]
 	}
 	p.Add(v.Name, fmt.Sprintf("write the data up to 0x%x from the memory of server %s to %s, and stop it", state.Zxid, v.Name, dirs),
-		action.Rescue(was, argv, start.Do.Rec.Started)).Risk = event.RiskDisruption
+		action.Rescue(was, argv, start.Do.Rec.Started)).Risk = spec.RiskDisruption
 }
 
 // eachInMemory is ops.EachServer for the servers whose files are gone.

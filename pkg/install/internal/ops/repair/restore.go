@@ -8,14 +8,13 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -37,7 +36,7 @@ func RestoreJob(in plan.Inputs, b Backup, size int64) ops.Job {
 		{Name: spec.StepRestore, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) {
 			v = p.Machine.Installed(v)
 			what := fmt.Sprintf("restore the backup on %s; the present data move to %s", v.Name, path.Join(v.Paths.DataDir, "replaced-<time>"))
-			p.Add(v.Name, what, history.FromBackup(v, number)).Risk = event.RiskLoss
+			p.Add(v.Name, what, history.FromBackup(v, number)).Risk = spec.RiskLoss
 		})},
 		{Name: spec.StepStart, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { // it is only shown, and planned again when the data are there
 			p.Add(v.Name, plan.Start{Server: v.Name}.What(), action.Here(func() error { return errors.New("a restore is carried out by Session.Restore") }))
@@ -61,7 +60,7 @@ func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mo
 		})},
 		{Name: spec.StepStop, Plan: ops.EachServer(setup.Stop)},
 		{Name: spec.StepNewHistory, Plan: on(true, func(p *ops.Planner, v inventory.Server) {
-			p.Add(v.Name, "start a new history with the data of "+v.Name, history.FromOwnData(p.Machine.Installed(v))).Risk = event.RiskLoss
+			p.Add(v.Name, "start a new history with the data of "+v.Name, history.FromOwnData(p.Machine.Installed(v))).Risk = spec.RiskLoss
 		})},
 		{Name: spec.StepSetAside, Plan: on(false, giveUpData)},
 		{Name: spec.StepMembers, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { newMembers(p, v, after) })},

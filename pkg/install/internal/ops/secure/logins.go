@@ -8,18 +8,17 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/acl"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
-	"github.com/zkctl/zkctl/pkg/install/internal/acltree"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/authplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/acltree"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -135,7 +134,7 @@ func ACLs(p *ops.Planner) {
 		return
 	}
 	for i, rule := range rules {
-		risk, what := event.RiskDisruption, fmt.Sprintf("set the ACL of %s and below to %s", rule.Path, aclText(rule.ACL))
+		risk, what := spec.RiskDisruption, fmt.Sprintf("set the ACL of %s and below to %s", rule.Path, aclText(rule.ACL))
 		switch {
 		case counts == nil:
 		case counts[i].Missing:

@@ -14,12 +14,12 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/certs"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/certs"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/internal/tlsplan"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/templates"

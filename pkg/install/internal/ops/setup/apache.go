@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/disable"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/migration"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/retire"
-	"github.com/zkctl/zkctl/pkg/install/internal/serverid"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -112,7 +112,7 @@ func migrationRecord(p *ops.Planner, v inventory.Server) {
 }
 
 // inheritLogins plans the JAAS file of an added server, as a migrated one has it now.
-func inheritLogins(p *ops.Planner, v inventory.Server, r migration.Record) {
+func inheritLogins(p *ops.Planner, v inventory.Server, r migrate.Record) {
 	if !slices.ContainsFunc(v.Config, func(s inventory.Setting) bool { return s.Value == r.Paths[r.Logins] }) {
 		return // the inventory no longer names the file
 	}
@@ -124,13 +124,13 @@ func inheritLogins(p *ops.Planner, v inventory.Server, r migration.Record) {
 		p.Fail(&problem.Problem{Op: "copy the JAAS file to", On: v.Name, Err: fmt.Errorf("%s on %s is gone", file, from.Name), Do: "put it back from another server"})
 		return
 	}
-	WriteCopies(p, v, retire.File{Path: r.Paths[r.Logins], Data: data, Meta: retire.Meta(p.Machine.On(), v)})
+	WriteCopies(p, v, disable.File{Path: r.Paths[r.Logins], Data: data, Meta: disable.Meta(p.Machine.On(), v)})
 }
 
 // WriteMigration plans the record of a server. The plan does not show its content.
-func WriteMigration(p *ops.Planner, v inventory.Server, r migration.Record, why string) {
-	p.Out.Files = append(p.Out.Files, migration.File(v))
-	p.Add(v.Name, why+" in "+migration.File(v), action.WriteMigration(v, r))
+func WriteMigration(p *ops.Planner, v inventory.Server, r migrate.Record, why string) {
+	p.Out.Files = append(p.Out.Files, migrate.File(v))
+	p.Add(v.Name, why+" in "+migrate.File(v), action.WriteMigration(v, r))
 }
 
 // RemoveMigration plans the removal of a server's record, and of the files that belong to it.
@@ -139,18 +139,18 @@ func RemoveMigration(p *ops.Planner, v inventory.Server) {
 	if r.Phase == "" {
 		return
 	}
-	do := action.Remove(migration.Standby(v))
+	do := action.Remove(migrate.Standby(v))
 	for _, copied := range r.Paths { // with their directories
 		if below, ok := strings.CutPrefix(copied, v.Paths.ConfDir+"/"); ok {
 			top, _, _ := strings.Cut(below, "/")
 			do = action.All(do, action.RemoveAll(v.Paths.ConfDir+"/"+top))
 		}
 	}
-	p.Add(v.Name, "remove "+migration.File(v)+" and the copies that it lists", action.All(do, action.Remove(migration.File(v))))
+	p.Add(v.Name, "remove "+migrate.File(v)+" and the copies that it lists", action.All(do, action.Remove(migrate.File(v))))
 }
 
 // WriteCopies plans copies of the old server's files. The plan does not show their content.
-func WriteCopies(p *ops.Planner, v inventory.Server, copies ...retire.File) {
+func WriteCopies(p *ops.Planner, v inventory.Server, copies ...disable.File) {
 	for _, f := range copies {
 		if dir := path.Dir(f.Path); dir != v.Paths.ConfDir && p.Find(plan.CreatesDir, dir) == nil {
 			p.Directory(v, dir, p.ConfMeta(v))

@@ -5,13 +5,12 @@ import (
 	"strconv"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/driver"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
@@ -88,7 +87,7 @@ func HandOverJob(leader string, next inventory.Server) ops.Job {
 // Stop plans the stop of a server that runs.
 func Stop(p *ops.Planner, v inventory.Server) {
 	if st := p.Machine.Process(v); st.PID != 0 {
-		p.Add(v.Name, "stop server "+v.Name, action.Stop(v, st.Managed)).Risk = event.RiskDisruption
+		p.Add(v.Name, "stop server "+v.Name, action.Stop(v, st.Managed)).Risk = spec.RiskDisruption
 		p.Out.Stops = append(p.Out.Stops, v.Name)
 	}
 }

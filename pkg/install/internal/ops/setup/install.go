@@ -8,17 +8,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -181,7 +180,7 @@ func givenUpUninstalled(p *ops.Planner, v inventory.Server) {
 // SetAside plans that a stopped server gives up whatever it has in version-2.
 func SetAside(p *ops.Planner, v inventory.Server) {
 	p.Add(v.Name, fmt.Sprintf("set the data of %s aside in %s", v.Name, path.Join(v.Paths.DataDir, "damaged-<time>")),
-		action.ServerCommand(v, "set aside the data of", "rejoin", "--force", "--yes", "--wait", "100ms")).Risk = event.RiskLoss
+		action.ServerCommand(v, "set aside the data of", "rejoin", "--force", "--yes", "--wait", "100ms")).Risk = spec.RiskLoss
 }
 
 // serverVersion returns zoo.cfg as the server changes it after the start, when it has a member list of its own. A

@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 )
 
 // formerName plans the removal of the service that has the former name of a server. It is done when the server restarts.

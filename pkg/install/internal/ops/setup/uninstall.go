@@ -7,15 +7,14 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/datadir"
-	"github.com/zkctl/zkctl/pkg/install/internal/event"
-	"github.com/zkctl/zkctl/pkg/install/internal/gate"
-	"github.com/zkctl/zkctl/pkg/install/internal/hostfile"
-	"github.com/zkctl/zkctl/pkg/install/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
@@ -61,7 +60,7 @@ func removeData(p *ops.Planner, v inventory.Server) {
 			p.Note(v.Name, d+" is kept: it is not marked as this server's data")
 			continue
 		}
-		p.Add(v.Name, "delete the data in "+d, action.Clear(v, d, isData)).Risk = event.RiskLoss
+		p.Add(v.Name, "delete the data in "+d, action.Clear(v, d, isData)).Risk = spec.RiskLoss
 	}
 	if in, used := p.Gate.Identity.LogUser(v); used {
 		p.Note(v.Name, v.Paths.LogDir+" is kept: ensemble "+in.Ensemble+" has logs there too")
@@ -72,7 +71,7 @@ func removeData(p *ops.Planner, v inventory.Server) {
 	}
 	entries := p.Machine.List(v.Paths.LogDir)
 	if len(entries) == 0 || slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return isLog(e.Name) }) {
-		p.Add(v.Name, "delete the logs in "+v.Paths.LogDir, action.Clear(v, v.Paths.LogDir, isLog)).Risk = event.RiskLoss
+		p.Add(v.Name, "delete the logs in "+v.Paths.LogDir, action.Clear(v, v.Paths.LogDir, isLog)).Risk = spec.RiskLoss
 	}
 }
 

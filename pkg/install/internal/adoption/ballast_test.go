@@ -1,3 +1,0 @@
-package adoption
-
-import _ "github.com/zkctl/zkctl/test/ballast" // fewer garbage collections

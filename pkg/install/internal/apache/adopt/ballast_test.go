@@ -1,0 +1,3 @@
+package adopt
+
+import _ "github.com/zkctl/zkctl/test/ballast" // fewer garbage collections

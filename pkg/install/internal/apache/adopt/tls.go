@@ -1,0 +1,79 @@
+package adopt
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/server/tlsconf"
+)
+
+// store parses a store of the member's client port.
+func (m *member) store(prefix string) (tls.Certificate, []*x509.Certificate, error) {
+	in := m.in
+	password := cmp.Or(strings.TrimRight(in.Stores[prefix+"passwordPath"], "\r\n"), in.Setting(prefix+"password"))
+	return tlsconf.ParseStore(prefix, config.Store{Location: in.Setting(prefix + "location"), Type: in.Setting(prefix + "type"), Password: password}, []byte(in.Stores[prefix+"location"]))
+}
+
+// readStores makes the section tls and its files from the stores of servers that have no other client port.
+func (e *Ensemble) readStores() {
+	warn := func(format string, args ...any) { e.tlsWarnings = append(e.tlsWarnings, fmt.Sprintf(format, args...)) }
+	if !slices.ContainsFunc(e.members, func(m *member) bool { return m.clientPort() == "" && m.securePort() != "" }) {
+		return
+	}
+	own, _, err := e.first.store("ssl.keyStore.")
+	if err != nil || own.Leaf == nil {
+		warn("clients can only connect with TLS, and zkctl cannot read a key in %s on %s: fill in the section tls below", e.first.in.Setting("ssl.keyStore.location"), e.first.name)
+		return
+	}
+	dir := ".zkctl/tls/" + url.PathEscape(e.members[0].address()+"-"+e.members[0].securePort())
+	ca, cert := dir+"/ca.pem", dir+"/client.pem"
+	e.Files = make(map[string][]byte)
+	for _, m := range e.members {
+		pair, _, _ := m.store("ssl.keyStore.")      // without it, the authorities of the others must do
+		_, trusted, _ := m.store("ssl.trustStore.") // a server that asks for no certificate needs none
+		e.Files[ca] = append(e.Files[ca], authority.EncodeCerts(append(chainOf(pair), trusted...))...)
+		m.tls.add("tls", "ca", "~/"+ca, "")
+		switch leaf := pair.Leaf; {
+		case leaf == nil || m.assumed != nil || leaf.VerifyHostname(cmp.Or(m.client, m.address())) == nil:
+		case len(leaf.DNSNames) > 0:
+			m.tls.add("tls", "serverName", strings.Replace(leaf.DNSNames[0], "*", m.name, 1), "")
+		default:
+			m.tls.add("tls", "insecureSkipVerify", "true", "")
+			warn("%s: zkctl's commands will not verify this server, because its certificate has no subjectAltName for it", m.name)
+		}
+		switch key, err := x509.MarshalPKCS8PrivateKey(own.PrivateKey); {
+		case !strings.EqualFold(cmp.Or(m.in.Setting("ssl.clientAuth"), "need"), "need"):
+		case err != nil || !admits(trusted, own):
+			warn("%s: clients need a certificate, and that of %s is not valid as one: set tls.cert and tls.key", m.name, e.first.name)
+		default:
+			e.Files[cert] = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), authority.EncodeCerts(chainOf(own))...)
+			m.tls.add("tls", "cert", "~/"+cert, "")
+		}
+	}
+	if e.Files[cert] != nil {
+		warn("clients need a certificate, so ~/%s has a copy of the private key of %s; to do without, set tls.cert to your own and delete that file", cert, e.first.name)
+	}
+}
+
+// chainOf returns the certificates of a key.
+func chainOf(pair tls.Certificate) []*x509.Certificate {
+	chain, _ := x509.ParseCertificates(slices.Concat(pair.Certificate...)) // they were parsed before
+	return chain
+}
+
+// admits reports whether a server with these authorities accepts a client's certificate.
+func admits(trusted []*x509.Certificate, client tls.Certificate) bool {
+	opts := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	opts.Roots.AppendCertsFromPEM(authority.EncodeCerts(trusted))
+	opts.Intermediates.AppendCertsFromPEM(authority.EncodeCerts(chainOf(client)))
+	_, err := client.Leaf.Verify(opts)
+	return err == nil
+}

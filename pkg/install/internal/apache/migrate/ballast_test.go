@@ -1,0 +1,3 @@
+package migrate
+
+import _ "github.com/zkctl/zkctl/test/ballast" // fewer garbage collections

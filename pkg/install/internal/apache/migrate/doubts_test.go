@@ -1,0 +1,52 @@
+package migrate
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
+)
+
+func TestDoubtsOfInventory(t *testing.T) {
+	for _, c := range []struct {
+		purge                     bool
+		autopurge, from, to, want string
+	}{
+		{true, "", "", "/", ""},
+		{false, "0", "", "/", "purge"},
+		{false, "1", "", "/", ""},
+		{true, "", "/var/lib/zookeeper", "/", "disk"},
+		{true, "", "/wal", "/wal", ""},
+		{true, "", "/tmp", "/", ""},
+	} {
+		v := inventory.Server{Config: inventory.Config{{Key: "autopurge.purgeInterval", Value: c.autopurge}}}
+		v.Purge.Enabled = &c.purge
+		var keys []string
+		for _, d := range Doubts(v, discover.Installation{DataLogMount: discover.Mount{Point: c.from}}, [2]string{"/", c.to}) {
+			keys = append(keys, d.Key)
+		}
+		if strings.Join(keys, " ") != c.want {
+			t.Errorf("%+v: got %q", c, keys)
+		}
+	}
+}
+
+func TestReturnWarnings(t *testing.T) {
+	for dir, want := range map[string]int{"/tmp/zookeeper": 1, "/var/tmp": 1, "/tmpdata": 0} {
+		if got := ReturnWarnings(inventory.Server{Apache: inventory.Apache{DataDir: dir, DataLogDir: dir}}); len(got) != want {
+			t.Errorf("%s: got %q", dir, got)
+		}
+	}
+}
+
+func TestEnclosed(t *testing.T) {
+	v := inventory.Server{Apache: inventory.Apache{Config: "/opt/zk/conf/zoo.cfg", DataDir: "/data"}}
+	for dir, want := range map[string]bool{"/data/zkctl": true, "/opt/zk/zkctl": true, "/data2/zkctl": false, "/opt/zkctl": false} {
+		v.Paths.DataLogDir = dir
+		if got := Enclosed(v); slices.Contains(got, dir) != want {
+			t.Errorf("%s: got %q", dir, got)
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package roll
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+)
+
+// world is an ensemble of three servers in memory, in which zk1 leads. Its waits end at once.
+type world struct {
+	servers []inventory.Server
+	down    map[string]bool
+	fails   string // the action that fails
+	did     []string
+}
+
+func (w *world) act(what string) error {
+	if w.did = append(w.did, what); what == w.fails {
+		return errors.New("it is broken")
+	}
+	return nil
+}
+
+func (w *world) Status(_ context.Context, v inventory.Server) fourletter.Status {
+	switch {
+	case w.down[v.Name]:
+		return fourletter.Status{State: fourletter.Unreachable}
+	case v.ID == 1:
+		return fourletter.Status{State: fourletter.Serving, Role: fourletter.ModeLeader}
+	}
+	return fourletter.Status{State: fourletter.Serving, Role: fourletter.ModeFollower}
+}
+
+func (w *world) Statuses(ctx context.Context) (out []fourletter.Status) {
+	for _, v := range w.servers {
+		out = append(out, w.Status(ctx, v))
+	}
+	return out
+}
+
+func (w *world) CheckClients(context.Context, inventory.Server) error { return nil }
+
+func (w *world) WaitServing(ctx context.Context, v inventory.Server) error {
+	return w.Wait(ctx, v.Name, "", func() (string, bool) { return "", !w.down[v.Name] })
+}
+
+func (w *world) Wait(_ context.Context, _, _ string, is func() (string, bool)) error {
+	if _, ok := is(); !ok {
+		return errors.New("timed out")
+	}
+	return nil
+}
+
+func (w *world) Do(ctx context.Context, _, _ string, _ time.Duration, do func(context.Context) error) error {
+	return do(ctx)
+}
+
+// fake is a driver of a server in a world, or its change.
+type fake struct {
+	driver.Driver
+	w            *world
+	server, kind string
+}
+
+func (f fake) Start(context.Context) error {
+	err := f.w.act("start " + f.kind + " " + f.server)
+	f.w.down[f.server] = err != nil
+	return err
+}
+
+func (f fake) Stop(context.Context) error {
+	f.w.down[f.server] = true
+	return f.w.act("stop " + f.kind + " " + f.server)
+}
+
+func (fake) StartLimit() time.Duration             { return time.Minute }
+func (fake) LastComplaint(context.Context) string  { return "" }
+func (fake) Empty() bool                           { return false }
+func (f fake) Write(context.Context) (bool, error) { return true, f.w.act("write " + f.server) }
+func (f fake) Switch(context.Context) error        { return f.w.act("switch " + f.server) }
+func (f fake) Undo(context.Context) error          { return f.w.act("undo " + f.server) }
+
+func TestRestart(t *testing.T) {
+	turn := func(name string) string {
+		return strings.ReplaceAll("write #, stop old #, switch #, start new #, ", "#", name)
+	}
+	for _, tc := range []struct{ name, down, fails, want, says string }{
+		{name: "the leader is last", want: turn("zk2") + turn("zk3") + turn("zk1")},
+		{name: "a server that does not serve is first", down: "zk3", want: turn("zk3") + turn("zk2") + turn("zk1")},
+		{name: "a failed start goes back to the old driver", fails: "start new zk3",
+			want: turn("zk2") + turn("zk3") + "stop new zk3, undo zk3, start old zk3, ", says: "zk3: its former files were put back, and it was started again and serves"},
+		{name: "a failed write stops nothing", fails: "write zk2", want: "write zk2, undo zk2, ", says: "zk2: its former files were put back"},
+		{name: "no quorum of the others", down: "zk2 zk3", says: "only 1 other servers serve, but a quorum needs 2"},
+	} {
+		w := &world{down: make(map[string]bool), fails: tc.fails}
+		for _, name := range strings.Fields(tc.down) {
+			w.down[name] = true
+		}
+		var steps []*Step
+		says := ""
+		for i, name := range []string{"zk1", "zk2", "zk3"} {
+			v := inventory.Server{Name: name, ID: i + 1, Role: inventory.Participant}
+			w.servers = append(w.servers, v)
+			steps = append(steps, &Step{Server: v, Restart: true, Voters: []int{1, 2, 3}, Progress: new(Progress),
+				From: fake{w: w, server: name, kind: "old"}, To: fake{w: w, server: name, kind: "new"}, Change: fake{w: w, server: name},
+				Done: func(err error) {
+					if err != nil {
+						says += err.Error()
+					}
+				}})
+		}
+		(&Roll{Ensemble: w, Servers: w.servers, Base: w.servers, Timeout: time.Minute}).Restart(t.Context(), steps)
+		if got := strings.Join(append(w.did, ""), ", "); got != tc.want || !strings.Contains(says, tc.says) || tc.says == "" && says != "" {
+			t.Errorf("%s:\n got %s%q\nwant %s%q", tc.name, got, says, tc.want, tc.says)
+		}
+	}
+}
+
+// crowd is a world with clients on zk2. When that has restarted, one of them connects to zk1 with each poll, if they return.
+type crowd struct {
+	*world
+	clients, back int64
+	returns       bool
+}
+
+func (c *crowd) Statuses(ctx context.Context) []fourletter.Status {
+	all := c.world.Statuses(ctx)
+	all[0].Connections, all[1].Connections, all[2].Connections = 1+c.back, 1, 1
+	if len(c.did) == 0 {
+		all[1].Connections += c.clients
+	} else if c.returns && c.back < c.clients {
+		c.back++
+	}
+	c.did = append(c.did, "poll")
+	return all
+}
+
+// Wait gives up after five polls.
+func (c *crowd) Wait(ctx context.Context, server, what string, is func() (string, bool)) (err error) {
+	for range 5 {
+		if err = c.world.Wait(ctx, server, what, is); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+func TestRestartWaitsForClients(t *testing.T) {
+	for name, tc := range map[string]struct {
+		crowd
+		polls int
+	}{
+		"no clients":      {crowd{}, 1},
+		"they return":     {crowd{clients: 3, returns: true}, 4},
+		"they have ended": {crowd{clients: 3}, 6},
+	} {
+		w := &world{down: make(map[string]bool)}
+		tc.world = w
+		var steps []*Step
+		for i, server := range []string{"zk1", "zk2", "zk3"} {
+			v, f := inventory.Server{Name: server, ID: i + 1, Role: inventory.Participant}, fake{w: w, server: server, kind: "it"}
+			w.servers = append(w.servers, v)
+			steps = append(steps, &Step{Server: v, Restart: true, Progress: new(Progress), From: f, To: f, Change: f, Done: func(error) {}})
+		}
+		(&Roll{Ensemble: &tc.crowd, Servers: w.servers, Base: w.servers, Timeout: time.Minute}).Restart(t.Context(), steps)
+		got, want := strings.Join(w.did, ", "), "start it zk2, "+strings.Repeat("poll, ", tc.polls)+"write zk3"
+		if !strings.Contains(got, want) || !strings.HasSuffix(got, "start it zk1") {
+			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
+		}
+	}
+}

@@ -1,0 +1,230 @@
+package roll
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// A Step is the turn of one server.
+type Step struct {
+	Server  inventory.Server
+	What    string // describes the step to the user
+	Restart bool   // the server runs now
+	Empty   bool   // it has no data, and must copy the ensemble's before it can vote
+
+	From, To driver.Driver // how the server runs before and after the step
+	Change   Change
+	Progress *Progress   // the roll fills it in
+	Done     func(error) // gets the result, unless the roll ends before the step
+
+	// These follow a restart, and may be nil. The server is put back if Check fails, but not if After does.
+	Check, After func(context.Context) error
+
+	Installed    bool  // its host has a zoo.cfg
+	Standalone   bool  // its last start was without an ensemble
+	Voters       []int // ids of the voters in that zoo.cfg
+	Demoted      []int // the same if the server is one of them and becomes an observer; nil otherwise
+	NewConfig    bool  // it gets another zoo.cfg
+	KeepsMembers bool  // the step does not give it the members of the inventory
+
+	kept   bool   // the change can be undone
+	logged string // the last warning or error in the log before the turn
+}
+
+// Progress tells how far a step has come.
+type Progress struct {
+	Stopped bool // the server was down, and its start has begun
+	Started bool
+	Failed  bool
+}
+
+// A Change gives a server other files in its turn.
+type Change interface {
+	// Empty reports whether Write has nothing to do.
+	Empty() bool
+
+	// Write keeps the present files, and writes the new ones. The server may still run. kept tells whether Undo is possible, also
+	// after an error.
+	Write(ctx context.Context) (kept bool, err error)
+
+	// Switch does what is only possible while the server is down, such as moving its data.
+	Switch(ctx context.Context) error
+
+	// Undo brings back what Write has kept. The server does not run with the new files.
+	Undo(ctx context.Context) error
+}
+
+// begin writes the new files of a server.
+func (st *Step) begin(ctx context.Context) (err error) {
+	if !st.Change.Empty() {
+		st.logged = st.To.LastComplaint(ctx)
+		st.kept, err = st.Change.Write(ctx)
+	}
+	return err
+}
+
+// start starts a server that is down. It does not wait until the server serves, because that may need the others.
+func (r *Roll) start(ctx context.Context, st *Step) error {
+	if err := st.begin(ctx); err != nil {
+		return err
+	}
+	err := r.Ensemble.Do(ctx, st.Server.Name, st.What, st.To.StartLimit(), func(ctx context.Context) error { return r.launch(ctx, st) })
+	if err != nil || !st.NewConfig && st.Installed {
+		return err
+	}
+	return r.admitsClients(ctx, "start", st, r.Ensemble.Status(ctx, st.Server).State)
+}
+
+// restart restarts one server and waits until it serves again. If the ensemble served before, the others must have a
+// quorum first, so that never two servers of a quorum are down.
+func (r *Roll) restart(ctx context.Context, st *Step, wasUp bool, statuses []fourletter.Status) error {
+	if wasUp && (st.Server.Role == inventory.Participant || st.Demoted != nil) {
+		if err := r.waitQuorumWithout(ctx, st.Server.Name, statuses); err != nil {
+			return err
+		}
+	}
+	v := st.Server
+	// A server that shut out its clients before is not the fault of this restart, unless it gets another zoo.cfg.
+	forClients := st.NewConfig || r.Ensemble.CheckClients(ctx, v) == nil
+	err := st.begin(ctx)
+	if err == nil {
+		err = r.Ensemble.Do(ctx, st.Server.Name, st.What, 0, func(ctx context.Context) error {
+			if err := st.From.Stop(ctx); err != nil {
+				return err
+			}
+			return r.launch(ctx, st)
+		})
+	}
+	if err == nil && forClients {
+		state := r.Ensemble.Status(ctx, v).State
+		err = r.admitsClients(ctx, "restart", st, state)
+		forClients = state != fourletter.Serving // its ports may change until then
+	}
+	if err == nil && wasUp && !slices.Contains(r.Readdressed, st.Server.Name) && !r.endsQuorum(st) {
+		err = r.servesAgain(ctx, st, forClients)
+	}
+	return r.conclude(ctx, st, err, wasUp)
+}
+
+// conclude ends a restart, which has failed if err is not nil.
+func (r *Roll) conclude(ctx context.Context, st *Step, err error, wasUp bool) error {
+	if err == nil && st.Check != nil {
+		err = st.Check(ctx)
+	}
+	if err != nil {
+		return r.failed(ctx, st, err, wasUp)
+	}
+	if st.After != nil {
+		return st.After(ctx)
+	}
+	return nil
+}
+
+// WaitServing waits until a server serves that [Roll.Start] has started.
+func (r *Roll) WaitServing(ctx context.Context, st *Step) error {
+	if r.Ensemble.Status(ctx, st.Server).State == fourletter.Serving {
+		return nil
+	}
+	return r.servesAgain(ctx, st, false)
+}
+
+// launch starts a server that is down with its new driver.
+func (r *Roll) launch(ctx context.Context, st *Step) error {
+	st.Progress.Stopped = true
+	if err := st.Change.Switch(ctx); err != nil {
+		return err
+	}
+	if st.Restart { // start the server again even if the run is cancelled now
+		up, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
+		defer cancel()
+		ctx = up
+	}
+	err := st.To.Start(ctx)
+	st.Progress.Started = err == nil
+	return err
+}
+
+// admitsClients returns an error if a server answers on its host, but clients cannot connect to it.
+func (r *Roll) admitsClients(ctx context.Context, op string, st *Step, state fourletter.State) error {
+	if state == fourletter.Unreachable {
+		return nil // it has not opened its ports yet; Verify checks it later
+	}
+	if err := r.Ensemble.CheckClients(ctx, st.Server); err != nil {
+		return &problem.Problem{Op: op, On: st.Server.Name, Err: err}
+	}
+	return nil
+}
+
+// servesAgain waits until a restarted server serves. If forClients is true, clients must be able to connect to it.
+func (r *Roll) servesAgain(ctx context.Context, st *Step, forClients bool) error {
+	wait, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	if err := r.Ensemble.WaitServing(wait, st.Server); err != nil {
+		return &problem.Problem{Op: "restart", On: st.Server.Name, Err: err,
+			Do: "see " + driver.LogPlace(st.Server) + " on that host; the remaining servers were not restarted and still run"}
+	}
+	if !forClients {
+		return nil
+	}
+	return r.admitsClients(ctx, "restart", st, fourletter.Serving)
+}
+
+// failed handles a turn that ended with cause: it puts the server back, if the turn has changed it. It returns the error
+// for the user. If wait is true, it waits until the server serves again.
+func (r *Roll) failed(ctx context.Context, st *Step, cause error, wait bool) error {
+	t, v := st.Progress, st.Server
+	t.Failed = true
+	if t.Started && ctx.Err() != nil { // it is unknown whether the server works; the next run finds out
+		return cause
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), st.To.StartLimit()+r.Timeout)
+	defer cancel()
+	var shut *ShutOutError
+	if line := st.To.LastComplaint(ctx); t.Started && line != st.logged && !errors.As(cause, &shut) {
+		cause = fmt.Errorf("%w; it logged last: %s", cause, line)
+	}
+	if !st.kept {
+		return cause
+	}
+	const what = "put the former files back"
+	again := t.Stopped && (st.Restart || r.sameVoters(st))
+	err := r.Ensemble.Do(ctx, st.Server.Name, what, 0, func(ctx context.Context) error { return st.putBack(ctx, again) })
+	if err != nil {
+		return errors.Join(cause, &problem.Problem{Op: what + " on", On: st.Server.Name, Err: err,
+			Do: "correct the cause and run the command again; do not restart another server until " + st.Server.Name + " serves"})
+	}
+	outcome := "its former files were put back"
+	if again {
+		outcome += ", and it was started again"
+	}
+	if again && wait {
+		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+		defer cancel()
+		if err := r.Ensemble.WaitServing(ctx, v); err != nil {
+			outcome += ", but does not serve yet"
+		} else {
+			outcome += " and serves"
+		}
+	}
+	return fmt.Errorf("%w\n%s: %s", cause, st.Server.Name, outcome)
+}
+
+// putBack gives a server the files that it had before its turn. If again is true, it starts the server with them.
+func (st *Step) putBack(ctx context.Context, again bool) error {
+	if st.Progress.Stopped {
+		if err := st.To.Stop(ctx); err != nil {
+			return err
+		}
+	}
+	if err := st.Change.Undo(ctx); err != nil || !again {
+		return err
+	}
+	return st.From.Start(ctx)
+}

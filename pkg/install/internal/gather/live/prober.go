@@ -1,0 +1,204 @@
+// Package live asks the running servers, and waits for them. A method without a context looks a fact up, as those of package gather do.
+package live
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/internal/parallel"
+	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+)
+
+// A Prober asks the servers of a session for their state, and waits for them.
+type Prober struct {
+	Events  *spec.Sender
+	Hosts   *gather.Fleet
+	State   *facts.Ensemble
+	Timeout time.Duration // see spec.Options.Timeout
+	Poll    time.Duration // interval in which servers are asked while waiting
+
+	routes route.Memory
+}
+
+// leaderOutside reports whether all servers serve and follow a leader that is not among them.
+func leaderOutside(e fourletter.Ensemble) bool {
+	return e.Leader < 0 && len(e.Members) > 0 && !slices.ContainsFunc(e.Members, func(m fourletter.Member) bool {
+		return m.State != fourletter.Serving || m.Role != fourletter.ModeFollower && m.Role != fourletter.ModeObserver
+	})
+}
+
+// Survey completes the state with what package safety needs to know of each server. A server on a host without a connection is only asked
+// over the network.
+func (pr *Prober) Survey(ctx context.Context, identity *gate.Identity, startEmpty bool) {
+	servers, statuses := pr.Statuses(ctx)
+	es := pr.State
+	es.Servers, es.Serving, es.Busy = nil, make(map[string]bool), false
+	for i, v := range servers {
+		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
+		if h, ok := es.Found[v.Name]; ok {
+			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.MayFound, h.Runs, h.Zxid
+			f.Started = (es.Records[v.Name].Started != nil || identity.Started(v.Name)) && !startEmpty
+			f.Members, f.Alone, f.History = h.Conf.Voters(v.ID), h.StandaloneData || h.Standalone, h.History
+			f.Restored, f.VotesEmpty = h.Restored, h.Apache
+			if h.Standalone {
+				f.Members = []int{v.ID}
+			}
+		}
+		if st := statuses[i]; st.State == fourletter.Serving {
+			es.Serving[v.Name], es.Busy = true, es.Busy || st.Connections > 1
+			f.Serves, f.Mode, f.Zxid = true, st.Role, max(f.Zxid, int64(st.Zxid))
+		}
+		if m := pr.InMemoryOf(ctx, v, statuses[i]); m != nil {
+			f.InMemory, f.Zxid = true, m.Zxid
+		}
+		es.Servers = append(es.Servers, f)
+	}
+	for i := range es.Servers {
+		es.Servers[i].Votes = es.Votes()
+	}
+}
+
+// WaitLeader waits until a server other than the one that was stopped leads. It does not wait if the others are too few
+// to elect a leader before they know the new members.
+func (pr *Prober) WaitLeader(ctx context.Context, before []safety.Server, stopped string) error {
+	if !risk.QuorumWithout(before, stopped) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pr.Timeout)
+	defer cancel()
+	const what = "wait until another server leads"
+	end := pr.Events.Begin(ctx, spec.PhaseStart, "", what)
+	leader := ""
+	err := pr.Until(ctx, func() bool {
+		leader = roll.Leader(pr.Statuses(ctx))
+		return leader != ""
+	})
+	if end(leader+" leads", err) != nil {
+		return &problem.Problem{Op: what, Err: err, Do: "run the command again, or start " + stopped + " again: zkctl start --only " + stopped}
+	}
+	return nil
+}
+
+// Verify waits until there is a leader and the servers serve: see [install.Session.Verify].
+func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
+	var ensemble fourletter.Ensemble
+	wait, cancel := context.WithTimeout(ctx, pr.Timeout)
+	defer cancel()
+	whole := "every server serves"
+	if len(pr.Hosts.Only) > 0 {
+		whole = "the chosen servers serve"
+	}
+	end, last := pr.Events.Begin(wait, spec.PhaseVerify, "", "wait until "+whole), ""
+	err := pr.Until(wait, func() bool {
+		_, statuses := pr.Statuses(wait)
+		if wait.Err() != nil && ensemble.Members != nil {
+			return false // keep the last complete status
+		}
+		ensemble = fourletter.Evaluate(statuses, pr.Hosts.Voters())
+		missing := waitsFor(pr.State, ensemble)
+		pr.Events.Waits(spec.PhaseVerify, "", missing, &last)
+		return ensemble.Verdict == fourletter.Healthy || leaderOutside(ensemble) || len(pr.Hosts.Only) > 0 && missing == "" && ensemble.Verdict != fourletter.Down
+	})
+	seen, shut := pr.ForClients(ctx, ensemble.Statuses())
+	ensemble = fourletter.Evaluate(seen, pr.Hosts.Voters())
+	if err == nil && shut != nil {
+		return ensemble, &problem.Problem{Op: "verify the ensemble", Err: end("", shut)}
+	}
+	if err != nil {
+		why := append(slices.Clone(ensemble.Reasons), pr.Complaints(ctx, ensemble)...)
+		err = &problem.Problem{Op: "verify the ensemble", Err: fmt.Errorf("%w: %s", err, strings.Join(why, "; ")),
+			Do: "see the servers' logs (" + pr.Hosts.LogFiles() + ")"}
+	}
+	return ensemble, end(whole, err)
+}
+
+// Complaints implements [install.Session.Complaints].
+func (pr *Prober) Complaints(ctx context.Context, e fourletter.Ensemble) []string {
+	return slices.Concat(parallel.Map(pr.Hosts.Servers, func(i int, v inventory.Server) []string {
+		if m := pr.Hosts.MachineOf(v.Name); m != nil && i < len(e.Members) && e.Members[i].State != fourletter.Serving {
+			if line := m.Driver(v, m.Systemd(v)).LastComplaint(ctx); line != "" {
+				return []string{v.Name + " logged last: " + line}
+			}
+		}
+		return nil
+	})...)
+}
+
+// Until polls until is returns true or ctx ends.
+func (pr *Prober) Until(ctx context.Context, is func() bool) error {
+	return spec.Until(ctx, pr.Poll, is)
+}
+
+// Statuses asks all servers of the inventory in parallel.
+func (pr *Prober) Statuses(ctx context.Context) ([]inventory.Server, []fourletter.Status) {
+	return pr.Hosts.Servers, parallel.Map(pr.Hosts.Servers, func(_ int, v inventory.Server) fourletter.Status {
+		st := pr.Status(ctx, v)
+		st.Address = fmt.Sprintf("%s (%s)", v.Name, st.Address) // for messages
+		return st
+	})
+}
+
+// WaitServing waits until a server serves clients.
+func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) error {
+	var status fourletter.Status
+	end, last := pr.Events.Begin(ctx, spec.PhaseStart, v.Name, "wait until "+v.Name+" serves"), ""
+	err := pr.Until(ctx, func() bool {
+		if now := pr.Status(ctx, v); ctx.Err() == nil { // keep the last complete status
+			status = now
+		}
+		pr.Events.Waits(spec.PhaseStart, v.Name, StateOf(pr.State, v, status), &last)
+		return status.State == fourletter.Serving
+	})
+	if err != nil {
+		err = fmt.Errorf("it does not serve (%s): %w", status.State, err)
+	}
+	return end("serves as "+status.Role, err)
+}
+
+// UsesInvalidCertificate reports, as a fact, whether a running server says that a certificate in use is not valid.
+func (pr *Prober) UsesInvalidCertificate(v inventory.Server) bool {
+	return gather.AskFleet(pr.Hosts, "invalid certificate "+v.Name, func(ctx context.Context) (bool, error) {
+		return tlsplan.HasInvalidCertificate(pr.Status(ctx, v)), nil
+	})
+}
+
+// waitsFor describes which of the chosen servers do not serve yet, and their state. It returns "" if all serve.
+func waitsFor(es *facts.Ensemble, e fourletter.Ensemble) string {
+	var out []string
+	for i, v := range es.Hosts.Servers {
+		if es.Hosts.Chosen(v) && e.Members[i].State != fourletter.Serving {
+			out = append(out, v.Name+" "+StateOf(es, v, e.Members[i].Status))
+		}
+	}
+	return strings.Join(out, ", ")
+}
+
+// StateOf describes the state of a server for which a step waits.
+func StateOf(es *facts.Ensemble, v inventory.Server, status fourletter.Status) string {
+	h, ok := es.Found[v.Name]
+	switch {
+	case status.State == fourletter.Serving:
+		return "serves"
+	case status.State == fourletter.NotServing && ok && h.Data == safety.None && !es.MayFound(v):
+		return "copies the data from the leader"
+	case status.State == fourletter.NotServing:
+		return "has no leader yet"
+	case status.State == fourletter.Unreachable:
+		return "does not answer"
+	}
+	return "is " + status.State.String()
+}

@@ -1,0 +1,64 @@
+package gather
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+func TestLogTail(t *testing.T) {
+	host := transport.Local("here", nil)
+	file := filepath.Join(t.TempDir(), "zookeeper.log")
+	tail := NewLogTail(LogSource{File: file})
+	write := func(name, text string) {
+		t.Helper()
+		f, err := os.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.WriteString(text); errors.Join(err, f.Close()) != nil {
+			t.Fatal(err)
+		}
+	}
+	next := func(want string) {
+		t.Helper()
+		got, err := tail.Next(t.Context(), host, "zk1")
+		if err != nil || string(got) != want {
+			t.Errorf("%q, %v; want %q", got, err, want)
+		}
+	}
+	next("") // there is no file yet
+	write(file, "first\n")
+	next("first\n")
+	next("")
+	write(file, "second\nhalf a ")
+	next("second\n")
+	write(file, "line\nbefore\n")
+	if err := os.Rename(file, filepath.Join(filepath.Dir(file), "zookeeper-1.log")); err != nil {
+		t.Fatal(err)
+	}
+	write(file, "after\nin")
+	next("half a line\nbefore\nafter\n")
+	write(file, "complete\n")
+	next("incomplete\n")
+	if err := os.Truncate(file, 0); err != nil {
+		t.Fatal(err)
+	}
+	next("")
+	write(file, "new\n")
+	next("new\n")
+	if err := os.WriteFile(file, []byte("a\n"), 0o644); err != nil { // truncated and written between two calls
+		t.Fatal(err)
+	}
+	next("")
+	next("a\n")
+
+	other := NewLogTail(LogSource{File: file}) // begins at the end
+	tail = other
+	next("")
+	write(file, "newer\n")
+	next("newer\n")
+}

@@ -1,0 +1,144 @@
+// Package datadir reads the data directories of a server on its host: which snapshots and logs they have, and from which
+// history and epoch these are. It looks at the names of the files and at the small files beside them.
+package datadir
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/pkg/server/storage"
+)
+
+// Of returns the directories of a server's data without duplicates.
+func Of(v inventory.Server) []string {
+	return slices.Compact([]string{v.Paths.DataDir, v.Paths.DataLogDir})
+}
+
+// Files describes the snapshots and logs in data directories.
+type Files struct {
+	Data      safety.Data
+	Zxid      int64    // the last one in a file name; the data include at least this transaction
+	Snapshots []string // their paths; nil if there is a log
+	Sizes     string   // the names and sizes of these snapshots
+
+	Newest     transport.FileInfo // the newest snapshot; zero if there is none
+	NewestZxid int64
+	Count      int             // of the snapshots
+	Logs       map[int64]int64 // the size of each log, by its first zxid
+}
+
+// LogsFrom returns the size of the logs that have the transactions from a zxid on.
+func (f Files) LogsFrom(zxid int64) (size int64) {
+	for _, first := range slices.Sorted(maps.Keys(f.Logs)) {
+		if first <= zxid { // the logs before this one are not needed
+			size = 0
+		}
+		size += f.Logs[first]
+	}
+	return size
+}
+
+// ParseName parses the name of a snapshot or log.
+func ParseName(name string) (isLog bool, zxid int64, ok bool) {
+	kind, zxid := storage.ParseName(name)
+	return kind == storage.KindLog, zxid, kind != storage.KindOther && zxid != math.MaxInt64 // that is the fence of a migration
+}
+
+// firstZxid is the zxid of a new ensemble before its first transaction.
+const firstZxid = 1 << 32
+
+// List lists the snapshots and logs in data directories.
+func List(ctx context.Context, h transport.Host, dirs []string) (Files, error) {
+	files := Files{Data: safety.None, Logs: make(map[int64]int64)}
+	for _, dir := range dirs {
+		dir = path.Join(dir, "version-2")
+		entries, err := hostfile.List(ctx, h, dir)
+		if err != nil {
+			return Files{}, err
+		}
+		for _, e := range entries {
+			isLog, at, ok := ParseName(e.Name)
+			if !ok {
+				continue
+			}
+			files.Zxid = max(files.Zxid, at)
+			switch {
+			case isLog || at != 0 && at != firstZxid:
+				files.Data = safety.Held
+			case files.Data == safety.None:
+				files.Data = safety.Fresh
+			}
+			if isLog {
+				files.Logs[at] = e.Size
+				continue
+			}
+			if files.Count++; at >= files.NewestZxid {
+				files.Newest, files.NewestZxid = e, at
+			}
+			files.Snapshots = append(files.Snapshots, path.Join(dir, e.Name))
+			files.Sizes += fmt.Sprintf("%s %d\n", e.Name, e.Size)
+		}
+	}
+	if len(files.Logs) > 0 {
+		files.Snapshots, files.Sizes = nil, ""
+	}
+	return files, nil
+}
+
+// Origin returns the number of the history in a directory version-2, or 0, and whether a standalone server wrote the data.
+// It uses the same rule as the server itself. It reads the file zkctl.origin, or else its copy. Without both, it looks for
+// epochs, because only members of an ensemble have them.
+func Origin(ctx context.Context, h transport.Host, dir string) (history uint64, alone bool, err error) {
+	entries, err := hostfile.List(ctx, h, dir)
+	has := func(name string) bool {
+		return slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return e.Name == name })
+	}
+	name := lists.First([]string{storage.OriginName, storage.OriginCopyName}, has)
+	if name == "" || name == storage.OriginCopyName && has(RejoinFile) { // an earlier release leaves the copy when it sets a history aside
+		return 0, !has(CurrentEpochFile), err
+	}
+	text, err := hostfile.Read(ctx, h, path.Join(dir, name))
+	for line := range strings.Lines(string(text)) {
+		line = strings.TrimSpace(line)
+		if number, ok := strings.CutPrefix(line, "database "); ok {
+			history, _ = strconv.ParseUint(number, 16, 64) // an invalid number counts as unknown
+		}
+		alone = alone || line == "alone"
+	}
+	return history, alone, err
+}
+
+// Format returns the format of a server's data: see storage.Format.
+func Format(ctx context.Context, h transport.Host, v inventory.Server) (int, error) {
+	file := path.Join(v.Paths.DataDir, "version-2", "zkctl.format")
+	text, err := hostfile.Read(ctx, h, file)
+	if err != nil || text == nil {
+		return 1, err
+	}
+	number, _, _ := strings.Cut(string(text), "\n")
+	format, err := strconv.Atoi(number)
+	if err != nil {
+		return 0, &problem.Problem{Op: "read " + file + " on", On: v.Name, Err: fmt.Errorf("it contains %.20q instead of a number", text)}
+	}
+	return format, nil
+}
+
+// MarkFile returns the file in a data directory that names its server.
+func MarkFile(dataDir string) string { return path.Join(dataDir, ".zkctl") }
+
+// Mark returns the content of that file for a server.
+func Mark(v inventory.Server) []byte {
+	return []byte("# Written by zkctl: whose data these are.\nensemble=" + v.Ensemble + "\nserver=" + v.Name + "\n")
+}

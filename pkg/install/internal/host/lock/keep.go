@@ -1,0 +1,116 @@
+package lock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// keepFresh confirms the locks until the run ends.
+func (l *Set) keepFresh(ctx context.Context, machines []*Host) {
+	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
+	for _, m := range machines {
+		l.wg.Go(func() {
+			tick := time.NewTicker(refresh)
+			defer tick.Stop()
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-tick.C:
+					l.confirm(ctx, m)
+				}
+			}
+		})
+	}
+}
+
+// confirm checks that the machine's locks still belong to this run, and updates their time.
+func (l *Set) confirm(ctx context.Context, m *Host) {
+	if len(m.held)+len(m.shared) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, Grace)
+	defer cancel()
+	at := l.run.Now()
+	args := slices.Concat([]string{l.note.Run}, m.shared, lists.Map(m.held, File))
+	err := m.lockRun(ctx, KeepScript, args...)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var exit *transport.ExitError
+	switch {
+	case err == nil:
+		l.seen[m] = at
+	case errors.As(err, &exit) && exit.Code == IsTaken:
+		if l.lost == nil {
+			l.lost = lostTo(m, string(exit.Stdout))
+		}
+	default:
+		l.run.Logger.Debug("confirm the locks", "host", m.Name, "err", err)
+	}
+}
+
+func lostTo(m *Host, text string) error {
+	who, do := "the lock is gone", "run it again to see what is left to do"
+	if text != "" {
+		n := parseLock(text)
+		who, do = "it belongs to "+n.describe(""), "wait until that run ends, then run the command again to see what is left to do"
+	}
+	return &problem.Problem{Op: "continue on", On: m.Name, Err: fmt.Errorf("%w: %s; the connection was interrupted for more than a minute, or somebody removed the lock", ErrLost, who), Do: do}
+}
+
+// Check fails unless the run certainly still has its locks: that of the named host, and those of enough other servers. A nil
+// Set passes.
+func (l *Set) Check(ctx context.Context, host string) error {
+	if l == nil {
+		return nil
+	}
+	if err := l.sure(host); err == nil || errors.Is(err, ErrLost) {
+		return err
+	}
+	l.Confirm(ctx)
+	return l.sure(host)
+}
+
+// Confirm confirms the locks on all hosts now. [Set.Check] returns the result.
+func (l *Set) Confirm(ctx context.Context) {
+	_ = l.run.each(ctx, l.hosts, func(ctx context.Context, m *Host) error {
+		l.confirm(ctx, m)
+		return nil
+	})
+}
+
+func (l *Set) sure(host string) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.lost != nil {
+		return l.lost
+	}
+	now, held := l.run.Now(), 0
+	var unsure []string
+	for _, o := range l.hosts {
+		if Passed(l.seen[o], now) < sureFor {
+			held += len(o.held)
+			continue
+		}
+		unsure = append(unsure, o.Name)
+	}
+	if held >= l.need && !slices.Contains(unsure, host) {
+		return nil
+	}
+	return &problem.Problem{Op: "continue on", On: host, Err: fmt.Errorf("the locks on %s cannot be confirmed, so another zkctl may have taken them", strings.Join(unsure, ", ")),
+		Do: "run the command again when these hosts are reachable"}
+}
+
+// Passed returns the time between two moments. The monotonic clock stops while a laptop sleeps, and the date can be
+// changed: the larger difference counts.
+func Passed(since, now time.Time) time.Duration {
+	return max(now.Sub(since), now.Round(0).Sub(since.Round(0)))
+}

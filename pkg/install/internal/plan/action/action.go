@@ -1,0 +1,152 @@
+// Package action has the changes that a plan can make. An operation only creates them; package execute makes them.
+package action
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// Call calls a function that knows its host.
+func Call(do func(context.Context) error) Action {
+	return func(ctx context.Context, _ *gather.Machine) error { return do(ctx) }
+}
+
+// Here calls a function that changes this machine.
+func Here(do func() error) Action {
+	return func(context.Context, *gather.Machine) error { return do() }
+}
+
+// All makes changes one after another, until one fails.
+func All(all ...Action) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		for _, do := range all {
+			if err := do(ctx, m); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// Afresh chooses the change when it is made, with new facts. That is for files that the run or a server may have changed by then.
+func Afresh(choose func(*gather.Machine) Action) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		var do Action
+		if err := m.Look(ctx, func(m *gather.Machine) { do = choose(m) }); err != nil {
+			return err
+		}
+		return do(ctx, m)
+	}
+}
+
+// Run runs a command.
+func Run(argv ...string) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Run(ctx, argv...) }
+}
+
+// Write writes a file.
+func Write(file string, data []byte, meta transport.FileMeta) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Host.WriteFile(ctx, file, data, meta) }
+}
+
+// Record writes the record of a server.
+func Record(v inventory.Server, rec gather.Record) Action {
+	return Write(spec.RecordFile(v), rec.Text(), transport.FileMeta{Mode: 0o644})
+}
+
+// SetMeta sets the mode and the owner of a file.
+func SetMeta(file string, meta transport.FileMeta) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Host.SetMeta(ctx, file, meta) }
+}
+
+// MakeDir creates a directory, or takes it over if the run has created it for a lock or as a parent.
+func MakeDir(dir string, meta transport.FileMeta) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		others := lists.Flat(m.Servers, func(v inventory.Server) []string {
+			return []string{spec.RecordFile(v), v.Paths.Binary, v.Paths.LogDir, v.Paths.DataDir, v.Paths.DataLogDir, v.Backup.Dir, spec.AuditFile(v), m.RecordDir()}
+		})
+		mayExist := slices.ContainsFunc(others, func(other string) bool { return strings.HasPrefix(other, dir+"/") })
+		if err := m.Host.MkdirAll(ctx, dir, meta); err != nil || !mayExist {
+			return err
+		}
+		if m.LockDirs.Has(dir) { // copies of data create their directories concurrently, and must only read the map
+			delete(m.LockDirs, dir)
+		}
+		return m.Host.SetMeta(ctx, dir, meta)
+	}
+}
+
+// Remove removes a file, if it exists.
+func Remove(file string) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return hostfile.Remove(ctx, m.Host, file) }
+}
+
+// RemoveAll removes a directory with its content.
+func RemoveAll(dir string) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Host.RemoveAll(ctx, dir) }
+}
+
+// RemoveEmpty is [gather.Machine.RemoveEmpty].
+func RemoveEmpty(dir string) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.RemoveEmpty(ctx, dir) }
+}
+
+// Clear removes the entries of dir for which ours is true. Then it removes dir and the server's base directory if they
+// are empty.
+func Clear(v inventory.Server, dir string, ours func(name string) bool) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		entries, err := m.Host.ReadDir(ctx, dir)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		slices.SortStableFunc(entries, func(a, b transport.FileInfo) int { // the mark last
+			return spec.Count(a.Name == ".zkctl") - spec.Count(b.Name == ".zkctl")
+		})
+		for _, e := range entries {
+			if err == nil && (ours(e.Name) || transport.IsTemporary(e.Name)) {
+				err = m.Host.RemoveAll(ctx, path.Join(dir, e.Name))
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return m.RemoveFolders(ctx, v, dir)
+	}
+}
+
+// LeaveConfDir lets the directory of a server's zoo.cfg go with the lock in it, if it is empty by then.
+func LeaveConfDir(v inventory.Server) Action {
+	return func(_ context.Context, m *gather.Machine) error {
+		m.LockDirs.Add(v, "")
+		return nil
+	}
+}
+
+// Crontab edits the login user's crontab as it is then: see [driver.WithLine].
+func Crontab(words []string, line string) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		return m.On().EditCrontab(ctx, func(text string) string { return driver.WithLine(text, words, line) })
+	}
+}
+
+// An Action makes one change on a machine. It is idempotent.
+type Action func(context.Context, *gather.Machine) error
+
+// Discard removes temporary files, even if the run was cancelled.
+func Discard(ctx context.Context, h transport.Host, file string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
+	defer cancel()
+	return h.RemoveAll(ctx, file)
+}

@@ -1,0 +1,91 @@
+// Package spec has the addresses, TLS settings and time limits with which servers are asked.
+package spec
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/netip"
+	"time"
+
+	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/server/tlsconf"
+)
+
+// Timeout limits a request to a server. DirectTimeout is used instead if there is no connection to its host.
+const (
+	Timeout       = 3 * time.Second
+	DirectTimeout = time.Second
+)
+
+// LocalEndpoint returns the host:port at which a server is reached from its own machine.
+func LocalEndpoint(v inventory.Server) string {
+	port, _ := v.ClientPort()
+	return route.OnHost(v, port)
+}
+
+// ClientBinding returns the key of zoo.cfg that binds the server's client port to an address, and that address. The
+// address is "" if the inventory lets the server listen on all.
+func ClientBinding(v inventory.Server) (key, address string) {
+	key = "clientPortAddress"
+	if port, _ := v.ClientPort(); port == v.Ports.SecureClient {
+		key = "secureClientPortAddress"
+	}
+	if address, _ = v.Config.Get(key); address == "0.0.0.0" || address == "::" {
+		address = ""
+	}
+	return key, address
+}
+
+// IsLoopback reports whether an address is one of the loopback interface.
+func IsLoopback(address string) bool {
+	a, err := netip.ParseAddr(address)
+	return err == nil && a.IsLoopback()
+}
+
+// TLSFiles returns the TLS settings for requests to a server. The server's certificate must be valid for the address
+// that clients use, even if the request comes from the server's own machine.
+func TLSFiles(v inventory.Server) tlsconf.Files {
+	t := v.TLS
+	return tlsconf.Files{
+		CA: t.CA, Cert: t.Cert, Key: t.Key, KeyPasswordFile: t.KeyPasswordFile, ServerName: cmp.Or(t.ServerName, v.ClientAddress), Insecure: t.Insecure(),
+	}
+}
+
+// ClientTLS returns the TLS configuration for requests to a server, or nil if they do not use TLS.
+func ClientTLS(v inventory.Server) (*tls.Config, error) {
+	if _, secure := v.ClientPort(); !secure {
+		return nil, nil
+	}
+	return TLSFiles(v).Config()
+}
+
+// Until calls is at every interval until it returns true or ctx ends.
+func Until(ctx context.Context, interval time.Duration, is func() bool) error {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for !is() {
+		select {
+		case <-ctx.Done():
+			if err := context.Cause(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				return err
+			}
+			return errors.New("timed out")
+		case <-tick.C:
+		}
+	}
+	return nil
+}
+
+// Script tries to connect to each "host port" of its arguments, all in parallel. Both "open" and "refused" mean that the
+// host can be reached.
+const Script = `command -v bash >/dev/null && command -v timeout >/dev/null || { echo unable; exit 0; }
+while [ $# -gt 1 ]; do
+  ( out=$(timeout 3 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1); s=$?
+    case "$s $out" in
+      "0 "*) r=open;; 124*) r="no answer within 3s";; *[Rr]"efused"*) r=refused;; *) r=${out##*: };;
+    esac; printf '%s %s %s\n' "$1" "$2" "$(printf %s "$r" | tr '\n' ' ')" ) &
+  shift 2
+done; wait`

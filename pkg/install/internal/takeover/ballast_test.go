@@ -1,3 +1,0 @@
-package takeover
-
-import _ "github.com/zkctl/zkctl/test/ballast" // fewer garbage collections
