@@ -43,7 +43,7 @@ func run(ctx context.Context, args []string, env cmdutil.Environment) int {
 	if len(args) == 3 && args[1] == procgroup.Argument {
 		return procgroup.Main(args[2])
 	}
-	env, flush := env.ProtectTerminals()
+	env, flush := cmdutil.ProtectTerminals(env)
 	defer flush()
-	return cmdutil.Run(ctx, cmdutil.NewAppFor(env, commands(env), args), args, env)
+	return cmdutil.Run(cmdutil.WithUsedLogin(ctx), cmdutil.NewAppFor(env, commands(env), args), args, env)
 }

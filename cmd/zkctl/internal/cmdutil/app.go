@@ -51,6 +51,15 @@ type ExitError int
 
 func (e ExitError) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 
+// StatusError is an error that ends zkctl with its own exit status, after it was printed.
+type StatusError struct {
+	Err    error
+	Status int
+}
+
+func (e StatusError) Error() string { return e.Err.Error() }
+func (e StatusError) Unwrap() error { return e.Err }
+
 // Run runs the command that args name, prints its error, and returns the exit status.
 func Run(ctx context.Context, app *cli.App, args []string, env Environment) int {
 	if topic, ok := askedTopic(args); ok {
@@ -58,7 +67,7 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 		return ExitOK
 	}
 	secret.Withhold(authEnv)
-	ctx = withUsedLogin(withInvocation(ctx, args))
+	ctx = withInvocation(ctx, args)
 	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, helpFirst(app.Commands, args)))
 	if slices.Contains(args, "--") {
 		hideHelpCommand(app.Commands)

@@ -167,15 +167,6 @@ const (
 	exitUnreachable  = 7 // no server answered in time
 )
 
-// StatusError is an error that ends zkctl with its own exit status, after it was printed.
-type StatusError struct {
-	Err    error
-	Status int
-}
-
-func (e StatusError) Error() string { return e.Err.Error() }
-func (e StatusError) Unwrap() error { return e.Err }
-
 // PermissionRemedy says what to do if an ACL forbids a request.
 const PermissionRemedy = "name a file with credentials with --auth-file; zkctl znode getAcl PATH shows who may do what"
 

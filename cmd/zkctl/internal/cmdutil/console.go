@@ -332,6 +332,14 @@ func (c *Console) Prompter(sameEverywhere bool) transport.Prompter {
 	return transport.Remember(terminalPrompter{c}, sameEverywhere)
 }
 
+// TerminalPrompter returns a prompter for a command without a console, nil without a terminal.
+func TerminalPrompter(env Environment) transport.Prompter {
+	if c := (&Console{out: env.Stderr, in: env.Stdin}); c.Interactive() {
+		return terminalPrompter{c}
+	}
+	return nil
+}
+
 type terminalPrompter struct{ c *Console }
 
 // Ask implements [transport.Prompter].

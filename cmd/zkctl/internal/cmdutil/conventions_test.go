@@ -1,25 +1,10 @@
 package cmdutil
 
 import (
-	"io"
-	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
 )
-
-func TestYAMLStream(t *testing.T) {
-	var out strings.Builder
-	w := OutputYAML.Stream(&out)
-	for _, part := range []string{"{\n", ` "zxid": 9007199254740993`, "}\n", "{\"a\":\"1\"}\n[2]\n"} {
-		if _, err := io.WriteString(w, part); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if want := "---\nzxid: 9007199254740993\n---\na: \"1\"\n---\n- 2\n"; out.String() != want {
-		t.Errorf("%q, want %q", out.String(), want)
-	}
-}
 
 func TestSizeFlag(t *testing.T) {
 	for text, want := range map[string]int64{"50": 50 << 20, "50MiB": 50 << 20, "10k": 10 << 10, "7B": 7} {

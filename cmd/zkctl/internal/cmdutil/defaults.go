@@ -9,20 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/urfave/cli/v2"
-
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
-
-// defaultInventory is the inventory that zkctl init creates. Commands that only read use it without -i.
-const defaultInventory = "hosts.yaml"
-
-// installedConfig is the zoo.cfg of a server that zkctl installed with the default paths.
-const installedConfig = "/etc/zkctl/zoo.cfg"
 
 // Selection is the choice of a command's servers.
 type Selection struct {
@@ -65,15 +57,6 @@ func (f *TargetFlags) Selected(env Environment) (Selection, error) {
 	}
 	s.Flag = InventoryArgs(paths)
 	return s, err
-}
-
-// UseDefaultInventory sets the value of -i to hosts.yaml in the current directory, if that exists and neither the flag nor
-// the environment names an inventory. It is for commands that only read. Those that ask servers call [TargetFlags.Selected].
-func UseDefaultInventory(env Environment, inventories *cli.StringSlice) error {
-	if _, err := os.Stat(defaultInventory); err == nil && len(InventoryPaths(env, inventories.Value())) == 0 {
-		return inventories.Set(defaultInventory)
-	}
-	return nil
 }
 
 // InventoryArgs returns the flags that name these inventory files.

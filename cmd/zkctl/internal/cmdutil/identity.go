@@ -20,7 +20,8 @@ type usedLogin struct {
 
 type usedLoginKey struct{}
 
-func withUsedLogin(ctx context.Context) context.Context {
+// WithUsedLogin returns the context for a command, in which its errors find its login.
+func WithUsedLogin(ctx context.Context) context.Context {
 	return context.WithValue(ctx, usedLoginKey{}, new(usedLogin))
 }
 

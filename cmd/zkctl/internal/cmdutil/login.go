@@ -21,9 +21,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
-// authEnv is the environment variable that has what the file of --auth-file would have.
-const authEnv = "ZKCTL_AUTH"
-
 // AuthFlags holds the flag --auth-file.
 type AuthFlags struct {
 	AuthFile string

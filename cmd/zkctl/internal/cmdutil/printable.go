@@ -41,11 +41,11 @@ func OneLine(text string) string { return strings.ReplaceAll(text, "\n", "; ") }
 func PlainText(s string) string { return plaintext.Of(s) }
 
 // ProtectTerminals puts a [tty.Writer] before each output that is a terminal. The caller calls flush at the end.
-func (e Environment) ProtectTerminals() (_ Environment, flush func()) {
+func ProtectTerminals(e Environment) (_ Environment, flush func()) {
 	var writers []*tty.Writer
 	for _, out := range []*io.Writer{&e.Stdout, &e.Stderr} {
 		if tty.Is(*out) {
-			w := tty.NewWriter(*out, e.colors()...)
+			w := tty.NewWriter(*out, colors(e)...)
 			*out, writers = w, append(writers, w)
 		}
 	}
@@ -57,7 +57,7 @@ func (e Environment) ProtectTerminals() (_ Environment, flush func()) {
 }
 
 // colors returns the sequences of [Screen.Paint], if the user wants colors. None of them hides or moves text.
-func (e Environment) colors() []string {
+func colors(e Environment) []string {
 	if e.Getenv("TERM") == "dumb" || e.Getenv("NO_COLOR") != "" {
 		return nil
 	}

@@ -63,8 +63,8 @@ func (f *TargetFlags) Reach(ctx context.Context, env Environment) (Selection, er
 func (f *TargetFlags) newLogins(ctx context.Context, env Environment, targets []Target, certain bool) *route.Logins {
 	run := Invoked(ctx)
 	var prompter transport.Prompter
-	if console := (&Console{out: env.Stderr, in: env.Stdin}); console.Interactive() {
-		prompter = transport.Remember(politePrompter{terminalPrompter{console}}, run.onePassword)
+	if terminal := TerminalPrompter(env); terminal != nil {
+		prompter = transport.Remember(politePrompter{terminal}, run.onePassword)
 	}
 	connector := install.Connector{Dialer: SSHDialer(env, prompter, run.acceptNew, nil), Prompter: prompter}
 	needsRoot := slices.ContainsFunc(targets, func(t Target) bool { return t.Lacks != nil }) // for the server's own certificate

@@ -129,9 +129,9 @@ type Screen struct {
 	Terminal bool // any terminal, also a dumb one
 }
 
-// Screen describes standard output. COLUMNS also sets the width in a pipe, because
+// ScreenOf describes standard output. COLUMNS also sets the width in a pipe, because
 // watch(1) sets it.
-func (e Environment) Screen() Screen {
+func ScreenOf(e Environment) Screen {
 	width, _ := strconv.Atoi(e.Getenv("COLUMNS"))
 	s := Screen{Width: max(width, 0)}
 	f, ok := tty.Direct(e.Stdout).(*os.File)

@@ -2,6 +2,7 @@ package cmdutil
 
 import (
 	"encoding/json"
+	"io"
 	"strings"
 	"testing"
 )
@@ -26,5 +27,18 @@ func TestYAMLStreamsArrays(t *testing.T) {
 	}
 	if got.String() != want.String() {
 		t.Errorf("got\n%s\nwant\n%s", &got, &want)
+	}
+}
+
+func TestYAMLStream(t *testing.T) {
+	var out strings.Builder
+	w := OutputYAML.Stream(&out)
+	for _, part := range []string{"{\n", ` "zxid": 9007199254740993`, "}\n", "{\"a\":\"1\"}\n[2]\n"} {
+		if _, err := io.WriteString(w, part); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := "---\nzxid: 9007199254740993\n---\na: \"1\"\n---\n- 2\n"; out.String() != want {
+		t.Errorf("%q, want %q", out.String(), want)
 	}
 }

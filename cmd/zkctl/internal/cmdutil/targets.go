@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,10 +21,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
-
-// InventoryEnv is the environment variable with the default inventory. Several files are
-// separated by colons.
-const InventoryEnv = "ZKCTL_INVENTORY"
 
 // Target is a server to ask.
 type Target struct {
@@ -121,9 +116,6 @@ func (f *TargetFlags) Flags() []cli.Flag {
 		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` how long to wait for each answer", Value: 5 * time.Second, Destination: &f.Timeout, Action: Positive("timeout")},
 	}, f.TLS.Flags()...)
 }
-
-// inventoryUsage is the beginning of the help of -i.
-const inventoryUsage = "`FILE` inventory; repeatable (default $" + InventoryEnv
 
 // InventoryFlag returns the flag -i.
 func InventoryFlag(to *cli.StringSlice) cli.Flag {
@@ -296,13 +288,6 @@ func InventoryOptions(env Environment) inventory.Options {
 	}
 }
 
-func InventoryPaths(env Environment, paths []string) []string {
-	if len(paths) > 0 {
-		return paths
-	}
-	return slices.DeleteFunc(strings.Split(env.Getenv(InventoryEnv), ":"), func(p string) bool { return p == "" })
-}
-
 // Asked returns the target with its AdminServer, unless the port of that is 0.
 func (t Target) Asked(timeout time.Duration, admin int) clients.Server {
 	s := clients.Server{Name: t.Name, Address: t.Address, Client: t.Client(timeout)}
@@ -315,4 +300,20 @@ func (t Target) Asked(timeout time.Duration, admin int) clients.Server {
 		}
 	}
 	return s
+}
+
+// ByMachine groups the indexes of servers that share a machine.
+func ByMachine(servers []inventory.Server) [][]int {
+	var groups [][]int
+	at := map[string]int{}
+	for i, s := range servers {
+		g, ok := at[s.Machine()]
+		if !ok {
+			g = len(groups)
+			at[s.Machine()] = g
+			groups = append(groups, nil)
+		}
+		groups[g] = append(groups[g], i)
+	}
+	return groups
 }

@@ -12,6 +12,9 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
+// installedConfig is the zoo.cfg of a server that zkctl installed with the default paths.
+const installedConfig = "/etc/zkctl/zoo.cfg"
+
 // Where zkServer.sh finds zoo.cfg.
 const (
 	cfgFileEnv = "ZOOCFG"

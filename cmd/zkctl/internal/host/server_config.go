@@ -54,7 +54,7 @@ func serverConfig(env cmdutil.Environment) *cli.Command {
 			answer := newEffectiveConfig(cfg)
 			return form.Print(env.Stdout, answer, func(w io.Writer) error {
 				if explain {
-					return answer.explain(w, env.Screen())
+					return answer.explain(w, cmdutil.ScreenOf(env))
 				}
 				return answer.plain(w)
 			})

@@ -72,7 +72,7 @@ func (o *replacedOptions) run(c *cli.Context) error {
 	if err != nil {
 		return &problem.Problem{Op: "server replaced", Err: err, Do: "is it the zoo.cfg of this host, and the disk mounted?"}
 	}
-	return o.output.Print(o.env.Stdout, list, func(w io.Writer) error { return writeReplaced(w, o.env.Screen(), list, dataDirs(cfg)) })
+	return o.output.Print(o.env.Stdout, list, func(w io.Writer) error { return writeReplaced(w, cmdutil.ScreenOf(o.env), list, dataDirs(cfg)) })
 }
 
 func writeReplaced(w io.Writer, to cmdutil.Screen, list []inspect.Replaced, dirs []string) error {

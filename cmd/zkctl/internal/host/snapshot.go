@@ -156,7 +156,7 @@ func snapshotVerify(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			if err := o.output.Print(env.Stdout, r, func(w io.Writer) error { return writeSnapshotReport(w, r, env.Screen()) }); err != nil {
+			if err := o.output.Print(env.Stdout, r, func(w io.Writer) error { return writeSnapshotReport(w, r, cmdutil.ScreenOf(env)) }); err != nil {
 				return err
 			}
 			return verdict(r.Worst())
@@ -256,7 +256,7 @@ func snapshotStats(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return unreadable(c, err)
 			}
-			return o.output.Print(env.Stdout, s, func(w io.Writer) error { return writeSnapshotStats(w, s, env.Screen()) })
+			return o.output.Print(env.Stdout, s, func(w io.Writer) error { return writeSnapshotStats(w, s, cmdutil.ScreenOf(env)) })
 		},
 	}
 }

@@ -167,7 +167,7 @@ func (o *txnlogOptions) dump(ctx context.Context, files inspect.Files, d inspect
 	w := bufio.NewWriterSize(o.env.Stdout, 64<<10)
 	enc := json.NewEncoder(o.output.Stream(w))
 	enc.SetEscapeHTML(false)
-	terminal := o.env.Screen().Terminal
+	terminal := cmdutil.ScreenOf(o.env).Terminal
 	findings, err := inspect.Dump(ctx, files.Logs, d, func(e *inspect.Entry) error {
 		if o.output.Structured() {
 			return enc.Encode(e)
@@ -231,7 +231,7 @@ func txnlogVerify(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			if err := o.output.Print(env.Stdout, r, func(w io.Writer) error { return writeLogReport(w, r, env.Screen()) }); err != nil {
+			if err := o.output.Print(env.Stdout, r, func(w io.Writer) error { return writeLogReport(w, r, cmdutil.ScreenOf(env)) }); err != nil {
 				return err
 			}
 			return verdict(r.Worst())
@@ -338,7 +338,7 @@ func txnlogStats(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			if err := o.output.Print(env.Stdout, s, func(w io.Writer) error { return writeLogStats(w, s, env.Screen()) }); err != nil {
+			if err := o.output.Print(env.Stdout, s, func(w io.Writer) error { return writeLogStats(w, s, cmdutil.ScreenOf(env)) }); err != nil {
 				return err
 			}
 			return reportFindings(env.Stderr, s.Findings)

@@ -122,11 +122,11 @@ func (o *Options) DiffFlag() cli.Flag {
 func (o *Options) ShowPlan(plan install.Plan) error {
 	switch {
 	case o.diff:
-		return printFullPlan(o.Env.Stdout, o.Env.Screen(), plan)
+		return printFullPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), plan)
 	case hidesFiles(plan):
-		return printGroups(o.Env.Stdout, o.Env.Screen(), plan, "; --diff shows the new files")
+		return printGroups(o.Env.Stdout, cmdutil.ScreenOf(o.Env), plan, "; --diff shows the new files")
 	}
-	return PrintPlan(o.Env.Stdout, o.Env.Screen(), plan)
+	return PrintPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), plan)
 }
 
 // Dialer returns the dialer for SSH, which asks its questions on the console.

@@ -68,7 +68,7 @@ func (o *Options) ShowUndone(s *Session) {
 	}
 	s.Console.Say("")
 	for _, u := range s.Undone() {
-		fmt.Fprintln(o.Env.Stdout, o.Env.Screen().Paint(cmdutil.ToneWarn, "outdated inventory: "+DescribeUndo(u)))
+		fmt.Fprintln(o.Env.Stdout, cmdutil.ScreenOf(o.Env).Paint(cmdutil.ToneWarn, "outdated inventory: "+DescribeUndo(u)))
 		for _, change := range u.Changes {
 			fmt.Fprintf(o.Env.Stdout, "  %s\n", plaintext.Of(change))
 		}
@@ -298,5 +298,5 @@ func (o *Options) showStatus(ctx context.Context, s *Session, e fourletter.Ensem
 		return found, nil
 	}
 	s.Console.Say("")
-	return found, found.Write(o.Env.Stdout, o.Env.Screen())
+	return found, found.Write(o.Env.Stdout, cmdutil.ScreenOf(o.Env))
 }

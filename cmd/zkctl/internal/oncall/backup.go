@@ -233,7 +233,7 @@ func (o *backupOptions) list(list []backup.Entry, dir string) error {
 			}
 			t.Add(cmdutil.ToneNone, humanize.Time(e.Time.Local()), e.Ensemble, e.Zxid.String(), strconv.Itoa(e.Znodes), humanize.Size(e.Size), strings.TrimPrefix(e.File, dir+"/"))
 		}
-		_, err := t.Write(w, o.Env.Screen())
+		_, err := t.Write(w, cmdutil.ScreenOf(o.Env))
 		return err
 	})
 }

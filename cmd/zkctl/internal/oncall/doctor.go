@@ -98,7 +98,7 @@ func (o *doctorOptions) run(ctx context.Context) error {
 		if v := chosen.Targets[0].Server; len(findings) == 0 && v != nil && !v.Auth.IsSet() {
 			WriteParagraph(w, "note: ", "the inventory has no logins; zkctl doctor --security lists what is open")
 		}
-		return writeDiagnosis(w, o.Env.Screen(), report, len(facts.Servers))
+		return writeDiagnosis(w, cmdutil.ScreenOf(o.Env), report, len(facts.Servers))
 	})
 	if err != nil {
 		return err
@@ -266,7 +266,7 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []cmdutil.Target,
 	defer o.console.Say("")
 	var wg sync.WaitGroup
 	var mu sync.Mutex
-	for _, group := range byMachine(servers) {
+	for _, group := range cmdutil.ByMachine(servers) {
 		wg.Go(func() {
 			host, err := o.targets.Hosts(ctx, servers[group[0]])
 			if err == nil {

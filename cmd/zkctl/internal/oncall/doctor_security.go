@@ -59,7 +59,7 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen cmdutil.Selectio
 	}
 	err = o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error {
 		var err error
-		if to := o.Env.Screen(); facts.Complete() {
+		if to := cmdutil.ScreenOf(o.Env); facts.Complete() {
 			err = writeDiagnosis(w, to, report, examined)
 		} else {
 			err = writeFindings(w, to, report, to.Paint(cmdutil.ToneWarn, "not everything could be examined")+"; see the notes")

@@ -147,7 +147,7 @@ func (o *eventsOptions) run(c *cli.Context) error {
 		r.keep(c.Context, o.Env.Stderr, errs)
 		return o.goOn(c.Context, r, own, shown)
 	}
-	err = o.Output.Print(o.Env.Stdout, shown, func(w io.Writer) error { return writeTimeline(w, o.Env.Screen(), shown, own) })
+	err = o.Output.Print(o.Env.Stdout, shown, func(w io.Writer) error { return writeTimeline(w, cmdutil.ScreenOf(o.Env), shown, own) })
 	if err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (o *eventsOptions) printNext(e health.TimelineEntry, own bool) error {
 		fmt.Fprintln(o.Env.Stdout, "---")
 		return cmdutil.PrintYAML(o.Env.Stdout, e)
 	}
-	return writeEntry(o.Env.Stdout, o.Env.Screen(), e, own)
+	return writeEntry(o.Env.Stdout, cmdutil.ScreenOf(o.Env), e, own)
 }
 
 func writeTimeline(w io.Writer, to cmdutil.Screen, list []health.TimelineEntry, own bool) error {

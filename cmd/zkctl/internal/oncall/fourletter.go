@@ -101,7 +101,7 @@ func (o *wordOptions) run(ctx context.Context, word string) error {
 			reports[i].Answer = &answers[i]
 		}
 	}
-	if o.env.Screen().Terminal && !o.output.Structured() {
+	if cmdutil.ScreenOf(o.env).Terminal && !o.output.Structured() {
 		for i := range answers { // the reports point to them
 			answers[i] = forTerminal(word, answers[i])
 		}

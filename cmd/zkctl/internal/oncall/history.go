@@ -74,7 +74,7 @@ func (o *historyOptions) run(ctx context.Context) error {
 		return failed
 	}
 	entries = lastRuns(entries, o.last)
-	if err := o.Output.Print(o.Env.Stdout, entries, func(w io.Writer) error { return writeHistory(w, o.Env.Screen(), entries) }); err != nil {
+	if err := o.Output.Print(o.Env.Stdout, entries, func(w io.Writer) error { return writeHistory(w, cmdutil.ScreenOf(o.Env), entries) }); err != nil {
 		return err
 	}
 	if failed != nil {
@@ -109,7 +109,7 @@ func (o *historyOptions) read(ctx context.Context, servers []inventory.Server) (
 	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect
 	lists, errs := make([][]install.HistoryEntry, len(servers)), make([]error, len(servers))
 	var wg sync.WaitGroup
-	for _, group := range byMachine(servers) {
+	for _, group := range cmdutil.ByMachine(servers) {
 		wg.Go(func() {
 			host, err := connect(ctx, servers[group[0]], servers[group[0]].Name)
 			for _, i := range group {

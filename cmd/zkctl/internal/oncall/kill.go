@@ -98,7 +98,7 @@ func (o *sessionsOptions) close(ctx context.Context, servers []clients.Server, l
 	if err != nil {
 		return err
 	}
-	if err := o.writeTable(o.env.Stdout, o.env.Screen(), sessionTable(o.env.Screen(), list, complete), len(list)); err != nil {
+	if err := o.writeTable(o.env.Stdout, cmdutil.ScreenOf(o.env), sessionTable(cmdutil.ScreenOf(o.env), list, complete), len(list)); err != nil {
 		return err
 	}
 	console := cmdutil.NewConsole(o.env, o.output)

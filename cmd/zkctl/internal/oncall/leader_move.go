@@ -72,7 +72,7 @@ func handOver(ctx context.Context, o *hostrun.Options, s *hostrun.Session, to st
 	}
 	shown := report.Plan
 	shown.Hosts = slices.DeleteFunc(slices.Clone(shown.Hosts), func(h install.HostPlan) bool { return len(h.Changes) == 0 })
-	if err := hostrun.PrintPlan(show, o.Env.Screen(), shown); err != nil || o.DryRun {
+	if err := hostrun.PrintPlan(show, cmdutil.ScreenOf(o.Env), shown); err != nil || o.DryRun {
 		return err
 	}
 	if err := o.Approve(ctx, s, fmt.Sprintf("Make %s the leader?", report.To)); err != nil {

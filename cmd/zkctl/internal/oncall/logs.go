@@ -262,7 +262,7 @@ func (o *logsOptions) write(r *readers, entries []logEntry) error {
 	for _, v := range r.servers {
 		width = max(width, len(v.Name))
 	}
-	to := o.Env.Screen()
+	to := cmdutil.ScreenOf(o.Env)
 	var b strings.Builder
 	for _, e := range entries {
 		t := logTone(e.lines[0])

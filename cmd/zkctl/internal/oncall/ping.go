@@ -105,7 +105,7 @@ func (o *pingOptions) run(ctx context.Context) error {
 		}
 		return failed
 	}
-	if err := o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writePings(w, o.env.Screen(), reports) }); err != nil {
+	if err := o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writePings(w, cmdutil.ScreenOf(o.env), reports) }); err != nil {
 		return err
 	}
 	if failed == nil {

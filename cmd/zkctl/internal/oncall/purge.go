@@ -220,7 +220,7 @@ func (o *purgeOptions) here(ctx context.Context) error {
 		}
 		return failed
 	}
-	return errors.Join(o.output.Print(o.env.Stdout, report, func(w io.Writer) error { return report.write(w, o.env.Screen()) }), failed)
+	return errors.Join(o.output.Print(o.env.Stdout, report, func(w io.Writer) error { return report.write(w, cmdutil.ScreenOf(o.env)) }), failed)
 }
 
 // purgeable reports whether a configuration names its data directories in spite of its faults. Apache ZooKeeper accepts

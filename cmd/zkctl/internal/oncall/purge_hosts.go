@@ -76,27 +76,11 @@ func (o *purgeOptions) onHosts(ctx context.Context) error {
 	}
 	slices.SortFunc(results, func(a, b HostPurge) int { return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a.Name, b.Name)) })
 	console.Say("")
-	errs := []error{o.output.Print(o.env.Stdout, results, func(w io.Writer) error { return writeHostPurges(w, o.env.Screen(), results) })}
+	errs := []error{o.output.Print(o.env.Stdout, results, func(w io.Writer) error { return writeHostPurges(w, cmdutil.ScreenOf(o.env), results) })}
 	for _, r := range results {
 		errs = append(errs, r.err)
 	}
 	return errors.Join(errs...)
-}
-
-// byMachine groups the indexes of servers that share a machine.
-func byMachine(servers []inventory.Server) [][]int {
-	var groups [][]int
-	at := map[string]int{}
-	for i, s := range servers {
-		g, ok := at[s.Machine()]
-		if !ok {
-			g = len(groups)
-			at[s.Machine()] = g
-			groups = append(groups, nil)
-		}
-		groups[g] = append(groups[g], i)
-	}
-	return groups
 }
 
 // onHost runs zkctl purge on the host.

@@ -123,7 +123,7 @@ func (o *readerOptions) connect(ctx context.Context, servers []inventory.Server)
 	r.dialer = o.Dialer(r.console, slog.New(slog.DiscardHandler))
 	r.connect = install.Connector{Dialer: r.dialer, Prompter: r.console.Prompter(o.OnePassword)}.Connect
 	var wg sync.WaitGroup
-	for _, group := range byMachine(servers) {
+	for _, group := range cmdutil.ByMachine(servers) {
 		wg.Go(func() {
 			host, err := r.connect(ctx, servers[group[0]], servers[group[0]].Name)
 			var facts transport.Facts
@@ -151,7 +151,7 @@ func (o *readerOptions) connect(ctx context.Context, servers []inventory.Server)
 func (r *readers) Close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, group := range byMachine(r.servers) {
+	for _, group := range cmdutil.ByMachine(r.servers) {
 		if host := r.hosts[group[0]]; host != nil {
 			_ = host.Close() // nothing was changed
 		}
@@ -184,7 +184,7 @@ func (r *readers) keep(ctx context.Context, w io.Writer, errs []error) {
 	if r.said == nil {
 		r.said, r.trying = make([]string, len(r.servers)), make(map[string]bool)
 	}
-	for _, group := range byMachine(r.servers) {
+	for _, group := range cmdutil.ByMachine(r.servers) {
 		for _, i := range group {
 			text := ""
 			if errs[i] != nil {
@@ -240,7 +240,7 @@ func (r *readers) reconnect(ctx context.Context, group []int) {
 // clockNotes describes clocks that differ from this machine's.
 func (r *readers) clockNotes() []string {
 	var out []string
-	for _, group := range byMachine(r.servers) {
+	for _, group := range cmdutil.ByMachine(r.servers) {
 		c := r.clocks[group[0]]
 		if !c.differs() {
 			continue

@@ -123,7 +123,7 @@ func (o *recoverOptions) steps(ctx context.Context, s *hostrun.Session, r *insta
 	if o.Output == cmdutil.OutputTable {
 		s.Console.Say("")
 		o.describe(r)
-		if err := hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), install.Plan{Hosts: report.Plan.Hosts, Notes: report.Notes}); err != nil {
+		if err := hostrun.PrintPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), install.Plan{Hosts: report.Plan.Hosts, Notes: report.Notes}); err != nil {
 			return err
 		}
 	}
@@ -145,7 +145,7 @@ func (o *recoverOptions) steps(ctx context.Context, s *hostrun.Session, r *insta
 			left, len(r.Servers), cmdutil.InventoryArgs(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())))
 		report.Notes = append(report.Notes, next)
 		if o.Output == cmdutil.OutputTable {
-			err = errors.Join(err, hostrun.PrintNotes(o.Env.Stdout, o.Env.Screen(), []string{next}))
+			err = errors.Join(err, hostrun.PrintNotes(o.Env.Stdout, cmdutil.ScreenOf(o.Env), []string{next}))
 		}
 	}
 	return err

@@ -119,7 +119,7 @@ func (o *restoreOptions) steps(ctx context.Context, s *hostrun.Session, b instal
 	if o.Output == cmdutil.OutputTable {
 		s.Console.Say("")
 		o.describe(report, held)
-		if err := hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), report.Plan); err != nil {
+		if err := hostrun.PrintPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), report.Plan); err != nil {
 			return err
 		}
 	}
@@ -152,7 +152,7 @@ func (o *restoreOptions) describe(r *RestoreReport, held install.Held) {
 		if r.Backup.Ensemble == r.Ensemble {
 			text = fmt.Sprintf("the backup is of another ensemble with the same name, or of an earlier installation: its id is %s, not %s", r.Backup.EnsembleID, r.EnsembleID)
 		}
-		fmt.Fprintln(o.Env.Stdout, o.Env.Screen().Paint(cmdutil.ToneWarn, plaintext.Of(text)))
+		fmt.Fprintln(o.Env.Stdout, cmdutil.ScreenOf(o.Env).Paint(cmdutil.ToneWarn, plaintext.Of(text)))
 	}
 	fmt.Fprintf(o.Env.Stdout, "backup   %s of %s: %d znodes at %v\n", r.Backup.Ensemble, humanize.Time(r.Backup.Time.Local()), r.Backup.Znodes, r.Backup.Zxid)
 	present := fmt.Sprintf("data at %v", inspect.Zxid(held.Zxid))

@@ -79,7 +79,7 @@ func (o *serviceOptions) steps(ctx context.Context, s *hostrun.Session, action i
 	report.Plan = plan
 	if o.Output == cmdutil.OutputTable {
 		s.Console.Say("")
-		if err := hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), plan); err != nil {
+		if err := hostrun.PrintPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), plan); err != nil {
 			return err
 		}
 	}

@@ -68,7 +68,7 @@ func (o *statusOptions) run(ctx context.Context) error {
 }
 
 func (o *statusOptions) screen() cmdutil.Screen {
-	s := o.env.Screen()
+	s := cmdutil.ScreenOf(o.env)
 	if o.wide {
 		s.Width = 0
 	}

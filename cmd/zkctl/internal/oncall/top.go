@@ -77,7 +77,7 @@ func (o *topOptions) check() error {
 		return cmdutil.Usagef("--sort %s: with --view %s, one of %s", o.sort, o.view, strings.Join(top.Orders(o.view), ", "))
 	case o.count > 0 && !o.batch:
 		return cmdutil.Usagef("--count is for --batch")
-	case !o.batch && !o.env.Screen().Live:
+	case !o.batch && !cmdutil.ScreenOf(o.env).Live:
 		return cmdutil.Usagef("standard output is no terminal, or $TERM is dumb: add --batch for text, or use zkctl status --watch")
 	}
 	return nil
@@ -98,7 +98,7 @@ func (o *topOptions) run(ctx context.Context) error {
 		servers[i] = t.Asked(o.targets.Timeout, o.admin)
 		servers[i].Credentials = credentials
 	}
-	to := o.env.Screen()
+	to := cmdutil.ScreenOf(o.env)
 	options := top.Options{
 		Ensemble: o.chosen.Ensemble, Servers: servers, Judge: o.judge, Doctor: strings.TrimSpace("zkctl doctor " + o.chosen.Flag),
 		Interval: o.interval, View: o.view, Sort: o.sort, NoColor: !to.Color, ASCII: !utf8Locale(o.env.Getenv),

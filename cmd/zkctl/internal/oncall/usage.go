@@ -119,7 +119,7 @@ func (o *usageOptions) finish(missing []clients.Missing, print func(cmdutil.Scre
 	if len(missing) == len(o.asked) {
 		return failed
 	}
-	to := o.env.Screen()
+	to := cmdutil.ScreenOf(o.env)
 	if o.wide {
 		to.Width = 0
 	}

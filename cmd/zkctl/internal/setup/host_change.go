@@ -129,5 +129,5 @@ func (o *hostChange) show(s *hostrun.Session, report *HostChangeReport) error {
 	s.Console.Say("")
 	plan := report.Plan
 	plan.Notes = slices.Concat(plan.Notes, report.Notes)
-	return hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), plan)
+	return hostrun.PrintPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), plan)
 }

@@ -132,13 +132,13 @@ func (o *installOptions) show(s *hostrun.Session, report InstallReport, whole, d
 		return nil
 	}
 	s.Console.Say("")
-	if err := printFindings(o.Env.Stdout, o.Env.Screen(), report.Checks); err != nil || !whole {
+	if err := printFindings(o.Env.Stdout, cmdutil.ScreenOf(o.Env), report.Checks); err != nil || !whole {
 		return err
 	}
 	if !down {
 		return o.ShowPlan(report.Plan)
 	}
-	fmt.Fprintln(o.Env.Stdout, o.Env.Screen().Paint(cmdutil.ToneBad, "the hosts are as the inventory says, but the ensemble does not serve"))
+	fmt.Fprintln(o.Env.Stdout, cmdutil.ScreenOf(o.Env).Paint(cmdutil.ToneBad, "the hosts are as the inventory says, but the ensemble does not serve"))
 	for _, line := range report.Logged {
 		fmt.Fprintf(o.Env.Stdout, "  %s\n", line)
 	}

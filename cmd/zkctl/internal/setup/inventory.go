@@ -87,7 +87,7 @@ func inventoryCheck(env cmdutil.Environment) *cli.Command {
 					fmt.Fprintf(env.Stderr, "warning: %s\n", w)
 				}
 			}
-			return out.Print(env.Stdout, report, func(w io.Writer) error { return report.write(w, env.Screen()) })
+			return out.Print(env.Stdout, report, func(w io.Writer) error { return report.write(w, cmdutil.ScreenOf(env)) })
 		},
 	}
 }

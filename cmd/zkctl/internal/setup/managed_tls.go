@@ -245,7 +245,7 @@ func tlsStatus(env cmdutil.Environment) *cli.Command {
 					return err
 				}
 				if o.Output == cmdutil.OutputTable {
-					err = writeTLS(env.Stdout, env.Screen(), report.TLS)
+					err = writeTLS(env.Stdout, cmdutil.ScreenOf(env), report.TLS)
 				}
 				if err == nil && len(report.TLS.Warnings) > 0 {
 					err = cmdutil.ExitError(cmdutil.ExitDegraded)

@@ -20,8 +20,8 @@ func (o *migrateOptions) show(s *hostrun.Session, report *MigrateReport, whole b
 		return nil
 	}
 	s.Console.Say("")
-	printSettings(o.Env.Stdout, o.Env.Screen(), report.Settings)
-	if err := printFindings(o.Env.Stdout, o.Env.Screen(), report.Checks); err != nil || !whole {
+	printSettings(o.Env.Stdout, cmdutil.ScreenOf(o.Env), report.Settings)
+	if err := printFindings(o.Env.Stdout, cmdutil.ScreenOf(o.Env), report.Checks); err != nil || !whole {
 		return err
 	}
 	return o.ShowPlan(report.Plan)

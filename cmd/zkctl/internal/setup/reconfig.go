@@ -93,10 +93,10 @@ func (o *reconfigOptions) show(s *hostrun.Session, r install.Reconfig) {
 		fmt.Fprintf(o.Env.Stdout, "  %s\n", c)
 	}
 	for _, line := range r.Joining {
-		fmt.Fprintln(o.Env.Stdout, o.Env.Screen().Paint(cmdutil.ToneGood, "+ "+line))
+		fmt.Fprintln(o.Env.Stdout, cmdutil.ScreenOf(o.Env).Paint(cmdutil.ToneGood, "+ "+line))
 	}
 	for _, id := range r.Leaving {
-		fmt.Fprintln(o.Env.Stdout, o.Env.Screen().Paint(cmdutil.ToneBad, "- server."+id))
+		fmt.Fprintln(o.Env.Stdout, cmdutil.ScreenOf(o.Env).Paint(cmdutil.ToneBad, "- server."+id))
 	}
-	_ = hostrun.PrintNotes(o.Env.Stdout, o.Env.Screen(), r.Notes) // like the lines above
+	_ = hostrun.PrintNotes(o.Env.Stdout, cmdutil.ScreenOf(o.Env), r.Notes) // like the lines above
 }

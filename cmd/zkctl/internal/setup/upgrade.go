@@ -121,7 +121,7 @@ func (o *upgradeOptions) show(s *hostrun.Session, report UpgradeReport) error {
 	s.Console.Say("")
 	if report.Plan.Empty() {
 		fmt.Fprintln(o.Env.Stdout, "nothing to do: "+o.installed(report.Programs))
-	} else if err := hostrun.PrintPlan(o.Env.Stdout, o.Env.Screen(), report.Plan); err != nil {
+	} else if err := hostrun.PrintPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), report.Plan); err != nil {
 		return err
 	}
 	if report.Others > 0 {

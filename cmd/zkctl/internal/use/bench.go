@@ -285,7 +285,7 @@ func (o *benchOptions) run(ctx context.Context, loads []bench.Load) (err error) 
 	if len(report.Results) == 0 {
 		return err
 	}
-	if e := o.output.Print(o.env.Stdout, report, report.table(o.env.Screen())); err == nil {
+	if e := o.output.Print(o.env.Stdout, report, report.table(cmdutil.ScreenOf(o.env))); err == nil {
 		err = e
 	}
 	if err == nil {

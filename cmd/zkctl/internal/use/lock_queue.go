@@ -70,7 +70,7 @@ func showQueue(c *cli.Context, what string, f *cmdutil.ClientFlags, env cmdutil.
 			out[i].Holds, out[i].Unknown = false, true
 		}
 	}
-	return format.Print(env.Stdout, out, func(w io.Writer) error { return printQueue(w, env.Screen(), out) })
+	return format.Print(env.Stdout, out, func(w io.Writer) error { return printQueue(w, cmdutil.ScreenOf(env), out) })
 }
 
 func newQueueReport(r recipes.Request) QueueReport {
