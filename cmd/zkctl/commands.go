@@ -5,12 +5,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/client"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/data"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/meta"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/observe"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/server"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/setup"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/host"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/meta"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/oncall"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/setup"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/use"
 )
 
 func newApp(env cmdutil.Environment) *cli.App { return cmdutil.NewApp(env, commands(env)) }
@@ -22,16 +23,16 @@ func commands(env cmdutil.Environment) []*cli.Command {
 			setup.InitCommand(env),
 			setup.PlanCommand(env),
 			setup.InstallCommand(env),
-			oncall.StatusCommand(env),
-			oncall.LeaderCommand(env),
-			oncall.DoctorCommand(env),
-			oncall.PurgeCommand(env),
-			oncall.BackupCommand(env),
+			observe.StatusCommand(env),
+			observe.LeaderCommand(env),
+			observe.DoctorCommand(env),
+			data.PurgeCommand(env),
+			data.BackupCommand(env),
 		),
 		group("Start, stop and upgrade",
-			oncall.StartCommand(env),
-			oncall.StopCommand(env),
-			oncall.RestartCommand(env),
+			setup.StartCommand(env),
+			setup.StopCommand(env),
+			setup.RestartCommand(env),
 			setup.UpgradeCommand(env),
 			setup.RollbackCommand(env),
 			setup.UninstallCommand(env),
@@ -44,39 +45,39 @@ func commands(env cmdutil.Environment) []*cli.Command {
 			setup.ReconfigCommand(env),
 			setup.TLSCommand(env),
 			setup.AdoptCommand(env),
-			setup.MigrateCommand(env, oncall.Diagnose),
+			setup.MigrateCommand(env, observe.Diagnose),
 		),
 		group("Watch servers and clients",
-			oncall.TopCommand(env),
-			oncall.WebCommand(env),
-			oncall.ClientsCommand(env),
-			oncall.SessionsCommand(env),
-			oncall.WatchesCommand(env),
-			oncall.PingCommand(env),
-			oncall.WordCommand(env),
+			observe.TopCommand(env),
+			observe.WebCommand(env),
+			observe.ClientsCommand(env),
+			observe.SessionsCommand(env),
+			observe.WatchesCommand(env),
+			observe.PingCommand(env),
+			observe.WordCommand(env),
 		),
 		group("On call",
-			oncall.EventsCommand(env),
-			oncall.LogsCommand(env),
-			oncall.HistoryCommand(env),
-			oncall.SupportBundleCommand(env),
-			oncall.RestoreCommand(env),
-			oncall.RecoverCommand(env),
+			observe.EventsCommand(env),
+			observe.LogsCommand(env),
+			observe.HistoryCommand(env),
+			observe.SupportBundleCommand(env),
+			data.RestoreCommand(env),
+			data.RecoverCommand(env),
 		),
 		group("Use an ensemble",
-			use.ZnodeCommand(env),
-			use.ShellCommand(env),
-			use.LockCommand(env),
-			use.ElectCommand(env),
-			use.RegisterCommand(env),
-			use.MembersCommand(env),
-			use.ConfigCommand(env),
-			use.BenchCommand(env),
+			client.ZnodeCommand(env),
+			client.ShellCommand(env),
+			client.LockCommand(env),
+			client.ElectCommand(env),
+			client.RegisterCommand(env),
+			client.MembersCommand(env),
+			client.ConfigCommand(env),
+			client.BenchCommand(env),
 		),
 		group("On one host",
-			host.ServerCommand(env),
-			host.TxnlogCommand(env),
-			host.SnapshotCommand(env),
+			server.ServerCommand(env),
+			server.TxnlogCommand(env),
+			server.SnapshotCommand(env),
 		),
 		group("Other",
 			meta.VersionCommand(env),

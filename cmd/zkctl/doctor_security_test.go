@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/observe"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/oncall"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -23,7 +23,7 @@ import (
 func (r noTerminal) open(flags ...string) (codes []string, lines string) {
 	r.t.Helper()
 	out, _ := r.zkctl(cmdutil.ExitDegraded, append([]string{"doctor", "--security", "-o", "json"}, flags...)...)
-	var report oncall.DoctorReport
+	var report observe.DoctorReport
 	if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Notes) > 0 {
 		r.t.Fatal(err, out)
 	}

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/setup"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/setup"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/procgroup"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/program"
@@ -43,7 +45,7 @@ func run(ctx context.Context, args []string, env cmdutil.Environment) int {
 	if len(args) == 3 && args[1] == procgroup.Argument {
 		return procgroup.Main(args[2])
 	}
-	env, flush := cmdutil.ProtectTerminals(env)
+	env, flush := ui.ProtectTerminals(env)
 	defer flush()
-	return cmdutil.Run(cmdutil.WithUsedLogin(ctx), cmdutil.NewAppFor(env, commands(env), args), args, env)
+	return cmdutil.Run(target.WithUsedLogin(ctx), cmdutil.NewAppFor(env, commands(env), args), args, env)
 }

@@ -8,12 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/client"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/data"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/observe"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/server"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/setup"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/host"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/oncall"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/setup"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/use"
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -27,48 +28,48 @@ import (
 // also print their progress to stderr, one event per line.
 func jsonAnswers() map[string][]any {
 	answers := map[string][]any{
-		"4lw":                       {[]oncall.WordReport{}},
+		"4lw":                       {[]observe.WordReport{}},
 		"adopt":                     {install.Adopted{}, install.Event{}},
-		"backup":                    {oncall.BackupReport{}, []oncall.VerifiedBackup{}, []backup.Entry{}, install.Event{}},
-		"bench":                     {use.BenchReport{}},
-		"clients":                   {oncall.ClientsReport{}},
-		"doctor":                    {oncall.DoctorReport{}},
-		"elect":                     {[]use.QueueReport{}, use.Holder{}},
+		"backup":                    {data.BackupReport{}, []data.VerifiedBackup{}, []backup.Entry{}, install.Event{}},
+		"bench":                     {client.BenchReport{}},
+		"clients":                   {observe.ClientsReport{}},
+		"doctor":                    {observe.DoctorReport{}},
+		"elect":                     {[]client.QueueReport{}, client.Holder{}},
 		"events":                    {[]health.TimelineEntry{}},
 		"history":                   {[]install.HistoryEntry{}},
 		"install":                   {setup.InstallReport{}, install.Event{}},
 		"inventory check":           {setup.CheckReport{}},
 		"inventory pull":            {install.Applied{}},
-		"leader":                    {oncall.LeaderReport{}, oncall.LeaderMoveReport{}, install.Event{}},
-		"lock":                      {[]use.QueueReport{}, use.Holder{}},
-		"members":                   {[]use.MemberReport{}, use.MemberChange{}},
-		"ping":                      {[]oncall.PingReport{}},
+		"leader":                    {observe.LeaderReport{}, observe.LeaderMoveReport{}, install.Event{}},
+		"lock":                      {[]client.QueueReport{}, client.Holder{}},
+		"members":                   {[]client.MemberReport{}, client.MemberChange{}},
+		"ping":                      {[]observe.PingReport{}},
 		"plan":                      {setup.InstallReport{}, install.Event{}},
-		"purge":                     {oncall.PurgeReport{}, []oncall.HostPurge{}},
+		"purge":                     {data.PurgeReport{}, []data.HostPurge{}},
 		"reconfig":                  {setup.ReconfigReport{}, install.Event{}},
 		"remove":                    {setup.HostChangeReport{}, install.Event{}},
 		"migrate":                   {setup.MigrateReport{}, install.Event{}},
 		"rename":                    {setup.HostChangeReport{}, install.Event{}},
 		"replace":                   {setup.HostChangeReport{}, install.Event{}},
-		"restart":                   {oncall.ServiceReport{}, install.Event{}},
-		"recover":                   {oncall.RecoverReport{}, install.Event{}},
-		"restore":                   {oncall.RestoreReport{}, install.Event{}},
+		"restart":                   {setup.ServiceReport{}, install.Event{}},
+		"recover":                   {data.RecoverReport{}, install.Event{}},
+		"restore":                   {data.RestoreReport{}, install.Event{}},
 		"rollback":                  {setup.UpgradeReport{}, install.Event{}},
 		"server check":              {readiness.Report{}},
-		"server config":             {host.EffectiveConfig{}},
-		"server force-new-ensemble": {host.Forced{}},
-		"server rejoin":             {host.Rejoined{}},
-		"server replaced":           {[]inspect.Replaced{}, host.Restored{}},
-		"server restore":            {host.ServerRestored{}},
-		"sessions":                  {oncall.SessionsReport{}},
+		"server config":             {server.EffectiveConfig{}},
+		"server force-new-ensemble": {server.Forced{}},
+		"server rejoin":             {server.Rejoined{}},
+		"server replaced":           {[]inspect.Replaced{}, server.Restored{}},
+		"server restore":            {server.ServerRestored{}},
+		"sessions":                  {observe.SessionsReport{}},
 		"snapshot create":           {inspect.Created{}},
 		"snapshot diff":             {inspect.SnapshotDiff{}},
 		"snapshot dump":             {inspect.Znode{}, inspect.Session{}},
 		"snapshot stats":            {inspect.SnapshotStats{}},
 		"snapshot verify":           {inspect.SnapshotReport{}},
-		"start":                     {oncall.ServiceReport{}, install.Event{}},
+		"start":                     {setup.ServiceReport{}, install.Event{}},
 		"status":                    {health.EnsembleReport{}},
-		"stop":                      {oncall.ServiceReport{}, install.Event{}},
+		"stop":                      {setup.ServiceReport{}, install.Event{}},
 		"tls disable":               {setup.InstallReport{}, install.Event{}},
 		"tls enable":                {setup.InstallReport{}, install.Event{}},
 		"tls rotate":                {setup.RotateReport{}, install.Event{}},
@@ -80,7 +81,7 @@ func jsonAnswers() map[string][]any {
 		"uninstall":                 {setup.UninstallReport{}, install.Event{}},
 		"upgrade":                   {setup.UpgradeReport{}, install.Event{}},
 		"version":                   {program.Info{}},
-		"watches":                   {oncall.WatchesReport{}},
+		"watches":                   {observe.WatchesReport{}},
 	}
 	for _, c := range shell.Commands() { // they print JSON themselves
 		if c.JSON != nil {

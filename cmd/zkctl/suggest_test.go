@@ -7,10 +7,10 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/observe"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/server"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/host"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/oncall"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -40,11 +40,11 @@ func TestAdviceQuotesNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	var wrapped strings.Builder
-	oncall.WriteParagraph(&wrapped, "try: ", strings.Repeat("word ", 9)+"zkctl recover -i "+oddQuoted)
+	observe.WriteParagraph(&wrapped, "try: ", strings.Repeat("word ", 9)+"zkctl recover -i "+oddQuoted)
 	for _, c := range [][2]string{
-		{host.NextCommand(oddName), "zkctl server start --config " + oddQuoted},
-		{host.NextCommand(written), "--only '`a`' -i hosts.yaml, where the inventory of '$(b)' is"},
-		{problem.Remedy(host.Advise(syscall.ENOSPC, &config.Config{File: oddName})), "--config " + oddQuoted},
+		{server.NextCommand(oddName), "zkctl server start --config " + oddQuoted},
+		{server.NextCommand(written), "--only '`a`' -i hosts.yaml, where the inventory of '$(b)' is"},
+		{problem.Remedy(server.Advise(syscall.ENOSPC, &config.Config{File: oddName})), "--config " + oddQuoted},
 		{health.SudoThere(&inventory.Server{SSH: inventory.Login{User: `corp\ops`, Address: "zk1"}}), `ssh 'corp\ops@zk1' sudo`},
 		{wrapped.String(), oddQuoted},
 	} {

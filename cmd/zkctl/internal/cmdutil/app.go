@@ -66,7 +66,7 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 		fmt.Fprintln(env.Stdout, Wrap(topic.Text))
 		return ExitOK
 	}
-	secret.Withhold(authEnv)
+	secret.Withhold(AuthEnv)
 	ctx = withInvocation(ctx, args)
 	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, helpFirst(app.Commands, args)))
 	if slices.Contains(args, "--") {

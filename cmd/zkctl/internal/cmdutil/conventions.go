@@ -13,7 +13,7 @@ import (
 // Conventions describes what all commands have in common. This file implements it, with [Output.Flag] for -o and
 // [UseDefaultInventory] for hosts.yaml.
 const Conventions = "Flags may be anywhere before --. Without -i, commands use $" + InventoryEnv + ". If that is not set, those that only read use ./" +
-	defaultInventory + ", as does every --dry-run. The client commands (znode, shell, config, lock, elect, register, bench) use it for writes too. " +
+	DefaultInventory + ", as does every --dry-run. The client commands (znode, shell, config, lock, elect, register, bench) use it for writes too. " +
 	"Where a command has -o, it takes table (or text), json and yaml; only that of support-bundle names a file. " +
 	"-y skips questions; commands that ask nothing accept it too. " +
 	"ls and list are the same. Times are written as 500ms, 5m or 7d, and sizes as 500, 10k or 50MiB."
@@ -79,14 +79,14 @@ func dryRunInventory(c *cli.Command) *cli.StringSlice {
 		return nil
 	}
 	if !hasFlag(c.Flags, "servers") {
-		f.Usage = inventoryUsage + "; with --dry-run also ./" + defaultInventory + ")"
+		f.Usage = InventoryUsage + "; with --dry-run also ./" + DefaultInventory + ")"
 	}
 	return f.Destination
 }
 
 // WithoutDefaultInventory returns the flags of a command that never uses hosts.yaml by itself, with the right help for -i.
 func WithoutDefaultInventory(flags []cli.Flag) []cli.Flag {
-	inventoryFlag(flags).Usage = inventoryUsage + ")"
+	inventoryFlag(flags).Usage = InventoryUsage + ")"
 	return flags
 }
 

@@ -15,7 +15,7 @@ import (
 const FlagGroupPast = "Flags for earlier states"
 
 // flagGroupTLS is the category of the flags for TLS, which the help shows last.
-const flagGroupTLS = "TLS flags (PEM files; or set $ZKCTL_TLS, $ZKCTL_TLS_CA and so on)"
+const FlagGroupTLS = "TLS flags (PEM files; or set $ZKCTL_TLS, $ZKCTL_TLS_CA and so on)"
 
 // The help of zkctl is text. urfave/cli would execute it as a template, which examples with braces are not.
 func init() {
@@ -121,7 +121,7 @@ type FlagHelp struct{ Names, Usage string }
 
 // FlagGroups returns the flags of a command, those for TLS last.
 func FlagGroups(c *cli.Command) []FlagGroup {
-	groups := []FlagGroup{{Title: "Flags"}, {Title: FlagGroupPast}, {Title: flagGroupTLS}}
+	groups := []FlagGroup{{Title: "Flags"}, {Title: FlagGroupPast}, {Title: FlagGroupTLS}}
 	for _, f := range c.Flags {
 		i := 0
 		if g, ok := f.(cli.CategorizableFlag); ok {

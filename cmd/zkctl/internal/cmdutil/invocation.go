@@ -18,11 +18,11 @@ type Invocation struct {
 	dryRun bool
 
 	// For the logins of [TargetFlags.Reach].
-	acceptNew, onePassword bool
+	AcceptNew, OnePassword bool
 	onEnd                  func(func()) (stop func() bool) // calls a function when the command is interrupted; may be nil
 	mu                     sync.Mutex
 	logins                 map[string]*route.Logins // by the flags that name the inventory
-	closers                []func()
+	Closers                []func()
 }
 
 type invocationKey struct{}
@@ -42,11 +42,11 @@ func Invoked(ctx context.Context) *Invocation {
 
 // parsed adds what the flags of the command say.
 func (i *Invocation) parsed(c *cli.Context) {
-	i.dryRun, i.acceptNew, i.onePassword = c.Bool("dry-run"), c.Bool("accept-new-host-keys"), c.Bool("same-password")
+	i.dryRun, i.AcceptNew, i.OnePassword = c.Bool("dry-run"), c.Bool("accept-new-host-keys"), c.Bool("same-password")
 }
 
-// loginsFor returns the logins to the hosts of an inventory. All sessions of a command share them.
-func (i *Invocation) loginsFor(flag string, create func() *route.Logins) *route.Logins {
+// LoginsFor returns the logins to the hosts of an inventory. All sessions of a command share them.
+func (i *Invocation) LoginsFor(flag string, create func() *route.Logins) *route.Logins {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.logins == nil {
@@ -58,8 +58,8 @@ func (i *Invocation) loginsFor(flag string, create func() *route.Logins) *route.
 	return i.logins[flag]
 }
 
-// lasting returns a context that does not end with ctx, but with the command.
-func (i *Invocation) lasting(ctx context.Context) (context.Context, context.CancelFunc) {
+// Lasting returns a context that does not end with ctx, but with the command.
+func (i *Invocation) Lasting(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	if i.onEnd == nil {
 		return ctx, cancel
@@ -75,7 +75,7 @@ func (i *Invocation) lasting(ctx context.Context) (context.Context, context.Canc
 func (i *Invocation) close() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	for _, f := range i.closers {
+	for _, f := range i.Closers {
 		f()
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // installedConfig is the zoo.cfg of a server that zkctl installed with the default paths.
-const installedConfig = "/etc/zkctl/zoo.cfg"
+const InstalledConfig = "/etc/zkctl/zoo.cfg"
 
 // Where zkServer.sh finds zoo.cfg.
 const (
@@ -42,10 +42,10 @@ func (e Environment) OwnZooCfg() string {
 	if _, err := os.Stat(path); named || err == nil {
 		return path
 	}
-	if _, err := os.Stat(installedConfig); err != nil {
+	if _, err := os.Stat(InstalledConfig); err != nil {
 		return path
 	}
-	return installedConfig
+	return InstalledConfig
 }
 
 // FindClientPort sets the client port of this host's server from its line of the member list,

@@ -7,7 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 )
 
 // backupReport is the newest scheduled backup that a server reports.
@@ -35,10 +36,10 @@ func (s *Survey) writeLastBackup(w io.Writer) {
 	}
 	switch last := s.lastBackup(); {
 	case last != nil:
-		fmt.Fprintf(w, "  last backup: %s: %s\n", ago(last.Time), cmdutil.Printable(cmdutil.OneLine(strings.TrimSuffix(last.Server+":"+last.File, ":"))))
+		fmt.Fprintf(w, "  last backup: %s: %s\n", ago(last.Time), ui.Printable(ui.OneLine(strings.TrimSuffix(last.Server+":"+last.File, ":"))))
 	case reported:
 		fmt.Fprintln(w, "  last backup: none yet")
-	case slices.ContainsFunc(s.Targets, func(t cmdutil.Target) bool { return t.Server != nil && t.Server.Backup.IsEnabled() }):
+	case slices.ContainsFunc(s.Targets, func(t target.Target) bool { return t.Server != nil && t.Server.Backup.IsEnabled() }):
 		fmt.Fprintln(w, "  last backup: no server reports one; zkctl doctor reads the hosts")
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -12,7 +12,7 @@ import (
 func wantVerdict(t *testing.T, s *Survey, want fourletter.Verdict, says ...string) {
 	t.Helper()
 	var out strings.Builder
-	if err := s.Write(&out, cmdutil.Screen{}); err != nil {
+	if err := s.Write(&out, ui.Screen{}); err != nil {
 		t.Fatal(err)
 	}
 	if s.Verdict != want {

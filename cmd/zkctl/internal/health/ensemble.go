@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/route"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -18,8 +18,8 @@ func SurveyOf(ctx context.Context, run *install.Session, e fourletter.Ensemble) 
 	servers := run.Servers()
 	s := &Survey{Name: servers[0].Ensemble, IDs: make([]int, len(servers)), Lists: make([]string, len(servers)), Ensemble: e}
 	for i := range servers {
-		t := cmdutil.Target{Name: servers[i].Name, Address: install.ClientEndpoint(servers[i]), Server: &servers[i]}
-		if address, conf, err := new(cmdutil.TLSFlags).Endpoint(t.Server); err == nil {
+		t := target.Target{Name: servers[i].Name, Address: install.ClientEndpoint(servers[i]), Server: &servers[i]}
+		if address, conf, err := new(target.TLSFlags).Endpoint(t.Server); err == nil {
 			t.Address, t.TLS = address, conf
 			t.Way, _ = run.Via(servers[i]).(*route.Way)
 		} else {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
@@ -59,7 +59,7 @@ func reasoned(f doctor.Finding) bool {
 
 // attention returns the end of the verdict's line if the ensemble is healthy but has findings that are worse than warnings.
 // Findings do not change the verdict: member lists, for example, differ for a moment during each change of the members.
-func (s *Survey) attention(to cmdutil.Screen) string {
+func (s *Survey) attention(to ui.Screen) string {
 	if s.Verdict != fourletter.Healthy {
 		return ""
 	}
@@ -67,14 +67,14 @@ func (s *Survey) attention(to cmdutil.Screen) string {
 	case 0:
 		return ""
 	case 1:
-		return "; " + to.Paint(cmdutil.ToneWarn, "1 finding needs attention")
+		return "; " + to.Paint(ui.ToneWarn, "1 finding needs attention")
 	default:
-		return "; " + to.Paint(cmdutil.ToneWarn, fmt.Sprintf("%d findings need attention", n))
+		return "; " + to.Paint(ui.ToneWarn, fmt.Sprintf("%d findings need attention", n))
 	}
 }
 
 // writeFindings prints the findings that the reasons do not include, and names zkctl doctor if something is wrong.
-func (s *Survey) writeFindings(w io.Writer, to cmdutil.Screen) error {
+func (s *Survey) writeFindings(w io.Writer, to ui.Screen) error {
 	all := s.Findings()
 	for _, f := range all {
 		if reasoned(f) {
@@ -84,7 +84,7 @@ func (s *Survey) writeFindings(w io.Writer, to cmdutil.Screen) error {
 		if f.On != "" {
 			on = f.On + ": "
 		}
-		fmt.Fprintf(w, "  %s\n", to.Paint(cmdutil.ToneWarn, fmt.Sprintf("%s%s (%s): %s", on, f.Code, f.Severity, f.What)))
+		fmt.Fprintf(w, "  %s\n", to.Paint(ui.ToneWarn, fmt.Sprintf("%s%s (%s): %s", on, f.Code, f.Severity, f.What)))
 	}
 	if len(all) == 0 && s.Verdict == fourletter.Healthy {
 		return nil

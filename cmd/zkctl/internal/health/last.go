@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -38,14 +38,14 @@ func (s *Survey) lastEvents() (election, purge, noLeader *TimelineEntry) {
 func (s *Survey) writeLast(w io.Writer) {
 	election, purge, noLeader := s.lastEvents()
 	if noLeader != nil && s.Leader < 0 && s.Verdict != fourletter.Healthy { // a standalone server needs no leader
-		fmt.Fprintf(w, "  no leader since %s: %s\n", ago(noLeader.Time), cmdutil.Printable(cmdutil.OneLine(noLeader.Text+": "+noLeader.Cause)))
+		fmt.Fprintf(w, "  no leader since %s: %s\n", ago(noLeader.Time), ui.Printable(ui.OneLine(noLeader.Text+": "+noLeader.Cause)))
 	}
 	if election != nil {
-		fmt.Fprintf(w, "  last election: %s: %s: %s\n", ago(election.Time), cmdutil.Printable(cmdutil.OneLine(election.Text)), cmdutil.Printable(cmdutil.OneLine(election.Cause)))
+		fmt.Fprintf(w, "  last election: %s: %s: %s\n", ago(election.Time), ui.Printable(ui.OneLine(election.Text)), ui.Printable(ui.OneLine(election.Cause)))
 	}
 	if purge != nil {
 		result := cmp.Or(purge.Cause, purge.Text)
-		fmt.Fprintf(w, "  last purge: %s: %s: %s\n", ago(purge.Time), purge.Servers[0], cmdutil.Printable(cmdutil.OneLine(result)))
+		fmt.Fprintf(w, "  last purge: %s: %s: %s\n", ago(purge.Time), purge.Servers[0], ui.Printable(ui.OneLine(result)))
 	}
 }
 

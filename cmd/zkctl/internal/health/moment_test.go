@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -35,7 +35,7 @@ func beginningLeader(t *testing.T, early string) string {
 // leader without an id, by status or by doctor.
 func TestServerBeginsToServe(t *testing.T) {
 	for _, early := range []string{fourletter.Conf, fourletter.Mntr, fourletter.Cons} {
-		s := Ask(t.Context(), "", []cmdutil.Target{{Name: "zk3", Address: beginningLeader(t, early)}}, time.Minute)
+		s := Ask(t.Context(), "", []target.Target{{Name: "zk3", Address: beginningLeader(t, early)}}, time.Minute)
 		if m := s.Members[0]; m.Role != fourletter.ModeLeader || s.IDs[0] != 3 || m.MntrErr != nil {
 			t.Errorf("%s came too early: the survey has id %d and %+v", early, s.IDs[0], m)
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -14,7 +14,7 @@ func (s *Survey) JudgeRoutes(ctx context.Context) {
 		return
 	}
 	s.moreNotes = append(s.moreNotes, "the servers were asked on their hosts, because this machine does not connect as a client")
-	for i, shut := range cmdutil.ShutOut(ctx, s.Targets) {
+	for i, shut := range target.ShutOut(ctx, s.Targets) {
 		if m := s.Members[i]; shut && m.State == fourletter.Serving {
 			s.Verdict = max(s.Verdict, fourletter.Degraded)
 			s.Reasons = append(s.Reasons, m.Address+" answers only on its own host: the other hosts cannot connect to it")
@@ -24,5 +24,5 @@ func (s *Survey) JudgeRoutes(ctx context.Context) {
 }
 
 func (s *Survey) tunneled() bool {
-	return slices.ContainsFunc(s.Targets, func(t cmdutil.Target) bool { return t.Way.Tunneled() })
+	return slices.ContainsFunc(s.Targets, func(t target.Target) bool { return t.Way.Tunneled() })
 }

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
@@ -92,7 +94,7 @@ type serverReport struct {
 type Survey struct {
 	Name    string
 	Flag    string // the flag that selects its servers; may be ""
-	Targets []cmdutil.Target
+	Targets []target.Target
 	IDs     []int                // by target; 0 when not known
 	Lists   []string             // by target: its member list; "" if not known
 	Before  []*fourletter.Status // by target: the status at least a second earlier; nil if they were asked once
@@ -106,11 +108,11 @@ type Survey struct {
 }
 
 // Ask asks all targets.
-func Ask(ctx context.Context, name string, targets []cmdutil.Target, timeout time.Duration) *Survey {
+func Ask(ctx context.Context, name string, targets []target.Target, timeout time.Duration) *Survey {
 	s := &Survey{Name: name, Targets: targets, IDs: make([]int, len(targets)), Lists: make([]string, len(targets))}
 	s.noList = make([]string, len(targets))
 	statuses := make([]fourletter.Status, len(targets))
-	cmdutil.Each(targets, func(i int, t cmdutil.Target) {
+	target.Each(targets, func(i int, t target.Target) {
 		for range fourletter.Rounds { // the server may begin or cease to serve between the words
 			var confErr error
 			var wg sync.WaitGroup
@@ -171,7 +173,7 @@ func (s *Survey) memberList(statuses []fourletter.Status) (newest config.Members
 // askMembers asks each server for its id and its member list.
 func (s *Survey) askMembers(ctx context.Context, timeout time.Duration) {
 	s.noList = make([]string, len(s.Targets))
-	cmdutil.Each(s.Targets, func(i int, _ cmdutil.Target) { _ = s.askConf(ctx, i, timeout) }) // Status has the errors
+	target.Each(s.Targets, func(i int, _ target.Target) { _ = s.askConf(ctx, i, timeout) }) // Status has the errors
 }
 
 // askConf asks one server for its id and its member list. The inventory has the id of a
@@ -393,12 +395,12 @@ func known(n int64) *int64 {
 }
 
 // Write prints the reported problems, the table and the verdict.
-func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
+func (s *Survey) Write(w io.Writer, to ui.Screen) error {
 	conditions := s.conditions()
 	for _, c := range conditions {
-		t := cmdutil.ToneBad
+		t := ui.ToneBad
 		if c.Gravity == string(condition.Warning) {
-			t = cmdutil.ToneWarn
+			t = ui.ToneWarn
 		}
 		fmt.Fprintln(w, to.Paint(t, fmt.Sprintf("%s: %s (%s): %s", c.Server, c.Code, c.Gravity, c.Text)))
 		if c.Do != "" {
@@ -441,11 +443,11 @@ func (s *Survey) Write(w io.Writer, to cmdutil.Screen) error {
 }
 
 // WriteVerdict prints the verdict, its reasons and the remedies.
-func (s *Survey) WriteVerdict(w io.Writer, to cmdutil.Screen) error {
+func (s *Survey) WriteVerdict(w io.Writer, to ui.Screen) error {
 	return s.printVerdict(w, to, "", s.Reasons, s.try())
 }
 
-func (s *Survey) printVerdict(w io.Writer, to cmdutil.Screen, attention string, reasons, try []string) error {
+func (s *Survey) printVerdict(w io.Writer, to ui.Screen, attention string, reasons, try []string) error {
 	name := "ensemble"
 	if s.Name != "" {
 		name = "ensemble " + s.Name
@@ -454,7 +456,7 @@ func (s *Survey) printVerdict(w io.Writer, to cmdutil.Screen, attention string, 
 	if s.split() {
 		verdict += " as one ensemble"
 	}
-	verdictTone := [...]cmdutil.Tone{cmdutil.ToneGood, cmdutil.ToneWarn, cmdutil.ToneBad}[s.Verdict]
+	verdictTone := [...]ui.Tone{ui.ToneGood, ui.ToneWarn, ui.ToneBad}[s.Verdict]
 	fmt.Fprintf(w, "%s: %s%s%s\n", name, to.Paint(verdictTone, verdict), s.summary(), attention)
 	for _, reason := range reasons {
 		fmt.Fprintf(w, "  - %s\n", reason)
@@ -483,8 +485,8 @@ func (s *Survey) summary() string {
 	return out + ")"
 }
 
-func (s *Survey) table() *cmdutil.Table {
-	t := &cmdutil.Table{Columns: []cmdutil.Column{
+func (s *Survey) table() *ui.Table {
+	t := &ui.Table{Columns: []ui.Column{
 		{Title: "HOST"}, {Title: "ADDRESS", Drop: 1}, {Title: "ID", Right: true}, {Title: "ROLE"}, {Title: "STATE"},
 		{Title: "ZXID"}, {Title: "EPOCH", Right: true, Drop: 10}, {Title: "LAG", Right: true},
 		{Title: "CONN", Right: true, Drop: 2}, {Title: "OUTST", Right: true, Drop: 3}, {Title: "LATENCY", Right: true, Drop: 5},
@@ -492,7 +494,7 @@ func (s *Survey) table() *cmdutil.Table {
 	}}
 	space := s.leastSpace() >= 0
 	if space {
-		t.Columns = append(t.Columns, cmdutil.Column{Title: freeColumn, Right: true, Drop: 4})
+		t.Columns = append(t.Columns, ui.Column{Title: freeColumn, Right: true, Drop: 4})
 	}
 	for i := range s.Members {
 		row := s.row(i)
@@ -511,17 +513,17 @@ func (s *Survey) table() *cmdutil.Table {
 	return t
 }
 
-func (s *Survey) tone(i int) cmdutil.Tone {
+func (s *Survey) tone(i int) ui.Tone {
 	m := s.Members[i]
 	switch {
 	case m.State == fourletter.Unreachable:
-		return cmdutil.ToneBad
+		return ui.ToneBad
 	case m.State != fourletter.Serving, m.OtherEpoch, m.ReadOnly:
-		return cmdutil.ToneWarn
+		return ui.ToneWarn
 	case m.Leader:
-		return cmdutil.ToneLead
+		return ui.ToneLead
 	}
-	return cmdutil.ToneNone
+	return ui.ToneNone
 }
 
 // row is the line of one server; the leader's role has a star.

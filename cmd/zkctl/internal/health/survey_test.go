@@ -9,6 +9,8 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -43,7 +45,7 @@ func withCondition(s fourletter.Status, code condition.Code, text, do string) fo
 func testSurvey(name string, voters int, statuses ...fourletter.Status) *Survey {
 	s := &Survey{Name: name}
 	for i := range statuses {
-		t := cmdutil.Target{Address: "10.0.0." + string(rune('1'+i)) + ":2181"}
+		t := target.Target{Address: "10.0.0." + string(rune('1'+i)) + ":2181"}
 		t.Name = t.Address
 		if name != "" {
 			t.Name = "zk" + string(rune('1'+i))
@@ -105,7 +107,7 @@ func surveys() map[string]*Survey {
 }
 
 func TestStatusTables(t *testing.T) {
-	screens := map[string]cmdutil.Screen{"": {}, "-80": {Width: 80}, "-40": {Width: 40}, "-color": {Color: true}}
+	screens := map[string]ui.Screen{"": {}, "-80": {Width: 80}, "-40": {Width: 40}, "-color": {Color: true}}
 	for name, s := range surveys() {
 		for suffix, to := range screens {
 			t.Run(name+suffix, func(t *testing.T) {
@@ -116,7 +118,7 @@ func TestStatusTables(t *testing.T) {
 				golden.Check(t, "status-"+name+suffix+".txt", out.Bytes())
 			})
 		}
-		for _, o := range []cmdutil.Output{cmdutil.OutputJSON, cmdutil.OutputYAML} {
+		for _, o := range []ui.Output{ui.OutputJSON, ui.OutputYAML} {
 			t.Run(name+"-"+string(o), func(t *testing.T) {
 				var out bytes.Buffer
 				if err := o.Print(&out, s.Report(), nil); err != nil {
@@ -135,7 +137,7 @@ func TestHealthyWithFinding(t *testing.T) {
 	s.Lists = []string{three + "server.4=d:2888:3888:participant\nversion=0", three + "version=0", three + "version=0"}
 	s.Judge(s.Statuses())
 	var out bytes.Buffer
-	if err := errors.Join(s.Write(&out, cmdutil.Screen{}), s.Exit()); err != nil {
+	if err := errors.Join(s.Write(&out, ui.Screen{}), s.Exit()); err != nil {
 		t.Fatal(err)
 	}
 	if want := "HEALTHY (3 of 3 servers serve, zk2 leads); 1 finding needs attention\n  members-differ (error)"; !bytes.Contains(out.Bytes(), []byte(want)) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -311,7 +311,7 @@ func (t *timeline) commands() {
 		}
 		switch {
 		case e.Error != "" && o.Cause == "":
-			if o.Result, o.Cause = e.Result, cmdutil.OneLine(e.Error); e.Result == install.HistoryEnd {
+			if o.Result, o.Cause = e.Result, ui.OneLine(e.Error); e.Result == install.HistoryEnd {
 				o.Result = install.HistoryFailed
 			}
 		case e.Result == install.HistoryEnd && o.Cause == "":

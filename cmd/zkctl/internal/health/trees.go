@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -21,7 +21,7 @@ func (s *Survey) CompareTrees(ctx context.Context, timeout time.Duration) {
 		return
 	}
 	digests := make([]fourletter.HashAnswer, len(s.Targets))
-	cmdutil.Each(s.Targets, func(i int, t cmdutil.Target) {
+	target.Each(s.Targets, func(i int, t target.Target) {
 		if _, ok := s.Members[i].Mntr.Int(mismatchesKey); !ok {
 			return // before 3.6, hash is logged as a malformed request
 		}

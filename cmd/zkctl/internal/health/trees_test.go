@@ -3,7 +3,7 @@ package health
 import (
 	"testing"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -25,7 +25,7 @@ func TestJudgeTrees(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := Survey{Targets: make([]cmdutil.Target, 2), Ensemble: fourletter.Ensemble{Members: make([]fourletter.Member, 2)}}
+		s := Survey{Targets: make([]target.Target, 2), Ensemble: fourletter.Ensemble{Members: make([]fourletter.Member, 2)}}
 		s.Members[1].Mntr.Pairs = []fourletter.Pair{{Key: mismatchesKey, Value: c.mismatches}}
 		if s.judgeTrees([]fourletter.HashAnswer{leader, hash}); s.Verdict != c.verdict || len(s.moreNotes) != c.notes {
 			t.Errorf("%s: %s, reasons %q, notes %q", name, s.Verdict, s.Reasons, s.moreNotes)

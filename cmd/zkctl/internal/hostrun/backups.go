@@ -15,6 +15,8 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -32,7 +34,7 @@ func IsOnHost(name string) bool {
 // eachHost calls read for the server with a name, or with "" for all of them at the same time. It only reads, so an
 // outdated inventory will do.
 func (o *Options) eachHost(ctx context.Context, name string, read func(context.Context, inventory.Server, transport.Host) error) error {
-	inv, servers, err := cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections("backup")...)
+	inv, servers, err := target.LoadServersFor(o.Env, o.Inventories.Value(), target.HostSections("backup")...)
 	if err != nil {
 		return err
 	}
@@ -42,7 +44,7 @@ func (o *Options) eachHost(ctx context.Context, name string, read func(context.C
 	if name != "" && index(name) < 0 {
 		return cmdutil.Usagef("the inventory has no host %q; zkctl backup list -i INVENTORY shows the backups on its hosts", name)
 	}
-	console := cmdutil.NewConsole(o.Env, cmdutil.OutputTable)
+	console := ui.NewConsole(o.Env, ui.OutputTable)
 	defer func() { _ = console.Close() }()
 	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
 	defer func() { _ = dialer.Close() }() // nothing was written

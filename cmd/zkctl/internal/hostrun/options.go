@@ -12,6 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -44,7 +46,7 @@ type Options struct {
 	diff        bool                // install, plan and uninstall
 	SkipAway    bool                // start, stop, restart and reconfig: go on without hosts that cannot be reached
 	SuperUser   install.Credentials // replace, migrate
-	Output      cmdutil.Output
+	Output      ui.Output
 
 	Edit   *inventory.Edit      // install and tls: a change of the inventory that is part of the plan; nil for none
 	Edited *inventory.Inventory // remove, replace and rename: the inventory after the change
@@ -55,7 +57,7 @@ type Options struct {
 // Flags returns the flags that all commands on hosts have.
 func (o *Options) Flags() []cli.Flag {
 	return []cli.Flag{
-		cmdutil.InventoryFlag(&o.Inventories),
+		target.InventoryFlag(&o.Inventories),
 		&cli.StringSliceFlag{Name: "only", Usage: "`NAME` work only on this host; repeatable", Destination: &o.Only},
 		&cli.IntFlag{Name: "parallel", Usage: "`N` work on at most N hosts at once", Value: 10, Destination: &o.Parallel, Action: func(_ *cli.Context, n int) error {
 			if n < 1 {
@@ -63,7 +65,7 @@ func (o *Options) Flags() []cli.Flag {
 			}
 			return nil
 		}},
-		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` how long servers may take to serve", Value: 2 * time.Minute, Destination: &o.Timeout, Action: cmdutil.Positive("timeout")},
+		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` how long servers may take to serve", Value: 2 * time.Minute, Destination: &o.Timeout, Action: target.Positive("timeout")},
 		&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
 		&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword},
 		&cli.BoolFlag{Name: "break-lock", Usage: "take the locks on the hosts from another run", Destination: &o.breakLock},
@@ -122,16 +124,16 @@ func (o *Options) DiffFlag() cli.Flag {
 func (o *Options) ShowPlan(plan install.Plan) error {
 	switch {
 	case o.diff:
-		return printFullPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), plan)
+		return printFullPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan)
 	case hidesFiles(plan):
-		return printGroups(o.Env.Stdout, cmdutil.ScreenOf(o.Env), plan, "; --diff shows the new files")
+		return printGroups(o.Env.Stdout, ui.ScreenOf(o.Env), plan, "; --diff shows the new files")
 	}
-	return PrintPlan(o.Env.Stdout, cmdutil.ScreenOf(o.Env), plan)
+	return PrintPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan)
 }
 
 // Dialer returns the dialer for SSH, which asks its questions on the console.
-func (o *Options) Dialer(c *cmdutil.Console, logger *slog.Logger) *transport.Dialer {
-	return cmdutil.SSHDialer(o.Env, c.Prompter(o.OnePassword), o.AcceptNew, logger)
+func (o *Options) Dialer(c *ui.Console, logger *slog.Logger) *transport.Dialer {
+	return target.SSHDialer(o.Env, c.Prompter(o.OnePassword), o.AcceptNew, logger)
 }
 
 // Owner describes this process in the lock files of the hosts.

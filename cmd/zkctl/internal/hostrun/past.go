@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -18,7 +18,7 @@ const pastCommand = "znode"
 // OpenPast connects to the hosts for a command that reads their history. It goes on without those that cannot be reached.
 // It prints only warnings and slow steps. The caller closes the session.
 func (o *Options) OpenPast(ctx context.Context) (*Session, *install.Past, error) {
-	o.Command, o.Output, o.SkipAway, o.quiet = pastCommand, cmdutil.OutputTable, true, true
+	o.Command, o.Output, o.SkipAway, o.quiet = pastCommand, ui.OutputTable, true, true
 	if o.Binary == "" {
 		exe, err := os.Executable()
 		if err != nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -20,12 +20,12 @@ func IsDown(e fourletter.Ensemble) bool {
 }
 
 // PrintPlan shows the dangerous steps and the notes, and then all changes, those of servers with equal changes together.
-func PrintPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
+func PrintPlan(out io.Writer, s ui.Screen, plan install.Plan) error {
 	return printGroups(out, s, plan, "")
 }
 
 // printGroups is PrintPlan with a hint at the end.
-func printGroups(out io.Writer, s cmdutil.Screen, plan install.Plan, hint string) error {
+func printGroups(out io.Writer, s ui.Screen, plan install.Plan, hint string) error {
 	if plan.Empty() {
 		fmt.Fprintln(out, "nothing to do")
 		return PrintNotes(out, s, plan.Notes)
@@ -48,9 +48,9 @@ func printGroups(out io.Writer, s cmdutil.Screen, plan install.Plan, hint string
 }
 
 // PrintNotes prints the risks of a plan.
-func PrintNotes(out io.Writer, s cmdutil.Screen, notes []string) error {
+func PrintNotes(out io.Writer, s ui.Screen, notes []string) error {
 	for _, n := range notes {
-		if _, err := fmt.Fprintln(out, s.Paint(cmdutil.ToneWarn, "note: "+n)); err != nil {
+		if _, err := fmt.Fprintln(out, s.Paint(ui.ToneWarn, "note: "+n)); err != nil {
 			return err
 		}
 	}
@@ -58,7 +58,7 @@ func PrintNotes(out io.Writer, s cmdutil.Screen, notes []string) error {
 }
 
 // printFullPlan shows the changes host by host, all files as diffs.
-func printFullPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
+func printFullPlan(out io.Writer, s ui.Screen, plan install.Plan) error {
 	if plan.Empty() {
 		return PrintPlan(out, s, plan)
 	}
@@ -74,7 +74,7 @@ func printFullPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 		if i > 0 && i%len(plan.Hosts) == 0 {
 			fmt.Fprintln(out, "\nwhen all servers serve:")
 		}
-		fmt.Fprintf(out, "\n%s\n", s.Paint(cmdutil.ToneLead, h.Host))
+		fmt.Fprintf(out, "\n%s\n", s.Paint(ui.ToneLead, h.Host))
 		if len(h.Changes)+len(h.Starts) == 0 {
 			fmt.Fprintln(out, "  nothing to do")
 		}
@@ -91,11 +91,11 @@ func printFullPlan(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 }
 
 // writeHere shows the changes on this machine.
-func writeHere(out io.Writer, s cmdutil.Screen, plan install.Plan) {
+func writeHere(out io.Writer, s ui.Screen, plan install.Plan) {
 	if len(plan.Here) == 0 {
 		return
 	}
-	fmt.Fprintf(out, "\n%s\n", s.Paint(cmdutil.ToneLead, "this machine"))
+	fmt.Fprintf(out, "\n%s\n", s.Paint(ui.ToneLead, "this machine"))
 	for _, c := range plan.Here {
 		fmt.Fprintf(out, "  %s\n", c.What)
 		printDiff(out, s, c.Diff)
@@ -110,14 +110,14 @@ func withServer(server string, h install.HostPlan, what string) string {
 	return server + ": " + what
 }
 
-func printDiff(out io.Writer, s cmdutil.Screen, diff string) {
+func printDiff(out io.Writer, s ui.Screen, diff string) {
 	for line := range strings.Lines(diff) {
-		t := cmdutil.ToneNone
+		t := ui.ToneNone
 		switch line[0] {
 		case '+':
-			t = cmdutil.ToneGood
+			t = ui.ToneGood
 		case '-':
-			t = cmdutil.ToneBad
+			t = ui.ToneBad
 		}
 		fmt.Fprintf(out, "      %s\n", s.Paint(t, strings.TrimSuffix(line, "\n")))
 	}

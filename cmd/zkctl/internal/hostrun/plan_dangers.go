@@ -6,19 +6,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
 // A danger is a kind of step that a user must not overlook.
 type danger struct {
-	tone cmdutil.Tone
+	tone ui.Tone
 	risk install.Risk
 }
 
 // dangers returns the kinds, the worst first.
 func dangers() []danger {
-	return []danger{{cmdutil.ToneBad, install.RiskLoss}, {cmdutil.ToneWarn, install.RiskDisruption}}
+	return []danger{{ui.ToneBad, install.RiskLoss}, {ui.ToneWarn, install.RiskDisruption}}
 }
 
 // in returns the steps of this kind in one stage of a plan.
@@ -33,7 +33,7 @@ func (d danger) in(hosts []install.HostPlan) install.Plan {
 }
 
 // writeDangers prints the outage of a plan, its dangerous steps unless it has no others, and its notes.
-func writeDangers(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
+func writeDangers(out io.Writer, s ui.Screen, plan install.Plan) error {
 	var lines []string
 	steps := 0
 	for _, d := range dangers() {
@@ -54,10 +54,10 @@ func writeDangers(out io.Writer, s cmdutil.Screen, plan install.Plan) error {
 		fmt.Fprintln(out)
 	}
 	if plan.Outage != "" {
-		fmt.Fprintln(out, s.Paint(cmdutil.ToneBad, "careful, "+plan.Outage))
+		fmt.Fprintln(out, s.Paint(ui.ToneBad, "careful, "+plan.Outage))
 	}
 	if len(lines) > 0 {
-		fmt.Fprintf(out, "%s\n  %s\n", s.Paint(cmdutil.ToneLead, "careful, this plan has these steps:"), strings.Join(lines, "\n  "))
+		fmt.Fprintf(out, "%s\n  %s\n", s.Paint(ui.ToneLead, "careful, this plan has these steps:"), strings.Join(lines, "\n  "))
 	}
 	return PrintNotes(out, s, plan.Notes)
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/install"
 )
@@ -178,8 +178,8 @@ func (g planGroup) what(i int) string {
 }
 
 // write shows the changes of the group: new files by name and size, and changed ones as diffs.
-func (g planGroup) write(out io.Writer, s cmdutil.Screen) {
-	fmt.Fprintf(out, "\n%s\n", s.Paint(cmdutil.ToneLead, g.names()))
+func (g planGroup) write(out io.Writer, s ui.Screen) {
+	fmt.Fprintf(out, "\n%s\n", s.Paint(ui.ToneLead, g.names()))
 	if len(g[0].lines) == 0 {
 		fmt.Fprintln(out, "  nothing to do")
 	}

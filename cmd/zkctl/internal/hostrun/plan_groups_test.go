@@ -6,8 +6,8 @@ import (
 	"os"
 	"testing"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -24,7 +24,7 @@ func TestPrintPlan(t *testing.T) {
 				t.Fatal(err)
 			}
 			var out bytes.Buffer
-			if err := PrintPlan(&out, cmdutil.Screen{}, plan); err != nil {
+			if err := PrintPlan(&out, ui.Screen{}, plan); err != nil {
 				t.Fatal(err)
 			}
 			golden.Check(t, "plan-"+name+".txt", out.Bytes())

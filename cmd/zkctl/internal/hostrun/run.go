@@ -8,6 +8,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
 )
@@ -54,7 +55,7 @@ func (o *Options) CarryOut(ctx context.Context, s *Session, out *Outcome, run Ru
 	}
 	ensemble, err := s.settled(ctx)
 	if !run.Untimed {
-		s.Console.Say("done in %s\n", cmdutil.Stopwatch(began))
+		s.Console.Say("done in %s\n", ui.Stopwatch(began))
 	}
 	exit := o.Conclude(ctx, s, out, ensemble)
 	if err == nil && (len(o.OnlyHosts()) == 0 || run.WholeStatus) {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -54,7 +56,7 @@ func (o *Options) Run(ctx context.Context, report interface{ common() *Report },
 		common.Error = err.Error()
 		s.Console.Say("log of this run: %s\n", s.logPath)
 	}
-	if o.Output != cmdutil.OutputTable {
+	if o.Output != ui.OutputTable {
 		s.Console.Say("")
 		err = errors.Join(err, o.Output.Print(o.Env.Stdout, report, nil))
 	}
@@ -63,12 +65,12 @@ func (o *Options) Run(ctx context.Context, report interface{ common() *Report },
 
 // ShowUndone says, before any plan, whose changes the inventory lacks.
 func (o *Options) ShowUndone(s *Session) {
-	if o.Output != cmdutil.OutputTable || len(s.Undone()) == 0 {
+	if o.Output != ui.OutputTable || len(s.Undone()) == 0 {
 		return
 	}
 	s.Console.Say("")
 	for _, u := range s.Undone() {
-		fmt.Fprintln(o.Env.Stdout, cmdutil.ScreenOf(o.Env).Paint(cmdutil.ToneWarn, "outdated inventory: "+DescribeUndo(u)))
+		fmt.Fprintln(o.Env.Stdout, ui.ScreenOf(o.Env).Paint(ui.ToneWarn, "outdated inventory: "+DescribeUndo(u)))
 		for _, change := range u.Changes {
 			fmt.Fprintf(o.Env.Stdout, "  %s\n", plaintext.Of(change))
 		}
@@ -88,7 +90,7 @@ func DescribeUndo(u install.Undo) string {
 type Session struct {
 	*install.Session
 	env     cmdutil.Environment
-	Console *cmdutil.Console
+	Console *ui.Console
 	logPath string
 	close   []func() error
 	opened  install.Options
@@ -107,12 +109,12 @@ func (s *Session) Close() error {
 // load reads the inventory. Commands that do not write the configuration of a server do not need its secrets.
 func (o *Options) load() (*inventory.Inventory, []inventory.Server, error) {
 	if o.Command == pastCommand {
-		return cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections()...)
+		return target.LoadServersFor(o.Env, o.Inventories.Value(), target.HostSections()...)
 	}
 	if slices.Contains([]string{"start", "stop", "restart", "leader", "backup", "tls-status", "uninstall"}, o.Command) {
-		return cmdutil.LoadServersFor(o.Env, o.Inventories.Value(), cmdutil.HostSections("purge", "config", "auth")...)
+		return target.LoadServersFor(o.Env, o.Inventories.Value(), target.HostSections("purge", "config", "auth")...)
 	}
-	return cmdutil.LoadServers(o.Env, o.Inventories.Value())
+	return target.LoadServers(o.Env, o.Inventories.Value())
 }
 
 // warningsOf returns the warnings of an inventory. If an edit is still to be written, those that the file has already keep
@@ -152,7 +154,7 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	var unedited *inventory.Inventory
 	if err == nil && o.Edit != nil {
 		unedited = inv
-		inv, err = o.Edit.Load(cmdutil.InventoryOptions(o.Env))
+		inv, err = o.Edit.Load(target.InventoryOptions(o.Env))
 	}
 	if err != nil {
 		return nil, err
@@ -160,7 +162,7 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	for _, w := range warningsOf(inv, unedited) {
 		fmt.Fprintf(o.Env.Stderr, "warning: %s\n", w)
 	}
-	s := &Session{env: o.Env, Console: cmdutil.NewConsole(o.Env, o.Output)}
+	s := &Session{env: o.Env, Console: ui.NewConsole(o.Env, o.Output)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.Close())
@@ -209,7 +211,7 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 }
 
 // Warner returns a function that prints a warning between the lines of a console.
-func (o *Options) Warner(console *cmdutil.Console) func(string) {
+func (o *Options) Warner(console *ui.Console) func(string) {
 	return func(warning string) {
 		console.Say("")
 		fmt.Fprintf(o.Env.Stderr, "warning: %s\n", warning)
@@ -293,10 +295,10 @@ func (o *Options) Verify(ctx context.Context, s *Session) (*health.EnsembleRepor
 // showStatus prints the status table of the ensemble, except with -o json and -o yaml.
 func (o *Options) showStatus(ctx context.Context, s *Session, e fourletter.Ensemble) (*health.Survey, error) {
 	found := health.SurveyOf(ctx, s.Session, e)
-	found.Flag = cmdutil.InventoryArgs(cmdutil.InventoryPaths(o.Env, o.Inventories.Value()))
-	if o.Output != cmdutil.OutputTable {
+	found.Flag = target.InventoryArgs(cmdutil.InventoryPaths(o.Env, o.Inventories.Value()))
+	if o.Output != ui.OutputTable {
 		return found, nil
 	}
 	s.Console.Say("")
-	return found, found.Write(o.Env.Stdout, cmdutil.ScreenOf(o.Env))
+	return found, found.Write(o.Env.Stdout, ui.ScreenOf(o.Env))
 }

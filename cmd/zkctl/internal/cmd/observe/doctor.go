@@ -1,0 +1,366 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/doctor"
+	"github.com/zkctl/zkctl/pkg/doctor/gather"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// DoctorReport is the output of doctor with -o json and -o yaml.
+type DoctorReport struct {
+	Ensemble string                 `json:"ensemble"` // the inventory's name; "" without one
+	Time     time.Time              `json:"time"`     // when the servers were asked
+	Findings []health.FindingReport `json:"findings"` // the most serious first
+	Notes    []string               `json:"notes"`    // what could not be checked
+	// Inventory has the lines that close the findings of --security, as YAML.
+	Inventory string `json:"inventory,omitempty"`
+}
+
+type doctorOptions struct {
+	hostrun.Options
+	targets   target.Flags
+	connected *hostConnections // support-bundle: connections to the hosts; else nil
+	console   *ui.Console
+	security  bool
+	auth      target.AuthFlags
+	examine   func(i int, host transport.Host, found *doctor.Host) // reads more of each host; may be nil
+}
+
+// DoctorCommand returns zkctl doctor.
+func DoctorCommand(env cmdutil.Environment) *cli.Command {
+	o := &doctorOptions{Options: hostrun.Options{Env: env, Command: "doctor"}}
+	return &cli.Command{
+		Name: "doctor", Usage: "find out what is wrong, and what to do about it",
+		Description: "It asks the servers, and reads their hosts over SSH: logs, disks, units, files, ports, " +
+			"clocks and certificates. It changes nothing. The hosts need no zkctl, so it also " +
+			"examines Apache ZooKeeper. With --servers it only asks the servers. Without flags it uses " +
+			"hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
+			"--security lists what is open instead, and the lines of the inventory that close it. It also exits 3 if it could not examine a server.\n\n" +
+			"Exits 0 without findings, 3 with some, and 4 when the ensemble does not serve or has two leaders.",
+		Flags: append(o.targets.Flags(), o.Output.Flag(),
+			&cli.BoolFlag{Name: "security", Usage: "list what is open, and how to close it", Destination: &o.security},
+			o.auth.AuthFlag(),
+			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
+			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword}),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("doctor takes no arguments; name the inventory with -i, or servers with --servers %s", shellquote.Word(strings.Join(c.Args().Slice(), ",")))
+			}
+			if o.auth.AuthFile != env.Getenv("ZKCTL_AUTH_FILE") && !o.security {
+				return cmdutil.Usagef("--auth-file is for --security; without it, doctor does not log in")
+			}
+			return o.run(c.Context)
+		},
+	}
+}
+
+func (o *doctorOptions) run(ctx context.Context) error {
+	o.targets.OnHosts = !o.security
+	defer o.logIn(ctx)()
+	chosen, err := o.targets.Reach(ctx, o.Env)
+	if err != nil {
+		return err
+	}
+	if o.security {
+		return o.runSecurity(ctx, chosen)
+	}
+	facts := o.gather(ctx, chosen)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	findings := doctor.Diagnose(facts)
+	report := reportDoctor(chosen, facts, findings)
+	err = o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error {
+		if v := chosen.Targets[0].Server; len(findings) == 0 && v != nil && !v.Auth.IsSet() {
+			WriteParagraph(w, "note: ", "the inventory has no logins; zkctl doctor --security lists what is open")
+		}
+		return writeDiagnosis(w, ui.ScreenOf(o.Env), report, len(facts.Servers))
+	})
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(findings) == 0:
+		return nil
+	case findings[0].Severity == doctor.Critical:
+		return cmdutil.ExitError(cmdutil.ExitNotServing)
+	}
+	return cmdutil.ExitError(cmdutil.ExitDegraded)
+}
+
+func reportDoctor(chosen target.Selection, facts doctor.Facts, findings []doctor.Finding) DoctorReport {
+	report := DoctorReport{Ensemble: chosen.Ensemble, Time: facts.At.UTC(), Findings: []health.FindingReport{}, Notes: facts.Notes()}
+	for _, f := range findings {
+		report.Findings = append(report.Findings, health.ReportFinding(f))
+	}
+	return report
+}
+
+// gather asks the servers and reads their hosts, all at the same time.
+func (o *doctorOptions) gather(ctx context.Context, chosen target.Selection) doctor.Facts {
+	facts := doctor.Facts{At: time.Now(), Network: chosen.Flag, Servers: make([]doctor.Server, len(chosen.Targets))}
+	hosts := make([]*doctor.Host, len(chosen.Targets))
+	var wg sync.WaitGroup
+	var gate doctor.Gate
+	asked := make(chan struct{}) // closed when all servers were asked
+	wg.Go(func() {
+		defer close(asked)
+		target.Each(chosen.Targets, func(i int, t target.Target) {
+			if t.Lacks != nil {
+				facts.Servers[i] = examineBy(ctx, t, o.targets.Timeout)
+			} else {
+				facts.Servers[i] = gather.Network(ctx, gather.Target{Name: t.Name, Address: t.Address, TLS: t.TLS, Via: t.Client(0).Via}, o.targets.Timeout)
+			}
+			facts.Servers[i].Inside = t.Way.Tunneled()
+		})
+	})
+	switch {
+	case chosen.Here != nil:
+		wg.Go(func() { hosts[chosen.Own] = o.readHere(ctx, chosen) })
+	case chosen.Targets[0].Server != nil:
+		facts.Inventory = chosen.Flag
+		wg.Go(func() {
+			gate = o.readHosts(ctx, chosen.Targets, hosts, func(i int, host transport.Host) {
+				if o.examine != nil {
+					o.examine(i, host, hosts[i])
+				}
+				<-asked
+				if s := &facts.Servers[i]; s.Status.State == fourletter.Unreachable {
+					if inside, ok := gather.Inside(ctx, host, s.Name, hosts[i]); ok {
+						*s, s.Inside = inside, true
+					}
+				}
+			})
+		})
+	}
+	wg.Wait()
+	facts.Gate = gate
+	shut := target.ShutOut(ctx, chosen.Targets)
+	for i, t := range chosen.Targets {
+		facts.Servers[i].Host, facts.Servers[i].ShutOut = hosts[i], shut[i]
+		if h := hosts[i]; h != nil && facts.Servers[i].ID == 0 {
+			facts.Servers[i].ID = h.MyID.Number()
+		}
+		if t.Server != nil {
+			facts.Servers[i].Voter = t.Server.Role == inventory.Participant
+			facts.Servers[i].There, facts.Servers[i].Adopted = health.SudoThere(t.Server), t.Server.IsApache()
+		} else if i == chosen.Own {
+			facts.Servers[i].There = health.SudoHere()
+		} else {
+			facts.Servers[i].There = doctor.ShellOn(t.Address, health.SudoHere())
+		}
+	}
+	facts.CountVoters()
+	if facts.Busy() {
+		o.askAgain(ctx, chosen.Targets, &facts)
+	}
+	return facts
+}
+
+// examineBy is [gather.Network] for a target that cannot be asked from here. It leaves out the list of clients.
+func examineBy(ctx context.Context, t target.Target, timeout time.Duration) doctor.Server {
+	s := doctor.Server{Name: t.Name, Status: t.Status(ctx, timeout), ClientsErr: t.Lacks, Metrics: make(map[string]float64)}
+	for _, p := range s.Status.Mntr.Pairs {
+		if n, err := strconv.ParseFloat(p.Value, 64); err == nil {
+			s.Metrics[p.Key] = n
+		}
+	}
+	var answer []byte
+	answer, s.MembersErr = t.Ask(ctx, timeout, fourletter.Conf)
+	conf, _ := fourletter.ParseConf(answer) // without an answer, it is empty
+	gather.AddConf(&s, conf)
+	return s
+}
+
+// logIn lets the examination of the hosts and the tunnels to the servers share one login to each host. It returns the
+// function that ends them.
+func (o *doctorOptions) logIn(ctx context.Context) (end func()) {
+	o.console = ui.NewConsole(o.Env, o.Output)
+	dialer := o.Dialer(o.console, slog.New(slog.DiscardHandler))
+	connect := install.Connector{Dialer: dialer, Prompter: o.console.Prompter(o.OnePassword)}.Connect
+	logins := &route.Logins{Certain: true, Connect: func(v inventory.Server, first bool) (transport.Host, error) {
+		if !first {
+			return nil, route.ErrNoHost
+		}
+		defer o.console.During(install.PhaseConnect, v.Name, "connect")()
+		return connect(ctx, v, v.Name)
+	}}
+	o.targets.Hosts = logins.Host
+	return func() {
+		logins.Close()
+		_ = errors.Join(dialer.Close(), o.console.Close()) // nothing was changed
+	}
+}
+
+// askAgain asks all servers for their status a second time, after a second.
+func (o *doctorOptions) askAgain(ctx context.Context, targets []target.Target, facts *doctor.Facts) {
+	select {
+	case <-ctx.Done():
+		return
+	case <-time.After(time.Second):
+	}
+	target.Each(targets, func(i int, t target.Target) {
+		s := &facts.Servers[i]
+		if s.Inside && !t.Way.Tunneled() { // it has another port than in the inventory
+			return
+		}
+		before := s.Status
+		s.Before, s.Status = &before, t.Status(ctx, o.targets.Timeout)
+	})
+}
+
+// readHere reads the files on this host, with the rights of the user.
+func (o *doctorOptions) readHere(ctx context.Context, chosen target.Selection) *doctor.Host {
+	binary, err1 := os.Executable()
+	file, err2 := filepath.Abs(chosen.Here.File)
+	if err := cmp.Or(err1, err2); err != nil {
+		return gather.Unread(err)
+	}
+	host := transport.Local(chosen.Targets[chosen.Own].Name, nil)
+	found := gather.Host(ctx, host, gather.Place{Config: file, Binary: binary, ID: int(chosen.Here.MyID)})
+	if o.examine != nil && found.Err == nil {
+		o.examine(chosen.Own, host, found)
+	}
+	return found
+}
+
+// readHosts reads the hosts of an inventory, each over one connection. It calls then for each server whose host was read.
+// It returns what the gate says about the inventory.
+func (o *doctorOptions) readHosts(ctx context.Context, targets []target.Target, hosts []*doctor.Host, then func(int, transport.Host)) doctor.Gate {
+	connections := make(map[string]transport.Host)
+	if c := o.connected; c != nil {
+		c.read(ctx, targets, hosts, then)
+		for i := 0; c.readers != nil && i < len(c.servers); i++ {
+			connections[c.servers[i].Machine()] = c.hosts[i]
+		}
+		return judgeInventory(ctx, targets[0].Inventory, connections)
+	}
+	var servers []inventory.Server
+	for _, t := range targets {
+		servers = append(servers, *t.Server)
+	}
+	defer o.console.Say("")
+	var wg sync.WaitGroup
+	var mu sync.Mutex
+	for _, group := range target.ByMachine(servers) {
+		wg.Go(func() {
+			host, err := o.targets.Hosts(ctx, servers[group[0]])
+			if err == nil {
+				mu.Lock()
+				connections[servers[group[0]].Machine()] = host
+				mu.Unlock()
+			}
+			for _, i := range group {
+				if err != nil {
+					hosts[i] = gather.Unread(err)
+					continue
+				}
+				examined := o.console.During(install.PhasePreflight, servers[i].Name, "examine the host")
+				if hosts[i] = gather.Host(ctx, host, gather.PlaceOf(servers[i], servers)); hosts[i].Err == nil {
+					then(i, host)
+				}
+				examined()
+			}
+		})
+	}
+	wg.Wait()
+	return judgeInventory(ctx, targets[0].Inventory, connections)
+}
+
+// writeDiagnosis prints the findings in at most 80 columns. Commands have lines of their own, and are never broken.
+func writeDiagnosis(w io.Writer, to ui.Screen, r DoctorReport, servers int) error {
+	return writeFindings(w, to, r, to.Paint(ui.ToneGood, "no findings")+", "+humanize.Count(servers, "server")+" examined")
+}
+
+// writeSteps prints the advice and the commands of a finding, with the repair at the end.
+func writeSteps(w io.Writer, f doctor.Finding) {
+	if !f.OnlyShows() {
+		WriteParagraph(w, "try: ", f.Advice)
+	} else if len(f.Commands) > 0 {
+		WriteParagraph(w, "", "to see more:")
+	}
+	for _, c := range f.Commands {
+		fmt.Fprintf(w, "    %s\n", c)
+	}
+	if f.OnlyShows() {
+		WriteParagraph(w, "try: ", f.Advice)
+	}
+}
+
+// writeFindings prints a report. none is its last line if it has no findings.
+func writeFindings(w io.Writer, to ui.Screen, r DoctorReport, none string) error {
+	name := "ensemble"
+	if r.Ensemble != "" {
+		name = "ensemble " + r.Ensemble
+	}
+	for _, f := range r.Findings {
+		tone := ui.ToneBad
+		if f.Severity == string(doctor.Warning) {
+			tone = ui.ToneWarn
+		}
+		fmt.Fprintln(w, to.Paint(tone, fmt.Sprintf("%s: %s (%s)", cmp.Or(f.On, name), f.Code, f.Severity)))
+		WriteParagraph(w, "", f.What)
+		if f.Since != nil {
+			WriteParagraph(w, "since: ", fmt.Sprintf("%s UTC (%s ago)", f.Since.Format(time.DateTime), humanize.Age(max(r.Time.Sub(*f.Since), 0))))
+		}
+		WriteParagraph(w, "why it matters: ", f.Why)
+		writeSteps(w, doctor.Finding{Advice: f.Advice, Commands: f.Commands})
+		fmt.Fprintln(w)
+	}
+	for _, note := range r.Notes {
+		WriteParagraph(w, "note: ", note)
+	}
+	if len(r.Findings) == 0 {
+		_, err := fmt.Fprintf(w, "%s: %s\n", name, none)
+		return err
+	}
+	_, err := fmt.Fprintf(w, "%s: %s\n", name, humanize.Count(len(r.Findings), "finding"))
+	return err
+}
+
+// WriteParagraph prints a text with an indent of two, in lines of at most 80 columns.
+func WriteParagraph(w io.Writer, label, text string) {
+	if text == "" {
+		return
+	}
+	const width = 78
+	line := label
+	for i, word := range shellquote.Fields(text) {
+		if i > 0 && len(line)+1+len(word) > width {
+			fmt.Fprintf(w, "  %s\n", line)
+			line = "  " + word
+			continue
+		}
+		if i > 0 {
+			line += " "
+		}
+		line += word
+	}
+	fmt.Fprintf(w, "  %s\n", line)
+}

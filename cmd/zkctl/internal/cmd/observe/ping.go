@@ -1,0 +1,189 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/proto"
+)
+
+// PingReport is one server, an element of the list that ping prints with -o json and -o yaml. All times are in ms.
+type PingReport struct {
+	Server  string           `json:"server"`
+	Address string           `json:"address"`
+	Error   *string          `json:"error"` // why there are no times
+	Role    string           `json:"role,omitempty"`
+	Connect *float64         `json:"connect_ms"` // TCP and TLS
+	Session *float64         `json:"session_ms"` // to open a session, which is a write
+	Network *ui.LatencyTimes `json:"network"`    // of empty requests
+	Read    *ui.LatencyTimes `json:"read"`
+	Write   *ui.LatencyTimes `json:"write"`
+	// Fsync is the server's own average for a sync of its log since its start; null if it does not tell.
+	Fsync *float64 `json:"fsync_avg_ms"`
+}
+
+type pingOptions struct {
+	env     cmdutil.Environment
+	targets target.Flags
+	output  ui.Output
+	count   int
+	path    string
+	auth    target.AuthFlags
+}
+
+// PingCommand returns zkctl ping.
+func PingCommand(env cmdutil.Environment) *cli.Command {
+	o := &pingOptions{env: env}
+	return &cli.Command{
+		Name: "ping", Usage: "write and read through each server, and show where the time goes",
+		Description: "Creates an ephemeral znode through each server, reads and writes it, and shows the median and slow requests. " +
+			"NETWORK is the time of an empty request. A write takes longer than a read by the time of the leader, the quorum and their disks. " +
+			"FSYNC is each server's own average for its disk.\n\n" +
+			"The znode is created below --path, where the client needs the permission to create.\n\n" +
+			"Exits 3 when a server failed, 1 when all did, and 6 when all refused the login.",
+		Flags: append(o.targets.Flags(), o.output.Flag(),
+			&cli.IntFlag{Name: "count", Usage: "`N` requests of each kind", Value: 50, Destination: &o.count, Action: cmdutil.InRange("count", 1, 100000)},
+			&cli.StringFlag{Name: "path", Usage: "`ZNODE` create the znode below this one", Value: "/", Destination: &o.path},
+			o.auth.AuthFlag()),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("ping takes no argument; name servers with --servers %s", cmdutil.ShellWords([]string{strings.Join(c.Args().Slice(), ",")}))
+			}
+			if o.path == "" {
+				return cmdutil.Usagef("--path is empty; / is the default")
+			}
+			if err := checkPath("--path", o.path); err != nil {
+				return err
+			}
+			return o.run(c.Context)
+		},
+	}
+}
+
+func (o *pingOptions) run(ctx context.Context) error {
+	chosen, err := o.targets.Reach(ctx, o.env)
+	if err != nil {
+		return err
+	}
+	who, err := o.auth.Login(ctx, o.env, chosen)
+	if err != nil {
+		return err
+	}
+	chosen.SettleToMeasure(ctx, o.env)
+	targets := chosen.Targets
+	reports, errs := make([]PingReport, len(targets)), make([]error, len(targets))
+	target.Each(targets, func(i int, t target.Target) {
+		p := install.Ping{TLS: t.TLS, Via: t.Client(0).Via, Credentials: target.ForInstall(who.Credentials), Parent: o.targets.Whole(o.path), Count: o.count, Timeout: o.targets.Timeout}
+		times, err := p.Run(ctx, t.Address)
+		reports[i] = PingReport{Server: t.Name, Address: t.Address}
+		if err != nil {
+			errs[i] = o.explainPing(ctx, t, who, err)
+			reports[i].Error = new(errs[i].Error())
+			return
+		}
+		reports[i].fill(times)
+		reports[i].Role, reports[i].Fsync = askDisk(ctx, t, o.targets.Timeout)
+	})
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	failed := errors.Join(errs...)
+	if !slices.Contains(errs, nil) {
+		if !slices.ContainsFunc(errs, func(err error) bool { return !target.Refused(err) }) {
+			return target.ClientStatus(ctx, failed)
+		}
+		return failed
+	}
+	if err := o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writePings(w, ui.ScreenOf(o.env), reports) }); err != nil {
+		return err
+	}
+	if failed == nil {
+		return nil
+	}
+	cmdutil.PrintError(o.env.Stderr, failed)
+	return cmdutil.ExitError(cmdutil.ExitDegraded)
+}
+
+// explainPing adds what to do. If the server does not serve, its answer to srvr says why.
+func (o *pingOptions) explainPing(ctx context.Context, t target.Target, who target.Login, err error) error {
+	do := "look at the log of the server"
+	var code proto.Code
+	switch {
+	case errors.Is(err, proto.ErrNoAuth), errors.Is(err, proto.ErrNoNode):
+		do = "name a znode below which the client may create others with --path, or credentials with --auth-file"
+	case errors.Is(err, proto.ErrAuthFailed):
+		do = who.Remedy
+	case errors.Is(err, proto.ErrRequireSASL):
+		do = target.RequiredRemedy(ctx)
+	case !errors.As(err, &code):
+		if _, reason := t.Client(o.targets.Timeout).Ask(ctx, t.Address, fourletter.Srvr); reason != nil && !errors.Is(reason, fourletter.ErrNotWhitelisted) {
+			return reason
+		}
+	}
+	return &problem.Problem{Op: "ping", On: t.Title(), Err: err, Do: do}
+}
+
+// askDisk returns the role of a server and its average time for a sync, if it tells them.
+func askDisk(ctx context.Context, t target.Target, timeout time.Duration) (role string, fsync *float64) {
+	text, err := t.Client(timeout).Ask(ctx, t.Address, fourletter.Mntr)
+	if err != nil {
+		return "", nil
+	}
+	mntr, err := fourletter.ParseMntr(text)
+	if err != nil {
+		return "", nil
+	}
+	role, _ = mntr.Get("server_state")
+	n, _ := mntr.Float("cnt_fsynctime")
+	if ms, ok := mntr.Float("avg_fsynctime"); ok && n > 0 {
+		fsync = &ms
+	}
+	return role, fsync
+}
+
+func (r *PingReport) fill(t install.PingTimes) {
+	times := func(t install.Times) *ui.LatencyTimes {
+		at := func(p float64) float64 { return ui.Milliseconds(t.Percentile(p)) }
+		return &ui.LatencyTimes{P50: at(50), P90: at(90), P99: at(99), Max: at(100)}
+	}
+	r.Connect, r.Session = new(ui.Milliseconds(t.Connect)), new(ui.Milliseconds(t.Session))
+	r.Network, r.Read, r.Write = times(t.Network), times(t.Reads), times(t.Writes)
+}
+
+// writePings prints a line for each server that answered. The caller prints the errors.
+func writePings(w io.Writer, to ui.Screen, reports []PingReport) error {
+	t := &ui.Table{Columns: []ui.Column{
+		{Title: "SERVER"}, {Title: "ROLE", Drop: 3}, {Title: "CONNECT", Right: true, Drop: 2}, {Title: "SESSION", Right: true, Drop: 1}, {Title: "NETWORK", Right: true},
+		{Title: "READ", Right: true}, {Title: "WRITE", Right: true}, {Title: "P90", Right: true}, {Title: "P99", Right: true}, {Title: "FSYNC", Right: true},
+	}}
+	for _, r := range reports {
+		if r.Error != nil {
+			t.Add(ui.ToneBad, r.Server, "", "", "", "", "", "FAILED", "", "", "")
+			continue
+		}
+		fsync := ""
+		if r.Fsync != nil {
+			fsync = ui.ShortMS(*r.Fsync)
+		}
+		t.Add(ui.ToneNone, r.Server, ui.PlainText(r.Role), ui.ShortMS(*r.Connect), ui.ShortMS(*r.Session), ui.ShortMS(r.Network.P50), ui.ShortMS(r.Read.P50),
+			ui.ShortMS(r.Write.P50), ui.ShortMS(r.Write.P90), ui.ShortMS(r.Write.P99), fsync)
+	}
+	if _, err := t.Write(w, to); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(w, "(ms; NETWORK, READ and WRITE are medians, P90 and P99 are of the writes)")
+	return err
+}

@@ -1,0 +1,255 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/memlimit"
+	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/pkg/backup"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/server/inspect"
+	"github.com/zkctl/zkctl/pkg/server/storage"
+)
+
+// What a backup leaves for the server. dir may be on the disk of its data, where a new log takes 64 MiB.
+const (
+	backupSpareDisk   = 128 << 20
+	backupSpareMemory = 64 << 20
+)
+
+// A backupRun is one run of the scheduled backup.
+type backupRun struct {
+	env     cmdutil.Environment
+	file    string // of the job
+	info    fs.FileInfo
+	job     backupjob.Job
+	record  backupjob.Record
+	environ []string // of the copy command; nil for that of this process
+
+	status func(context.Context, *config.Config) fourletter.Status
+	memory func(fourletter.Status) int64 // free bytes, or 0 if unknown
+	disk   func(dir string) (int64, error)
+}
+
+// say prints a line with the time, which the log of cron would lack.
+func (r *backupRun) say(format string, args ...any) {
+	fmt.Fprintf(r.env.Stdout, "%s %s\n", time.Now().Format(time.RFC3339), fmt.Sprintf(format, args...))
+}
+
+// steps writes and verifies a backup. Only then does it delete older ones, and copy it.
+func (r *backupRun) steps(ctx context.Context, patience time.Duration) error {
+	file, m, err := r.write(ctx, patience)
+	if err != nil {
+		return fmt.Errorf("no backup was made: %w", err)
+	}
+	r.say("%s: %d znodes at %v, verified", file, m.Znodes, m.Zxid)
+	r.record.Good, r.record.File = m.Time, file
+	recordErr := r.job.WriteRecord(r.record) // the copy may take long
+	deleted, err := backup.PruneOlder(r.job.Dir, file, r.job.Keep, time.Duration(r.job.KeepFor))
+	for _, old := range deleted {
+		r.say("deleted %s", old)
+	}
+	if err != nil {
+		err = &problem.Problem{Op: "delete old backups", Err: err, Do: "check the rights of " + r.job.Dir}
+	}
+	debug.FreeOSMemory()
+	return errors.Join(recordErr, err, r.copy(ctx, file))
+}
+
+// write writes the backup. Its snapshot has exactly the transactions that the server has applied, which are committed.
+func (r *backupRun) write(ctx context.Context, patience time.Duration) (file string, m backup.Manifest, err error) {
+	cfg, _, err := config.Load(r.job.Config)
+	if cfg == nil || cfg.DataDir == "" { // Apache ZooKeeper accepts files with other faults
+		return "", m, target.UnreadConfig(cmp.Or(err, errors.New(r.job.Config+" has no dataDir")), "fix "+r.job.Config)
+	}
+	if err := r.awaitServer(ctx, cfg, patience); err != nil {
+		return "", m, err
+	}
+	work := filepath.Join(r.job.Dir, fmt.Sprintf(".zkctl-job-%s-%d", r.job.EnsembleID, r.job.ID))
+	r.sweep(work)
+	if err := os.Mkdir(work, 0o700); err != nil {
+		return "", m, &problem.Problem{Op: "write to " + r.job.Dir, Err: err, Do: "check that its disk is mounted, and that the server's account may write there"}
+	}
+	defer func() { _ = os.RemoveAll(work) }() // else the next run removes it
+	m = backup.Manifest{Ensemble: r.job.Ensemble, EnsembleID: r.job.EnsembleID, Server: r.job.Server, ScheduledOn: r.job.ID, Version: r.env.Build.Version}
+	var made *inspect.Created
+	// The server may not have written the last transaction to its log yet, and Apache's purge may delete a file.
+	for attempt := range 5 {
+		if err := pause(ctx, time.Duration(attempt)*500*time.Millisecond); err != nil {
+			return "", m, err
+		}
+		m.Time = time.Now().UTC()
+		var lacks *problem.Problem
+		if made, err = r.snapshot(ctx, cfg, work); err == nil || errors.As(err, &lacks) {
+			break
+		}
+	}
+	if err != nil {
+		return "", m, err
+	}
+	if made.Mismatches > 0 {
+		r.say("warning: after %d transactions the digest of the data differed from the one in the log; zkctl txnlog verify shows more", made.Mismatches)
+	}
+	debug.FreeOSMemory() // Write loads the tree again
+	return backup.Write(ctx, r.job.Dir, made.File, m)
+}
+
+// sweep removes what a run has left that was killed. Other hosts may be writing to the same directory.
+func (r *backupRun) sweep(work string) {
+	_ = os.RemoveAll(work) // Mkdir reports it
+	entries, _ := os.ReadDir(r.job.Dir)
+	for _, e := range entries {
+		partial, _ := filepath.Match("."+r.job.Ensemble+"-*.partial", e.Name())
+		if info, err := e.Info(); partial && err == nil && time.Since(info.ModTime()) > 24*time.Hour {
+			_ = os.Remove(filepath.Join(r.job.Dir, e.Name())) // it may be another user's
+		}
+	}
+}
+
+// awaitServer waits until the server serves as a part of its ensemble.
+func (r *backupRun) awaitServer(ctx context.Context, cfg *config.Config, patience time.Duration) error {
+	for end := time.Now().Add(patience); ; {
+		err := notCurrent(r.status(ctx, cfg))
+		if err == nil || !time.Now().Before(end) {
+			return err
+		}
+		if pause(ctx, 2*time.Second) != nil {
+			return err
+		}
+	}
+}
+
+// notCurrent returns an error if the data of a server may be outdated.
+func notCurrent(st fourletter.Status) error {
+	if st.State == fourletter.Serving && !st.ReadOnly {
+		return nil
+	}
+	why := cmp.Or(st.Err, errors.New("it is read-only, without a quorum"))
+	return &problem.Problem{Op: "the server does not serve", Err: errors.New(why.Error()), Do: "zkctl doctor shows the reason; the other hosts make backups of their own"}
+}
+
+func askOwnServer(ctx context.Context, cfg *config.Config) fourletter.Status {
+	if err := cmdutil.FindClientPort(cfg); err != nil {
+		return fourletter.Unasked("localhost", err)
+	}
+	t, err := new(target.TLSFlags).Local(cfg)
+	if err != nil {
+		return fourletter.Unasked(t.Address, err)
+	}
+	return t.Client(10*time.Second).Figures(ctx, t.Address)
+}
+
+// snapshot writes the state that the server has now to a directory. A [problem.Problem] means that another attempt is useless.
+func (r *backupRun) snapshot(ctx context.Context, cfg *config.Config, work string) (*inspect.Created, error) {
+	if err := r.job.WriteRecord(r.record); err != nil { // snapshots that are older than this file have no later transaction
+		return nil, err
+	}
+	st := r.status(ctx, cfg)
+	if err := notCurrent(st); err != nil {
+		return nil, err
+	}
+	files, err := inspect.Find(storage.KindOther, slices.Compact([]string{cfg.DataDir, cmp.Or(cfg.DataLogDir, cfg.DataDir)})...)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.checkRoom(st, files); err != nil {
+		return nil, err
+	}
+	release, err := datadir.HoldFiles(ctx, cfg.DataDir, &files, r.job.Record)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return inspect.Create(ctx, inspect.CreateOptions{Files: files, Zxid: new(inspect.Zxid(st.Zxid)), Dir: work, Live: true})
+}
+
+// checkRoom refuses a backup that would take the memory or the disk space that the server needs.
+func (r *backupRun) checkRoom(st fourletter.Status, files inspect.Files) error {
+	const perZnode = 100 // bytes in a snapshot, beside path and data
+	size := max(st.DataSize, 0) + st.NodeCount*perZnode
+	if n := len(files.Snapshots); n > 0 && st.DataSize == fourletter.Unknown {
+		if info, err := os.Stat(files.Snapshots[n-1]); err == nil {
+			size = max(size, info.Size())
+		}
+	}
+	if free, need := r.memory(st), 2*size+backupSpareMemory; free > 0 && free < need {
+		return &problem.Problem{Op: "too little memory", Err: fmt.Errorf("%s are free, and a backup may need %s", humanize.Size(free), humanize.Size(need)),
+			Do: "give the host more memory: a backup loads a second copy of the znodes"}
+	}
+	free, err := r.disk(r.job.Dir)
+	if need := 2*size + backupSpareDisk; err == nil && free < need { // the snapshot and its archive
+		return &problem.Problem{Op: "too little disk space", Err: fmt.Errorf("%s has %s free, and a backup may need %s", r.job.Dir, humanize.Size(free), humanize.Size(need)),
+			Do: "delete old backups there and lower backup.keep, or use a larger disk"}
+	}
+	return err
+}
+
+// freeMemory returns the memory that a backup can take. In a container, the server is under the same limit.
+func freeMemory(st fourletter.Status) int64 {
+	root := os.DirFS("/")
+	free := memlimit.Machine(root)
+	if limit, _ := memlimit.Cgroup(root); limit > 0 {
+		held, _ := st.Mntr.Int("memory_held_bytes")
+		free = max(min(cmp.Or(free, limit), limit-held), 1)
+	}
+	return free
+}
+
+func freeDisk(dir string) (int64, error) {
+	var st syscall.Statfs_t
+	if err := syscall.Statfs(dir, &st); err != nil {
+		return 0, err
+	}
+	if st.Blocks == 0 { // a file system that does not tell
+		return math.MaxInt64, nil
+	}
+	return int64(st.Bavail) * int64(st.Bsize), nil
+}
+
+// copy runs the command of backup.copy. Its output may have secrets, so it goes only to the log, and masked.
+func (r *backupRun) copy(ctx context.Context, file string) error {
+	timeout := time.Duration(r.job.CopyTimeout)
+	if timeout == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("it did not end within %s (backup.copyTimeout)", humanize.Duration(timeout)))
+	defer cancel()
+	script, known := filepath.Join(filepath.Dir(r.file), backupjob.CopyName), new(secret.Known)
+	text, _ := os.ReadFile(script) // the shell reports an error
+	learner := secret.NewMasker(io.Discard, secret.Settings, known)
+	_, _ = learner.Write(text)
+	_ = learner.Close()
+	out := secret.NewMasker(r.env.Stderr, secret.Settings, known)
+	cmd := exec.CommandContext(ctx, "/bin/sh", script)
+	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = r.job.Dir, r.environ, out, out
+	cmd.Env = append(cmd.Environ(), backupjob.FileVariable+"="+file)
+	cmd.SysProcAttr, cmd.WaitDelay = &syscall.SysProcAttr{Setpgid: true}, 5*time.Second
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	err := cmd.Run()
+	_ = out.Close()
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return &problem.Problem{Op: "the backup is complete, but backup.copy failed", Err: cmp.Or(context.Cause(ctx), err), Do: "correct the command in the inventory, and run zkctl install"}
+	}
+	r.say("copied %s", filepath.Base(file))
+	return nil
+}

@@ -1,0 +1,136 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/server/inspect"
+	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
+)
+
+// forceOptions are the flags of `zkctl server force-new-ensemble`.
+type forceOptions struct {
+	serverOptions
+	yes    bool
+	expire bool
+	epoch  int64
+	output ui.Output
+}
+
+// Forced is the output of `zkctl server force-new-ensemble`.
+type Forced struct {
+	Config string   `json:"config"`
+	Others []string `json:"others"` // the voters that have to copy the data, by their server.N
+	Next   string   `json:"next"`   // the command that starts this server
+}
+
+func serverForceNewEnsemble(env cmdutil.Environment) *cli.Command {
+	o := &forceOptions{serverOptions: serverOptions{env: env}}
+	return &cli.Command{
+		Name: "force-new-ensemble", Usage: "make this server's data those of the whole ensemble", ArgsUsage: zooCfgArgs,
+		Description: "This is the last resort when most servers lost their data, and the way to choose " +
+			"between two histories. The ensemble loses all writes that only other servers have, and its zxids continue above all earlier ones. " +
+			"With an inventory, zkctl recover does all of this.\n\n" +
+			"  1. Stop all servers.\n" +
+			"  2. Run this command on the server whose data you want.\n" +
+			"  3. Run zkctl server rejoin --force --yes on each other voter.\n" +
+			"  4. Start all servers. This one leads, and the others copy its data.\n\n" +
+			"A server without step 3 is not let into the ensemble.",
+		Flags: append(o.configFlags(),
+			cmdutil.YesFlag("confirm that writes of other servers are lost", &o.yes),
+			&cli.BoolFlag{Name: "expire-sessions", Usage: "end all sessions, so that clients notice the loss", Destination: &o.expire},
+			epochFlag(&o.epoch),
+			o.output.Flag(),
+		),
+		Action: func(c *cli.Context) error { return o.force(c) },
+	}
+}
+
+func (o *forceOptions) force(c *cli.Context) error {
+	cfg, err := o.load(c)
+	if err != nil {
+		return err
+	}
+	if !cfg.Distributed() && !o.expire {
+		return forceError(fmt.Errorf("%s names no other server, so there is nothing to force", o.config), "")
+	}
+	if _, err := cfg.ReadMyID(); err != nil && cfg.Distributed() {
+		return forceError(err, "write this server's number to myid in "+cfg.DataDir)
+	}
+	if !o.yes {
+		return cmdutil.Usagef("server force-new-ensemble loses all writes that only other servers have: confirm with --yes, and rejoin the others (see --help)")
+	}
+	err = o.renew(c.Context, cfg)
+	if own := chownLikeDataDir(dataDirs(cfg)); err == nil {
+		err = own
+	}
+	switch {
+	case errors.As(err, new(cmdutil.UsageError)):
+		return err
+	case errors.Is(err, storage.ErrCorrupt):
+		return forceError(err, "use the data of another server, or restore a backup")
+	case errors.Is(err, inspect.ErrInUse):
+		return forceError(err, "zkctl server stop --config "+shellquote.Word(o.config))
+	case errors.Is(err, inspect.ErrNoHistory):
+		return forceError(err, "run the command on a server that has data; zkctl server replaced lists the replaced data of this one")
+	case errors.Is(err, fs.ErrPermission):
+		return forceError(err, target.AsRoot)
+	case err != nil:
+		return forceError(err, "the same command again")
+	}
+	r := &Forced{Config: o.config, Others: []string{}, Next: NextCommand(o.config)}
+	for _, s := range cfg.Membership().Voters() {
+		if s.ID != cfg.MyID {
+			r.Others = append(r.Others, fmt.Sprintf("server.%d=%s", s.ID, s))
+		}
+	}
+	return o.output.Print(o.env.Stdout, r, func(w io.Writer) error { return writeForced(w, r) })
+}
+
+// renew gives the history a new number and a later epoch.
+func (o *forceOptions) renew(ctx context.Context, cfg *config.Config) error {
+	next, err := nextEpoch(ctx, cfg, o.epoch, 0)
+	if err != nil {
+		return err
+	}
+	if !o.expire {
+		if err := inspect.ForceNewEnsemble(disk.OS{}, dataDirs(cfg)...); err != nil {
+			return err
+		}
+		return storage.RaiseEpoch(disk.OS{}, next, versionDirs(cfg)...)
+	}
+	release, err := datadir.HoldPurges(ctx, cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return inspect.NewHistory(ctx, inspect.RestoreOptions{DataDir: cfg.DataDir, LogDir: cfg.DataLogDir, TrustEmpty: cfg.SnapshotTrustEmpty}, next)
+}
+
+func forceError(err error, do string) error {
+	return &problem.Problem{Op: "force-new-ensemble", Err: err, Do: do}
+}
+
+func writeForced(w io.Writer, r *Forced) error {
+	if len(r.Others) == 0 {
+		_, err := fmt.Fprintf(w, "This server starts a new history with its data. Now: %s\n", r.Next)
+		return err
+	}
+	_, err := fmt.Fprintf(w, "This server starts a new ensemble with its data. It leads as soon as it reaches all voters.\n"+
+		"On each of the others, stopped: zkctl server rejoin --force --yes\n  %s\nThen start all servers; here: %s\n", strings.Join(r.Others, "\n  "), r.Next)
+	return err
+}

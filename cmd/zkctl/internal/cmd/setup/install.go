@@ -1,0 +1,170 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// installOptions are the flags of install and plan.
+type installOptions struct{ hostrun.Options }
+
+// InstallReport is the output of install and plan with -o json and yaml.
+type InstallReport struct {
+	hostrun.Report
+	Checks          []install.Finding `json:"checks"`
+	Plan            install.Plan      `json:"plan"`
+	hostrun.Outcome                   // with a status also after a dry run, if the plan is empty and the ensemble does not serve
+	Logged          []string          `json:"logged,omitempty"` // if the plan is empty: the last warning or error of each server that does not serve
+}
+
+func (o *installOptions) flags() []cli.Flag {
+	return append(o.Options.Flags(),
+		&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true},
+		&cli.BoolFlag{Name: "take-over", Usage: "take over another ZooKeeper installation", Destination: &o.TakeOver},
+		&cli.StringSliceFlag{Name: "ignore-data", Usage: "`DIR` leave the old data in DIR unused; repeatable", Destination: &o.IgnoreData},
+		&cli.BoolFlag{Name: "allow-lockout", Usage: "go on even if connected clients are locked out", Destination: &o.Lockout},
+		o.StartEmptyFlag(), o.DiffFlag(), o.DowngradeFlag(),
+	)
+}
+
+// installDescription is the description of install and plan.
+const installDescription = "Hosts of another architecture need a zkctl for it: name it with --binary.\n\n" +
+	"With --take-over, the ensemble serves the ZooKeeper data that another installation left, and its zoo.cfg is replaced. " +
+	"With --ignore-data, it starts without old data; nothing is deleted. " +
+	"--start-empty accepts that the servers were started before and that their data are gone."
+
+// InstallCommand returns zkctl install.
+func InstallCommand(env cmdutil.Environment) *cli.Command {
+	o := &installOptions{Options: hostrun.Options{Env: env, Command: "install"}}
+	return &cli.Command{
+		Name: "install", Usage: "install or update the ensemble; changes only what differs",
+		Description: installDescription,
+		Flags:       append(o.flags(), o.YesFlag(), o.DryRunFlag()),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("install takes no argument; name the inventory with -i")
+			}
+			return o.run(c.Context)
+		},
+	}
+}
+
+// run connects to the hosts, checks them, shows the plan, asks, makes the changes and verifies the ensemble.
+func (o *installOptions) run(ctx context.Context) error {
+	if o.Binary == "" {
+		exe, err := os.Executable()
+		if err != nil {
+			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
+		}
+		o.Binary = exe
+	} else {
+		o.Downgrade = true // a program that was named is meant
+	}
+	o.KeepFacts = true
+	report := &InstallReport{}
+	return o.Options.Run(ctx, report, func(s *hostrun.Session) error {
+		err := o.steps(ctx, s, report)
+		if err == nil && report.Status != nil && o.Output == ui.OutputTable {
+			o.showNext(s, report.Status.Connect)
+		}
+		return err
+	})
+}
+
+// showNext ends a run that succeeded with the connect string and the next command.
+func (o *installOptions) showNext(s *hostrun.Session, connect string) {
+	if _, secure := s.Servers()[0].ClientEndpoint(); secure {
+		connect += " (TLS)"
+	}
+	fmt.Fprintf(o.Env.Stdout, "\nConnect string: %s\nTo check the hosts and settings: zkctl doctor %s\n",
+		connect, target.InventoryArgs(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())))
+}
+
+func (o *installOptions) steps(ctx context.Context, s *hostrun.Session, report *InstallReport) (err error) {
+	report.Checks, err = s.Preflight(ctx)
+	failed := install.FailedChecks(report.Checks)
+	if err == nil {
+		report.Plan, err = s.Plan(ctx)
+		report.Plan.Notes = append(report.Plan.Notes, tlsNotes(s.Servers(), report.Plan)...)
+	}
+	var now fourletter.Ensemble // asked for when there is nothing to change
+	if err == nil && report.Plan.Empty() {
+		if now = s.Status(ctx); hostrun.IsDown(now) {
+			report.Logged = s.Complaints(ctx, now)
+		}
+	}
+	// Show the results of the other hosts even if one failed.
+	if err := errors.Join(o.show(s, *report, err == nil, hostrun.IsDown(now)), err); err != nil {
+		return fmt.Errorf("nothing was changed:\n%w", errors.Join(failed, withoutRepeats(err, report.Checks)))
+	}
+	switch {
+	case failed != nil:
+		return fmt.Errorf("nothing was changed:\n%w", failed)
+	case o.DryRun && !hostrun.IsDown(now):
+		return nil
+	case report.Plan.Empty():
+		return cmp.Or(o.Conclude(ctx, s, &report.Outcome, now), s.ReportUnreachable())
+	}
+	err = o.CarryOut(ctx, s, &report.Outcome, s.Makes(report.Plan))
+	if report.Status == nil { // not all changes were made
+		return err
+	}
+	away := s.ReportUnreachable()
+	return cmp.Or(err, away)
+}
+
+// show prints the findings of the checks and, if it is whole, the plan. down means that the plan is empty and the ensemble
+// does not serve.
+func (o *installOptions) show(s *hostrun.Session, report InstallReport, whole, down bool) error {
+	if o.Output != ui.OutputTable {
+		return nil
+	}
+	s.Console.Say("")
+	if err := printFindings(o.Env.Stdout, ui.ScreenOf(o.Env), report.Checks); err != nil || !whole {
+		return err
+	}
+	if !down {
+		return o.ShowPlan(report.Plan)
+	}
+	fmt.Fprintln(o.Env.Stdout, ui.ScreenOf(o.Env).Paint(ui.ToneBad, "the hosts are as the inventory says, but the ensemble does not serve"))
+	for _, line := range report.Logged {
+		fmt.Fprintf(o.Env.Stdout, "  %s\n", line)
+	}
+	return nil
+}
+
+// printFindings prints the warnings of the checks, with their remedies. The error of the command has the checks that failed.
+func printFindings(out io.Writer, s ui.Screen, findings []install.Finding) error {
+	if len(findings) == 0 { // the hosts were not checked, because another run has the lock
+		return nil
+	}
+	passed := 0
+	for _, f := range findings {
+		if f.Outcome == install.Pass {
+			passed++
+		}
+		if f.Outcome != install.Warn {
+			continue
+		}
+		fmt.Fprintln(out, s.Paint(ui.ToneWarn, fmt.Sprintf("%s  %s: %s: %s", f.Outcome, f.Host, f.Check, f.Detail)))
+		if f.Remedy != "" {
+			fmt.Fprintf(out, "      try: %s\n", f.Remedy)
+		}
+	}
+	_, err := fmt.Fprintf(out, "%d of %d checks passed\n", passed, len(findings))
+	return err
+}

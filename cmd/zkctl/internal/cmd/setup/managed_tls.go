@@ -1,0 +1,294 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// TLSCommand returns zkctl tls.
+func TLSCommand(env cmdutil.Environment) *cli.Command {
+	return &cli.Command{
+		Name: "tls", Usage: "switch TLS on, and renew its certificates",
+		Subcommands: []*cli.Command{tlsSwitch(env, true), tlsSwitch(env, false), tlsRotate(env), tlsStatus(env)},
+	}
+}
+
+// tlsSwitch returns the commands tls enable and tls disable. They change tls.managed in the inventory and install it.
+func tlsSwitch(env cmdutil.Environment, on bool) *cli.Command {
+	o := &installOptions{Options: hostrun.Options{Env: env, Command: "tls-disable"}}
+	c := &cli.Command{
+		Name: "disable", Usage: "go back to connections without TLS, without an outage",
+		Description: "This sets tls.managed: false in the inventory and installs it. The servers restart one after another, three times.\n\n" +
+			"The port for clients with TLS closes: move the clients first.",
+	}
+	if on {
+		o.Command = "tls-enable"
+		c.Name, c.Usage = "enable", "create certificates and switch TLS on, without an outage"
+		c.Description = "This sets tls.managed: true in the inventory and installs it. zkctl creates a certificate authority on this machine, " +
+			"beside the inventory. Each host creates its own key, which never leaves it.\n\n" +
+			"The servers restart one after another, three times: first they accept TLS, then they connect with it, and then they refuse other servers without it. " +
+			"Clients get a port with TLS. The port without it stays open until ports.secureOnly is set.\n\n" +
+			"If the command is interrupted, run it again, or zkctl install."
+	}
+	other := []string{"only", "take-over", "ignore-data", "start-empty"} // they are for other uses of install
+	c.Flags = append(slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(other, f.Names()[0]) }), o.YesFlag(), o.DryRunFlag())
+	c.Action = func(c *cli.Context) error {
+		if c.Args().Present() {
+			return cmdutil.Usagef("tls %s takes no argument; name the inventory with -i", c.Command.Name)
+		}
+		if err := o.switchTLS(on); err != nil {
+			return err
+		}
+		return o.run(c.Context)
+	}
+	return c
+}
+
+// switchTLS plans the change of the inventory, unless it was made already.
+func (o *installOptions) switchTLS(on bool) error {
+	paths := cmdutil.InventoryPaths(o.Env, o.Inventories.Value())
+	_, servers, err := target.LoadServers(o.Env, paths)
+	if err != nil || servers[0].TLS.ByZkctl() == on {
+		return err
+	}
+	if servers[0].TLS.IsOwn() {
+		return &problem.Problem{Op: "switch TLS off", Err: errors.New("the inventory names your own certificates"),
+			Do: "move the clients to the port without TLS, remove tls.servers, ports.secureClient and ports.secureOnly, and run zkctl install"}
+	}
+	if at := slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Ports.OnlySecure() }); at >= 0 && !on {
+		return &problem.Problem{Op: "switch TLS off for", On: servers[at].Name, Err: errors.New("its clients can only use TLS"),
+			Do: "remove ports.secureOnly, run zkctl install, and move the clients to the port without TLS first"}
+	}
+	if o.Edit, err = inventory.EditManagedTLS(paths, on); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	after, err := o.Edit.Load(target.InventoryOptions(o.Env))
+	if err != nil {
+		return fmt.Errorf("nothing was changed: with tls.managed: %t, the inventory would not be valid:\n%w", on, err)
+	}
+	if servers, err = after.Resolve(nil); err != nil {
+		return err
+	}
+	if servers[0].TLS.IsManaged() != on {
+		return fmt.Errorf("nothing was changed: another file of the inventory overrides tls.managed; change it there by hand, and run zkctl install")
+	}
+	for _, v := range servers {
+		if _, set := v.Config.Get("ssl.keyStore.location"); v.Ports.SecureClient != 0 && !set {
+			return &problem.Problem{Op: "switch TLS off for", On: v.Name, Err: errors.New("the inventory sets a port for clients with TLS"), Do: "remove ports.secureClient as well"}
+		}
+	}
+	return nil
+}
+
+// tlsNotes returns what a plan that switches managed TLS means for clients.
+func tlsNotes(servers []inventory.Server, plan install.Plan) []string {
+	v := servers[0]
+	switch {
+	case !slices.ContainsFunc(plan.Then, switchesTLS) && len(plan.Here) == 0:
+		return nil
+	case !v.TLS.ByZkctl():
+		return []string{"the port for clients with TLS closes: move them to the port without TLS first"}
+	case v.Ports.OnlySecure():
+		return []string{fmt.Sprintf("clients need TLS, port %d and the file %s", v.Ports.SecureClient, v.TLS.CA)}
+	}
+	return []string{fmt.Sprintf("clients can use TLS on port %d with the file %s; port %d without TLS stays open until you set ports.secureOnly",
+		v.Ports.SecureClient, v.TLS.CA, v.Ports.Client)}
+}
+
+// switchesTLS reports whether a stage belongs to the switch of TLS. Others change logins.
+func switchesTLS(stage install.PlanStage) bool {
+	return slices.ContainsFunc(stage.Hosts, func(h install.HostPlan) bool {
+		return slices.ContainsFunc(h.Starts, func(st install.Start) bool { return strings.Contains(st.Why, "TLS") }) ||
+			slices.ContainsFunc(h.Changes, func(c install.Change) bool { return c.Step == "certificates" })
+	})
+}
+
+// RotateReport is the output of tls rotate with -o json and yaml.
+type RotateReport struct {
+	hostrun.Report
+	Plan    install.Plan    `json:"plan"`
+	Changed bool            `json:"changed"`
+	Result  *install.Result `json:"result,omitempty"` // absent if the plan was not carried out
+	Next    string          `json:"next,omitempty"`   // with --authority: what to do after this step
+}
+
+// rotateOptions are the flags of tls rotate.
+type rotateOptions struct {
+	due, authority, switches, finishes bool
+}
+
+// step returns the step of the replacement of the authority, or 0.
+func (r rotateOptions) step() (authority.Step, error) {
+	switch {
+	case r.switches && r.finishes:
+		return 0, cmdutil.Usagef("--switch and --finish are two steps; run them one after another")
+	case !r.authority && (r.switches || r.finishes):
+		return 0, cmdutil.Usagef("--switch and --finish need --authority")
+	case !r.authority:
+		return 0, nil
+	case r.due:
+		return 0, cmdutil.Usagef("--due cannot be used with --authority")
+	case r.switches:
+		return authority.Switch, nil
+	case r.finishes:
+		return authority.Finish, nil
+	}
+	return authority.Add, nil
+}
+
+func tlsRotate(env cmdutil.Environment) *cli.Command {
+	o := &hostrun.Options{Env: env, Command: "tls-rotate"}
+	var r rotateOptions
+	return &cli.Command{
+		Name: "rotate", Usage: "create new keys and certificates; no server restarts",
+		Description: "Each host creates a new key, and the server uses it within seconds. With --due, only certificates with less " +
+			"than a third of their life left are renewed, so that the command can run every week from cron. zkctl install renews them too. " +
+			"With tls.servers, the command copies those of your own certificates that have changed.\n\n" +
+			"The certificate authority is replaced in three steps: --authority, --authority --switch, and --authority --finish. " +
+			"Each says what the clients need before the next one, and can be repeated. The former key is not needed.",
+		Flags: append(o.Flags(), o.YesFlag(), o.DryRunFlag(),
+			&cli.BoolFlag{Name: "due", Usage: "renew only certificates that expire soon", Destination: &r.due},
+			&cli.BoolFlag{Name: "authority", Usage: "create a new authority, and trust both", Destination: &r.authority},
+			&cli.BoolFlag{Name: "switch", Usage: "with --authority: use the new one", Destination: &r.switches},
+			&cli.BoolFlag{Name: "finish", Usage: "with --authority: stop trusting the former one", Destination: &r.finishes}),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("tls rotate takes no argument; name the inventory with -i")
+			}
+			step, err := r.step()
+			if err != nil {
+				return err
+			}
+			o.Routine = r.due
+			report := &RotateReport{}
+			return o.Run(c.Context, report, func(s *hostrun.Session) (err error) {
+				if step == 0 {
+					report.Plan, err = s.PlanCertificates(c.Context, r.due)
+				} else {
+					report.Plan, report.Next, err = s.PlanAuthority(c.Context, step)
+				}
+				if err != nil {
+					return fmt.Errorf("nothing was changed:\n%w", err)
+				}
+				if err = rotate(c.Context, o, s, report); err == nil && report.Next != "" && !o.DryRun && o.Output == ui.OutputTable {
+					_, err = fmt.Fprintln(env.Stdout, "next: "+report.Next)
+				}
+				return err
+			})
+		},
+	}
+}
+
+// rotate shows the plan of the report, and carries it out.
+func rotate(ctx context.Context, o *hostrun.Options, s *hostrun.Session, report *RotateReport) error {
+	if o.Output == ui.OutputTable {
+		if err := o.ShowPlan(report.Plan); err != nil {
+			return err
+		}
+	}
+	if o.DryRun || report.Plan.Empty() {
+		return nil
+	}
+	if err := o.Approve(ctx, s, fmt.Sprintf("Make %s?", hostrun.Changes(report.Plan.Len()))); err != nil {
+		return err
+	}
+	began := time.Now()
+	result, err := s.Apply(ctx, report.Plan)
+	report.Result, report.Changed = &result, true
+	if err != nil {
+		return o.Incomplete(s, result, err)
+	}
+	s.Console.Say("done in %s\n", ui.Stopwatch(began))
+	return nil
+}
+
+// TLSReport is the output of tls status with -o json and yaml.
+type TLSReport struct {
+	hostrun.Report
+	TLS install.TLSStatus `json:"tls"`
+}
+
+func tlsStatus(env cmdutil.Environment) *cli.Command {
+	o := &hostrun.Options{Env: env, Command: "tls-status", SkipAway: true}
+	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool {
+		return slices.ContainsFunc([]string{"only", "timeout", "break-lock", "revert", "verbose"}, func(name string) bool { return slices.Contains(f.Names(), name) })
+	})
+	return &cli.Command{
+		Name: "status", Usage: "show which connections use TLS, and when certificates expire",
+		Description: "Exits 3 if a certificate must be renewed or cannot be used, if the servers are not as the inventory says, or while the authority is being replaced.",
+		Flags:       flags,
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("tls status takes no argument; name the inventory with -i")
+			}
+			if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
+				return err
+			}
+			report := &TLSReport{}
+			return o.Run(c.Context, report, func(s *hostrun.Session) (err error) {
+				if report.TLS, err = s.TLS(c.Context); err != nil {
+					return err
+				}
+				if o.Output == ui.OutputTable {
+					err = writeTLS(env.Stdout, ui.ScreenOf(env), report.TLS)
+				}
+				if err == nil && len(report.TLS.Warnings) > 0 {
+					err = cmdutil.ExitError(cmdutil.ExitDegraded)
+				}
+				return err
+			})
+		},
+	}
+}
+
+func writeTLS(w io.Writer, s ui.Screen, status install.TLSStatus) error {
+	t := &ui.Table{Columns: []ui.Column{{Title: "HOST"}, {Title: "BETWEEN SERVERS"}, {Title: "CLIENTS WITH TLS", Right: true}, {Title: "CERTIFICATE EXPIRES"}}}
+	date := func(at *time.Time) string {
+		if at == nil {
+			return "-"
+		}
+		return at.UTC().Format(time.DateOnly)
+	}
+	for _, v := range status.Servers {
+		port := "-"
+		if v.Port != 0 {
+			port = strconv.Itoa(v.Port)
+		}
+		if v.Fault != "" {
+			t.Add(ui.ToneBad, v.Server, v.Between, port, "CANNOT BE USED")
+			continue
+		}
+		t.Add(ui.ToneNone, v.Server, v.Between, port, date(v.Expires))
+	}
+	if _, err := t.Write(w, s); err != nil {
+		return err
+	}
+	if status.Authority != "" {
+		fmt.Fprintf(w, "\ncertificate authority: %s, expires %s\n", status.Authority, date(status.Expires))
+	} else if status.Authorities != "" {
+		fmt.Fprintf(w, "\nyour own certificates, with the authorities in %s\n", status.Authorities)
+	} else if !status.Managed {
+		fmt.Fprintln(w, "\nzkctl does not manage the certificates; zkctl tls enable switches that on")
+	}
+	for _, warning := range status.Warnings {
+		fmt.Fprintln(w, s.Paint(ui.ToneWarn, "warning: "+warning))
+	}
+	return nil
+}

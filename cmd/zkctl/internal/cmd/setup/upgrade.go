@@ -1,0 +1,164 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// upgradeOptions are the flags of upgrade and rollback.
+type upgradeOptions struct {
+	hostrun.Options
+	dryRun bool
+}
+
+// UpgradeReport is the output of upgrade and rollback with -o json and yaml.
+type UpgradeReport struct {
+	hostrun.Report
+	Programs []install.HostProgram `json:"programs"` // before the run
+	Plan     install.Plan          `json:"plan"`
+	Others   int                   `json:"otherChanges"` // upgrade: the number of changes that are left to install
+	hostrun.Outcome
+}
+
+func UpgradeCommand(env cmdutil.Environment) *cli.Command {
+	o := &upgradeOptions{Options: hostrun.Options{Env: env, Command: "upgrade"}}
+	return o.make("replace zkctl on the hosts, one server after the other",
+		"Each server restarts with this zkctl, or with the one that --binary names: observers and followers first, the leader last. "+
+			"The next one follows when the server serves again. The configuration does not change; zkctl install does that.\n\n"+
+			"If a server does not serve with the new version, the others keep the old one. Run the command again to go on, or zkctl rollback to go back.",
+		&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true}, o.DowngradeFlag())
+}
+
+func RollbackCommand(env cmdutil.Environment) *cli.Command {
+	o := &upgradeOptions{Options: hostrun.Options{Env: env, Command: "rollback"}}
+	return o.make("go back to the zkctl before the last upgrade",
+		"Each host keeps the program that an upgrade or install replaced, as zkctl.previous. "+
+			"The servers restart with it one after the other, the leader last. A second rollback changes nothing.")
+}
+
+func (o *upgradeOptions) make(usage, description string, flags ...cli.Flag) *cli.Command {
+	return &cli.Command{
+		Name: o.Command, Usage: usage, Description: description,
+		Flags: append(append(o.Flags(), flags...), o.YesFlag(),
+			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show the plan and change nothing", Destination: &o.dryRun}),
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return cmdutil.Usagef("%s takes no argument; name the inventory with -i", o.Command)
+			}
+			if o.Command == "upgrade" && o.Binary == "" {
+				exe, err := os.Executable()
+				if err != nil {
+					return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
+				}
+				o.Binary = exe
+			}
+			report := &UpgradeReport{}
+			return o.Run(c.Context, report, func(s *hostrun.Session) error { return o.steps(c.Context, s, report) })
+		},
+	}
+}
+
+func (o *upgradeOptions) steps(ctx context.Context, s *hostrun.Session, report *UpgradeReport) (err error) {
+	if report.Programs, err = s.Programs(ctx); err == nil {
+		err = o.plan(ctx, s, report)
+	}
+	if err != nil {
+		return fmt.Errorf("nothing was changed:\n%w", err)
+	}
+	if err := o.show(s, *report); err != nil || o.dryRun {
+		return err
+	}
+	if report.Plan.Empty() {
+		return o.Conclude(ctx, s, &report.Outcome, s.Status(ctx))
+	}
+	return o.advise(report, o.CarryOut(ctx, s, &report.Outcome, s.Makes(report.Plan)))
+}
+
+// advise adds how to go on and how to go back to the error of an incomplete run. If no program was replaced yet, a
+// rollback would lead to the version before the installed one.
+func (o *upgradeOptions) advise(report *UpgradeReport, err error) error {
+	var status cmdutil.ExitError
+	if err == nil || errors.As(err, &status) || report.Result == nil || !report.Result.Replaced(report.Plan) {
+		return err
+	}
+	do := "run zkctl upgrade again to go on, or zkctl rollback to go back to the version before"
+	if o.Command == "rollback" {
+		do = "run zkctl rollback again to go on, or zkctl upgrade to install the newer version again"
+	}
+	return &problem.Problem{Err: err, Do: do}
+}
+
+func (o *upgradeOptions) plan(ctx context.Context, s *hostrun.Session, report *UpgradeReport) (err error) {
+	if o.Command == "rollback" {
+		report.Plan, err = s.PlanRollback(ctx)
+		return err
+	}
+	if report.Plan, err = s.PlanUpgrade(ctx); err != nil {
+		return err
+	}
+	rest, err := s.PlanConfiguration(ctx)
+	if err != nil {
+		s.Console.Say("warning: zkctl install would fail with this inventory: %v\n", err)
+	}
+	report.Others = rest.Len()
+	return nil
+}
+
+func (o *upgradeOptions) show(s *hostrun.Session, report UpgradeReport) error {
+	if o.Output != ui.OutputTable {
+		return nil
+	}
+	s.Console.Say("")
+	if report.Plan.Empty() {
+		fmt.Fprintln(o.Env.Stdout, "nothing to do: "+o.installed(report.Programs))
+	} else if err := hostrun.PrintPlan(o.Env.Stdout, ui.ScreenOf(o.Env), report.Plan); err != nil {
+		return err
+	}
+	if report.Others > 0 {
+		fmt.Fprintf(o.Env.Stdout, "zkctl install has more to do: %s of the configuration, which zkctl plan shows\n", hostrun.Changes(report.Others))
+	}
+	return nil
+}
+
+// installed describes the versions on the hosts.
+func (o *upgradeOptions) installed(programs []install.HostProgram) string {
+	var versions []string
+	hosts := make(map[string][]string)
+	kept := ""
+	for _, p := range programs {
+		version := p.Installed.String()
+		if hosts[version] == nil {
+			versions = append(versions, version)
+		}
+		hosts[version] = append(hosts[version], p.Host)
+		if p.Previous != nil {
+			kept = p.Previous.String()
+		}
+	}
+	text := "every host has zkctl " + versions[0]
+	if len(versions) > 1 {
+		var each []string
+		for _, v := range versions {
+			each = append(each, strings.Join(hosts[v], ", ")+": "+v)
+		}
+		text = "the hosts have different versions: " + strings.Join(each, "; ")
+	}
+	switch {
+	case o.Command == "upgrade":
+		return text
+	case kept != "":
+		return text + ", and the one before it was newer, " + kept + "; zkctl upgrade installs a newer version"
+	}
+	return text + ", and no host keeps an earlier version"
+}

@@ -1,2 +1,0 @@
-// Package host has the commands that run one server, or work with its files, on its own host.
-package host

@@ -1,2 +1,0 @@
-// Package oncall has the commands that examine, restart, back up and repair a running ensemble.
-package oncall

@@ -1,0 +1,140 @@
+package target
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os/user"
+	"path/filepath"
+	"slices"
+
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/transport"
+)
+
+// SSHDialer returns a dialer with the user's settings for SSH. prompter and logger may be nil.
+func SSHDialer(env cmdutil.Environment, prompter transport.Prompter, acceptNew bool, logger *slog.Logger) *transport.Dialer {
+	home := env.Getenv("HOME")
+	opts := transport.Options{
+		Home: home, AgentSocket: env.Getenv("SSH_AUTH_SOCK"),
+		ConfigFiles: []string{filepath.Join(home, ".ssh", "config"), "/etc/ssh/ssh_config"},
+		Prompter:    prompter, AcceptNewHostKeys: acceptNew, Logger: logger,
+	}
+	if u, err := user.Current(); err == nil {
+		opts.LocalUser = u.Username
+	}
+	return transport.NewDialer(opts)
+}
+
+// Reach is [TargetFlags.Selected] for servers that will be asked. Those of an inventory are reached through SSH if the
+// network does not lead to them.
+func (f *Flags) Reach(ctx context.Context, env cmdutil.Environment) (Selection, error) {
+	s, err := f.Selected(env)
+	if err != nil || s.Targets[0].Server == nil || f.noCommands != nil { // an inventory that may run nothing causes no login either
+		return s, err
+	}
+	only := env.Getenv(route.Env)
+	switch only {
+	case "network":
+		return s, nil
+	case "", "ssh":
+	default:
+		return s, cmdutil.Usagef("$%s is %q; set it to ssh or network, or leave it empty", route.Env, only)
+	}
+	host := f.Hosts
+	if host == nil {
+		s.logins = cmdutil.Invoked(ctx).LoginsFor(s.Flag, func() *route.Logins { return f.newLogins(ctx, env, s.Targets, only != "") })
+		host = s.logins.Host
+	}
+	memory := new(route.Memory)
+	if s.logins != nil {
+		memory = &s.logins.Memory
+	}
+	for i, t := range s.Targets {
+		s.Targets[i].Way = &route.Way{Memory: memory, Server: *t.Server, Timeout: f.Timeout, OnlySSH: only != "",
+			Host: func(ctx context.Context) (transport.Host, error) { return host(ctx, *t.Server) }}
+	}
+	return s, nil
+}
+
+// newLogins prepares the logins to the hosts. They last until the command ends.
+func (f *Flags) newLogins(ctx context.Context, env cmdutil.Environment, targets []Target, certain bool) *route.Logins {
+	run := cmdutil.Invoked(ctx)
+	var prompter transport.Prompter
+	if terminal := ui.TerminalPrompter(env); terminal != nil {
+		prompter = transport.Remember(politePrompter{terminal}, run.OnePassword)
+	}
+	connector := install.Connector{Dialer: SSHDialer(env, prompter, run.AcceptNew, nil), Prompter: prompter}
+	needsRoot := slices.ContainsFunc(targets, func(t Target) bool { return t.Lacks != nil }) // for the server's own certificate
+	l := &route.Logins{Certain: certain || needsRoot}
+	for _, t := range targets {
+		l.Addresses = append(l.Addresses, t.Address)
+	}
+	l.Connect = func(v inventory.Server, ask bool) (transport.Host, error) {
+		if !needsRoot {
+			v.SSH.Sudo = new(false)
+		}
+		ctx, cancel := run.Lasting(ctx)
+		defer cancel()
+		if !ask {
+			ctx, cancel = context.WithTimeout(context.WithValue(ctx, unasked{}, true), f.Timeout)
+			defer cancel()
+		}
+		return connector.Connect(ctx, v, v.Name)
+	}
+	run.Closers = append(run.Closers, l.Close, func() { _ = connector.Dialer.Close() })
+	return l
+}
+
+// unasked is the key that marks the context of a login which must not ask the user.
+type unasked struct{}
+
+// A politePrompter respects [unasked].
+type politePrompter struct{ transport.Prompter }
+
+func (p politePrompter) Ask(ctx context.Context, q transport.Question) (string, error) {
+	if ctx.Value(unasked{}) != nil {
+		return "", transport.ErrNotAnswered
+	}
+	return p.Prompter.Ask(ctx, q)
+}
+
+// Settle chooses the way to each server now, and reports whether one leads through SSH. It is for commands that measure
+// times or take over the terminal.
+func (s Selection) Settle(ctx context.Context) (tunneled bool) {
+	Each(s.Targets, func(_ int, t Target) {
+		if t.Way == nil || t.Server.Connection == inventory.ConnectLocal {
+			return
+		}
+		if _, err := t.Way.Host(ctx); err != nil { // the network works, or the request will have the error
+			return
+		}
+		if conn, err := t.Way.Dial(ctx, t.Address); err == nil {
+			_ = conn.Close() // nothing was sent
+		}
+	})
+	s.logins.StopAsking()
+	return slices.ContainsFunc(s.Targets, func(t Target) bool { return t.Way.Tunneled() })
+}
+
+// SettleToMeasure is [Selection.Settle] with a warning about SSH.
+func (s Selection) SettleToMeasure(ctx context.Context, env cmdutil.Environment) {
+	if s.Settle(ctx) {
+		fmt.Fprintln(env.Stderr, "zkctl: warning: the servers are reached through SSH, which the times include")
+	}
+}
+
+// ShutOut reports for each target that was asked whether only its own host reaches its client port.
+func ShutOut(ctx context.Context, targets []Target) []bool {
+	var ways []*route.Way
+	for _, t := range targets {
+		ways = append(ways, t.Way)
+	}
+	shut := make([]bool, len(targets))
+	Each(targets, func(i int, t Target) { shut[i] = t.Lacks == nil && t.Way.ShutsOut(ctx, t.Address, ways) })
+	return shut
+}

@@ -1,2 +1,0 @@
-// Package use has the commands that use an ensemble as a client: znodes, locks, elections and configuration files.
-package use
