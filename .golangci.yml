@@ -1,5 +1,5 @@
 # golangci-lint, at the version in tools/golangci/go.mod. `make lint` reports its findings in code that is new
-# since bddf668, tests included; test/lint decides what is new. It runs gofmt, vet and staticcheck on all code.
+# since bddf668, tests included; tools/lint decides what is new. It runs gofmt, vet and staticcheck on all code.
 version: "2"
 run:
   relative-path-mode: gomod

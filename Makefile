@@ -70,7 +70,7 @@ test-all: test-deps test-binary ## every case and campaign, for hours (root on D
 
 # make test saves the time to compile twice. The other tiers test the program as it is released.
 test-binary:
-	CGO_ENABLED=0 $(FAST) go build $(if $(ZKCTL_TEST_TIER),-pgo=$(PGO)) -ldflags '-s -w' -o bin/test/ ./cmd/zkctl ./test/runner
+	CGO_ENABLED=0 $(FAST) go build $(if $(ZKCTL_TEST_TIER),-pgo=$(PGO)) -ldflags '-s -w' -o bin/test/ ./cmd/zkctl ./tools/runner
 
 test-deps: ## install the Debian packages that the integration tier needs (root)
 	@bash test/deps.sh
@@ -94,7 +94,7 @@ race-packages: test-deps race-binary test-binary
 
 race-servers: race-binary test-binary
 	rm -f bin/race.*
-	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race bin/test/runner -name race-servers ./test/checker -- $(TESTFLAGS) -timeout 10m -skip 'TestNemesis|TestRegistersOnThree'
+	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race bin/test/runner -name race-servers ./test/server/checker -- $(TESTFLAGS) -timeout 10m -skip 'TestNemesis|TestRegistersOnThree'
 	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
 
 # golangci-lint leaves out the lines that this commit had.
@@ -114,66 +114,66 @@ lint: ## gofmt, vet, staticcheck; golangci-lint on code that is new since bddf66
 lint-new:
 	$(BUILD_LINTER) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	$(FAST) bin/golangci-lint run --allow-parallel-runners --issues-exit-code=0 --show-stats=false --output.json.path=bin/lint.json
-	go run ./test/lint $(LINT_SINCE) bin/lint.json
+	go run ./tools/lint $(LINT_SINCE) bin/lint.json
 
 e2e: test-deps ## end to end on real hosts in network namespaces (root)
-	go test -timeout 0 -count=1 -v ./test/e2e/... -both
+	go test -timeout 0 -count=1 -v ./test/hosts/e2e/... -both
 
 checker: ## linearizability under leader kills and partitions, for DURATION
-	go test -timeout 20m -count=1 -v -skip TestNemesis ./test/checker/... -checker.duration=$(DURATION)
+	go test -timeout 20m -count=1 -v -skip TestNemesis ./test/server/checker/... -checker.duration=$(DURATION)
 
 nemesis: DURATION := $(if $(filter file,$(origin DURATION)),10m,$(DURATION))
 nemesis: test-deps ## hosts that lose power, network, disk space and the right time under clients, for DURATION (10m; root) on HOSTS (3) booted by INIT (plain)
-	go run ./test/datejumps -o bin/zkctl-jumps
-	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-jumps go test -timeout 0 -count=1 -v -run TestNemesis ./test/checker/... -nemesis.duration=$(DURATION) -nemesis.hosts=$(HOSTS) -nemesis.init=$(INIT)
+	go run ./tools/datejumps -o bin/zkctl-jumps
+	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-jumps go test -timeout 0 -count=1 -v -run TestNemesis ./test/server/checker/... -nemesis.duration=$(DURATION) -nemesis.hosts=$(HOSTS) -nemesis.init=$(INIT)
 
 .PHONY: undo
 undo: test-deps ## delete 100,000 znodes on real hosts under load, find the delete and undo it within a minute (root)
-	go test -count=1 -v -run '^TestPlain$$/^undo$$' ./test/e2e -undo.znodes=100000
+	go test -count=1 -v -run '^TestPlain$$/^undo$$' ./test/hosts/e2e -undo.znodes=100000
 
 migration: test-deps ## adopt, migrate, reboot and go back under load, for each layout and release of Apache ZooKeeper (root)
-	go test -timeout 0 -count=1 -v ./test/migration -migration.all
+	go test -timeout 0 -count=1 -v ./test/hosts/migration -migration.all
 
 operations: test-deps ## install, remove, upgrade, restore, migrate and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
-	go test -timeout 0 -count=1 -v ./test/operations -operations.all -operations.init=$(INIT)
+	go test -timeout 0 -count=1 -v ./test/hosts/operations -operations.all -operations.init=$(INIT)
 
 operators: SEEDS := $(if $(filter file,$(origin SEEDS)),200,$(SEEDS))
 operators: test-deps ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (200; root), and a fifth as many each with migrations and with logins
-	go test -timeout 0 -count=1 -v ./test/operators -operators.seeds=$(SEEDS) -operators.adopted=$$(($(SEEDS) / 5)) -operators.secured=$$(($(SEEDS) / 5))
+	go test -timeout 0 -count=1 -v ./test/hosts/operators -operators.seeds=$(SEEDS) -operators.adopted=$$(($(SEEDS) / 5)) -operators.secured=$$(($(SEEDS) / 5))
 
 soak: DURATION := $(if $(filter file,$(origin DURATION)),1h,$(DURATION))
 soak: ## changing values, sessions, watches and leaders for DURATION (1h): do memory, goroutines, files and disk use level off?
-	go test -timeout 0 -count=1 -v ./test/soak -soak.duration=$(DURATION) -soak.rounds=60 -soak.scale=20
+	go test -timeout 0 -count=1 -v ./test/server/soak -soak.duration=$(DURATION) -soak.rounds=60 -soak.scale=20
 
 findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
-	go test -timeout 0 -count=1 -v ./test/findings -findings.all
+	go test -timeout 0 -count=1 -v ./test/hosts/findings -findings.all
 
 .PHONY: applications
 applications: export ZKCTL_TEST_TIER := all
 applications: test-deps build ## Kafka, HBase, Dubbo, ClickHouse and Patroni through operations and failures; speed beside Apache ZooKeeper (root)
-	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl go test -timeout 0 -count=1 -v -parallel 2 ./test/applications
+	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl go test -timeout 0 -count=1 -v -parallel 2 ./test/server/applications
 
 .PHONY: faults stability
 faults: test-deps ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
-	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -parallel 4 -run TestFaults ./test/internal/halfdead
+	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -parallel 4 -run TestFaults ./test/hosts/halfdead
 
 stability: DURATION := $(if $(filter file,$(origin DURATION)),20m,$(DURATION))
 stability: test-deps ## no election for DURATION (20m; root) in CASE: busy, slow-link or snapshots; without it, in each
 	$(if $(filter-out busy slow-link snapshots,$(CASE)),$(error CASE=$(CASE) is unknown: use busy, slow-link or snapshots))
-	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -run 'TestStability/$(CASE)' ./test/internal/halfdead -stability.duration=$(DURATION)
+	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -run 'TestStability/$(CASE)' ./test/hosts/halfdead -stability.duration=$(DURATION)
 
 simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS
-	go test -timeout 0 -count=1 ./test/simulation/... -simulation.seeds $(SEEDS)
+	go test -timeout 0 -count=1 ./test/server/simulation/... -simulation.seeds $(SEEDS)
 
 matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, each release since 3.4.6, and Curator's tests; about two hours
-	go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|TestSessionKinds|TestAlternating|TestReleases|TestCuratorSuite' ./test/interop -interop.matrix
+	go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|TestSessionKinds|TestAlternating|TestReleases|TestCuratorSuite' ./test/server/interop -interop.matrix
 
 mutants: test-deps ## break the code on purpose, one way after the other: do the tests notice?
-	go run ./test/mutants
+	go run ./tools/mutants
 
 bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache ZooKeeper, about an hour on a quiet machine
 	go test -run '^$$' -bench . -benchmem ./pkg/...
-	go run ./test/bench -docs docs/reference
+	go run ./tools/bench -docs docs/reference
 
 .PHONY: pgo
 pgo: ## record the profile with which build and package optimize; run it after changes to the server's hot paths
@@ -192,7 +192,7 @@ golden: ## rewrite the golden files and docs/reference from what the code does n
 	go test ./templates ./cmd/zkctl $(patsubst %/testdata/golden,./%,$(wildcard cmd/zkctl/internal/*/testdata/golden)) -update
 	go test ./test/manual -update
 	go test ./pkg/server/zab -rewrite
-	go test ./test/conformance -update # needs Java, and Maven for 3.9
+	go test ./test/server/conformance -update # needs Java, and Maven for 3.9
 
 cover: test-binary ## statement coverage of make test, without what runs in installed or started copies of zkctl
 	rm -rf bin/cover && mkdir bin/cover

@@ -49,7 +49,7 @@ stamp() { # TREE: the time of its files
 
 wrap() { # FORMAT: the tree of this architecture as one package
   TREE=$tree ARCH=$arch PACKAGE_VERSION=$version \
-    go tool -modfile=tools/go.mod nfpm package -f tools/nfpm.yaml -p "$1" -t "$DIST" >/dev/null
+    go tool -modfile=tools/nfpm/go.mod nfpm package -f tools/nfpm.yaml -p "$1" -t "$DIST" >/dev/null
 }
 
 archive() { # the tree, with the programs that install needs for Linux hosts (pkg/install/binary.go)

@@ -70,7 +70,7 @@ func contentOf(t *testing.T, dir string) (all []string) {
 func TestCommandsWithApache(t *testing.T) {
 	// These only connect to the servers, or only read the inventory.
 	clients := []string{"inventory", "status", "top", "clients", "sessions", "watches", "ping", "4lw", "znode", "shell", "lock", "elect", "register", "members", "config", "bench"}
-	// Package test/migration runs these.
+	// Package test/hosts/migration runs these.
 	operate := []string{"migrate", "plan", "install", "uninstall", "start", "stop", "restart", "doctor", "support-bundle", "history", "logs", "purge", "backup"}
 	const needs = "needs zkctl's own servers"
 	refused := map[string]string{

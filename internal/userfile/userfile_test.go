@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestCommit writes through links. test/recipes has files that are mounted.
+// TestCommit writes through links. test/cli/recipes has files that are mounted.
 func TestCommit(t *testing.T) {
 	t.Chdir(t.TempDir())
 	err := errors.Join(os.MkdirAll("real/inner", 0o700), os.Symlink("real/inner", "dir"), os.Symlink("../file", "dir/link"), os.Symlink("loop", "loop"))

@@ -105,7 +105,7 @@ func TestJavaServersDoNotCountWrites(t *testing.T) {
 // adminServer answers like the AdminServer of a Java server.
 func adminServer(t *testing.T, file string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "test", "interop", "testdata", "admin", file))
+	text, err := os.ReadFile(filepath.Join("..", "..", "test", "server", "interop", "testdata", "admin", file))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@
 // testdata/files holds files that released versions wrote. TestReleasedFiles and
 // TestReleasedInstallation open them, and TestWriteFiles creates them with the
 // binary of a release. The keys among them were made for these tests only.
-// The folder migrated is copied from a host of test/migration, after zkctl migrate
+// The folder migrated is copied from a host of test/hosts/migration, after zkctl migrate
 // and a scheduled backup. TestReleasedBackupJob opens it, and so does
 // TestReleasedRecord in pkg/install/internal/apache/migrate.
 package released

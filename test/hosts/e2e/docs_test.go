@@ -1,0 +1,132 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// An example is a command of the manual, and the lines of output that the manual shows.
+type example struct {
+	command string
+	output  []string
+}
+
+// examples returns the commands of zkctl in the indented blocks of a page, by heading.
+func examples(t *testing.T, page string) map[string][]example {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../../..", page))
+	must(t, err)
+	all, heading := make(map[string][]example), ""
+	for line := range strings.SplitSeq(string(text), "\n") {
+		code, indented := strings.CutPrefix(line, "    ")
+		switch found := all[heading]; {
+		case strings.HasPrefix(line, "#"):
+			heading = strings.TrimLeft(line, "# ")
+		case !indented:
+		case strings.HasPrefix(code, "$ "), strings.HasPrefix(code, "bin/zkctl "):
+			all[heading] = append(found, example{command: strings.TrimPrefix(code, "$ ")})
+		case len(found) > 0:
+			found[len(found)-1].output = append(found[len(found)-1].output, code)
+		}
+	}
+	return all
+}
+
+// varying matches what differs between runs: numbers, and which server leads.
+var varying = regexp.MustCompile(`0x[0-9a-f]+|\d+|leader\*|follower`)
+
+// wantOutput checks that the lines of an example were printed in their order. Three dots stand for what is left out.
+func wantOutput(t *testing.T, e example, printed string) {
+	t.Helper()
+	steady := func(s string) string { return varying.ReplaceAllString(strings.Join(strings.Fields(s), " "), "N") }
+	rest := steady(printed)
+	for _, line := range e.output {
+		var found bool
+		if _, rest, found = strings.Cut(rest, steady(strings.TrimSuffix(line, "..."))); !found {
+			t.Fatalf("%s did not print %q:\n%s", e.command, line, printed)
+		}
+	}
+}
+
+// typeSection types the commands of a section with the addresses of the hosts, and removes the section from page. It returns the
+// output of the last one. The hosts also stand in for the demo, whose fixed ports may be in use.
+func (w *world) typeSection(t *testing.T, page map[string][]example, heading string) (printed string) {
+	t.Helper()
+	if len(page[heading]) == 0 {
+		t.Fatalf("no commands below %q", heading)
+	}
+	changes := []string{"inventory/local.yaml", "hosts.yaml", "zkctl install", "zkctl install --yes", "zkctl uninstall", "zkctl uninstall --yes"}
+	for i, h := range w.hosts() {
+		changes = append(changes, "10.0.0."+strconv.Itoa(i+1), h.Addr.String())
+	}
+	for _, e := range page[heading] {
+		line := strings.NewReplacer(changes...).Replace(e.command)
+		cmd := w.tb.Controller().Command(t.Context(), "sh", "-c", line)
+		cmd.Dir, cmd.Env = w.dir, []string{"HOME=" + w.home, "PATH=" + w.dir + "/bin:" + os.Getenv("PATH")}
+		r := w.run(t, cmd, line)
+		if r.code != 0 {
+			t.Fatalf("%s failed:\n%s", line, r.all())
+		}
+		printed = r.stdout
+		wantOutput(t, e, printed)
+	}
+	delete(page, heading)
+	return printed
+}
+
+// newUser empties the hosts, and changes to a directory with nothing but the program.
+func (w *world) newUser(t *testing.T) {
+	t.Helper()
+	w.bare(t)
+	w.dir = t.TempDir()
+	must(t, os.Mkdir(filepath.Join(w.dir, "bin"), 0o755))
+	must(t, os.Symlink(w.bin, filepath.Join(w.dir, "bin/zkctl")))
+}
+
+// documented runs every command of zkctl in the README and on the install page, and the first ones of other pages.
+func documented(t *testing.T, w *world) {
+	readme, install := examples(t, "README.md"), examples(t, "docs/install.md")
+	w.newUser(t)
+	w.typeSection(t, readme, "Install an ensemble")
+	w.typeSection(t, readme, "The demo")
+	if pids := strings.TrimSpace(w.pids(t)); pids != "" {
+		t.Errorf("after the last command, servers run: %s", pids)
+	}
+
+	w.newUser(t)
+	w.typeSection(t, install, "Three empty hosts")
+	w.typeSection(t, examples(t, "docs/connect.md"), "Connect applications")
+	documentedPlan(t, w)
+	w.typeSection(t, install, "Uninstall")
+
+	w.newUser(t)
+	says(t, w.typeSection(t, readme, "Secure it"), "HEALTHY")
+	w.newUser(t)
+	says(t, w.typeSection(t, install, "Start with TLS and logins"), "HEALTHY")
+	w.bare(t)
+
+	if len(readme)+len(install) > 0 {
+		t.Errorf("these commands were not run: %v %v", readme, install)
+	}
+}
+
+// documentedPlan compares the plan for a changed setting, with its numbers.
+func documentedPlan(t *testing.T, w *world) {
+	t.Helper()
+	inv := filepath.Join(w.dir, "hosts.yaml")
+	text, err := os.ReadFile(inv)
+	must(t, err)
+	must(t, os.WriteFile(inv, []byte(strings.Replace(string(text), "\nconfig:\n", "\nconfig:\n  maxClientCnxns: 100\n", 1)), 0o600))
+	page := examples(t, "docs/change.md")
+	shown := page["Change a setting"]
+	printed := w.typeSection(t, page, "Change a setting")
+	_, plan, found := strings.Cut(strings.Join(shown[0].output, "\n"), " checks passed\n")
+	if !found {
+		t.Fatalf("this is no plan: %q", shown[0].output)
+	}
+	says(t, regexp.MustCompile(`(?m)^ *\n`).ReplaceAllString(printed, ""), plan)
+}

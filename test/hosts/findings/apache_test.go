@@ -1,0 +1,126 @@
+package findings
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/doctor"
+	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// release is a line of Apache ZooKeeper, and its exact version; "" is Debian's.
+type release struct{ version, exact string }
+
+func releases() []release {
+	return []release{{"3.8", ""}, {"3.9", ensemble.Line39}, {"3.4", ensemble.Line34}}
+}
+
+// hides reports whether a release does not show a fault. 3.4 starts without a valid snapshot and copies the leader's data, and
+// it tells neither its member list nor the size of writes.
+func (r release) hides(code doctor.Code) bool {
+	return r.version == "3.4" && slices.Contains([]doctor.Code{doctor.DataCorrupt, doctor.MembersDiffer, doctor.LargeData}, code)
+}
+
+// TestApache causes the faults on ensembles of Apache ZooKeeper, whose hosts have no zkctl. They are installed as Debian's
+// package does it, with a systemd unit.
+func TestApache(t *testing.T) {
+	if testing.Short() {
+		t.Skip("boots hosts")
+	}
+	if !*all {
+		t.Skip("not in the sample, which has TestOperate of test/hosts/migration: run make findings")
+	}
+	t.Parallel()
+	for _, r := range releases() {
+		t.Run(r.version, func(t *testing.T) {
+			t.Parallel()
+			w := newApache(t, r)
+			for _, f := range faults() {
+				if f.apache && !r.hides(f.code) {
+					t.Run(strings.TrimSpace(string(f.code)+" "+f.name), func(t *testing.T) { w.play(t, f) })
+				}
+			}
+		})
+	}
+}
+
+// newApache boots hosts for an ensemble of Apache ZooKeeper.
+func newApache(t *testing.T, r release) *world {
+	t.Helper()
+	ensemble.ClassPath(t) // or skip
+	w := newWorld(t, 3)
+	w.place = place{
+		config: "/etc/zookeeper/conf/zoo.cfg", data: "/var/lib/zookeeper", txns: "/var/lib/zookeeper", logFile: "/var/log/zookeeper/zookeeper.log",
+		unit: func(*testbed.Host) string { return "zookeeper" },
+	}
+	w.apache = true
+	if r.exact != "" {
+		for _, h := range w.servers() {
+			for _, jar := range ensemble.ReleaseJars(t, r.exact) {
+				harness.CopyIn(t, h, jar, "/opt/release/"+filepath.Base(jar), "644")
+			}
+			harness.Exec(t, h, "cd /usr/share/java && rm zookeeper*.jar && cp metrics-core.jar snappy-java.jar /opt/release")
+		}
+	}
+	return w
+}
+
+const apacheUnit = `[Unit]
+Description=Apache ZooKeeper
+After=network-online.target
+[Service]
+User=zookeeper
+ExecStart=/usr/share/zookeeper/bin/zkServer.sh start-foreground
+Restart=on-failure
+RestartSec=2s
+[Install]
+WantedBy=multi-user.target
+`
+
+// apacheEnvironment is read by the scripts of Debian's package.
+const apacheEnvironment = `ZOOCFGDIR=/etc/zookeeper/conf
+ZOOCFG=/etc/zookeeper/conf/zoo.cfg
+ZOO_LOG_DIR=/var/log/zookeeper
+JAVA=/usr/bin/java
+JMXDISABLE=true
+JVMFLAGS="-Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1"
+CLASSPATH="/etc/zookeeper/conf:/usr/share/java/slf4j-api.jar:/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar:/usr/share/java/zookeeper.jar:/opt/release/*"
+`
+
+const apacheLogging = `log4j.rootLogger=INFO, FILE
+log4j.appender.FILE=org.apache.log4j.RollingFileAppender
+log4j.appender.FILE.File=/var/log/zookeeper/zookeeper.log
+log4j.appender.FILE.layout=org.apache.log4j.PatternLayout
+log4j.appender.FILE.layout.ConversionPattern=%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n
+`
+
+// installApache starts an empty ensemble of Apache ZooKeeper.
+func (w *world) installApache(t *testing.T) {
+	t.Helper()
+	lines := []string{
+		"tickTime=500", "initLimit=20", "syncLimit=10", "snapCount=100", "clientPort=2181", "dataDir=" + w.data,
+		"4lw.commands.whitelist=*", "admin.enableServer=false", "autopurge.purgeInterval=24",
+	}
+	for i, h := range w.servers() {
+		lines = append(lines, fmt.Sprintf("server.%d=%s:2888:3888", i+1, h.Addr))
+	}
+	for i, h := range w.servers() {
+		execIn(t, h, `mkdir -p /etc/zookeeper/conf "$1" /var/log/zookeeper && cd /etc/zookeeper/conf || exit 1
+echo "$2" >zoo.cfg; echo "$3" >log4j.properties; echo "$4" >/etc/systemd/system/zookeeper.service; echo "$5" >"$1"/myid; echo "$6" >environment
+chown -R zookeeper:zookeeper "$1" /var/log/zookeeper; systemctl daemon-reload; systemctl enable -q --now zookeeper`,
+			w.data, strings.Join(lines, "\n"), apacheLogging, apacheUnit, fmt.Sprint(i+1), apacheEnvironment)
+	}
+	w.inventory(t, map[string]string{"": "paths: {dataDir: /var/lib/zookeeper, dataLogDir: /var/lib/zookeeper}"})
+	w.noFindings(t)
+}
+
+// removeApache ends the servers and removes their files.
+func (w *world) removeApache(t *testing.T, h *testbed.Host) {
+	t.Helper()
+	execIn(t, h, `(systemctl kill -s KILL zookeeper other; systemctl stop zookeeper other) 2>/dev/null; rm -rf /etc/zookeeper "$1" /var/log/zookeeper; :`, w.data)
+}

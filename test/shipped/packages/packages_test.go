@@ -1,0 +1,222 @@
+// Package packages tests the output of make package: it is reproducible, and
+// the deb can install an ensemble from a host on which nothing else is
+// installed.
+package packages
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+const source = "../../.."
+
+// TestPackages builds only for the system and the architecture of this machine.
+// For others, only one word of the command line differs.
+func TestPackages(t *testing.T) {
+	need.Integration(t)
+	for _, program := range []string{"make", "bash", "tar", "gzip"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dist := t.TempDir()
+	pack(t, source, dist)
+	t.Run("sums", func(t *testing.T) { checkSums(t, dist) })
+	t.Run("licences", func(t *testing.T) { checkLicenses(t, dist) })
+	t.Run("archives for macOS", checkMacArchives)
+	t.Run("same bytes from another folder", func(t *testing.T) {
+		sample.Omit(t)
+		t.Parallel() // concurrently with the deb test, which mostly waits for its hosts
+		elsewhere, again := filepath.Join(t.TempDir(), "elsewhere"), t.TempDir()
+		copySource(t, elsewhere)
+		pack(t, elsewhere, again)
+		if a, b := read(t, dist, "SHA256SUMS"), read(t, again, "SHA256SUMS"); a != b {
+			t.Errorf("two builds differ:\n%s\n%s", a, b)
+		}
+	})
+	t.Run("deb", func(t *testing.T) {
+		t.Parallel()
+		installDeb(t, filepath.Join(dist, "zkctl_9.8.7~rc.1_"+runtime.GOARCH+".deb"))
+	})
+}
+
+// pack runs make package in a folder that has the source.
+func pack(t *testing.T, dir, dist string, settings ...string) {
+	t.Helper()
+	began := time.Now()
+	cmd := exec.CommandContext(t.Context(), "make", "package", "VERSION=v9.8.7-rc.1", "COMMIT=0123456789ab",
+		"SOURCE_DATE_EPOCH=1700000000", "SYSTEMS=linux", "ARCHS="+runtime.GOARCH, "DIST="+dist)
+	cmd.Args = append(cmd.Args, settings...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("make package: %v\n%s", err, out)
+	}
+	t.Logf("make package took %v", time.Since(began).Round(time.Millisecond))
+}
+
+// crossGo stands in for go. It builds for this machine, and writes the name of
+// any other platform in place of its program.
+const crossGo = `#!/bin/sh
+if [ "$1" != build ] || [ "$GOOS/$GOARCH" = linux/%s ]; then exec %q "$@"; fi
+while [ "$1" != -o ]; do shift; done
+mkdir -p "${2%%/*}" && echo "$GOOS/$GOARCH" >"$2" && chmod +x "$2"
+`
+
+// checkMacArchives checks that each archive has its own program and those for
+// all Linux hosts. make cross builds the real ones.
+func checkMacArchives(t *testing.T) {
+	goTool, err := exec.LookPath("go")
+	must(t, err)
+	tools, dist := t.TempDir(), t.TempDir()
+	must(t, os.WriteFile(filepath.Join(tools, "go"), fmt.Appendf(nil, crossGo, runtime.GOARCH, goTool), 0o755))
+	pack(t, source, dist, "SYSTEMS=darwin", "ARCHS=amd64 arm64", "PATH="+tools+":"+os.Getenv("PATH"))
+	for _, arch := range []string{"amd64", "arm64"} {
+		dir := t.TempDir()
+		archive := filepath.Join(dist, "zkctl-9.8.7~rc.1-darwin-"+arch+".tar.gz")
+		must(t, exec.Command("tar", "-C", dir, "--strip-components=1", "-xf", archive).Run())
+		want := map[string]string{"bin/zkctl": "darwin/" + arch, "libexec/zkctl/zkctl-linux-amd64": "linux/amd64", "libexec/zkctl/zkctl-linux-arm64": "linux/arm64"}
+		want["libexec/zkctl/zkctl-linux-"+runtime.GOARCH] = "\x7fELF"
+		want["share/licenses/zkctl/go/LICENSE"] = "Copyright"
+		for file, begins := range want {
+			if got := read(t, dir, file); !strings.HasPrefix(got, begins) {
+				t.Errorf("%s: %s begins with %.20q instead of %q", arch, file, got, begins)
+			}
+		}
+	}
+}
+
+// copySource copies the files from which packages are built.
+func copySource(t *testing.T, to string) {
+	t.Helper()
+	for _, name := range strings.Fields("Makefile LICENSE README.md go.mod go.sum cmd docs internal inventory pkg templates tools") {
+		from, to := filepath.Join(source, name), filepath.Join(to, name)
+		info, err := os.Stat(from)
+		must(t, err)
+		if info.IsDir() {
+			must(t, os.CopyFS(to, os.DirFS(from)))
+			continue
+		}
+		text, err := os.ReadFile(from)
+		must(t, errors.Join(err, os.MkdirAll(filepath.Dir(to), 0o755)))
+		must(t, os.WriteFile(to, text, 0o644))
+	}
+}
+
+// checkSums checks that SHA256SUMS lists an archive, a deb and an rpm, and that
+// all checksums are correct.
+func checkSums(t *testing.T, dist string) {
+	lines := strings.Split(strings.TrimSpace(read(t, dist, "SHA256SUMS")), "\n")
+	kinds := map[string]bool{}
+	for _, line := range lines {
+		sum, name, _ := strings.Cut(line, "  ")
+		if got := fmt.Sprintf("%x", sha256.Sum256([]byte(read(t, dist, name)))); got != sum {
+			t.Errorf("%s has the sum %s, not %s", name, got, sum)
+		}
+		kinds[filepath.Ext(name)] = true
+	}
+	files, err := fs.ReadDir(os.DirFS(dist), ".")
+	must(t, err)
+	if len(lines) != 3 || len(files) != 4 || !kinds[".gz"] || !kinds[".deb"] || !kinds[".rpm"] {
+		t.Errorf("want an archive, a deb and an rpm, got %v and the sums\n%s", files, strings.Join(lines, "\n"))
+	}
+}
+
+// installDeb installs the deb on one host, and from there an ensemble on three
+// hosts.
+func installDeb(t *testing.T, deb string) {
+	if _, err := exec.LookPath("dpkg"); err != nil {
+		t.Fatal(err)
+	}
+	tb := harness.Boot(t, testbed.Options{Hosts: 3})
+	desk := tb.Host(0)
+	run := func(words ...string) string { // runs words as a user who is logged in on that host
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		out, err := tb.SSH(ctx, "root", desk, words...).CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", strings.Join(words, " "), err, out)
+		}
+		return string(out)
+	}
+	put := func(path, content string) {
+		t.Helper()
+		_, err := desk.ExecInput(t.Context(), strings.NewReader(content), "/bin/sh", "-c", `umask 077; mkdir -p "${1%/*}" && cat >"$1"`, "sh", path)
+		must(t, err)
+	}
+
+	put("/tmp/zkctl.deb", read(t, deb))
+	began := time.Now()
+	run("dpkg", "-i", "/tmp/zkctl.deb")
+	t.Logf("dpkg -i took %v", time.Since(began).Round(time.Millisecond))
+	if got := run("zkctl", "version"); !strings.HasPrefix(got, "zkctl v9.8.7-rc.1 (commit 0123456789ab, built 2023-11-14 22:13 UTC, ") {
+		t.Errorf("zkctl version says %q", got)
+	}
+	run("dpkg", "--verify", "zkctl")
+	run("test", "-s", "/usr/share/man/man1/zkctl-install.1.gz", "-a", "-s", "/usr/share/bash-completion/completions/zkctl",
+		"-a", "-s", "/usr/share/zsh/vendor-completions/_zkctl", "-a", "-s", "/usr/share/fish/vendor_completions.d/zkctl.fish")
+
+	put("/root/.ssh/id_ed25519", read(t, tb.KeyFile()))
+	put("/root/.ssh/known_hosts", read(t, tb.KnownHosts()))
+	var inventory bytes.Buffer
+	fmt.Fprint(&inventory, "ssh: {user: root}\nconfig: {tickTime: 500}\nhosts:\n")
+	var servers []string
+	for _, h := range tb.Hosts() {
+		fmt.Fprintf(&inventory, "  - {name: %s, address: %s}\n", h.Name, h.Addr)
+		servers = append(servers, net.JoinHostPort(h.Addr.String(), "2181"))
+	}
+	put("/root/hosts.yaml", inventory.String())
+	run("zkctl", "install", "-i", "hosts.yaml", "--yes")
+	if got := run("zkctl", "status", "-i", "hosts.yaml"); strings.Count(got, "serving") != 3 || strings.Count(got, "v9.8.7") == 0 {
+		t.Errorf("the status is\n%s", got)
+	}
+	write(t, tb, servers)
+
+	run("dpkg", "-r", "zkctl") // the servers have their own copy of zkctl
+	run("/usr/local/bin/zkctl", "status", "-i", "hosts.yaml")
+}
+
+// write creates a znode as a client and reads it again.
+func write(t *testing.T, tb *testbed.Testbed, servers []string) {
+	t.Helper()
+	conn, _, err := zk.Connect(servers, 10*time.Second, zk.WithLogInfo(false), zk.WithDialer(
+		func(network, address string, timeout time.Duration) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(context.Background(), timeout)
+			defer cancel()
+			return tb.Controller().Dial(ctx, network, address)
+		}))
+	must(t, err)
+	defer conn.Close()
+	_, err = conn.Create("/packages", []byte("from a deb"), 0, zk.WorldACL(zk.PermAll))
+	must(t, err)
+	if got, _, err := conn.Get("/packages"); err != nil || string(got) != "from a deb" {
+		t.Errorf("read %q, %v", got, err)
+	}
+}
+
+func read(t *testing.T, path ...string) string {
+	t.Helper()
+	return string(testutil.ReadFile(t, filepath.Join(path...)))
+}
+
+var must = testutil.Must

@@ -1,6 +1,0 @@
-// Package soak keeps three servers busy with values of changing sizes, waves of znodes, sessions, watches and changes of the
-// leader. Their memory, goroutines, open files and disk use must level off.
-//
-//	make soak                     one hour
-//	go test -v ./test/soak        a sample
-package soak
