@@ -1,5 +1,5 @@
 // Package datacopy is the part of a migration that works with a host's files. It copies the data of a server between
-// the directories of Apache ZooKeeper and those of zkctl, and computes checksums of trees. Package handover sends the
+// the directories of Apache ZooKeeper and those of zkctl, and computes checksums of trees. Package migrate sends the
 // requests.
 //
 // A copy is one snapshot and the transactions after it. Each is read and checked, so a copy has no torn end, no file of
@@ -35,7 +35,7 @@ const Command = "migrate-data"
 // An Action is what a request asks for.
 type Action string
 
-// The actions. The first five change or check a copy, and package handover describes them.
+// The actions. The first five change or check a copy, and package migrate describes them.
 const (
 	Check    Action = "check"
 	Prepare  Action = "prepare"
@@ -88,7 +88,7 @@ type Answer struct {
 	Sums Sums   `json:"sums,omitzero"`
 }
 
-// Write sends the answer to package handover. Both sides are the same version of zkctl, so the format may change.
+// Write sends the answer to package migrate. Both sides are the same version of zkctl, so the format may change.
 func (a Answer) Write(w io.Writer) error { return json.NewEncoder(w).Encode(a) }
 
 // Serve carries out a request.

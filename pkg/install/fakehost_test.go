@@ -55,7 +55,7 @@ type fakeHost struct {
 	byRoot   bool            // that server runs as root, and only root can stop it
 	reread   bool            // systemd has not reloaded its units yet
 	crontab  string
-	leads    string   // output of oldinstall.SearchScript
+	leads    string   // output of discover.SearchScript
 	mode     string   // role of the server if it serves
 	knock    string   // result of a connection to a port of another host
 	logged   string   // last warning of the server

@@ -63,7 +63,7 @@ func (h *simHost) runApache(argv []string) (out string, known bool) {
 	return out, true
 }
 
-// inspect answers the queries of package oldinstall.
+// inspect answers the queries of package discover.
 func (h *simHost) inspect(mark string, queries []string) (out string) {
 	for q := range slices.Chunk(queries, 2) {
 		answers := map[string]string{

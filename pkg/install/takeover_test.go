@@ -17,7 +17,7 @@ func utf16Text(text string) string {
 	return out
 }
 
-// This reads old installations from a real file system. The rules are tested in package takeover.
+// This reads old installations from a real file system. The rules are tested in package compare.
 func TestReadOldInstallation(t *testing.T) {
 	const (
 		members = "server.1=0.0.0.0:2:3\nserver.2=localhost:5:6\n"

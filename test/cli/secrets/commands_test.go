@@ -47,8 +47,8 @@ func plans(lines ...string) []row {
 // notRun returns the commands without a row, and why.
 func notRun() map[string]string {
 	return map[string]string{
-		"adopt":   "it needs Apache ZooKeeper; the tests of package adoption search its output",
-		"migrate": "it needs Apache ZooKeeper; it prints the masked settings of package takeover, and diffs as install does",
+		"adopt":   "it needs Apache ZooKeeper; the tests of package adopt search its output",
+		"migrate": "it needs Apache ZooKeeper; it prints the masked settings of package compare, and diffs as install does",
 	}
 }
 

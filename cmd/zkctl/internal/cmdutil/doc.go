@@ -1,3 +1,2 @@
-// Package cmdutil has what all commands share: the frame of the program, help, exit statuses, flags, the choice of
-// servers, and output.
+// Package cmdutil has the frame of the program: arguments, help, flags and exit statuses.
 package cmdutil

@@ -180,7 +180,7 @@ func (tc *treeCheck) serving(ctx context.Context, name string) (out []inventory.
 	return out, nil
 }
 
-// tree describes a server to package handover.
+// tree describes a server to package migrate.
 func (tc *treeCheck) tree(ctx context.Context, v inventory.Server) (migrate.Tree, error) {
 	t := migrate.Tree{Server: v, Connect: func(ctx context.Context) (*client.Client, error) { return tc.session(ctx, v) }}
 	m := tc.Hosts.ConnectedTo(v)

@@ -1,4 +1,3 @@
-// Package gather reads the log, the journal and the events of a server on its host.
 package gather
 
 import (

@@ -1,4 +1,4 @@
-// Package gather reads the facts about the hosts, each once and many in one round trip.
+// Package gather reads the facts about the hosts, each once and many in one round trip. It also reads the logs of a server.
 //
 // A method without a context looks a fact up, and is valid only within Decide or [Machine.Look]. It never reaches a host.
 package gather

@@ -2,6 +2,6 @@
 //
 //	history.go    servers whose data the ensemble has given up
 //	passwords.go  passwords that change, and former ones that would return
-//	quorum.go     whether servers are a quorum
 //	outage.go     whether a plan interrupts the service
+//	hostchange.go whether a host may be removed, replaced or renamed; risks.go says what that means for clients
 package risk

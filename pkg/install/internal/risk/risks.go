@@ -44,7 +44,7 @@ func Risks(facts []safety.Server, restarts func(server string) bool, byReconfig 
 // interrupts reports whether there is no quorum while a server restarts: too few of the voters in its present list stay. A
 // voter that becomes an observer votes until the others have restarted, but not in the new list.
 func interrupts(v safety.Server, facts []safety.Server) bool {
-	if v.Role == inventory.Observer || len(v.Members) == 0 || v.Votes.Weighted() { // package effect names those restarts
+	if v.Role == inventory.Observer || len(v.Members) == 0 || v.Votes.Weighted() { // package risk names those restarts
 		return false
 	}
 	stays, demotes := make(map[int]bool), false

@@ -1,4 +1,3 @@
-// Package spec has the events of a run, and passes them to its reporters.
 package spec
 
 import (

@@ -1,5 +1,5 @@
 // Package spec has what follows from the user's input alone: the options of a run, the program to install, and the files, ports and
-// settings of each server. It knows no host.
+// settings of each server, and how it is asked. It also has the events that a run reports. It knows no host.
 package spec
 
 import (

@@ -1,4 +1,3 @@
-// Package spec has the addresses, TLS settings and time limits with which servers are asked.
 package spec
 
 import (

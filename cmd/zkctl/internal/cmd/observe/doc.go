@@ -1,2 +1,2 @@
-// Package observe has the commands that examine, restart, back up and repair a running ensemble.
+// Package observe has the commands that examine a running ensemble, its leader and its clients.
 package observe

@@ -67,7 +67,7 @@ func (n network) connect(_ context.Context, l Login) (Machine, error) {
 	return m, nil
 }
 
-// recordedEnsemble returns three hosts like the one whose facts package oldinstall has.
+// recordedEnsemble returns three hosts like the one whose facts package discover has.
 func recordedEnsemble(t *testing.T, layout string) network {
 	text, err := os.ReadFile("../discover/testdata/" + layout + ".json")
 	if err != nil {

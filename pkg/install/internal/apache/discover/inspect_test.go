@@ -63,7 +63,7 @@ func recorded(t testing.TB, name string) string {
 	return string(testutil.ReadFile(t, "testdata/"+name+".txt"))
 }
 
-// The facts are from the hosts of test/apachebed. Package adoption tests with the results.
+// The facts are from the hosts of test/apachebed. Package adopt tests with the results.
 func TestRecordedHosts(t *testing.T) {
 	for _, name := range []string{"debian", "tarball34", "kafka39"} {
 		all, rounds := answer(recorded(t, name), running)

@@ -99,7 +99,7 @@ type File struct {
 	Path string `json:"path"`
 }
 
-// Config returns the configuration as package takeover reads it.
+// Config returns the configuration as package compare reads it.
 func (in Installation) Config() compare.Config {
 	return compare.Config{File: in.ConfigFile, Properties: in.Properties, Flags: in.Flags, WorkingDir: in.WorkDir, ID: in.ID}
 }

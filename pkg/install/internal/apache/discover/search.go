@@ -1,5 +1,5 @@
 // Package discover finds and reads ZooKeeper installations on a host that zkctl did not make. It changes nothing.
-// Package takeover compares them with the inventory.
+// Package compare compares them with the inventory.
 //
 //	search.go, read.go  find data and configuration files, whether or not a server runs
 //	installation.go     the facts about one server of Apache ZooKeeper

@@ -1,6 +1,3 @@
-// Package migrate has what a host needs to change between Apache ZooKeeper and zkctl, in both directions: the copy of
-// the data, Apache's configuration for the way back, and the comparison of the servers' trees. The zkctl program on the
-// host reads and writes the data, with package datacopy.
 package migrate
 
 import (

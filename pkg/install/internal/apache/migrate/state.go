@@ -5,7 +5,8 @@
 // reboots at any time starts one server, with current data.
 //
 // Files: record.go has what a host keeps, state.go decides what is left to do, settings.go and doubts.go refuse, switch.go hands
-// one server over, and run.go puts the turns in order.
+// one server over, and run.go puts the turns in order. copy.go copies the data, with package datacopy on the host. config.go writes
+// Apache's configuration for the way back, and compare.go compares the servers' trees.
 package migrate
 
 import (

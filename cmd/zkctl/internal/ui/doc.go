@@ -1,0 +1,2 @@
+// Package ui has what commands show and ask: tables, JSON and YAML, progress and questions.
+package ui
