@@ -6,6 +6,9 @@ import (
 	"strings"
 	"time"
 	"unicode/utf16"
+
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
 // propertyValue writes a value so that java.util.Properties.load reads it back: backslashes doubled, letters
@@ -28,21 +31,10 @@ func propertyValue(text string) string {
 }
 
 // shellQuote quotes text as one word for a POSIX shell.
-func shellQuote(text string) string {
-	if text != "" && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:@%+,=") == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}
+func shellQuote(text string) string { return shellquote.Sh(text, "=%") }
 
 // shellCommand quotes words as one command for a POSIX shell.
-func shellCommand(words []string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
-		quoted[i] = shellQuote(w)
-	}
-	return strings.Join(quoted, " ")
-}
+func shellCommand(words []string) string { return strings.Join(lists.Map(words, shellQuote), " ") }
 
 // cronCommand escapes a shell command for a crontab, where an unescaped % ends the line (crontab(5)).
 func cronCommand(command string) string { return strings.ReplaceAll(command, "%", `\%`) }

@@ -1,4 +1,4 @@
-// Package shellquote writes the words of commands that zkctl suggests, so that a shell reads them as they are.
+// Package shellquote writes the words of commands that zkctl runs or suggests, so that a shell reads them as they are.
 package shellquote
 
 import (
@@ -9,16 +9,16 @@ import (
 	"unicode/utf8"
 )
 
-const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:=@,+"
+const (
+	neverSpecial = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:@,+"
+	plain        = neverSpecial + "="
+)
 
 // Word quotes text as one word, if it needs quotes. Characters that a terminal would not show are written as in $'\n',
 // which bash, zsh and ksh read.
 func Word(text string) string {
-	switch {
-	case text != "" && strings.Trim(text, plain) == "":
-		return text
-	case utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }):
-		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+	if utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return Sh(text, "=")
 	}
 	var b strings.Builder
 	for _, c := range []byte(text) {
@@ -61,12 +61,16 @@ func Remote(words ...string) string {
 
 // Script is [Words] for text that /bin/sh may run. Not every sh reads $'\n', so all characters stay as they are.
 func Script(words ...string) string {
-	return join(words, func(w string) string {
-		if w != "" && strings.Trim(w, plain) == "" {
-			return w
-		}
-		return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
-	})
+	return join(words, func(w string) string { return Sh(w, "=") })
+}
+
+// Sh quotes text as one word for /bin/sh, if it needs quotes. "=" needs them in the first word of a command, and "%" in
+// some other shells. bare lists which of the two may stay without.
+func Sh(text, bare string) string {
+	if text != "" && strings.Trim(text, neverSpecial+bare) == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
 func join(words []string, quote func(string) string) string {

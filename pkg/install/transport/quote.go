@@ -2,26 +2,18 @@ package transport
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
 // Quote quotes s as one word for /bin/sh. s must not contain NUL bytes, which are impossible in arguments. Words that
 // need no quotes are returned unchanged.
-func Quote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'"'"'`) + "'"
-}
+func Quote(s string) string { return shellquote.Sh(s, "%") }
 
 // QuoteAll quotes the words and joins them with spaces.
 func QuoteAll(words ...string) string { return strings.Join(lists.Map(words, Quote), " ") }
-
-// plainWord matches words that need no quotes. '=' and '~' have a meaning in some words.
-var plainWord = regexp.MustCompile(`^[\w./:,@%+-]+$`)
 
 // commandLine returns a command line with which any login shell replaces itself with /bin/sh and runs the script. It
 // works in sh, bash, zsh, csh, tcsh and fish. These differ in the meaning of quotes, backslashes, exclamation marks and
