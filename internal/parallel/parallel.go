@@ -9,34 +9,37 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
+// Do calls do for all items, at most limit (at least one) at the same time.
+func Do[T any](items []T, limit int, do func(int, T)) {
+	slots := make(chan struct{}, max(limit, 1))
+	var wg sync.WaitGroup
+	for i, item := range items {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			do(i, item)
+		})
+	}
+	wg.Wait()
+}
+
 // Each runs do for every host, at most limit at the same time, and joins the errors in the order of the hosts. name
 // identifies a host in messages.
 func Each[H comparable](ctx context.Context, limit int, hosts []H, name func(H) string, do func(context.Context, H) error) error {
 	errs := make([]error, len(hosts))
-	slots := make(chan struct{}, limit)
-	var wg sync.WaitGroup
-	for i, h := range hosts {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			if err := ctx.Err(); err != nil {
-				errs[i] = &problem.Problem{Op: "work on", On: name(h), Err: context.Cause(ctx)}
-				return
-			}
-			errs[i] = do(ctx, h)
-		})
-	}
-	wg.Wait()
+	Do(hosts, limit, func(i int, h H) {
+		if err := ctx.Err(); err != nil {
+			errs[i] = &problem.Problem{Op: "work on", On: name(h), Err: context.Cause(ctx)}
+			return
+		}
+		errs[i] = do(ctx, h)
+	})
 	return errors.Join(errs...)
 }
 
 // Map calls do for all items at the same time, and returns the results in their order.
 func Map[T, R any](items []T, do func(int, T) R) []R {
 	out := make([]R, len(items))
-	var wg sync.WaitGroup
-	for i, item := range items {
-		wg.Go(func() { out[i] = do(i, item) })
-	}
-	wg.Wait()
+	Do(items, len(items), func(i int, item T) { out[i] = do(i, item) })
 	return out
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/parallel"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -196,16 +197,7 @@ const parallelAsks = 64
 // each asks all servers. The answers are in their order; those that failed are also in missing.
 func each[A any](servers []Server, ask func(Server) (A, error)) (answers []A, missing []Missing) {
 	answers, errs := make([]A, len(servers)), make([]error, len(servers))
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, parallelAsks)
-	for i, s := range servers {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			answers[i], errs[i] = ask(s)
-		})
-	}
-	wg.Wait()
+	parallel.Do(servers, parallelAsks, func(i int, s Server) { answers[i], errs[i] = ask(s) })
 	for i, err := range errs {
 		if err != nil {
 			missing = append(missing, Missing{servers[i].Name, err})

@@ -8,12 +8,12 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -82,18 +82,7 @@ func (f *Flags) MayAskOnHosts() bool {
 const parallelAsks = 64
 
 // Each runs do for every target, several at a time.
-func Each(targets []Target, do func(i int, t Target)) {
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, parallelAsks)
-	for i, t := range targets {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			do(i, t)
-		})
-	}
-	wg.Wait()
-}
+func Each(targets []Target, do func(i int, t Target)) { parallel.Do(targets, parallelAsks, do) }
 
 // TargetFlags are the flags that select the servers of a command.
 type Flags struct {

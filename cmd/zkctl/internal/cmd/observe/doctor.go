@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
@@ -266,30 +267,26 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []target.Target, 
 		servers = append(servers, *t.Server)
 	}
 	defer o.console.Say("")
-	var wg sync.WaitGroup
 	var mu sync.Mutex
-	for _, group := range target.ByMachine(servers) {
-		wg.Go(func() {
-			host, err := o.targets.Hosts(ctx, servers[group[0]])
-			if err == nil {
-				mu.Lock()
-				connections[servers[group[0]].Machine()] = host
-				mu.Unlock()
+	parallel.Do(target.ByMachine(servers), len(servers), func(_ int, group []int) {
+		host, err := o.targets.Hosts(ctx, servers[group[0]])
+		if err == nil {
+			mu.Lock()
+			connections[servers[group[0]].Machine()] = host
+			mu.Unlock()
+		}
+		for _, i := range group {
+			if err != nil {
+				hosts[i] = gather.Unread(err)
+				continue
 			}
-			for _, i := range group {
-				if err != nil {
-					hosts[i] = gather.Unread(err)
-					continue
-				}
-				examined := o.console.During(install.PhasePreflight, servers[i].Name, "examine the host")
-				if hosts[i] = gather.Host(ctx, host, gather.PlaceOf(servers[i], servers)); hosts[i].Err == nil {
-					then(i, host)
-				}
-				examined()
+			examined := o.console.During(install.PhasePreflight, servers[i].Name, "examine the host")
+			if hosts[i] = gather.Host(ctx, host, gather.PlaceOf(servers[i], servers)); hosts[i].Err == nil {
+				then(i, host)
 			}
-		})
-	}
-	wg.Wait()
+			examined()
+		}
+	})
 	return judgeInventory(ctx, targets[0].Inventory, connections)
 }
 

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -18,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 )
@@ -110,21 +110,17 @@ func (o *historyOptions) read(ctx context.Context, servers []inventory.Server) (
 	defer dialer.Close()
 	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect
 	lists, errs := make([][]install.HistoryEntry, len(servers)), make([]error, len(servers))
-	var wg sync.WaitGroup
-	for _, group := range target.ByMachine(servers) {
-		wg.Go(func() {
-			host, err := connect(ctx, servers[group[0]], servers[group[0]].Name)
-			for _, i := range group {
-				if errs[i] = err; err == nil {
-					lists[i], errs[i] = install.ReadHistory(ctx, host, servers[i], o.last*linesPerRun)
-				}
+	parallel.Do(target.ByMachine(servers), len(servers), func(_ int, group []int) {
+		host, err := connect(ctx, servers[group[0]], servers[group[0]].Name)
+		for _, i := range group {
+			if errs[i] = err; err == nil {
+				lists[i], errs[i] = install.ReadHistory(ctx, host, servers[i], o.last*linesPerRun)
 			}
-			if err == nil {
-				host.Close()
-			}
-		})
-	}
-	wg.Wait()
+		}
+		if err == nil {
+			host.Close()
+		}
+	})
 	return slices.Concat(lists...), errs
 }
 

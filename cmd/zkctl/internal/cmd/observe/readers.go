@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -124,20 +125,16 @@ func (o *readerOptions) connect(ctx context.Context, servers []inventory.Server)
 	r := &readers{servers: servers, hosts: make([]transport.Host, n), errs: make([]error, n), clocks: make([]clock, n), zones: make([]*time.Location, n), console: ui.NewConsole(o.Env, o.Output)}
 	r.dialer = o.Dialer(r.console, slog.New(slog.DiscardHandler))
 	r.connect = install.Connector{Dialer: r.dialer, Prompter: r.console.Prompter(o.OnePassword)}.Connect
-	var wg sync.WaitGroup
-	for _, group := range target.ByMachine(servers) {
-		wg.Go(func() {
-			host, err := r.connect(ctx, servers[group[0]], servers[group[0]].Name)
-			var facts transport.Facts
-			if err == nil && servers[group[0]].Connection != inventory.ConnectLocal {
-				facts, err = host.Facts(ctx)
-			}
-			for _, i := range group {
-				r.hosts[i], r.errs[i], r.clocks[i] = host, err, clock{facts.ClockAhead, facts.ClockError}
-			}
-		})
-	}
-	wg.Wait()
+	parallel.Do(target.ByMachine(servers), len(servers), func(_ int, group []int) {
+		host, err := r.connect(ctx, servers[group[0]], servers[group[0]].Name)
+		var facts transport.Facts
+		if err == nil && servers[group[0]].Connection != inventory.ConnectLocal {
+			facts, err = host.Facts(ctx)
+		}
+		for _, i := range group {
+			r.hosts[i], r.errs[i], r.clocks[i] = host, err, clock{facts.ClockAhead, facts.ClockError}
+		}
+	})
 	if ctx.Err() != nil {
 		r.Close()
 		return nil, context.Cause(ctx)
