@@ -179,10 +179,10 @@ func ClientStatus(ctx context.Context, err error) error {
 	}
 	if errors.Is(err, client.ErrReplyTooLarge) {
 		const do = "run the command on a host of the ensemble. zkctl snapshot dump lists znodes from the files there, without a request"
-		return cmdutil.StatusError{&problem.Problem{Err: err, Do: do}, cmdutil.ExitFailed}
+		return cmdutil.StatusError{Err: &problem.Problem{Err: err, Do: do}, Status: cmdutil.ExitFailed}
 	}
 	if errors.Is(err, client.ErrLoginRequired) {
-		return cmdutil.StatusError{&problem.Problem{Err: err, Do: RequiredRemedy(ctx)}, exitNoPermission}
+		return cmdutil.StatusError{Err: &problem.Problem{Err: err, Do: RequiredRemedy(ctx)}, Status: exitNoPermission}
 	}
 	for _, s := range []struct {
 		err    error
@@ -196,7 +196,7 @@ func ClientStatus(ctx context.Context, err error) error {
 		{client.ErrConnectionLost, exitUnreachable},
 	} {
 		if errors.Is(err, s.err) {
-			return cmdutil.StatusError{err, s.status}
+			return cmdutil.StatusError{Err: err, Status: s.status}
 		}
 	}
 	return err

@@ -150,13 +150,13 @@ func (s Selection) login(ctx context.Context) (Login, error) {
 	remedy := "get a ticket with kinit, or check auth.login and auth.kerberos in the inventory"
 	if user, ok := login.User(servers[0].Auth); ok {
 		if s.noCommands != nil && (user.Password.Command != "" || user.PreviousPassword.Command != "") {
-			return Login{}, cmdutil.StatusError{s.noCommands, exitNoPermission}
+			return Login{}, cmdutil.StatusError{Err: s.noCommands, Status: exitNoPermission}
 		}
 		remedy = fmt.Sprintf("check the password in %s; the servers know a new user or password only after zkctl install", user.Password)
 	}
 	sasl, err := login.FromInventory(ctx, servers[0], servers...)
 	if err != nil {
-		return Login{}, cmdutil.StatusError{&problem.Problem{Err: err, Do: "correct that, or name other credentials with --auth-file"}, exitNoPermission}
+		return Login{}, cmdutil.StatusError{Err: &problem.Problem{Err: err, Do: "correct that, or name other credentials with --auth-file"}, Status: exitNoPermission}
 	}
 	return Login{login.Credentials{SASL: sasl}, remedy}, nil
 }
