@@ -3,7 +3,6 @@ package install
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -11,13 +10,12 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // freshPlan is the age up to which a plan is applied without planning again. A user who reads the plan takes longer.
 const freshPlan = 2 * time.Second
-
-var errUnchecked = errors.New("apply: the plan was refused, or is not complete")
 
 // A Result lists what was done and what was not, machine by machine.
 type Result struct {
@@ -31,56 +29,19 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 	if plan.Empty() {
 		return Result{}, nil
 	}
-	if plan.of.Guard != nil {
-		if err := plan.of.Guard(ctx, nil); err != nil {
-			return Result{}, err
-		}
-	}
-	return s.carryOut(ctx, plan, func(ex *execute.Execution, results []HostResult) error { return ex.Run(ctx, plan.whole(), results) })
+	hosts, err := execute.Apply(ctx, s.bind(plan))
+	return Result{Hosts: hosts}, err
+}
+
+// bind returns a plan for its execution on the hosts of this session.
+func (s *Session) bind(shown Plan) plan.Plan {
+	p := shown.whole()
+	p.On, p.Recheck = s.inputs(), action.Call(func(ctx context.Context) error { return s.checkUnchanged(ctx, shown) })
+	return p
 }
 
 // execution returns an execution that has no history yet.
-func (s *Session) execution() *execute.Execution {
-	return &execute.Execution{Inputs: s.inputs(), Locks: s.locks}
-}
-
-// carryOut calls do, which makes the changes of the plan, with the hosts locked, and records the changes on the hosts.
-func (s *Session) carryOut(ctx context.Context, shown Plan, do func(*execute.Execution, []HostResult) error) (Result, error) {
-	plan := shown.whole()
-	if !plan.Checked {
-		return Result{}, errUnchecked
-	}
-	if s.locks.Held == nil {
-		if err := s.locks.LockAll(ctx); err != nil {
-			return Result{}, err
-		}
-		defer s.locks.UnlockAll(ctx)
-	}
-	if err := s.gate.AdmitLocked(ctx, plan.Job); err != nil {
-		return Result{}, err
-	}
-	if err := cmp.Or(s.locks.CheckReach(len(s.state.Serving) > 0 && plan.Stops()), s.locks.Held.Check(ctx, s.hosts.Machines[0].Name)); err != nil {
-		return Result{}, err
-	}
-	if plan.Job.Ahead || s.events.Now().Sub(shown.made) > freshPlan {
-		if err := s.checkUnchanged(ctx, shown); err != nil {
-			return Result{}, err
-		}
-	}
-	results := make([]HostResult, len(plan.Hosts))
-	for i, h := range plan.Hosts {
-		results[i] = execute.NewResult(h)
-		for _, later := range h.Then {
-			results[i].NotDone = append(results[i].NotDone, execute.NewResult(later).NotDone...)
-		}
-	}
-	of := func(m *gather.Machine) int { return slices.Index(s.hosts.Machines, m) }
-	ex := s.execution()
-	ex.History = ex.BeginHistory(ctx, func(m *gather.Machine, v inventory.Server) bool { return plan.Hosts[of(m)].Concerns(v.Name) })
-	err := s.ledger.Recording(ctx, s.ledger.ImpactOf(plan.Job), results, func() error { return do(ex, results) })
-	ex.History.End(ctx, func(m *gather.Machine) string { return results[of(m)].Error })
-	return Result{Hosts: results}, err
-}
+func (s *Session) execution() *execute.Execution { return &execute.Execution{Inputs: s.inputs()} }
 
 // recorded makes a change that concerns the whole ensemble, and records it on every host on which a server is installed.
 func (s *Session) recorded(ctx context.Context, what string, do func(context.Context) error) error {
@@ -98,7 +59,7 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 		return !known || found.Conf.File != ""
 	}
 	h := s.execution().BeginHistory(ctx, installed)
-	err := s.ledger.Recording(ctx, execute.Applies, nil, func() error { return do(ctx) })
+	err := s.execution().Recording(ctx, execute.Applies, nil, func() error { return do(ctx) })
 	for _, m := range s.hosts.Machines {
 		for _, v := range m.Servers {
 			if installed(m, v) {
@@ -111,8 +72,11 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 }
 
 // checkUnchanged plans again under the lock and fails if there are changes that the shown plan does not have. It is
-// fine if some are no longer needed.
+// fine if some are no longer needed. A fresh plan is not made again, unless it was made ahead.
 func (s *Session) checkUnchanged(ctx context.Context, shown Plan) error {
+	if !shown.of.Job.Ahead && s.events.Now().Sub(shown.made) <= freshPlan {
+		return nil
+	}
 	shown.job.Ahead = false
 	now, err := s.plan(ctx, shown.job)
 	if err != nil {

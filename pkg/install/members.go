@@ -60,6 +60,7 @@ func (s *Session) planChange(ctx context.Context, after *inventory.Inventory, cr
 	if err != nil {
 		return c, err
 	}
+	c.whole.On = c.after.inputs()
 	// The installation is planned first, because the checks of the host and the reconfiguration need its facts.
 	install, err := c.after.plan(ctx, op.Stages[slices.IndexFunc(op.Stages, func(st members.Stage) bool { return !st.Former })].Job)
 	if op.Joins != "" {
@@ -79,20 +80,21 @@ func (s *Session) planChange(ctx context.Context, after *inventory.Inventory, cr
 		former.opts.Binary = nil // as for zkctl uninstall
 	}
 	for _, st := range op.Stages {
-		next := stage{s: c.after, plan: install}
+		next := c.after.bind(install)
 		if st.Former {
-			next.s = former
-			if next.plan, err = former.plan(ctx, st.Job); err != nil {
+			planned, err := former.plan(ctx, st.Job)
+			if err != nil {
 				return c, err
 			}
+			next = former.bind(planned)
 		}
 		if st.Elects {
-			next.after = func(ctx context.Context) error { return c.after.prober.WaitLeader(ctx, s.state.Servers, op.Host) }
+			next.Await = action.Call(func(ctx context.Context) error { return c.after.prober.WaitLeader(ctx, s.state.Servers, op.Host) })
 		}
 		c.Notes = append(c.Notes, st.Notes...)
 		c.add(next)
 	}
-	c.checked = true
+	c.whole.Checked = true
 	return c, nil
 }
 
@@ -114,7 +116,7 @@ func (c *HostChange) checkHost(ctx context.Context, name string) error {
 	}
 	for _, f := range findings {
 		if f.Outcome == Warn {
-			c.note("%s: %s", f.Host, f.Detail)
+			c.Notes = append(c.Notes, f.Host+": "+f.Detail)
 		}
 	}
 	return FailedChecks(findings)

@@ -44,7 +44,7 @@ func (s *Session) plan(ctx context.Context, j ops.Job) (Plan, error) {
 		err = s.hosts.Decide(ctx, func() { checked = check.Plan(s.inputs(), draft) })
 	}
 	if checked.Notes = append(givenUp, checked.Notes...); err == nil {
-		err = s.ledger.PlanRecords(ctx, &checked)
+		err = s.execution().PlanRecords(ctx, &checked)
 	}
 	out := viewOf(checked)
 	out.job, out.made = j, s.events.Now()

@@ -103,7 +103,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 	if r.Resumed {
 		return r.HostChange.Apply(ctx)
 	}
-	out, err := r.s.carryOut(ctx, r.data, func(ex *execute.Execution, results []HostResult) error {
+	hosts, err := execute.CarryOut(ctx, r.s.bind(r.data), func(ex *execute.Execution, results []HostResult) error {
 		for _, name := range []spec.Step{spec.StepCopy, spec.StepStop, spec.StepNewHistory, spec.StepSetAside, spec.StepMembers} {
 			if name == spec.StepStop {
 				if err := r.checkStillLost(ctx); err != nil {
@@ -117,14 +117,15 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 		return action.UnmarkSource(ctx, r.s.hosts)
 	})
 	if err == nil {
-		r.stages[0].plan, err = r.after.plan(ctx, setup.Installation(r.mode())) // instead of the preview
+		var install Plan
+		install, err = r.after.plan(ctx, setup.Installation(r.mode()))
+		r.whole.Sequence[0], r.whole.Checked = r.after.bind(install), err == nil // instead of the preview
 	}
 	if err != nil {
-		return out.without(r.stages), err
+		return Result{Hosts: append(hosts, execute.NotDone(r.whole)...)}, err
 	}
 	rest, err := r.HostChange.Apply(ctx)
-	out.Hosts = append(out.Hosts, rest.Hosts...)
-	return out, err
+	return Result{Hosts: append(hosts, rest.Hosts...)}, err
 }
 
 // checkStillLost fails if there was a quorum after the plan was made. Its leader has begun a new epoch.
@@ -178,10 +179,11 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil, nil); err != nil {
 		return r, err
 	}
+	r.whole.On = r.after.inputs()
 	if c.Serves {
 		plan, err := r.after.plan(ctx, setup.Installation(r.mode()))
-		r.add(stage{s: r.after, plan: plan})
-		r.Notes, r.checked = lists.Unique(append(r.Notes, plan.Notes...)), err == nil // with the risks of its restarts
+		r.add(r.after.bind(plan))
+		r.Notes, r.whole.Checked = lists.Unique(append(r.Notes, plan.Notes...)), err == nil // with the risks of its restarts
 		return r, err
 	}
 	install, err := r.previewInstall(ctx)
@@ -190,7 +192,6 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	}
 	r.data, err = s.plan(ctx, repair.RecoveryJob(s.hosts, r.Source, r.after.inputs(), spec.Mode{Edited: r.edited}))
 	r.Plan.Hosts = lists.Filter(r.data.Hosts, func(h HostPlan) bool { return len(h.Changes) > 0 })
-	r.add(stage{s: r.after, plan: install})
-	r.checked = err == nil
+	r.add(install.whole()) // the sequence stays unchecked, so the preview cannot be applied
 	return r, err
 }

@@ -41,7 +41,7 @@ func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
 // then replaces their data, and then starts them. If a step fails on a host, the next one does not begin. After an error
 // or an interruption, a new plan does everything again.
 func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
-	return s.carryOut(ctx, plan, func(ex *execute.Execution, results []HostResult) error {
+	hosts, err := execute.CarryOut(ctx, s.bind(plan), func(ex *execute.Execution, results []HostResult) error {
 		for _, name := range []spec.Step{spec.StepCopy, spec.StepStop, spec.StepRestore} {
 			err := ex.RunStep(ctx, plan.whole(), name, results)
 			if err != nil && name == spec.StepCopy {
@@ -57,6 +57,7 @@ func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
 		}
 		return ex.Run(ctx, starts.whole(), results)
 	})
+	return Result{Hosts: hosts}, err
 }
 
 // Held returns what is known of the ensemble's data after a plan was made.

@@ -11,7 +11,6 @@ import (
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
@@ -37,7 +36,6 @@ type Session struct {
 	gate   *admit.Admission
 	state  *facts.Ensemble
 	prober *live.Prober
-	ledger *execute.Ledger
 }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory
@@ -111,7 +109,6 @@ func newSession(opts Options) (*Session, error) {
 	s.locks = &admit.Locker{Opts: (*spec.Options)(&s.opts), Events: events, Hosts: hosts}
 	s.gate = &admit.Admission{Opts: (*spec.Options)(&s.opts), Hosts: hosts, Locks: s.locks}
 	s.prober = &live.Prober{Events: events, Hosts: hosts, State: s.state, Timeout: opts.Timeout, Poll: 100 * time.Millisecond}
-	s.ledger = &execute.Ledger{Inputs: s.inputs(), Locks: s.locks}
 	return s, nil
 }
 
@@ -242,7 +239,7 @@ func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []strin
 }
 
 func (s *Session) inputs() plan.Inputs {
-	return plan.Inputs{Opts: (*spec.Options)(&s.opts), Events: s.events, Hosts: s.hosts, Gate: s.gate, State: s.state, Prober: s.prober}
+	return plan.Inputs{Opts: (*spec.Options)(&s.opts), Events: s.events, Hosts: s.hosts, Locks: s.locks, Gate: s.gate, State: s.state, Prober: s.prober}
 }
 
 // followMembers returns a connected session for the current members: see [Options].FollowMembers. If that is not s, it closes s.

@@ -73,7 +73,7 @@ func (p Plan) Empty() bool { return p.Len() == 0 }
 func (p Plan) Len() int { return p.whole().Len() }
 
 func viewOf(p plan.Plan) Plan {
-	then := lists.Map(p.Then, func(st plan.Stage) PlanStage { return PlanStage{lists.Map(st.Hosts, hostView), st.Guard} })
+	then := lists.Map(p.Then, func(st plan.Plan) PlanStage { return PlanStage{lists.Map(st.Hosts, hostView), st.Guard} })
 	return Plan{Here: lists.Map(p.Here, changeView), Hosts: lists.Map(p.Hosts, hostView), Then: then, Notes: p.Notes, Outage: p.Outage, LockedOut: p.LockedOut, of: p}
 }
 
@@ -89,8 +89,8 @@ func changeView(c plan.Change) Change {
 // whole returns the plan for its execution, without the steps that the caller has taken out.
 func (p Plan) whole() plan.Plan {
 	p.of.Here, p.of.Hosts = lists.Map(p.Here, Change.whole), lists.Map(p.Hosts, HostPlan.whole)
-	p.of.Then = lists.Map(p.Then, func(st PlanStage) plan.Stage {
-		return plan.Stage{Hosts: lists.Map(st.Hosts, HostPlan.whole), Guard: st.guard}
+	p.of.Then = lists.Map(p.Then, func(st PlanStage) plan.Plan {
+		return plan.Plan{Hosts: lists.Map(st.Hosts, HostPlan.whole), Guard: st.guard}
 	})
 	return p.of
 }

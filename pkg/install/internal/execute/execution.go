@@ -15,47 +15,99 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
-	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
+var errUnchecked = errors.New("apply: the plan was refused, or is not complete")
+
 // An Execution makes the changes of one plan. Before each change it checks the locks, and after it, it logs the result on
 // the host.
 type Execution struct {
 	plan.Inputs
-	Locks   *admit.Locker
 	History *history // nil if the changes are not logged on the hosts
 }
 
-// change makes the changes on all machines in parallel. On each machine it stops at the first one that fails.
+// Apply makes the changes of a checked plan. The result is empty if the plan is refused before its first change.
+func Apply(ctx context.Context, pl plan.Plan) ([]HostResult, error) {
+	switch {
+	case !pl.Checked:
+		return nil, errUnchecked
+	case pl.Sequence != nil:
+		return applySequence(ctx, pl)
+	case pl.Empty():
+		return nil, nil
+	case pl.Outside:
+		ex, results := &Execution{Inputs: pl.On}, NotDone(pl)
+		ex.changeOn(ctx, &gather.Machine{Name: pl.Hosts[0].Host}, pl.Hosts[0], &results[0])
+		return results, results[0].err
+	case pl.Guard != nil:
+		if err := pl.Guard(ctx, nil); err != nil {
+			return nil, err
+		}
+	}
+	return CarryOut(ctx, pl, func(ex *Execution, results []HostResult) error { return ex.Run(ctx, pl, results) })
+}
+
+// applySequence stops at the first stage that fails. It records the revision first, because all stages depend on the new members.
+func applySequence(ctx context.Context, pl plan.Plan) (results []HostResult, err error) {
+	err = (&Execution{Inputs: pl.On}).Recording(ctx, Applies, nil, func() error {
+		for _, st := range pl.Sequence {
+			res, err := Apply(ctx, st)
+			if err == nil || len(res) > 0 {
+				results, pl.Sequence = append(results, res...), pl.Sequence[1:]
+			}
+			if err == nil && st.Await != nil {
+				err = st.Await(ctx, nil)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return append(results, NotDone(pl)...), err
+}
+
+// CarryOut calls do, which makes the changes of the plan, with the hosts locked, and records the changes on the hosts.
+func CarryOut(ctx context.Context, pl plan.Plan, do func(*Execution, []HostResult) error) ([]HostResult, error) {
+	if !pl.Checked {
+		return nil, errUnchecked
+	}
+	ex := &Execution{Inputs: pl.On}
+	if ex.Locks.Held == nil {
+		if err := ex.Locks.LockAll(ctx); err != nil {
+			return nil, err
+		}
+		defer ex.Locks.UnlockAll(ctx)
+	}
+	if err := ex.Gate.AdmitLocked(ctx, pl.Job); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(ex.Locks.CheckReach(len(ex.State.Serving) > 0 && pl.Stops()), ex.Locks.Held.Check(ctx, ex.Hosts.Machines[0].Name)); err != nil {
+		return nil, err
+	}
+	if err := pl.Recheck(ctx, nil); err != nil {
+		return nil, err
+	}
+	results := lists.Map(pl.Hosts, NewResult)
+	for i, h := range pl.Hosts {
+		results[i].NotDone = append(results[i].NotDone, lists.Flat(h.Then, func(later plan.HostPlan) []string { return NewResult(later).NotDone })...)
+	}
+	of := func(m *gather.Machine) int { return slices.Index(ex.Hosts.Machines, m) }
+	ex.History = ex.BeginHistory(ctx, func(m *gather.Machine, v inventory.Server) bool { return pl.Hosts[of(m)].Concerns(v.Name) })
+	err := ex.Recording(ctx, ex.ImpactOf(pl.Job), results, func() error { return do(ex, results) })
+	ex.History.End(ctx, func(m *gather.Machine) string { return results[of(m)].Error })
+	return results, err
+}
+
+// change makes the changes on all machines in parallel.
 func (ex *Execution) change(ctx context.Context, plan plan.Plan, results []HostResult) {
 	err := ex.Hosts.Each(ctx, ex.Hosts.Machines, func(ctx context.Context, m *gather.Machine) error {
 		i := slices.Index(ex.Hosts.Machines, m)
-		h := plan.Hosts[i]
-		if len(h.Changes) > 0 && len(h.Files) > 0 && ctx.Err() == nil {
-			if err := sweep(ctx, m, h.Files); err != nil {
-				Fail(&results[i], fmt.Errorf("remove the files of an interrupted run: %w", err))
-				return nil
-			}
-		}
-		for _, c := range h.Changes {
-			if c.Late && c.Prepare == nil {
-				continue
-			}
-			if c.Late {
-				c.What, c.Risk, c.Apply = "upload zkctl and check that it runs", "", c.Prepare
-			}
-			if err := ex.ChangeOne(ctx, m, c); err != nil {
-				Fail(&results[i], err)
-				return nil
-			}
-			if !c.Late {
-				Done(&results[i], c.What)
-			}
-		}
+		ex.changeOn(ctx, m, plan.Hosts[i], &results[i])
 		return nil
 	})
 	if err != nil { // ctx ended before some machines were started
@@ -63,6 +115,31 @@ func (ex *Execution) change(ctx context.Context, plan plan.Plan, results []HostR
 			if results[i].err == nil && len(results[i].NotDone) > 0 && len(results[i].Done) == 0 {
 				Fail(&results[i], &problem.Problem{Op: "apply", On: results[i].Host, Err: context.Cause(ctx)})
 			}
+		}
+	}
+}
+
+// changeOn makes the changes of one machine. It stops at the first one that fails.
+func (ex *Execution) changeOn(ctx context.Context, m *gather.Machine, h plan.HostPlan, result *HostResult) {
+	if len(h.Changes) > 0 && len(h.Files) > 0 && ctx.Err() == nil {
+		if err := sweep(ctx, m, h.Files); err != nil {
+			Fail(result, fmt.Errorf("remove the files of an interrupted run: %w", err))
+			return
+		}
+	}
+	for _, c := range h.Changes {
+		if c.Late && c.Prepare == nil {
+			continue
+		}
+		if c.Late {
+			c.What, c.Risk, c.Apply = "upload zkctl and check that it runs", "", c.Prepare
+		}
+		if err := ex.ChangeOne(ctx, m, c); err != nil {
+			Fail(result, err)
+			return
+		}
+		if !c.Late {
+			Done(result, c.What)
 		}
 	}
 }
@@ -111,9 +188,7 @@ func (ex *Execution) continueWith(ctx context.Context, stage plan.Plan, results 
 	if err != nil {
 		return err
 	}
-	ex.change(ctx, stage, results)
-	ex.roll(ctx, stage, results)
-	return failures(results)
+	return ex.Run(ctx, stage, results)
 }
 
 // Run makes all changes of a plan, stage by stage. If a machine fails, the others finish that stage.
@@ -191,6 +266,9 @@ func NewResult(h plan.HostPlan) HostResult {
 	changes := lists.Map(h.Changes, func(c plan.Change) string { return c.What })
 	return HostResult{Host: h.Host, Done: []string{}, NotDone: slices.Concat(changes, lists.Map(h.Starts, plan.Start.What))}
 }
+
+// NotDone returns the results of a plan that was not begun.
+func NotDone(pl plan.Plan) []HostResult { return lists.Map(pl.Parts(), NewResult) }
 
 // failures joins the errors of the hosts.
 func failures(results []HostResult) error {

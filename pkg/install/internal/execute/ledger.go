@@ -48,19 +48,12 @@ const (
 	finished
 )
 
-// A Ledger updates the hosts' records for the operations of a session.
-type Ledger struct {
-	plan.Inputs
-	Locks *admit.Locker
-	begun bool // the records were updated for a run that has not ended
-}
-
 // ImpactOf returns what an operation means for the records.
-func (ld *Ledger) ImpactOf(j spec.Intent) impact {
+func (ex *Execution) ImpactOf(j spec.Intent) impact {
 	switch {
 	case j.Has(spec.ConfigurationStep) && j.Has(spec.StepStart):
 		return Applies
-	case j.Has(spec.ProgramStep) && ld.Opts.Binary != nil:
+	case j.Has(spec.ProgramStep) && ex.Opts.Binary != nil:
 		return adopts
 	case j.Leaves() && j.Asks[0] != safety.Stop:
 		return removes
@@ -70,14 +63,14 @@ func (ld *Ledger) ImpactOf(j spec.Intent) impact {
 
 // Recording calls do between the two updates of the records. results are those of the machines, which do fills in; nil if
 // it does not.
-func (ld *Ledger) Recording(ctx context.Context, e impact, results []HostResult, do func() error) error {
-	if e == keeps || ld.begun { // a stage of a HostChange is only a part of its revision
+func (ex *Execution) Recording(ctx context.Context, e impact, results []HostResult, do func() error) error {
+	if e == keeps || ex.Gate.Revising { // a stage of a sequence is only a part of its revision
 		return do()
 	}
-	ld.begun = true
-	defer func() { ld.begun = false }()
+	ex.Gate.Revising = true
+	defer func() { ex.Gate.Revising = false }()
 	if e != removes {
-		if written, err := (recorder{ld, e, beginning}).writeRecords(ctx, results); err != nil && written == 0 {
+		if written, err := (recorder{ex, e, beginning}).writeRecords(ctx, results); err != nil && written == 0 {
 			return err
 		}
 	}
@@ -87,17 +80,17 @@ func (ld *Ledger) Recording(ctx context.Context, e impact, results []HostResult,
 			at = withdrawn
 		}
 		if ctx.Err() == nil {
-			_, _ = (recorder{ld, e, at}).writeRecords(ctx, nil) // the next run writes them if this fails too
+			_, _ = (recorder{ex, e, at}).writeRecords(ctx, nil) // the next run writes them if this fails too
 		}
 		return err
 	}
-	_, err := (recorder{ld, e, finished}).writeRecords(ctx, results)
+	_, err := (recorder{ex, e, finished}).writeRecords(ctx, results)
 	return err
 }
 
 // recorder updates the records for one phase of an operation.
 type recorder struct {
-	*Ledger
+	*Execution
 	impact impact
 	at     phase
 }
@@ -344,17 +337,17 @@ func (r recorder) observe(m *gather.Machine, v inventory.Server, old *record.Ser
 
 // PlanRecords adds a change for each machine whose record is behind, to a plan that has no other. Any other plan updates
 // the records as a part of its run.
-func (ld *Ledger) PlanRecords(ctx context.Context, pl *plan.Plan) error {
-	e := ld.ImpactOf(pl.Job)
+func (ex *Execution) PlanRecords(ctx context.Context, pl *plan.Plan) error {
+	e := ex.ImpactOf(pl.Job)
 	if e == keeps || !pl.Empty() {
 		return nil
 	}
-	if e == Applies && (len(ld.Hosts.Only) > 0 || !ld.State.DescribesHosts()) { // the rest is for other servers, or for reconfig
+	if e == Applies && (len(ex.Hosts.Only) > 0 || !ex.State.DescribesHosts()) { // the rest is for other servers, or for reconfig
 		e = adopts
 	}
-	r := recorder{ld, e, finished}
+	r := recorder{ex, e, finished}
 	updates, revisions, err := r.recordUpdates(ctx)
-	for i, m := range ld.Hosts.Machines {
+	for i, m := range ex.Hosts.Machines {
 		if updates[m].empty() {
 			continue
 		}

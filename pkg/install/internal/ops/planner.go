@@ -93,11 +93,11 @@ func Plan(in plan.Inputs, j Job) plan.Plan {
 }
 
 // later combines the later stages of all machines.
-func later(machines []*gather.Machine, first []plan.HostPlan) (out []plan.Stage) {
+func later(machines []*gather.Machine, first []plan.HostPlan) (out []plan.Plan) {
 	for i, h := range first {
 		for stage, part := range h.Then {
 			if stage == len(out) {
-				out = append(out, plan.Stage{Hosts: lists.Map(machines, emptyPart)})
+				out = append(out, plan.Plan{Hosts: lists.Map(machines, emptyPart)})
 			}
 			out[stage].Hosts[i] = part
 		}

@@ -23,6 +23,7 @@ type Inputs struct {
 	Opts   *spec.Options
 	Events *spec.Sender
 	Hosts  *gather.Fleet
+	Locks  *admit.Locker
 	Gate   *admit.Admission
 	State  *facts.Ensemble
 	Prober *live.Prober
@@ -42,7 +43,7 @@ func (in Inputs) ZooCfg(v inventory.Server, stage int) []byte {
 type Plan struct {
 	Here       []Change
 	Hosts      []HostPlan
-	Then       []Stage
+	Then       []Plan // further stages on the same machines, with only Hosts and Guard
 	Notes      []string
 	Outage     string
 	LockedOut  []live.LockedOut
@@ -51,13 +52,15 @@ type Plan struct {
 	Checked    bool          // it has passed the rules
 	Migration  *Migrants     // nil unless the engines change
 	Job        spec.Intent   // the operation that the plan is for
-}
 
-// A Stage has changes that are only safe after those before them are in force on all machines.
-type Stage struct {
-	Hosts []HostPlan
+	On      Inputs        // the machines, the gate and the state with which it is applied
+	Recheck action.Action // fails if the locked hosts need more than the plan has
+	Await   action.Action // waits for what the next plan of a sequence needs; nil for nothing
+	Outside bool          // Hosts has one entry, which is no machine: the inventory's file, for example
 
-	Guard action.Action // as in [Plan]
+	// Sequence has the stages of an operation that changes the members, in place of Hosts and Then. Each has its own On and
+	// Job, because some work with the former inventory. Together they make one revision of the inventory in On.
+	Sequence []Plan
 }
 
 // A HostPlan lists the changes on one machine, in their order, and the servers to start after them.
@@ -179,8 +182,8 @@ func (p Plan) Len() int {
 
 // Parts returns the parts of the machines that have something to do, stage by stage.
 func (p Plan) Parts() []HostPlan {
-	all := slices.Concat(p.Hosts, lists.Flat(p.Then, func(st Stage) []HostPlan { return st.Hosts }))
-	return lists.Filter(all, func(h HostPlan) bool { return len(h.Changes)+len(h.Starts) > 0 })
+	own := lists.Filter(p.Hosts, func(h HostPlan) bool { return len(h.Changes)+len(h.Starts) > 0 })
+	return slices.Concat(own, lists.Flat(p.Then, Plan.Parts), lists.Flat(p.Sequence, Plan.Parts))
 }
 
 // Restarts reports whether the plan restarts a server.

@@ -45,6 +45,7 @@ type Admission struct {
 	Pass     gate.Pass
 	under    *lock.Set // with which the pass was given
 	Shared   bool      // the pass is that of the session that opened this one
+	Revising bool      // the records were updated for a run that has not ended
 }
 
 // qualifiedService returns the default name of a server's service with the name of the ensemble in it.
