@@ -8,7 +8,6 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
-	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
@@ -87,7 +86,7 @@ func TestSchedulesAfterMigration(t *testing.T) {
 			t.Fatal(err)
 		}
 		changes := strings.Join(lines(pl), "\n")
-		if !strings.HasSuffix(changes, plan.ReloadUnits+" for the schedules") || name == spec.BackupStep && !strings.Contains(changes, "move the record of the backups to /var/log/other/") {
+		if !strings.HasSuffix(changes, "systemctl daemon-reload for the schedules") || name == spec.BackupStep && !strings.Contains(changes, "move the record of the backups to /var/log/other/") {
 			t.Errorf("%s:\n%s", name, changes)
 		}
 	}

@@ -233,7 +233,8 @@ type HostResult struct {
 	NotDone []string `json:"notDone,omitempty"`
 	Error   string   `json:"error,omitempty"`
 
-	err error
+	err    error
+	reload string // the entry of Done or NotDone whose kind is ReloadsUnits
 }
 
 // Done records that a change was made.
@@ -258,13 +259,14 @@ func Fail(r *HostResult, err error) {
 
 // leftChanges reports whether the run has left the host different. A daemon-reload alone does not.
 func (r HostResult) leftChanges() bool {
-	return slices.ContainsFunc(r.Done, func(what string) bool { return what != plan.ReloadUnits })
+	return slices.ContainsFunc(r.Done, func(what string) bool { return what != r.reload })
 }
 
 // NewResult returns the result of a machine before its first change.
 func NewResult(h plan.HostPlan) HostResult {
 	changes := lists.Map(h.Changes, func(c plan.Change) string { return c.What })
-	return HostResult{Host: h.Host, Done: []string{}, NotDone: slices.Concat(changes, lists.Map(h.Starts, plan.Start.What))}
+	reload := lists.First(h.Changes, func(c plan.Change) bool { return c.Kind == plan.ReloadsUnits })
+	return HostResult{Host: h.Host, Done: []string{}, NotDone: slices.Concat(changes, lists.Map(h.Starts, plan.Start.What)), reload: reload.What}
 }
 
 // NotDone returns the results of a plan that was not begun.

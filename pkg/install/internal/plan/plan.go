@@ -108,6 +108,7 @@ const (
 	ReplacesProgram
 	EditsCrontab
 	RestartsTimer // which also lets systemd read the units again
+	ReloadsUnits
 )
 
 // Is sets the kind and the target of a change, and returns it.
@@ -197,9 +198,6 @@ func (p HostPlan) Concerns(server string) bool {
 		slices.ContainsFunc(p.Starts, func(st Start) bool { return st.Server == server }) ||
 		slices.ContainsFunc(p.Then, func(later HostPlan) bool { return later.Concerns(server) })
 }
-
-// ReloadUnits is the name of the change that lets systemd read the units again.
-const ReloadUnits = "systemctl daemon-reload"
 
 // ChangedMeanwhile returns the error for a plan that is no longer complete.
 func ChangedMeanwhile(host, what string) error {

@@ -140,7 +140,7 @@ func ReloadSchedules(p *ops.Planner, v inventory.Server) {
 		}
 	}
 	if stale {
-		p.Add(v.Name, plan.ReloadUnits+" for the schedules", action.Run("systemctl", "daemon-reload"))
+		p.Add(v.Name, "systemctl daemon-reload for the schedules", action.Run("systemctl", "daemon-reload"))
 	}
 }
 
@@ -155,7 +155,7 @@ func DaemonReload(p *ops.Planner) {
 		}
 	}
 	if p.Reload {
-		p.Add("", plan.ReloadUnits, action.Run("systemctl", "daemon-reload"))
+		p.Add("", "systemctl daemon-reload", action.Run("systemctl", "daemon-reload")).Is(plan.ReloadsUnits, "")
 	}
 }
 
