@@ -110,22 +110,22 @@ func (c claim) String() string { return c.key + " " + c.value }
 
 // claims records the resources of all servers, and the conflicts between servers.
 type claims struct {
-	s            *resolver
-	servers      []Server
-	taken        map[string]claim
-	conflicts    map[conflict][]string // the resources in conflict
-	conflictList []conflict            // its keys in the order in which they were found
+	s         *resolver
+	servers   []Server
+	taken     map[string]claim
+	conflicts []*conflict // in the order in which they were found
 }
 
 // conflict is a conflict between two servers, and the place in the file where it is reported.
 type conflict struct {
 	first, second int
 	at            *node
+	keys, what    []string // of the resources: their keys in the inventory, and their descriptions
 }
 
 // checkConflicts reports resources that two servers on one machine both claim.
 func (s *resolver) checkConflicts(servers []Server) {
-	c := &claims{s: s, servers: servers, taken: make(map[string]claim), conflicts: make(map[conflict][]string)}
+	c := &claims{s: s, servers: servers, taken: make(map[string]claim)}
 	for i, server := range servers {
 		if server.Address == "" {
 			continue
@@ -217,21 +217,21 @@ func (c *claims) take(thing string, by claim) {
 	if first.key != by.key {
 		what = first.String() + " and " + what
 	}
-	k := conflict{first.i, by.i, at}
-	if len(c.conflicts[k]) == 0 {
-		c.conflictList = append(c.conflictList, k)
+	n := slices.IndexFunc(c.conflicts, func(k *conflict) bool { return k.first == first.i && k.second == by.i && k.at == at })
+	if n < 0 {
+		n, c.conflicts = len(c.conflicts), append(c.conflicts, &conflict{first: first.i, second: by.i, at: at})
 	}
-	if !slices.Contains(c.conflicts[k], what) {
-		c.conflicts[k] = append(c.conflicts[k], what)
+	if k := c.conflicts[n]; !slices.Contains(k.what, what) {
+		k.keys, k.what = append(k.keys, by.key), append(k.what, what)
 	}
 }
 
 // reportConflicts reports one fault for each place and pair of servers.
 func (c *claims) reportConflicts() {
-	for _, k := range c.conflictList {
+	for _, k := range c.conflicts {
 		first, second := c.servers[k.first], c.servers[k.second]
-		what := strings.Join(c.conflicts[k], ", ")
-		if first.Name == second.Name && k.first != k.second && strings.HasPrefix(what, "service.name") {
+		what := strings.Join(k.what, ", ")
+		if first.Name == second.Name && k.first != k.second && k.keys[0] == "service.name" {
 			continue // a consequence of the duplicate name, which is already reported
 		}
 		if k.first == k.second {
@@ -239,7 +239,7 @@ func (c *claims) reportConflicts() {
 			continue
 		}
 		hint := "use different values for each server"
-		if strings.Contains(what, "paths.") {
+		if slices.ContainsFunc(k.keys, func(key string) bool { return strings.HasPrefix(key, "paths.") }) {
 			hint = "use different values for each server; {name} in a path stands for the name of the host"
 		}
 		c.s.r.fault(k.at, hint, "%s and %s are on one machine (%s) and both have %s", first.Name, second.Name, second.Machine(), what)
