@@ -216,8 +216,12 @@ func (r *restore) write(ctx context.Context, p *restorePlan) error {
 
 // remedy says what must happen before another run can get past an error, or returns "".
 func remedy(ctx context.Context, err error) string {
+	failed := &client.Error{} // the innermost one, which has the path if the request was a multi
+	for cause := err; errors.As(cause, &failed); {
+		cause = failed.Err
+	}
 	switch {
-	case errors.Is(err, client.ErrQuotaExceeded) && strings.Contains(err.Error(), "/.zkctl-"): // a step, or a path of package raise
+	case errors.Is(err, client.ErrQuotaExceeded) && strings.Contains(failed.Path, "/.zkctl-"): // a step, or a path of package raise
 		return "a counter needs room for one more znode: raise the quota with setquota; then "
 	case errors.Is(err, client.ErrQuotaExceeded):
 		return "raise the quota with setquota; then "
