@@ -103,7 +103,7 @@ func (c *Client) serve(k *conn, h *hosts) {
 	var lost []*call
 	c.setState(Connecting, func() {
 		c.conn, c.server = nil, ""
-		c.connErr = fmt.Errorf("%s: %w", h.current, k.err)
+		c.connErr = &connError{h.current, k.err}
 		lost = c.requeue(k)
 	})
 	if errors.Is(k.err, errUnknownRequest) {
@@ -192,11 +192,21 @@ func (c *Client) connect(h *hosts) (*conn, error) {
 			return nil, ends.err
 		case c.ctx.Err() == nil:
 			c.mu.Lock()
-			c.connErr = fmt.Errorf("%s: %w", h.current, err)
+			c.connErr = &connError{h.current, err}
 			c.mu.Unlock()
 		}
 	}
 }
+
+// connError is the failure of a connection to one server.
+type connError struct {
+	server string
+	err    error
+}
+
+func (e *connError) Error() string  { return fmt.Sprintf("%s: %v", e.server, e.err) }
+func (e *connError) Unwrap() error  { return e.err }
+func (e *connError) Server() string { return e.server } // for the remedies of zkctl's commands
 
 // sessionError is an error that ends the session.
 type sessionError struct{ err error }

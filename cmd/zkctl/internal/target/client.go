@@ -87,10 +87,9 @@ func (f *ClientFlags) Open(ctx context.Context, env cmdutil.Environment, timeout
 
 // tlsRemedy returns the remedy for a failed handshake, and "" for other errors.
 func (s Selection) tlsRemedy(err error) string {
-	t := s.Targets[0]
-	if i := slices.IndexFunc(s.Targets, func(t Target) bool { return strings.Contains(err.Error(), t.Address) }); i >= 0 {
-		t = s.Targets[i]
-	}
+	var failed interface{ Server() string }
+	known := errors.As(err, &failed)
+	t := s.Targets[max(0, slices.IndexFunc(s.Targets, func(t Target) bool { return known && t.Address == failed.Server() }))]
 	host, port, _ := net.SplitHostPort(t.Address) // it was dialed
 	do := fourletter.TLSAdvice(host, port, err)
 	if errors.As(err, new(x509.UnknownAuthorityError)) && t.Server != nil && t.Server.TLS.ByZkctl() {
