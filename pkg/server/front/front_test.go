@@ -135,8 +135,6 @@ func session(t testing.TB, s *Server, timeout int32) *client {
 
 var frame = rawconn.Frame
 
-func (c *client) frame(b []byte) { c.raw(frame(b)) }
-
 func (c *client) raw(b []byte) {
 	c.t.Helper()
 	_ = c.SetDeadline(time.Now().Add(patience)) // a test may use one connection for longer
