@@ -30,8 +30,8 @@ func CheckPath(path string) error {
 			}
 		}
 		for _, r := range path {
-			// PathUtils.java refuses these.
-			if r == 0 || r < 0x20 || r >= 0x7f && r <= 0x9f || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0 && r <= 0xffff {
+			// PathUtils.java refuses these. It sees those above U+FFFF as surrogates.
+			if r == 0 || r < 0x20 || r >= 0x7f && r <= 0x9f || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0 {
 				reason = fmt.Sprintf("it contains the character %U", r)
 			}
 		}

@@ -66,3 +66,9 @@ func TestErrors(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestCheckPathRefusesSupplementaryCharacters(t *testing.T) {
+	if err := CheckPath("/z\U0001f600"); err == nil || !strings.Contains(err.Error(), "U+1F600") {
+		t.Errorf("got %v, want an error that names the character", err)
+	}
+}
