@@ -17,10 +17,13 @@ import (
 )
 
 const (
-	maxActions = 50_000     // in the text of a template
-	maxSteps   = 20_000_000 // pieces of text, actions and rounds of loops in one run
-	maxTime    = 10 * time.Second
-	maxMemory  = 512 << 20
+	maxActions   = 50_000    // in the text of a template
+	maxAction    = 256 << 10 // bytes of one action, which cannot be interrupted
+	maxVariables = 5_000     // declarations; each use of a variable searches all of them
+	maxUses      = 100_000
+	maxSteps     = 20_000_000 // pieces of text, actions and rounds of loops in one run
+	maxTime      = 10 * time.Second
+	maxMemory    = 512 << 20
 )
 
 const advice = "check its loops, and the templates that call themselves"
@@ -33,6 +36,9 @@ func Parse(t *template.Template, text string) (*template.Template, error) {
 	if n := strings.Count(text, "{{"); n > maxActions {
 		return nil, fmt.Errorf("%s has %d actions; the limit is %d; use range for what repeats", t.Name(), n, maxActions)
 	}
+	if err := checkActions(text); err != nil {
+		return nil, fmt.Errorf("%s: %w", t.Name(), err)
+	}
 	t, err := t.Parse(text)
 	if err != nil {
 		return nil, err
@@ -41,6 +47,22 @@ func Parse(t *template.Template, text string) (*template.Template, error) {
 		addSteps(defined.Root)
 	}
 	return t, nil
+}
+
+// checkActions refuses what would keep the parser or a single action busy for long.
+func checkActions(text string) error {
+	variables, uses := 0, 0
+	for _, rest := range strings.Split(text, "{{")[1:] {
+		action, _, _ := strings.Cut(rest, "}}")
+		if len(action) > maxAction {
+			return fmt.Errorf("an action is %w; split it", limit.Exceeded(maxAction))
+		}
+		variables, uses = variables+strings.Count(action, ":="), uses+strings.Count(action, "$")
+	}
+	if variables > maxVariables || uses > maxUses {
+		return fmt.Errorf("it has too many variables: the limit is %d, with %d uses; use range for what repeats", maxVariables, maxUses)
+	}
+	return nil
 }
 
 // addSteps puts an empty text before each action, and into each empty list. text/template cannot be interrupted, but it

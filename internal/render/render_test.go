@@ -31,6 +31,9 @@ func TestLimits(t *testing.T) {
 	}{
 		{strings.Repeat("x", limit.Template+1), "t is too large: the limit is 4 MiB", nil},
 		{strings.Repeat("{{1}}", maxActions+1), "t has 50001 actions", nil},
+		{`{{print ` + strings.Repeat("1 ", maxAction/2) + `}}`, "an action is too large", nil},
+		{strings.Repeat("{{$v := 1}}", maxVariables+1), "too many variables", nil},
+		{strings.Repeat("{{print $ $ $}}", maxUses/3+1), "too many variables", nil},
 		{endless + `{{$}}{{end}}`, "its output is too large: the limit is 64 MiB", nil},
 		{endless + `{{end}}`, "too many steps", few},
 		{endless + `{{continue}}{{end}}`, "too many steps", few},

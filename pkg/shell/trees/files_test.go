@@ -161,3 +161,9 @@ func TestTooManyImpliedParents(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestZerosAreNoExport(t *testing.T) {
+	if _, err := readUpTo(nil, "/dev/zero", 1<<20); err == nil || !strings.Contains(err.Error(), "begins with zeros") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"bufio"
 	"bytes"
 	"compress/gzip"
 	"errors"
@@ -51,7 +52,16 @@ func readUpTo(stdin io.Reader, name string, most int64) ([]*entry, error) {
 		}
 		r = f
 	}
-	data, err := limit.ReadAll(r, most)
+	const probe = 64 << 10 // more than the zeros of an empty tar file
+	buffered := bufio.NewReaderSize(r, probe)
+	head, err := buffered.Peek(probe)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if bytes.Count(head, []byte{0}) == probe {
+		return nil, fmt.Errorf("%s begins with zeros, so it is no export; check that it is the right file", name)
+	}
+	data, err := limit.ReadAll(buffered, most)
 	if err == nil && bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
 		data, err = unpack(data, most)
 	}
