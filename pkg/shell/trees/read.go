@@ -1,7 +1,6 @@
 package trees
 
 import (
-	"bufio"
 	"bytes"
 	"compress/gzip"
 	"errors"
@@ -52,16 +51,11 @@ func readUpTo(stdin io.Reader, name string, most int64) ([]*entry, error) {
 		}
 		r = f
 	}
-	const probe = 64 << 10 // more than the zeros of an empty tar file
-	buffered := bufio.NewReaderSize(r, probe)
-	head, err := buffered.Peek(probe)
-	if err != nil && !errors.Is(err, io.EOF) {
+	r, err := refuseZeros(r)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	if bytes.Count(head, []byte{0}) == probe {
-		return nil, fmt.Errorf("%s begins with zeros, so it is no export; check that it is the right file", name)
-	}
-	data, err := limit.ReadAll(buffered, most)
+	data, err := limit.ReadAll(r, most)
 	if err == nil && bytes.HasPrefix(data, []byte{0x1f, 0x8b}) {
 		data, err = unpack(data, most)
 	}
@@ -69,6 +63,25 @@ func readUpTo(stdin io.Reader, name string, most int64) ([]*entry, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return parseExport(name, data, most)
+}
+
+// refuseZeros returns a reader with the same content, or an error for a stream such as /dev/zero. A regular file is
+// refused by its size.
+func refuseZeros(r io.Reader) (io.Reader, error) {
+	if f, ok := r.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return r, nil
+		}
+	}
+	const probe = 64 << 10 // more than the zeros of an empty tar file
+	head, err := io.ReadAll(io.LimitReader(r, probe))
+	switch {
+	case err != nil || len(head) < probe:
+		return bytes.NewReader(head), err
+	case bytes.Count(head, []byte{0}) == probe:
+		return nil, errors.New("it begins with zeros, so it is no export; check that it is the right file")
+	}
+	return io.MultiReader(bytes.NewReader(head), r), nil
 }
 
 func parseExport(name string, data []byte, most int64) ([]*entry, error) {
