@@ -77,7 +77,7 @@ func TestDoctorFindsUnsteady(t *testing.T) {
 	}
 
 	for range 30 {
-		rawconn.Session(t, e.Addr(2), TickTime, 0).Close()
+		_ = rawconn.Session(t, e.Addr(2), TickTime, 0).Close() // the session is left to expire
 	}
 	Eventually(t, "the expired sessions to be found", func() bool {
 		return strings.Contains(found(t, e)["sessions-expired"], " sessions expired within a minute")

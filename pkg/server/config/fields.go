@@ -8,6 +8,8 @@ import (
 )
 
 // fields binds the keys of [apache.Keys] to the fields of c.
+//
+//nolint:funlen // it is a table
 func (c *Config) fields() map[string]field {
 	conn, req, sasl, admin := &c.ConnThrottle, &c.RequestThrottle, &c.SASL, &c.Admin
 	m := map[string]field{

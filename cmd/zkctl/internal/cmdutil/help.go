@@ -14,7 +14,7 @@ import (
 // FlagGroupPast is the category of the flags for reading earlier states.
 const FlagGroupPast = "Flags for earlier states"
 
-// flagGroupTLS is the category of the flags for TLS, which the help shows last.
+// FlagGroupTLS is the category of the flags for TLS, which the help shows last.
 const FlagGroupTLS = "TLS flags (PEM files; or set $ZKCTL_TLS, $ZKCTL_TLS_CA and so on)"
 
 // The help of zkctl is text. urfave/cli would execute it as a template, which examples with braces are not.

@@ -12,13 +12,13 @@ import (
 // separated by colons.
 const InventoryEnv = "ZKCTL_INVENTORY"
 
-// defaultInventory is the inventory that zkctl init creates. Commands that only read use it without -i.
+// DefaultInventory is the inventory that zkctl init creates. Commands that only read use it without -i.
 const DefaultInventory = "hosts.yaml"
 
-// inventoryUsage is the beginning of the help of -i.
+// InventoryUsage is the beginning of the help of -i.
 const InventoryUsage = "`FILE` inventory; repeatable (default $" + InventoryEnv
 
-// authEnv is the environment variable that has what the file of --auth-file would have.
+// AuthEnv is the environment variable that has what the file of --auth-file would have.
 const AuthEnv = "ZKCTL_AUTH"
 
 func InventoryPaths(env Environment, paths []string) []string {
@@ -29,7 +29,7 @@ func InventoryPaths(env Environment, paths []string) []string {
 }
 
 // UseDefaultInventory sets the value of -i to hosts.yaml in the current directory, if that exists and neither the flag nor
-// the environment names an inventory. It is for commands that only read. Those that ask servers call target.TargetFlags.Selected.
+// the environment names an inventory. It is for commands that only read. Those that ask servers call target.Flags.Selected.
 func UseDefaultInventory(env Environment, inventories *cli.StringSlice) error {
 	if _, err := os.Stat(DefaultInventory); err == nil && len(InventoryPaths(env, inventories.Value())) == 0 {
 		return inventories.Set(DefaultInventory)

@@ -17,7 +17,7 @@ type Invocation struct {
 	Args   []string // without the program
 	dryRun bool
 
-	// For the logins of [TargetFlags.Reach].
+	// For the logins of target.Flags.Reach.
 	AcceptNew, OnePassword bool
 	onEnd                  func(func()) (stop func() bool) // calls a function when the command is interrupted; may be nil
 	mu                     sync.Mutex

@@ -12,7 +12,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
-// installedConfig is the zoo.cfg of a server that zkctl installed with the default paths.
+// InstalledConfig is the zoo.cfg of a server that zkctl installed with the default paths.
 const InstalledConfig = "/etc/zkctl/zoo.cfg"
 
 // Where zkServer.sh finds zoo.cfg.

@@ -25,8 +25,8 @@ type Selection struct {
 	Here     *config.Config // the zoo.cfg of a server on this host, if it selected the servers
 	Own      int            // the index of that server
 
-	noCommands error         // see TargetFlags
-	logins     *route.Logins // see TargetFlags.Reach; may be nil
+	noCommands error         // see Flags
+	logins     *route.Logins // see Flags.Reach; may be nil
 }
 
 // Selected returns the servers to ask. Without flags these are those of hosts.yaml in the current directory, or else

@@ -11,7 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
-// WithHosts is [TargetFlags.Selected] for a client command that reads files on the hosts. The selection is that of an
+// WithHosts is [Flags.Selected] for a client command that reads files on the hosts. The selection is that of an
 // inventory, or of the zoo.cfg of this host. The targets of an inventory have no addresses, so no TLS files are needed.
 func (f *Flags) WithHosts(env cmdutil.Environment) (Selection, error) {
 	if f.Servers.Value() != nil {

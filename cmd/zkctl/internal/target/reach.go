@@ -30,7 +30,7 @@ func SSHDialer(env cmdutil.Environment, prompter transport.Prompter, acceptNew b
 	return transport.NewDialer(opts)
 }
 
-// Reach is [TargetFlags.Selected] for servers that will be asked. Those of an inventory are reached through SSH if the
+// Reach is [Flags.Selected] for servers that will be asked. Those of an inventory are reached through SSH if the
 // network does not lead to them.
 func (f *Flags) Reach(ctx context.Context, env cmdutil.Environment) (Selection, error) {
 	s, err := f.Selected(env)

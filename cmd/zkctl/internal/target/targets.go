@@ -32,7 +32,7 @@ type Target struct {
 	Server    *inventory.Server
 	Inventory *inventory.Inventory // that has the entry
 
-	Lacks error      // a file for TLS that is not on this machine; see TargetFlags.OnHosts
+	Lacks error      // a file for TLS that is not on this machine; see Flags.OnHosts
 	Way   *route.Way // nil: it is asked only over the network
 }
 
@@ -84,7 +84,7 @@ const parallelAsks = 64
 // Each runs do for every target, several at a time.
 func Each(targets []Target, do func(i int, t Target)) { parallel.Do(targets, parallelAsks, do) }
 
-// TargetFlags are the flags that select the servers of a command.
+// Flags are the flags that select the servers of a command.
 type Flags struct {
 	Inventories cli.StringSlice
 	Servers     cli.StringSlice
@@ -99,6 +99,7 @@ type Flags struct {
 	namesOnly  bool  // the servers of an inventory are not asked from here
 }
 
+// Flags returns the flags for a command.
 func (f *Flags) Flags() []cli.Flag {
 	return append([]cli.Flag{
 		InventoryFlag(&f.Inventories),
