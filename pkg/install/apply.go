@@ -36,7 +36,12 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 // bind returns a plan for its execution on the hosts of this session.
 func (s *Session) bind(shown Plan) plan.Plan {
 	p := shown.whole()
-	p.On, p.Recheck = s.inputs(), action.Call(func(ctx context.Context) error { return s.checkUnchanged(ctx, shown) })
+	p.On, p.Recheck = s.inputs(), action.Call(func(ctx context.Context) error {
+		if !shown.of.Job.Ahead && s.events.Now().Sub(shown.made) <= freshPlan {
+			return nil
+		}
+		return s.checkUnchanged(ctx, shown)
+	})
 	return p
 }
 
@@ -72,11 +77,8 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 }
 
 // checkUnchanged plans again under the lock and fails if there are changes that the shown plan does not have. It is
-// fine if some are no longer needed. A fresh plan is not made again, unless it was made ahead.
+// fine if some are no longer needed.
 func (s *Session) checkUnchanged(ctx context.Context, shown Plan) error {
-	if !shown.of.Job.Ahead && s.events.Now().Sub(shown.made) <= freshPlan {
-		return nil
-	}
 	shown.job.Ahead = false
 	now, err := s.plan(ctx, shown.job)
 	if err != nil {
