@@ -103,7 +103,7 @@ LINT_SINCE := bddf668
 BUILD_LINTER := $(FAST) go build -modfile=tools/golangci/go.mod -buildvcs=false -gcflags='github.com/...=-N -l -dwarf=false' -ldflags='-s -w' -o bin/
 
 lint: ## gofmt, vet, staticcheck; golangci-lint on code that is new since bddf668
-	@files=$$(gofmt -l cmd internal pkg inventory templates test); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
+	@files=$$(gofmt -l cmd internal pkg inventory templates test tools); [ -z "$$files" ] || { echo "gofmt would change:"; echo "$$files"; exit 1; }
 	$(FAST) go vet ./...
 	$(BUILD_LINTER) honnef.co/go/tools/cmd/staticcheck
 	$(FAST) bin/staticcheck ./...
@@ -189,7 +189,7 @@ vulncheck: ## known vulnerabilities in the code that zkctl calls (needs the netw
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/zkctl
 
 golden: ## rewrite the golden files and docs/reference from what the code does now; read the diff
-	go test ./templates ./cmd/zkctl $(patsubst %/testdata/golden,./%,$(wildcard cmd/zkctl/internal/*/testdata/golden)) -update
+	go test ./templates ./cmd/zkctl $(patsubst %/testdata/golden,./%,$(wildcard cmd/zkctl/internal/*/testdata/golden cmd/zkctl/internal/cmd/*/testdata/golden)) -update
 	go test ./test/manual -update
 	go test ./pkg/server/zab -rewrite
 	go test ./test/server/conformance -update # needs Java, and Maven for 3.9

@@ -24,12 +24,13 @@ import (
 func EncodedTypes(t *testing.T) (names []string) {
 	t.Helper()
 	dirs, err := filepath.Glob("internal/*")
-	if err != nil {
+	groups, groupsErr := filepath.Glob("internal/cmd/*")
+	if err := errors.Join(err, groupsErr); err != nil {
 		t.Fatal(err)
 	}
 	files := token.NewFileSet()
 	imports := importer.ForCompiler(files, "gc", exportData(t, "./...").open)
-	for _, dir := range append(dirs, ".") {
+	for _, dir := range append(append(dirs, groups...), ".") {
 		names = append(names, encodedIn(t, dir, files, imports)...)
 	}
 	return names

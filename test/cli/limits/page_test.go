@@ -71,7 +71,7 @@ func TestPageHasTheConstants(t *testing.T) {
 		{"clients on the web page", "pkg/server/internal/report", "pageClients"},
 		{"high sequence counters", "pkg/server/internal/report", "maxCounters"},
 		{"log of a server", "cmd/zkctl/internal/cmd/server", "logMaxMB"},
-		{"answer to a request", "cmd/zkctl/internal/cmdutil", "maxReply"},
+		{"answer to a request", "cmd/zkctl/internal/target", "maxReply"},
 		{"answer to a Go program", "pkg/client", "DefaultMaxReply"},
 		{"list of connections", "internal/limit", "Answer"},
 		{"answer to any other word", "pkg/four-letter", "maxAnswer"},
