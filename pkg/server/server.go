@@ -46,7 +46,7 @@ const maxExtendedSid zab.Sid = 0xfe
 // Options has the settings of a Server that are not in zoo.cfg. All of them are optional.
 type Options struct {
 	// Version is shown by srvr and mntr, such as
-	// "3.9.3-zkctl-1.0.0, built on 2026-01-01 00:00 UTC". The default names only the compatible version.
+	// "3.9.7-zkctl-1.0.0, built on 2026-01-01 00:00 UTC". The default names only the compatible version.
 	Version string
 	// Logger receives the messages for operators; nil discards them.
 	Logger *slog.Logger
