@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 const adopted = `# Ours.
@@ -35,13 +37,9 @@ hosts:
 
 func TestApacheIsResolved(t *testing.T) {
 	inv, err := Parse(Options{}, Source{Name: "hosts.yaml", Text: []byte(adopted + "    engine: zkctl\n")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	servers, err := inv.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	const data = "/var/lib/zookeeper"
 	for i, want := range []Apache{
 		{"3.8.0", "/etc/zookeeper/zk1.cfg", data, data, "zk", "zk", "", "/opt/zk/bin/zkServer.sh start", "", ""},
@@ -61,9 +59,7 @@ func TestSetEngine(t *testing.T) {
 		set := func(engine Engine, hosts ...string) {
 			t.Helper()
 			out, err := SetEngine(Source{Name: "hosts.yaml", Text: []byte(text)}, engine, hosts...)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			text = string(out)
 		}
 		expect := func(want string) {
@@ -113,13 +109,9 @@ hosts:
 func TestEditEngineInSeveralFiles(t *testing.T) {
 	top, hosts, _ := strings.Cut(adopted, "# The servers.\n")
 	paths := []string{filepath.Join(t.TempDir(), "top.yaml"), filepath.Join(t.TempDir(), "hosts.yaml")}
-	if err := errors.Join(os.WriteFile(paths[0], []byte(top), 0o600), os.WriteFile(paths[1], []byte(hosts), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(os.WriteFile(paths[0], []byte(top), 0o600), os.WriteFile(paths[1], []byte(hosts), 0o600)))
 	edit, err := EditEngine(paths, EngineZkctl)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if edit.Path != paths[1] || strings.Count(string(edit.After), "engine: zkctl") != 3 {
 		t.Errorf("%s would be\n%s", edit.Path, edit.After)
 	}

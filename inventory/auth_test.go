@@ -10,6 +10,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -43,13 +44,9 @@ func TestAuthResolves(t *testing.T) {
 		Kerberos: inventory.Kerberos{Principal: "zookeeper/a1@EXAMPLE.COM", Keytab: "/inv/keytabs/shop-zk1"},
 	}
 	inv, err := parse(t, withAuth)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	again, err := yaml.Marshal(inv)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, text := range []string{withAuth, string(again)} {
 		if got := resolve(t, text)[0].Auth; !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v from\n%s", got, text)
@@ -98,9 +95,7 @@ func TestSecretRead(t *testing.T) {
 		"hush\x00\x01\x02": "error: control character", "hush\xe9": "error: UTF-8", strings.Repeat("hush", 2000): "error: too large",
 	} {
 		file := filepath.Join(dir, "password")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(file, []byte(text), 0o600))
 		got, err := inventory.Secret{File: file}.Read(t.Context())
 		if part, fails := strings.CutPrefix(want, "error: "); fails {
 			if err == nil || !strings.Contains(err.Error(), part) || strings.Contains(err.Error(), "hush") {
@@ -174,9 +169,7 @@ func TestAllowUnset(t *testing.T) {
 func TestSecureExample(t *testing.T) {
 	for _, dir := range []string{"hosts-secrets", "~a, {b} ${c}-secrets"} {
 		var text bytes.Buffer
-		if err := inventory.SecureExample(&text, dir); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, inventory.SecureExample(&text, dir))
 		inv, err := parse(t, text.String())
 		if err != nil || len(inv.Warnings) > 0 {
 			t.Fatal(err, inv)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -120,29 +121,21 @@ func TestEditFiles(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o640); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, []byte(text), 0o640))
 		return path
 	}
 	remove := func(src inventory.Source) ([]byte, error) { return inventory.RemoveHost(src, "b") }
 	base, more := write("base.yaml", "name: x\nssh: {user: u}\n"), write("more.yaml", "hosts:\n- address: a\n- address: b\n- address: c\n")
 	link := filepath.Join(dir, "link.yaml")
-	if err := os.Symlink("more.yaml", link); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Symlink("more.yaml", link))
 	e, err := inventory.NewEdit([]string{base, link}, "b", remove)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if inv, err := e.Load(inventory.Options{}); err != nil || inv.Name != "x" || len(inv.Hosts) != 2 {
 		t.Errorf("the changed inventory is %+v, %v", inv, err)
 	}
 	write("more.yaml", "hosts:\n- address: a\n- address: b\n- address: d\n") // by someone else
 	for range 2 {
-		if err := e.Write(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, e.Write())
 	}
 	text, err := os.ReadFile(more)
 	info, err2 := os.Lstat(more)

@@ -23,9 +23,7 @@ func TestFaults(t *testing.T) {
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			text, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			_, err = inventory.Parse(options(), inventory.Source{Name: "hosts.yaml", Dir: "/inv", Text: text})
 			var faults *inventory.Error
 			if !errors.As(err, &faults) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -43,13 +44,9 @@ func parse(t *testing.T, texts ...string) (*inventory.Inventory, error) {
 func resolve(t *testing.T, texts ...string) []inventory.Server {
 	t.Helper()
 	inv, err := parse(t, texts...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	servers, err := inv.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return servers
 }
 
@@ -68,13 +65,9 @@ func TestExamplesLoad(t *testing.T) {
 
 func TestLocalExampleIsOneMachine(t *testing.T) {
 	inv, err := inventory.Load(options(), "local.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	servers, err := inv.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for i, s := range servers {
 		want := inventory.Ports{Client: 2181 + i, Quorum: 2888 + i, Election: 3888 + i}
 		if s.ID != i+1 || s.Ports != want || s.Machine() != "this machine" || !strings.HasPrefix(s.Paths.DataDir, "/home/op/.zkctl/local/zk") {
@@ -86,9 +79,7 @@ func TestLocalExampleIsOneMachine(t *testing.T) {
 func TestExample(t *testing.T) {
 	for _, addresses := range [][]string{nil, {"a"}, {"a.example.com", "10.0.0.1", "fd00::1"}} {
 		var b bytes.Buffer
-		if err := inventory.Example(&b, addresses...); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, inventory.Example(&b, addresses...))
 		inv, err := parse(t, b.String())
 		if err != nil {
 			t.Fatalf("%v:\n%v\n%s", addresses, err, b.String())
@@ -190,14 +181,10 @@ hosts:
 
 func TestOverridesLeaveOthersAlone(t *testing.T) {
 	inv, err := parse(t, "config: {snapCount: 5}\nhosts:\n  - {address: a, config: {snapCount: 6}}\n  - {address: b}\n  - {address: c}\n")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for range 2 {
 		servers, err := inv.Resolve(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		*servers[0].Service.AtBoot = false
 		if v, _ := servers[1].Config.Get("snapCount"); v != "5" || !*servers[1].Service.AtBoot {
 			t.Fatalf("the settings of one host changed another: %+v", servers[1])
@@ -217,9 +204,7 @@ func TestLocalPaths(t *testing.T) {
 
 func TestVariables(t *testing.T) {
 	inv, err := parse(t, "name: ${NAME:-n}\nssh: {port: \"${P:-22}\", user: 'a${EMPTY}b'}\nhosts: [{address: '${ADDR}', name: z}]\nconfig: {superUser: '$${x}'}\n")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	v, _ := inv.Config.Get("superUser")
 	if inv.Name != "n" || inv.SSH.Port != 22 || inv.SSH.User != "ab" || inv.Hosts[0].Address != "10.0.0.9" || v != "${x}" {
 		t.Errorf("%+v", inv)
@@ -254,9 +239,7 @@ func TestIDs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inv, err := parse(t, four)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			servers, err := inv.Resolve(c.installed)
 			var ids []string
 			for _, s := range servers {
@@ -298,9 +281,7 @@ func TestWarnings(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inv, err := parse(t, c.text)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			var got []string
 			for _, w := range inv.Warnings {
 				got = append(got, w.String())
@@ -378,9 +359,7 @@ func TestSchedulesAreSystemds(t *testing.T) {
 	args := []string{"calendar"}
 	for _, s := range []inventory.Schedule{"hourly", "daily", "weekly", "03:30", "*:15", "6h", "Sat..Mon 23:59", "*-*-1 04:00"} {
 		calendar, err := s.OnCalendar()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		args = append(args, calendar)
 	}
 	if out, err := exec.Command(analyze, args...).CombinedOutput(); err != nil {
@@ -390,18 +369,12 @@ func TestSchedulesAreSystemds(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	paths, err := filepath.Glob("testdata/faults/*.yaml")
-	if err != nil {
-		f.Fatal(err)
-	}
+	testutil.Must(f, err)
 	more, err := filepath.Glob("*.yaml")
-	if err != nil {
-		f.Fatal(err)
-	}
+	testutil.Must(f, err)
 	for _, path := range append(paths, more...) {
 		text, err := os.ReadFile(path)
-		if err != nil {
-			f.Fatal(err)
-		}
+		testutil.Must(f, err)
 		f.Add(text, []byte("hosts:\n  - {name: zk1, id: 3}\n"))
 	}
 	f.Add([]byte(encoded(savedHosts, binary.BigEndian)), []byte("ssh: {user: \xe9}\r#\x1a"))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestInventoryTakesEveryKey checks that an inventory accepts every key that the server knows, without a warning,
@@ -24,9 +25,7 @@ func TestInventoryTakesEveryKey(t *testing.T) {
 			key += "1"
 		}
 		text := fmt.Sprintf("hosts: [{address: 10.0.0.1}]\nconfig: {%q: %q}\n", key, cmp.Or(values[row.Type], "7777"))
-		if err := os.WriteFile(dir+"/hosts.yaml", []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(dir+"/hosts.yaml", []byte(text), 0o600))
 		inv, err := Load(Options{Home: dir, LookupEnv: func(string) (string, bool) { return "", false }}, dir+"/hosts.yaml")
 		if err != nil {
 			own := strings.Contains(err.Error(), "zkctl writes "+key+" itself")

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -59,9 +60,7 @@ func resolveManaged(t *testing.T, text string) ([]inventory.Server, error) {
 
 func TestManagedTLS(t *testing.T) {
 	servers, err := resolveManaged(t, "tls: {managed: true}\nhosts: [{address: a}, {address: b, ports: {client: 2182}}, {address: c, config: {ssl.clientAuth: need}}]")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	a := servers[0]
 	if a.TLS.CA != "/home/ann/sub/orders-tls/ca.pem" || a.TLS.AuthorityDir() != "/home/ann/sub/orders-tls" || a.ManagedTLSDir() != "/etc/zkctl/managed-tls" {
 		t.Errorf("%+v in %s", a.TLS, a.ManagedTLSDir())
@@ -81,9 +80,7 @@ func TestManagedTLS(t *testing.T) {
 		t.Errorf("%+v, ssl.clientAuth=%s", servers[1].Ports, auth)
 	}
 	servers, err = resolveManaged(t, "tls: {managed: true}\nports: {secureOnly: true, secureClient: 2281}\nhosts: [{address: a}]")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if port, secure := servers[0].ClientPort(); port != 2281 || !secure {
 		t.Errorf("secureOnly: zkctl uses port %d, TLS %t", port, secure)
 	}
@@ -114,9 +111,7 @@ func TestManagedTLSRefuses(t *testing.T) {
 func TestOwnCertificates(t *testing.T) {
 	const own = "tls: {servers: {cert: 'pki/{name}.crt', key: '/keys/{address}.key', authorities: pki/ca.pem}}\n"
 	servers, err := resolveManaged(t, own+"hosts: [{name: a, address: 10.0.0.1}, {address: b, tls: {servers: {cert: other.pem}}}, {address: c}]")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	a := servers[0]
 	want := inventory.ServerCertificates{Cert: "/home/ann/sub/pki/a.crt", Key: "/keys/10.0.0.1.key", Authorities: "/home/ann/sub/pki/ca.pem"}
 	if a.TLS.Servers != want || a.TLS.CA != want.Authorities || a.TLS.IsManaged() || servers[1].TLS.Servers.Cert != "/home/ann/sub/other.pem" {

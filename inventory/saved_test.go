@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 const savedHosts = "# Ours\nname: orders\nssh:\n  user: ops # a comment\nhosts:\n  - {name: zk1, address: 10.0.0.1}\n  - {name: zk2, address: 10.0.0.2, id: 7}\nconfig:\n  snapCount: 5000\n"
@@ -53,9 +55,7 @@ func TestOtherEncodings(t *testing.T) {
 // TestLookalikes checks the warnings about characters in values that only look like ASCII.
 func TestLookalikes(t *testing.T) {
 	inv, err := parse(t, "hosts: [{address: a}]\nssh: {user: “ops”}\nconfig:\n  superUser: ops–1\n  ssl.keyStore.password: “a”\n")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var got []string
 	for _, w := range inv.Warnings {
 		got = append(got, w.Position.String()+": "+w.Message)

@@ -15,6 +15,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -24,13 +25,9 @@ type object = map[string]any
 func schema(t *testing.T) object {
 	t.Helper()
 	text, err := inventory.Schema()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var s object
-	if err := json.Unmarshal(text, &s); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, json.Unmarshal(text, &s))
 	return s
 }
 
@@ -44,17 +41,13 @@ func TestSchemaTakesExamples(t *testing.T) {
 	}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if wrong := validate(t, root, text); wrong != "" {
 			t.Errorf("%s: %s", path, wrong)
 		}
 	}
 	var example bytes.Buffer
-	if err := inventory.Example(&example, "fd00::1", "b"); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, inventory.Example(&example, "fd00::1", "b"))
 	if wrong := validate(t, root, example.Bytes()); wrong != "" {
 		t.Errorf("example: %s", wrong)
 	}
@@ -99,9 +92,7 @@ func TestSchemaDescribesEveryKey(t *testing.T) {
 func validate(t *testing.T, root object, text []byte) string {
 	t.Helper()
 	var value any
-	if err := yaml.Unmarshal(text, &value); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, yaml.Unmarshal(text, &value))
 	v := &validator{defs: root["$defs"].(object)}
 	return v.check(root, value, "inventory")
 }

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -23,13 +24,9 @@ func TestClientEndpoint(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "hosts.yaml", Dir: dir, Text: []byte(c.text)})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			servers, err := inv.Resolve(nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			s := servers[0]
 			if address, secure := s.ClientEndpoint(); address != c.address || secure != c.secure {
 				t.Errorf("%s %t", address, secure)

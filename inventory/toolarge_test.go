@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestFilesBeyondLimits(t *testing.T) {
@@ -36,9 +38,7 @@ func TestFilesBeyondLimits(t *testing.T) {
 	text := "connection: ssh\nhosts:\n" + repeat(255, "- {address: h%d, connection: local, ssh: {user: u}, paths: {baseDir: /d%[1]d}, "+
 		"ports: {client: 1%03[1]d, quorum: 2%03[1]d, election: 3%03[1]d}}\n")
 	inv, err := Parse(Options{}, Source{Name: "hosts.yaml", Dir: "/", Text: []byte(text)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if n := len(inv.Warnings); n != 21 || inv.Warnings[20].Message != "and 235 more" {
 		t.Errorf("%d warnings", n)
 	}

@@ -105,9 +105,7 @@ func TestGolden(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := f()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			golden(t, name, got)
 		})
 	}
@@ -172,13 +170,9 @@ func TestShellSyntax(t *testing.T) {
 
 func TestProfileTwiceChangesNothing(t *testing.T) {
 	script, err := profile().Render()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	path := filepath.Join(t.TempDir(), "zkctl.sh")
-	if err := os.WriteFile(path, script, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(path, script, 0o644))
 	cmd := exec.Command("sh", "-eu", "-c", `. "$0"; . "$0"; printf '%s\n' "$PATH" "$ZOOCFGDIR" "$NOTE"`, path)
 	cmd.Env = []string{"PATH=/bin:/usr/bin"}
 	out, err := cmd.CombinedOutput()
@@ -196,17 +190,11 @@ func TestInitScriptRuns(t *testing.T) {
 	dir := t.TempDir()
 	b := boot()
 	b.Binary, b.ConfigFile, b.LogFile, b.User = filepath.Join(dir, "zkctl it is"), filepath.Join(dir, "it's $x.cfg"), filepath.Join(dir, "it's.log"), ""
-	if err := os.WriteFile(b.Binary, []byte("#!/bin/sh\nprintf '<%s>' \"$@\"\n[ \"$2\" != status ]\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(b.Binary, []byte("#!/bin/sh\nprintf '<%s>' \"$@\"\n[ \"$2\" != status ]\n"), 0o755))
 	script, err := b.InitScript()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	path := filepath.Join(dir, "init")
-	if err := os.WriteFile(path, script, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(path, script, 0o755))
 	call := func(verb string) string {
 		log := ""
 		if verb == "start" || verb == "restart" {
@@ -232,9 +220,7 @@ func TestInitScriptRuns(t *testing.T) {
 func TestShellQuote(t *testing.T) {
 	words := []string{"", "a b", "it's", `"`, "$HOME", "`x`", `\`, "*", "~", "-n", "é", "a;b&c|d", "#x", "!"}
 	out, err := exec.Command("sh", "-c", `f() { printf '%s\001' "$@"; }; f `+shellCommand(words)).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if got := strings.TrimSuffix(string(out), "\001"); got != strings.Join(words, "\001") {
 		t.Errorf("got %q", got)
 	}
@@ -251,18 +237,12 @@ func TestUnitsVerify(t *testing.T) {
 		backup().Name + ".service": backup().Service, backup().Name + ".timer": backup().Timer,
 	} {
 		text, err := f()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, text, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, text, 0o644))
 	}
 	paths, err := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, path := range paths {
 		out, err := exec.Command(analyze, "verify", "--man=no", path).CombinedOutput()
 		if err != nil || bytes.Contains(out, []byte(filepath.Base(path))) || bytes.Contains(out, []byte("Unknown")) {
@@ -279,9 +259,7 @@ func TestRootCrontabLines(t *testing.T) {
 		program: "#!/bin/sh\nprintf '%s:' \"$RUNS_AS\"; printf '<%s>' \"$@\"\n",
 		su:      "#!/bin/sh\n[ \"$1 $2 $3\" = '-s /bin/sh -c' ] || exit 1\nscript=$4 RUNS_AS=$5; shift 5; export RUNS_AS; exec sh -c \"$script\" \"$@\"\n",
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, []byte(text), 0o755))
 	}
 	b, p := boot(), purge()
 	b.Binary, b.ConfigFile, b.LogFile = program, "/etc/my zk/50%.cfg", log
@@ -332,9 +310,7 @@ func TestUnitsOnOldSystemd(t *testing.T) {
 	}
 	for name, render := range map[string]func() ([]byte, error){"server": unit().Render, "purge": purge().Service, "timer": purge().Timer, "backup": backup().Service} {
 		text, err := render()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for line := range strings.Lines(string(text)) {
 			key, _, ok := strings.Cut(line, "=")
 			if ok && line[0] != '#' && !slices.Contains(known, key) && later[key] == "" {

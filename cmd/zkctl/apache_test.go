@@ -60,9 +60,7 @@ func contentOf(t *testing.T, dir string) (all []string) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return all
 }
 
@@ -134,9 +132,7 @@ func TestFencedDataAreNotApaches(t *testing.T) {
 	text, _ := os.ReadFile(filepath.Join(dir, "hosts.yaml"))
 	writeBelow(t, dir, "hosts.yaml", strings.Replace(string(text), "engine: apache", "engine: zkctl", 1))
 	for _, name := range []string{"zk1", "zk2", "zk3"} {
-		if err := os.Rename(filepath.Join(dir, name, "version-2/snapshot.100000005"), filepath.Join(dir, name, "version-2/log.7fffffffffffffff")); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.Rename(filepath.Join(dir, name, "version-2/snapshot.100000005"), filepath.Join(dir, name, "version-2/log.7fffffffffffffff")))
 	}
 	if code, out := runAdopted(t, dir, "uninstall -y"); code != cmdutil.ExitOK {
 		t.Errorf("status %d:\n%s", code, out)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -16,9 +17,7 @@ import (
 func writeFiles(t *testing.T, dir string, files map[string]string) {
 	t.Helper()
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 }
 
@@ -99,9 +98,7 @@ func TestMembersChangeWithSASLFile(t *testing.T) {
 	}
 	edit := func(from, to string) {
 		text, err := os.ReadFile(inv)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		writeFiles(t, r.home, map[string]string{"hosts.yaml": strings.Replace(string(text), from, to, 1)})
 	}
 	binary, login := " --binary "+realZkctl(t), " --yes --auth-file "+r.home

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/backup"
 )
 
@@ -18,13 +19,9 @@ func TestBackupFiles(t *testing.T) {
 	match(t, "list of nothing", out, `^no backup in `)
 	when := time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 	file, _, err := backup.Write(t.Context(), dir, sampleSnapshot, backup.Manifest{Ensemble: "shop", Time: when, Server: "zk2"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	bad := filepath.Join(dir, "shop-20261221T120000Z-a.tar.gz")
-	if err := os.WriteFile(bad, []byte("x"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(bad, []byte("x"), 0o600))
 	out, _ = r.zkctl(cmdutil.ExitOK, "backup", "list", dir)
 	match(t, "list", out, `^damaged .* shop-20261221T120000Z-a.tar.gz$`, `^2026-12-22 .* shop +0xa +11 .*B  shop-20261222T120000Z-a.tar.gz$`)
 	out, errOut := r.zkctl(cmdutil.ExitFailed, "backup", "verify", file, bad)
@@ -61,18 +58,12 @@ func TestBackupFiles(t *testing.T) {
 func TestServerRestore(t *testing.T) {
 	r, dir := noTerminal{t, t.TempDir()}, t.TempDir()
 	cfg := filepath.Join(dir, "zoo.cfg")
-	if err := os.WriteFile(cfg, []byte("dataDir="+dir+"/data\nclientPort=2181\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(filepath.Join(dir, "data"), os.DirFS("../../pkg/server/storage/testdata/apache-3.8")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(cfg, []byte("dataDir="+dir+"/data\nclientPort=2181\n"), 0o600))
+	testutil.Must(t, os.CopyFS(filepath.Join(dir, "data"), os.DirFS("../../pkg/server/storage/testdata/apache-3.8")))
 	_, errOut := r.zkctl(cmdutil.ExitUsage, "server", "restore", "--config", cfg, sampleSnapshot)
 	match(t, "without --yes", errOut, "confirm with --yes")
 	changes := filepath.Join(dir, "changes.log")
-	if err := os.WriteFile(filepath.Join(dir, "zkctl.json"), []byte(`{"server":"zk1","changes":"`+changes+`"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, "zkctl.json"), []byte(`{"server":"zk1","changes":"`+changes+`"}`), 0o600))
 	out, _ := r.zkctl(cmdutil.ExitOK, "server", "restore", "--config", cfg, "--yes", sampleSnapshot)
 	text, _ := os.ReadFile(changes)
 	match(t, "changes.log", string(text), `"result":"done","change":"server restore"}$`)

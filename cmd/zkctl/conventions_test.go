@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestConventions checks every command against cmdutil.Conventions.
@@ -17,9 +18,7 @@ func TestConventions(t *testing.T) {
 	// A command that uses one of these inventories fails before it reaches a server.
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"hosts.yaml", "named.yaml"} {
-		if err := os.WriteFile(name, []byte("hosts: [\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(name, []byte("hosts: [\n"), 0o600))
 	}
 	var walk func(path []string, list []*cli.Command)
 	walk = func(path []string, list []*cli.Command) {
@@ -272,9 +271,7 @@ func TestWordsAfterDashesAreArguments(t *testing.T) {
 // A dry run shows what the command would do to the servers that it names, whatever is in ./hosts.yaml.
 func TestDryRunKeepsNamedServers(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("hosts.yaml", []byte("hosts: [\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile("hosts.yaml", []byte("hosts: [\n"), 0o600))
 	for line, want := range map[string]string{
 		"purge --dry-run --config none.cfg":                        "none.cfg",
 		"install --dry-run -i none.yaml":                           "none.yaml",

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // pages returns the written documentation, by file name.
@@ -22,15 +23,11 @@ func pages(t *testing.T) map[string]string {
 		t.Fatal(names, err)
 	}
 	below, err := filepath.Glob("../../docs/*/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	out := make(map[string]string)
 	for _, name := range slices.Concat(names, below, []string{"../../README.md"}) {
 		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if !strings.HasPrefix(string(text), "<!-- Generated") {
 			out[name] = string(text)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/observe"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -65,9 +66,7 @@ func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 	more, secrets := filepath.Join(r.home, "more.yaml"), filepath.Join(r.home, "hosts-secrets")
 	err := errors.Join(os.WriteFile(more, []byte(lines), 0o600), os.Mkdir(secrets, 0o700),
 		os.WriteFile(secrets+"/admin", []byte("Dummy-1\n"), 0o600), os.WriteFile(secrets+"/servers", []byte("Dummy-2\n"), 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	r.zkctl(cmdutil.ExitOK, "inventory", "check", inv, more)
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "-i", more, "--binary", exe, "--yes")
 	// The plain port can be closed only now, when there is another one.
@@ -92,9 +91,7 @@ func TestDoctorSecurityAfterInitSecure(t *testing.T) {
 	r.zkctl(cmdutil.ExitOK, "init", "--secure", "--file", inv, "127.0.0.1")
 	text := fmt.Sprintf("name: secure%d\nconnection: local\npaths: {baseDir: ~/zk}\nports: {secureClient: %[1]d, quorum: %d, election: %d}\n"+
 		"config: {secureClientPortAddress: 127.0.0.1, preAllocSize: 64, admin.enableServer: false}\n", ports[0], ports[1], ports[2])
-	if err := os.WriteFile(here, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(here, []byte(text), 0o600))
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "-i", here, "--yes", "--delete-data") })
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "-i", here, "--binary", realZkctl(t), "--yes")
 	run := func(want int, line string) string {
@@ -121,9 +118,7 @@ func TestDoctorSecurityAfterInitSecure(t *testing.T) {
 	// The authority is replaced, but this machine has the former one.
 	ca := filepath.Join(r.home, "hosts-tls/ca.pem")
 	own, err := os.ReadFile(ca)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer writeFiles(t, r.home, map[string]string{"hosts-tls/ca.pem": string(own)})
 	other := httptest.NewTLSServer(nil)
 	other.Close()

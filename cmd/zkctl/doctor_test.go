@@ -8,15 +8,14 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/securityscan"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/doctor"
 )
 
 // Each code of a finding has an entry in docs/reference/findings.md, and each entry has a code.
 func TestFindingsAreDocumented(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/findings.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var entries []doctor.Code
 	for _, m := range regexp.MustCompile(`(?m)^### (\S+)\n\n\S`).FindAllSubmatch(text, -1) {
 		entries = append(entries, doctor.Code(m[1]))
@@ -30,9 +29,7 @@ func TestFindingsAreDocumented(t *testing.T) {
 // The commands of zkctl that findings suggest exist.
 func TestSuggestedCommandsExist(t *testing.T) {
 	text, err := os.ReadFile("../../pkg/doctor/testdata/commands.txt") // a test of that package writes it
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	app := newApp(cmdutil.Environment{Getenv: func(string) string { return "" }})
 	checked := 0
 	for _, m := range regexp.MustCompile(`(?m)^(?:ssh \S+ sudo /usr/local/bin/)?zkctl( .*)$`).FindAllSubmatch(text, -1) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 )
 
@@ -20,9 +21,7 @@ func TestForegroundTakesFileAsArgument(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "zoo.cfg")
 	text := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n", dir, freePort(t))
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, []byte(text), 0o600))
 	vars := map[string]string{"SERVER_JVMFLAGS": "-Dzookeeper.maxCnxns=-x- -Xmx1g"}
 	r, w := io.Pipe()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -36,9 +37,7 @@ func TestHistory(t *testing.T) {
 		},
 	} {
 		dir := filepath.Join(base, name, "log")
-		if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "changes.log"), []byte(strings.Join(lines, "\n")+"\n"), 0o640)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "changes.log"), []byte(strings.Join(lines, "\n")+"\n"), 0o640)))
 	}
 	const first = `2026-01-02 10:00:00 UTC  ann@laptop  zkctl restart
   10:00:02 UTC  zk1: restart server zk1
@@ -57,10 +56,8 @@ func TestHistory(t *testing.T) {
 
 	conf := filepath.Join(r.home, "zoo.cfg")
 	record := `{"ensemble":"shop","server":"zk3","changes":"` + base + `/zk3/log/changes.log"}`
-	if err := errors.Join(os.MkdirAll(base+"/zk3/log", 0o755), os.WriteFile(filepath.Join(r.home, "zkctl.json"), []byte(record), 0o644),
-		os.WriteFile(conf, []byte("dataDir="+r.home+"\nclientPort=1\n"), 0o644)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(os.MkdirAll(base+"/zk3/log", 0o755), os.WriteFile(filepath.Join(r.home, "zkctl.json"), []byte(record), 0o644),
+		os.WriteFile(conf, []byte("dataDir="+r.home+"\nclientPort=1\n"), 0o644)))
 	r.zkctl(cmdutil.ExitFailed, "server", "force-new-ensemble", "--config", conf, "--yes")
 	r.zkctl(cmdutil.ExitFailed, "server", "replaced", "--config", conf) // only lists, so it is not recorded
 	out, _ = r.zkctl(cmdutil.ExitOK, "history", "-i", inv, "-n", "1", "-o", "json")

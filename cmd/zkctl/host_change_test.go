@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // The commands that change a host refuse mistakes before they connect, and leave the inventory as it is.
@@ -14,13 +15,9 @@ func TestHostChangeMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	inv := writeLocal(t, r.home, "local.yaml", "")
 	one := filepath.Join(r.home, "one.yaml")
-	if err := os.WriteFile(one, []byte("connection: local\nhosts:\n  - {name: zk1, address: 127.0.0.1}\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(one, []byte("connection: local\nhosts:\n  - {name: zk1, address: 127.0.0.1}\n"), 0o644))
 	before, err := os.ReadFile(inv)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, tc := range []struct {
 		args   string
 		code   int

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/sshserver"
 )
@@ -138,9 +139,7 @@ func TestInstallOverSSH(t *testing.T) {
 	if err == nil {
 		err = errors.Join(h.start(t, filepath.Join(r.home, ".ssh")), os.WriteFile(inv, h.inventory(t), 0o600))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() {
 		r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data")
 		if left, _ := filepath.Glob(filepath.Join(h.home, "zk?", "zkdata", "*")); len(left) > 0 {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/setup"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
@@ -67,9 +68,7 @@ func writeLocal(t *testing.T, dir, name, config string) string {
 		text += fmt.Sprintf("  - {name: zk%d, address: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}}\n", i+1, ports[0], ports[1], ports[2])
 	}
 	file := filepath.Join(dir, name)
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, []byte(text), 0o644))
 	return file
 }
 
@@ -171,14 +170,10 @@ func (r noTerminal) plansWithOutage(inv string) {
 func (r noTerminal) withRefusedSetting(exe, inv string) {
 	r.t.Helper()
 	text, err := os.ReadFile(inv)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	testutil.Must(r.t, err)
 	bad := filepath.Join(r.home, "bad.yaml")
 	text = bytes.Replace(text, []byte("config:\n"), []byte("config:\n  DigestAuthenticationProvider.digestAlg: nope\n"), 1)
-	if err := os.WriteFile(bad, text, 0o644); err != nil {
-		r.t.Fatal(err)
-	}
+	testutil.Must(r.t, os.WriteFile(bad, text, 0o644))
 	out, errOut := r.zkctl(cmdutil.ExitFailed, "install", "-i", bad, "--binary", exe, "--yes")
 	if n := strings.Count(out+errOut, `"nope" is none of`); n != 3 {
 		r.t.Errorf("the failures of 3 servers are printed %d times:\n%s", n, out+errOut)
@@ -189,15 +184,11 @@ func (r noTerminal) withRefusedSetting(exe, inv string) {
 func (r noTerminal) withUnreachableHost(exe, inv string) {
 	r.t.Helper()
 	text, err := os.ReadFile(inv)
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	testutil.Must(r.t, err)
 	away := filepath.Join(r.home, "away.yaml")
 	text = bytes.ReplaceAll(text, []byte("~"), []byte(r.home)) // paths on other hosts must be absolute
 	text = bytes.Replace(text, []byte("{name: zk3,"), []byte("{name: zk3, connection: ssh, ssh: {port: 1},"), 1)
-	if err := os.WriteFile(away, text, 0o644); err != nil {
-		r.t.Fatal(err)
-	}
+	testutil.Must(r.t, os.WriteFile(away, text, 0o644))
 	_, errOut := r.zkctl(cmdutil.ExitFailed, "install", "-i", away, "--binary", exe, "--yes")
 	match(r.t, "install", errOut, `^connect +zk3: connect: FAILED`, `^  try: to go on without zk3, .* add --only zk1 --only zk2$`)
 	if n := strings.Count(errOut, "refused"); n != 1 {
@@ -217,12 +208,8 @@ func (r noTerminal) planWithoutQuorum(exe, inv string) {
 		for _, name := range []string{"zk2", "zk3"} {
 			text, err := os.ReadFile(filepath.Join(r.home, "zkctl", name, "zkdata", "zookeeper_server.pid"))
 			pid, err2 := strconv.Atoi(strings.TrimSpace(string(text)))
-			if err := errors.Join(err, err2); err != nil {
-				r.t.Fatal(err)
-			}
-			if err := syscall.Kill(pid, s); err != nil {
-				r.t.Fatal(err)
-			}
+			testutil.Must(r.t, errors.Join(err, err2))
+			testutil.Must(r.t, syscall.Kill(pid, s))
 		}
 	}
 	awaitStatus := func(want int) {
@@ -252,9 +239,7 @@ func testLog(t *testing.T, file string) {
 		t.Fatalf("log: %v %v", info, err)
 	}
 	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	match(t, "log", string(text), `msg="start server zk1" phase=start kind=done host=zk1`)
 }
 
@@ -262,9 +247,7 @@ func TestSetupMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	inv := writeLocal(t, r.home, "local.yaml", "")
 	bad := filepath.Join(r.home, "bad.yaml")
-	if err := os.WriteFile(bad, []byte("hosts:\n  - {name: zk1, adress: 10.0.0.1}\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(bad, []byte("hosts:\n  - {name: zk1, adress: 10.0.0.1}\n"), 0o644))
 	for _, tc := range []struct {
 		args   string
 		code   int

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // zkctl logs merges the logs of zkctl's and of Apache's servers, with rotated files.
@@ -24,9 +25,7 @@ func TestLogs(t *testing.T) {
 	var packed bytes.Buffer
 	gz := gzip.NewWriter(&packed)
 	_, err := gz.Write([]byte("time=2026-01-02T09:00:00.000Z level=INFO msg=oldest\n"))
-	if err := errors.Join(err, gz.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(err, gz.Close()))
 	now := time.Now().UTC().Format("2006-01-02T15:04:05.000Z")
 	for file, text := range map[string]string{
 		"zk1/log/zookeeper-2026-01-02T09-30-00.000.log.gz": packed.String(),
@@ -36,9 +35,7 @@ func TestLogs(t *testing.T) {
 		"zk3/log/zookeeper-root-server-zk3.out":            "2026-01-02 10:00:00,250 [myid:3] - WARN  [main:X] - java\njava.io.IOException: it\n\tat X.run\n",
 	} {
 		path := filepath.Join(r.home, "zkctl", file)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)))
 	}
 	t.Setenv("TZ", "UTC")
 	const one, two, java, three = "zk1  time=2026-01-02T10:00:00.100Z level=INFO msg=one\n", "zk2  time=2026-01-02T10:00:00.200Z level=INFO msg=\"two \\x1b[2J\"\n",

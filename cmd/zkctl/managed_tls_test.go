@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // The commands for TLS refuse mistakes before they connect, and leave the inventory as it is.
@@ -14,9 +15,7 @@ func TestManagedTLSMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	write := func(name, text string) string {
 		path := filepath.Join(r.home, name)
-		if err := os.WriteFile(path, []byte("connection: local\n"+text+"hosts:\n  - {name: zk1, address: 127.0.0.1}\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, []byte("connection: local\n"+text+"hosts:\n  - {name: zk1, address: 127.0.0.1}\n"), 0o644))
 		return path
 	}
 	off := write("off.yaml", "")
@@ -57,15 +56,11 @@ func TestManagedTLSMistakes(t *testing.T) {
 func (r noTerminal) files() string {
 	r.t.Helper()
 	names, err := filepath.Glob(filepath.Join(r.home, "*.yaml"))
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	testutil.Must(r.t, err)
 	var b strings.Builder
 	for _, name := range names {
 		text, err := os.ReadFile(name)
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		testutil.Must(r.t, err)
 		b.WriteString(name + "\n" + string(text))
 	}
 	return b.String()

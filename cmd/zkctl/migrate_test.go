@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestMigrateRefusesMistakes(t *testing.T) {
@@ -13,9 +14,7 @@ func TestMigrateRefusesMistakes(t *testing.T) {
 	plain := writeLocal(t, r.home, "plain.yaml", "")
 	adopted := writeLocal(t, r.home, "adopted.yaml", "engine: apache\napache: {version: 3.8.0, user: nobody, config: '"+r.home+"/{name}.cfg', dataDir: '"+r.home+"/old/{name}'}\n")
 	before, err := os.ReadFile(adopted)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, tc := range []struct {
 		args   string
 		code   int

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestOutputsMaskTheSameKeys installs a server with many settings, and looks for their values in every output that has
@@ -53,9 +54,7 @@ config:
 	}
 	text += "  plugin.color: shown1\n  plugin.url: https://bob:hush7@127.0.0.1:1/x\n"
 	exe, inv, bundle := realZkctl(t), filepath.Join(r.home, "hosts.yaml"), filepath.Join(r.home, "bundle.tar.gz")
-	if err := errors.Join(os.WriteFile(inv, []byte(text), 0o600), os.WriteFile(passwordFile, []byte("x"), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(os.WriteFile(inv, []byte(text), 0o600), os.WriteFile(passwordFile, []byte("x"), 0o600)))
 
 	outputs := make(map[string]string)
 	plan, warnings := r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe, "--diff")
@@ -91,18 +90,12 @@ config:
 func httpBody(t *testing.T, url string) string {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	answer, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer func() { _ = answer.Body.Close() }()
 	body, err := io.ReadAll(answer.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return string(body)
 }
 
@@ -110,14 +103,10 @@ func httpBody(t *testing.T, url string) string {
 func unpacked(t *testing.T, file string) string {
 	t.Helper()
 	f, err := os.Open(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer func() { _ = f.Close() }()
 	z, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var all strings.Builder
 	for archive := tar.NewReader(z); ; {
 		if _, err = archive.Next(); err == nil {
@@ -126,8 +115,6 @@ func unpacked(t *testing.T, file string) string {
 		if errors.Is(err, io.EOF) {
 			return all.String()
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 }

@@ -62,9 +62,7 @@ func TestRejoinFromWrongTree(t *testing.T) {
 			conf := filepath.Join(dir, "zoo.cfg")
 			text := fmt.Sprintf("dataDir=%s\nclientPort=2181\ninitLimit=5\nsyncLimit=2\nserver.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n", dir)
 			for path, text := range map[string]string{conf: text, filepath.Join(dir, "myid"): "1\n"} {
-				if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, os.WriteFile(path, []byte(text), 0o600))
 			}
 			args := []string{"zkctl", "server", "rejoin", "--config", conf, "--yes", "--servers", fakeServer(t, fourletter.ModeLeader, c.conditions...) + "," + fakeServer(t, fourletter.ModeFollower)}
 			if c.force {

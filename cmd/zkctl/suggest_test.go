@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/server"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -36,9 +37,7 @@ func TestUsageErrorsQuoteArguments(t *testing.T) {
 
 func TestAdviceQuotesNames(t *testing.T) {
 	written := filepath.Join(t.TempDir(), "zoo.cfg")
-	if err := os.WriteFile(written, []byte("# Written by zkctl for server `a` of ensemble $(b).\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(written, []byte("# Written by zkctl for server `a` of ensemble $(b).\n"), 0o600))
 	var wrapped strings.Builder
 	observe.WriteParagraph(&wrapped, "try: ", strings.Repeat("word ", 9)+"zkctl recover -i "+oddQuoted)
 	for _, c := range [][2]string{

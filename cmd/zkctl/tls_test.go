@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -32,9 +33,7 @@ func secureServer(t *testing.T, dir string) (port int) {
 		filepath.Join(dir, "data"), port, filepath.Join(dir, "server.pem"), filepath.Join(dir, "ca.pem"))
 	pki.Write(t, dir, "zoo.cfg", []byte(text))
 	cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	s := server.New(cfg, server.Options{Version: "3.9.3-zkctl-test", Logger: slog.New(slog.DiscardHandler), Ready: func() { close(ready) }})

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // runServer runs a server in this process, and returns its zoo.cfg and the port of its AdminServer.
@@ -23,9 +24,7 @@ func runServer(t *testing.T) (file string, port int) {
 	dir := t.TempDir()
 	file, port = filepath.Join(dir, "zoo.cfg"), freePort(t)
 	text := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\npreAllocSize=64\nadmin.serverPort=%d\n", dir, freePort(t), port)
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, []byte(text), 0o600))
 	ctx, cancel := context.WithCancel(context.Background())
 	in, out := io.Pipe()
 	ended := make(chan int, 1)
@@ -56,9 +55,7 @@ func inventoryOf(t *testing.T, dir string, files ...string) string {
 			i+1, 30001+10*i, 30002+10*i, 30003+10*i, filepath.Dir(file)) // no command here uses these ports
 	}
 	path := filepath.Join(dir, "hosts.yaml")
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(path, []byte(text), 0o644))
 	return path
 }
 
@@ -78,13 +75,9 @@ func TestWebForwards(t *testing.T) {
 		out.Close()
 	}()
 	address, err := bufio.NewReader(in).ReadString('\n')
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	resp, err := http.Get(strings.TrimSpace(address))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	text, err := io.ReadAll(resp.Body)
 	resp.Body.Close()
 	if err != nil || !strings.Contains(string(text), "<title>ZooKeeper</title>") {
@@ -122,9 +115,7 @@ func TestWebWithoutPage(t *testing.T) {
 		"admin.serverAddress=0.0.0.0\nadmin.serverPort=" + port: "a server of Apache ZooKeeper, which has no page",
 	} {
 		file := filepath.Join(t.TempDir(), "zoo.cfg")
-		if err := os.WriteFile(file, []byte("dataDir=/nowhere\nclientPort=2181\n"+text+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(file, []byte("dataDir=/nowhere\nclientPort=2181\n"+text+"\n"), 0o644))
 		if _, errOut := r.zkctl(cmdutil.ExitFailed, "web", "-i", inventoryOf(t, r.home, file)); !strings.Contains(errOut, want) {
 			t.Errorf("%s: %s, want %q", text, errOut, want)
 		}

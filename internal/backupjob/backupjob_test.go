@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 	_ "time/tzdata" // a machine may lack the zones
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func sample(cron string) Job {
@@ -15,9 +17,7 @@ func sample(cron string) Job {
 
 func TestNext(t *testing.T) {
 	zone, err := time.LoadLocation("Europe/Berlin")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, c := range [][3]string{
 		{"30 2 * * *", "2026-01-31 02:29:59", "2026-01-31 02:30:00"},
 		{"30 2 * * *", "2026-01-31 02:30:00", "2026-02-01 02:30:00"},
@@ -67,15 +67,11 @@ func TestReadState(t *testing.T) {
 		t.Errorf("without a job: %+v", b)
 	}
 	good := time.Now().UTC().Truncate(time.Second)
-	if err := j.WriteRecord(Record{Good: good, File: "/backup/x"}); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, j.WriteRecord(Record{Good: good, File: "/backup/x"}))
 	for text, fault := range map[string]string{
 		string(j.Text()): "", "\ufeff" + strings.ReplaceAll(string(j.Text()), "\n", "\r\n"): "", "{": "cannot be read", "{}": "cannot be read",
 	} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(file, []byte(text), 0o600))
 		if b := ReadState(file); b == nil || !strings.Contains(b.Error, fault) || b.Good.Equal(good) != (fault == "") {
 			t.Errorf("%q: %+v", text, b)
 		}

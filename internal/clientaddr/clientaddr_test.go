@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -28,13 +29,9 @@ func TestFind(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.WriteFile(filepath.Join(dir, RecordName), []byte(c.record), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.WriteFile(filepath.Join(dir, RecordName), []byte(c.record), 0o600))
 			list, err := config.ParseMembership(strings.Join([]string{"server.1=a:1:2", "server.2=" + c.second}, "\n"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			if got := Read(filepath.Join(dir, "zoo.cfg")).Find(list.Servers[1], list.Servers, c.own); got != c.want {
 				t.Errorf("got %#v, want %#v", got, c.want)
 			}

@@ -11,9 +11,7 @@ import (
 func TestLacksAES(t *testing.T) {
 	table := keytab.New()
 	for _, kind := range []int32{etypeID.RC4_HMAC, etypeID.AES128_CTS_HMAC_SHA1_96} {
-		if err := table.AddEntry("zookeeper/a", "R", "password", time.Unix(1, 0), 1, kind); err != nil {
-			t.Fatal(err)
-		}
+		check(t, table.AddEntry("zookeeper/a", "R", "password", time.Unix(1, 0), 1, kind))
 		data, err := table.Marshal()
 		if got := LacksAES(data); err != nil || got != (kind == etypeID.RC4_HMAC) {
 			t.Errorf("after a key of type %d: %v, %v", kind, got, err)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestPaced(t *testing.T) {
@@ -18,9 +20,8 @@ func TestPaced(t *testing.T) {
 		for _, n := range []int64{pace, 1} {
 			for range 10 {
 				time.Sleep(4 * time.Second)
-				if _, err := io.CopyN(io.Discard, r, n); err != nil {
-					t.Fatal(err)
-				}
+				_, err := io.CopyN(io.Discard, r, n)
+				testutil.Must(t, err)
 			}
 			if ended := errors.Is(context.Cause(ctx), context.DeadlineExceeded); ended != (n == 1) {
 				t.Errorf("with %d bytes at a time: %v", n, context.Cause(ctx))

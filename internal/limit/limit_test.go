@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestReadAll(t *testing.T) {
@@ -14,9 +16,7 @@ func TestReadAll(t *testing.T) {
 	for _, size := range []int{0, 1, 4<<20 - bytes.MinRead, most, most + 1} {
 		want := bytes.Repeat([]byte("0123456"), size/7+1)[:size]
 		file := filepath.Join(t.TempDir(), "data")
-		if err := os.WriteFile(file, want, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(file, want, 0o600))
 		for name, read := range map[string]func() ([]byte, error){
 			"stream": func() ([]byte, error) { return ReadAll(bytes.NewReader(want), most) },
 			"file":   func() ([]byte, error) { return ReadFile(file, most) },

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -80,13 +81,9 @@ func TestFromInventory(t *testing.T) {
 	} {
 		text := "hosts: [{name: zk1, address: a1}, {name: zk2, address: a2}]\nauth: {" + auth + "}"
 		inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "hosts.yaml", Dir: "/inv", Text: []byte(text)})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		servers, err := inv.Resolve(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		s, err := FromInventory(t.Context(), servers[0], servers...)
 		if got := describe(Credentials{SASL: s}, err); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: got %s, want %s", auth, got, want)

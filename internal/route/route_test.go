@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -127,9 +128,7 @@ func TestTypingDoesNotCount(t *testing.T) {
 		ctx, cancel := s.all.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		conn, err := s.ways[0].Dial(ctx, "0:2181")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if err := errors.Join(ctx.Err(), conn.SetDeadline(time.Now()), conn.Close()); err != nil {
 			t.Error(err)
 		}

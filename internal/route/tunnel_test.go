@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/freeport"
 )
@@ -36,9 +37,7 @@ func (h strictHost) Run(ctx context.Context, cmd transport.Command) (transport.R
 // All bytes arrive in each direction, and then the end.
 func TestRelay(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer func() { _ = lis.Close() }()
 	sent := make([]byte, 1<<20)
 	_, _ = rand.Read(sent) // never fails
@@ -49,9 +48,7 @@ func TestRelay(t *testing.T) {
 			t.Fatal(err)
 		}
 		to, err := lis.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if down {
 			from, to = to, from
 		}

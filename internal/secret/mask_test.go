@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // masked returns the text after a Masker, which receives it in small parts.
@@ -13,13 +15,10 @@ func masked(t *testing.T, form Form, secrets *Known, text string) (string, *Mask
 	var out bytes.Buffer
 	m := NewMasker(&out, form, secrets)
 	for i := 0; i < len(text); i += 7 {
-		if _, err := m.Write([]byte(text[i:min(i+7, len(text))])); err != nil {
-			t.Fatal(err)
-		}
+		_, err := m.Write([]byte(text[i:min(i+7, len(text))]))
+		testutil.Must(t, err)
 	}
-	if err := m.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, m.Close())
 	return out.String(), m
 }
 

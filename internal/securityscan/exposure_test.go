@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -108,9 +109,7 @@ func TestOptionsOfTheProcess(t *testing.T) {
 
 func TestReadHost(t *testing.T) {
 	dir, err := os.MkdirTemp("/tmp", "exposure") // others cannot enter the directories above t.TempDir
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	at := func(name string) string { return filepath.Join(dir, name) }
 	write := func(name string, mode os.FileMode, text string) error {
@@ -119,9 +118,7 @@ func TestReadHost(t *testing.T) {
 	err = errors.Join(os.Chmod(dir, 0o755), os.Mkdir(at("private"), 0o700), write("private/key", 0o644, ""), write("keytab", 0o644, ""),
 		write("jaas", 0o640, `Server { A required user_a="1" previous_a="2" /* previous_b="3" */; B required keyTab="`+at("keytab")+`"; };`),
 		write("zoo.cfg", 0o644, closed+"ssl.keyStore.password=x\nssl.keyStore.location="+at("private/key")+"\njava.security.auth.login.config="+at("jaas")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	h := ReadHost(t.Context(), transport.Local("a", nil), &doctor.Host{Config: doctor.Config{File: at("zoo.cfg")}})
 	if h.Err != nil || !slices.Equal(h.Readable, []string{at("keytab"), at("zoo.cfg")}) || !slices.Equal(h.Previous, []string{"a"}) {
 		t.Errorf("%v, readable %q, previous %q", h.Err, h.Readable, h.Previous)

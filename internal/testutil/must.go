@@ -2,10 +2,10 @@ package testutil
 
 import "testing"
 
-// Must ends the test if err is not nil.
+// Must ends the test if err is not nil. Otherwise it costs nothing, so benchmarks can call it in their loops.
 func Must(t testing.TB, err error) {
-	t.Helper()
 	if err != nil {
+		t.Helper()
 		t.Fatal(err)
 	}
 }

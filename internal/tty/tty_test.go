@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestWriter(t *testing.T) {
@@ -34,9 +36,7 @@ func TestWriter(t *testing.T) {
 func TestJSONKeepsItsMeaning(t *testing.T) {
 	const value = "\x00\x1b\r\x7f\u0085\u009b\u00a0\u00ad\u202e\ufeff\ufffd\U000e0041\U0010ffff😀\\"
 	text, err := json.Marshal(value)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var got string
 	if err := json.Unmarshal([]byte(Escape(string(text))), &got); err != nil || got != value {
 		t.Errorf("%s is read as %q: %v", Escape(string(text)), got, err)

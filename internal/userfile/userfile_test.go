@@ -6,20 +6,18 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestCommit writes through links. test/cli/recipes has files that are mounted.
 func TestCommit(t *testing.T) {
 	t.Chdir(t.TempDir())
 	err := errors.Join(os.MkdirAll("real/inner", 0o700), os.Symlink("real/inner", "dir"), os.Symlink("../file", "dir/link"), os.Symlink("loop", "loop"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, text := range []string{"the first text", "second"} {
 		d, err := New("dir/link")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		_, err = d.WriteString(text)
 		err = errors.Join(err, d.Commit(0o640))
 		d.Discard()
@@ -43,15 +41,13 @@ func TestCommitPrivate(t *testing.T) {
 		err = errors.Join(err, os.Chown(file, 1, 1))
 	}
 	d, failed := New(file)
-	if err = errors.Join(err, failed); err != nil {
-		t.Fatal(err)
-	}
+	err = errors.Join(err, failed)
+	testutil.Must(t, err)
 	defer d.Discard()
 	err = d.CommitPrivate()
 	info, failed := os.Stat(file)
-	if err = errors.Join(err, failed); err != nil {
-		t.Fatal(err)
-	}
+	err = errors.Join(err, failed)
+	testutil.Must(t, err)
 	if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != os.Geteuid() || info.Mode() != 0o600 {
 		t.Errorf("the file has the mode %v and the owner %d", info.Mode(), owner)
 	}

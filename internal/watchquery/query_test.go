@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // model answers a query for all servers at once, in the simplest way.
@@ -56,17 +58,11 @@ func TestQueriesAgreeWithModel(t *testing.T) {
 		var results []Result
 		for _, rows := range servers {
 			sent, err := Decode(q.ForEach(len(servers)).Encode())
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			var b strings.Builder
-			if err := sent.Write(&b, slices.Values(rows)); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, sent.Write(&b, slices.Values(rows)))
 			r, err := Parse(b.String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			results = append(results, r)
 			if _, err := Parse(b.String()[:random.IntN(b.Len()-1)]); err == nil {
 				t.Fatal("a cut answer was accepted")

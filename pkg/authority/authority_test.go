@@ -16,9 +16,7 @@ import (
 func create(t *testing.T) *Authority {
 	t.Helper()
 	a, err := Create(filepath.Join(t.TempDir(), "hosts-tls"), "orders")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return a
 }
 
@@ -53,33 +51,22 @@ func TestCreateOnce(t *testing.T) {
 func TestServerCertificate(t *testing.T) {
 	a, dir := create(t), t.TempDir()
 	addresses, err := hostAddresses()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	names, others := []string{"zk1.example", "10.0.0.1", "fd00::1"}, []string{}
 	if len(addresses) > 0 {
 		others = append(others, "zk2.example", addresses[0].String())
 	}
-	if _, err := NewRequest(dir); err != nil { // this run is interrupted
-		t.Fatal(err)
-	}
+	_, err = NewRequest(dir) // this run is interrupted
+	must(t, err)
 	request, err := NewRequest(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	text, err := a.Sign(request, "zk1", names, others)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for range 2 {
-		if err := Accept(dir, text); err != nil {
-			t.Fatal(err)
-		}
+		must(t, Accept(dir, text))
 	}
 	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, StoreFile), filepath.Join(dir, StoreFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	cert := pair.Leaf
 	if !a.ValidFor(cert, names) || a.ValidFor(cert, []string{"zk2.example"}) || create(t).ValidFor(cert, names) {
 		t.Errorf("it is valid for %s %s", cert.DNSNames, cert.IPAddresses)
@@ -108,16 +95,11 @@ func TestServerCertificate(t *testing.T) {
 func TestRefuses(t *testing.T) {
 	a, dir := create(t), t.TempDir()
 	request, err := NewRequest(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	text, err := a.Sign(request, "zk1", []string{"a"}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := NewRequest(dir); err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	_, err = NewRequest(dir)
+	must(t, err)
 	if err := Accept(dir, text); err == nil || !strings.Contains(err.Error(), "does not belong to the key") {
 		t.Errorf("the certificate of another key: %v", err)
 	}
@@ -131,9 +113,7 @@ func TestRefuses(t *testing.T) {
 			t.Errorf("%.20q: %v", bad, err)
 		}
 	}
-	if err := os.Rename(filepath.Join(create(t).Dir, KeyFile), filepath.Join(a.Dir, KeyFile)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Rename(filepath.Join(create(t).Dir, KeyFile), filepath.Join(a.Dir, KeyFile)))
 	if _, err := a.Sign(request, "zk1", []string{"a"}, nil); err == nil || !strings.Contains(err.Error(), "is not the key of ca.pem") {
 		t.Errorf("another key: %v", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 )
 
@@ -24,9 +25,7 @@ var noon = time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 func write(t testing.TB, dir string, m Manifest) string {
 	t.Helper()
 	path, _, err := Write(t.Context(), dir, sample, m)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return path
 }
 
@@ -46,9 +45,7 @@ func TestWriteAndRead(t *testing.T) {
 	}
 	to := t.TempDir()
 	_, snapshot, err := Extract(t.Context(), path, to, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if d, err := inspect.Diff(t.Context(), sample, snapshot, inspect.Filter{}); err != nil || len(d.Changes) > 0 || len(d.SessionsAdded)+len(d.SessionsRemoved) > 0 {
 		t.Errorf("the snapshot differs after a backup: %+v, %v", d, err)
 	}
@@ -63,14 +60,10 @@ func TestWriteAndRead(t *testing.T) {
 // A write that fails leaves no file.
 func TestWriteOfDamagedSnapshot(t *testing.T) {
 	text, err := os.ReadFile(sample)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	text[200] ^= 1
 	snapshot, dir := filepath.Join(t.TempDir(), "snapshot.a"), t.TempDir()
-	if err := os.WriteFile(snapshot, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(snapshot, text, 0o600))
 	if _, _, err = Write(t.Context(), dir, snapshot, Manifest{Ensemble: "shop", Time: noon}); !errors.Is(err, ErrDamaged) {
 		t.Errorf("wrote a damaged snapshot: %v", err)
 	}
@@ -82,15 +75,11 @@ func TestWriteOfDamagedSnapshot(t *testing.T) {
 // Every damage is an error that names the file.
 func TestDamage(t *testing.T) {
 	whole, err := os.ReadFile(write(t, t.TempDir(), Manifest{Ensemble: "shop", Time: noon}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	path := filepath.Join(t.TempDir(), "shop.tar.gz")
 	check := func(what string, b []byte) {
 		t.Helper()
-		if err := os.WriteFile(path, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, b, 0o600))
 		if _, err := Verify(t.Context(), path); !errors.Is(err, ErrDamaged) || !strings.HasPrefix(err.Error(), path) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -114,16 +103,11 @@ func archived(t testing.TB, members ...string) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for i := 0; i < len(members); i += 2 {
-		if err := w.WriteHeader(&tar.Header{Name: members[i], Size: int64(len(members[i+1])), Mode: 0o600}); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Write([]byte(members[i+1])); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, w.WriteHeader(&tar.Header{Name: members[i], Size: int64(len(members[i+1])), Mode: 0o600}))
+		_, err := w.Write([]byte(members[i+1]))
+		testutil.Must(t, err)
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, w.Close())
 	return b.Bytes()
 }
 
@@ -131,12 +115,9 @@ func pressed(t testing.TB, b []byte) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
-	if _, err := w.Write(b); err != nil {
-		t.Fatal(err)
-	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := w.Write(b)
+	testutil.Must(t, err)
+	testutil.Must(t, w.Close())
 	return out.Bytes()
 }
 
@@ -162,9 +143,7 @@ func TestOtherArchives(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "b.tar.gz")
-			if err := os.WriteFile(path, pressed(t, archived(t, tc.members...)), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.WriteFile(path, pressed(t, archived(t, tc.members...)), 0o600))
 			if _, err := Verify(t.Context(), path); err == nil || !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("got %v, want %s", err, tc.want)
 			}
@@ -185,13 +164,9 @@ func TestPrune(t *testing.T) {
 		filepath.Join(dir, "notes.txt"),
 	}
 	text, err := os.ReadFile(ours[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for i, text := range [][]byte{text, []byte("x"), []byte("x")} {
-		if err := os.WriteFile(others[i+1], text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(others[i+1], text, 0o600))
 	}
 	list, err := List(dir)
 	if err != nil || len(list) != 7 || list[0].Error == "" || list[1].Ensemble != "shop-eu" || list[6].File != ours[3] {
@@ -220,26 +195,18 @@ func TestPrune(t *testing.T) {
 // FuzzVerify checks that any archive is a valid backup or gets an error, and that it writes no other file.
 func FuzzVerify(f *testing.F) {
 	file, err := os.Open(write(f, f.TempDir(), Manifest{Ensemble: "shop", Time: noon}))
-	if err != nil {
-		f.Fatal(err)
-	}
+	testutil.Must(f, err)
 	defer file.Close()
 	packed, err := gzip.NewReader(file)
-	if err != nil {
-		f.Fatal(err)
-	}
+	testutil.Must(f, err)
 	whole, err := io.ReadAll(packed)
-	if err != nil {
-		f.Fatal(err)
-	}
+	testutil.Must(f, err)
 	f.Add(whole)
 	f.Add(archived(f, "manifest.json", emptyFile, "snapshot.a", ""))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		dir := t.TempDir()
 		path, to := filepath.Join(dir, "b.tar.gz"), filepath.Join(dir, "to")
-		if err := errors.Join(os.WriteFile(path, pressed(t, b), 0o600), os.Mkdir(to, 0o700)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(os.WriteFile(path, pressed(t, b), 0o600), os.Mkdir(to, 0o700)))
 		m, _, err := Extract(t.Context(), path, to, 0)
 		if err == nil && m.Znodes < 1 {
 			t.Errorf("accepted %+v", m)
@@ -268,12 +235,9 @@ func TestPruneKeepsLaterEpochs(t *testing.T) {
 	dir := t.TempDir()
 	givenUp := write(t, dir, Manifest{Ensemble: "shop", Time: noon})
 	_, snapshot, err := Extract(t.Context(), givenUp, t.TempDir(), 9<<32)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, _, err := Write(t.Context(), dir, snapshot, Manifest{Ensemble: "shop", Time: noon.Add(-time.Hour)}); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	_, _, err = Write(t.Context(), dir, snapshot, Manifest{Ensemble: "shop", Time: noon.Add(-time.Hour)})
+	testutil.Must(t, err)
 	if got, err := Prune(dir, givenUp, 1); err != nil || len(got) != 0 {
 		t.Errorf("deleted %v, %v", got, err)
 	}

@@ -106,13 +106,9 @@ func TestJavaServersDoNotCountWrites(t *testing.T) {
 func adminServer(t *testing.T, file string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", "test", "server", "interop", "testdata", "admin", file))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var answers map[string]json.RawMessage
-	if err := json.Unmarshal(text, &answers); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, json.Unmarshal(text, &answers))
 	names := map[string]string{fourletter.Cons: "connections", fourletter.Dump: "dump", fourletter.Wchc: "watches"}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write(answers[names[strings.TrimPrefix(r.URL.Path, "/commands/")]])

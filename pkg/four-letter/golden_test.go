@@ -31,9 +31,7 @@ func reader[A writer](parse func([]byte) (A, error)) func([]byte) (writer, error
 func printed(t *testing.T, a writer) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if err := a.Write(&b); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, a.Write(&b))
 	return b.Bytes()
 }
 
@@ -67,13 +65,9 @@ func TestJavaAnswersRoundTrip(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			java, err := os.ReadFile(name)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			a, err := read(java)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			ours := printed(t, a)
 			if strings.HasPrefix(name, "testdata/3.4") && (word == Srvr || word == Stat || word == Dump) {
 				again, err := read(ours)
@@ -105,9 +99,7 @@ func TestFixedAnswers(t *testing.T) {
 
 func TestParsedValues(t *testing.T) {
 	stat, err := ParseStat(golden(t, "3.8/standalone/stat.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if stat.Mode != ModeStandalone || stat.Zxid != 5 || stat.Latency != (Latency{0, 13, 2.6}) || len(stat.Clients) != 3 || stat.NodeCount != 8 {
 		t.Errorf("stat: %+v", stat)
 	}

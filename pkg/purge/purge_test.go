@@ -23,9 +23,7 @@ func javaDirs(t *testing.T) Job {
 	t.Helper()
 	j := Job{DataDir: t.TempDir(), LogDir: t.TempDir(), Keep: 3}
 	for dir, from := range map[string]string{j.DataDir: "testdata/java/data", j.LogDir: "testdata/java/log"} {
-		if err := os.CopyFS(filepath.Join(dir, versionDir), os.DirFS(from)); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.CopyFS(filepath.Join(dir, versionDir), os.DirFS(from)))
 	}
 	return j
 }
@@ -43,9 +41,7 @@ func left(t *testing.T, j Job) string {
 	var names []string
 	for _, dir := range []string{j.DataDir, j.logDir()} {
 		entries, err := os.ReadDir(filepath.Join(dir, versionDir))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for _, e := range entries {
 			names = append(names, e.Name())
 		}

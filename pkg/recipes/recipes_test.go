@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
 )
@@ -16,9 +17,7 @@ const patience = 30 * time.Second
 func session(t *testing.T) *client.Client {
 	t.Helper()
 	c, err := client.Open(t.Context(), client.Config{Servers: servers})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -71,9 +70,7 @@ func got(t *testing.T, r <-chan result) *recipes.Hold {
 
 func release(t *testing.T, h *recipes.Hold) {
 	t.Helper()
-	if err := h.Release(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, h.Release())
 }
 
 // TestOrder has readers before and after a writer, and a writer at the end.
@@ -85,9 +82,7 @@ func TestOrder(t *testing.T) {
 	last := ask(t, path, recipes.Lock)
 	a, b := got(t, first), got(t, second)
 	list, err := recipes.Queue(t.Context(), session(t), path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for i, want := range []int{0, 0, 2, 1, 4} {
 		if list[i].Ahead != want {
 			t.Errorf("request %d waits for %d, not %d", i, list[i].Ahead, want)
@@ -128,9 +123,7 @@ func TestLeavesNothing(t *testing.T) {
 		t.Errorf("with a deadline: %v", err)
 	}
 	children, _, err := c.Children(t.Context(), "/leave")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	id := strings.TrimPrefix(hold.Node(), "/leave/_c_")[:8]
 	for _, name := range children {
 		if !strings.Contains(name, id) {
@@ -155,17 +148,12 @@ func TestLost(t *testing.T) {
 	}
 	c := session(t)
 	h, err := recipes.Lock(t.Context(), c, "/lost", recipes.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Delete(t.Context(), h.Node(), client.AnyVersion); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	testutil.Must(t, c.Delete(t.Context(), h.Node(), client.AnyVersion))
 	lost(h, recipes.ErrDeleted)
 	release(t, h) // its other znodes
-	if h, err = recipes.Lock(t.Context(), c, "/lost", recipes.Options{}); err != nil {
-		t.Fatal(err)
-	}
+	h, err = recipes.Lock(t.Context(), c, "/lost", recipes.Options{})
+	testutil.Must(t, err)
 	c.Leave()
 	lost(h, client.ErrClosed)
 }
@@ -174,9 +162,7 @@ func TestLost(t *testing.T) {
 func TestSlots(t *testing.T) {
 	c := session(t)
 	h, err := recipes.Semaphore(t.Context(), c, "/slots/a", 1, recipes.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if _, err := recipes.Semaphore(t.Context(), c, "/slots/a", 2, recipes.Options{}); err == nil || !strings.Contains(err.Error(), "has 1 slots, not 2") {
 		t.Errorf("with another number: %v", err)
 	}
@@ -223,9 +209,7 @@ func TestMemberChanges(t *testing.T) {
 	}()
 	last := <-lists
 	for i, s := range steps {
-		if err := s.do(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.do())
 		for last != s.want {
 			select {
 			case last = <-lists:

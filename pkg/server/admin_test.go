@@ -19,6 +19,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -30,21 +31,15 @@ func runAdmin(t *testing.T, dir, extra string) (r *running, get func(method, pat
 	return r, func(method, path, auth string, body []byte) (*http.Response, []byte) {
 		t.Helper()
 		q, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://127.0.0.1:%d%s", port, path), bytes.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if auth != "" {
 			q.Header.Set("Authorization", auth)
 		}
 		resp, err := http.DefaultClient.Do(q)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		defer resp.Body.Close()
 		got, err := io.ReadAll(resp.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		return resp, got
 	}
 }
@@ -98,14 +93,10 @@ func TestAdminShapes(t *testing.T) {
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		resp, got := get("GET", "/commands/"+name, "", nil)
 		var theirs, ours any
-		if err := json.Unmarshal(text, &theirs); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, json.Unmarshal(text, &theirs))
 		if err := json.Unmarshal(got, &ours); err != nil {
 			t.Fatalf("%s: %v in %s", name, err, got)
 		}
@@ -134,9 +125,7 @@ func TestMetricsProvider(t *testing.T) {
 	run(t, t.TempDir(), freePort(t), fmt.Sprintf("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n"+
 		"metricsProvider.httpHost=127.0.0.1\nmetricsProvider.httpPort=%d\nmetricsProvider.exportJvmInfo=false\n", port))
 	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/metrics", port))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	if err != nil || !bytes.Contains(text, []byte("\nznode_count 5\n")) || bytes.Contains(text, []byte("\ngo_")) {
@@ -150,19 +139,16 @@ func TestSnapshotAndRestore(t *testing.T) {
 	r, get := runAdmin(t, dir, "")
 	c := r.dial(t)
 	const auth = "digest root:secret"
-	if _, err := c.Create("/kept", []byte("first"), 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Create("/kept", []byte("first"), 0, zk.WorldACL(zk.PermAll))
+	testutil.Must(t, err)
 	resp, snapshot := get("GET", "/commands/snapshot?streaming=true", auth, nil)
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Last_zxid") == "" || resp.Header.Get("Snapshot_size") != fmt.Sprint(len(snapshot)) {
 		t.Fatalf("%d %v, %d bytes", resp.StatusCode, resp.Header, len(snapshot))
 	}
-	if _, err := c.Set("/kept", []byte("second"), -1); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Create("/later", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	_, err = c.Set("/kept", []byte("second"), -1)
+	testutil.Must(t, err)
+	_, err = c.Create("/later", nil, 0, zk.WorldACL(zk.PermAll))
+	testutil.Must(t, err)
 	for name, bad := range map[string][]byte{"cut": snapshot[:len(snapshot)-9], "flipped": flip(snapshot), "nothing": nil, "else": []byte("PK")} {
 		if resp, text := get("POST", "/commands/restore", auth, bad); resp.StatusCode < 400 {
 			t.Fatalf("%s: %d %s", name, resp.StatusCode, text)
@@ -189,9 +175,7 @@ func TestSnapshotAndRestore(t *testing.T) {
 		}
 	}
 	check(r)
-	if err := r.stop(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, r.stop())
 	check(run(t, dir, freePort(t), "")) // it was saved to disk
 	if left, err := filepath.Glob(filepath.Join(dir, "restore-*")); err != nil || len(left) > 0 {
 		t.Errorf("temporary files remain: %v, %v", left, err)
@@ -208,9 +192,8 @@ func flip(b []byte) []byte {
 func TestAdminRights(t *testing.T) {
 	r, get := runAdmin(t, t.TempDir(), "admin.snapshot.enabled=true\nadmin.restore.enabled=false\n")
 	c := r.dial(t)
-	if _, err := c.SetACL("/", append(zk.DigestACL(zk.PermAll, "root", "secret"), zk.WorldACL(zk.PermAll&^zk.PermAdmin)...), -1); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.SetACL("/", append(zk.DigestACL(zk.PermAll, "root", "secret"), zk.WorldACL(zk.PermAll&^zk.PermAdmin)...), -1)
+	testutil.Must(t, err)
 	for _, tt := range []struct {
 		path, auth string
 		status     int
@@ -230,9 +213,8 @@ func TestAdminRights(t *testing.T) {
 // TestAdminBehindProxy checks that a client cannot choose its address by sending X-Forwarded-For itself.
 func TestAdminBehindProxy(t *testing.T) {
 	r, _ := runAdmin(t, t.TempDir(), "IPAuthenticationProvider.usexforwardedfor=true\n")
-	if _, err := r.dial(t).SetACL("/", []zk.ACL{{Perms: zk.PermAll, Scheme: "ip", ID: "192.0.2.1"}}, -1); err != nil {
-		t.Fatal(err)
-	}
+	_, err := r.dial(t).SetACL("/", []zk.ACL{{Perms: zk.PermAll, Scheme: "ip", ID: "192.0.2.1"}}, -1)
+	testutil.Must(t, err)
 	for lines, want := range map[string]int{
 		"192.0.2.1": 200, "192.0.2.9, 192.0.2.1": 200, "192.0.2.9\n192.0.2.1": 200,
 		"192.0.2.1, 192.0.2.9": 403, "192.0.2.1\n192.0.2.9": 403, "192.0.2.1,": 403,
@@ -251,17 +233,13 @@ func TestShedConnections(t *testing.T) {
 	r, get := runAdmin(t, t.TempDir(), "")
 	for range 4 { // these clients do not connect again
 		c, err := net.Dial("tcp", r.address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		t.Cleanup(func() { _ = c.Close() })
 		hello := proto.ConnectRequest{Timeout: 40000, Password: make([]byte, 16)}.Append(nil)
-		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(hello))), hello...)); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.ReadFull(c, make([]byte, 4)); err != nil {
-			t.Fatal(err)
-		}
+		_, err = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(hello))), hello...))
+		testutil.Must(t, err)
+		_, err = io.ReadFull(c, make([]byte, 4))
+		testutil.Must(t, err)
 	}
 	for _, c := range []struct {
 		auth, body   string
@@ -306,9 +284,7 @@ func TestAdminRate(t *testing.T) {
 // TestAdminPortTaken: if the port in zoo.cfg is in use, a standalone server stops.
 func TestAdminPortTaken(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer ln.Close()
 	err = tryRun(t, fmt.Sprintf("admin.serverPort=%d\n", ln.Addr().(*net.TCPAddr).Port))
 	if err == nil || !strings.Contains(err.Error(), "admin.serverPort") || !strings.Contains(err.Error(), "process") {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestAuditFile: a relative file is below the log directory, other users cannot read it,
@@ -18,14 +20,10 @@ func TestAuditFile(t *testing.T) {
 	if _, err := c.Create("/a", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.stop(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, r.stop())
 	path := filepath.Join(dir, "audit.log")
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, want := range []string{"operation=serverStart\tresult=success\n", "operation=create\tznode=/a\tznode_type=persistent\tresult=success\n", "operation=serverStop\tresult=invoked\n"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("no %q in\n%s", want, text)

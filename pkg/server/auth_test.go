@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/pki"
@@ -29,15 +30,11 @@ func policyOf(t *testing.T, lines, jaas string, mode os.FileMode) (*auth.Policy,
 	t.Helper()
 	if jaas != "" {
 		file := filepath.Join(t.TempDir(), "jaas.conf")
-		if err := os.WriteFile(file, []byte(jaas), mode); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(file, []byte(jaas), mode))
 		lines += "\njava.security.auth.login.config=" + file
 	}
 	cfg, warnings, err := config.Parse("zoo.cfg", strings.NewReader("dataDir=/tmp\nclientPort=2181\n"+lines))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, w := range warnings {
 		t.Errorf("%s: a warning: %v", lines, w)
 	}

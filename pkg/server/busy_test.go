@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -20,9 +21,8 @@ func TestBusy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 7 {
-		if _, err := c.Set("/config", []byte("12345"), -1); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Set("/config", []byte("12345"), -1)
+		testutil.Must(t, err)
 	}
 	if _, err := c.Set("/config", nil, 99); err == nil {
 		t.Fatal("a wrong version was accepted")
@@ -31,9 +31,7 @@ func TestBusy(t *testing.T) {
 		t.Fatal(err)
 	}
 	answer, err := fourletter.Ask(t.Context(), r.address, fourletter.Busy)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	a, err := fourletter.ParseBusy(answer)
 	if err != nil {
 		t.Fatalf("%v in\n%s", err, answer)
@@ -69,9 +67,7 @@ func TestCloseSession(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, gone, err := other.ExistsW("/lock")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	id := fmt.Sprintf("?session=0x%x", uint64(c.SessionID()))
 	for _, tt := range []struct {
 		method, query, auth string

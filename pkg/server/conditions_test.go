@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
@@ -15,9 +16,7 @@ import (
 // clients.
 func TestConditionsAreShown(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600))
 	other := fmt.Sprintf("server.2=127.0.0.1:%d:%d\n", freePort(t), freePort(t))
 	r, get := runAdmin(t, dir, fmt.Sprintf("initLimit=10\nsyncLimit=5\nserver.1=127.0.0.1:%d:%d\n%s", freePort(t), freePort(t), other))
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -39,14 +40,10 @@ func dirWithWrongDigest(t *testing.T) (dir string) {
 	if err == nil {
 		_, err = store.Recover(t.Context())
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	pr := wrongDigest(1)
-	if err := errors.Join(store.Append([]storage.Record{{Zxid: 1, Data: pr.Data}}), store.Sync(), store.Close(),
-		os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(store.Append([]storage.Record{{Zxid: 1, Data: pr.Data}}), store.Sync(), store.Close(),
+		os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600)))
 	return dir
 }
 
@@ -126,9 +123,7 @@ func TestDigestMismatchOfMember(t *testing.T) {
 // digests are wrong, so that it does not give up its vote at each start.
 func TestWrongLeaderDigestsAfterRestart(t *testing.T) {
 	dir := dirWithWrongDigest(t)
-	if err := os.WriteFile(filepath.Join(dir, "version-2", wrongDigestsName), []byte("2 0\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, "version-2", wrongDigestsName), []byte("2 0\n"), 0o600))
 	r := run(t, dir, freePort(t), alone(t))
 	eventually(t, "it serves", r.pipeline.Serving)
 	if text := r.differs(); text != "" {
@@ -148,14 +143,10 @@ func TestWrongLeaderDigestsAfterRestart(t *testing.T) {
 func TestDigestMismatchAtStop(t *testing.T) {
 	s := New(&config.Config{}, Options{Logger: slog.New(slog.DiscardHandler)})
 	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer store.Close()
 	r, err := store.Recover(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	s.store = store
 	s.pipeline = pipeline.New(pipeline.Config{Self: 1, TickTime: time.Second, SnapCount: 100, Digests: true, Logger: s.log}, store, r)
 	s.consensus = quorum.NewStandalone(0, &diskLog{store: store, pipeline: s.pipeline}, s.pipeline, s.log, s.metrics)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/pki"
@@ -36,13 +37,9 @@ func TestOutgoingCertificateExpires(t *testing.T) {
 	file := pki.Write(t, dir, "outgoing.pem", ca.Issue(t, pki.Request{Name: "zk1", Expired: true}).StorePEM(t))
 	text := "dataDir=/d\ninitLimit=1\nsyncLimit=1\nserver.1=a:1:2\nserver.2=b:1:2\nsslQuorum=true\nssl.quorum.client.keyStore.location=" + file
 	cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text+strings.ReplaceAll("\n"+keys, "\nssl.", "\nssl.quorum.")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	s := New(cfg, Options{Logger: slog.New(slog.DiscardHandler)})
-	if err := s.loadQuorumSecurity(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.loadQuorumSecurity())
 	if got := s.expiry(time.Now()); !strings.Contains(got, file+" expired on ") {
 		t.Errorf("got %q", got)
 	}

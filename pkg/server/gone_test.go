@@ -33,21 +33,15 @@ func TestAdminSnapshotWithoutFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	version := filepath.Join(dir, storage.VersionDir)
-	if err := os.Rename(version, filepath.Join(dir, "moved")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Rename(version, filepath.Join(dir, "moved")))
 	resp, body := get("GET", "/commands/snapshot", "digest root:secret", nil) // the server may not have noticed it yet
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Snapshot_size") != fmt.Sprint(len(body)) {
 		t.Fatalf("%d %v: %.200q", resp.StatusCode, resp.Header, body)
 	}
 	file := filepath.Join(t.TempDir(), "snapshot."+strings.TrimPrefix(resp.Header.Get("Last_zxid"), "0x"))
-	if err := os.WriteFile(file, body, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, body, 0o600))
 	got, _, err := storage.ReadSnapshotFile(file, tree.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if _, ok := got.Get("/kept"); !ok {
 		t.Error("/kept is not in the snapshot")
 	}
@@ -67,14 +61,10 @@ func TestAdminSnapshotWithoutFiles(t *testing.T) {
 // the commit. It must not keep what a leader has removed.
 func TestUnappliedProposalsAreKept(t *testing.T) {
 	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer store.Close()
 	recovered, err := store.Recover(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	p := pipeline.New(pipeline.Config{TickTime: time.Second, SnapCount: 1000, Logger: slog.New(slog.DiscardHandler)}, store, recovered)
 	log := &diskLog{store: store, pipeline: p}
 	p.Start(quorum.NewStandalone(0, log, p, nil, nil))
@@ -84,19 +74,14 @@ func TestUnappliedProposalsAreKept(t *testing.T) {
 		x := txn.Txn{Header: txn.Header{ClientID: zxid + 1, Zxid: zxid + 1, Type: proto.OpCreateSession}, Body: &txn.CreateSession{Timeout: 1000}}
 		ps = append(ps, zab.Proposal{Zxid: zab.Zxid(zxid + 1), Data: x.Append(nil)})
 	}
-	if err := errors.Join(log.Append(ps[:3]), log.Append(ps[3:]), log.Sync()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(log.Append(ps[:3]), log.Append(ps[3:]), log.Sync()))
 	p.Commit(ps[:2])
-	if _, _, err := p.Frozen(); err != nil {
-		t.Fatal(err)
-	}
+	_, _, err = p.Frozen()
+	testutil.Must(t, err)
 	if got := log.unapplied(); !reflect.DeepEqual(got, ps[2:]) {
 		t.Errorf("after the commit of two: %v", got)
 	}
-	if err := p.Truncate(4); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, p.Truncate(4))
 	if got := log.unapplied(); len(got) > 0 {
 		t.Errorf("after a truncation: %v", got)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -18,9 +19,7 @@ func TestLargeValuesStayWhole(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 8 {
 		c, err := client.Open(t.Context(), client.Config{Servers: []string{r.address}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		defer c.Leave()
 		_, _ = c.Create(t.Context(), "/shared", nil) // one client succeeds
 		wg.Go(func() {

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -17,9 +18,7 @@ func TestListsCopyNoWatches(t *testing.T) {
 	port := freePort(t)
 	r := run(t, t.TempDir(), freePort(t), fmt.Sprintf("admin.serverPort=%d\n", port))
 	c, err := client.Open(t.Context(), client.Config{Servers: []string{r.address}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer c.Leave()
 	for i := range watches {
 		if _, w, err := c.StatW(t.Context(), fmt.Sprintf("/%0*d", pathSize, i)); w == nil {
@@ -46,9 +45,7 @@ func TestListsCopyNoWatches(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			answer, err := ask()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			n, err := io.Copy(io.Discard, answer)
 			_ = answer.Close()
 			runtime.ReadMemStats(&after)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/test/pki"
 )
@@ -15,16 +16,13 @@ import (
 // server shows the new address.
 func TestClientPortMoves(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600))
 	member := fmt.Sprintf("server.1=127.0.0.1:%d:%d", freePort(t), freePort(t))
 	s, get := runAdmin(t, dir, "initLimit=10\nsyncLimit=5\nstandaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\n"+member+"\n")
 	eventually(t, "it serves", s.pipeline.Serving)
 	port := freePort(t)
-	if _, err := s.dial(t).IncrementalReconfig([]string{fmt.Sprintf("%s:participant;127.0.0.1:%d", member, port)}, nil, -1); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.dial(t).IncrementalReconfig([]string{fmt.Sprintf("%s:participant;127.0.0.1:%d", member, port)}, nil, -1)
+	testutil.Must(t, err)
 	want := map[string]string{
 		"configuration": fmt.Sprintf(`"client_port" : %d`, port),
 		"zabstate":      fmt.Sprintf(`"client_address" : "127.0.0.1:%d"`, port),
@@ -49,9 +47,8 @@ func TestSecurePortOfTheMemberList(t *testing.T) {
 	first, port := hostPort("127.0.0.1", freePort(t)), freePort(t)
 	s := run(t, dir, freePort(t), keys+"initLimit=10\nsyncLimit=5\nstandaloneEnabled=false\nreconfigEnabled=true\nskipACL=yes\n"+member+first)
 	eventually(t, "it serves", s.pipeline.Serving)
-	if _, err := connect(t, first, client).IncrementalReconfig([]string{member + hostPort("127.0.0.1", port)}, nil, -1); err != nil {
-		t.Fatal(err)
-	}
+	_, err := connect(t, first, client).IncrementalReconfig([]string{member + hostPort("127.0.0.1", port)}, nil, -1)
+	testutil.Must(t, err)
 	eventually(t, "conf shows the new port", func() bool {
 		return strings.Contains(string(s.frontConfig().Word("conf", nil)), fmt.Sprintf("secureClientPort=%d\n", port))
 	})
@@ -62,17 +59,13 @@ func TestSecurePortOfTheMemberList(t *testing.T) {
 // active membership for the next start.
 func TestMembersWithoutZooCfg(t *testing.T) {
 	dir, port := t.TempDir(), freePort(t)
-	if err := os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600))
 	settings := fmt.Sprintf("initLimit=10\nsyncLimit=5\nstandaloneEnabled=false\nreconfigEnabled=true\nserver.1=127.0.0.1:%d:%d\n", freePort(t), freePort(t))
 	var first int64
 	for i := range 2 {
 		s := run(t, dir, port, settings) // of a zoo.cfg that is no file
 		eventually(t, "it serves, and its members are in force", func() bool { return s.pipeline.Serving() && s.members().Version != 0 })
-		if err := s.stop(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.stop())
 		version := s.members().Version
 		if i == 0 {
 			first = version

@@ -126,9 +126,8 @@ func TestIdleServerCompacts(t *testing.T) {
 					ops = append(ops, &zk.DeleteRequest{Path: path, Version: -1})
 				}
 			}
-			if _, err := c.Multi(ops...); err != nil {
-				t.Fatal(err)
-			}
+			_, err := c.Multi(ops...)
+			testutil.Must(t, err)
 		}
 	}
 	live := r.gauge(t, "tree_live_bytes")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -23,9 +24,7 @@ func scrape(t *testing.T, port int, conf *tls.Config) string {
 		scheme = "http"
 	}
 	q, err := http.NewRequestWithContext(t.Context(), "GET", fmt.Sprintf("%s://127.0.0.1:%d/metrics", scheme, port), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	q.Header.Set("Authorization", "x509")
 	resp, err := (&http.Transport{TLSClientConfig: conf, DisableKeepAlives: true}).RoundTrip(q)
 	if err != nil {
@@ -58,12 +57,10 @@ func TestMetricsWithTLS(t *testing.T) {
 				t.Errorf("%d ports are open, want one", len(r.httpPorts))
 			}
 			conn := r.dial(t)
-			if _, err := conn.Create("/hidden", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := conn.SetACL("/", zk.DigestACL(zk.PermAll, "root", "secret"), -1); err != nil {
-				t.Fatal(err)
-			}
+			_, err := conn.Create("/hidden", nil, 0, zk.WorldACL(zk.PermAll))
+			testutil.Must(t, err)
+			_, err = conn.SetACL("/", zk.DigestACL(zk.PermAll, "root", "secret"), -1)
+			testutil.Must(t, err)
 			for client, conf := range clients {
 				text := scrape(t, port, conf)
 				if got, want := strings.Contains(text, "\nznode_count "), strings.Contains(c.served, client); got != want {

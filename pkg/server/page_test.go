@@ -45,9 +45,7 @@ func (p pageTester) read(path string, query url.Values, auth string, out any) (s
 func (p pageTester) post(path, auth string, request any) (status int, text string) {
 	p.t.Helper()
 	body, err := json.Marshal(request)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testutil.Must(p.t, err)
 	resp, answer := p.get("POST", "/page/"+path, auth, body)
 	return resp.StatusCode, p.decode(resp, answer, &struct{}{})
 }
@@ -77,16 +75,12 @@ func TestPageReads(t *testing.T) {
 	for path, acl := range map[string][]zk.ACL{
 		"/open": everyone, "/closed": zk.DigestACL(zk.PermAll, "app", "pw"), "/look": append(zk.WorldACL(zk.PermRead), zk.DigestACL(zk.PermAll, "app", "pw")...),
 	} {
-		if _, err := c.Create(path, []byte("data of "+path), 0, acl); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create(path, []byte("data of "+path), 0, acl)
+		testutil.Must(t, err)
 	}
-	if err := c.AddAuth("digest", []byte("app:pw")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Create("/closed/needle", nil, 0, everyone); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, c.AddAuth("digest", []byte("app:pw")))
+	_, err := c.Create("/closed/needle", nil, 0, everyone)
+	testutil.Must(t, err)
 	n, status, text := p.node("/open", "")
 	if string(n.Data) != "data of /open" || n.Rights != "cdrwa" || n.Stat.Length != 13 || n.Kind != "persistent" {
 		t.Errorf("%d %s %+v", status, text, n)
@@ -118,9 +112,8 @@ func TestPageChildren(t *testing.T) {
 	r, p := runPage(t, "")
 	c := r.dial(t)
 	for i := range 250 {
-		if _, err := c.Create(fmt.Sprintf("/n%03d", i), nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create(fmt.Sprintf("/n%03d", i), nil, 0, zk.WorldACL(zk.PermAll))
+		testutil.Must(t, err)
 	}
 	for _, test := range []struct {
 		query url.Values
@@ -195,9 +188,8 @@ func TestPageWrites(t *testing.T) {
 // TestPageUsers checks that only users with all permissions on / may sign in.
 func TestPageUsers(t *testing.T) {
 	r, p := runPage(t, "")
-	if _, err := r.dial(t).SetACL("/", append(zk.WorldACL(zk.PermRead|zk.PermCreate), zk.DigestACL(zk.PermAll, "boss", "pw")...), -1); err != nil {
-		t.Fatal(err)
-	}
+	_, err := r.dial(t).SetACL("/", append(zk.WorldACL(zk.PermRead|zk.PermCreate), zk.DigestACL(zk.PermAll, "boss", "pw")...), -1)
+	testutil.Must(t, err)
 	for auth, want := range map[string]int{superUser: 200, "digest boss:pw": 200, "digest boss:wrong": 403, "digest super:x": 403, "nonsense a:b": 401} {
 		if status, text := p.post("sign-in", auth, nil); status != want {
 			t.Errorf("%s: %d %s, want %d", auth, status, text, want)
@@ -209,16 +201,13 @@ func TestPageClients(t *testing.T) {
 	r, p := runPage(t, "")
 	c := r.dial(t)
 	for i := range 3 {
-		if _, err := c.Create(fmt.Sprintf("/e%d", i), nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create(fmt.Sprintf("/e%d", i), nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
+		testutil.Must(t, err)
 	}
-	if _, _, _, err := c.GetW("/e0"); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, _, err := c.ChildrenW("/"); err != nil {
-		t.Fatal(err)
-	}
+	_, _, _, err := c.GetW("/e0")
+	testutil.Must(t, err)
+	_, _, _, err = c.ChildrenW("/")
+	testutil.Must(t, err)
 	r.dial(t)
 	var all, found page.Clients
 	p.read("clients", url.Values{"sort": {"ephemerals"}, "reverse": {"yes"}}, "", &all)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -27,9 +28,7 @@ func TestPauseMonitor(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cfg, _, err := config.Parse("zoo.cfg", strings.NewReader("dataDir=/d\nclientPort=2181\n"+c.config))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			var log bytes.Buffer
 			s := New(cfg, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 			s.paused(c.pause)

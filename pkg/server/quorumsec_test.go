@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -26,9 +27,7 @@ func TestQuorumSASLConfig(t *testing.T) {
 		}}
 		if test.file != "" {
 			c.SASL.JAASFile = filepath.Join(t.TempDir(), "jaas.conf")
-			if err := os.WriteFile(c.SASL.JAASFile, []byte(test.file), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.WriteFile(c.SASL.JAASFile, []byte(test.file), 0o600))
 		}
 		got, err := New(c, Options{Logger: slog.New(slog.DiscardHandler)}).newQuorumSASL()
 		switch {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/purge"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -28,9 +29,7 @@ func recorded(t *testing.T, do func(*recorder)) []events.Event {
 	do(&recorder{log: log})
 	log.Close()
 	list, err := events.Read(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return list
 }
 
@@ -65,9 +64,7 @@ func TestRecordLeaders(t *testing.T) {
 func TestRecordMembers(t *testing.T) {
 	members := func(lines string) config.Membership {
 		m, err := config.ParseMembership(lines + "version=1")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		return m
 	}
 	const one, two, moved = "server.1=a:1:2:participant;3\n", "server.2=b:1:2:participant;3\n", "server.2=c:1:2:participant;3\n"
@@ -139,9 +136,7 @@ func TestTally(t *testing.T) {
 // The AdminServer and envi show the events of a server, also those of earlier runs.
 func TestEventsAreShown(t *testing.T) {
 	dir := t.TempDir()
-	if err := run(t, dir, freePort(t), "").stop(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, run(t, dir, freePort(t), "").stop())
 	r, get := runAdmin(t, dir, "")
 	list := func(query string) string {
 		_, text := get("GET", "/commands/events"+query, "", nil)

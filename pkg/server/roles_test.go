@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 )
@@ -26,9 +27,7 @@ func byRole(t *testing.T) map[string]*running {
 	var all []*running
 	for sid := 1; sid <= 3; sid++ {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "myid"), fmt.Appendln(nil, sid), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, "myid"), fmt.Appendln(nil, sid), 0o600))
 		all = append(all, run(t, dir, freePort(t), text))
 	}
 	roles := map[string]*running{}
@@ -45,9 +44,7 @@ func byRole(t *testing.T) map[string]*running {
 func (r *running) mntr(t *testing.T) fourletter.MntrAnswer {
 	t.Helper()
 	a, err := fourletter.ParseMntr([]byte(r.ask(t, []byte(fourletter.Mntr))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return a
 }
 
@@ -79,18 +76,14 @@ func TestMetricNamesLikeApache(t *testing.T) {
 	roles[fourletter.ModeStandalone] = run(t, t.TempDir(), freePort(t), "")
 	for role, r := range roles {
 		c := r.dial(t)
-		if _, err := c.Create("/"+role, nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-			t.Fatal(err)
-		}
-		if _, _, err := c.Get("/" + role); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create("/"+role, nil, 0, zk.WorldACL(zk.PermAll))
+		testutil.Must(t, err)
+		_, _, err = c.Get("/" + role)
+		testutil.Must(t, err)
 	}
 	for role, r := range roles {
 		text, err := os.ReadFile(filepath.Join("..", "four-letter", "testdata", "3.9", role, "mntr.txt"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		theirs, err := fourletter.ParseMntr(text)
 		if err != nil || len(theirs.Pairs) < 400 {
 			t.Fatalf("%d names, %v", len(theirs.Pairs), err)
@@ -128,9 +121,8 @@ func TestMetricNamesLikeApache(t *testing.T) {
 func TestWriteMetricsByRole(t *testing.T) {
 	roles := byRole(t)
 	for role, r := range roles {
-		if _, err := r.dial(t).Create("/"+role, nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := r.dial(t).Create("/"+role, nil, 0, zk.WorldACL(zk.PermAll))
+		testutil.Must(t, err)
 	}
 	const some = -1
 	leader := roles[fourletter.ModeLeader].cfg.MyID

@@ -14,6 +14,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -37,12 +38,9 @@ func run(t testing.TB, dir string, port int, extra string) *running {
 	t.Helper()
 	text := fmt.Sprintf("tickTime=2000\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\npreAllocSize=64\n4lw.commands.whitelist=*\nadmin.enableServer=%t\n%s", dir, port, strings.Contains(extra, "admin.serverPort"), extra)
 	cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := cfg.ReadMyID(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	_, err = cfg.ReadMyID()
+	testutil.Must(t, err)
 	ready := make(chan struct{})
 	record := events.Open(dir, slog.New(slog.DiscardHandler))
 	t.Cleanup(record.Close)
@@ -80,9 +78,7 @@ func tryRun(t *testing.T, extra string) error {
 	t.Helper()
 	text := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\n%s", t.TempDir(), freePort(t), extra)
 	cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	return New(cfg, Options{Logger: slog.New(slog.DiscardHandler)}).Run(ctx)
@@ -102,9 +98,8 @@ func TestStandalone(t *testing.T) {
 		t.Error(err)
 	}
 	for i := range 50 {
-		if _, err := c.Create(fmt.Sprintf("/n%02d", i), []byte("x"), 0, zk.WorldACL(zk.PermAll)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create(fmt.Sprintf("/n%02d", i), []byte("x"), 0, zk.WorldACL(zk.PermAll))
+		testutil.Must(t, err)
 	}
 	if _, err := c.Create("/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
 		t.Fatal(err)
@@ -113,19 +108,14 @@ func TestStandalone(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, events, err := c.GetW("/n01")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Set("/n01", []byte("z"), 1); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	_, err = c.Set("/n01", []byte("z"), 1)
+	testutil.Must(t, err)
 	if e := <-events; e.Type != zk.EventNodeDataChanged {
 		t.Errorf("event %v", e)
 	}
 	c.Close()
-	if err := r.stop(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, r.stop())
 	if err := r.Alive(t.Context()); err == nil {
 		t.Error("a stopped server was reported as alive")
 	}
@@ -150,13 +140,10 @@ func TestSessionOutlivesServer(t *testing.T) {
 	dir, port := t.TempDir(), freePort(t)
 	r := run(t, dir, port, "")
 	c := r.dial(t)
-	if _, err := c.Create("/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Create("/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
+	testutil.Must(t, err)
 	id := c.SessionID()
-	if err := r.stop(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, r.stop())
 	run(t, dir, port, "")
 	deadline := time.Now().Add(patience)
 	for {
@@ -209,9 +196,7 @@ func TestWordsParse(t *testing.T) {
 		}
 	}
 	srvr, err := fourletter.Ask(t.Context(), r.address, fourletter.Srvr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if a, err := fourletter.ParseSrvr(srvr); err != nil || a.Mode != fourletter.ModeStandalone || a.NodeCount != 6 || a.Connections != 2 { // that of the session, and the one that requests it
 		t.Errorf("srvr: %+v, %v", a, err)
 	}
@@ -241,9 +226,7 @@ func TestCannotStart(t *testing.T) {
 	start := func(dir, extra string) error {
 		text := fmt.Sprintf("dataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\n%s", dir, port, extra)
 		cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		return New(cfg, Options{Logger: slog.New(slog.DiscardHandler)}).Run(t.Context())
 	}
 	if err := start(dir, ""); err == nil || !strings.Contains(err.Error(), dir) {
@@ -254,9 +237,7 @@ func TestCannotStart(t *testing.T) {
 		t.Errorf("the port is in use: %v", err)
 	}
 	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, nil, 0o600))
 	if err := start(file, ""); err == nil || errors.Is(err, context.Canceled) {
 		t.Errorf("the data directory is a file: %v", err)
 	}

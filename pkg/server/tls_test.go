@@ -56,9 +56,8 @@ func TestSecurePortBesideThePlainOne(t *testing.T) {
 	address := fmt.Sprintf("127.0.0.1:%d", secure)
 	// Each port counts its own connections.
 	a, b := connect(t, r.address, nil), connect(t, address, conf)
-	if _, err := a.Create("/a", []byte("x"), 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := a.Create("/a", []byte("x"), 0, zk.WorldACL(zk.PermAll))
+	testutil.Must(t, err)
 	if data, _, err := b.Get("/a"); err != nil || string(data) != "x" {
 		t.Fatal(data, err)
 	}
@@ -115,9 +114,7 @@ func TestTLSRefusedAtStart(t *testing.T) {
 	} {
 		text := fmt.Sprintf("dataDir=%s\nsecureClientPort=%d\n%s", t.TempDir(), freePort(t), lines)
 		cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		err = New(cfg, Options{Logger: slog.New(slog.DiscardHandler)}).Run(context.Background())
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

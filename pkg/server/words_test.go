@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
@@ -67,9 +68,7 @@ func TestMntrMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	a, err := fourletter.ParseMntr([]byte(r.ask(t, []byte(fourletter.Mntr))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for key, least := range map[string]int64{
 		"znode_count": 5, "packets_received": 3, "num_alive_connections": 2, "cnt_readlatency": 1, "cnt_updatelatency": 1,
 		"cnt_zookeeper_read_per_namespace": 1, "connection_request_count": 1, "bytes_received_count": 80, "response_bytes": 80,
@@ -117,9 +116,7 @@ func TestEnviKeys(t *testing.T) {
 	r := run(t, t.TempDir(), freePort(t), "")
 	eventually(t, "it has listed its snapshots", func() bool { return r.undoSince.Load() != nil })
 	answer, err := fourletter.ParseEnvi([]byte(r.ask(t, []byte(fourletter.Envi))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var keys []string
 	for _, p := range answer.Pairs {
 		keys = append(keys, p.Key)

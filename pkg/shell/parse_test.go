@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
@@ -68,9 +69,7 @@ func TestParse(t *testing.T) {
 		{"/a b c", nil, "", `too many arguments, from "c" on`},
 	} {
 		words, err := Split(test.line)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		a, err := Parse(c, words)
 		switch {
 		case test.fault != "":

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -97,13 +98,9 @@ func TestLimits(t *testing.T) {
 func TestHistory(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "zkctl", "history")
 	h, err := openHistory(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, line := range []string{"ls /", "ls /", "addauth digest ann:secret", " AddAuth digest ann:secret", "addatuh digest ann:secret", `"addauth" digest ann:secret`, " get /hidden", "addWatch /a", "get /a"} {
-		if err := h.keep(line); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, h.keep(line))
 	}
 	want := []string{"ls /", "addWatch /a", "get /a"}
 	again, err := openHistory(file)
@@ -114,9 +111,7 @@ func TestHistory(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the mode of the history is %v, %v", info.Mode(), err)
 	}
-	if err := os.WriteFile(file, []byte(strings.Repeat("ls /\n", 2*keptLines)+"get /last\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, []byte(strings.Repeat("ls /\n", 2*keptLines)+"get /last\n"), 0o600))
 	if h, err = openHistory(file); err != nil || h.Len() != keptLines || h.At(0) != "get /last" {
 		t.Errorf("a long history has %d lines, %v", h.Len(), err)
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestScriptLines(t *testing.T) {
@@ -22,9 +24,7 @@ func TestScriptLines(t *testing.T) {
 	} {
 		for _, r := range []io.Reader{strings.NewReader(text), iotest.OneByteReader(strings.NewReader(text))} {
 			lines, err := scriptLines(r)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			var got []string
 			for lines.Scan() {
 				got = append(got, lines.Text())

@@ -25,14 +25,10 @@ var update = flag.Bool("update", false, "rewrite testdata/README.txt")
 func unpack(t *testing.T, archive string) (names []string, texts map[string]string) {
 	t.Helper()
 	f, err := os.Open(archive)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer f.Close()
 	zip, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	texts = make(map[string]string)
 	for r := tar.NewReader(zip); ; {
 		h, err := r.Next()
@@ -40,9 +36,7 @@ func unpack(t *testing.T, archive string) (names []string, texts map[string]stri
 			return names, texts
 		}
 		text, readErr := io.ReadAll(r)
-		if err := errors.Join(err, readErr); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(err, readErr))
 		if !filepath.IsLocal(h.Name) || h.Typeflag != tar.TypeReg || h.Mode != 0o600 {
 			t.Errorf("%q, type %c, mode %o", h.Name, h.Typeflag, h.Mode)
 		}
@@ -54,9 +48,7 @@ func unpack(t *testing.T, archive string) (names []string, texts map[string]stri
 func newBundle(t *testing.T) *Bundle {
 	t.Helper()
 	b, err := New(t.TempDir())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() {
 		if err := b.Remove(); err != nil {
 			t.Error(err)
@@ -72,9 +64,7 @@ func TestContents(t *testing.T) {
 	b.Contents = Contents{Ensemble: "shop", Time: at, Since: at.Add(-24 * time.Hour), Command: "zkctl support-bundle -i hosts.yaml", Version: "v1.0.0"}
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 	must(b.Text("hosts/zk1/zoo.cfg", "configuration", Settings, "tickTime=2000\nssl.keyStore.password=Secret-12\n"))
 	must(b.Text("doctor.txt", "what is wrong: zkctl doctor", Prose, "no findings\n"))
@@ -139,18 +129,13 @@ func TestLogs(t *testing.T) {
 	write := func(name string, age time.Duration, text string) {
 		t.Helper()
 		file := filepath.Join(dir, name)
-		if err := errors.Join(os.WriteFile(file, []byte(text), 0o600), os.Chtimes(file, now.Add(-age), now.Add(-age))); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(os.WriteFile(file, []byte(text), 0o600), os.Chtimes(file, now.Add(-age), now.Add(-age))))
 	}
 	var packed bytes.Buffer
 	zip := gzip.NewWriter(&packed)
-	if _, err := io.WriteString(zip, line(50*time.Hour, "too-old")+line(20*time.Hour, "packed")); err != nil {
-		t.Fatal(err)
-	}
-	if err := zip.Close(); err != nil {
-		t.Fatal(err)
-	}
+	_, err := io.WriteString(zip, line(50*time.Hour, "too-old")+line(20*time.Hour, "packed"))
+	testutil.Must(t, err)
+	testutil.Must(t, zip.Close())
 	write("zookeeper.log.3", 48*time.Hour, line(49*time.Hour, "older"))
 	write("zookeeper.log.2.gz", 19*time.Hour, packed.String())
 	write("zookeeper.log.1", 9*time.Hour, line(10*time.Hour, "rotated")+"a second line\n")
@@ -168,16 +153,12 @@ func TestLogs(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBundle(t)
-			if err := b.Logs(t.Context(), transport.Local("zk1", nil), p, now.Add(-24*time.Hour), c.most); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, b.Logs(t.Context(), transport.Local("zk1", nil), p, now.Add(-24*time.Hour), c.most))
 			if len(b.Files) != 1 || b.Files[0].Note != c.note {
 				t.Fatalf("%+v", b.Files)
 			}
 			text, err := os.ReadFile(b.Files[0].temp)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			var got []string
 			for l := range strings.Lines(string(text)) {
 				_, msg, found := strings.Cut(strings.TrimSpace(l), "msg=")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/clients"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -32,9 +33,7 @@ type recorded struct {
 func record(t *testing.T, name, dir string) *recorded {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	r := &recorded{dir: dir, silent: dir == "", words: make(map[string]int)}
 	r.Server = clients.Server{Name: name, Address: l.Addr().String(), Client: fourletter.Client{Timeout: 10 * time.Second}}
 	var wg sync.WaitGroup

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/internal/maven"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -56,9 +57,7 @@ func ClassPathOf(t testing.TB, release string) string {
 	}
 	need.Program(t, "mvn", "maven")
 	path, err := ReleaseClassPath(release, ClassPath(t))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return path
 }
 

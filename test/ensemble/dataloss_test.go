@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
@@ -32,9 +33,8 @@ func wantAll(t *testing.T, addr, prefix string, n int) {
 	t.Helper()
 	c := client(t, addr)
 	defer c.Close()
-	if _, err := c.Sync("/"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Sync("/")
+	testutil.Must(t, err)
 	for i := range n {
 		if ok, _, err := c.Exists(fmt.Sprintf("/%s%d", prefix, i)); !ok || err != nil {
 			t.Fatalf("%s: /%s%d of %d is gone (%v)", addr, prefix, i, n, err)
@@ -46,9 +46,7 @@ func wantAll(t *testing.T, addr, prefix string, n int) {
 func wipe(t *testing.T, e *Ensemble, sid int) {
 	t.Helper()
 	for _, dir := range []string{"zkdata", "zkdatalog"} {
-		if err := os.RemoveAll(filepath.Join(e.Dir(sid), dir, "version-2")); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.RemoveAll(filepath.Join(e.Dir(sid), dir, "version-2")))
 	}
 }
 
@@ -63,19 +61,13 @@ func alone(t *testing.T, e *Ensemble, sid int, do func()) {
 	t.Helper()
 	path := filepath.Join(e.Dir(sid), "zoo.cfg")
 	list, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, regexp.MustCompile(`(?m)^server\..*\n`).ReplaceAll(list, nil), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	testutil.Must(t, os.WriteFile(path, regexp.MustCompile(`(?m)^server\..*\n`).ReplaceAll(list, nil), 0o644))
 	e.Restart(sid)
 	e.WaitServing(sid)
 	do()
 	e.Stop(sid)
-	if err := os.WriteFile(path, list, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(path, list, 0o644))
 }
 
 // TestGrowFromOne adds two empty servers to a standalone one. Earlier versions
@@ -141,9 +133,7 @@ func TestOldServerIsKeptOut(t *testing.T) {
 	}
 	for _, sid := range []int{1, 2} {
 		wipe(t, e, sid)
-		if err := os.WriteFile(filepath.Join(e.Dir(sid), "zkdata", "initialize"), nil, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(filepath.Join(e.Dir(sid), "zkdata", "initialize"), nil, 0o644))
 		e.Restart(sid)
 	}
 	e.WaitServing(1)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -26,13 +27,9 @@ import (
 func writeWrongTree(t *testing.T, e *Ensemble, sid int, path string) {
 	t.Helper()
 	store, err := storage.Open(storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), Member: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	r, err := store.Recover(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	last := r.LastZxid
 	res := r.Tree.Apply(&txn.Txn{Header: txn.Header{Zxid: last, Type: proto.OpSetData}, Body: &txn.SetData{Path: path, Data: []byte("wrong"), Version: 1}})
 	if res.Code != proto.OK {
@@ -40,12 +37,9 @@ func writeWrongTree(t *testing.T, e *Ensemble, sid int, path string) {
 	}
 	r.Tree.SetLastZxid(last)
 	digest := r.Tree.Digest()
-	if _, err := store.WriteSnapshot(r.Tree.Snapshot(), &digest); err != nil {
-		t.Fatal(err)
-	}
-	if err := store.Close(); err != nil {
-		t.Fatal(err)
-	}
+	_, err = store.WriteSnapshot(r.Tree.Snapshot(), &digest)
+	testutil.Must(t, err)
+	testutil.Must(t, store.Close())
 }
 
 // differs returns the condition of a server whose tree is wrong.
@@ -69,14 +63,10 @@ func status(t *testing.T, e *Ensemble) (string, int) {
 func digest(t *testing.T, e *Ensemble, sid int) uint64 {
 	t.Helper()
 	store, err := storage.Open(storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), WindowCount: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer store.Close()
 	r, err := store.Recover(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return r.Tree.Digest()
 }
 
@@ -210,18 +200,12 @@ func TestWrongTreeIsFoundAtStart(t *testing.T) {
 func appendTxn(t *testing.T, e *Ensemble, sid int) {
 	t.Helper()
 	store, err := storage.Open(storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), ForceSync: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	r, err := store.Recover(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	x := txn.Txn{Header: txn.Header{Zxid: r.LastZxid + 1, Type: proto.OpError}, Body: &txn.Error{Code: proto.ErrNoNode},
 		Digest: &txn.Digest{Version: txn.DigestVersion, Tree: r.Tree.Digest() + 1}}
-	if err := errors.Join(store.Append([]storage.Record{{Zxid: x.Zxid, Data: x.Append(nil)}}), store.Sync(), store.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(store.Append([]storage.Record{{Zxid: x.Zxid, Data: x.Append(nil)}}), store.Sync(), store.Close()))
 }
 
 // TestTreesThatDifferWait: if two of three servers differ from the third, it is
@@ -274,9 +258,7 @@ func waitForOperator(t *testing.T, wrong []int) {
 func tryConnect(t *testing.T, addr string) {
 	t.Helper()
 	c, events, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogInfo(false), zk.WithLogger(gozk.Quiet()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
 	defer cancel()
@@ -314,23 +296,17 @@ func restoreFrom(t *testing.T, e *Ensemble, right int) {
 		t.Fatal(made, err)
 	}
 	text, err := os.ReadFile(made[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for sid := 1; sid <= e.Len(); sid++ {
 		for _, dir := range []string{"zkdata", "zkdatalog"} {
 			version := filepath.Join(e.Dir(sid), dir, "version-2")
-			if err := os.Rename(version, version+".aside"); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.Rename(version, version+".aside"))
 		}
 		if sid == 3 {
 			continue
 		}
 		version := filepath.Join(e.Dir(sid), "zkdata", "version-2")
-		if err := errors.Join(os.Mkdir(version, 0o755), os.WriteFile(filepath.Join(version, filepath.Base(made[0])), text, 0o644)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(os.Mkdir(version, 0o755), os.WriteFile(filepath.Join(version, filepath.Base(made[0])), text, 0o644)))
 	}
 	e.RestartAll()
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -13,14 +14,10 @@ import (
 func TestConnections(t *testing.T) {
 	need.Program(t, "ss", "iproute2")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer l.Close()
 	c, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer c.Close()
 	own, all := socketsOf(os.Getpid()), connections("127.0.0.0/24")
 	if !slices.ContainsFunc(all, func(x connection) bool {

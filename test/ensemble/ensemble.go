@@ -98,9 +98,7 @@ func Start(t testing.TB, o Options) *Ensemble {
 	e := &Ensemble{t: t, net: nw, subnet: s, voters: o.Servers}
 	for sid := 1; sid <= n; sid++ {
 		srv, err := newServer(t, o, s, sid)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		e.servers = append(e.servers, srv)
 	}
 	t.Cleanup(e.end)
@@ -108,9 +106,7 @@ func Start(t testing.TB, o Options) *Ensemble {
 		return e
 	}
 	for _, srv := range e.servers[:listed] {
-		if err := srv.start(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, srv.start())
 	}
 	e.WaitAll()
 	return e
@@ -120,9 +116,7 @@ func claimNetwork(t testing.TB, servers int, patience time.Duration) (*network, 
 	t.Helper()
 	s := claimSubnet(t)
 	nw, err := newNetwork(s, servers, patience)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(nw.close)
 	return nw, s
 }
@@ -262,9 +256,7 @@ func (e *Ensemble) Dir(sid int) string { return e.servers[sid-1].dir }
 func (e *Ensemble) Log(sid int) string {
 	e.t.Helper()
 	b, err := os.ReadFile(e.servers[sid-1].logFile())
-	if err != nil {
-		e.t.Fatal(err)
-	}
+	testutil.Must(e.t, err)
 	return string(b)
 }
 
@@ -343,9 +335,7 @@ func (e *Ensemble) Follower() int {
 // check ends the test if err is not nil.
 func (e *Ensemble) check(err error) {
 	e.t.Helper()
-	if err != nil {
-		e.t.Fatal(err)
-	}
+	testutil.Must(e.t, err)
 }
 
 // Kill ends a server with SIGKILL and returns when its process has ended. It

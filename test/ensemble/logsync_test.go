@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 const missed = 2000 // transactions, four times as many as the leader keeps in memory
@@ -101,9 +103,7 @@ func lag(t *testing.T, e *Ensemble, leader, behind int, parent string) string {
 	e.Restart(behind)
 	e.WaitServing(behind)
 	close(stop)
-	if err := <-stopped; err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, <-stopped)
 	e.WaitLevel()
 	filled(t, e, behind, parent)
 	got := e.Syncs(leader, behind)[before:]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/internal/cli"
@@ -51,9 +52,7 @@ func dataFiles(t *testing.T, e *Ensemble, sid int, pattern string) (here, aside 
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return here, aside
 }
 
@@ -75,13 +74,9 @@ func TestRejoinAfterCorruption(t *testing.T) {
 	e.Stop(victim)
 	logs, _ := dataFiles(t, e, victim, "log.*")
 	text, err := os.ReadFile(logs[len(logs)-1])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	text[100] ^= 1
-	if err := os.WriteFile(logs[len(logs)-1], text, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(logs[len(logs)-1], text, 0o644))
 	if out, err := cli.Output(t, "server", "start-foreground", "--config", filepath.Join(e.Dir(victim), "zoo.cfg")); err == nil || !strings.Contains(out, "try: zkctl server rejoin --config") {
 		t.Fatalf("started on damaged data: %v\n%s", err, out)
 	}

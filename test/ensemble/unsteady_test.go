@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/internal/cli"
@@ -47,18 +48,15 @@ func TestDoctorFindsUnsteady(t *testing.T) {
 	}
 
 	conn, _, err := zk.Connect([]string{e.Addr(1)}, 60*TickTime, zk.WithLogInfo(false))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer conn.Close()
 	for range 20 {
 		batch := make([]any, 1000)
 		for i := range batch {
 			batch[i] = &zk.CreateRequest{Path: "/e-", Flags: zk.FlagEphemeral | zk.FlagSequence, Acl: zk.WorldACL(zk.PermAll)}
 		}
-		if _, err := conn.Multi(batch...); err != nil {
-			t.Fatal(err)
-		}
+		_, err := conn.Multi(batch...)
+		testutil.Must(t, err)
 	}
 	watcher := rawconn.Session(t, e.Addr(1), time.Minute, 0)
 	for n := range 10 {

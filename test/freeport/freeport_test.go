@@ -3,6 +3,8 @@ package freeport
 import (
 	"net"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func newPool(t *testing.T) *pool {
@@ -34,13 +36,9 @@ func TestPoolsShareNoPort(t *testing.T) {
 func TestPortInUseIsSkipped(t *testing.T) {
 	p := newPool(t)
 	ports, err := p.take(1)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	l, err := net.Listen("tcp", address(ports[0]))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	p.next = ports[0]
 	if again, err := p.take(1); err != nil || again[0] == ports[0] {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -100,9 +101,7 @@ func port(t testing.TB) string {
 func (k *KDC) write(name, text string) string {
 	k.t.Helper()
 	path := filepath.Join(k.dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-		k.t.Fatal(err)
-	}
+	testutil.Must(k.t, os.WriteFile(path, []byte(text), 0o644))
 	return path
 }
 

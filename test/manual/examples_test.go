@@ -7,21 +7,18 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/kerberos"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestExampleOfAuthToLocal(t *testing.T) {
 	text, err := os.ReadFile(root + "/docs/security.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	example := regexp.MustCompile("`security.auth_to_local`.*`(RULE:[^`]*)`").FindSubmatch(text)
 	if example == nil {
 		t.Fatal("docs/security.md has no example of a rule")
 	}
 	rules, err := kerberos.ParseRules(string(example[1]), "EXAMPLE.COM")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	rules.RemoveHost, rules.RemoveRealm = true, true
 	for principal, want := range map[string]string{
 		"hbase/node1@OTHER.ORG": "hbase", // DEFAULT does not apply to another realm
@@ -51,9 +48,7 @@ func TestNoLinksInCode(t *testing.T) {
 	}
 	for _, page := range files(t, ".md", ".") {
 		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for _, found := range linksInCode(string(text)) {
 			t.Errorf("%s has %s in code; was it rewritten as a link?", page, found)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/invopop/jsonschema"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -154,13 +155,9 @@ func yamlKeys(t reflect.Type, prefix string) []string {
 
 func TestInventoryPage(t *testing.T) {
 	text, err := inventory.Schema()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	p := &inventoryPage{Page: NewPage("Inventory keys", "inventory/types.go and internal/apache/table.go")}
-	if err := json.Unmarshal(text, &p.top); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, json.Unmarshal(text, &p.top))
 	p.Block(inventoryIntroduction)
 	p.Block("## Top level")
 	p.Block("The settings apply to all hosts. A host can override each of them, but not `name` and `hosts`.")

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 var (
@@ -73,9 +75,7 @@ func TestLinks(t *testing.T) {
 	checked := 0
 	for _, page := range files(t, ".md", ".") {
 		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for _, target := range links(string(text)) {
 			checked++
 			if err := follow(page, target); err != nil {
@@ -95,9 +95,7 @@ var pageInMessage = regexp.MustCompile(`docs/[\w/-]+\.md(?:, ([A-Z][\w ]+))?`)
 func TestPagesNamedInSource(t *testing.T) {
 	for _, file := range files(t, ".go", "cmd", "internal", "inventory", "pkg", "templates") {
 		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for _, m := range pageInMessage.FindAllStringSubmatch(string(text), -1) {
 			target, _, _ := strings.Cut(m[0], ",")
 			if m[1] != "" {
@@ -112,9 +110,7 @@ func TestPagesNamedInSource(t *testing.T) {
 
 func TestLinksOfAlerts(t *testing.T) {
 	text, err := os.ReadFile(root + "/docs/monitoring/alerts.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	found := regexp.MustCompile(`runbook_url: \S+/blob/main/(\S+)`).FindAllStringSubmatch(string(text), -1)
 	if len(found) == 0 {
 		t.Fatal("no alert has a runbook_url")
@@ -130,9 +126,7 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	const text = "# Who? `Me`\n\n```\n# comment\n[a](in-code)\n```\n\n`[b](in-code)` [c](https://example.org)\n" +
 		"[good](#who-me) [`wrapped`\ntext](page.md) [bad](#comment) ![image](missing.png)\n"
 	page := filepath.Join(t.TempDir(), "page.md")
-	if err := os.WriteFile(page, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(page, []byte(text), 0o600))
 	all := links(text)
 	if want := []string{"#who-me", "page.md", "#comment", "missing.png"}; !slices.Equal(all, want) {
 		t.Fatalf("links %q, want %q", all, want)

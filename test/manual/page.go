@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // A Page is a generated page in Markdown.
@@ -47,15 +49,11 @@ func tableRow(cells []string) string {
 func (p *Page) Check(t *testing.T, file string, update bool) {
 	t.Helper()
 	if update {
-		if err := os.WriteFile(file, []byte(p.text.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(file, []byte(p.text.String()), 0o644))
 		return
 	}
 	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	got, want := strings.Split(string(text), "\n"), strings.Split(p.text.String(), "\n")
 	for i := range max(len(got), len(want)) {
 		if i >= len(got) || i >= len(want) || got[i] != want[i] {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -18,9 +19,7 @@ func TestCertificateRecipes(t *testing.T) {
 	need.Program(t, "openssl", "openssl")
 	check := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 	page, err := os.ReadFile("../../docs/security.md")
 	check(err)
@@ -64,9 +63,7 @@ func TestCronLines(t *testing.T) {
 	relative := regexp.MustCompile(` zkctl | (-i|--inventory|--to|--) [^/]`)
 	for _, page := range append(pages, "../../README.md") {
 		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for _, job := range line.FindAllString(string(text), -1) {
 			if found++; relative.MatchString(job) || !strings.Contains(job, " -i /") && !strings.Contains(job, " --servers ") {
 				t.Errorf("%s: use absolute paths, and name the ensemble: %s", page, job)

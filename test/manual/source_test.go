@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 var update = flag.Bool("update", false, "rewrite the pages in docs/reference")
@@ -36,9 +38,7 @@ func files(t *testing.T, ext string, dirs ...string) []string {
 			}
 			return nil
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 	return names
 }
@@ -56,9 +56,7 @@ func program(t *testing.T) source {
 	names := files(t, ".go", "cmd", "internal", "inventory", "pkg", "templates")
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		s.add(t, strings.TrimPrefix(name, root+"/"), string(text))
 	}
 	return s
@@ -75,9 +73,7 @@ func snippet(t *testing.T, code string) source {
 func (s *source) add(t *testing.T, name, text string) {
 	t.Helper()
 	f, err := parser.ParseFile(s.fset, name, text, parser.ParseComments|parser.SkipObjectResolution)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	s.files = append(s.files, f)
 }
 

@@ -6,15 +6,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // withoutPackages returns a PATH for a machine that has no package, with a user id and a script for apt-get.
 func withoutPackages(t *testing.T, uid, apt string) string {
 	bin := t.TempDir()
 	for name, script := range map[string]string{"id": "echo " + uid, "dpkg-query": "exit 1", "apt-get": apt} {
-		if err := os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755))
 	}
 	return "PATH=" + bin + ":/usr/sbin:/usr/bin:/bin"
 }

@@ -17,6 +17,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // Authority signs certificates.
@@ -74,9 +76,7 @@ func (a *Authority) Issue(t testing.TB, r Request) *Identity {
 func base(t testing.TB, name string) *x509.Certificate {
 	t.Helper()
 	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: name, Organization: []string{"zkctl tests"}},
 		NotBefore: time.Now().Add(-48 * time.Hour), NotAfter: time.Now().Add(90 * 24 * time.Hour),
@@ -92,22 +92,16 @@ func newKey(t testing.TB, useRSA bool) crypto.Signer {
 	} else {
 		key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return key
 }
 
 func sign(t testing.TB, template, parent *x509.Certificate, key, by crypto.Signer) *x509.Certificate {
 	t.Helper()
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), by)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return cert
 }
 
@@ -128,9 +122,7 @@ func (i *Identity) CertPEM() []byte { return append(certPEM(i.Cert), certPEM(i.b
 func (i *Identity) KeyPEM(t testing.TB) []byte {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(i.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 }
 
@@ -152,11 +144,7 @@ func Write(t testing.TB, dir, name string, content []byte) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	aside := path + ".new"
-	if err := os.WriteFile(aside, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(aside, path); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(aside, content, 0o600))
+	testutil.Must(t, os.Rename(aside, path))
 	return path
 }

@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // EncodedTypes returns the types of all values that the packages in and below the
@@ -25,9 +27,7 @@ func EncodedTypes(t *testing.T) (names []string) {
 	t.Helper()
 	dirs, err := filepath.Glob("internal/*")
 	groups, groupsErr := filepath.Glob("internal/cmd/*")
-	if err := errors.Join(err, groupsErr); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(err, groupsErr))
 	files := token.NewFileSet()
 	imports := importer.ForCompiler(files, "gc", exportData(t, "./...").open)
 	for _, dir := range append(append(dirs, groups...), ".") {
@@ -39,24 +39,19 @@ func EncodedTypes(t *testing.T) (names []string) {
 func encodedIn(t *testing.T, dir string, files *token.FileSet, imports types.Importer) (names []string) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var parsed []*ast.File
 	for _, path := range paths {
 		if built, _ := build.Default.MatchFile(dir, filepath.Base(path)); !built || strings.HasSuffix(path, "_test.go") {
 			continue
 		}
 		f, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		parsed = append(parsed, f)
 	}
 	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue)}
-	if _, err := (&types.Config{Importer: imports}).Check(dir, files, parsed, info); err != nil {
-		t.Fatal(err)
-	}
+	_, err = (&types.Config{Importer: imports}).Check(dir, files, parsed, info)
+	testutil.Must(t, err)
 	for _, f := range parsed {
 		ast.Inspect(f, func(n ast.Node) bool {
 			call, ok := n.(*ast.CallExpr)

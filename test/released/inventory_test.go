@@ -62,13 +62,9 @@ func (s *schema) keys(path string, defs map[string]*schema, within []string) (al
 
 func TestReleasedInventory(t *testing.T) {
 	text, err := inventory.Schema()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var s schema
-	if err := json.Unmarshal(text, &s); err != nil {
-		t.Fatal(err)
-	}
+	must(t, json.Unmarshal(text, &s))
 	Check(t, "testdata", "inventory", "inventories that people have", unique(s.keys("", s.Defs, nil)))
 }
 

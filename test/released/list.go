@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // Add is set by `make api-add`.
@@ -55,9 +57,7 @@ func check(t *testing.T, dir, name, who string, today []string, missing func(fro
 	}
 	all := slices.Concat(released, missing(today, released))
 	slices.Sort(all)
-	if err := os.WriteFile(path, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(path, []byte(strings.Join(slices.Compact(all), "\n")+"\n"), 0o644))
 }
 
 func message(list, who, line string) string {

@@ -32,9 +32,7 @@ func dump(t *testing.T, dir string) []byte {
 	t.Helper()
 	var made struct{ File string }
 	out := zkctl(t, "snapshot", "create", "-o", "json", "--to", t.TempDir(), filepath.Join(dir, "zkdata"), filepath.Join(dir, "zkdatalog"))
-	if err := json.Unmarshal(out, &made); err != nil {
-		t.Fatal(err)
-	}
+	must(t, json.Unmarshal(out, &made))
 	return zkctl(t, "snapshot", "dump", "--data", "-o", "json", made.File)
 }
 

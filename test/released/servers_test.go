@@ -94,17 +94,13 @@ func connect(t *testing.T, network string) *zk.Conn {
 func connectTo(t *testing.T, server string) *zk.Conn {
 	t.Helper()
 	c, events, err := zk.Connect([]string{server}, time.Hour, zk.WithLogger(silent{}), zk.WithLogInfo(false))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	go func() {
 		for range events { // discard the events
 		}
 	}()
 	t.Cleanup(c.Close)
 	ensemble.Eventually(t, "a session", func() bool { return c.State() == zk.StateHasSession })
-	if err := c.AddAuth("digest", []byte(who)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.AddAuth("digest", []byte(who)))
 	return c
 }

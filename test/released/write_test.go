@@ -29,9 +29,7 @@ func TestWriteFiles(t *testing.T) {
 		t.Skip("only with -released.write")
 	}
 	to := filepath.Join("testdata", "files", *write)
-	if err := os.MkdirAll(to, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(to, 0o755))
 	hosts := filepath.Join(to, "hosts.yaml")
 	save(t, hosts, zkctl(t, "init", "10.0.0.1", "10.0.0.2", "10.0.0.3"))
 	save(t, filepath.Join(to, "hosts.json"), checkInventory(t, hosts))

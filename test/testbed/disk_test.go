@@ -11,9 +11,7 @@ func TestCloneEraseAndSave(t *testing.T) {
 	original, spare := tb.Host(0), tb.Host(1)
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 	read := func(h *Host, path string) string {
 		t.Helper()

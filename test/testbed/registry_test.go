@@ -114,9 +114,8 @@ func TestSweepRefuses(t *testing.T) {
 			if err := c.r.sweep(t.Context()); (err != nil) != c.fails {
 				t.Errorf("got error %v", err)
 			}
-			if _, err := os.Stat(precious); err != nil {
-				t.Fatal(err)
-			}
+			_, err := os.Stat(precious)
+			must(t, err)
 		})
 	}
 }

@@ -27,9 +27,7 @@ func boot(t *testing.T, opts Options) *Testbed {
 	opts.Dir = t.TempDir()
 	before := held(t)
 	tb, err := New(t.Context(), opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() {
 		if err := tb.Close(); err != nil {
 			t.Error(err)
@@ -45,9 +43,7 @@ func held(t *testing.T) []string {
 	t.Helper()
 	var list []string
 	children, err := filepath.Glob("/proc/self/task/*/children")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, path := range children {
 		b, _ := os.ReadFile(path) // the thread may be gone
 		for _, pid := range strings.Fields(string(b)) {
@@ -55,9 +51,7 @@ func held(t *testing.T) []string {
 		}
 	}
 	fds, err := filepath.Glob("/proc/self/fd/*")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	for _, fd := range fds {
 		if target, err := os.Readlink(fd); err == nil && (strings.HasPrefix(target, "net:") || strings.Contains(target, "testbed") || strings.Contains(target, "/tun")) {
 			list = append(list, "open "+target)
@@ -99,9 +93,7 @@ func output(cmd *exec.Cmd) (string, error) {
 func mustExec(t *testing.T, h *Host, argv ...string) string {
 	t.Helper()
 	out, err := h.Exec(t.Context(), argv...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return strings.TrimSpace(out)
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -33,9 +34,7 @@ touch cmd/cmdutil/show.go`
 	} {
 		report := filepath.Join(t.TempDir(), "report.json")
 		text := `{"Issues": [{"FromLinter": "` + c.linter + `", "Text": "wrong", "SourceLines": [` + c.lines + `], "Pos": {"Filename": "a.go", "Line": 7}}]}`
-		if err := os.WriteFile(report, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(report, []byte(text), 0o600))
 		var out strings.Builder
 		err := run("HEAD", report, &out)
 		if (err != nil) != c.reported || strings.HasPrefix(out.String(), "a.go:7: wrong ("+c.linter) != c.reported {

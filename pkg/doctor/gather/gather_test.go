@@ -125,9 +125,7 @@ func TestHost(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) {
 		t.Helper()
-		if err := errors.Join(os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755), os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755), os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)))
 	}
 	write("conf/zoo.cfg", "dataDir="+dir+"/data\r\nclientPort=abc\r\ninitLimit=10\r\nsyncLimit=5\r\nsslQuorum=true\r\nssl.quorum.keyStore.location="+dir+"/tls.pem\r\nserver.4=10.0.0.4:2888:3888\nserver.5=10.0.0.5:2888:3888\nserver.6=10.0.0.6:2888:3888\n")
 	identity := pki.NewAuthority(t, "CA").Issue(t, pki.Request{Name: "zk5"})
@@ -137,9 +135,7 @@ func TestHost(t *testing.T) {
 	for _, zxid := range []string{"1", "2", "3", "4"} {
 		write("data/version-2/snapshot."+zxid, "some data")
 	}
-	if err := os.Chmod(filepath.Join(dir, "bin/zkctl"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Chmod(filepath.Join(dir, "bin/zkctl"), 0o755))
 	v := inventory.Server{Name: "zk5", Address: "10.0.0.5", Ports: inventory.Ports{Quorum: 2888, Election: 3888}}
 	p := Place{Config: filepath.Join(dir, "conf/zoo.cfg"), Log: filepath.Join(dir, "log/zookeeper.log"), Binary: filepath.Join(dir, "bin/zkctl"), Unit: "zkctl-test-none", server: &v, all: []inventory.Server{v}}
 	h := Host(t.Context(), transport.Local("zk5", nil), p)
@@ -192,9 +188,7 @@ func TestDiffers(t *testing.T) {
 	o.Name, o.Address = "b", "10.0.0.2"
 	parse := func(text string) *config.Config {
 		cfg, _, err := config.Parse("zoo.cfg", strings.NewReader(text))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		return cfg
 	}
 	const same = "dataDir=/data\nclientPort=2181\ninitLimit=10\nsyncLimit=5\ntickTime=500\nsnapCount=100\nssl.keyStore.password=hush\nserver.3=10.0.0.1:2888:3888\nserver.1=10.0.0.2:2888:3888\n"
@@ -233,16 +227,12 @@ func TestDenied(t *testing.T) {
 				os.Chmod(filepath.Dir(base), 0o755), os.Chmod(base, 0o755), os.Mkdir(conf, 0o755),
 				os.WriteFile(file, []byte("clientPort=2181\n"), c.file), os.Chmod(conf, c.dir),
 			} {
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 			}
 			cmd := exec.Command("/bin/sh", "-c", script, "sh", file, "", "", "/bin/true", "none")
 			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 			out, err := cmd.Output()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			want := c.denied
 			if want != "" {
 				want = base + want

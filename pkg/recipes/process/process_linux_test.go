@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestStateOf(t *testing.T) {
@@ -12,9 +14,7 @@ func TestStateOf(t *testing.T) {
 		t.Errorf("this process: %q, parent %d", state, parent)
 	}
 	child := exec.Command("true")
-	if err := child.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, child.Start())
 	for end := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		if state, parent := stateOf(child.Process.Pid); state == "Z" && parent == os.Getpid() {
 			break

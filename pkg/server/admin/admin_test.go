@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 )
 
@@ -133,15 +134,11 @@ func TestLimiter(t *testing.T) {
 func TestServe(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	s, err := Listen(ctx, Options{Address: "127.0.0.1:0", Handler: Handler(config(true)), Logger: discard})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ctx) }()
 	r, err := http.Get("http://" + s.Addr().String() + "/commands/ruok")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	_ = r.Body.Close()
 	if r.StatusCode != http.StatusOK || r.Header.Get("Content-Type") != "application/json" {
 		t.Errorf("%+v", r)

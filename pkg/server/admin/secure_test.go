@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 )
 
@@ -36,9 +37,7 @@ func TestSecure(t *testing.T) {
 					return &tls.Config{Certificates: known.TLS.Certificates, ClientCAs: pool, MinVersion: tls.VersionTLS12}
 				},
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			ended := make(chan error, 1)
 			go func() { ended <- s.Serve(ctx) }()
 			client := &http.Client{Transport: &http.Transport{

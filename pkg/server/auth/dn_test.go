@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -21,9 +22,7 @@ func encode(t *testing.T, parts ...[]attribute) []byte {
 		name[i] = p
 	}
 	der, err := asn1.Marshal(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return der
 }
 
@@ -125,9 +124,7 @@ func TestNamesAsJava(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), java, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "testdata/Names.java")
 	cmd.Stdin = strings.NewReader(in.String())
 	out, err := cmd.Output()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	lines, asked := strings.Fields(string(out)), strings.Split(in.String(), "\n")
 	if len(lines) != len(want) {
 		t.Fatalf("%d answers for %d requests", len(lines), len(want))

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -25,9 +26,7 @@ func acl(perms int32, scheme, id string) proto.ACL {
 func policy(t *testing.T, cfg Config) *Policy {
 	t.Helper()
 	p, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return p
 }
 
@@ -273,9 +272,7 @@ func TestIP(t *testing.T) {
 func subject(t *testing.T, name pkix.Name) []*x509.Certificate {
 	t.Helper()
 	der, err := asn1.Marshal(name.ToRDNSequence())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return []*x509.Certificate{{RawSubject: der}}
 }
 

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/auth/digestmd5"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -19,9 +20,7 @@ func login(t *testing.T, p *Policy, user, password string) ([]proto.ID, error) {
 	}
 	c := digestmd5.NewClient("zookeeper", "zk-sasl-md5", user, password)
 	response, err := c.Step(challenge)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	answer, ids, err := e.Step(response)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestApply compares the results with those of Apache ZooKeeper 3.8 for the same requests. The
@@ -150,9 +152,7 @@ func FuzzApply(f *testing.F) {
 func TestChangeWithSecurePort(t *testing.T) {
 	for first, allowed := range map[string]bool{"a:1:2;3": false, "a:1:2;3;4": true} {
 		m, err := ParseMembership("server.1=" + first + "\nserver.2=b:1:2;3\n")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if _, err := m.Apply(Change{Joining: "server.3=c:1:2;;4"}, false); (err == nil) != allowed {
 			t.Errorf("beside %s: %v", first, err)
 		}

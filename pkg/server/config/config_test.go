@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 const base = "dataDir=/d\nclientPort=2181\n"
@@ -157,9 +159,7 @@ func TestParseServer(t *testing.T) {
 
 func TestQuorumText(t *testing.T) {
 	c, _, err := parse(t, three+"server.10=d:2888:3888:observer;2181\ngroup.1=1:2:3\nweight.2=3\n")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	want := "server.1=a:2888:3888:participant\nserver.2=b:2888:3888:participant\nserver.3=c:2888:3888:participant\n" +
 		"server.10=d:2888:3888:observer;0.0.0.0:2181\ngroup.1=1:2:3\nweight.1=1\nweight.2=3\nweight.3=1\nversion=0"
 	if got := c.QuorumText(); got != want {
@@ -182,9 +182,7 @@ func TestMyID(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
 			c, _, err := parse(t, strings.Replace(three, "/d", dir, 1))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			if tt.content != "-" {
 				write(t, filepath.Join(dir, "myid"), tt.content)
 			}
@@ -217,9 +215,7 @@ func TestOwnServerLine(t *testing.T) {
 			dir := t.TempDir()
 			write(t, filepath.Join(dir, "myid"), "1")
 			c, _, err := parse(t, "dataDir="+dir+"\n"+tt.text+"server.1="+tt.self+"\nserver.2=b:1:2\nserver.3=c:1:2\n")
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			if got := findings(c.ReadMyID()); got != tt.want {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}
@@ -273,12 +269,9 @@ func TestConfValues(t *testing.T) {
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, "myid"), "2")
 	c, _, err := parse(t, strings.Replace(three, "/d", dir, 1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.ReadMyID(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	_, err = c.ReadMyID()
+	testutil.Must(t, err)
 	var keys []string
 	for _, p := range c.ConfValues(10, 20) {
 		keys = append(keys, p.Key+"="+p.Value)
@@ -293,9 +286,7 @@ func TestConfValues(t *testing.T) {
 
 func write(t *testing.T, name, text string) {
 	t.Helper()
-	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(name, []byte(text), 0o600))
 }
 
 // FuzzParse checks that Parse does not panic, that a configuration without a fault has a data

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 const staticFile = `# our ensemble
@@ -43,12 +45,9 @@ func ensembleFile(t *testing.T) string {
 func started(t *testing.T, file string) *Config {
 	t.Helper()
 	c, _, err := Load(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.ReadMyID(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	_, err = c.ReadMyID()
+	testutil.Must(t, err)
 	return c
 }
 
@@ -58,9 +57,7 @@ var me = Server{ID: 1, Addresses: []Address{{Host: "10.0.0.1", QuorumPort: 2888,
 func names(t *testing.T, dir string) string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var list []string
 	for _, e := range entries {
 		list = append(list, e.Name())
@@ -74,9 +71,7 @@ func TestNextMembership(t *testing.T) {
 		t.Fatal(ok, err)
 	}
 	want := members(t, plainThree+"\ngroup.1=1:2:3")
-	if err := WriteNextMembership(file, want); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, WriteNextMembership(file, want))
 	const text = "group.1=1:2:3\nserver.1=a:2888:3888:participant;0.0.0.0:2181\nserver.2=b:2888:3888:participant;0.0.0.0:2181\n" +
 		"server.3=c:2888:3888:participant;0.0.0.0:2181\nversion=100000000\nweight.1=1\nweight.2=1\nweight.3=1"
 	if got := string(read(t, file+".dynamic.next")); got != text {
@@ -96,13 +91,9 @@ func TestActivateMembership(t *testing.T) {
 	file := ensembleFile(t)
 	dir := filepath.Dir(file)
 	first := members(t, plainThree)
-	if err := WriteNextMembership(file, first); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, WriteNextMembership(file, first))
 	for range 2 {
-		if err := ActivateMembership(file, first, me); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, ActivateMembership(file, first, me))
 		if got := names(t, dir); got != "myid zoo.cfg zoo.cfg.bak zoo.cfg.dynamic.100000000" {
 			t.Error(got)
 		}
@@ -123,9 +114,7 @@ func TestActivateMembership(t *testing.T) {
 	}
 	second := first
 	second.Servers, second.Version = slices.Clone(first.Servers)[:2], 0x100000002
-	if err := ActivateMembership(file, second, me); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, ActivateMembership(file, second, me))
 	if c := started(t, file); c.QuorumText() != second.Text() || strings.Count(string(read(t, file)), "dynamicConfigFile") != 1 {
 		t.Errorf("after a start the member list is\n%s", c.QuorumText())
 	}
@@ -139,9 +128,7 @@ func TestActivateWithoutThisServer(t *testing.T) {
 	others := all
 	others.Servers = all.Servers[1:]
 	for range 2 {
-		if err := ActivateMembership(file, others, me); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, ActivateMembership(file, others, me))
 		c := started(t, file)
 		if _, listed := c.Server(1); listed || c.MyID != 1 || c.Self().String() != me.String() || c.ClientPort != 2181 {
 			t.Errorf("after a start the server is %d with the line %s and client port %d; it is in the list: %t", c.MyID, c.Self(), c.ClientPort, listed)
@@ -150,9 +137,7 @@ func TestActivateWithoutThisServer(t *testing.T) {
 	refused := func(want string) {
 		t.Helper()
 		c, _, err := Load(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if _, err := c.ReadMyID(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
@@ -165,9 +150,7 @@ func TestActivateWithoutThisServer(t *testing.T) {
 	write(t, file+selfSuffix, kept)
 	write(t, file, strings.Replace(string(read(t, file)), "reconfigEnabled=true", "", 1))
 	refused("or add server.1 to " + file)
-	if err := ActivateMembership(file, all, me); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, ActivateMembership(file, all, me))
 	if got := names(t, filepath.Dir(file)); strings.Contains(got, selfSuffix) || started(t, file).QuorumText() != all.Text() {
 		t.Errorf("after the server is in the list again, the files are %s", got)
 	}
@@ -180,9 +163,7 @@ func TestActivateKeepsNewerProposal(t *testing.T) {
 	m := members(t, plainThree)
 	next := m
 	next.Version++
-	if err := errors.Join(WriteNextMembership(file, next), ActivateMembership(file, m, me)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(WriteNextMembership(file, next), ActivateMembership(file, m, me)))
 	if got, ok, err := ReadNextMembership(file); !ok || err != nil || got.Version != next.Version {
 		t.Error(got, ok, err)
 	}
@@ -192,27 +173,19 @@ func TestActivateKeepsModeAndLink(t *testing.T) {
 	file := ensembleFile(t)
 	const mode = fs.FileMode(0o640)
 	link := filepath.Join(t.TempDir(), "zoo.cfg")
-	if err := errors.Join(os.Chmod(file, mode), os.Symlink(file, link)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(os.Chmod(file, mode), os.Symlink(file, link)))
 	uid, gid := os.Getuid(), os.Getgid()
 	if uid == 0 {
 		uid, gid = 12345, 12346
-		if err := os.Chown(file, uid, gid); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.Chown(file, uid, gid))
 	}
-	if err := ActivateMembership(link, members(t, plainThree), me); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, ActivateMembership(link, members(t, plainThree), me))
 	if st, err := os.Lstat(link); err != nil || st.Mode()&fs.ModeSymlink == 0 {
 		t.Errorf("zoo.cfg is no longer a link: %v", err)
 	}
 	for _, name := range []string{file, link + ".dynamic.100000000", link + ".bak"} {
 		st, err := os.Stat(name)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if sys := st.Sys().(*syscall.Stat_t); st.Mode() != mode || int(sys.Uid) != uid || int(sys.Gid) != gid {
 			t.Errorf("%s has mode %s and owner %d:%d", name, st.Mode(), sys.Uid, sys.Gid)
 		}
@@ -234,16 +207,12 @@ func TestMembershipFilesNotWritable(t *testing.T) {
 	for _, what := range []string{"zoo.cfg", "."} {
 		file := ensembleFile(t)
 		locked := filepath.Join(filepath.Dir(file), what)
-		if err := os.Chmod(locked, 0o555); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.Chmod(locked, 0o555))
 		err := errors.Join(WriteNextMembership(file, m), ActivateMembership(file, m, me))
 		if err == nil || strings.Count(err.Error(), locked+": permission denied; let the server's user write the file and its directory") != 2 {
 			t.Errorf("%s is read-only: %v", what, err)
 		}
-		if err := os.Chmod(locked, 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.Chmod(locked, 0o755))
 		if got := names(t, filepath.Dir(file)); got != "myid zoo.cfg" {
 			t.Errorf("%s is read-only, and the files are %s", what, got)
 		}
@@ -346,9 +315,7 @@ func TestActivatedListIsReadUnchanged(t *testing.T) {
 	} {
 		file, m := ensembleFile(t), members(t, text)
 		write(t, file, string(read(t, file))+"\nmultiAddress.enabled=true\n")
-		if err := ActivateMembership(file, m, me); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, ActivateMembership(file, m, me))
 		if got := started(t, file).Membership().Text(); got != m.Text() {
 			t.Errorf("after a start the member list is\n%s\nwant\n%s", got, m.Text())
 		}

@@ -53,13 +53,9 @@ func faultTests(t *testing.T) map[string]faultTest {
 func (c faultTest) newDisk(t *testing.T) *faultdisk.Disk {
 	t.Helper()
 	d := faultdisk.New()
-	if err := d.MkdirAll(filepath.Dir(c.file), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, d.MkdirAll(filepath.Dir(c.file), 0o755))
 	for file, text := range c.start {
-		if err := disk.WriteAtomic(d, file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, disk.WriteAtomic(d, file, []byte(text), 0o600))
 	}
 	c.copyFrom(t, d)
 	return d
@@ -70,20 +66,14 @@ func (c faultTest) copyFrom(t *testing.T, d *faultdisk.Disk) {
 	t.Helper()
 	dir := filepath.Dir(c.file)
 	for name := range strings.FieldsSeq(names(t, dir)) {
-		if err := os.Remove(filepath.Join(dir, name)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.Remove(filepath.Join(dir, name)))
 	}
 	infos, err := d.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, in := range infos {
 		file := filepath.Join(dir, in.Name)
 		text, err := disk.ReadFile(d, file, in.Size)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		write(t, file, string(text))
 	}
 }

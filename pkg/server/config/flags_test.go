@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestParseJVMFlags(t *testing.T) {
@@ -51,9 +53,7 @@ func TestShellWordsLikeShell(t *testing.T) {
 	}
 	for _, text := range []string{`a  b`, `'a b'"c d"e`, `a\ b \\ \'`, `"a\\b\"c\d"`, `'' "" a`, `a'b\c'd`, "a\tb", `"it's"`} {
 		out, err := exec.Command(sh, "-c", `printf '[%s]' `+text).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		words, err := shellWords(text)
 		if got := "[" + strings.Join(words, "][") + "]"; err != nil || got != string(out) {
 			t.Errorf("%s: got %s, %v; sh returns %s", text, got, err, out)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // key is a name with a value.
@@ -63,9 +64,7 @@ func messageFor(k key, warnings []Warning, err error) string {
 // TestEveryKey checks that each key changes the configuration, or that a message says why it has no effect.
 func TestEveryKey(t *testing.T) {
 	untouched, _, err := Parse("zoo.cfg", strings.NewReader("dataDir=/d\nclientPort=2181\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for row := range apache.Keys() {
 		t.Run(row.Name, func(t *testing.T) {
 			changed, explained := row.Name == "electionAlg", false

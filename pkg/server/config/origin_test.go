@@ -5,14 +5,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func flags(t *testing.T, name, text string) Source {
 	t.Helper()
 	props, err := ParseJVMFlags(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return Source{Name: name, Java: name != "-D", Properties: props}
 }
 
@@ -97,9 +97,7 @@ W zoo.cfg:3: jute.maxbuffer: is also set in SERVER_JVMFLAGS, which wins: Apache 
 
 func TestExplain(t *testing.T) {
 	c, _, err := Parse("zoo.cfg", strings.NewReader(three+"ssl.keyStore.password=hush\nDigestAuthenticationProvider.superDigest=super:x\nfoo=1\nflushDelay=3\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	want := `DigestAuthenticationProvider.superDigest=******** from zoo.cfg:9
 server.2=b:2888:3888:participant from zoo.cfg:6
 flushDelay=3 from zoo.cfg:11

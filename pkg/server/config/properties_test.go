@@ -76,9 +76,7 @@ func FuzzProperties(f *testing.F) {
 	inputs, _ := filepath.Glob("testdata/properties/*.in")
 	for _, in := range inputs {
 		text, err := os.ReadFile(in)
-		if err != nil {
-			f.Fatal(err)
-		}
+		testutil.Must(f, err)
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {

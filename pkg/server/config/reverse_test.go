@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestReverseLookupDefaults(t *testing.T) {
@@ -19,9 +21,7 @@ func TestReverseLookupDefaults(t *testing.T) {
 		{verify + "ssl.allowReverseDnsLookup=true\n", true, true, false},
 	} {
 		cfg, warnings, err := Parse("zoo.cfg", strings.NewReader("dataDir=/d\nsecureClientPort=2281\nssl.keyStore.location=/s.pem\n"+c.text))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		warned := strings.Contains(fmt.Sprint(warnings), "allowReverseDnsLookup")
 		if cfg.TLS.AllowReverseDNSLookup != c.clients || cfg.QuorumTLS.AllowReverseDNSLookup != c.servers || warned != c.warn {
 			t.Errorf("%q: for clients %t, for servers %t, warnings %v", c.text, cfg.TLS.AllowReverseDNSLookup, cfg.QuorumTLS.AllowReverseDNSLookup, warnings)

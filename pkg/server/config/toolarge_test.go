@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestFilesBeyondLimits(t *testing.T) {
@@ -20,12 +21,8 @@ func TestFilesBeyondLimits(t *testing.T) {
 	}
 	dir := t.TempDir()
 	dynamic := filepath.Join(dir, "dynamic")
-	if err := os.WriteFile(dynamic, []byte(lines(maxKeys+1, "server.%d=h:1:2")), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Symlink("/dev/zero", filepath.Join(dir, "myid")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(dynamic, []byte(lines(maxKeys+1, "server.%d=h:1:2")), 0o600))
+	testutil.Must(t, os.Symlink("/dev/zero", filepath.Join(dir, "myid")))
 	for _, tt := range []struct{ text, want string }{
 		{strings.Repeat("#", limit.Settings), "zoo.cfg: too large: the limit is 1 MiB; check that it is the right file"},
 		{lines(50_000, "k%d=1"), "zoo.cfg: too many keys: the limit is 5000"},

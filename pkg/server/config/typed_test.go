@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // saved returns text in UTF-16 with a byte order mark.
@@ -26,9 +28,7 @@ func saved(text string, bigEndian bool) string {
 func TestSavedByEditors(t *testing.T) {
 	clean := three + "snapCount=5000\n"
 	want, _, err := parse(t, clean)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	windows := strings.ReplaceAll(clean, "\n", "\r\n")
 	for name, text := range map[string]string{
 		"byte order mark": "\ufeff" + windows, "byte order mark before a comment": "\ufeff# ours\n" + clean, "UTF-16LE": saved(windows, false), "UTF-16BE": saved(windows, true),
@@ -155,9 +155,7 @@ func TestClientPortOfSingleServer(t *testing.T) {
 					line, want = "dynamicConfigFile="+file+"\n", strings.Replace(want, "W zoo.cfg:3:", "W D/zoo.cfg.dynamic:1:", 1)
 				}
 				c, _, err := parse(t, text+line)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				got := strings.ReplaceAll(findings(c.ReadMyID()), dir, "D")
 				if at := c.ClientPortAddress + ":" + strconv.Itoa(c.ClientPort); got != want || at != tt.at {
 					t.Errorf("the client address is %s, want %s; the messages are:\n%s", at, tt.at, got)
@@ -203,13 +201,9 @@ func TestNameDynamicFileInUTF16(t *testing.T) {
 func TestMyIDFromWindows(t *testing.T) {
 	for _, text := range []string{saved("2\r\n", false), "\ufeff2\r\n"} {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "myid"), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, "myid"), []byte(text), 0o600))
 		c, _, err := parse(t, strings.Replace(three, "/d", dir, 1))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if _, err := c.ReadMyID(); err != nil || c.MyID != 2 {
 			t.Errorf("%q: %d, %v", text, c.MyID, err)
 		}

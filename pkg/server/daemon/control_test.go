@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // A server answers commands on its socket, also in a directory with a long name, and after
@@ -15,9 +17,7 @@ import (
 func TestControl(t *testing.T) {
 	for name, dir := range map[string]string{"short": t.TempDir(), "long": filepath.Join(t.TempDir(), strings.Repeat("long/", 30))} {
 		t.Run(name, func(t *testing.T) {
-			if err := os.MkdirAll(dir, 0o755); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.MkdirAll(dir, 0o755))
 			path := filepath.Join(dir, ControlName)
 			if err := Command(t.Context(), path, "x"); !errors.Is(err, ErrNoControl) {
 				t.Errorf("without a server: %v", err)
@@ -29,9 +29,7 @@ func TestControl(t *testing.T) {
 					}
 					return nil
 				})
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				t.Cleanup(stop)
 			}
 			if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
@@ -52,9 +50,7 @@ func TestControl(t *testing.T) {
 func TestControlStops(t *testing.T) {
 	path := filepath.Join(t.TempDir(), ControlName)
 	stop, err := Control(t.Context(), path, func(context.Context, string) error { return nil })
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	stop()
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the socket is still there: %v", err)

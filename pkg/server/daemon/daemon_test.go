@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestMain lets the test binary be the daemon.
@@ -57,13 +59,9 @@ func spawn(t *testing.T, mode, pidfile string) (int, error) {
 	t.Setenv("DAEMON_TEST", mode)
 	t.Setenv("DAEMON_PID", pidfile)
 	exe, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer out.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -76,9 +74,7 @@ func TestStartAndStop(t *testing.T) {
 		t.Fatalf("before the start: pid %d, %v", pid, err)
 	}
 	pid, err := spawn(t, "serves", path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if got, err := Running(path); got != pid || err != nil {
 		t.Errorf("Running = %d, %v, want %d", got, err, pid)
 	}
@@ -104,9 +100,7 @@ func TestStartAndStop(t *testing.T) {
 func TestStopKillsAfterTimeout(t *testing.T) {
 	path := filepath.Join(t.TempDir(), PIDFileName)
 	pid, err := spawn(t, "stubborn", path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	got, killed, err := Stop(t.Context(), path, 50*time.Millisecond)
 	if got != pid || !killed || err != nil {
 		t.Errorf("Stop = %d, %v, %v", got, killed, err)
@@ -117,16 +111,12 @@ func TestStopKillsAfterTimeout(t *testing.T) {
 // when its number is that of a living process.
 func TestStalePIDFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), PIDFileName)
-	if err := os.WriteFile(path, []byte(strconv.Itoa(os.Getppid())), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(path, []byte(strconv.Itoa(os.Getppid())), 0o644))
 	if pid, err := Running(path); pid != 0 || err != nil {
 		t.Errorf("Running = %d, %v, want none", pid, err)
 	}
 	p, err := Hold(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if pid, err := readPID(path); pid != os.Getpid() || err != nil {
 		t.Errorf("pid file holds %d, %v", pid, err)
 	}

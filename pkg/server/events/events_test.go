@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func texts(list []Event) []string {
@@ -34,9 +36,7 @@ func wantTexts(t *testing.T, list []Event, want ...string) {
 func read(t *testing.T, dir string) []Event {
 	t.Helper()
 	list, err := Read(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return list
 }
 
@@ -55,30 +55,20 @@ func TestRecordSurvivesTornLines(t *testing.T) {
 	if list := read(t, dir); len(list) != 0 {
 		t.Errorf("without a record: %v", list)
 	}
-	if err := write(dir, event("a"), event("b\nc")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, write(dir, event("a"), event("b\nc")))
 	file := filepath.Join(dir, FileName)
 	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	torn := slices.Concat(text, []byte("\x00\x00\nnull\n{}\n"), text[:20])
-	if err := os.WriteFile(file, torn, 0o640); err != nil {
-		t.Fatal(err)
-	}
-	if err := write(dir, event("d")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, torn, 0o640))
+	testutil.Must(t, write(dir, event("d")))
 	wantTexts(t, read(t, dir), "a", "b\nc", "d")
 }
 
 func TestRecordIsLimited(t *testing.T) {
 	dir := t.TempDir()
 	for i := range 40 {
-		if err := write(dir, event(strings.Repeat(string(rune('a'+i%26)), 100_000))); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, write(dir, event(strings.Repeat(string(rune('a'+i%26)), 100_000))))
 	}
 	for _, name := range []string{FileName, OldName} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Size() > maxSize || info.Size() == 0 {
@@ -94,9 +84,7 @@ func TestRecordIsLimited(t *testing.T) {
 func TestRecordIsNoLink(t *testing.T) {
 	dir := t.TempDir()
 	other := filepath.Join(dir, "other")
-	if err := errors.Join(os.WriteFile(other, nil, 0o600), os.Symlink(other, filepath.Join(dir, FileName))); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(os.WriteFile(other, nil, 0o600), os.Symlink(other, filepath.Join(dir, FileName))))
 	if err := write(dir, event("a")); err == nil {
 		t.Error("the event was written through a symbolic link")
 	}
@@ -173,9 +161,7 @@ func TestRuns(t *testing.T) {
 		t.Errorf("%+v", list)
 	}
 	if list[3].Boot != "" {
-		if err := os.WriteFile(filepath.Join(dir, FileName), Event{Time: time.Now(), Kind: Start, Boot: "another"}.line(), 0o640); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, FileName), Event{Time: time.Now(), Kind: Start, Boot: "another"}.line(), 0o640))
 		run(func(l *Log) { l.Started("2") })
 		if list = read(t, dir); !strings.Contains(list[1].Cause, "host was restarted") {
 			t.Errorf("after a boot: %+v", list[1])
@@ -196,9 +182,7 @@ func TestAppend(t *testing.T) {
 	if err := Append(dir, event("a")); err != nil || len(read(t, dir)) != 0 {
 		t.Errorf("a command began a record: %v", err)
 	}
-	if err := errors.Join(write(dir, event("b")), Append(dir, event("c"))); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(write(dir, event("b")), Append(dir, event("c"))))
 	wantTexts(t, read(t, dir), "b", "c")
 	l := Open(dir, slog.New(slog.DiscardHandler))
 	defer l.Close()
@@ -207,9 +191,7 @@ func TestAppend(t *testing.T) {
 		if e, ok := ParsePair(key, value); !ok || e.Text != text || key != "zkctl.event.snapshot" {
 			t.Errorf("%s=%s is parsed as %+v, want %s", key, value, e, text)
 		}
-		if err := Append(dir, event("d")); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, Append(dir, event("d")))
 	}
 	for _, pair := range [][2]string{{"go.version", "{}"}, {"zkctl.event.x", "{}"}, {"zkctl.event.x", "NA"}} {
 		if e, ok := ParsePair(pair[0], pair[1]); ok {
@@ -228,9 +210,7 @@ func TestTold(t *testing.T) {
 	for i := range maxRecent + 5 {
 		list = append(list, at(30*time.Minute-time.Duration(i)*time.Second, NoLeader, fmt.Sprint("n", i), "x"))
 	}
-	if err := write(dir, list...); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, write(dir, list...))
 	l := Open(dir, slog.New(slog.DiscardHandler))
 	defer l.Close()
 	l.Add(at(0, Sessions, "e", ""))
@@ -282,9 +262,7 @@ func TestListHasWhatWaits(t *testing.T) {
 	}
 	l.Add(event("b"))
 	list, err := l.List()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	wantTexts(t, list, "a", "b")
 }
 

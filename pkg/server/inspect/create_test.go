@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
@@ -12,9 +13,7 @@ func TestCreateFromLiveFiles(t *testing.T) {
 	dir := copied(t, "apache-3.9")
 	version := filepath.Join(dir, "version-2")
 	files := find(t, storage.KindOther, dir)
-	if err := os.Remove(filepath.Join(version, "log.1")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Remove(filepath.Join(version, "log.1")))
 	flip(t, filepath.Join(version, "log.c"), 30)
 	zxid := Zxid(0xb)
 	made, err := Create(t.Context(), CreateOptions{Files: files, Zxid: &zxid, Dir: t.TempDir(), Live: true})
@@ -27,9 +26,7 @@ func TestCreateFromLiveFiles(t *testing.T) {
 func TestCreateAtStartOfEpoch(t *testing.T) {
 	files := find(t, storage.KindOther, copied(t, "apache-3.9"))
 	all, err := Create(t.Context(), CreateOptions{Files: files, Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	zxid := Zxid(7 << 32)
 	made, err := Create(t.Context(), CreateOptions{Files: files, Zxid: &zxid, Dir: t.TempDir()})
 	if err != nil || made.Zxid != all.Zxid {

@@ -9,15 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
 func verify(t *testing.T, files Files) *LogReport {
 	t.Helper()
 	r, err := VerifyLogs(t.Context(), files, VerifyOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return r
 }
 
@@ -58,16 +57,12 @@ func TestVerifyFindsDigestMismatch(t *testing.T) {
 	dir := copied(t, "apache-3.9")
 	path := logOf(dir, "log.1")
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	const record = 181 // 0x3 creates /sample/a with "hello"
 	entry := b[record+12:][:binary.BigEndian.Uint32(b[record+8:])]
 	copy(entry[bytes.Index(entry, []byte("hello")):], "Hello")
 	binary.BigEndian.PutUint64(b[record:], uint64(adler32.Checksum(entry)))
-	if err := os.WriteFile(path, b, 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(path, b, 0o644))
 	r := verify(t, find(t, storage.KindLog, dir))
 	wantFindings(t, r.Findings, "damage after 0x3 the tree replayed on", "note from 0x8 on the digests agree again")
 	if f := r.Findings[0]; f.Offset != record || f.Zxid != 2 || f.File != path || r.Digests.Differ == 0 {

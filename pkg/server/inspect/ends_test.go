@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
@@ -81,22 +82,17 @@ func TestDumpOfDamagedFiles(t *testing.T) {
 func endOf(t *testing.T, path string) int64 {
 	t.Helper()
 	r, err := VerifyLogs(t.Context(), Files{Logs: []string{path}}, VerifyOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return r.Files[0].End
 }
 
 func patch(t *testing.T, path string, at int64, text ...byte) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer f.Close()
-	if _, err := f.WriteAt(text, at); err != nil {
-		t.Fatal(err)
-	}
+	_, err = f.WriteAt(text, at)
+	testutil.Must(t, err)
 }
 
 func TestDumpWithoutTransactions(t *testing.T) {
@@ -111,18 +107,12 @@ func TestDumpWithoutTransactions(t *testing.T) {
 		{"tickTime=2000\ninitLimit=10\n", "damage the file's header is not that of a log"},
 	} {
 		path := filepath.Join(dir, "log.1")
-		if err := os.WriteFile(path, []byte(c.text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, []byte(c.text), 0o644))
 		findings, err := Dump(t.Context(), []string{path}, DumpOptions{}, func(*Entry) error { return nil })
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		wantFindings(t, findings, c.want)
 		r, err := VerifyLogs(t.Context(), Files{Logs: []string{path}}, VerifyOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		wantFindings(t, r.Findings, c.want)
 	}
 }

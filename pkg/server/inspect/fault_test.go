@@ -31,18 +31,12 @@ func filled(t *testing.T) *faultdisk.Disk {
 	t.Helper()
 	d := faultdisk.New()
 	s, err := storage.Open(onDisk(d))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	r, err := s.Recover(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	must := func(err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 	must(s.WriteEpochs(storage.Epochs{Accepted: 5}))
 	for z := int64(1); z <= 12; z++ {
@@ -181,16 +175,11 @@ func TestEveryCrashPointOfSetAside(t *testing.T) {
 	promised := func() *faultdisk.Disk {
 		d := filled(t)
 		s, err := storage.Open(onDisk(d))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		defer s.Close()
-		if _, err := s.Recover(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(s.WriteEpochs(storage.Epochs{Accepted: 9, Current: 8}), s.KeepMembers(storage.Members{Listed: "server.1=a:1:2"})); err != nil {
-			t.Fatal(err)
-		}
+		_, err = s.Recover(t.Context())
+		testutil.Must(t, err)
+		testutil.Must(t, errors.Join(s.WriteEpochs(storage.Epochs{Accepted: 9, Current: 8}), s.KeepMembers(storage.Members{Listed: "server.1=a:1:2"})))
 		return d
 	}
 	for _, c := range []struct {
@@ -216,9 +205,7 @@ func TestEveryCrashPointOfSetAside(t *testing.T) {
 				done = !d.Stopped()
 				after := d.Crash(keeping(seed, uint64(ops)))
 				s, err := storage.Open(onDisk(after))
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				r, err := s.Recover(t.Context())
 				if err == nil {
 					err = r.EpochsErr
@@ -256,13 +243,9 @@ func TestCopyLogErrors(t *testing.T) {
 		_ = d.Remove("/logs/copy")
 	}
 	size, err := storage.CopyLog(d, path, "/logs/copy", 10)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	f, err := d.OpenFile("/logs/copy", os.O_RDONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	b, err := io.ReadAll(io.NewSectionReader(f, 0, size+1))
 	if err != nil || int64(len(b)) != size {
 		t.Errorf("%d bytes of %d: %v", len(b), size, err)

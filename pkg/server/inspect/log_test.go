@@ -29,18 +29,14 @@ func releases() []string {
 func copied(t *testing.T, release string) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join("../storage/testdata", release))); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.CopyFS(dir, os.DirFS(filepath.Join("../storage/testdata", release))))
 	return dir
 }
 
 func find(t *testing.T, kind storage.Kind, args ...string) Files {
 	t.Helper()
 	files, err := Find(kind, args...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return files
 }
 
@@ -135,9 +131,7 @@ func wantFindings(t *testing.T, got []Finding, want ...string) {
 func TestVerifyJavaLogs(t *testing.T) {
 	for _, release := range releases() {
 		r, err := VerifyLogs(t.Context(), find(t, storage.KindLog, filepath.Join("../storage/testdata", release)), VerifyOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		wantFindings(t, r.Findings)
 	}
 }
@@ -185,13 +179,9 @@ func TestVerifyFindsDamage(t *testing.T) {
 			dir := copied(t, "apache-3.9")
 			c.damage(t, dir)
 			files, err := Find(storage.KindLog, dir)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			r, err := VerifyLogs(t.Context(), files, VerifyOptions{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			wantFindings(t, r.Findings, c.want...)
 			if r.Worst() != c.worst {
 				t.Errorf("worst is %q, want %q", r.Worst(), c.worst)
@@ -208,9 +198,8 @@ func TestVerifyFindsDamage(t *testing.T) {
 // snapshotAt makes a snapshot of a directory's state at a zxid in it.
 func snapshotAt(t *testing.T, dir string, zxid Zxid) {
 	t.Helper()
-	if _, err := Create(t.Context(), CreateOptions{Files: find(t, storage.KindOther, dir), Zxid: &zxid, Dir: filepath.Join(dir, "version-2")}); err != nil {
-		t.Fatal(err)
-	}
+	_, err := Create(t.Context(), CreateOptions{Files: find(t, storage.KindOther, dir), Zxid: &zxid, Dir: filepath.Join(dir, "version-2")})
+	testutil.Must(t, err)
 }
 
 func flip(t *testing.T, path string, at int64) {
@@ -220,37 +209,27 @@ func flip(t *testing.T, path string, at int64) {
 		b[at] ^= 4
 		err = os.WriteFile(path, b, 0o644)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 }
 
 func truncate(t *testing.T, path string, size int64) {
 	t.Helper()
-	if err := os.Truncate(path, size); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Truncate(path, size))
 }
 
 func remove(t *testing.T, path string) {
 	t.Helper()
-	if err := os.Remove(path); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Remove(path))
 }
 
 func rename(t *testing.T, from, to string) {
 	t.Helper()
-	if err := os.Rename(from, to); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Rename(from, to))
 }
 
 func TestStats(t *testing.T) {
 	s, err := Stats(t.Context(), find(t, storage.KindLog, "../storage/testdata/apache-3.9").Logs, Filter{}, 1, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if s.Txns != 16 || s.First != 1 || s.Last != 16 || s.Failed != 1 || s.Rate < 111 || s.Peak != 16 {
 		t.Errorf("%+v", s)
 	}
@@ -284,9 +263,7 @@ func TestCut(t *testing.T) {
 func TestCutIsUndone(t *testing.T) {
 	dir := copied(t, "apache-3.8gz")
 	r, err := Cut(t.Context(), CutOptions{Zxid: 9, Dirs: []string{dir}, Now: time.Now()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, path := range r.Aside {
 		rename(t, path, filepath.Join(dir, "version-2", filepath.Base(path)))
 	}
@@ -299,17 +276,14 @@ func TestCutOfDamagedEnd(t *testing.T) {
 	dir := copied(t, "apache-3.9")
 	path := filepath.Join(dir, "version-2", "log.c")
 	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	second := 16 + 13 + int64(binary.BigEndian.Uint32(b[16+8:])) // 0xd
 	flip(t, path, second+20)
 	if _, err := Cut(t.Context(), CutOptions{Zxid: 0xd, Dirs: []string{dir}, Now: time.Now()}); err == nil || !strings.Contains(err.Error(), "lead to 0xc only") {
 		t.Errorf("cut behind the damage: %v", err)
 	}
-	if _, err := Cut(t.Context(), CutOptions{Zxid: 0xc, Dirs: []string{dir}, Now: time.Now()}); err != nil {
-		t.Fatal(err)
-	}
+	_, err = Cut(t.Context(), CutOptions{Zxid: 0xc, Dirs: []string{dir}, Now: time.Now()})
+	testutil.Must(t, err)
 	if got := lastOf(t, dir); got != 0xc {
 		t.Errorf("0x%x", got)
 	}
@@ -318,9 +292,7 @@ func TestCutOfDamagedEnd(t *testing.T) {
 func TestCutRefuses(t *testing.T) {
 	dir := copied(t, "apache-3.9")
 	lock, err := disk.OS{}.Lock(filepath.Join(dir, storage.LockName))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if _, err := Cut(t.Context(), CutOptions{Zxid: 3, Dirs: []string{dir}, Now: time.Now()}); !errors.Is(err, ErrInUse) {
 		t.Errorf("while a server runs: %v", err)
 	}
@@ -342,34 +314,25 @@ func TestCutRefuses(t *testing.T) {
 func TestVerifyFindsLostEnd(t *testing.T) {
 	dir := t.TempDir()
 	s, err := storage.Open(storage.Options{DataDir: dir, ForceSync: true, PreAllocKB: 64})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer s.Close()
-	if _, err := s.Recover(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	_, err = s.Recover(t.Context())
+	testutil.Must(t, err)
 	var ends []int64
 	for zxid := int64(1); zxid <= 5; zxid++ {
 		x := txn.Txn{Header: txn.Header{Zxid: zxid, Type: proto.OpCreateSession}, Body: &txn.CreateSession{Timeout: 4000}}
-		if err := errors.Join(s.Append([]storage.Record{{Zxid: zxid, Data: x.Append(nil)}}), s.Sync()); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(s.Append([]storage.Record{{Zxid: zxid, Data: x.Append(nil)}}), s.Sync()))
 		ends = append(ends, s.LogSize())
 	}
 	verify := func(t *testing.T, dir string) *LogReport {
 		r, err := VerifyLogs(t.Context(), find(t, storage.KindLog, dir), VerifyOptions{NoDigests: true})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		return r
 	}
 	wantFindings(t, verify(t, dir).Findings)
 	for i, end := range ends {
 		killed := t.TempDir()
-		if err := os.CopyFS(killed, os.DirFS(dir)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.CopyFS(killed, os.DirFS(dir)))
 		truncate(t, filepath.Join(killed, "version-2", "log.1"), end)
 		r := verify(t, killed)
 		wantFindings(t, r.Findings, "damage the file has lost its end: the mark")
@@ -377,9 +340,7 @@ func TestVerifyFindsLostEnd(t *testing.T) {
 			t.Errorf("%d records before offset %d", r.Files[0].Records, end)
 		}
 		for _, name := range []string{"acceptedEpoch", "currentEpoch"} {
-			if err := os.WriteFile(filepath.Join(killed, "version-2", name), []byte("0"), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.WriteFile(filepath.Join(killed, "version-2", name), []byte("0"), 0o644))
 		}
 		wantFindings(t, verify(t, killed).Findings, "note an Apache server has truncated the file")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
@@ -88,17 +89,11 @@ func likeBefore(d *faultdisk.Disk, dirs []string, cut Zxid) {
 
 func TestRestoreRefuses(t *testing.T) {
 	d := filled(t)
-	if err := cutOn(t, d, 6, 1); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, cutOn(t, d, 6, 1))
 	list, err := ListReplaced(d, "/data", "/logs")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	lock, err := d.Lock("/data/" + storage.LockName)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if _, err := restoredOn(t, d, list[0].Name); !errors.Is(err, ErrInUse) {
 		t.Errorf("while a server runs: %v", err)
 	}

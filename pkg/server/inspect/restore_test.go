@@ -40,43 +40,29 @@ func TestEveryCrashPointOfRestoreSnapshot(t *testing.T) {
 	member := func() *faultdisk.Disk {
 		d := filled(t)
 		s, err := storage.Open(onDisk(d))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		defer s.Close()
-		if _, err := s.Recover(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if err := errors.Join(s.WriteEpochs(storage.Epochs{Accepted: 9, Current: 8}), s.KeepOrigin(storage.Origin{Database: 5})); err != nil {
-			t.Fatal(err)
-		}
+		_, err = s.Recover(t.Context())
+		testutil.Must(t, err)
+		testutil.Must(t, errors.Join(s.WriteEpochs(storage.Epochs{Accepted: 9, Current: 8}), s.KeepOrigin(storage.Origin{Database: 5})))
 		return d
 	}
 	first := member()
 	f, err := first.OpenFile("/data/version-2/snapshot.4", os.O_RDONLY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	size, err := f.Size()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	snapshot := make([]byte, size)
-	if _, err := f.ReadAt(snapshot, 0); err != nil {
-		t.Fatal(err)
-	}
+	_, err = f.ReadAt(snapshot, 0)
+	testutil.Must(t, err)
 	state := func(d *faultdisk.Disk) string {
 		o := onDisk(d)
 		o.Member = true
 		s, err := storage.Open(o)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		defer s.Close()
 		r, err := s.Recover(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if r.EpochsErr != nil {
 			return "does not start"
 		}

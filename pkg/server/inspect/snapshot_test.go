@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
@@ -21,9 +22,7 @@ func TestDumpOfJavaSnapshots(t *testing.T) {
 					_, err := fmt.Fprintln(&b, z, z.ACL)
 					return err
 				})
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				fmt.Fprintln(&b, sessions)
 			}
 			golden(t, release+"-snapshots", b.String())
@@ -50,9 +49,7 @@ func TestVerifySnapshots(t *testing.T) {
 func TestDiff(t *testing.T) {
 	dir := filepath.Join("../storage/testdata/apache-3.9/version-2")
 	d, err := Diff(t.Context(), filepath.Join(dir, "snapshot.4"), filepath.Join(dir, "snapshot.a"), Filter{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var got []string
 	for _, c := range d.Changes {
 		got = append(got, fmt.Sprint(c.Change, " ", c.Path, " ", strings.Join(c.Fields, ",")))
@@ -73,9 +70,7 @@ func TestDiff(t *testing.T) {
 
 func TestStatSnapshot(t *testing.T) {
 	s, err := StatSnapshot(t.Context(), "../storage/testdata/apache-3.9/version-2/snapshot.a", 1, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if s.Znodes != 11 || s.Ephemerals != 1 || s.Sessions != 1 || len(s.Biggest) != 2 || s.Biggest[0].Path != "/sample/a" || s.Widest[0].Path != "/sample" || s.Subtrees[0].Znodes != 7 {
 		t.Errorf("%+v", s)
 	}
@@ -90,9 +85,7 @@ func TestCreate(t *testing.T) {
 			c := []storage.Compression{storage.Plain, storage.Gzip, storage.Snappy}[zxid%3]
 			dir := t.TempDir()
 			made, err := Create(t.Context(), CreateOptions{Files: files, Zxid: &zxid, Dir: dir, Compression: c})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			if made.Mismatches != 0 {
 				t.Errorf("%s at %v: %d digests differ", release, zxid, made.Mismatches)
 			}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -41,9 +42,7 @@ func TestNewerThan(t *testing.T) {
 	const four = "server.4=127.0.0.1:2894:3894:participant\n"
 	list := func(text string) config.Membership {
 		m, err := config.ParseMembership(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		return m
 	}
 	unnumbered, numbered := list(three), list(three+"version=100000000")

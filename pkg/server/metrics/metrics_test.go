@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
@@ -176,9 +177,7 @@ func BenchmarkSet(b *testing.B) {
 // quotas).
 func TestNamesLikeApache(t *testing.T) {
 	text, err := os.ReadFile("testdata/apache-3.9.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	theirs := strings.Fields(string(text))
 	ours := map[string]string{
 		"goroutines":                   "in place of the threads of a JVM",

@@ -10,22 +10,20 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // pair returns both ends of a connection.
 func pair(t *testing.T) (a, b *net.TCPConn) {
 	t.Helper()
 	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer func() { _ = ln.Close() }()
-	if a, err = net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr)); err != nil {
-		t.Fatal(err)
-	}
-	if b, err = ln.AcceptTCP(); err != nil {
-		t.Fatal(err)
-	}
+	a, err = net.DialTCP("tcp", nil, ln.Addr().(*net.TCPAddr))
+	testutil.Must(t, err)
+	b, err = ln.AcceptTCP()
+	testutil.Must(t, err)
 	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
 	return a, b
 }
@@ -33,9 +31,7 @@ func pair(t *testing.T) (a, b *net.TCPConn) {
 // All bytes arrive in order, although the socket takes only a part of them.
 func TestPiecesArrive(t *testing.T) {
 	from, to := pair(t)
-	if err := from.SetWriteBuffer(64 << 10); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, from.SetWriteBuffer(64<<10))
 	arrived := make(chan []byte)
 	go func() {
 		got, _ := io.ReadAll(NewReader(to)) // an error changes the bytes
@@ -74,9 +70,7 @@ func TestReaderErrors(t *testing.T) {
 	} {
 		own, other := pair(t)
 		r := NewReader(own)
-		if err := cause(own, other); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, cause(own, other))
 		if n, err := r.Read(make([]byte, 1)); n != 0 || !errors.Is(err, want) {
 			t.Errorf("read %d bytes with the error %v, want %v", n, err, want)
 		}

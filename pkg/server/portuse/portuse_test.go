@@ -7,13 +7,13 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestExplain(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer ln.Close()
 	address := ln.Addr().String()
 	_, err = net.Listen("tcp", address)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -253,9 +254,7 @@ func TestTouchByFormerOwner(t *testing.T) {
 		t.Error("a session that nobody is known to serve was not touched")
 	}
 	for owner := 1; owner <= 2; owner++ {
-		if err := tr.SetOwner(7, owner); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, tr.SetOwner(7, owner))
 	}
 	tr.Touch(7, 20000, 10)
 	if tr.TouchBy(1, 7, 1000, 20) {

@@ -18,9 +18,7 @@ import (
 // sufficient (ZOOKEEPER-3644, 3781).
 func TestTrustEmptyIsForOneStart(t *testing.T) {
 	d := faultdisk.New()
-	if err := d.MkdirAll("/logs/version-2", 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, d.MkdirAll("/logs/version-2", 0o755))
 	put(t, d, "/logs/version-2/log.7", javaLog(recs(7, 9), 50))
 	if r, err := tryRecover(d.Crash(faultdisk.All)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "snapshot.trust.empty") {
 		t.Fatalf("without the setting: %v %v", r, err)
@@ -43,9 +41,7 @@ func TestTruncateWithFailingDisk(t *testing.T) {
 	for n := 0; ; n++ {
 		d := faultdisk.New()
 		s, r := mustOpen(t, testOptions(d))
-		if err := history(&script{}, s, r); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, history(&script{}, s, r))
 		d.FailAt(d.Ops()+n, syscall.ENOSPC) // once; what follows it works again
 		err := s.Truncate(5)
 		if err == nil {

@@ -21,9 +21,7 @@ func diskAtRest(t *testing.T, c Compression) *faultdisk.Disk {
 	o := testOptions(d)
 	o.Compression, o.PreAllocKB = c, 1
 	s, r := mustOpen(t, o)
-	if err := errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.Close()))
 	return d
 }
 
@@ -39,9 +37,7 @@ func filesOf(t *testing.T, d *faultdisk.Disk) (names []string) {
 	t.Helper()
 	for _, dir := range []string{"/data/version-2", "/logs/version-2"} {
 		infos, err := d.ReadDir(dir)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for _, in := range infos {
 			names = append(names, path.Join(dir, in.Name))
 		}
@@ -133,9 +129,7 @@ func TestOnlySnapshotAtRest(t *testing.T) {
 				base.Lose(name)
 			}
 		}
-		if err := verdict(fresh(base), only); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, verdict(fresh(base), only))
 		for at := 0; ; at += stride(2) {
 			d := fresh(base)
 			if !d.Flip(only, at, uint(at%8)) {
@@ -206,9 +200,7 @@ func TestApacheTruncates(t *testing.T) {
 	if r.LastZxid != 10 || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "log.a was cut to offset 114 by an Apache server") {
 		t.Fatalf("0x%x %q", r.LastZxid, r.Warnings)
 	}
-	if err := errors.Join(s.WriteEpochs(Epochs{6, 6}), s.Append(recs(11, 11)), s.Sync(), s.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(s.WriteEpochs(Epochs{6, 6}), s.Append(recs(11, 11)), s.Sync(), s.Close()))
 	if _, r = mustOpen(t, testOptions(d)); r.LastZxid != 11 || len(r.Warnings) != 0 {
 		t.Fatalf("0x%x %q", r.LastZxid, r.Warnings)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
 
@@ -67,31 +68,25 @@ func BenchmarkSnapshot(b *testing.B) {
 	s, _ := mustOpen(b, benchOptions(b))
 	digest := tr.Digest()
 	info, err := s.WriteSnapshot(tr.Snapshot(), &digest)
-	if err != nil {
-		b.Fatal(err)
-	}
+	testutil.Must(b, err)
 	b.Run("write", func(b *testing.B) {
 		b.SetBytes(info.Size)
 		for b.Loop() {
-			if _, err := s.putSnapshot(tr.Snapshot(), &digest, s.generation.Load()); err != nil {
-				b.Fatal(err)
-			}
+			_, err := s.putSnapshot(tr.Snapshot(), &digest, s.generation.Load())
+			testutil.Must(b, err)
 		}
 	})
 	b.Run("read", func(b *testing.B) {
 		b.SetBytes(info.Size)
 		for b.Loop() {
-			if _, _, err := ReadSnapshotFile(info.Path, tree.Options{}); err != nil {
-				b.Fatal(err)
-			}
+			_, _, err := ReadSnapshotFile(info.Path, tree.Options{})
+			testutil.Must(b, err)
 		}
 	})
 	b.Run("verify", func(b *testing.B) {
 		b.SetBytes(info.Size)
 		for b.Loop() {
-			if err := VerifySnapshot(info.Path); err != nil {
-				b.Fatal(err)
-			}
+			testutil.Must(b, VerifySnapshot(info.Path))
 		}
 	})
 }
@@ -105,13 +100,10 @@ func BenchmarkTruncate(b *testing.B) {
 		b.StopTimer()
 		mustAppend(b, s, recs(1001, 1003)...)
 		b.StartTimer()
-		if err := s.Truncate(1000); err != nil {
-			b.Fatal(err)
-		}
+		testutil.Must(b, s.Truncate(1000))
 		b.StopTimer()
-		if _, err := s.Recover(context.Background()); err != nil {
-			b.Fatal(err)
-		}
+		_, err := s.Recover(context.Background())
+		testutil.Must(b, err)
 		b.StartTimer()
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -18,13 +19,10 @@ func snapped(t testing.TB, data []byte, piece int) []byte {
 	var out bytes.Buffer
 	w := newSnappyWriter(&out)
 	for at := 0; at < len(data); at += piece {
-		if _, err := w.Write(data[at:min(at+piece, len(data))]); err != nil {
-			t.Fatal(err)
-		}
+		_, err := w.Write(data[at:min(at+piece, len(data))])
+		testutil.Must(t, err)
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, w.Close())
 	return out.Bytes()
 }
 
@@ -72,22 +70,14 @@ func FuzzSnappyWriter(f *testing.F) {
 func TestCompressedSnapshots(t *testing.T) {
 	for _, c := range []Compression{Plain, Gzip, Snappy} {
 		dir := t.TempDir()
-		if err := os.CopyFS(dir, os.DirFS("testdata/apache-3.9")); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.CopyFS(dir, os.DirFS("testdata/apache-3.9")))
 		s, err := Open(Options{DataDir: dir, Compression: c})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		r, err := s.Recover(context.Background())
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		digest := r.Tree.Digest()
 		info, err := s.WriteSnapshot(r.Tree.Snapshot(), &digest)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if want := filepath.Join(dir, VersionDir, SnapshotFileName(16, c)); info.Path != want {
 			t.Errorf("%q: written to %s", c, info.Path)
 		}
@@ -102,9 +92,7 @@ func TestCompressedSnapshots(t *testing.T) {
 		if err != nil || back.Digest() != digest {
 			t.Errorf("%q: %v", c, err)
 		}
-		if err := s.Install(r.Tree.Snapshot(), &digest); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.Install(r.Tree.Snapshot(), &digest))
 		if r, err = s.Recover(context.Background()); err != nil || r.LastZxid != 16 || r.Snapshot.Path != info.Path {
 			t.Errorf("%q: after an install: %v, from %s", c, err, r.Snapshot.Path)
 		}

@@ -48,9 +48,7 @@ func TestTruncate(t *testing.T) {
 	for _, to := range []int64{0, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12} {
 		d := faultdisk.New()
 		s, r := mustOpen(t, testOptions(d))
-		if err := history(&script{}, s, r); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, history(&script{}, s, r))
 		if err := s.Truncate(to); err != nil {
 			t.Fatalf("truncate to %d: %v", to, err)
 		}
@@ -72,9 +70,7 @@ func TestTruncate(t *testing.T) {
 func TestTruncateRefuses(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := history(&script{}, s, r); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, history(&script{}, s, r))
 	for _, to := range []int64{13, 1<<32 | 1} {
 		if err := s.Truncate(to); !errors.Is(err, ErrCannotTruncate) {
 			t.Errorf("truncate to 0x%x: %v", to, err)
@@ -83,13 +79,9 @@ func TestTruncateRefuses(t *testing.T) {
 	// A refused truncation changes nothing, and the store continues to work.
 	mustAppend(t, s, rec(13))
 	for _, name := range []string{"snapshot.0", "snapshot.4"} {
-		if err := s.fs.Remove("/data/version-2/" + name); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.fs.Remove("/data/version-2/"+name))
 	}
-	if err := s.fs.Remove("/logs/version-2/log.1"); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.fs.Remove("/logs/version-2/log.1"))
 	if err := s.Truncate(7); !errors.Is(err, ErrCannotTruncate) || !strings.Contains(err.Error(), "zkctl server rejoin") || !strings.Contains(err.Error(), "/logs/version-2") {
 		t.Errorf("truncate below the only snapshot: %v", err)
 	}
@@ -155,12 +147,8 @@ func TestEveryCrashPointOfInstall(t *testing.T) {
 func TestInstallLeavesNoOldRecord(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := history(&script{}, s, r); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Install(treeAt(7).Snapshot(), nil); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, history(&script{}, s, r))
+	testutil.Must(t, s.Install(treeAt(7).Snapshot(), nil))
 	mustAppend(t, s, recs(8, 9)...)
 	s, r = mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
 	wantZxids(t, r, 1, 2, 3, 4, 5, 6, 7, 8, 9)
@@ -188,9 +176,7 @@ func TestEveryCrashPointOfEpochs(t *testing.T) {
 		for _, keep := range []faultdisk.Keep{faultdisk.Nothing, faultdisk.All} {
 			s, _ := mustOpen(t, testOptions(d.Crash(keep)))
 			got, _, err := s.ReadEpochs()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			floor, roof := Epochs{}, list[min(done, len(list)-1)]
 			if done > 0 {
 				floor = list[done-1]
@@ -243,9 +229,7 @@ func TestReadEpochs(t *testing.T) {
 func TestStaleIntentIsForgotten(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := history(&script{}, s, r); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, history(&script{}, s, r))
 	put(t, d, "/data/version-2/zkctl.intent", []byte("truncate 0x3 0x6\n"))
 	_, r = mustOpen(t, testOptions(d.Crash(faultdisk.All)))
 	if r.LastZxid != 12 {
@@ -258,9 +242,7 @@ func TestStaleIntentIsForgotten(t *testing.T) {
 func writeSlowly(t *testing.T) (s *Store, slow *slowSnapshot, failed chan error) {
 	t.Helper()
 	s, r := mustOpen(t, testOptions(faultdisk.New()))
-	if err := history(&script{}, s, r); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, history(&script{}, s, r))
 	slow = &slowSnapshot{zxid: 12, started: make(chan bool), release: make(chan bool)}
 	failed = make(chan error)
 	go func() {
@@ -282,9 +264,7 @@ func TestTruncateCancelsSnapshot(t *testing.T) {
 	if err := <-failed; !errors.Is(err, ErrSuperseded) {
 		t.Fatal(err)
 	}
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, <-done)
 	if r, err := s.Recover(context.Background()); err != nil || r.LastZxid != 6 {
 		t.Fatal(r, err)
 	}
@@ -343,9 +323,7 @@ func TestStopSnapshots(t *testing.T) {
 func hasFile(t *testing.T, s *Store, dir, name string) bool {
 	t.Helper()
 	infos, err := s.fs.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, in := range infos {
 		if in.Name == name {
 			return true

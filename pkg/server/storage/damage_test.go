@@ -33,17 +33,13 @@ func put(t testing.TB, fsys disk.FS, path string, b []byte) {
 	if err == nil {
 		err = f.Sync()
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 }
 
 func get(t testing.TB, fsys disk.FS, path string) []byte {
 	t.Helper()
 	b, err := disk.ReadFile(fsys, path, 1<<30)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return b
 }
 
@@ -145,9 +141,7 @@ func TestEveryByteOfOlderLogIsGuarded(t *testing.T) {
 	testutil.Repeating(t)
 	for name, again := range map[string]func(*testing.T, *faultdisk.Disk, *Store) (*faultdisk.Disk, *Store){
 		"rolled": func(t *testing.T, d *faultdisk.Disk, s *Store) (*faultdisk.Disk, *Store) {
-			if err := s.Roll(); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, s.Roll())
 			return d, s
 		},
 		"recovered": func(t *testing.T, d *faultdisk.Disk, _ *Store) (*faultdisk.Disk, *Store) {
@@ -234,9 +228,7 @@ func TestDamage(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			d := faultdisk.New()
 			s, err := Open(testOptions(d))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			for name, b := range c.files {
 				dir := s.logDir
 				if kind, _ := ParseName(name); kind == KindSnapshot {
@@ -266,9 +258,7 @@ func TestDamage(t *testing.T) {
 func TestInvalidSnapshotsAreSkippedOnlyWithWholeLog(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := history(&script{}, s, r); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, history(&script{}, s, r))
 	put(t, d, snap8, get(t, d, snap8)[:200])
 	d = d.Crash(faultdisk.All)
 	r, err := tryRecover(d)
@@ -279,9 +269,7 @@ func TestInvalidSnapshotsAreSkippedOnlyWithWholeLog(t *testing.T) {
 	// transactions.
 	d = d.Crash(faultdisk.All)
 	for _, name := range []string{"log.7", "log.a"} {
-		if err := d.Remove("/logs/version-2/" + name); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, d.Remove("/logs/version-2/"+name))
 	}
 	if r, err := tryRecover(d); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "would be lost") {
 		t.Fatal(r, err)
@@ -294,9 +282,7 @@ func TestInvalidSnapshotsAreSkippedOnlyWithWholeLog(t *testing.T) {
 func TestSkippedSnapshotFromLeader(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := history(&script{}, s, r); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, history(&script{}, s, r))
 	const first = 2<<32 | 1
 	put(t, d, "/data/version-2/snapshot.100000001", get(t, d, snap8)[:200])
 	put(t, d, "/logs/version-2/log.200000001", javaLog(recs(first, first+2), 9))
@@ -307,9 +293,7 @@ func TestSkippedSnapshotFromLeader(t *testing.T) {
 	// A snapshot whose zxid has the counter 0 contains no transaction of its epoch, so a start may
 	// skip it.
 	put(t, d, "/data/version-2/snapshot.100000000", get(t, d, snap8)[:200])
-	if err := d.Remove("/data/version-2/snapshot.100000001"); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, d.Remove("/data/version-2/snapshot.100000001"))
 	if r, err := tryRecover(d.Crash(faultdisk.All)); err != nil || r.LastZxid != first+2 || r.Snapshot.Zxid != 8 {
 		t.Fatal(r, err)
 	}
@@ -318,13 +302,9 @@ func TestSkippedSnapshotFromLeader(t *testing.T) {
 func TestLogThatStartsAfterSnapshotIsRefused(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := history(&script{}, s, r); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, history(&script{}, s, r))
 	for _, name := range []string{"/logs/version-2/log.1", "/logs/version-2/log.7"} {
-		if err := d.Remove(name); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, d.Remove(name))
 	}
 	if _, err := tryRecover(d.Crash(faultdisk.All)); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "log.a goes on with 0xa after 0x8") {
 		t.Fatal(err)
@@ -336,9 +316,7 @@ func TestFailedSyncStopsAcknowledging(t *testing.T) {
 	s, _ := mustOpen(t, testOptions(d))
 	mustAppend(t, s, recs(1, 2)...)
 	d.Fail("sync", "log.*", syscall.EIO)
-	if err := s.Append(recs(3, 4)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Append(recs(3, 4)))
 	if err := s.Sync(); !errors.Is(err, syscall.EIO) {
 		t.Fatal(err)
 	}
@@ -401,9 +379,7 @@ func TestLayout(t *testing.T) {
 	if _, err := Open(testOptions(d)); !errors.Is(err, disk.ErrLocked) || !strings.Contains(err.Error(), fmt.Sprint(os.Getpid())) {
 		t.Fatal(err)
 	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Close())
 	o := testOptions(d)
 	o.DataDir, o.LogDir = "/logs", "/data"
 	if _, err := Open(o); !errors.Is(err, ErrLayout) || !strings.Contains(err.Error(), "snapshot.0") {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
@@ -20,9 +21,7 @@ func TestFormat(t *testing.T) {
 		t.Errorf("format %d, and %s: %v", Format, FormatName, err)
 	}
 	for range 2 {
-		if err := s.checkFormat(Format + 1); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.checkFormat(Format+1))
 	}
 	err := s.checkFormat(Format)
 	if !errors.Is(err, ErrLayout) || !strings.Contains(err.Error(), "a newer zkctl wrote the files") {
@@ -41,9 +40,7 @@ func TestEarlierReleases(t *testing.T) {
 			from := filepath.Join("testdata/earlier", name)
 			open := func(damage int) (*Recovered, error) {
 				dir := t.TempDir()
-				if err := os.CopyFS(dir, os.DirFS(from)); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, os.CopyFS(dir, os.DirFS(from)))
 				if damage > 0 {
 					path := filepath.Join(dir, VersionDir, "log.1")
 					b := get(t, disk.OS{}, path)
@@ -51,9 +48,7 @@ func TestEarlierReleases(t *testing.T) {
 					put(t, disk.OS{}, path, b)
 				}
 				s, err := Open(osOptions(dir))
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				defer s.Close()
 				return s.Recover(t.Context())
 			}
@@ -62,9 +57,7 @@ func TestEarlierReleases(t *testing.T) {
 				t.Fatal(r, err)
 			}
 			at, err := offsetOf(disk.OS{}, filepath.Join(from, VersionDir, "log.1"), synced)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			if r, err := open(at + 40); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("with damage in 0x%x: %+v %v", synced, r, err)
 			}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -23,23 +24,17 @@ func FuzzLog(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		d := faultdisk.New()
 		s, err := Open(testOptions(d))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		put(t, d, log1, b)
 		l, err := openLog(d, log1)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		var again []byte
 		for {
 			r, err := l.Next()
 			if errors.Is(err, io.EOF) || errors.Is(err, ErrCorrupt) {
 				break
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			again = appendRecord(again, r.Data)
 		}
 		if l.Offset() >= logHeaderSize && !bytes.Equal(again, b[logHeaderSize:l.Offset()]) {
@@ -58,21 +53,15 @@ func FuzzLog(f *testing.F) {
 // FuzzSnapshot checks that any bytes with a valid seal are read as a tree or as damage.
 func FuzzSnapshot(f *testing.F) {
 	samples, err := filepath.Glob("testdata/*/version-2/snapshot.*")
-	if err != nil {
-		f.Fatal(err)
-	}
+	testutil.Must(f, err)
 	for _, path := range samples {
 		b, err := disk.ReadFile(disk.OS{}, path, 1<<20)
-		if err != nil {
-			f.Fatal(err)
-		}
+		testutil.Must(f, err)
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		d := faultdisk.New()
-		if err := d.MkdirAll("/x", 0); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, d.MkdirAll("/x", 0))
 		for _, name := range []string{"/x/snapshot.1", "/x/snapshot.1.gz", "/x/snapshot.1.snappy"} {
 			put(t, d, name, b)
 			_, _, err := readSnapshot(d, name, tree.Options{})

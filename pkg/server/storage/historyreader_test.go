@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
 
@@ -27,9 +28,7 @@ func readHistory(p *HistoryReader) (list []int64, err error) {
 func openHistory(t testing.TB, s *Store, zxid int64) *HistoryReader {
 	t.Helper()
 	p, err := s.OpenHistory(zxid)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() { p.Close() })
 	return p
 }
@@ -54,14 +53,10 @@ func threeFiles(t testing.TB, fsys *faultdisk.Disk, size int) *Store {
 			mustAppend(t, s, recSize(at, size))
 		}
 		if z < 9 {
-			if err := s.Roll(); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, s.Roll())
 		}
 	}
-	if err := s.Sync(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Sync())
 	return s
 }
 
@@ -85,9 +80,8 @@ func TestHistoryReaderRewinds(t *testing.T) {
 	for from := int64(1); from <= 12; from++ {
 		p := openHistory(t, s, 1)
 		for z := int64(1); z <= from; z++ {
-			if _, err := p.Next(); err != nil {
-				t.Fatal(err)
-			}
+			_, err := p.Next()
+			testutil.Must(t, err)
 		}
 		p.Mark()
 		for range 3 {
@@ -113,19 +107,14 @@ func TestHistoryReaderBase(t *testing.T) {
 	}
 	base(0)
 	digest := treeAt(8).Digest()
-	if _, err := s.WriteSnapshot(treeAt(8).Snapshot(), &digest); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.WriteSnapshot(treeAt(8).Snapshot(), &digest)
+	testutil.Must(t, err)
 	base(0) // what is in memory was not replayed from it
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Close())
 	s, _ = mustOpen(t, testOptions(fsys))
 	base(8)
 	digest = treeAt(40).Digest()
-	if err := s.Install(treeAt(40).Snapshot(), &digest); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Install(treeAt(40).Snapshot(), &digest))
 	if _, err := s.OpenHistory(12); !errors.Is(err, ErrPurged) {
 		t.Errorf("the log before an installed snapshot: %v", err)
 	}
@@ -139,9 +128,7 @@ func TestHistoryReaderBesideAppends(t *testing.T) {
 	s := threeFiles(t, faultdisk.New(), 10)
 	p := openHistory(t, s, 9)
 	mustAppend(t, s, recs(13, 400)...)
-	if err := s.Sync(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Sync())
 	got, _ := readHistory(p)
 	span(t, got, 9, 8+int64(len(got)))
 	if len(got) < 4 {
@@ -162,9 +149,7 @@ func TestHistoryReaderFaults(t *testing.T) {
 	remove := func(names ...string) func(*testing.T, *faultdisk.Disk) {
 		return func(t *testing.T, fsys *faultdisk.Disk) {
 			for _, n := range names {
-				if err := fsys.Remove(n); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, fsys.Remove(n))
 			}
 		}
 	}
@@ -215,9 +200,7 @@ func TestHistoryReaderManyFiles(t *testing.T) {
 	s, _ := mustOpen(t, testOptions(faultdisk.New()))
 	for z := int64(1); z <= maxHistoryFiles+1; z++ {
 		mustAppend(t, s, rec(z))
-		if err := s.Roll(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.Roll())
 	}
 	if _, err := s.OpenHistory(1); !errors.Is(err, ErrPurged) {
 		t.Errorf("%d files: %v", maxHistoryFiles+1, err)

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
 
@@ -15,13 +16,9 @@ import (
 func declaredNew(t *testing.T) *faultdisk.Disk {
 	t.Helper()
 	d := faultdisk.New()
-	if err := d.MkdirAll("/data", 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, d.MkdirAll("/data", 0o755))
 	put(t, d, "/data/initialize", nil)
-	if err := d.SyncDir("/data"); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, d.SyncDir("/data"))
 	return d
 }
 

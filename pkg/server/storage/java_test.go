@@ -36,21 +36,15 @@ func startJava(t *testing.T, dir string, snapshots int) (address string, stop fu
 	port := freeport.One(t)
 	cfg := filepath.Join(t.TempDir(), "zoo.cfg")
 	text := fmt.Sprintf("tickTime=500\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nsnapCount=%d\nadmin.enableServer=false\n4lw.commands.whitelist=*\n", dir, port, snapshots)
-	if err := os.WriteFile(cfg, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(cfg, []byte(text), 0o600))
 	jars, err := filepath.Glob(javaJars + "/*.jar")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	cmd := exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", fmt.Sprintf("-Dzookeeper.snapCount=%d", snapshots), "-Dzookeeper.preAllocSize=64",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", strings.Join(keepJars(jars), ":"),
 		"org.apache.zookeeper.server.quorum.QuorumPeerMain", cfg)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, cmd.Start())
 	gone := make(chan error, 1)
 	go func() { gone <- cmd.Wait() }()
 	stopped := false
@@ -129,15 +123,12 @@ func TestReadJavaFiles(t *testing.T) {
 	c := dial(t, address)
 	acl := zk.DigestACL(zk.PermAll, "user", "secret")
 	for i := range 60 {
-		if _, err := c.Create(fmt.Sprintf("/a%03d", i), []byte(fmt.Sprint(i)), 0, zk.WorldACL(zk.PermAll)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create(fmt.Sprintf("/a%03d", i), []byte(fmt.Sprint(i)), 0, zk.WorldACL(zk.PermAll))
+		testutil.Must(t, err)
 	}
 	must := func(_ any, err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 	must(c.Create("/closed", nil, 0, acl))
 	must(c.Create("/eph", []byte("e"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll)))
@@ -198,26 +189,17 @@ func TestJavaReadsOurFiles(t *testing.T) {
 				d := r.Tree.Digest()
 				digest = &d
 			}
-			if _, err := s.WriteSnapshot(r.Tree.Snapshot(), digest); err != nil {
-				t.Fatal(err)
-			}
-			if err := s.Roll(); err != nil {
-				t.Fatal(err)
-			}
+			_, err := s.WriteSnapshot(r.Tree.Snapshot(), digest)
+			testutil.Must(t, err)
+			testutil.Must(t, s.Roll())
 			mustAppend(t, s, recs(51, 60)...)
 			if c.killed { // the files as they are now, with marks after the records
 				dir = t.TempDir()
-				if err := os.CopyFS(dir, os.DirFS(s.o.DataDir)); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, os.CopyFS(dir, os.DirFS(s.o.DataDir)))
 			}
-			if err := s.Close(); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, s.Close())
 			// The Java server must read the remaining snapshot. It refuses to start without any.
-			if err := os.Remove(filepath.Join(dir, VersionDir, SnapshotFileName(0, c.compression))); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.Remove(filepath.Join(dir, VersionDir, SnapshotFileName(0, c.compression))))
 			address, stop := startJava(t, dir, 1000)
 			if got := fieldOf(ask(address, "mntr"), "zk_digest_mismatches_count\t"); got != "0" {
 				t.Errorf("the Java server counts %q digest mismatches", got)
@@ -228,9 +210,8 @@ func TestJavaReadsOurFiles(t *testing.T) {
 					t.Fatalf("/n%x: %v", z, err)
 				}
 			}
-			if _, err := c.Create("/java", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-				t.Fatal(err)
-			}
+			_, err = c.Create("/java", nil, 0, zk.WorldACL(zk.PermAll))
+			testutil.Must(t, err)
 			out := stop()
 			// Without a digest, the Java server logs that it is missing, as with snapshots of older
 			// releases.
@@ -266,13 +247,9 @@ func TestSamples(t *testing.T) {
 	for _, dir := range dirs {
 		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {
 			to := t.TempDir()
-			if err := os.CopyFS(filepath.Join(to, VersionDir), os.DirFS(dir)); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.CopyFS(filepath.Join(to, VersionDir), os.DirFS(dir)))
 			s, err := Open(osOptions(to))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			r, err := s.Recover(context.Background())
 			if err != nil || len(r.Warnings) != 0 {
 				t.Fatal(r, err)
@@ -283,9 +260,7 @@ func TestSamples(t *testing.T) {
 				}
 			}
 			snaps, _, err := s.list()
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			for _, f := range snaps {
 				if _, _, err := ReadSnapshotFile(filepath.Join(s.snapDir, f.Name), tree.Options{}); err != nil {
 					t.Error(err)

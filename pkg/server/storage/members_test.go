@@ -26,9 +26,7 @@ func TestKeepMembers(t *testing.T) {
 		if r.Members != (Members{}) {
 			t.Fatalf("a new directory has %+v", r.Members)
 		}
-		if err := s.KeepMembers(keptMembers); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.KeepMembers(keptMembers))
 		d.StopAfter(nth)
 		may := []Members{keptMembers}
 		for _, m := range []Members{later, {}} {
@@ -105,9 +103,7 @@ func TestConfigBefore(t *testing.T) {
 	d := faultdisk.New()
 	s, _ := mustOpen(t, testOptions(d))
 	for i, want := range []string{"", "first", "second"} {
-		if err := errors.Join(s.Append([]Record{change(int64(i+1), []string{"first", "second", "third"}[i])}), s.Sync()); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(s.Append([]Record{change(int64(i+1), []string{"first", "second", "third"}[i])}), s.Sync()))
 		var r *Recovered
 		d = d.Crash(faultdisk.Nothing)
 		if s, r = mustOpen(t, testOptions(d)); string(r.ConfigBefore) != want {

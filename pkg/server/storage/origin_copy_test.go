@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
 
@@ -21,12 +22,8 @@ func TestOriginHasACopy(t *testing.T) {
 			d := faultdisk.New()
 			o := testOptions(d)
 			s, _ := mustOpen(t, o)
-			if err := s.KeepOrigin(want); err != nil {
-				t.Fatal(err)
-			}
-			if err := s.Close(); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, s.KeepOrigin(want))
+			testutil.Must(t, s.Close())
 			for _, name := range []string{OriginName, OriginCopyName, OriginName} {
 				if !damage(d, "/data/"+VersionDir+"/"+name) {
 					t.Fatalf("there is no %s", name)
@@ -46,12 +43,8 @@ func TestOriginCopyOfAnotherHistory(t *testing.T) {
 	o := testOptions(d)
 	o.Member = true
 	s, _ := mustOpen(t, o) // an empty member has the file RejoinName
-	if err := s.KeepOrigin(Origin{Database: 7}); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.KeepOrigin(Origin{Database: 7}))
+	testutil.Must(t, s.Close())
 	if !d.Lose("/data/" + VersionDir + "/" + OriginName) {
 		t.Fatal("there is no such file")
 	}
@@ -66,16 +59,12 @@ func TestOriginLostAndCopyDamaged(t *testing.T) {
 	d := faultdisk.New()
 	o := testOptions(d)
 	s, _ := mustOpen(t, o)
-	if err := errors.Join(s.KeepOrigin(Origin{Database: 7}), s.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(s.KeepOrigin(Origin{Database: 7}), s.Close()))
 	if dir := "/data/" + VersionDir + "/"; !d.Lose(dir+OriginName) || !d.Flip(dir+OriginCopyName, 3, 1) {
 		t.Fatal("there is no such file")
 	}
 	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer s.Close()
 	if _, err := s.Recover(t.Context()); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), OriginCopyName) {
 		t.Errorf("%v, want an error that names the damaged file", err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
 
@@ -11,9 +12,7 @@ import (
 func start(t *testing.T, o Options) *Recovered {
 	t.Helper()
 	s, r := mustOpen(t, o)
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Close())
 	return r
 }
 
@@ -41,9 +40,7 @@ func TestOriginOfAMember(t *testing.T) {
 	o := testOptions(faultdisk.New())
 	s, _ := mustOpen(t, o)
 	mustAppend(t, s, recs(1, 3)...)
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Close())
 	o.Member = true
 	for range 2 {
 		if r := start(t, o); r.Rejoin || !r.Origin.Alone {
@@ -52,9 +49,7 @@ func TestOriginOfAMember(t *testing.T) {
 	}
 	want := Origin{Database: 7, Proposed: 8, Served: "server.1=a:1:2\n", ServedNext: "server.1=a:1:2\nserver.2=b:1:2\n"}
 	s, _ = mustOpen(t, o)
-	if err := s.KeepOrigin(want); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.KeepOrigin(want))
 	s.Close()
 	if r := start(t, o); r.Origin != want {
 		t.Errorf("%+v, want %+v", r.Origin, want)
@@ -68,9 +63,7 @@ func TestFormerMemberAlone(t *testing.T) {
 	o.Member = true
 	s, _ := mustOpen(t, o)
 	mustAppend(t, s, recs(1, 3)...)
-	if err := errors.Join(s.WriteEpochs(Epochs{Accepted: 1, Current: 1}), s.KeepOrigin(Origin{Database: 7}), s.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(s.WriteEpochs(Epochs{Accepted: 1, Current: 1}), s.KeepOrigin(Origin{Database: 7}), s.Close()))
 	if r := start(t, o); r.Origin.Alone {
 		t.Fatalf("a member: %+v", r.Origin)
 	}

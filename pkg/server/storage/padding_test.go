@@ -217,9 +217,7 @@ func TestForgedMark(t *testing.T) {
 		for at := roundUp(data, pageSize) + pageSize - markPlaces; at+markSize < data+10_000; at += pageSize {
 			mark{from: at}.put(forged.Data[at-s.seg.pos-recordHead:], key)
 		}
-		if err := s.Append([]Record{forged}); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.Append([]Record{forged}))
 		d.StopOn("sync", "log.*")
 		if err := s.Sync(); !errors.Is(err, faultdisk.ErrStopped) {
 			t.Fatal(err)
@@ -393,9 +391,7 @@ func TestReadersOfOpenLog(t *testing.T) {
 	for z := int64(1); z < 100; z++ {
 		mustAppend(t, s, rec(z))
 		l, err := openLog(d, log1)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for err == nil {
 			_, err = l.Next()
 		}
@@ -407,9 +403,7 @@ func TestReadersOfOpenLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, err := openLog(d, "/logs/version-2/log.copy")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for err == nil {
 		_, err = l.Next()
 	}

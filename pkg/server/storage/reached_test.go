@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
 
@@ -18,19 +19,14 @@ func twoEpochs(t *testing.T) *faultdisk.Disk {
 	t.Helper()
 	d := faultdisk.New()
 	s, _ := mustOpen(t, testOptions(d))
-	if err := s.WriteEpochs(Epochs{Accepted: 3, Current: 2}); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.WriteEpochs(Epochs{Accepted: 3, Current: 2}))
 	for _, part := range [][]Record{recs(1, 6), recs(7, 9), recs(epoch2+1, epoch2+2), recs(epoch2+3, epoch2+3)} {
 		mustAppend(t, s, part...)
-		if err := s.Roll(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.Roll())
 	}
 	tr := treeAt(4)
-	if _, err := s.WriteSnapshot(tr.Snapshot(), nil); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.WriteSnapshot(tr.Snapshot(), nil)
+	testutil.Must(t, err)
 	return d.Crash(faultdisk.Nothing)
 }
 
@@ -47,9 +43,8 @@ func TestMissingFiles(t *testing.T) {
 		{"the newest log's contents", func(d *faultdisk.Disk) bool { return d.Empty(logs + "log.200000003") }, logs + "log.200000003 has lost its contents"},
 		{"the newest log, with a snapshot of its transactions", func(d *faultdisk.Disk) bool {
 			s, r := mustOpen(t, testOptions(d))
-			if _, err := s.WriteSnapshot(r.Tree.Snapshot(), nil); err != nil {
-				t.Fatal(err)
-			}
+			_, err := s.WriteSnapshot(r.Tree.Snapshot(), nil)
+			testutil.Must(t, err)
 			return s.Close() == nil && d.Lose(logs+"log.200000003")
 		}, logs + "log.200000003 is missing"},
 		{"the newest log, after an interrupted rejoin", func(d *faultdisk.Disk) bool {
@@ -98,9 +93,7 @@ func TestMissingFiles(t *testing.T) {
 func recoverErr(t *testing.T, d *faultdisk.Disk) error {
 	t.Helper()
 	s, err := Open(testOptions(d))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer s.Close()
 	r, err := s.Recover(context.Background())
 	if err == nil {
@@ -115,15 +108,11 @@ func TestMissingInstalledSnapshot(t *testing.T) {
 	for _, more := range []bool{false, true} {
 		d := faultdisk.New()
 		s, _ := mustOpen(t, testOptions(d))
-		if err := s.Install(treeAt(9).Snapshot(), nil); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.Install(treeAt(9).Snapshot(), nil))
 		if more {
 			mustAppend(t, s, rec(epoch2+1))
 		}
-		if err := s.Close(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.Close())
 		d = d.Crash(faultdisk.Nothing)
 		if !d.Lose("/data/version-2/snapshot.9") {
 			t.Fatal("no snapshot was installed")
@@ -138,9 +127,7 @@ func TestMissingInstalledSnapshot(t *testing.T) {
 // package is detected.
 func TestEverySmallFileIsGuarded(t *testing.T) {
 	d := twoEpochs(t)
-	if err := recoverErr(t, d); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, recoverErr(t, d))
 	put(t, d, "/data/version-2/"+intentName, addChecksum(intentName, "truncate 0x200000003 0x200000003"))
 	put(t, d, "/data/version-2/"+MembersName, addChecksum(MembersName, keptMembers.String()))
 	sizes := map[string]int64{}
@@ -163,16 +150,12 @@ func TestEverySmallFileIsGuarded(t *testing.T) {
 func TestRemovedFilesAreNotMissing(t *testing.T) {
 	d := twoEpochs(t)
 	s, _ := mustOpen(t, testOptions(d))
-	if err := s.Truncate(5); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Truncate(5))
 	s, r := mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
 	if r.LastZxid != 5 || len(s.reached.epochStarts) != 1 {
 		t.Fatalf("truncated, but at 0x%x, %v", r.LastZxid, s.reached)
 	}
-	if err := s.Install(treeAt(3).Snapshot(), nil); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Install(treeAt(3).Snapshot(), nil))
 	if _, r = mustOpen(t, testOptions(s.fs.(*faultdisk.Disk).Crash(faultdisk.Nothing))); r.LastZxid != 3 {
 		t.Fatalf("installed, but at 0x%x", r.LastZxid)
 	}

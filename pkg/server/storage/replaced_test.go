@@ -25,9 +25,7 @@ func replacedDirs(t testing.TB, s *Store) (names []string) {
 	t.Helper()
 	for _, dir := range s.dirs() {
 		infos, err := s.fs.ReadDir(path.Dir(dir))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for _, in := range infos {
 			if _, _, ok := replaced.Parse(in.Name); ok && !slices.Contains(names, in.Name) {
 				names = append(names, in.Name)
@@ -68,30 +66,21 @@ func TestRestoreReplaced(t *testing.T) {
 				o := testOptions(d)
 				o.LogDir = logs
 				s, r := mustOpen(t, o)
-				if err := errors.Join(history(&script{}, s, r), replace(s)); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, errors.Join(history(&script{}, s, r), replace(s)))
 				r, err := s.Recover(context.Background())
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				mustAppend(t, s, rec(r.LastZxid+1))
-				if err := s.Close(); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, s.Close())
 				next := r.LastZxid + 1
 				o.FS = d.Crash(faultdisk.Nothing)
-				if s, err = Open(o); err != nil {
-					t.Fatal(err)
-				}
+				s, err = Open(o)
+				testutil.Must(t, err)
 				names := replacedDirs(t, s)
 				if len(names) != 1 {
 					t.Fatal(names)
 				}
 				r, former, err := restoreAndRecover(s, names[0], false)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				if got := found(r); got != contents(recs(1, 12)) || len(r.Warnings) != 0 {
 					t.Fatalf("%s came back, %q; it was %s", got, r.Warnings, contents(recs(1, 12)))
 				}
@@ -114,9 +103,7 @@ func found(r *Recovered) string { return fmt.Sprintf("0x%x %x", r.LastZxid, r.Tr
 func TestNewServerSetsNothingAside(t *testing.T) {
 	d := faultdisk.New()
 	s, _ := mustOpen(t, testOptions(d))
-	if err := s.Install(grown(recs(1, 5)).Snapshot(), nil); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Install(grown(recs(1, 5)).Snapshot(), nil))
 	s, r := mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
 	if names := replacedDirs(t, s); r.LastZxid != 5 || len(names) > 0 || hasFile(t, s, "/data/version-2", "snapshot.0") {
 		t.Errorf("0x%x, aside are %q", r.LastZxid, names)
@@ -129,32 +116,24 @@ func TestNewServerSetsNothingAside(t *testing.T) {
 func TestEmptyLeaderDeletesNothing(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.Truncate(0)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.Truncate(0)))
 	if r, err := s.Recover(context.Background()); err != nil || r.LastZxid != 0 {
 		t.Fatal(r, err)
 	}
 	const newborn = 6 << 32
-	if err := errors.Join(s.Install(grown(nil).Snapshot(), nil), s.WriteEpochs(Epochs{6, 6}), s.Append(recs(newborn+1, newborn+3)), s.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(s.Install(grown(nil).Snapshot(), nil), s.WriteEpochs(Epochs{6, 6}), s.Append(recs(newborn+1, newborn+3)), s.Close()))
 	s, r = mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
 	wantZxids(t, r, newborn+1, newborn+2, newborn+3)
 	names := replacedDirs(t, s)
 	r, _, err := restoreAndRecover(s, names[0], true)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if got := found(r); got != contents(recs(1, 12)) {
 		t.Fatalf("%s came back", got)
 	}
 	if err := r.EpochsErr; !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "zkctl server force-new-ensemble") || !strings.Contains(err.Error(), "zkctl server rejoin") {
 		t.Errorf("a member may go on with a history that the others do not have: %v", err)
 	}
-	if err := s.WriteEpochs(Epochs{7, 7}); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.WriteEpochs(Epochs{7, 7}))
 	if e, _, err := s.ReadEpochs(); err != nil || e != (Epochs{7, 7}) {
 		t.Errorf("as a new ensemble: %+v, %v", e, err)
 	}
@@ -165,15 +144,10 @@ func TestEmptyLeaderDeletesNothing(t *testing.T) {
 func TestRestoredEpochs(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.Truncate(9)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Recover(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(s.WriteEpochs(Epochs{6, 5}), s.Truncate(3)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.Truncate(9)))
+	_, err := s.Recover(context.Background())
+	testutil.Must(t, err)
+	testutil.Must(t, errors.Join(s.WriteEpochs(Epochs{6, 5}), s.Truncate(3)))
 	first, second := replacedDirs(t, s)[0], replacedDirs(t, s)[1]
 	back := func(name string, last int64, mayStart bool) string {
 		t.Helper()
@@ -199,18 +173,13 @@ func TestRestoredEpochs(t *testing.T) {
 func TestLaterTruncateKeepsReplacedLogs(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(d))
-	if err := history(&script{}, s, r); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, history(&script{}, s, r))
 	var ends []int64
 	for _, to := range []int64{11, 10, 5, 2} {
 		ends = append(ends, s.LastZxid())
-		if err := s.Truncate(to); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := s.Recover(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.Truncate(to))
+		_, err := s.Recover(context.Background())
+		testutil.Must(t, err)
 	}
 	for i, name := range replacedDirs(t, s) {
 		r, _, err := restoreAndRecover(s, name, false)
@@ -236,9 +205,7 @@ func TestEveryCrashPointKeepsWhatIsReplaced(t *testing.T) {
 		for ops, done := 0, false; !done; ops++ {
 			d := faultdisk.New()
 			s, r := mustOpen(t, testOptions(d))
-			if err := history(&script{}, s, r); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, history(&script{}, s, r))
 			d.StopAfter(ops)
 			_ = replace(s) // stops there
 			done = !d.Stopped()
@@ -269,14 +236,10 @@ func TestEveryCrashPointOfRestore(t *testing.T) {
 		for ops, done := 0, false; !done; ops++ {
 			d := faultdisk.New()
 			s, r := mustOpen(t, testOptions(d))
-			if err := errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.KeepMembers(keptMembers), s.Truncate(3), s.Close()); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.KeepMembers(keptMembers), s.Truncate(3), s.Close()))
 			d = fresh(d)
 			s, err := Open(testOptions(d))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			name := replacedDirs(t, s)[0]
 			d.StopAfter(ops)
 			_, err = s.Restore(name, member)
@@ -304,9 +267,7 @@ func TestEveryOperationOfRestoreFails(t *testing.T) {
 		for n, hit := 0, true; hit; n += stride(1) {
 			d := faultdisk.New()
 			s, r := mustOpen(t, testOptions(d))
-			if err := errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.KeepMembers(keptMembers), s.Truncate(3), s.Close()); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.KeepMembers(keptMembers), s.Truncate(3), s.Close()))
 			name := replacedDirs(t, s)[0]
 			d.Restart()
 			nth := d.FailNth(n, f)
@@ -388,13 +349,9 @@ func TestReplacedWithFullDisk(t *testing.T) {
 			o := testOptions(d)
 			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			s, r := mustOpen(t, o)
-			if err := history(&script{}, s, r); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, history(&script{}, s, r))
 			d.Fail(c.op, c.pattern, c.err)
-			if err := s.Truncate(c.to); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, s.Truncate(c.to))
 			if r, err := s.Recover(context.Background()); err != nil || r.LastZxid != c.to {
 				t.Fatal(r, err)
 			}
@@ -415,9 +372,7 @@ func TestDiskErrorDeletesNothing(t *testing.T) {
 	for _, op := range []string{"mkdir", "write", "sync", "rename", "link", "syncdir"} {
 		d := faultdisk.New()
 		s, r := mustOpen(t, testOptions(d))
-		if err := history(&script{}, s, r); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, history(&script{}, s, r))
 		for _, pattern := range []string{"replaced-*", "log.*", ReplacedInfoName} {
 			d.Fail(op, pattern, syscall.EIO)
 		}
@@ -454,9 +409,7 @@ func (a separateFS) Link(name, _ string) error {
 func TestReplacedIsCopied(t *testing.T) {
 	d := faultdisk.New()
 	s, r := mustOpen(t, testOptions(separateFS{d}))
-	if err := errors.Join(history(&script{}, s, r), s.Truncate(0), s.Close()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(history(&script{}, s, r), s.Truncate(0), s.Close()))
 	s, r = mustOpen(t, testOptions(separateFS{d.Crash(faultdisk.Nothing)}))
 	if r.LastZxid != 0 {
 		t.Fatal(r.LastZxid)
@@ -473,9 +426,7 @@ func TestIntentOfAnOlderRelease(t *testing.T) {
 		for _, b := range [][]byte{[]byte(text), addChecksum(intentName, text)} {
 			d := faultdisk.New()
 			s, r := mustOpen(t, testOptions(d))
-			if err := history(&script{}, s, r); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, history(&script{}, s, r))
 			put(t, d, "/data/version-2/zkctl.intent", b)
 			s, r = mustOpen(t, testOptions(d.Crash(faultdisk.All)))
 			if r.LastZxid != want || hasFile(t, s, "/data/version-2", intentName) {
@@ -499,9 +450,7 @@ func TestRestoreRefuses(t *testing.T) {
 	truncated := func() (*faultdisk.Disk, string) {
 		d := faultdisk.New()
 		s, r := mustOpen(t, testOptions(d))
-		if err := errors.Join(history(&script{}, s, r), s.Truncate(3), s.Close()); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(history(&script{}, s, r), s.Truncate(3), s.Close()))
 		return d, replacedDirs(t, s)[0]
 	}
 	for name, c := range map[string]struct {

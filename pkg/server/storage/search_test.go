@@ -9,6 +9,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // bigLog writes a log file like an Apache server's, with a hole of that many bytes after its first
@@ -19,18 +21,14 @@ func bigLog(t *testing.T, hole int64, edit func(f *os.File, from, at int64)) (pa
 	head, whole := javaLog(recs(1, 1), 0), javaLog(recs(1, 2), 0)
 	path = filepath.Join(t.TempDir(), "log.1")
 	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer f.Close()
 	from := int64(len(head))
 	at = from + hole
-	if _, err := f.Write(head); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt(whole[from:], at); err != nil {
-		t.Fatal(err)
-	}
+	_, err = f.Write(head)
+	testutil.Must(t, err)
+	_, err = f.WriteAt(whole[from:], at)
+	testutil.Must(t, err)
 	edit(f, from, at)
 	return path, at
 }
@@ -40,9 +38,8 @@ func bigLog(t *testing.T, hole int64, edit func(f *os.File, from, at int64)) (pa
 func TestDamageInBigLog(t *testing.T) {
 	const hole, bound = 8 << 20, 2 << 20
 	put := func(t *testing.T, f *os.File, at int64, b ...byte) {
-		if _, err := f.WriteAt(b, at); err != nil {
-			t.Fatal(err)
-		}
+		_, err := f.WriteAt(b, at)
+		testutil.Must(t, err)
 	}
 	long := binary.BigEndian.AppendUint32([]byte{0, 0, 0, 0, 1, 2, 3, 4}, hole/2)
 	for _, c := range []struct {
@@ -67,9 +64,7 @@ func TestDamageInBigLog(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			path, at := bigLog(t, hole, c.edit)
 			l, err := OpenLog(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			defer l.Close()
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
@@ -98,14 +93,11 @@ func TestRecordFoundAcrossPieces(t *testing.T) {
 	for _, before := range []int64{46, 45, 44, 13, 12, 1, 0, -1} {
 		off := readBuffer - before
 		path, at := bigLog(t, off, func(f *os.File, from, _ int64) {
-			if _, err := f.WriteAt([]byte{1}, from+4); err != nil {
-				t.Fatal(err)
-			}
+			_, err := f.WriteAt([]byte{1}, from+4)
+			testutil.Must(t, err)
 		})
 		l, err := OpenLog(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for err == nil {
 			_, err = l.Next()
 		}

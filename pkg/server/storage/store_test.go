@@ -48,24 +48,16 @@ func testOptions(fsys disk.FS) Options {
 func mustOpen(t testing.TB, o Options) (*Store, *Recovered) {
 	t.Helper()
 	s, err := Open(o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	r, err := s.Recover(context.Background())
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return s, r
 }
 
 func mustAppend(t testing.TB, s *Store, records ...Record) {
 	t.Helper()
-	if err := s.Append(records); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.Sync(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Append(records))
+	testutil.Must(t, s.Sync())
 }
 
 // zxidsOf returns the zxids in the names of the test's znodes.
@@ -93,9 +85,7 @@ func snapshotOf(t testing.TB, s *Store, tr *tree.Tree) SnapshotInfo {
 	t.Helper()
 	d := tr.Digest()
 	info, err := s.WriteSnapshot(tr.Snapshot(), &d)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return info
 }
 
@@ -103,9 +93,7 @@ func apply(t testing.TB, tr *tree.Tree, records ...Record) {
 	t.Helper()
 	for _, r := range records {
 		x, err := txn.Decode(r.Data)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		tr.Apply(x)
 	}
 }
@@ -117,9 +105,7 @@ func TestAppendAndRecover(t *testing.T) {
 		t.Fatalf("empty directory recovered as %+v", r)
 	}
 	mustAppend(t, s, recs(1, 5)...)
-	if err := s.Roll(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Roll())
 	mustAppend(t, s, recs(6, 7)...)
 	mustAppend(t, s, rec(3<<32|1)) // a later epoch
 
@@ -326,12 +312,8 @@ func TestEveryCrashPointOfRecover(t *testing.T) {
 		d := faultdisk.New()
 		s, _ := mustOpen(t, testOptions(d))
 		c := &script{}
-		if err := c.append(s, recs(1, 20)...); err != nil {
-			t.Fatal(err)
-		}
-		if err := s.Append(recs(21, 60)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, c.append(s, recs(1, 20)...))
+		testutil.Must(t, s.Append(recs(21, 60)))
 		d.StopOn("sync", "log.*") // everything is written, and nothing of it is synced
 		if err := s.Sync(); !errors.Is(err, faultdisk.ErrStopped) {
 			t.Fatal(err)
@@ -367,9 +349,7 @@ func TestWithoutForceSync(t *testing.T) {
 		s, _ := mustOpen(t, o)
 		c := &script{}
 		for z := int64(1); z < 60; z += 4 {
-			if err := c.append(s, recs(z, z+3)...); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, c.append(s, recs(z, z+3)...))
 		}
 		c.acked = 0
 		r, err := tryRecover(d.Crash(keeping(seed, 0)))

@@ -22,13 +22,9 @@ func watched(t *testing.T) (s *Store, o Options, dir string) {
 	o = Options{DataDir: filepath.Join(dir, "data"), LogDir: filepath.Join(dir, "log"), PreAllocKB: 8, CheckEvery: time.Hour}
 	sh(t, dir, "mkdir data && echo 3 >data/myid")
 	s, _ = mustOpen(t, o)
-	if err := errors.Join(s.WriteEpochs(Epochs{5, 4}), s.KeepOrigin(Origin{Database: 77})); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(s.WriteEpochs(Epochs{5, 4}), s.KeepOrigin(Origin{Database: 77})))
 	for _, part := range [][2]int64{{1, 6}, {7, 9}, {10, 12}} {
-		if err := s.Roll(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, s.Roll())
 		mustAppend(t, s, recs(part[0], part[1])...)
 	}
 	snapshotOf(t, s, treeAt(4))
@@ -45,13 +41,9 @@ func sh(t *testing.T, dir, script string) {
 func rescueOf(t *testing.T, s *Store, cut int) *Rescue {
 	t.Helper()
 	var b bytes.Buffer
-	if err := s.SendRescue(&b, treeAt(12).Snapshot(), nil); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.SendRescue(&b, treeAt(12).Snapshot(), nil))
 	r, err := ReadRescue(bytes.NewReader(b.Bytes()[:b.Len()-cut]))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return r
 }
 
@@ -79,9 +71,7 @@ func TestCheckAndRescue(t *testing.T) {
 		t.Run(script, func(t *testing.T) {
 			s, o, dir := watched(t)
 			sh(t, dir, "echo mine >data/notes; echo marked >log/.mark")
-			if err := s.Check(); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, s.Check())
 			sh(t, dir, script)
 			err := s.Check()
 			if want == "" && err != nil || want != "" && (!errors.As(err, new(*GoneError)) || !strings.Contains(err.Error(), want)) {
@@ -91,9 +81,8 @@ func TestCheckAndRescue(t *testing.T) {
 				t.Errorf("Intact is %v", want != "")
 			}
 			if want != "" {
-				if _, _, err := rescueOf(t, s, 0).Save(RescueOptions{Dirs: []string{o.DataDir, o.LogDir}}); err != nil {
-					t.Fatal(err)
-				}
+				_, _, err := rescueOf(t, s, 0).Save(RescueOptions{Dirs: []string{o.DataDir, o.LogDir}})
+				testutil.Must(t, err)
 				sh(t, dir, `[ "$(cat data/myid data/notes)" = "3`+"\n"+`mine" ]; grep -q marked log/.mark`)
 			}
 			_ = s.Close() // it reports the missing log
@@ -110,9 +99,7 @@ func TestCheckAndRescue(t *testing.T) {
 func TestOlderSnapshotIsWatched(t *testing.T) {
 	s, _, dir := watched(t)
 	sh(t, dir, "rm data/version-2/snapshot.8")
-	if err := s.Check(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Check())
 	sh(t, dir, "rm log/version-2/log.1")
 	if err := s.Check(); err == nil {
 		t.Error("log.1 is not missed")
@@ -132,9 +119,7 @@ func TestSyncChecksWhenNobodyElseDoes(t *testing.T) {
 // its own again after a small file was changed.
 func TestOtherDirectoriesStayUntouched(t *testing.T) {
 	s, _, dir := watched(t)
-	if err := s.Roll(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Roll())
 	sh(t, dir, "mkdir moved; mv data log moved; mkdir -p data/version-2 log/version-2")
 	_, err := s.WriteSnapshot(treeAt(12).Snapshot(), nil)
 	for _, err := range []error{err, s.Append(recs(13, 13))} {
@@ -189,9 +174,7 @@ func TestCheckDuringChanges(t *testing.T) {
 		if at%8 == 0 {
 			err = errors.Join(err, s.Install(treeAt(at+4).Snapshot(), nil))
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 }
 

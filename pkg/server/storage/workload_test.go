@@ -334,9 +334,7 @@ func TestDiskFullAtEveryByte(t *testing.T) {
 	var written []byte
 	watched := &watchedFS{FS: faultdisk.New(), sync: func(string) {}}
 	watched.write = func(_ string, b []byte, _ int64) { written = append(written, b...) }
-	if err := (&workload{o: workloadOptions(watched, Plain)}).run(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, (&workload{o: workloadOptions(watched, Plain)}).run())
 	for n := 0; ; n += stride(41) {
 		if !*everyCase && n%997 >= stride(41) && n < len(written) && zero(written[n:min(n+stride(41), len(written))]) {
 			continue

@@ -26,16 +26,12 @@ const password = "pass wörd 1"
 func checkStores(t *testing.T, keys, trust config.Store, leaf, ca *x509.Certificate) {
 	t.Helper()
 	pair, err := (store{"ssl.keyStore.", keys}).keyPair()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if leaf != nil && !pair.Leaf.Equal(leaf) {
 		t.Fatalf("the key store shows %s", pair.Leaf.Subject)
 	}
 	c, err := (store{"ssl.trustStore.", trust}).read()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if len(c.trust) != 1 || ca != nil && !c.trust[0].Equal(ca) {
 		t.Fatalf("%d trusted certificates", len(c.trust))
 	}
@@ -61,13 +57,9 @@ func TestStores(t *testing.T) {
 			dir := t.TempDir()
 			for _, e := range []*pkcs12.Encoder{pkcs12.LegacyDES, pkcs12.Modern2023, pkcs12.Modern2026} {
 				keys, err := e.Encode(id.Key, id.Cert, []*x509.Certificate{ca.Cert}, password)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				trust, err := e.EncodeTrustStore([]*x509.Certificate{ca.Cert}, password)
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				// keytool writes PKCS12 whatever the name says.
 				checkStores(t, config.Store{Location: pki.Write(t, dir, "k.jks", keys), Password: password},
 					config.Store{Location: pki.Write(t, dir, "t.p12", trust), Password: password}, id.Cert, ca.Cert)
@@ -80,25 +72,17 @@ func makeJKS(t *testing.T, ca *pki.Authority, id *pki.Identity) (keys, trust []b
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(id.Key)
 	secret, lerr := latin1(password)
-	if err := errors.Join(err, lerr); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(err, lerr))
 	ks, ts := keystore.New(), keystore.New()
-	if err := ks.SetPrivateKeyEntry("zk1", keystore.PrivateKeyEntry{
+	testutil.Must(t, ks.SetPrivateKeyEntry("zk1", keystore.PrivateKeyEntry{
 		CreationTime: time.Now(), PrivateKey: der,
 		CertificateChain: []keystore.Certificate{{Type: "X509", Content: id.Cert.Raw}, {Type: "X509", Content: ca.Cert.Raw}},
-	}, secret); err != nil {
-		t.Fatal(err)
-	}
-	if err := ts.SetTrustedCertificateEntry("ca", keystore.TrustedCertificateEntry{
+	}, secret))
+	testutil.Must(t, ts.SetTrustedCertificateEntry("ca", keystore.TrustedCertificateEntry{
 		CreationTime: time.Now(), Certificate: keystore.Certificate{Type: "X509", Content: ca.Cert.Raw},
-	}); err != nil {
-		t.Fatal(err)
-	}
+	}))
 	var k, s bytes.Buffer
-	if err := errors.Join(ks.Store(&k, secret), ts.Store(&s, secret)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(ks.Store(&k, secret), ts.Store(&s, secret)))
 	return k.Bytes(), s.Bytes()
 }
 
@@ -109,9 +93,7 @@ func TestKeyStoreAsTrustStore(t *testing.T) {
 	id := ca.Issue(t, pki.Request{Name: "zk1"})
 	jks, _ := makeJKS(t, ca, id)
 	p12, err := pkcs12.Modern.Encode(id.Key, id.Cert, []*x509.Certificate{ca.Cert}, password)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for f, data := range map[format][]byte{formatJKS: jks, formatPKCS12: p12} {
 		c, err := parse(f, data, password)
 		if err != nil || len(c.trust) != 1 || !c.trust[0].Equal(id.Cert) {
@@ -125,9 +107,7 @@ func TestWrongPassword(t *testing.T) {
 	id := ca.Issue(t, pki.Request{Name: "zk1"})
 	jks, trust := makeJKS(t, ca, id)
 	p12, err := pkcs12.Modern.Encode(id.Key, id.Cert, nil, password)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	dir := t.TempDir()
 	for name, data := range map[string][]byte{"k.jks": jks, "t.jks": trust, "k.p12": p12} {
 		s := store{"ssl.keyStore.", config.Store{Location: pki.Write(t, dir, name, data), Password: "wrong"}}
@@ -169,9 +149,7 @@ func TestEncryptedKeys(t *testing.T) {
 			pki.Write(t, dir, "plain.pem", id.KeyPEM(t))
 			testutil.RunIn(t, dir, "openssl", append([]string{"pkcs8", "-topk8", "-in", "plain.pem", "-out", "k.pem", "-passout", "pass:" + password}, args...)...)
 			text, err := os.ReadFile(filepath.Join(dir, "k.pem"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			location := pki.Write(t, dir, "k.pem", append(text, id.CertPEM()...))
 			pair, err := (store{"ssl.keyStore.", config.Store{Location: location, Password: password}}).keyPair()
 			if err != nil || !pair.Leaf.Equal(id.Cert) {
@@ -212,13 +190,9 @@ func FuzzParse(f *testing.F) {
 	id := ca.Issue(f, pki.Request{Name: "zk1"})
 	f.Add(id.StorePEM(f))
 	ks := keystore.New()
-	if err := ks.SetTrustedCertificateEntry("ca", keystore.TrustedCertificateEntry{Certificate: keystore.Certificate{Type: "X509", Content: ca.Cert.Raw}}); err != nil {
-		f.Fatal(err)
-	}
+	testutil.Must(f, ks.SetTrustedCertificateEntry("ca", keystore.TrustedCertificateEntry{Certificate: keystore.Certificate{Type: "X509", Content: ca.Cert.Raw}}))
 	var jks bytes.Buffer
-	if err := ks.Store(&jks, []byte("x")); err != nil {
-		f.Fatal(err)
-	}
+	testutil.Must(f, ks.Store(&jks, []byte("x")))
 	f.Add(jks.Bytes())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, read := range []func([]byte, string) (contents, error){parsePEM, parseJKS} {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/pki"
 )
@@ -53,9 +54,7 @@ func (f *fixture) server(name string, hosts ...string) *pki.Identity {
 func (f *fixture) keys() *Keys {
 	f.t.Helper()
 	k, err := New(f.opts)
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	testutil.Must(f.t, err)
 	return k
 }
 
@@ -68,16 +67,12 @@ func (f *fixture) client(name string) *tls.Config {
 func pipe(t *testing.T) (here, there net.Conn) {
 	t.Helper()
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer lis.Close()
-	if here, err = net.Dial("tcp", lis.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	if there, err = lis.Accept(); err != nil {
-		t.Fatal(err)
-	}
+	here, err = net.Dial("tcp", lis.Addr().String())
+	testutil.Must(t, err)
+	there, err = lis.Accept()
+	testutil.Must(t, err)
 	t.Cleanup(func() { here.Close(); there.Close() })
 	return here, there
 }
@@ -301,9 +296,7 @@ func TestVersionsAndSuites(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v, err := parseVersions("ssl.", config.TLS{Protocol: c.protocol, EnabledProtocols: c.enabled})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			s, v, err := parseSuites("ssl.ciphersuites", c.suites, v)
 			if err != nil || v.low != c.low || v.high != c.hi || !slices.Equal(s.ids, c.ids) {
 				t.Fatalf("%x %v %v", v, s, err)
@@ -397,9 +390,7 @@ func TestWatchWithoutReload(t *testing.T) {
 	f.opts.TLS.CertReload = false
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := f.keys().Watch(ctx); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, f.keys().Watch(ctx))
 }
 
 func TestExpiryWarning(t *testing.T) {
@@ -425,9 +416,7 @@ func TestLeafComesFirst(t *testing.T) {
 	pki.Write(t, f.dir, "server.pem", slices.Concat(f.ca.CertPEM(), id.CertPEM(), id.KeyPEM(t)))
 	s := store{"ssl.keyStore.", f.opts.TLS.KeyStore}
 	pair, err := s.keyPair()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	first, err := x509.ParseCertificate(pair.Certificate[0])
 	if err != nil || !first.Equal(id.Cert) {
 		t.Fatal(first.Subject, err)
@@ -447,9 +436,7 @@ func TestStoresOfOneDirection(t *testing.T) {
 		t.Error("a client with a certificate of the servers' authority was accepted")
 	}
 	self, err := Self("ssl.", f.opts.TLS)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if _, client, server := handshake(t, k, self); client != nil || server != nil {
 		t.Errorf("a command on the host: %v, and the server: %v", client, server)
 	}
@@ -462,9 +449,7 @@ func TestStoresOfOneDirection(t *testing.T) {
 		connected <- err
 	}()
 	conn, err := k.Accept(t.Context(), there)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if err, name := <-connected, conn.ConnectionState().PeerCertificates[0].Subject.CommonName; err != nil || name != "second" {
 		t.Errorf("another server got the certificate of %q: %v", name, err)
 	}

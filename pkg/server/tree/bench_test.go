@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -97,22 +98,18 @@ func BenchmarkMillion(b *testing.B) {
 		b.ReportAllocs()
 		for range b.N {
 			n, err := s.Snapshot().WriteTo(io.Discard)
-			if err != nil {
-				b.Fatal(err)
-			}
+			testutil.Must(b, err)
 			b.SetBytes(n)
 		}
 	})
 	b.Run("read", func(b *testing.B) {
 		var file bytes.Buffer
-		if _, err := s.Snapshot().WriteTo(&file); err != nil {
-			b.Fatal(err)
-		}
+		_, err := s.Snapshot().WriteTo(&file)
+		testutil.Must(b, err)
 		measured(b, func() {
 			for range b.N {
-				if _, err := Read(bufio.NewReaderSize(bytes.NewReader(file.Bytes()), 1<<16), Options{}); err != nil {
-					b.Fatal(err)
-				}
+				_, err := Read(bufio.NewReaderSize(bytes.NewReader(file.Bytes()), 1<<16), Options{})
+				testutil.Must(b, err)
 			}
 		})
 	})

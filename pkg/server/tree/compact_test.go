@@ -64,9 +64,8 @@ func settle(t *testing.T, tr *Tree, u Urgency) (moved int) {
 func streamOf(t *testing.T, s *Snapshot) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if _, err := s.WriteTo(&b); err != nil {
-		t.Fatal(err)
-	}
+	_, err := s.WriteTo(&b)
+	testutil.Must(t, err)
 	return b.Bytes()
 }
 

@@ -35,9 +35,7 @@ func javaLog(t testing.TB) []*txn.Txn {
 	for b := javaFile(t, "java-3.8.log"); len(b) > 12; {
 		n := int(binary.BigEndian.Uint32(b[8:]))
 		x, err := txn.Decode(b[12 : 12+n])
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		list, b = append(list, x), b[12+n+1:]
 	}
 	return list
@@ -71,9 +69,7 @@ func TestDigestsOfJavaLog(t *testing.T) {
 	}
 
 	read, err := Read(bytes.NewReader(javaFile(t, "java-3.8.snapshot")), Options{ExtendedTypes: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	check(t, read)
 	if got, want := dump(tr), dump(read); got != want {
 		t.Errorf("from the log:\n%s\nfrom the snapshot:\n%s", got, want)
@@ -88,13 +84,10 @@ func TestDigestsOfJavaLog(t *testing.T) {
 func TestDigestOfJavaSnapshot(t *testing.T) {
 	r := bytes.NewReader(javaFile(t, "java-3.8.snapshot"))
 	tr, err := Read(r, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	rest := make([]byte, r.Len())
-	if _, err := r.Read(rest); err != nil {
-		t.Fatal(err)
-	}
+	_, err = r.Read(rest)
+	testutil.Must(t, err)
 	d := jute.NewDecoder(rest)
 	if d.Long(); d.String() != "/" {
 		t.Fatal("the seal does not stand where Read stopped")

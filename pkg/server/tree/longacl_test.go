@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -22,9 +23,7 @@ func TestSnapshotWithLongACL(t *testing.T) {
 		t.Fatal(err)
 	}
 	read, err := Read(bufio.NewReader(&file), Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if n, ok := read.Get("/a"); !ok || len(n.ACL()) != len(list) {
 		t.Error("the znode or a part of its ACL is missing")
 	}

@@ -255,9 +255,7 @@ func TestAgainstModel(t *testing.T) {
 				t.Fatal(err)
 			}
 			old, err := Read(&b, Options{})
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			if got := dump(old); got != p.want {
 				t.Fatalf("seed %d: snapshot at 0x%x:\n%s\nwant:\n%s", seed, p.snap.Zxid(), got, p.want)
 			}
@@ -352,9 +350,8 @@ func readTwice(t *testing.T, b []byte, o Options) (*Tree, error) {
 func FuzzRead(f *testing.F) {
 	for _, tr := range []*Tree{New(Options{}), sample().Tree} {
 		var b bytes.Buffer
-		if _, err := tr.Snapshot().WriteTo(&b); err != nil {
-			f.Fatal(err)
-		}
+		_, err := tr.Snapshot().WriteTo(&b)
+		testutil.Must(f, err)
 		f.Add(b.Bytes())
 	}
 	f.Add([]byte{0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 1, 127, 255, 255, 255})

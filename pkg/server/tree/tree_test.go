@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 )
@@ -364,9 +365,7 @@ func TestContainersAndTTLs(t *testing.T) {
 		t.Fatal(err)
 	}
 	plain, err := Read(&b, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if n, _ := plain.Get("/t"); n.Kind() != Ephemeral || plain.EphemeralCount() != 1 {
 		t.Error("without ExtendedTypes a TTL znode is an ephemeral")
 	}
@@ -462,9 +461,7 @@ func roundTrip(t testing.TB, tr *Tree) *Tree {
 	}
 	b.WriteString("BenWasHere")
 	got, err := Read(&b, tr.opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if b.String() != "BenWasHere" {
 		t.Errorf("left behind the terminator: %q", b.String())
 	}
@@ -515,17 +512,11 @@ func TestGoldenSnapshot(t *testing.T) {
 	}
 	name := filepath.Join("testdata", "golden", "snapshot.hex")
 	if *update {
-		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(name, []byte(hex.Dump(b.Bytes())), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.MkdirAll(filepath.Dir(name), 0o755))
+		testutil.Must(t, os.WriteFile(name, []byte(hex.Dump(b.Bytes())), 0o644))
 	}
 	want, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if got := hex.Dump(b.Bytes()); got != string(want) {
 		t.Errorf("the bytes of a snapshot changed; if that is meant run with -update:\n%s", got)
 	}
@@ -536,13 +527,9 @@ func TestGoldenSnapshot(t *testing.T) {
 // directories by hash. The order of siblings in a snapshot has no meaning.
 func TestReadsSnapshotInHashOrder(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("testdata", "golden", "snapshot-in-hash-order.hex"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	got, err := Read(bytes.NewReader(undump(t, string(text))), Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	want := sample()
 	got.SetLastZxid(want.LastZxid())
 	if a, b := dump(got), dump(want.Tree); a != b {
@@ -568,9 +555,7 @@ func undump(t *testing.T, text string) []byte {
 	for line := range strings.Lines(text) {
 		digits, _, _ := strings.Cut(line[8:], "|")
 		part, err := hex.DecodeString(strings.ReplaceAll(strings.TrimSpace(digits), " ", ""))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		b = append(b, part...)
 	}
 	return b
@@ -630,9 +615,7 @@ func TestUnlistedACLIsClosedThenRepaired(t *testing.T) {
 		t.Fatal(err)
 	}
 	tr, err := Read(&b, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	n, _ := tr.Get("/a")
 	if tr.UnknownACLCount() != 2 || len(n.ACL()) != 1 || n.ACL()[0].Perms != 0 { // /a and /zookeeper/config
 		t.Errorf("%d closed, ACL %v", tr.UnknownACLCount(), n.ACL())

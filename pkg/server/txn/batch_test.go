@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -36,9 +37,7 @@ func TestBatchAllocatesOnlyThePath(t *testing.T) {
 	data := (&Txn{Header: Header{Type: proto.OpSetData}, Body: &SetData{Path: "/a"}, Digest: new(Digest)}).Append(nil)
 	var b Batch
 	if n := testing.AllocsPerRun(100, func() {
-		if err := b.Add(data); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, b.Add(data))
 		b.Reset()
 	}); n > 1 {
 		t.Errorf("%v allocations", n)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -15,9 +16,7 @@ import (
 func unhex(t testing.TB, s string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(strings.ReplaceAll(s, " ", ""))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return b
 }
 
@@ -78,9 +77,7 @@ func TestTimeOfShortHeader(t *testing.T) {
 func TestDecodeValues(t *testing.T) {
 	s := samples(t)
 	x, err := Decode(s["create 3.8"])
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	want := &Txn{
 		Header: Header{ClientID: 0x0100001b3c6b0000, Cxid: 1, Zxid: 0x100000002, Time: 0x1a2030fa645, Type: proto.OpCreate},
 		Body:   &Create{Path: "/f", Data: []byte("1"), ACL: proto.WorldAnyone(), ParentCVersion: 1},

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -22,16 +23,11 @@ func tarOf(t testing.TB, files ...string) []byte {
 		if strings.HasSuffix(files[i], "/") {
 			h.Typeflag = tar.TypeDir
 		}
-		if err := w.WriteHeader(h); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.WriteString(w, files[i+1]); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, w.WriteHeader(h))
+		_, err := io.WriteString(w, files[i+1])
+		testutil.Must(t, err)
 	}
-	if err := w.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, w.Close())
 	return b.Bytes()
 }
 
@@ -85,9 +81,7 @@ func TestHandmadeTar(t *testing.T) {
 	list, err := parse(tarOf(t,
 		"./", "", "./app/", "", "./app/.git/config", "x", "./app/%znodes.json", `{"zkctlExport":1,"acl":["world:anyone:r"],"acls":{"/b":["digest:u:h=:a"],"/gone":["ip:::1:r"]},"noData":["/n","/full"]}`,
 		"./app/b", "1", "./app/d/", "", "./app/d/%value", "2", "./app/e/f", "3", "./app/n", "", "./app/full", "4"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var got []string
 	for _, e := range list {
 		s := e.path + " " + string(e.data)
@@ -120,21 +114,15 @@ func FuzzParseExport(f *testing.F) {
 		}
 		var text, archive bytes.Buffer
 		j, err := newJSONExporter(&text, "/")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for _, x := range []exporter{j, newTarExporter(&archive, "/")} {
 			for _, e := range list {
 				if e.acl == nil {
 					e.acl = client.WorldACL()
 				}
-				if err := x.add(e); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, x.add(e))
 			}
-			if err := x.end(); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, x.end())
 		}
 		for _, written := range [][]byte{text.Bytes(), archive.Bytes()} {
 			again, err := parse(written)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -46,17 +47,11 @@ func (s *story) printed(t *testing.T, table logTable, cut cutoff) (rows, advice 
 	var b strings.Builder
 	table.out, table.origin = printer{Writer: bufio.NewWriter(&b), terminal: true}, func(past.Zxid) command.Origin { return command.Origin{} }
 	for _, c := range s.changes {
-		if err := table.add(c); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, table.add(c))
 	}
-	if err := table.end(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, table.end())
 	table.advise(table.out, command.Args{Options: map[string]string{"R": ""}}, nil, cut)
-	if err := table.out.Flush(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, table.out.Flush())
 	for _, m := range regexp.MustCompile(`(?m)  (create|delete|setData) +(.*?)(, in .*)?$|^    (.*)`).FindAllStringSubmatch(b.String(), -1) {
 		rows = append(rows, strings.TrimSpace(m[1]+" "+m[2]+m[4]))
 	}

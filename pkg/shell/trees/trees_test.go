@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -53,9 +54,7 @@ func TestCompare(t *testing.T) {
 
 func TestHasIdentity(t *testing.T) {
 	acl, err := parseACL([]string{"world:anyone:rw", "digest:ann:sEcrEt=:cdrwa", "ip:::1:r"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for typed, want := range map[string]bool{
 		"world:anyone": true, "world:anyone:w": true, "world:anyone:wr": true, "world:anyone:wa": false, "world:any": false,
 		"digest:ann": true, "digest:ann:sEcrEt=": true, "digest:ann:a": true, "digest:a": false, "digest:bob": false,

@@ -6,6 +6,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -16,23 +17,18 @@ import (
 func BenchmarkClients(b *testing.B) {
 	e := ensemble.Start(b, ensemble.Options{Config: map[string]string{"forceSync": "no"}})
 	c, err := client.Open(b.Context(), client.Config{Servers: e.Addrs()})
-	if err != nil {
-		b.Fatal(err)
-	}
+	testutil.Must(b, err)
 	defer c.Close()
 	other, events, err := zk.Connect(e.Addrs(), 10*time.Second, zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
-	if err != nil {
-		b.Fatal(err)
-	}
+	testutil.Must(b, err)
 	defer other.Close()
 	go func() {
 		for range events { // or the client drops events
 		}
 	}()
 	data := make([]byte, 100)
-	if _, err := c.Create(b.Context(), "/bench", data); err != nil {
-		b.Fatal(err)
-	}
+	_, err = c.Create(b.Context(), "/bench", data)
+	testutil.Must(b, err)
 	for _, bench := range []struct {
 		name string
 		do   func() error
@@ -45,9 +41,7 @@ func BenchmarkClients(b *testing.B) {
 		b.Run(bench.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if err := bench.do(); err != nil {
-					b.Fatal(err)
-				}
+				testutil.Must(b, bench.do())
 			}
 		})
 		b.Run(bench.name+"/64", func(b *testing.B) {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -109,9 +110,7 @@ func (k *cache) settle(t *testing.T) {
 		if err == nil {
 			again, err = k.refresh(ctx)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 }
 
@@ -132,9 +131,8 @@ func change(t *testing.T, c *client.Client, rnd *rand.Rand, tree map[string]stri
 			delete(tree, path)
 		}
 	}
-	if _, err := c.Multi(patient(t), ops...); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Multi(patient(t), ops...)
+	testutil.Must(t, err)
 }
 
 // TestCacheFromWatches cuts the connection of a cache at any frame, and often between two events of one transaction. The
@@ -165,9 +163,8 @@ func TestCacheFromWatches(t *testing.T) {
 func followChanges(t *testing.T, e *ensemble.Ensemble, seed uint64) {
 	rnd, root := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("/seed", seed)
 	cfg := client.Config{Servers: e.Addrs(), Timeout: 40 * time.Second}
-	if _, err := open(t, cfg).Create(patient(t), root, nil); err != nil {
-		t.Fatal(err)
-	}
+	_, err := open(t, cfg).Create(patient(t), root, nil)
+	testutil.Must(t, err)
 	cfg.Chroot = root
 	writer, r, tree := open(t, cfg), new(relay), make(map[string]string)
 	cfg.Dial = r.dial
@@ -182,9 +179,8 @@ func followChanges(t *testing.T, e *ensemble.Ensemble, seed uint64) {
 			change(t, writer, rnd, tree)
 		}
 		if rnd.IntN(3) == 0 { // the next frames are those of the new connection, with its repeated events
-			if _, err := k.refresh(patient(t)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := k.refresh(patient(t))
+			testutil.Must(t, err)
 			r.left.Store(1 + rnd.Int64N(6))
 		}
 		if k.settle(t); !maps.Equal(k.data, tree) {

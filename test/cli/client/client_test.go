@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -18,9 +19,7 @@ func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 func open(t *testing.T, cfg client.Config) *client.Client {
 	t.Helper()
 	c, err := client.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -60,25 +59,19 @@ func TestSessionSurvives(t *testing.T) {
 		t.Fatalf("created %q, %v", path, err)
 	}
 	_, _, once, err := c.GetW(ctx, "/e-0000000000")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	_, soon, err := c.StatW(ctx, "/later")
 	if !errors.Is(err, client.ErrNoNode) || soon == nil {
 		t.Fatalf("StatW of a missing znode: %v, %v", soon, err)
 	}
 	all, err := c.AddWatch(ctx, "/", true)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	id := c.Session().ID
 	for range 3 {
 		was := c.Session().Server
 		sid := 1 + slices.Index(e.Addrs(), was)
 		e.Kill(sid)
-		if err := c.Sync(ctx, "/"); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, c.Sync(ctx, "/"))
 		if event := next(t, all); event.Type != client.EventReconnected {
 			t.Fatalf("%+v after a lost connection", event)
 		}
@@ -88,12 +81,10 @@ func TestSessionSurvives(t *testing.T) {
 	if s := c.Session(); s.ID != id || s.State != client.Connected {
 		t.Fatalf("the session %x became %+v", id, s)
 	}
-	if _, err := other.Create(ctx, "/chroot/later", nil); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := other.Set(ctx, "/chroot/e-0000000000", []byte("y"), client.AnyVersion); err != nil {
-		t.Fatal(err)
-	}
+	_, err = other.Create(ctx, "/chroot/later", nil)
+	testutil.Must(t, err)
+	_, err = other.Set(ctx, "/chroot/e-0000000000", []byte("y"), client.AnyVersion)
+	testutil.Must(t, err)
 	if event := next(t, soon); event.Type != client.EventCreated || event.Path != "/later" {
 		t.Errorf("%+v for a new znode", event)
 	}
@@ -108,12 +99,8 @@ func TestSessionSurvives(t *testing.T) {
 			t.Errorf("%+v, want %v", event, want)
 		}
 	}
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := other.Sync(ctx, "/"); err != nil { // its server may be behind
-		t.Fatal(err)
-	}
+	testutil.Must(t, c.Close())
+	testutil.Must(t, other.Sync(ctx, "/")) // its server may be behind
 	if _, err := other.Stat(ctx, "/chroot/e-0000000000"); !errors.Is(err, client.ErrNoNode) {
 		t.Errorf("the ephemeral znode after Close: %v", err)
 	}

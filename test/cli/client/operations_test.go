@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
@@ -218,9 +219,7 @@ func (op operation) check(t *testing.T, c *client.Client, b *breaker, moment int
 	if err == nil && op.prepare != nil {
 		err = op.prepare(ctx, c, dir)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	b.next.Store(moment)
 	got, err := op.do(ctx, c, dir)
 	if op.done == nil || moment == never {

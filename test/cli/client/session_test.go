@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/servertest"
@@ -44,12 +45,9 @@ func TestExpiry(t *testing.T) {
 		},
 	})
 	w, err := c.AddWatch(ctx, "/", false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Create(ctx, "/e", nil, client.Ephemeral); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	_, err = c.Create(ctx, "/e", nil, client.Ephemeral)
+	testutil.Must(t, err)
 	away.Store(true)
 	_ = (*current.Load()).Close()
 	// At its second attempt, the client has recorded the error of the first.
@@ -146,9 +144,7 @@ const loginFile = `Server {
 // TestSASL logs in with the right and with a wrong password.
 func TestSASL(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "jaas.conf")
-	if err := os.WriteFile(file, []byte(loginFile), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, []byte(loginFile), 0o600))
 	e := servertest.New(t, 1, "java.security.auth.login.config="+file, "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
 	c := open(t, client.Config{Servers: e.Addrs(), SASL: &client.SASL{User: "bob", Password: "secret"}})
 	ids, err := c.WhoAmI(patient(t))
@@ -165,9 +161,8 @@ func TestCredentials(t *testing.T) {
 	e := servertest.New(t, 1)
 	ctx := patient(t)
 	c := open(t, client.Config{Servers: e.Addrs(), Auth: []client.Auth{{Scheme: "digest", Data: []byte("a:1")}}})
-	if _, err := c.Create(ctx, "/mine", nil, client.WithACL(client.CreatorACL()...)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Create(ctx, "/mine", nil, client.WithACL(client.CreatorACL()...))
+	testutil.Must(t, err)
 	if err := c.AddAuth(ctx, "nonsense", []byte("x")); !errors.Is(err, client.ErrAuthFailed) {
 		t.Errorf("credentials of an unknown scheme: %v", err)
 	}
@@ -178,9 +173,7 @@ func TestCredentials(t *testing.T) {
 	if _, _, err := other.Get(ctx, "/mine"); !errors.Is(err, client.ErrNoAuth) {
 		t.Errorf("without credentials: %v", err)
 	}
-	if err := other.AddAuth(ctx, "digest", []byte("a:1")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, other.AddAuth(ctx, "digest", []byte("a:1")))
 	if _, _, err := other.Get(ctx, "/mine"); err != nil {
 		t.Errorf("with credentials: %v", err)
 	}
@@ -225,9 +218,7 @@ func TestReadOnly(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	_, _, w, err := c.GetW(ctx, "/a")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if data, _, err := c.Get(ctx, "/a"); err != nil || string(data) != "x" {
 		t.Errorf("read %q, %v", data, err)
 	}
@@ -236,9 +227,7 @@ func TestReadOnly(t *testing.T) {
 	}
 	e.RestartAll()
 	ensemble.Eventually(t, "a server with a quorum", func() bool {
-		if err := c.WaitConnected(ctx); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, c.WaitConnected(ctx))
 		return c.Session().State == client.Connected
 	})
 	if _, err := c.Set(ctx, "/a", nil, client.AnyVersion); err != nil {
@@ -263,8 +252,7 @@ func TestUnknownRequest(t *testing.T) {
 		if _, err := c.AddWatch(ctx, "/", false); !errors.Is(err, client.ErrUnimplemented) {
 			t.Fatalf("a persistent watch: %v", err)
 		}
-		if _, err := c.Create(ctx, "/n-", nil, client.Sequential); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create(ctx, "/n-", nil, client.Sequential)
+		testutil.Must(t, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -23,12 +24,9 @@ func TestFollowerLags(t *testing.T) {
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}
 	b, err := bench.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := b.Run(t.Context(), bench.Load{Kind: bench.Create, Duration: time.Millisecond}); err != nil { // connects
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	_, err = b.Run(t.Context(), bench.Load{Kind: bench.Create, Duration: time.Millisecond}) // connects
+	testutil.Must(t, err)
 	e.OneWay(leader, follower)
 	defer time.AfterFunc(300*time.Millisecond, e.Heal).Stop()
 	if _, err := b.Run(t.Context(), bench.Load{Kind: bench.Watch, Watched: 3, Duration: time.Millisecond}); err != nil {

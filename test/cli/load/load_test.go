@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -44,9 +45,7 @@ func connect(t *testing.T, e *ensemble.Ensemble) *client.Client {
 	ctx, cancel := context.WithTimeout(t.Context(), ensemble.Patience)
 	defer cancel()
 	c, err := client.Open(ctx, client.Config{Servers: e.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -95,9 +94,7 @@ func TestLoads(t *testing.T) {
 			cfg := config(e)
 			cfg.Processes = []bench.Process{bench.Process(e.PID(1))}
 			b, err := bench.Open(t.Context(), cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			for _, l := range []bench.Load{
 				{Kind: bench.Create}, {Kind: bench.Set}, {Kind: bench.Get}, {Kind: bench.Mix, Reads: 50}, {Kind: bench.Multi, Ops: 7},
 				{Kind: bench.Multi, Ops: 7, Creates: true}, {Kind: bench.Watch, Watched: 100}, {Kind: bench.Session}, {Kind: bench.Set, Rate: 200},
@@ -113,9 +110,7 @@ func TestLoads(t *testing.T) {
 				}
 			}
 			checkChildren(t, c, "/users", "bench")
-			if err := b.Close(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, b.Close(t.Context()))
 			checkChildren(t, c, "/users")
 			checkChildren(t, c, "/", "users", "zookeeper")
 		})
@@ -130,9 +125,7 @@ func TestServerDies(t *testing.T) {
 			cfg := config(e)
 			cfg.Connections, cfg.Timeout = 9, 5*time.Second
 			b, err := bench.Open(t.Context(), cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			type outcome struct {
@@ -175,9 +168,7 @@ func TestServerHangs(t *testing.T) {
 	cfg := config(e)
 	cfg.Client.Servers, cfg.Connections, cfg.Timeout = cfg.Client.Servers[:2], 50, 2*time.Second
 	b, err := bench.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	results := make(chan *bench.Result, 1)
@@ -207,13 +198,10 @@ func TestServerHangs(t *testing.T) {
 func TestRateCountsLateRequests(t *testing.T) {
 	e := ensemble.Start(t, ensemble.Options{})
 	b, err := bench.Open(t.Context(), config(e))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer b.Close(t.Context())
-	if _, err := b.Run(t.Context(), bench.Load{Kind: bench.Get, Duration: time.Millisecond}); err != nil { // creates the znodes
-		t.Fatal(err)
-	}
+	_, err = b.Run(t.Context(), bench.Load{Kind: bench.Get, Duration: time.Millisecond}) // creates the znodes
+	testutil.Must(t, err)
 	const rate, pause = 1000, 300 * time.Millisecond
 	suspended := make(chan struct{})
 	time.AfterFunc(100*time.Millisecond, func() {
@@ -224,9 +212,7 @@ func TestRateCountsLateRequests(t *testing.T) {
 	})
 	r, err := b.Run(t.Context(), bench.Load{Kind: bench.Get, Rate: rate, Duration: time.Second})
 	<-suspended
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if n := r.Latency.Count(); n < rate-1 || n > rate+1 {
 		t.Errorf("%d requests, want %d", n, rate)
 	}
@@ -248,9 +234,7 @@ func startCommand(t *testing.T, e *ensemble.Ensemble, args ...string) (cmd *exec
 	cmd = exec.Command(ensemble.Binary(t), append([]string{"bench", "--servers", e.ConnectString(), "--warmup", "0s"}, args...)...)
 	out = new(bytes.Buffer)
 	cmd.Stdout, cmd.Stderr = out, out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, cmd.Start())
 	return cmd, out
 }
 
@@ -268,9 +252,7 @@ func TestInterrupt(t *testing.T) {
 			n, err := c.AllChildrenNumber(t.Context(), "/zkctl-bench/"+runs[0])
 			return err == nil && n > 1000
 		})
-		if err := cmd.Process.Signal(sig); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, cmd.Process.Signal(sig))
 		err := cmd.Wait()
 		var exit *exec.ExitError
 		if !errors.As(err, &exit) || exit.ExitCode() != 1 || !strings.Contains(out.String(), "\ncreate ") {
@@ -286,9 +268,7 @@ func TestCredentials(t *testing.T) {
 	dir := t.TempDir()
 	file := func(name string, data []byte) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, data, 0o600))
 		return path
 	}
 	server := file("server.pem", authority.Issue(t, pki.Request{Name: "server", Hosts: []string{"127.0.0.1"}}).StorePEM(t))
@@ -299,12 +279,9 @@ func TestCredentials(t *testing.T) {
 		"ssl.keyStore.location": server, "ssl.trustStore.location": ca,
 	}})
 	c := connect(t, e)
-	if err := c.AddAuth(t.Context(), "digest", []byte("ann:secret")); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Create(t.Context(), "/ann", nil, client.WithACL(client.CreatorACL()...)); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, c.AddAuth(t.Context(), "digest", []byte("ann:secret")))
+	_, err := c.Create(t.Context(), "/ann", nil, client.WithACL(client.CreatorACL()...))
+	testutil.Must(t, err)
 	run := func(args ...string) (string, error) {
 		args = append([]string{"bench", "--servers", "127.0.0.1:" + port, "--tls-ca", ca, "--path", "/ann/bench", "--duration", "200ms", "--warmup", "0s"}, args...)
 		return cli.Output(t, args...)

@@ -96,9 +96,7 @@ func TestHoldersUnderFaults(t *testing.T) {
 	}
 	holders.Wait()
 	text, err := os.ReadFile(history)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var last, number int64
 	for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 		token, err := strconv.ParseInt(line, 10, 64)
@@ -119,9 +117,7 @@ func TestHoldersUnderFaults(t *testing.T) {
 func open(t *testing.T, e *ensemble.Ensemble) *client.Client {
 	t.Helper()
 	c, err := client.Open(t.Context(), client.Config{Servers: e.Addrs()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
@@ -175,28 +171,20 @@ func TestRegistrationComesBack(t *testing.T) {
 	}
 	next("")
 	cmd := zkctl(t, "register", "/services/web", "--name", "a", "--data", "10.0.0.1", "--servers", e.ConnectString(), "--session-timeout", sessionTimeout.String(), "--", "sleep", "1000")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Start())
 	first := next("a=10.0.0.1")
 	leader := e.WaitLeader()
 	e.Kill(leader)
 	e.WaitLeader(leader)
 	e.Restart(leader)
 	e.WaitAll()
-	if err := cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Process.Signal(syscall.SIGSTOP))
 	next("")
-	if err := cmd.Process.Signal(syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Process.Signal(syscall.SIGCONT))
 	if again := next("a=10.0.0.1"); again.Session == first.Session {
 		t.Errorf("the session %x did not expire", first.Session)
 	}
-	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	must(t, cmd.Process.Signal(syscall.SIGTERM))
 	_ = cmd.Wait()
 	if status := cmd.ProcessState.Sys().(syscall.WaitStatus); !status.Signaled() || status.Signal() != syscall.SIGTERM {
 		t.Errorf("ended with %v after SIGTERM", cmd.ProcessState)

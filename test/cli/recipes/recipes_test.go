@@ -158,19 +158,13 @@ func start(t *testing.T, name string, args ...string) *program {
 	p := &program{cmd: endsWithTest(exec.CommandContext(ctx, name, args...))}
 	p.cmd.Stderr = &p.stderr
 	out, err := p.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	p.out = bufio.NewReader(out)
 	stdin, in, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	p.in, p.cmd.Stdin = in, stdin
 	t.Cleanup(func() { _ = in.Close() })
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, p.cmd.Start())
 	_ = stdin.Close()
 	return p
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -56,9 +57,7 @@ func notRun() map[string]string {
 func commands(t *testing.T) map[string]bool {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/reference/commands.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	all := make(map[string]bool)
 	for _, section := range regexp.MustCompile(`(?m)^#+ zkctl `).Split(string(page), -1)[1:] {
 		name, text, _ := strings.Cut(section, "\n")

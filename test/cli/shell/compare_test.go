@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
@@ -85,9 +86,7 @@ func compare(t *testing.T, lines, theirs, ours []string) {
 func commands(t *testing.T) (lines []string, script string) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join("testdata", "commands.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var b strings.Builder
 	for i, line := range strings.Split(strings.TrimSpace(string(data)), "\n") {
 		lines = append(lines, line)
@@ -129,9 +128,8 @@ func run(t *testing.T, cmd *exec.Cmd, script string, lines []string) []string {
 	for line := range strings.Lines(out.String()) {
 		line = ofOurs.ReplaceAllString(strings.TrimSuffix(line, "\n"), "")
 		if m := marker.FindStringSubmatch(line); m != nil {
-			if _, err := fmt.Sscan(m[1], &at); err != nil {
-				t.Fatal(err)
-			}
+			_, err := fmt.Sscan(m[1], &at)
+			testutil.Must(t, err)
 			continue
 		}
 		event := line == "WATCHER::" || strings.HasPrefix(line, "WatchedEvent ")

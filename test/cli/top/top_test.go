@@ -54,13 +54,10 @@ func TestTop(t *testing.T) {
 	w.shows("HEALTHY, "+e.Addr(leader)+" leads", "no findings", "follower", "writes/s")
 
 	conn, _, err := zk.Connect([]string{e.Addr(leader)}, 10*time.Second, zk.WithLogger(gozk.Quiet()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer conn.Close()
-	if _, err := conn.Create("/世界", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	_, err = conn.Create("/世界", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
+	testutil.Must(t, err)
 	w.Press("2")
 	w.shows("[2 clients]", fmt.Sprintf("0x%x", uint64(conn.SessionID())))
 	w.Press("Enter")

@@ -66,9 +66,7 @@ func (p *program) restart() {
 		p.cmd.Stdout, p.cmd.Stderr, p.cmd.Dir = log, log, filepath.Dir(p.log)
 		err = errors.Join(p.cmd.Start(), log.Close())
 	}
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testutil.Must(p.t, err)
 }
 
 // await waits for an application, which may take minutes to start.
@@ -162,9 +160,7 @@ func TestUndoUnderKafka(t *testing.T) {
 	sample.Omit(t)
 	jars := maven.ClassPath(t, "org.apache.kafka:kafka_2.13:3.9.1", "org.slf4j:slf4j-simple:1.7.36")
 	source, err := filepath.Abs("testdata/kafka/Load.java")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	java := func(args ...string) *program {
 		return launch(t, append([]string{"java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", jars}, args...)...)
 	}

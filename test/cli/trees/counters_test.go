@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 	"github.com/zkctl/zkctl/pkg/shell/trees"
@@ -29,9 +30,7 @@ func (u *user) create(path string, options ...client.CreateOption) string {
 
 func (u *user) check(err error) {
 	u.t.Helper()
-	if err != nil {
-		u.t.Fatal(err)
-	}
+	testutil.Must(u.t, err)
 }
 
 // plantCounters makes parents that have given out three numbers each: log has lost its first child, blocks all of them,

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -13,9 +14,8 @@ func TestReportsGoOnAfterDenial(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, start(t, nil), client.Config{})
 	hidden := client.WithACL(anyone(client.PermCreate))
-	if _, err := u.c.Multi(u.ctx, create("/app", ""), create("/app/a", "secret", hidden), create("/app/b", "12345")); err != nil {
-		t.Fatal(err)
-	}
+	_, err := u.c.Multi(u.ctx, create("/app", ""), create("/app/a", "secret", hidden), create("/app/b", "12345"))
+	testutil.Must(t, err)
 	for line, want := range map[string]string{
 		"tree -s /app":         "├── a (no permission)\n└── b (5B)\n",
 		"tree -d=1 /app":       "├── a (no permission)\n└── b\n",

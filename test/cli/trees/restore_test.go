@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/shell"
@@ -90,9 +91,8 @@ func (u *undoer) restored(want, path, at string, options ...string) {
 // write makes one transaction, and returns its zxid.
 func (u *undoer) write(ops ...client.Op) string {
 	u.t.Helper()
-	if _, err := u.c.Multi(u.ctx, ops...); err != nil {
-		u.t.Fatal(err)
-	}
+	_, err := u.c.Multi(u.ctx, ops...)
+	testutil.Must(u.t, err)
 	return fmt.Sprintf("%#x", u.c.LastZxid())
 }
 
@@ -100,9 +100,7 @@ func (u *undoer) write(ops ...client.Op) string {
 func (u *undoer) now(path string) *past.Tree {
 	u.t.Helper()
 	t, err := past.TreeAt(u.ctx, u, path, past.Point{})
-	if err != nil {
-		u.t.Fatal(err)
-	}
+	testutil.Must(u.t, err)
 	return t
 }
 

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 	"github.com/zkctl/zkctl/pkg/shell/trees"
@@ -53,9 +54,7 @@ func newUser(t *testing.T, e *ensemble.Ensemble, cfg client.Config) *user {
 	t.Cleanup(cancel)
 	cfg.Servers, cfg.Timeout = e.Addrs(), 30*time.Second
 	c, err := client.Open(ctx, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return &user{t: t, ctx: ctx, c: c, cfg: cfg}
 }
@@ -148,14 +147,12 @@ func (u *user) plant(root string, znodes int, seed uint64) {
 			restrict = append(restrict, path)
 		}
 	}
-	if _, err := u.c.Multi(u.ctx, ops...); err != nil {
-		u.t.Fatal(err)
-	}
+	_, err := u.c.Multi(u.ctx, ops...)
+	testutil.Must(u.t, err)
 	for _, path := range restrict {
 		acl := client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}}
-		if _, err := u.c.SetACL(u.ctx, path, []client.ACL{acl, {Perms: client.PermAll, ID: client.ID{Scheme: "ip", ID: "10.1.2.3"}}}, client.AnyVersion); err != nil {
-			u.t.Fatal(err)
-		}
+		_, err := u.c.SetACL(u.ctx, path, []client.ACL{acl, {Perms: client.PermAll, ID: client.ID{Scheme: "ip", ID: "10.1.2.3"}}}, client.AnyVersion)
+		testutil.Must(u.t, err)
 	}
 }
 
@@ -174,9 +171,8 @@ func TestRoundTrip(t *testing.T) {
 			e := start(t, launch)
 			u := newUser(t, e, client.Config{})
 			u.plant("/tree", 200, 7)
-			if _, err := u.c.Create(u.ctx, "/tree/mine", nil, client.Ephemeral); err != nil {
-				t.Fatal(err)
-			}
+			_, err := u.c.Create(u.ctx, "/tree/mine", nil, client.Ephemeral)
+			testutil.Must(t, err)
 			dir := t.TempDir()
 			for i, name := range c.files {
 				file := filepath.Join(dir, name)
@@ -188,9 +184,7 @@ func TestRoundTrip(t *testing.T) {
 			}
 			// The same through files on the disk.
 			extracted := filepath.Join(dir, "extracted")
-			if err := os.Mkdir(extracted, 0o700); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.Mkdir(extracted, 0o700))
 			if out, err := exec.Command("tar", "-C", extracted, "-xf", filepath.Join(dir, "t.tar")).CombinedOutput(); err != nil {
 				t.Fatalf("tar: %v\n%s", err, out)
 			}
@@ -220,9 +214,7 @@ func TestImport(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "f.json")
 	write := func(text string) {
 		t.Helper()
-		if err := os.WriteFile(file, []byte(`{"zkctlExport": 1, "znodes": [`+"\n"+text+"\n]}"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(file, []byte(`{"zkctlExport": 1, "znodes": [`+"\n"+text+"\n]}"), 0o600))
 	}
 	write(`{"path": "/a", "data": "1"}, {"path": "/b/c", "data": "2"}`)
 	if _, err := u.run("import", file, "/x/y"); !errors.Is(err, client.ErrNoNode) {
@@ -258,9 +250,8 @@ func TestImport(t *testing.T) {
 	if err != nil || out != "" {
 		t.Errorf("diff: %v\n%s", err, out)
 	}
-	if _, err := u.c.Set(u.ctx, "/x/y/a", []byte("again"), client.AnyVersion); err != nil {
-		t.Fatal(err)
-	}
+	_, err = u.c.Set(u.ctx, "/x/y/a", []byte("again"), client.AnyVersion)
+	testutil.Must(t, err)
 	out, err = u.run("diff", "/"+file, "/x/y")
 	if !errors.Is(err, command.Status(1)) || !strings.Contains(out, "changed /a\n@@ -1,1 +1,1 @@\n-changed\n") {
 		t.Errorf("diff: %v\n%s", err, out)
@@ -274,16 +265,14 @@ func TestBetweenEnsembles(t *testing.T) {
 	stranger := newUser(t, a, client.Config{})
 	u.plant("/app", 100, 3)
 	for _, path := range []string{"/secret", "/secret/a", "/secret/a/b"} {
-		if _, err := u.c.Create(u.ctx, path, []byte(path), client.WithACL(client.CreatorACL()...)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := u.c.Create(u.ctx, path, []byte(path), client.WithACL(client.CreatorACL()...))
+		testutil.Must(t, err)
 	}
 	// Nobody may create children of /secret/a any more.
 	own := client.CreatorACL()
 	own[0].Perms &^= client.PermCreate
-	if _, err := u.c.SetACL(u.ctx, "/secret/a", own, client.AnyVersion); err != nil {
-		t.Fatal(err)
-	}
+	_, err := u.c.SetACL(u.ctx, "/secret/a", own, client.AnyVersion)
+	testutil.Must(t, err)
 	other := b.Addrs()[0] + ":"
 	for _, path := range []string{"/app", "/secret"} {
 		u.must("cp", "-r", path, other+path)
@@ -322,9 +311,8 @@ func TestBetweenEnsembles(t *testing.T) {
 		}
 	}
 
-	if _, err := u.c.Create(u.ctx, "/moved/live", nil, client.Ephemeral); err != nil {
-		t.Fatal(err)
-	}
+	_, err = u.c.Create(u.ctx, "/moved/live", nil, client.Ephemeral)
+	testutil.Must(t, err)
 	if out := u.must("mv", "/moved", "/again"); out != "moved 3 znodes, and left out 1 ephemeral znode\n" {
 		t.Errorf("mv with an ephemeral znode: %s", out)
 	}
@@ -407,9 +395,8 @@ func plant(u *user, root string, n int) {
 	for i := range n {
 		ops = append(ops, client.CreateOp(fmt.Sprintf("%s/%05d", root, i), fmt.Append(nil, i)))
 	}
-	if _, err := u.c.Multi(u.ctx, ops...); err != nil {
-		u.t.Fatal(err)
-	}
+	_, err := u.c.Multi(u.ctx, ops...)
+	testutil.Must(u.t, err)
 }
 
 // size returns the number of znodes in a tree of this or another ensemble.
@@ -417,9 +404,7 @@ func size(t *testing.T, u *user, place string) int {
 	t.Helper()
 	if servers, path, ok := strings.Cut(place, ":/"); ok {
 		c, err := client.Open(u.ctx, client.Config{Servers: []string{servers}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		defer c.Close()
 		u, place = &user{t: t, ctx: u.ctx, c: c}, "/"+path
 	}
@@ -552,24 +537,20 @@ func (w *watching) next(want string) {
 func TestWatch(t *testing.T) {
 	e := start(t, nil)
 	u := newUser(t, e, client.Config{})
-	if _, err := u.c.Create(u.ctx, "/app", nil); err != nil {
-		t.Fatal(err)
-	}
+	_, err := u.c.Create(u.ctx, "/app", nil)
+	testutil.Must(t, err)
 	w := u.watch(func(i int) error {
 		_, err := u.c.Create(u.ctx, fmt.Sprintf("/app/probe%d", i), nil)
 		return err
 	}, "-R", "-v", "/app")
 	defer w.stop()
-	if _, err := u.c.Create(u.ctx, "/app/x", []byte("one\ntwo")); err != nil {
-		t.Fatal(err)
-	}
+	_, err = u.c.Create(u.ctx, "/app/x", []byte("one\ntwo"))
+	testutil.Must(t, err)
 	w.next(`created /app/x: one\ntwo`)
 	e.Kill(1)
 	e.RestartAll()
 	w.next("reconnected /app: changes since the connection was lost may be missing")
-	if err := u.c.Delete(u.ctx, "/app/x", client.AnyVersion); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, u.c.Delete(u.ctx, "/app/x", client.AnyVersion))
 	w.next("deleted /app/x")
 }
 

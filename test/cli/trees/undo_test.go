@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/wire/raise"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -248,9 +249,7 @@ func TestApacheFollowsRestore(t *testing.T) {
 			e := ensemble.Start(t, ensemble.Options{Servers: 3, Idle: true, Patience: 10 * time.Second, Config: config,
 				Launch: func(sid int) ensemble.Launcher { return map[int]ensemble.Launcher{1: java}[sid] }})
 			for _, sid := range []int{2, 3} { // they elect a leader before the third one starts
-				if err := os.WriteFile(e.Dir(sid)+"/zkdata/initialize", nil, 0o600); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, os.WriteFile(e.Dir(sid)+"/zkdata/initialize", nil, 0o600))
 				e.Restart(sid)
 			}
 			leader := e.WaitLeader()

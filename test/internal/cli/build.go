@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // command is the package of the program under test.
@@ -62,8 +64,6 @@ func RemoveBinary() {
 func Binary(t testing.TB) string {
 	t.Helper()
 	path, err := binary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return path
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/lockedfile"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -31,9 +32,7 @@ func ClassPath(t testing.TB, artifacts ...string) string {
 	t.Helper()
 	need.Program(t, "mvn", "maven")
 	path, err := Resolve(artifacts...)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return path
 }
 

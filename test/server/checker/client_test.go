@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -109,9 +110,7 @@ func connectTo(t *testing.T, on cluster, addrs []string, first int, timeout time
 	t.Helper()
 	c, events, err := zk.Connect(addrs, timeout, zk.WithHostProvider(&servers{addrs: addrs, next: first}),
 		zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false), zk.WithDialer(on.Dial))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	go func() {
 		for range events {
 		}
@@ -138,9 +137,8 @@ func prepare(t *testing.T, on cluster, paths ...string) {
 	c := connectTo(t, on, on.Addrs(), 0, ensemble.Patience)
 	defer c.Close()
 	for _, path := range paths {
-		if _, err := c.Create(path, nil, 0, open); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create(path, nil, 0, open)
+		testutil.Must(t, err)
 	}
 }
 

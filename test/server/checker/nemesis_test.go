@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -194,9 +195,7 @@ func TestNemesis(t *testing.T) {
 	if testing.Short() {
 		t.Skip("boots hosts")
 	}
-	if err := flags.check(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, flags.check())
 	testbed.Need(t)
 	r := random(t)
 	f := newFleet(t, *flags.hosts, testbed.Flavour(*flags.init))

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // These tests call each check with wrong data, which it must report, and with
@@ -140,13 +142,9 @@ func TestFatalLogLines(t *testing.T) {
 		"time=3 level=ERROR msg=\"Fatal: history diverged\"":                                   "history diverged",
 	} {
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, "server.log"), []byte(text+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, "server.log"), []byte(text+"\n"), 0o600))
 		out, err := exec.Command("/bin/sh", "-c", fatalLines, "sh", dir).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if got := strings.TrimSpace(string(out)); (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("of %q it says %q", text, got)
 		}

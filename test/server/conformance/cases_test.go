@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -147,14 +148,10 @@ func loadGolden(t *testing.T, dir string) golden {
 	t.Helper()
 	g := make(golden)
 	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")
 		g[name] = make(map[string]string)
 		for part := range strings.SplitSeq("\n"+string(text), "\n== ") {
@@ -171,9 +168,7 @@ func loadGolden(t *testing.T, dir string) golden {
 func saveGolden(t *testing.T, target string, scripts []*script, got golden) {
 	t.Helper()
 	dir := goldenDir(target)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.MkdirAll(dir, 0o755))
 	files := make(map[string]*strings.Builder)
 	for _, s := range scripts {
 		text, played := got[s.file][s.name]
@@ -195,8 +190,6 @@ func saveGolden(t *testing.T, target string, scripts []*script, got golden) {
 			}
 			continue
 		}
-		if err := os.WriteFile(path, []byte(files[name].String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, []byte(files[name].String()), 0o644))
 	}
 }

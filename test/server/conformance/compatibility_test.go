@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -15,9 +16,7 @@ const compatibilityDoc = "../../../docs/reference/compatibility.md"
 // The page must list all operations, errors and words, and the reasons for differences in all cases.
 func TestCompatibilityDoc(t *testing.T) {
 	text, err := os.ReadFile(compatibilityDoc)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	doc := string(text)
 	wantListed(t, doc)
 	for _, s := range loadScripts(t) {

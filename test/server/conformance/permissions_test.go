@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
@@ -137,9 +138,7 @@ func TestPermissions(t *testing.T) {
 func playEach(t *testing.T, address, root string, cases []*script) []string {
 	t.Helper()
 	p, err := newPlayer(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(p.control.drop)
 	texts := make([]string, len(cases))
 	for i, s := range cases {

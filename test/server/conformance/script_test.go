@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // A script is one case: the requests that clients send to a server.
@@ -56,9 +58,7 @@ func loadScripts(t *testing.T) []*script {
 	where := make(map[string]string)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		list, err := parseScripts(strings.TrimSuffix(filepath.Base(file), ".txt"), string(text))
 		if err != nil {
 			t.Fatalf("%s:%v", file, err)

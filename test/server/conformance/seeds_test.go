@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // seedSums is the file with a hash of the answers of 3.9 for each seed.
@@ -95,9 +97,7 @@ func saveSums(t *testing.T, answers []string) {
 	for i, text := range answers {
 		fmt.Fprintf(&b, "%d %s\n", i, sumOf(text))
 	}
-	if err := os.WriteFile(seedSums, []byte(b.String()), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(seedSums, []byte(b.String()), 0o644))
 }
 
 // oldSeeds is the number of generated cases for 3.8.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -76,9 +77,7 @@ func start(t *testing.T, target, name string) *player {
 	cfg := configs()[name]
 	e := startServers(t, target, ensemble.Options{Config: cfg.keys}, cfg.properties...)
 	p, err := newPlayer(e.Addr(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(p.control.drop)
 	return p
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -27,17 +28,13 @@ func TestAddressLists(t *testing.T) {
 	for sid := 1; sid <= e.Len(); sid++ {
 		path := filepath.Join(e.Dir(sid), "zoo.cfg")
 		cfg, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		listed := member.ReplaceAllStringFunc(string(cfg), func(line string) string {
 			m := member.FindStringSubmatch(line)
 			n, _ := strconv.Atoi(m[3])
 			return fmt.Sprintf("%s|%s%d%s", line, m[2], 200+n, m[4])
 		})
-		if err := os.WriteFile(path, []byte(listed), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(path, []byte(listed), 0o644))
 	}
 	e.RestartAll()
 	leadByEach(t, k, e)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -31,9 +32,7 @@ func startWithAdmin(t *testing.T, o ensemble.Options) *ensemble.Ensemble {
 	e := ensemble.Start(t, o)
 	for sid := 1; sid <= e.Len(); sid++ {
 		f, err := os.OpenFile(filepath.Join(e.Dir(sid), "zoo.cfg"), os.O_APPEND|os.O_WRONLY, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		_, err = fmt.Fprintf(f, "admin.serverAddress=%s\nadmin.serverPort=%d\n", hostOf(e.Addr(sid)), adminPort)
 		if cerr := f.Close(); err != nil || cerr != nil {
 			t.Fatal(err, cerr)
@@ -52,19 +51,13 @@ func hostOf(addr string) string {
 func adminAsk(t *testing.T, method, addr, command string, body io.Reader) (*http.Response, []byte) {
 	t.Helper()
 	q, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://%s:%d/commands/%s", hostOf(addr), adminPort, command), body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	q.Header.Set("Authorization", "digest root:secret")
 	resp, err := http.DefaultClient.Do(q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return resp, text
 }
 
@@ -102,24 +95,18 @@ func useFromAll(t *testing.T, addr string, first bool) {
 	} else {
 		_, err = c.Sync("/a")
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Create("/a/e", nil, zk.FlagEphemeral|zk.FlagSequence, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
-	if _, _, _, err := c.GetW("/a"); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	_, err = c.Create("/a/e", nil, zk.FlagEphemeral|zk.FlagSequence, zk.WorldACL(zk.PermAll))
+	testutil.Must(t, err)
+	_, _, _, err = c.GetW("/a")
+	testutil.Must(t, err)
 }
 
 // recorded returns the recorded answers of Apache's servers by command.
 func recorded(t *testing.T, line, role string) map[string]any {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", "admin", line+"-"+role+".json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var answers map[string]any
 	if err := json.Unmarshal(text, &answers); err != nil || len(answers) < 20 {
 		t.Fatalf("%d answers: %v", len(answers), err)
@@ -182,18 +169,16 @@ func addFields(at string, v any, set map[string]bool) {
 func TestRestoreEnsemble(t *testing.T) {
 	e := startWithAdmin(t, ensemble.Options{Servers: 3, Config: map[string]string{"admin.enableServer": "true"}})
 	c := dialServer(t, e.Addrs()...)
-	if _, err := c.Create("/kept", []byte("first"), 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Create("/kept", []byte("first"), 0, zk.WorldACL(zk.PermAll))
+	testutil.Must(t, err)
 	e.WaitLevel()
 	resp, snapshot := adminAsk(t, http.MethodGet, e.Addr(e.WaitLeader()), "snapshot?streaming=true", nil)
 	if resp.StatusCode != http.StatusOK {
 		t.Fatalf("%d: %s", resp.StatusCode, snapshot)
 	}
 	zxid := strings.TrimPrefix(resp.Header.Get("last_zxid"), "0x")
-	if _, err := c.Create("/later", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	_, err = c.Create("/later", nil, 0, zk.WorldACL(zk.PermAll))
+	testutil.Must(t, err)
 	if resp, text := adminAsk(t, http.MethodPost, e.Addr(1), "restore", strings.NewReader(string(snapshot))); resp.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(text), "docs/backup.md") {
 		t.Fatalf("restore on a member: %d %s", resp.StatusCode, text)
 	}
@@ -202,18 +187,12 @@ func TestRestoreEnsemble(t *testing.T) {
 		e.Stop(sid)
 		for _, dir := range []string{"zkdata", "zkdatalog"} {
 			data := filepath.Join(e.Dir(sid), dir, "version-2")
-			if err := os.Rename(data, data+".aside"); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.Rename(data, data+".aside"))
 			if dir == "zkdatalog" || sid == 3 {
 				continue
 			}
-			if err := os.Mkdir(data, 0o755); err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(filepath.Join(data, "snapshot."+zxid), snapshot, 0o644); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.Mkdir(data, 0o755))
+			testutil.Must(t, os.WriteFile(filepath.Join(data, "snapshot."+zxid), snapshot, 0o644))
 		}
 	}
 	e.RestartAll()
@@ -225,9 +204,7 @@ func TestRestoreEnsemble(t *testing.T) {
 func wantRestored(t *testing.T, addr string) {
 	t.Helper()
 	c, _, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogger(gozk.Quiet()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer c.Close()
 	if data, _, err := c.Get("/kept"); err != nil || string(data) != "first" {
 		t.Errorf("%s: /kept holds %q, %v", addr, data, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -30,9 +31,7 @@ func TestAudit(t *testing.T) {
 	maps.Copy(o.Config, map[string]string{"audit.enable": "true", "auditlog.file": "audit.log", "extendedTypesEnabled": "true"})
 	got := audited(t, ensemble.Start(t, o), func(e *ensemble.Ensemble, sid int) string {
 		text, err := os.ReadFile(filepath.Join(e.Dir(sid), "zkdatalog", "audit.log"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		return string(text)
 	})
 	for _, role := range []string{"follower", "leader"} {
@@ -90,15 +89,11 @@ func sortDeletions(lines []string) {
 func askAll(t *testing.T, addr string) {
 	t.Helper()
 	c := dialServer(t, addr)
-	if err := c.AddAuth("digest", []byte("u:p")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, c.AddAuth("digest", []byte("u:p")))
 	open, mine := zk.WorldACL(zk.PermAll), append(zk.DigestACL(zk.PermAll, "u", "p"), zk.WorldACL(zk.PermRead)...)
 	must := func(_ any, err error) {
 		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 	fails := func(_ any, err error) {
 		t.Helper()

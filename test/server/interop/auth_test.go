@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/auth/digestmd5"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -35,9 +36,7 @@ Client {
 func saslOptions(t *testing.T, servers int, more map[string]string) (o ensemble.Options, java func() ensemble.Launcher, file string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "jaas.conf")
-	if err := os.WriteFile(file, []byte(loginFile), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, []byte(loginFile), 0o600))
 	o = options(servers)
 	o.Config["java.security.auth.login.config"] = file
 	o.Config["authProvider.1"] = "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
@@ -19,15 +20,11 @@ func TestBackupOfApache(t *testing.T) {
 	ws.wait(t, 250) // enough for a snapshot
 	dir, host, port := t.TempDir(), "", ""
 	host, port, err := net.SplitHostPort(e.Addr(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	inv := filepath.Join(dir, "hosts.yaml")
 	text := fmt.Sprintf("name: java\nconnection: local\nconfig: {clientPortAddress: %s}\nhosts: [{name: zk1, address: %[1]s, ports: {client: %s}, paths: {confDir: %q, binary: %q}}]\n",
 		host, port, e.Dir(1), filepath.Join(dir, "none"))
-	if err := os.WriteFile(inv, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(inv, []byte(text), 0o600))
 	zkctl := func(args ...string) {
 		t.Helper()
 		cli.Zkctl{Env: append(os.Environ(), "HOME="+dir)}.Exits(t, 0, args...)
@@ -41,9 +38,8 @@ func TestBackupOfApache(t *testing.T) {
 		t.Fatal(files, err)
 	}
 	for _, to := range []kind{ours, apache} {
-		if _, err := dial(t, e.Addr(1)).Create("/later", nil, 0, open); err != nil {
-			t.Fatal(err)
-		}
+		_, err := dial(t, e.Addr(1)).Create("/later", nil, 0, open)
+		testutil.Must(t, err)
 		e.Stop(1)
 		zkctl("server", "restore", "--config", filepath.Join(e.Dir(1), "zoo.cfg"), "--yes", files[0])
 		k.set(1, to)

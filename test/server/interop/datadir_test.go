@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -144,14 +145,10 @@ func (d *directories) become(to kind) {
 func (d *directories) epochFile(sid int, name string) int64 {
 	d.t.Helper()
 	text, err := os.ReadFile(filepath.Join(d.e.Dir(sid), "zkdata", "version-2", name))
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	testutil.Must(d.t, err)
 	line, _, _ := strings.Cut(string(text), "\n") // zkctl writes a checksum in the second line, which Apache's server does not read
 	epoch, err := strconv.ParseInt(line, 10, 64)
-	if err != nil {
-		d.t.Fatal(err)
-	}
+	testutil.Must(d.t, err)
 	return epoch
 }
 

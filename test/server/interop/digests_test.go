@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -41,13 +42,9 @@ func checkDigests(t *testing.T, e *ensemble.Ensemble) {
 			continue
 		}
 		answer, err := fourletter.Client{}.Ask(context.Background(), e.Addr(sid), fourletter.Mntr)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		mntr, err := fourletter.ParseMntr(answer)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if n, ok := mntr.Int("digest_mismatches_count"); !ok || n > excused {
 			t.Errorf("server %d counts %d digest mismatches (told: %t), %d of them false alarms", sid, n, ok, excused)
 		}
@@ -78,9 +75,7 @@ func mismatchZxid(line string) int64 {
 func ahead(t *testing.T, dir string, zxid int64) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "zkdata", "version-2", "snapshot.*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, file := range files {
 		tr, info, err := storage.ReadSnapshotFile(file, tree.Options{ExtendedTypes: true})
 		if err == nil && info.HasDigest && info.DigestZxid == zxid && matchesDigest(t, dir, tr, info, zxid) {
@@ -119,15 +114,11 @@ func TestOverwrittenSnapshot(t *testing.T) {
 func matchesDigest(t *testing.T, dir string, tr *tree.Tree, info storage.SnapshotInfo, zxid int64) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "zk*", "version-2", "log.*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	slices.SortFunc(files, func(a, b string) int { return cmp.Compare(zxidOf(a), zxidOf(b)) })
 	for _, file := range files {
 		l, err := storage.OpenLog(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		defer l.Close()
 		for {
 			rec, err := l.Next()
@@ -176,12 +167,9 @@ func TestSnapshotAheadOfItsZxid(t *testing.T) {
 	}{{"/a/b", true}, {"/a/c", false}, {"", false}} {
 		dir := t.TempDir()
 		s, err := storage.Open(storage.Options{DataDir: filepath.Join(dir, "zkdata"), ForceSync: true})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := s.Recover(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
+		_, err = s.Recover(t.Context())
+		testutil.Must(t, err)
 		truth, seen := tree.New(tree.Options{}), tree.New(tree.Options{})
 		var digest uint64
 		for i, b := range bodies {
@@ -192,20 +180,15 @@ func TestSnapshotAheadOfItsZxid(t *testing.T) {
 				digest = truth.Digest()
 			}
 			tx.Digest = &txn.Digest{Version: txn.DigestVersion, Tree: truth.Digest()}
-			if err := s.Append([]storage.Record{{Zxid: tx.Zxid, Data: tx.Append(nil)}}); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, s.Append([]storage.Record{{Zxid: tx.Zxid, Data: tx.Append(nil)}}))
 		}
-		if err := errors.Join(s.Sync(), s.Close()); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(s.Sync(), s.Close()))
 		if x.gone != "" { // with a zxid that does not change the parent
 			seen.Apply(&txn.Txn{Header: txn.Header{Zxid: 3, Type: proto.OpDelete}, Body: &txn.Delete{Path: x.gone}})
 		}
 		file := filepath.Join(dir, "zkdata", "version-2", storage.SnapshotName(3))
-		if _, err := storage.WriteSnapshotFile(file, seen.Snapshot(), &digest, ""); err != nil {
-			t.Fatal(err)
-		}
+		_, err = storage.WriteSnapshotFile(file, seen.Snapshot(), &digest, "")
+		testutil.Must(t, err)
 		if got := ahead(t, dir, 3); got != x.want {
 			t.Errorf("without %q: %t", x.gone, got)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -75,9 +76,7 @@ func (l *load) check(t *testing.T, e *ensemble.Ensemble) {
 		c := dial(t, e.Addr(sid))
 		c.sync()
 		names, _, err := c.Children("/load")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		there := make(map[string]bool, len(names))
 		for _, name := range names {
 			there["/load/"+name] = true
@@ -159,9 +158,7 @@ func TestFollowerFarBehind(t *testing.T) {
 		}
 		if empty {
 			for _, dir := range []string{"zkdata", "zkdatalog"} {
-				if err := os.RemoveAll(filepath.Join(e.Dir(behind), dir, "version-2")); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, os.RemoveAll(filepath.Join(e.Dir(behind), dir, "version-2")))
 			}
 		}
 		before := strings.Count(e.Log(behind), "installed the leader's snapshot")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -55,9 +56,7 @@ func dial(t *testing.T, address string) *goClient {
 	t.Helper()
 	c := &goClient{t: t, selector: &selector{address: address}}
 	conn, events, err := zk.Connect([]string{address}, sessionTimeout, zk.WithHostProvider(c.selector), zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	go func() {
 		for range events { // read all events, or the client drops events that tests wait for
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -63,9 +64,7 @@ func TestCClient(t *testing.T) { cClient(t).compare(t) }
 func TestZkCli(t *testing.T) {
 	script := need.Program(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
 	commands, err := os.ReadFile("testdata/zkcli.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	play := func(t *testing.T, o ensemble.Options) string {
 		e := ensemble.Start(t, o)
 		first := zkCli(t, script, e.ConnectString(), commands)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -49,23 +50,15 @@ func steadyKazoo(t *testing.T) program {
 func startSteady(t *testing.T, p program, servers string) steadyClient {
 	t.Helper()
 	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer func() { _ = stderr.Close() }()
 	cmd := exec.CommandContext(t.Context(), p.args[0], append(p.args[1:], servers)...)
 	cmd.Stderr = stderr
 	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	testutil.Must(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = cmd.Wait() // the end of the test has killed it
 		if text, err := os.ReadFile(stderr.Name()); err == nil && t.Failed() {

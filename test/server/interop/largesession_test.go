@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -50,9 +51,8 @@ func TestLargeSessionEnds(t *testing.T) {
 			if err := owner.Close(); err != nil && !errors.Is(err, context.DeadlineExceeded) { // it waits for two seconds only
 				t.Fatal(err)
 			}
-			if _, err := other.Set(t.Context(), "/large", nil, client.AnyVersion); err != nil {
-				t.Fatal(err)
-			}
+			_, err := other.Set(t.Context(), "/large", nil, client.AnyVersion)
+			testutil.Must(t, err)
 			t.Logf("the write of another client was answered %v after the session began to end", time.Since(began))
 			wantEmpty(t, e, "/large")
 			for sid := 1; sid <= 3; sid++ {
@@ -74,9 +74,7 @@ func TestLargeSessionEnds(t *testing.T) {
 func openClient(t *testing.T, address string) *client.Client {
 	t.Helper()
 	c, err := client.Open(t.Context(), client.Config{Servers: []string{address}, Timeout: 40 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(c.Leave)
 	return c
 }
@@ -89,18 +87,15 @@ func createEphemerals(t *testing.T, c *client.Client, parent string, n int) {
 		ops = append(ops, client.CreateOp(fmt.Sprintf("%s/%0343d", parent, i), nil, client.Ephemeral))
 	}
 	for batch := range slices.Chunk(ops, 1000) {
-		if _, err := c.Multi(t.Context(), batch...); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Multi(t.Context(), batch...)
+		testutil.Must(t, err)
 	}
 }
 
 // refuseLongACLs sends a request of 5 KB whose transaction would have 5 MB.
 func refuseLongACLs(t *testing.T, c *client.Client) {
 	t.Helper()
-	if err := c.AddAuth(t.Context(), "digest", []byte(strings.Repeat("u", 50000)+":secret")); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, c.AddAuth(t.Context(), "digest", []byte(strings.Repeat("u", 50000)+":secret")))
 	op := client.CreateOp("/acl", nil, client.Sequential, client.WithACL(client.CreatorACL()...))
 	if _, err := c.Multi(t.Context(), slices.Repeat([]client.Op{op}, 100)...); !errors.Is(err, proto.ErrBadArguments) {
 		t.Errorf("a multi with 5 MB of ACLs: %v", err)
@@ -111,9 +106,7 @@ func wantEmpty(t *testing.T, e *ensemble.Ensemble, parent string) {
 	t.Helper()
 	for _, address := range e.Addrs() {
 		c := openClient(t, address)
-		if err := c.Sync(t.Context(), parent); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, c.Sync(t.Context(), parent))
 		if stat, err := c.Stat(t.Context(), parent); err != nil || stat.NumChildren != 0 {
 			t.Errorf("%s has %d ephemerals left: %v", address, stat.NumChildren, err)
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -43,9 +44,7 @@ func TestMemoryLimit(t *testing.T) {
 					err = c.Delete(t.Context(), "/"+name, client.AnyVersion)
 				}
 			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			ensemble.Eventually(t, "the end of the conditions", func() bool { return !reported(condition.MemoryFull) && !reported(condition.MemoryLow) })
 			if _, err := c.Create(t.Context(), "/again", nil); err != nil {
 				t.Error(err)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -152,9 +153,7 @@ func TestAlternatingServersOnSameFiles(t *testing.T) {
 func newestSnapshot(t *testing.T, e *ensemble.Ensemble) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(e.Dir(1), "zkdata", "version-2", "snapshot.*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if len(files) == 0 {
 		return ""
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -60,17 +61,13 @@ func removeEmptyLogs(t *testing.T, dir string) {
 	t.Helper()
 	const header = 16
 	files, err := filepath.Glob(filepath.Join(dir, "log.*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, file := range files {
 		st, err := os.Stat(file)
 		if err == nil && st.Size() < header {
 			err = os.Remove(file)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 	}
 }
 
@@ -184,12 +181,8 @@ func removeRelays(t *testing.T, e *ensemble.Ensemble) {
 	for sid := 1; sid <= e.Len(); sid++ {
 		path := filepath.Join(e.Dir(sid), "zoo.cfg")
 		cfg, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, relays.ReplaceAll(cfg, []byte("$1.$2:")), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
+		testutil.Must(t, os.WriteFile(path, relays.ReplaceAll(cfg, []byte("$1.$2:")), 0o644))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -69,9 +70,7 @@ func newMovingClient(t *testing.T, e *ensemble.Ensemble, home int) *movingClient
 	r := &movingClient{goClient: &goClient{t: t, selector: &selector{address: e.Addr(home)}}}
 	conn, events, err := zk.Connect(e.Addrs(), sessionTimeout, zk.WithHostProvider(r.selector), zk.WithDialer(r.wire.dial),
 		zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	go func() {
 		for range events { // read all events, or the client drops events that tests wait for
 		}

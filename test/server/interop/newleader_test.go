@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -168,9 +169,7 @@ func (m *mixture) getAhead(leader, nextLeader int, helpers []int) (done func()) 
 func lastLogged(t *testing.T, e *ensemble.Ensemble, sid int) int64 {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(e.Dir(sid), "zkdatalog", "version-2", "log.*"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	slices.SortFunc(files, byZxidName)
 	for _, file := range slices.Backward(files) {
 		if last := lastIn(t, file); last != 0 {
@@ -187,9 +186,7 @@ func lastIn(t *testing.T, file string) (last int64) {
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, storage.ErrCorrupt) { // it was purged or just created
 		return 0
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer l.Close()
 	for {
 		r, err := l.Next()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -27,9 +28,7 @@ func TestWriteAfterRejoiningApache(t *testing.T) {
 		return leader == java
 	})
 	c, _, err := zk.Connect([]string{e.Addr(1)}, 40*time.Second, zk.WithLogInfo(false))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer c.Close()
 	reads := func() bool { _, _, err := c.Exists("/"); return err == nil }
 	terms := func() int { return strings.Count(e.Log(1), "serving clients") }

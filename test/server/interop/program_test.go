@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -39,9 +40,7 @@ type program struct {
 func (p program) run(t *testing.T, servers string, cue func()) string {
 	t.Helper()
 	transcript, err := p.try(t, servers, cue)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return transcript
 }
 
@@ -56,16 +55,10 @@ func (p program) try(t *testing.T, servers string, cue func()) (string, error) {
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	testutil.Must(t, cmd.Start())
 	cued := false
 	transcript := follow(out, in, func() {
 		cued = true

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -51,9 +52,8 @@ func protections() []protection {
 		{"large requests", map[string]string{"largeRequestThreshold": "1000", "largeRequestMaxBytes": "5000"}, largeRequests},
 		{"a request's length", nil, func(t *testing.T, a string) string {
 			r := openRaw(t, a, 20*time.Second)
-			if _, err := r.conn.Write(binary.BigEndian.AppendUint32(nil, 0x100000)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := r.conn.Write(binary.BigEndian.AppendUint32(nil, 0x100000))
+			testutil.Must(t, err)
 			return ended(r.conn)
 		}},
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -33,9 +34,7 @@ func TestOldClient(t *testing.T) {
 
 	newer := dialRaw(t, e.Addr(1))
 	newer.write(append(hello, 0))
-	if err := newer.readHandshake(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, newer.readHandshake())
 	sameBytes(t, "rest of a newer client's answer", newer.readOnly, []byte{0})
 
 	created := r.call(1, proto.OpCreate, createBody("/old", []byte("x"), 0))

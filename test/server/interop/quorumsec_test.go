@@ -171,9 +171,7 @@ func certify(t *testing.T, k *keyring, e *ensemble.Ensemble) {
 	hosts := []string{"localhost", "127.0.0.1"}
 	for _, address := range e.Addrs() {
 		host, _, err := net.SplitHostPort(address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		hosts = append(hosts, host)
 	}
 	k.identity("peer", k.ca.Issue(t, pki.Request{Name: "peer", Hosts: hosts, RSA: true}))
@@ -204,9 +202,7 @@ func TestQuorumTLSReload(t *testing.T) {
 	certify(t, ring, e)
 	e.RestartAll()
 	host, _, err := net.SplitHostPort(e.Addr(1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	address := net.JoinHostPort(host, "3888")
 	before := serial(t, ring, address)
 	certify(t, ring, e)
@@ -222,9 +218,7 @@ func TestQuorumTLSReload(t *testing.T) {
 func serial(t *testing.T, ring *keyring, address string) string {
 	t.Helper()
 	conn, err := tls.Dial("tcp", address, &tls.Config{RootCAs: ring.ca.Pool(), ServerName: "localhost"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer conn.Close()
 	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -33,9 +34,7 @@ const rawPatience = 30 * time.Second
 func dialRaw(t *testing.T, address string) *raw {
 	t.Helper()
 	conn, err := net.DialTimeout("tcp", address, rawPatience)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return &raw{t: t, conn: conn}
 }
@@ -65,9 +64,8 @@ func oldHandshake(zxid int64, timeout int32, session int64, password []byte) []b
 // write sends one frame.
 func (r *raw) write(payload []byte) {
 	r.t.Helper()
-	if _, err := r.conn.Write(rawconn.Frame(payload)); err != nil {
-		r.t.Fatal(err)
-	}
+	_, err := r.conn.Write(rawconn.Frame(payload))
+	testutil.Must(r.t, err)
 }
 
 // read receives one frame.
@@ -106,9 +104,7 @@ func (r *raw) receive() answer {
 	r.t.Helper()
 	for {
 		frame, err := r.read()
-		if err != nil {
-			r.t.Fatal(err)
-		}
+		testutil.Must(r.t, err)
 		d := jute.NewDecoder(frame)
 		a := answer{ReplyHeader: proto.ReplyHeader{Xid: d.Int(), Zxid: d.Long(), Err: proto.Code(d.Int())}}
 		if a.Xid != proto.XidEvent {

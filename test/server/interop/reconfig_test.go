@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -267,9 +268,7 @@ func TestReconfigFiles(t *testing.T) {
 	for _, sid := range []int{1, 2} {
 		ensemble.Eventually(t, fmt.Sprintf("the files of server %d", sid), func() bool {
 			cfg, err := os.ReadFile(filepath.Join(e.Dir(sid), "zoo.cfg"))
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			_, name, found := strings.Cut(string(cfg), "dynamicConfigFile=")
 			if !found || strings.Contains(string(cfg), "server.") {
 				return false

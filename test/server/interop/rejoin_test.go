@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
@@ -80,14 +81,10 @@ func damage(t *testing.T, e *ensemble.Ensemble, sid int) {
 	slices.SortFunc(files, byZxidName)
 	for _, file := range slices.Backward(files) {
 		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if len(text) > 200 && text[100] != 0 {
 			text[100] ^= 1
-			if err := os.WriteFile(file, text, 0o644); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.WriteFile(file, text, 0o644))
 			return
 		}
 	}

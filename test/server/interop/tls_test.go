@@ -17,6 +17,7 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -57,9 +58,7 @@ func (k *keyring) identity(name string, id *pki.Identity) {
 	pki.Write(k.t, k.dir, name+".crt", id.CertPEM())
 	pki.Write(k.t, k.dir, name+".pem", id.StorePEM(k.t))
 	p12, err := pkcs12.Modern2023.Encode(id.Key, id.Cert, []*x509.Certificate{k.ca.Cert}, storePassword)
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	testutil.Must(k.t, err)
 	pki.Write(k.t, k.dir, name+".p12", p12)
 }
 
@@ -68,9 +67,7 @@ func (k *keyring) trust(name string, ca *pki.Authority) {
 	k.t.Helper()
 	pki.Write(k.t, k.dir, name+".pem", ca.CertPEM())
 	p12, err := pkcs12.Modern2023.EncodeTrustStore([]*x509.Certificate{ca.Cert}, storePassword)
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	testutil.Must(k.t, err)
 	pki.Write(k.t, k.dir, name+".p12", p12)
 }
 
@@ -90,9 +87,7 @@ func (k *keyring) jks(name string) string {
 func (k *keyring) tls(identity string) *tls.Config {
 	k.t.Helper()
 	cert, err := tls.LoadX509KeyPair(k.path(identity+".crt"), k.path(identity+".key"))
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	testutil.Must(k.t, err)
 	return &tls.Config{RootCAs: k.ca.Pool(), Certificates: []tls.Certificate{cert}}
 }
 

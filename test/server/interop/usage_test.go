@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -203,9 +204,8 @@ func TestUsagePipelinedHandshake(t *testing.T) {
 				all = frame(all, request(2+i, proto.OpGetData, pathWatch(path, i == 0)))
 			}
 			all = frame(all, request(100, proto.OpSetData, setBody(path, []byte("x"))))
-			if _, err := r.conn.Write(all); err != nil {
-				t.Fatal(err)
-			}
+			_, err := r.conn.Write(all)
+			testutil.Must(t, err)
 			if err := r.readHandshake(); err != nil || r.session == 0 {
 				t.Fatalf("session 0x%x, %v", r.session, err)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
@@ -59,28 +60,23 @@ func answers(t *testing.T, e *ensemble.Ensemble, ephemerals bool) map[string]map
 	for sid := 1; sid <= e.Len(); sid++ {
 		c := dialServer(t, e.Addr(sid))
 		if sid == 1 {
-			if _, err := c.Create("/words", []byte("data"), 0, zk.WorldACL(zk.PermAll)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := c.Create("/words", []byte("data"), 0, zk.WorldACL(zk.PermAll))
+			testutil.Must(t, err)
 		} else if _, err := c.Sync("/words"); err != nil {
 			t.Fatal(err)
 		}
 		if ephemerals {
-			if _, err := c.Create("/words/e", nil, zk.FlagEphemeral|zk.FlagSequence, zk.WorldACL(zk.PermAll)); err != nil {
-				t.Fatal(err)
-			}
+			_, err := c.Create("/words/e", nil, zk.FlagEphemeral|zk.FlagSequence, zk.WorldACL(zk.PermAll))
+			testutil.Must(t, err)
 		}
-		if _, _, _, err := c.GetW("/words"); err != nil {
-			t.Fatal(err)
-		}
+		_, _, _, err := c.GetW("/words")
+		testutil.Must(t, err)
 		role, words := "", map[string]string{}
 		for _, word := range append(fourletter.Words(), "zzzz") {
 			text := rawWord(t, e.Addr(sid), word)
 			if word == fourletter.Srvr {
 				a, err := fourletter.ParseSrvr([]byte(text))
-				if err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, err)
 				role = a.Mode
 			}
 			words[word] = maskWord(word, text)

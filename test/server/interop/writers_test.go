@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
@@ -92,9 +93,7 @@ func startWriters(t *testing.T, e *ensemble.Ensemble) *writers {
 func dialRoundRobin(t *testing.T, r *roundRobin, w *wire) *goClient {
 	t.Helper()
 	conn, events, err := zk.Connect(r.addresses, sessionTimeout, zk.WithHostProvider(r), zk.WithDialer(w.dial), zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	go func() {
 		for range events { // discard the events
 		}

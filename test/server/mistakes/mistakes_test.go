@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
@@ -145,9 +146,7 @@ func newEnsemble(p *scenario) {
 	p.WaitAll()
 	p.KillAll()
 	for sid := 1; sid <= p.Len(); sid++ { // so far ahead that no extra election of the new ensemble gets there
-		if err := os.WriteFile(filepath.Join(p.Dir(sid), "zkdata", "version-2", "acceptedEpoch"), []byte("100"), 0o644); err != nil {
-			p.t.Fatal(err)
-		}
+		testutil.Must(p.t, os.WriteFile(filepath.Join(p.Dir(sid), "zkdata", "version-2", "acceptedEpoch"), []byte("100"), 0o644))
 	}
 	p.RestartAll()
 	p.write(p.WaitLeader(), "old")
@@ -155,9 +154,7 @@ func newEnsemble(p *scenario) {
 	p.stop(1, 2, 3)
 	for _, sid := range []int{1, 2} {
 		p.wipe(sid)
-		if err := os.WriteFile(filepath.Join(p.Dir(sid), "zkdata", "initialize"), nil, 0o644); err != nil {
-			p.t.Fatal(err)
-		}
+		testutil.Must(p.t, os.WriteFile(filepath.Join(p.Dir(sid), "zkdata", "initialize"), nil, 0o644))
 	}
 	p.start(1, 2)
 	p.write(p.WaitLeader(), "new")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -68,23 +69,17 @@ func (p *scenario) list(sid int, members ...int) {
 	p.t.Helper()
 	path := filepath.Join(p.Dir(sid), "zoo.cfg")
 	text, err := os.ReadFile(path)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testutil.Must(p.t, err)
 	text = regexp.MustCompile(`(?m)^(server\.|clientPort).*\n`).ReplaceAll(text, nil)
 	if len(members) == 0 {
 		host, port, err := net.SplitHostPort(p.Addr(sid))
-		if err != nil {
-			p.t.Fatal(err)
-		}
+		testutil.Must(p.t, err)
 		text = fmt.Appendf(text, "clientPort=%s\nclientPortAddress=%s\n", port, host)
 	}
 	for _, m := range members {
 		text = fmt.Appendln(text, p.Member(m, "participant"))
 	}
-	if err := os.WriteFile(path, text, 0o644); err != nil {
-		p.t.Fatal(err)
-	}
+	testutil.Must(p.t, os.WriteFile(path, text, 0o644))
 }
 
 func (p *scenario) start(sids ...int) {
@@ -105,9 +100,7 @@ func (p *scenario) stop(sids ...int) {
 func (p *scenario) wipe(sid int) {
 	p.t.Helper()
 	for _, dir := range []string{"zkdata", "zkdatalog"} {
-		if err := os.RemoveAll(filepath.Join(p.Dir(sid), dir, "version-2")); err != nil {
-			p.t.Fatal(err)
-		}
+		testutil.Must(p.t, os.RemoveAll(filepath.Join(p.Dir(sid), dir, "version-2")))
 	}
 }
 
@@ -115,9 +108,7 @@ func (p *scenario) wipe(sid int) {
 func (p *scenario) client(sid int) *zk.Conn {
 	p.t.Helper()
 	c, _, err := zk.Connect([]string{p.Addr(sid)}, 10*time.Second, zk.WithLogInfo(false))
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testutil.Must(p.t, err)
 	return c
 }
 
@@ -132,9 +123,8 @@ func (p *scenario) write(sid int, prefix string) {
 	c := p.client(sid)
 	defer c.Close()
 	for i := range written {
-		if _, err := c.Create(fmt.Sprintf("/%s%d", prefix, i), nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-			p.t.Fatal(err)
-		}
+		_, err := c.Create(fmt.Sprintf("/%s%d", prefix, i), nil, 0, zk.WorldACL(zk.PermAll))
+		testutil.Must(p.t, err)
 	}
 }
 
@@ -172,9 +162,7 @@ func (p *scenario) count(sid int, prefix string) int {
 		p.t.Fatal(err)
 	}
 	names, _, err := c.Children("/")
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testutil.Must(p.t, err)
 	return len(slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, prefix) }))
 }
 

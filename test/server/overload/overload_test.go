@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -116,19 +117,15 @@ func (a attack) start(t *testing.T, address string) {
 func seed(t *testing.T, address string) {
 	t.Helper()
 	c, err := open(address)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer c.Close()
 	for path, size := range map[string]int{"/big": largest, "/half": 500 << 10, "/small": 10} {
-		if _, err := c.do(proto.OpCreate, create(path, make([]byte, size))); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.do(proto.OpCreate, create(path, make([]byte, size)))
+		testutil.Must(t, err)
 	}
 	for n := range 10 {
-		if _, err := c.do(proto.OpCreate, create(fmt.Sprintf("/w%d", n), nil)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.do(proto.OpCreate, create(fmt.Sprintf("/w%d", n), nil))
+		testutil.Must(t, err)
 	}
 }
 
@@ -205,9 +202,8 @@ func peak(t *testing.T, pid int) int64 {
 	}
 	_, line, _ := strings.Cut(string(b), "VmHWM:")
 	var kb int64
-	if _, err := fmt.Sscanf(line, "%d kB", &kb); err != nil {
-		t.Fatal(err)
-	}
+	_, err = fmt.Sscanf(line, "%d kB", &kb)
+	testutil.Must(t, err)
 	return kb << 10
 }
 

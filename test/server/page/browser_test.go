@@ -17,6 +17,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -45,9 +46,7 @@ func startBrowser(t *testing.T) browser {
 	}
 	ctx, end := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, closeAll := chromedp.NewContext(ctx)
-	if err := chromedp.Do(ctx); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, chromedp.Do(ctx))
 	t.Cleanup(func() {
 		_ = chromedp.Cancel(ctx) // waits for the process
 		closeAll()
@@ -73,9 +72,7 @@ func (b browser) open(t *testing.T, base, hash string, width int64, dark bool, e
 	t.Helper()
 	ctx, cancel := chromedp.NewContext(b.ctx)
 	p := &tab{t: t, ctx: ctx, base: base, cancel: cancel, expected: expected}
-	if err := chromedp.Listen(ctx, p.see); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, chromedp.Listen(ctx, p.see))
 	t.Cleanup(p.close)
 	scheme := "light"
 	if dark {
@@ -155,9 +152,7 @@ func run[T any](p *tab, a chromedp.Action[T]) T {
 	ctx, cancel := context.WithTimeout(p.ctx, patience)
 	defer cancel()
 	out, err := chromedp.Run(ctx, a)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testutil.Must(p.t, err)
 	return out
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
@@ -22,9 +23,7 @@ type demo struct {
 func installDemo(t *testing.T) demo {
 	t.Helper()
 	text, err := os.ReadFile("../../../inventory/local.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	d := demo{home: t.TempDir(), ports: make(map[string][]string)}
 	inventory := regexp.MustCompile(`(client|quorum|election|serverPort): \d+`).ReplaceAllStringFunc(string(text), func(setting string) string {
 		key, _, _ := strings.Cut(setting, ":")
@@ -32,9 +31,7 @@ func installDemo(t *testing.T) demo {
 		d.ports[key] = append(d.ports[key], port)
 		return key + ": " + port
 	})
-	if err := os.WriteFile(filepath.Join(d.home, "hosts.yaml"), []byte(inventory), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(filepath.Join(d.home, "hosts.yaml"), []byte(inventory), 0o600))
 	t.Cleanup(func() { d.zkctl(t, "uninstall", "-i", "hosts.yaml", "--yes", "--delete-data") })
 	d.zkctl(t, "install", "-i", "hosts.yaml", "--yes")
 	return d

@@ -5,15 +5,14 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
 // With enforced logins, the page shows clients only after a user of the JAAS file has signed in.
 func TestEnforcedLogin(t *testing.T) {
 	jaas := filepath.Join(t.TempDir(), "jaas.conf")
-	if err := os.WriteFile(jaas, []byte(`Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_admin="secret"; };`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(jaas, []byte(`Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_admin="secret"; };`), 0o600))
 	b := startBrowser(t)
 	e := ensemble.Start(t, ensemble.Options{
 		Direct: true,

@@ -8,6 +8,8 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestPage uses the page like an operator. Each tab also fails its test if the console has an error, or if anything is
@@ -104,9 +106,8 @@ func testChange(t *testing.T, p *tab, c *zk.Conn) {
 	p.expect("409") // the browser reports the answer to the console
 	p.click("Change…")
 	p.fillIn("data", "lost update")
-	if _, err := c.Set("/app/config", []byte("of somebody else"), 1); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Set("/app/config", []byte("of somebody else"), 1)
+	testutil.Must(t, err)
 	p.click("Change…")
 	p.click("Replace the data")
 	p.shows("was changed after you opened it, so nothing was written")

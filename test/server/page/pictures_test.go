@@ -10,6 +10,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 var (
@@ -29,9 +31,8 @@ func TestPictures(t *testing.T) {
 		url = address(e, e.Follower())
 		c := connect(t, e.Addr(e.Follower()))
 		fill(t, c)
-		if _, err := c.Create("/app/lock", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-			t.Fatal(err)
-		}
+		_, err := c.Create("/app/lock", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
+		testutil.Must(t, err)
 	}
 	for _, width := range []int64{360, 768, 1440} {
 		for _, dark := range []bool{false, true} {

@@ -5,14 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestJMXTable checks that servers show each metric in the column "zkctl".
 func TestJMXTable(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(docs, "jmx.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	names, rows := shown(t), 0
 	for line := range strings.Lines(string(text)) {
 		if cells := strings.Split(line, "|"); len(cells) == 6 && strings.Contains(cells[1], "`") {

@@ -16,6 +16,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
@@ -37,9 +38,7 @@ func shown(t *testing.T) map[string]bool {
 	w := httptest.NewRecorder()
 	admin.MetricsHandler(metrics.New(), true, slog.New(slog.DiscardHandler)).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	text, err := io.ReadAll(w.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for line := range strings.Lines(string(text)) {
 		if name := regexp.MustCompile(`^(go|process)_\w+`).FindString(line); name != "" {
 			names[name] = true
@@ -92,9 +91,7 @@ func TestMetricsOfExpression(t *testing.T) {
 
 func TestDashboard(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(docs, "grafana-zookeeper.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var board struct {
 		Templating struct {
 			List []struct {
@@ -110,9 +107,7 @@ func TestDashboard(t *testing.T) {
 			Targets []struct{ Expr string }
 		}
 	}
-	if err := json.Unmarshal(text, &board); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, json.Unmarshal(text, &board))
 	names, ids := shown(t), map[int]bool{}
 	for _, p := range board.Panels {
 		if ids[p.ID] || p.GridPos.X+p.GridPos.W > 24 {
@@ -138,9 +133,7 @@ func TestDashboard(t *testing.T) {
 
 func TestAlerts(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join(docs, "alerts.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var file struct {
 		Groups []struct {
 			Name  string
@@ -151,9 +144,7 @@ func TestAlerts(t *testing.T) {
 			}
 		}
 	}
-	if err := yaml.Unmarshal(text, &file); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, yaml.Unmarshal(text, &file))
 	names, n := shown(t), 0
 	alerted, alerts := map[string]bool{}, map[string]bool{}
 	for _, g := range file.Groups {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -128,13 +129,9 @@ func (s situation) test() string {
 // TestRules lets Prometheus evaluate the rules in each situation. Each rule must fire in one of them.
 func TestRules(t *testing.T) {
 	rules, err := filepath.Abs(filepath.Join(docs, "alerts.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	text, err := os.ReadFile(rules)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	tests := fmt.Sprintf("rule_files: [%q]\nevaluation_interval: 1m\ntests:\n", rules)
 	for _, s := range situations() {
 		tests += s.test()
@@ -146,9 +143,7 @@ func TestRules(t *testing.T) {
 	}
 	tool := need.Program(t, "promtool", "prometheus")
 	file := filepath.Join(t.TempDir(), "tests.yaml")
-	if err := os.WriteFile(file, []byte(tests), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, []byte(tests), 0o600))
 	if out, err := exec.Command(tool, "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

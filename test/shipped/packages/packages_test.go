@@ -35,9 +35,8 @@ const source = "../../.."
 func TestPackages(t *testing.T) {
 	need.Integration(t)
 	for _, program := range []string{"make", "bash", "tar", "gzip"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Fatal(err)
-		}
+		_, err := exec.LookPath(program)
+		must(t, err)
 	}
 	dist := t.TempDir()
 	pack(t, source, dist)
@@ -144,9 +143,8 @@ func checkSums(t *testing.T, dist string) {
 // installDeb installs the deb on one host, and from there an ensemble on three
 // hosts.
 func installDeb(t *testing.T, deb string) {
-	if _, err := exec.LookPath("dpkg"); err != nil {
-		t.Fatal(err)
-	}
+	_, err := exec.LookPath("dpkg")
+	must(t, err)
 	tb := harness.Boot(t, testbed.Options{Hosts: 3})
 	desk := tb.Host(0)
 	run := func(words ...string) string { // runs words as a user who is logged in on that host

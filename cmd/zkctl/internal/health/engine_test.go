@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -12,9 +13,7 @@ import (
 func wantVerdict(t *testing.T, s *Survey, want fourletter.Verdict, says ...string) {
 	t.Helper()
 	var out strings.Builder
-	if err := s.Write(&out, ui.Screen{}); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, s.Write(&out, ui.Screen{}))
 	if s.Verdict != want {
 		t.Errorf("%v, want %v:\n%s", s.Verdict, want, &out)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -112,18 +113,14 @@ func TestStatusTables(t *testing.T) {
 		for suffix, to := range screens {
 			t.Run(name+suffix, func(t *testing.T) {
 				var out bytes.Buffer
-				if err := s.Write(&out, to); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, s.Write(&out, to))
 				golden.Check(t, "status-"+name+suffix+".txt", out.Bytes())
 			})
 		}
 		for _, o := range []ui.Output{ui.OutputJSON, ui.OutputYAML} {
 			t.Run(name+"-"+string(o), func(t *testing.T) {
 				var out bytes.Buffer
-				if err := o.Print(&out, s.Report(), nil); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, o.Print(&out, s.Report(), nil))
 				golden.Check(t, "status-"+name+"."+string(o), out.Bytes())
 			})
 		}
@@ -137,9 +134,7 @@ func TestHealthyWithFinding(t *testing.T) {
 	s.Lists = []string{three + "server.4=d:2888:3888:participant\nversion=0", three + "version=0", three + "version=0"}
 	s.Judge(s.Statuses())
 	var out bytes.Buffer
-	if err := errors.Join(s.Write(&out, ui.Screen{}), s.Exit()); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(s.Write(&out, ui.Screen{}), s.Exit()))
 	if want := "HEALTHY (3 of 3 servers serve, zk2 leads); 1 finding needs attention\n  members-differ (error)"; !bytes.Contains(out.Bytes(), []byte(want)) {
 		t.Errorf("no %q in:\n%s", want, &out)
 	}

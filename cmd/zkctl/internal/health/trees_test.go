@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -22,9 +23,7 @@ func TestJudgeTrees(t *testing.T) {
 		"no digests, but alarms": {"", "7", fourletter.Healthy, 1},
 	} {
 		hash, err := fourletter.ParseHash([]byte(c.hash))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		s := Survey{Targets: make([]target.Target, 2), Ensemble: fourletter.Ensemble{Members: make([]fourletter.Member, 2)}}
 		s.Members[1].Mntr.Pairs = []fourletter.Pair{{Key: mismatchesKey, Value: c.mismatches}}
 		if s.judgeTrees([]fourletter.HashAnswer{leader, hash}); s.Verdict != c.verdict || len(s.moreNotes) != c.notes {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -14,12 +15,8 @@ func TestCommandInInventoryOfAnotherUser(t *testing.T) {
 	need.Root(t)
 	t.Chdir(t.TempDir())
 	const text = "hosts: [{address: 127.0.0.1}]\nauth: {superUser: a, users: [{name: a, password: {command: touch ran; echo pw}}]}\n"
-	if err := os.WriteFile(cmdutil.DefaultInventory, []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chown(cmdutil.DefaultInventory, 1, 1); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(cmdutil.DefaultInventory, []byte(text), 0o644))
+	testutil.Must(t, os.Chown(cmdutil.DefaultInventory, 1, 1))
 	env := cmdutil.Environment{Getenv: func(string) string { return "" }}
 	var found, named ClientFlags
 	for range 2 { // as when a command connects again
@@ -30,9 +27,7 @@ func TestCommandInInventoryOfAnotherUser(t *testing.T) {
 	if _, err := os.Stat("ran"); err == nil {
 		t.Fatal("the command has run")
 	}
-	if err := named.Targets.Inventories.Set(cmdutil.DefaultInventory); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, named.Targets.Inventories.Set(cmdutil.DefaultInventory))
 	if cfg, err := named.Config(t.Context(), env); err != nil || cfg.SASL.Password != "pw" {
 		t.Fatal(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestTable checks that the words in a table are unchanged, that nothing is wrapped, and that no
@@ -45,9 +47,7 @@ func TestYAMLHasTheFieldsOfJSON(t *testing.T) {
 		N *int     `json:"n"`
 		L []string `json:"l"`
 	}{A: "0x10", L: []string{"true", "x: y"}}
-	if err := OutputYAML.Print(&out, value, nil); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, OutputYAML.Print(&out, value, nil))
 	if want := "a_b: \"0x10\"\nn: null\nl:\n  - \"true\"\n  - 'x: y'\n"; out.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", out.String(), want)
 	}

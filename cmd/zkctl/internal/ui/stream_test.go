@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestYAMLStreamsArrays(t *testing.T) {
@@ -13,13 +15,10 @@ func TestYAMLStreamsArrays(t *testing.T) {
 	w := OutputYAML.Stream(&got)
 	for _, value := range values {
 		want.WriteString("---\n")
-		if err := PrintYAML(&want, json.RawMessage(value)); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, PrintYAML(&want, json.RawMessage(value)))
 		for _, b := range []byte(value) {
-			if _, err := w.Write([]byte{b}); err != nil {
-				t.Fatal(err)
-			}
+			_, err := w.Write([]byte{b})
+			testutil.Must(t, err)
 			if b == 'b' && !strings.Contains(got.String(), "- a:") {
 				t.Error("the first element waits for the end of the array")
 			}
@@ -34,9 +33,8 @@ func TestYAMLStream(t *testing.T) {
 	var out strings.Builder
 	w := OutputYAML.Stream(&out)
 	for _, part := range []string{"{\n", ` "zxid": 9007199254740993`, "}\n", "{\"a\":\"1\"}\n[2]\n"} {
-		if _, err := io.WriteString(w, part); err != nil {
-			t.Fatal(err)
-		}
+		_, err := io.WriteString(w, part)
+		testutil.Must(t, err)
 	}
 	if want := "---\nzxid: 9007199254740993\n---\na: \"1\"\n---\n- 2\n"; out.String() != want {
 		t.Errorf("%q, want %q", out.String(), want)

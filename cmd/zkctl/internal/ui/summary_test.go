@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -32,9 +33,7 @@ func TestSummary(t *testing.T) {
 			c.Report(e)
 		}
 		c.Explain(errors.New("id: no space left on device"))
-		if err := c.Close(); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, c.Close())
 		golden.Check(t, name, []byte(out.String()))
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // source is a Source with one znode, which the user with the header "digest a:b" may change.
@@ -153,9 +155,7 @@ func TestAssets(t *testing.T) {
 	forbidden := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|eval\(|new Function|https?://[^w]|style="| on[a-z]+="`)
 	for _, file := range files {
 		text, err := embedded.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if found := forbidden.Find(text); found != nil {
 			t.Errorf("%s has %q", file, found)
 		}

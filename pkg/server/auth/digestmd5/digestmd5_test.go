@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // users is a password table.
@@ -78,9 +80,8 @@ func TestConversation(t *testing.T) {
 func TestServerMustKnowPassword(t *testing.T) {
 	_, c := newPair("secret")
 	challenge, _ := NewServer("zookeeper", "zk-sasl-md5", users()).Step(nil)
-	if _, err := c.Step(challenge); err != nil {
-		t.Fatal(err)
-	}
+	_, err := c.Step(challenge)
+	testutil.Must(t, err)
 	if _, err := c.Step([]byte("rspauth=0123456789abcdef0123456789abcdef")); !errors.Is(err, ErrFailed) || c.Done() {
 		t.Error("a wrong rspauth was accepted")
 	}
@@ -92,9 +93,8 @@ func TestReplay(t *testing.T) {
 	challenge, _ := s.Step(nil)
 	response, _ := c.Step(challenge)
 	again, _ := newPair("")
-	if _, err := again.Step(nil); err != nil {
-		t.Fatal(err)
-	}
+	_, err := again.Step(nil)
+	testutil.Must(t, err)
 	if _, err := again.Step(response); !errors.Is(err, ErrFailed) {
 		t.Errorf("replayed: %v", err)
 	}
@@ -123,9 +123,7 @@ func TestResponsesRefused(t *testing.T) {
 		s, c := newPair("secret")
 		challenge, _ := s.Step(nil)
 		response, err := c.Step(challenge)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		changed := change(string(response))
 		if changed == string(response) {
 			t.Errorf("%s: nothing is changed in %s", name, response)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -24,16 +25,10 @@ func startJava(t *testing.T, args ...string) *javaPeer {
 	need.Program(t, "javac", "default-jdk-headless")
 	cmd := exec.CommandContext(t.Context(), java, append([]string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "testdata/Peer.java"}, args...)...)
 	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
+	testutil.Must(t, cmd.Start())
 	t.Cleanup(func() {
 		_ = in.Close()
 		_ = cmd.Wait()
@@ -55,9 +50,7 @@ func (p *javaPeer) step(msg []byte) (answer []byte, done, ok bool) {
 		return nil, false, false
 	}
 	answer, err := base64.StdEncoding.DecodeString(text)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	testutil.Must(p.t, err)
 	return answer, state == "done", true
 }
 
@@ -69,9 +62,7 @@ func TestJavaClient(t *testing.T) {
 		j := startJava(t, "client", "zookeeper", "zk-sasl-md5", `al"ice`, x.password)
 		s := NewServer("zookeeper", "zk-sasl-md5", users(`al"ice`, `pass "word" \x`))
 		challenge, err := s.Step(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		response, _, ok := j.step(challenge)
 		if !ok {
 			t.Fatalf("java refuses %s", challenge)

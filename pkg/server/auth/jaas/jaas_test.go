@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 const example = `
@@ -28,9 +30,7 @@ Two { a.B required user_a="1"; a.C sufficient user_a="2" user_b="3"; };
 
 func TestParse(t *testing.T) {
 	f, err := Parse("jaas.conf", []byte(example))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if got, want := f.Names(), []string{"Client", "Empty", "QuorumLearner", "Server", "Two"}; !slices.Equal(got, want) {
 		t.Errorf("sections %v, want %v", got, want)
 	}
@@ -89,9 +89,7 @@ func TestFaults(t *testing.T) {
 // TestSavedByEditors parses one file as saved by different editors, also on Windows.
 func TestSavedByEditors(t *testing.T) {
 	want, err := Parse("j", []byte(example))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var wide []byte
 	for _, unit := range utf16.Encode([]rune("\ufeff" + example)) {
 		wide = binary.LittleEndian.AppendUint16(wide, unit)
@@ -108,9 +106,7 @@ func TestSavedByEditors(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	f, err := Parse("j", []byte("A { a.B required\nuser_a=“secret”\nuser_b=\"caf\xe9\" user_c=\"a“b\" user_d=\"x\u00a0\" user_e=\"\" user_f=\"é\"; };"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	want := []string{
 		`j:2:1: option user_a: it has “ (U+201C), which is not the ASCII "`,
 		"j:3:1: option user_b: the text is not UTF-8: save the file as UTF-8",
@@ -132,9 +128,7 @@ func TestLoginModules(t *testing.T) {
 		"com.example.MyOwn":                             " ",
 	} {
 		f, err := Parse("j", []byte("A {\n  "+class+" required user_a=b;\n};"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		s, _ := f.Section("A")
 		var wanted []string
 		if want != "" {
@@ -148,9 +142,7 @@ func TestLoginModules(t *testing.T) {
 
 func TestJavaProperties(t *testing.T) {
 	f, err := Parse("j", []byte("A { a.B required\nuser_a=\"${x}\" username=u password=\"${y}\"; };"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	s, _ := f.Section("A")
 	if _, err := s.Users(); err == nil || !strings.HasPrefix(err.Error(), "j:2:1: option user_a contains ${") {
 		t.Error(err)
@@ -162,9 +154,7 @@ func TestJavaProperties(t *testing.T) {
 
 func TestLoad(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "my jaas.conf")
-	if err := os.WriteFile(path, []byte(example), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(path, []byte(example), 0o600))
 	for _, location := range []string{path, "=" + path, "file:" + path, "file://" + strings.ReplaceAll(path, " ", "%20")} {
 		if f, err := Load(location); err != nil || f.Name != path {
 			t.Errorf("%s: %v", location, err)

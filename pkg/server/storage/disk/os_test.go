@@ -8,37 +8,29 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestLockNamesItsHolder(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "lock")
 	first, err := OS{}.Lock(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if _, err := (OS{}).Lock(name); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), fmt.Sprintf("pid %d", os.Getpid())) {
 		t.Fatalf("second lock: %v", err)
 	}
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, first.Close())
 	again, err := OS{}.Lock(name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	again.Close()
 }
 
 func TestWriteAtomic(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a", "b")
-	if err := (OS{}).MkdirAll(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, (OS{}).MkdirAll(dir, 0o755))
 	name := filepath.Join(dir, "f")
 	for _, text := range []string{"one", "2"} {
-		if err := WriteAtomic(OS{}, name, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, WriteAtomic(OS{}, name, []byte(text), 0o644))
 		if b, err := ReadFile(OS{}, name, 10); err != nil || string(b) != text {
 			t.Fatalf("%q %v", b, err)
 		}
@@ -59,12 +51,8 @@ func TestWriteAtomicLike(t *testing.T) {
 	dir := t.TempDir()
 	existing, name, directory := filepath.Join(dir, "existing"), filepath.Join(dir, "new"), filepath.Join(dir, "directory")
 	const mode = fs.FileMode(0o664) // more than the usual umask lets a new file have
-	if err := errors.Join(os.WriteFile(existing, nil, mode), os.Chmod(existing, mode), os.Mkdir(directory, 0o755)); err != nil {
-		t.Fatal(err)
-	}
-	if err := WriteAtomicLike(OS{}, name, []byte("text"), existing); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(os.WriteFile(existing, nil, mode), os.Chmod(existing, mode), os.Mkdir(directory, 0o755)))
+	testutil.Must(t, WriteAtomicLike(OS{}, name, []byte("text"), existing))
 	if st, err := os.Stat(name); err != nil || st.Mode() != mode || st.Size() != 4 {
 		t.Errorf("%v, %v", st, err)
 	}
@@ -81,14 +69,10 @@ func TestWriteAtomicLike(t *testing.T) {
 
 func TestAllocateReadsAsZeros(t *testing.T) {
 	f, err := OS{}.OpenFile(filepath.Join(t.TempDir(), "f"), os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer f.Close()
 	for _, size := range []int64{1 << 20, 5} { // it never shrinks
-		if err := f.Allocate(size); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, f.Allocate(size))
 		if got, err := f.Size(); err != nil || got != 1<<20 {
 			t.Fatal(got, err)
 		}
@@ -97,9 +81,7 @@ func TestAllocateReadsAsZeros(t *testing.T) {
 	if _, err := f.ReadAt(b, 1<<20-1); err != nil || b[0] != 0 {
 		t.Fatal(b, err)
 	}
-	if err := f.Sync(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, f.Sync())
 	if _, err := (OS{}).OpenFile("/nonexistent/f", os.O_RDONLY, 0); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatal(err)
 	}

@@ -4,14 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 func TestPackages(t *testing.T) {
 	var out strings.Builder
-	if err := run(t.Context(), []string{"packages"}, strings.NewReader(""), &out); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, run(t.Context(), []string{"packages"}, strings.NewReader(""), &out))
 	if got := strings.Fields(out.String()); len(got) != len(testbed.Requirements()) {
 		t.Errorf("got %v", got)
 	}
@@ -51,9 +50,7 @@ func TestCommands(t *testing.T) {
 		orders.WriteString(s.order + "\n")
 	}
 	var out strings.Builder
-	if err := run(t.Context(), []string{"-n", "2"}, strings.NewReader(orders.String()+"quit\n"), &out); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, run(t.Context(), []string{"-n", "2"}, strings.NewReader(orders.String()+"quit\n"), &out))
 	answers := strings.Split(out.String(), "testbed> ")[1:]
 	for i, s := range session {
 		if i >= len(answers) || !strings.Contains(answers[i], s.want) || s.want == "" && answers[i] != "" {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/bench"
 )
 
@@ -51,9 +52,7 @@ func TestBenchGolden(t *testing.T) {
 			}
 			for suffix, o := range map[string]ui.Output{".txt": ui.OutputTable, ".json": ui.OutputJSON} {
 				var out bytes.Buffer
-				if err := o.Print(&out, r, r.table(ui.Screen{})); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, o.Print(&out, r, r.table(ui.Screen{})))
 				golden.Check(t, "bench-"+c.name+suffix, out.Bytes())
 			}
 		})

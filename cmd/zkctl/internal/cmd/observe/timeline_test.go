@@ -7,6 +7,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -148,9 +149,7 @@ func TestTimeline(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var b strings.Builder
-			if err := writeTimeline(&b, ui.Screen{}, health.NewTimeline(tc.servers, tc.history), false); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, writeTimeline(&b, ui.Screen{}, health.NewTimeline(tc.servers, tc.history), false))
 			var got strings.Builder
 			for line := range strings.Lines(strings.ReplaceAll(b.String(), "2026-01-02 ", "")) {
 				got.WriteString(strings.Join(strings.Fields(line), " ") + "\n")

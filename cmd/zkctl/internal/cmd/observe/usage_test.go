@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/golden"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -17,9 +18,7 @@ import (
 func TestJSONHasNoControlCharacters(t *testing.T) {
 	for _, o := range []ui.Output{ui.OutputJSON, ui.OutputYAML} {
 		var b bytes.Buffer
-		if err := o.Print(&b, watchReport{Path: "/a\x1b\x7f\u009b2J"}, nil); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, o.Print(&b, watchReport{Path: "/a\x1b\x7f\u009b2J"}, nil))
 		if strings.ContainsAny(b.String(), "\x1b\x7f\u009b") || !strings.Contains(b.String(), "2J") {
 			t.Errorf("%s: %q", o, b.String())
 		}
@@ -88,9 +87,7 @@ func TestUsageTables(t *testing.T) {
 			"paths":   func(w io.Writer) error { return c.writePaths(w, to, someWrites()) },
 		} {
 			var b bytes.Buffer
-			if err := write(&b); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, write(&b))
 			for line := range strings.Lines(b.String()) {
 				if to.Width > 0 && len(line) > to.Width+1 {
 					t.Errorf("%s%s: %d columns: %s", name, suffix, len(line)-1, line)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/templates"
 )
 
@@ -21,9 +22,7 @@ func TestPurgeSchedule(t *testing.T) {
 		service, err1 := job.Service()
 		cron, err2 := job.CronFile()
 		line, err3 := job.CrontabLine()
-		if err := errors.Join(err1, err2, err3); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, errors.Join(err1, err2, err3))
 		const unit, enabled = "systemd/system/zkctl-zk1-purge.service", "systemd/system/timers.target.wants/zkctl-zk1-purge.timer"
 		for name, tt := range map[string]struct {
 			files   map[string]string
@@ -41,9 +40,7 @@ func TestPurgeSchedule(t *testing.T) {
 			s := purgeSchedule{config: config, etc: t.TempDir(), crontab: func(context.Context) string { return tt.crontab }}
 			for file, text := range tt.files {
 				file = filepath.Join(s.etc, file)
-				if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)))
 			}
 			if got := s.keep(t.Context()); got != tt.keep {
 				t.Errorf("%s, %s: %d, want %d", config, name, got, tt.keep)

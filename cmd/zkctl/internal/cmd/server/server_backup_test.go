@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/backup"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -32,15 +33,12 @@ func testBackup(t *testing.T, id int, dir, copyCommand string) (r *backupRun, lo
 	}
 	snapshot, err := os.ReadFile(backupSample)
 	old := time.Now().Add(-time.Hour)
-	if err := errors.Join(err, os.Mkdir(home+"/version-2", 0o700), os.WriteFile(home+"/version-2/snapshot.a", snapshot, 0o600), os.Chtimes(home+"/version-2/snapshot.a", old, old),
+	testutil.Must(t, errors.Join(err, os.Mkdir(home+"/version-2", 0o700), os.WriteFile(home+"/version-2/snapshot.a", snapshot, 0o600), os.Chtimes(home+"/version-2/snapshot.a", old, old),
 		os.WriteFile(job.Config, []byte("dataDir="+home+"\nclientPort=1\ninitLimit=5\nsyncLimit=5\nserver.1=a:1:2\nserver.5=b:1:2\nserver.101=c:1:2\n"), 0o600),
-		os.WriteFile(backupJobBeside(job.Config), job.Text(), 0o600), os.WriteFile(filepath.Join(home, backupjob.CopyName), backupjob.CopyScript(copyCommand), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+		os.WriteFile(backupJobBeside(job.Config), job.Text(), 0o600), os.WriteFile(filepath.Join(home, backupjob.CopyName), backupjob.CopyScript(copyCommand), 0o600)))
 	log = new(strings.Builder)
-	if r, err = newBackupRun(cmdutil.Environment{Stdout: log, Stderr: log}, backupJobBeside(job.Config)); err != nil {
-		t.Fatal(err)
-	}
+	r, err = newBackupRun(cmdutil.Environment{Stdout: log, Stderr: log}, backupJobBeside(job.Config))
+	testutil.Must(t, err)
 	r.status = func(context.Context, *config.Config) fourletter.Status {
 		return fourletter.Status{State: fourletter.Serving, Zxid: 0xa, NodeCount: 10, DataSize: 1000}
 	}
@@ -53,9 +51,7 @@ func testBackup(t *testing.T, id int, dir, copyCommand string) (r *backupRun, lo
 func earlierBackup(t *testing.T, dir string, server, days int) string {
 	t.Helper()
 	file, _, err := backup.Write(t.Context(), dir, backupSample, backup.Manifest{Ensemble: "shop", EnsembleID: "0123456789abcdef", ScheduledOn: server, Time: time.Now().AddDate(0, 0, -days)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return file
 }
 
@@ -66,9 +62,7 @@ func isThere(file string) bool {
 
 func TestBackupInSharedDir(t *testing.T) {
 	dir, elsewhere := filepath.Join(t.TempDir(), `it's $(a) "dir"`), t.TempDir()
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Mkdir(dir, 0o700))
 	oldest, young := earlierBackup(t, dir, 1, 9), earlierBackup(t, dir, 1, 3)
 	stay := []string{earlierBackup(t, dir, 1, 2), earlierBackup(t, dir, 5, 9), earlierBackup(t, dir, 0, 9)}
 	r, log := testBackup(t, 1, dir, `cp "$ZKCTL_BACKUP_FILE" `+elsewhere)
@@ -89,9 +83,8 @@ func TestBackupInSharedDir(t *testing.T) {
 	if _, err := backup.Prune(dir, state.File, 2); err != nil || isThere(young) {
 		t.Errorf("keep: %v", err)
 	}
-	if _, err := backup.Prune(dir, stay[2], 1); err != nil { // as zkctl backup --keep does
-		t.Fatal(err)
-	}
+	_, err := backup.Prune(dir, stay[2], 1) // as zkctl backup --keep does
+	testutil.Must(t, err)
 	for _, file := range append(stay, state.File) {
 		if !isThere(file) {
 			t.Errorf("%s is gone", file)
@@ -161,9 +154,7 @@ func TestBackupsTakeTurns(t *testing.T) {
 		t.Errorf("the third server waits for %v", got)
 	}
 	unlock, err := r.lock()
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer unlock()
 	if err := r.run(t.Context(), false); err == nil || !strings.Contains(err.Error(), "another backup") {
 		t.Errorf("a second run: %v", err)
