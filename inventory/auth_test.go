@@ -94,8 +94,7 @@ func TestSecretRead(t *testing.T) {
 		" hu sh ": " hu sh ", "": "error: is empty", " \n": "error: is empty", "hush\nuser: ann\n": "error: several lines",
 		"hush\x00\x01\x02": "error: control character", "hush\xe9": "error: UTF-8", strings.Repeat("hush", 2000): "error: too large",
 	} {
-		file := filepath.Join(dir, "password")
-		testutil.Must(t, os.WriteFile(file, []byte(text), 0o600))
+		file := testutil.WriteFile(t, filepath.Join(dir, "password"), text, 0o600)
 		got, err := inventory.Secret{File: file}.Read(t.Context())
 		if part, fails := strings.CutPrefix(want, "error: "); fails {
 			if err == nil || !strings.Contains(err.Error(), part) || strings.Contains(err.Error(), "hush") {

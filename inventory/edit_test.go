@@ -120,8 +120,7 @@ func TestEditHostByHand(t *testing.T) {
 func TestEditFiles(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
-		path := filepath.Join(dir, name)
-		testutil.Must(t, os.WriteFile(path, []byte(text), 0o640))
+		path := testutil.WriteFile(t, filepath.Join(dir, name), text, 0o640)
 		return path
 	}
 	remove := func(src inventory.Source) ([]byte, error) { return inventory.RemoveHost(src, "b") }

@@ -3,7 +3,6 @@ package inventory_test
 import (
 	"errors"
 	"flag"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,15 +15,11 @@ var update = flag.Bool("update", false, "rewrite testdata/faults/*.golden")
 
 // TestFaults compares the messages for each invalid file with its golden file.
 func TestFaults(t *testing.T) {
-	paths, err := filepath.Glob("testdata/faults/*.yaml")
-	if err != nil || len(paths) == 0 {
-		t.Fatal("no files", err)
-	}
+	paths := testutil.Glob(t, "testdata/faults/*.yaml", 1)
 	for _, path := range paths {
 		t.Run(filepath.Base(path), func(t *testing.T) {
-			text, err := os.ReadFile(path)
-			testutil.Must(t, err)
-			_, err = inventory.Parse(options(), inventory.Source{Name: "hosts.yaml", Dir: "/inv", Text: text})
+			text := testutil.ReadFile(t, path)
+			_, err := inventory.Parse(options(), inventory.Source{Name: "hosts.yaml", Dir: "/inv", Text: text})
 			var faults *inventory.Error
 			if !errors.As(err, &faults) {
 				t.Fatalf("got %v, want faults", err)

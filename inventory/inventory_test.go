@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -368,13 +367,10 @@ func TestSchedulesAreSystemds(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	paths, err := filepath.Glob("testdata/faults/*.yaml")
-	testutil.Must(f, err)
-	more, err := filepath.Glob("*.yaml")
-	testutil.Must(f, err)
+	paths := testutil.Glob(f, "testdata/faults/*.yaml", 0)
+	more := testutil.Glob(f, "*.yaml", 0)
 	for _, path := range append(paths, more...) {
-		text, err := os.ReadFile(path)
-		testutil.Must(f, err)
+		text := testutil.ReadFile(f, path)
 		f.Add(text, []byte("hosts:\n  - {name: zk1, id: 3}\n"))
 	}
 	f.Add([]byte(encoded(savedHosts, binary.BigEndian)), []byte("ssh: {user: \xe9}\r#\x1a"))

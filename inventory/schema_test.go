@@ -2,11 +2,8 @@ package inventory_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -26,22 +23,16 @@ func schema(t *testing.T) object {
 	t.Helper()
 	text, err := inventory.Schema()
 	testutil.Must(t, err)
-	var s object
-	testutil.Must(t, json.Unmarshal(text, &s))
-	return s
+	return testutil.JSON[object](t, text)
 }
 
 // TestSchemaTakesExamples validates every example file against the schema, and checks that files with one error are
 // refused.
 func TestSchemaTakesExamples(t *testing.T) {
 	root := schema(t)
-	paths, err := filepath.Glob("*.yaml")
-	if err != nil || len(paths) < 4 {
-		t.Fatal(paths, err)
-	}
+	paths := testutil.Glob(t, "*.yaml", 4)
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, path)
 		if wrong := validate(t, root, text); wrong != "" {
 			t.Errorf("%s: %s", path, wrong)
 		}

@@ -171,8 +171,7 @@ func TestShellSyntax(t *testing.T) {
 func TestProfileTwiceChangesNothing(t *testing.T) {
 	script, err := profile().Render()
 	testutil.Must(t, err)
-	path := filepath.Join(t.TempDir(), "zkctl.sh")
-	testutil.Must(t, os.WriteFile(path, script, 0o644))
+	path := testutil.WriteFile(t, filepath.Join(t.TempDir(), "zkctl.sh"), string(script), 0o644)
 	cmd := exec.Command("sh", "-eu", "-c", `. "$0"; . "$0"; printf '%s\n' "$PATH" "$ZOOCFGDIR" "$NOTE"`, path)
 	cmd.Env = []string{"PATH=/bin:/usr/bin"}
 	out, err := cmd.CombinedOutput()
@@ -193,8 +192,7 @@ func TestInitScriptRuns(t *testing.T) {
 	testutil.Must(t, os.WriteFile(b.Binary, []byte("#!/bin/sh\nprintf '<%s>' \"$@\"\n[ \"$2\" != status ]\n"), 0o755))
 	script, err := b.InitScript()
 	testutil.Must(t, err)
-	path := filepath.Join(dir, "init")
-	testutil.Must(t, os.WriteFile(path, script, 0o755))
+	path := testutil.WriteFile(t, filepath.Join(dir, "init"), string(script), 0o755)
 	call := func(verb string) string {
 		log := ""
 		if verb == "start" || verb == "restart" {
@@ -219,8 +217,7 @@ func TestInitScriptRuns(t *testing.T) {
 // TestShellQuote passes words with special characters through a shell.
 func TestShellQuote(t *testing.T) {
 	words := []string{"", "a b", "it's", `"`, "$HOME", "`x`", `\`, "*", "~", "-n", "é", "a;b&c|d", "#x", "!"}
-	out, err := exec.Command("sh", "-c", `f() { printf '%s\001' "$@"; }; f `+shellCommand(words)).Output()
-	testutil.Must(t, err)
+	out := testutil.Output(t, exec.Command("sh", "-c", `f() { printf '%s\001' "$@"; }; f `+shellCommand(words)))
 	if got := strings.TrimSuffix(string(out), "\001"); got != strings.Join(words, "\001") {
 		t.Errorf("got %q", got)
 	}
@@ -238,11 +235,9 @@ func TestUnitsVerify(t *testing.T) {
 	} {
 		text, err := f()
 		testutil.Must(t, err)
-		path := filepath.Join(dir, name)
-		testutil.Must(t, os.WriteFile(path, text, 0o644))
+		testutil.WriteFile(t, filepath.Join(dir, name), string(text), 0o644)
 	}
-	paths, err := filepath.Glob(filepath.Join(dir, "*"))
-	testutil.Must(t, err)
+	paths := testutil.Glob(t, filepath.Join(dir, "*"), 0)
 	for _, path := range paths {
 		out, err := exec.Command(analyze, "verify", "--man=no", path).CombinedOutput()
 		if err != nil || bytes.Contains(out, []byte(filepath.Base(path))) || bytes.Contains(out, []byte("Unknown")) {

@@ -24,9 +24,7 @@ func writeFiles(t *testing.T, dir string, files map[string]string) {
 // Local servers get no passwords in their environment, and the logins cannot be removed while ACLs need them.
 func TestLocalServerWithLogins(t *testing.T) {
 	need.Integration(t)
-	if testing.Short() {
-		t.Skip("a long test")
-	}
+	testutil.Long(t, "a long test")
 	t.Parallel()
 	home, ports, exe := t.TempDir(), freeport.Many(t, 3), realZkctl(t)
 	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "MARK=" + home, "ZKCTL_INVENTORY=hosts.yaml"}
@@ -81,9 +79,7 @@ func TestLocalServerWithLogins(t *testing.T) {
 // reconfig and remove log in with SASL as the file of --auth-file says.
 func TestMembersChangeWithSASLFile(t *testing.T) {
 	need.Integration(t)
-	if testing.Short() {
-		t.Skip("a long test")
-	}
+	testutil.Long(t, "a long test")
 	t.Parallel()
 	r := noTerminal{t, t.TempDir()}
 	writeFiles(t, r.home, map[string]string{
@@ -97,8 +93,7 @@ func TestMembersChangeWithSASLFile(t *testing.T) {
 		return out + errOut
 	}
 	edit := func(from, to string) {
-		text, err := os.ReadFile(inv)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, inv)
 		writeFiles(t, r.home, map[string]string{"hosts.yaml": strings.Replace(string(text), from, to, 1)})
 	}
 	binary, login := " --binary "+realZkctl(t), " --yes --auth-file "+r.home

@@ -20,8 +20,7 @@ func TestBackupFiles(t *testing.T) {
 	when := time.Date(2026, 12, 22, 12, 0, 0, 0, time.UTC)
 	file, _, err := backup.Write(t.Context(), dir, sampleSnapshot, backup.Manifest{Ensemble: "shop", Time: when, Server: "zk2"})
 	testutil.Must(t, err)
-	bad := filepath.Join(dir, "shop-20261221T120000Z-a.tar.gz")
-	testutil.Must(t, os.WriteFile(bad, []byte("x"), 0o600))
+	bad := testutil.WriteFile(t, filepath.Join(dir, "shop-20261221T120000Z-a.tar.gz"), "x", 0o600)
 	out, _ = r.zkctl(cmdutil.ExitOK, "backup", "list", dir)
 	match(t, "list", out, `^damaged .* shop-20261221T120000Z-a.tar.gz$`, `^2026-12-22 .* shop +0xa +11 .*B  shop-20261222T120000Z-a.tar.gz$`)
 	out, errOut := r.zkctl(cmdutil.ExitFailed, "backup", "verify", file, bad)
@@ -57,8 +56,7 @@ func TestBackupFiles(t *testing.T) {
 // zkctl server restore replaces the data of a stopped server, and zkctl server replaced undoes that.
 func TestServerRestore(t *testing.T) {
 	r, dir := noTerminal{t, t.TempDir()}, t.TempDir()
-	cfg := filepath.Join(dir, "zoo.cfg")
-	testutil.Must(t, os.WriteFile(cfg, []byte("dataDir="+dir+"/data\nclientPort=2181\n"), 0o600))
+	cfg := testutil.WriteFile(t, filepath.Join(dir, "zoo.cfg"), "dataDir="+dir+"/data\nclientPort=2181\n", 0o600)
 	testutil.Must(t, os.CopyFS(filepath.Join(dir, "data"), os.DirFS("../../pkg/server/storage/testdata/apache-3.8")))
 	_, errOut := r.zkctl(cmdutil.ExitUsage, "server", "restore", "--config", cfg, sampleSnapshot)
 	match(t, "without --yes", errOut, "confirm with --yes")

@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,16 +16,11 @@ import (
 // pages returns the written documentation, by file name.
 func pages(t *testing.T) map[string]string {
 	t.Helper()
-	names, err := filepath.Glob("../../docs/*.md")
-	if err != nil || len(names) == 0 {
-		t.Fatal(names, err)
-	}
-	below, err := filepath.Glob("../../docs/*/*.md")
-	testutil.Must(t, err)
+	names := testutil.Glob(t, "../../docs/*.md", 1)
+	below := testutil.Glob(t, "../../docs/*/*.md", 0)
 	out := make(map[string]string)
 	for _, name := range slices.Concat(names, below, []string{"../../README.md"}) {
-		text, err := os.ReadFile(name)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, name)
 		if !strings.HasPrefix(string(text), "<!-- Generated") {
 			out[name] = string(text)
 		}

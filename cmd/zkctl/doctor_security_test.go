@@ -37,9 +37,7 @@ func (r noTerminal) open(flags ...string) (codes []string, lines string) {
 // The lines that doctor --security prints close what it has found.
 func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 	need.Integration(t)
-	if testing.Short() {
-		t.Skip("a long test")
-	}
+	testutil.Long(t, "a long test")
 	t.Parallel()
 	r := noTerminal{t, t.TempDir()}
 	exe, inv := realZkctl(t), writeLocal(t, r.home, "hosts.yaml", "  tickTime: 500\n  fastFailover: false\n  admin.enableServer: false\n")
@@ -82,9 +80,7 @@ func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 // Nothing of an ensemble from init --secure is open, and the user app can change only /app.
 func TestDoctorSecurityAfterInitSecure(t *testing.T) {
 	need.Integration(t)
-	if testing.Short() {
-		t.Skip("a long test")
-	}
+	testutil.Long(t, "a long test")
 	t.Parallel()
 	r := noTerminal{t, t.TempDir()}
 	inv, here, ports := filepath.Join(r.home, "hosts.yaml"), filepath.Join(r.home, "here.yaml"), freeport.Many(t, 3)
@@ -117,8 +113,7 @@ func TestDoctorSecurityAfterInitSecure(t *testing.T) {
 
 	// The authority is replaced, but this machine has the former one.
 	ca := filepath.Join(r.home, "hosts-tls/ca.pem")
-	own, err := os.ReadFile(ca)
-	testutil.Must(t, err)
+	own := testutil.ReadFile(t, ca)
 	defer writeFiles(t, r.home, map[string]string{"hosts-tls/ca.pem": string(own)})
 	other := httptest.NewTLSServer(nil)
 	other.Close()

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"testing"
@@ -14,8 +13,7 @@ import (
 
 // Each code of a finding has an entry in docs/reference/findings.md, and each entry has a code.
 func TestFindingsAreDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/reference/findings.md")
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, "../../docs/reference/findings.md")
 	var entries []doctor.Code
 	for _, m := range regexp.MustCompile(`(?m)^### (\S+)\n\n\S`).FindAllSubmatch(text, -1) {
 		entries = append(entries, doctor.Code(m[1]))
@@ -28,8 +26,7 @@ func TestFindingsAreDocumented(t *testing.T) {
 
 // The commands of zkctl that findings suggest exist.
 func TestSuggestedCommandsExist(t *testing.T) {
-	text, err := os.ReadFile("../../pkg/doctor/testdata/commands.txt") // a test of that package writes it
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, "../../pkg/doctor/testdata/commands.txt") // a test of that package writes it
 	app := newApp(cmdutil.Environment{Getenv: func(string) string { return "" }})
 	checked := 0
 	for _, m := range regexp.MustCompile(`(?m)^(?:ssh \S+ sudo /usr/local/bin/)?zkctl( .*)$`).FindAllSubmatch(text, -1) {

@@ -14,10 +14,8 @@ import (
 func TestHostChangeMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	inv := writeLocal(t, r.home, "local.yaml", "")
-	one := filepath.Join(r.home, "one.yaml")
-	testutil.Must(t, os.WriteFile(one, []byte("connection: local\nhosts:\n  - {name: zk1, address: 127.0.0.1}\n"), 0o644))
-	before, err := os.ReadFile(inv)
-	testutil.Must(t, err)
+	one := testutil.WriteFile(t, filepath.Join(r.home, "one.yaml"), "connection: local\nhosts:\n  - {name: zk1, address: 127.0.0.1}\n", 0o644)
+	before := testutil.ReadFile(t, inv)
 	for _, tc := range []struct {
 		args   string
 		code   int

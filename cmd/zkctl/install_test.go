@@ -67,9 +67,7 @@ func writeLocal(t *testing.T, dir, name, config string) string {
 		ports := freeport.Many(t, 3)
 		text += fmt.Sprintf("  - {name: zk%d, address: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}}\n", i+1, ports[0], ports[1], ports[2])
 	}
-	file := filepath.Join(dir, name)
-	testutil.Must(t, os.WriteFile(file, []byte(text), 0o644))
-	return file
+	return testutil.WriteFile(t, filepath.Join(dir, name), text, 0o644)
 }
 
 func TestInstallWithoutTerminal(t *testing.T) {
@@ -169,8 +167,7 @@ func (r noTerminal) plansWithOutage(inv string) {
 // withRefusedSetting installs a setting that both the checks and the plan refuse.
 func (r noTerminal) withRefusedSetting(exe, inv string) {
 	r.t.Helper()
-	text, err := os.ReadFile(inv)
-	testutil.Must(r.t, err)
+	text := testutil.ReadFile(r.t, inv)
 	bad := filepath.Join(r.home, "bad.yaml")
 	text = bytes.Replace(text, []byte("config:\n"), []byte("config:\n  DigestAuthenticationProvider.digestAlg: nope\n"), 1)
 	testutil.Must(r.t, os.WriteFile(bad, text, 0o644))
@@ -183,8 +180,7 @@ func (r noTerminal) withRefusedSetting(exe, inv string) {
 // withUnreachableHost runs commands for an ensemble in which the host of zk3 refuses connections.
 func (r noTerminal) withUnreachableHost(exe, inv string) {
 	r.t.Helper()
-	text, err := os.ReadFile(inv)
-	testutil.Must(r.t, err)
+	text := testutil.ReadFile(r.t, inv)
 	away := filepath.Join(r.home, "away.yaml")
 	text = bytes.ReplaceAll(text, []byte("~"), []byte(r.home)) // paths on other hosts must be absolute
 	text = bytes.Replace(text, []byte("{name: zk3,"), []byte("{name: zk3, connection: ssh, ssh: {port: 1},"), 1)
@@ -214,12 +210,12 @@ func (r noTerminal) planWithoutQuorum(exe, inv string) {
 	}
 	awaitStatus := func(want int) {
 		r.t.Helper()
-		code := -1
-		for end := time.Now().Add(2 * time.Minute); code != want; code = r.run(io.Discard, io.Discard, "status", "-i", inv) {
-			if time.Now().After(end) {
-				r.t.Fatalf("zkctl status exits with %d, not %d", code, want)
+		testutil.Waiter{Limit: 2 * time.Minute}.NoError(r.t, "zkctl status", func() error {
+			if code := r.run(io.Discard, io.Discard, "status", "-i", inv); code != want {
+				return fmt.Errorf("it exits with %d, not %d", code, want)
 			}
-		}
+			return nil
+		})
 	}
 	signal(syscall.SIGSTOP)
 	defer awaitStatus(cmdutil.ExitOK)
@@ -238,16 +234,14 @@ func testLog(t *testing.T, file string) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("log: %v %v", info, err)
 	}
-	text, err := os.ReadFile(file)
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, file)
 	match(t, "log", string(text), `msg="start server zk1" phase=start kind=done host=zk1`)
 }
 
 func TestSetupMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	inv := writeLocal(t, r.home, "local.yaml", "")
-	bad := filepath.Join(r.home, "bad.yaml")
-	testutil.Must(t, os.WriteFile(bad, []byte("hosts:\n  - {name: zk1, adress: 10.0.0.1}\n"), 0o644))
+	bad := testutil.WriteFile(t, filepath.Join(r.home, "bad.yaml"), "hosts:\n  - {name: zk1, adress: 10.0.0.1}\n", 0o644)
 	for _, tc := range []struct {
 		args   string
 		code   int

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,8 +13,7 @@ import (
 func TestManagedTLSMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	write := func(name, text string) string {
-		path := filepath.Join(r.home, name)
-		testutil.Must(t, os.WriteFile(path, []byte("connection: local\n"+text+"hosts:\n  - {name: zk1, address: 127.0.0.1}\n"), 0o644))
+		path := testutil.WriteFile(t, filepath.Join(r.home, name), "connection: local\n"+text+"hosts:\n  - {name: zk1, address: 127.0.0.1}\n", 0o644)
 		return path
 	}
 	off := write("off.yaml", "")
@@ -55,12 +53,10 @@ func TestManagedTLSMistakes(t *testing.T) {
 // files returns the inventories in the home directory.
 func (r noTerminal) files() string {
 	r.t.Helper()
-	names, err := filepath.Glob(filepath.Join(r.home, "*.yaml"))
-	testutil.Must(r.t, err)
+	names := testutil.Glob(r.t, filepath.Join(r.home, "*.yaml"), 0)
 	var b strings.Builder
 	for _, name := range names {
-		text, err := os.ReadFile(name)
-		testutil.Must(r.t, err)
+		text := testutil.ReadFile(r.t, name)
 		b.WriteString(name + "\n" + string(text))
 	}
 	return b.String()

@@ -13,8 +13,7 @@ func TestMigrateRefusesMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	plain := writeLocal(t, r.home, "plain.yaml", "")
 	adopted := writeLocal(t, r.home, "adopted.yaml", "engine: apache\napache: {version: 3.8.0, user: nobody, config: '"+r.home+"/{name}.cfg', dataDir: '"+r.home+"/old/{name}'}\n")
-	before, err := os.ReadFile(adopted)
-	testutil.Must(t, err)
+	before := testutil.ReadFile(t, adopted)
 	for _, tc := range []struct {
 		args   string
 		code   int

@@ -1,12 +1,8 @@
 package main
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,6 +10,8 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/fetch"
+	"github.com/zkctl/zkctl/internal/testutil/targz"
 )
 
 // TestOutputsMaskTheSameKeys installs a server with many settings, and looks for their values in every output that has
@@ -65,10 +63,12 @@ config:
 	outputs["server config -o json"], _ = r.zkctl(cmdutil.ExitOK, "server", "config", "-o", "json", filepath.Join(r.home, "zk/conf/zoo.cfg"))
 	outputs["inventory pull"], _ = r.zkctl(cmdutil.ExitOK, "inventory", "pull", "localhost", "--ensemble", ensemble)
 	for _, command := range []string{"initial_configuration", "system_properties"} {
-		outputs[command] = httpBody(t, "http://127.0.0.1:"+admin+"/commands/"+command)
+		outputs[command] = fetch.Text(t, "http://127.0.0.1:"+admin+"/commands/"+command)
 	}
 	r.zkctl(cmdutil.ExitOK, "support-bundle", "-i", inv, "-o", bundle)
-	outputs["support-bundle"] = unpacked(t, bundle)
+	for _, f := range targz.Files(t, bundle) {
+		outputs["support-bundle"] += f.Text
+	}
 
 	for name, output := range outputs {
 		if strings.Contains(output, "hush7") || !strings.Contains(output, "plugin.url") {
@@ -84,37 +84,5 @@ config:
 				t.Errorf("%s: want the key %s, and its value only if it is no secret (secret: %t)", name, s.key, s.secret)
 			}
 		}
-	}
-}
-
-func httpBody(t *testing.T, url string) string {
-	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
-	testutil.Must(t, err)
-	answer, err := http.DefaultClient.Do(request)
-	testutil.Must(t, err)
-	defer func() { _ = answer.Body.Close() }()
-	body, err := io.ReadAll(answer.Body)
-	testutil.Must(t, err)
-	return string(body)
-}
-
-// unpacked returns the contents of all files in an archive.
-func unpacked(t *testing.T, file string) string {
-	t.Helper()
-	f, err := os.Open(file)
-	testutil.Must(t, err)
-	defer func() { _ = f.Close() }()
-	z, err := gzip.NewReader(f)
-	testutil.Must(t, err)
-	var all strings.Builder
-	for archive := tar.NewReader(z); ; {
-		if _, err = archive.Next(); err == nil {
-			_, err = io.Copy(&all, archive)
-		}
-		if errors.Is(err, io.EOF) {
-			return all.String()
-		}
-		testutil.Must(t, err)
 	}
 }

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,8 +34,7 @@ func TestUsageErrorsQuoteArguments(t *testing.T) {
 }
 
 func TestAdviceQuotesNames(t *testing.T) {
-	written := filepath.Join(t.TempDir(), "zoo.cfg")
-	testutil.Must(t, os.WriteFile(written, []byte("# Written by zkctl for server `a` of ensemble $(b).\n"), 0o600))
+	written := testutil.TempFile(t, "zoo.cfg", "# Written by zkctl for server `a` of ensemble $(b).\n")
 	var wrapped strings.Builder
 	observe.WriteParagraph(&wrapped, "try: ", strings.Repeat("word ", 9)+"zkctl recover -i "+oddQuoted)
 	for _, c := range [][2]string{

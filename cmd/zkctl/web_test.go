@@ -16,6 +16,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/fetch"
 )
 
 // runServer runs a server in this process, and returns its zoo.cfg and the port of its AdminServer.
@@ -54,9 +55,7 @@ func inventoryOf(t *testing.T, dir string, files ...string) string {
 		text += fmt.Sprintf("  - {name: zk%d, address: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}, paths: {confDir: '%s'}}\n",
 			i+1, 30001+10*i, 30002+10*i, 30003+10*i, filepath.Dir(file)) // no command here uses these ports
 	}
-	path := filepath.Join(dir, "hosts.yaml")
-	testutil.Must(t, os.WriteFile(path, []byte(text), 0o644))
-	return path
+	return testutil.WriteFile(t, filepath.Join(dir, "hosts.yaml"), text, 0o644)
 }
 
 func TestWebForwards(t *testing.T) {
@@ -76,13 +75,7 @@ func TestWebForwards(t *testing.T) {
 	}()
 	address, err := bufio.NewReader(in).ReadString('\n')
 	testutil.Must(t, err)
-	resp, err := http.Get(strings.TrimSpace(address))
-	testutil.Must(t, err)
-	text, err := io.ReadAll(resp.Body)
-	resp.Body.Close()
-	if err != nil || !strings.Contains(string(text), "<title>ZooKeeper</title>") {
-		t.Errorf("%v: %s", err, text)
-	}
+	testutil.Contains(t, fetch.Text(t, strings.TrimSpace(address)), "<title>ZooKeeper</title>")
 	cancel()
 	select {
 	case code := <-ended:
@@ -114,8 +107,7 @@ func TestWebWithoutPage(t *testing.T) {
 		"admin.page.enabled=false\nadmin.serverPort=" + port:    "it is turned off",
 		"admin.serverAddress=0.0.0.0\nadmin.serverPort=" + port: "a server of Apache ZooKeeper, which has no page",
 	} {
-		file := filepath.Join(t.TempDir(), "zoo.cfg")
-		testutil.Must(t, os.WriteFile(file, []byte("dataDir=/nowhere\nclientPort=2181\n"+text+"\n"), 0o644))
+		file := testutil.WriteFile(t, filepath.Join(t.TempDir(), "zoo.cfg"), "dataDir=/nowhere\nclientPort=2181\n"+text+"\n", 0o644)
 		if _, errOut := r.zkctl(cmdutil.ExitFailed, "web", "-i", inventoryOf(t, r.home, file)); !strings.Contains(errOut, want) {
 			t.Errorf("%s: %s, want %q", text, errOut, want)
 		}

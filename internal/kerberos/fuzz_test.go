@@ -3,8 +3,6 @@ package kerberos
 import (
 	"bytes"
 	"encoding/binary"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +11,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // testKey is the key of the service in [withoutKDC]. It is text, so that it would be found in a message.
@@ -27,8 +27,7 @@ func withoutKDC(t testing.TB, client ...string) (*Acceptor, []byte, *ticket) {
 	table.Entries[0].Key.KeyValue = []byte(testKey)
 	data, err := table.Marshal()
 	check(t, err)
-	path := filepath.Join(t.TempDir(), "keytab")
-	check(t, os.WriteFile(path, data, 0o600))
+	path := testutil.TempFile(t, "keytab", string(data))
 	a, err := NewAcceptor(&Config{skew: time.Hour}, service.String(), path, new(Replays))
 	check(t, err)
 	name := types.PrincipalName{NameType: 1, NameString: client}

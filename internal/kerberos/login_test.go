@@ -2,7 +2,6 @@ package kerberos
 
 import (
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"testing"
@@ -156,9 +155,7 @@ func TestOtherRealm(t *testing.T) {
 func TestSilentKDC(t *testing.T) {
 	t.Parallel()
 	k, _, a := realm(t)
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	defer func() { _ = silent.Close() }()
+	silent := testutil.Listen(t)
 	c, err := parseConfig("[realms]\nZK.TEST = {\nkdc = tcp/" + silent.Addr().String() + "\nkdc = udp/" + k.Address + "\n}")
 	check(t, err)
 	_, err = logIn(t, c, Credentials{Keytab: k.Keytab("alice")}, a)
@@ -179,11 +176,9 @@ func TestWrongNewKeys(t *testing.T) {
 	k, c, a := realm(t)
 	other, _, _ := realm(t)
 	file := k.Keytab("alice")
-	right, err := os.ReadFile(file)
-	check(t, err)
+	right := testutil.ReadFile(t, file)
 	for _, name := range []string{other.Keytab("alice"), other.NewKeys("alice")} { // of the same version, and of a higher one
-		wrong, err := os.ReadFile(name)
-		check(t, err)
+		wrong := testutil.ReadFile(t, name)
 		check(t, os.WriteFile(file, append(wrong, right[2:]...), 0o600))
 		in, err := NewInitiator(c, Credentials{Keytab: file})
 		check(t, err)

@@ -3,8 +3,6 @@ package limit
 import (
 	"bytes"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -15,8 +13,7 @@ func TestReadAll(t *testing.T) {
 	const most = 9 << 20
 	for _, size := range []int{0, 1, 4<<20 - bytes.MinRead, most, most + 1} {
 		want := bytes.Repeat([]byte("0123456"), size/7+1)[:size]
-		file := filepath.Join(t.TempDir(), "data")
-		testutil.Must(t, os.WriteFile(file, want, 0o600))
+		file := testutil.TempFile(t, "data", string(want))
 		for name, read := range map[string]func() ([]byte, error){
 			"stream": func() ([]byte, error) { return ReadAll(bytes.NewReader(want), most) },
 			"file":   func() ([]byte, error) { return ReadFile(file, most) },

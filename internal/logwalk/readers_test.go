@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -30,10 +31,7 @@ func history(t *testing.T, wrong bool) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	for epoch := int64(1); epoch <= 3; epoch++ {
-		s, err := storage.Open(storage.Options{DataDir: dir, PreAllocKB: 1})
-		must(t, err)
-		r, err := s.Recover(t.Context())
-		must(t, err)
+		s, r := stored.Recover(t, storage.Options{DataDir: dir, PreAllocKB: 1})
 		for _, zxid := range []int64{epoch<<32 | 1, epoch<<32 | 2} {
 			x := &txn.Txn{Header: txn.Header{Zxid: zxid, Type: proto.OpCreate}, Body: &txn.Create{Path: fmt.Sprint("/", zxid), ACL: proto.WorldAnyone(), ParentCVersion: -1}}
 			r.Tree.Apply(x)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -59,10 +60,7 @@ func sameAs(t *testing.T, got *Tree, want *tree.Tree) {
 
 // Every state in the files that servers of Apache ZooKeeper wrote equals that of a replay of their whole log.
 func TestFilesOfApache(t *testing.T) {
-	dirs, err := filepath.Glob("../../pkg/server/storage/testdata/apache-*")
-	if err != nil || len(dirs) < 5 {
-		t.Fatal(dirs, err)
-	}
+	dirs := testutil.Glob(t, "../../pkg/server/storage/testdata/apache-*", 5)
 	for _, dir := range dirs {
 		t.Run(filepath.Base(dir), func(t *testing.T) {
 			files, err := inspect.Find(storage.KindLog, dir)
@@ -302,8 +300,7 @@ func TestBackup(t *testing.T) {
 	wantError(t, err, "has only the state at 0x6")
 	_, err = Changes(t.Context(), Backup(file), "/", true, Point{}, Point{}, func(Change) error { return nil })
 	wantError(t, err, "no changes")
-	whole, err := os.ReadFile(file)
-	must(t, err)
+	whole := testutil.ReadFile(t, file)
 	for _, size := range []int{len(whole) - 1, len(whole) - 60, 20} {
 		must(t, os.WriteFile(file, whole[:size], 0o600))
 		if _, err := TreeAt(t.Context(), Backup(file), "/app", Point{}); !errors.Is(err, backup.ErrDamaged) {

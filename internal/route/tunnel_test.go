@@ -36,9 +36,7 @@ func (h strictHost) Run(ctx context.Context, cmd transport.Command) (transport.R
 
 // All bytes arrive in each direction, and then the end.
 func TestRelay(t *testing.T) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	testutil.Must(t, err)
-	defer func() { _ = lis.Close() }()
+	lis := testutil.Listen(t)
 	sent := make([]byte, 1<<20)
 	_, _ = rand.Read(sent) // never fails
 	for _, down := range []bool{false, true} {

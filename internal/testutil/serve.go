@@ -6,12 +6,19 @@ import (
 	"testing"
 )
 
-// Serve listens on loopback until the test ends, and returns the address. It calls handle for one connection after the other.
-func Serve(t testing.TB, handle func(net.Conn)) string {
+// Listen listens on loopback until the test ends.
+func Listen(t testing.TB) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	Must(t, err)
 	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// Serve listens on loopback until the test ends, and returns the address. It calls handle for one connection after the other.
+func Serve(t testing.TB, handle func(net.Conn)) string {
+	t.Helper()
+	l := Listen(t)
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			handle(conn)

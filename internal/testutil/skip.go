@@ -7,8 +7,14 @@ import "testing"
 // the test with -short, as in make check and make race. The tiers run it.
 func Repeating(t testing.TB) {
 	t.Helper()
+	Long(t, "repeats one operation many times")
+}
+
+// Long skips a test with -short, and says why.
+func Long(t testing.TB, why string) {
+	t.Helper()
 	if testing.Short() {
-		t.Skip("repeats one operation many times: run it without -short")
+		t.Skip(why + ": run it without -short")
 	}
 }
 

@@ -74,8 +74,7 @@ func TestWriteOfDamagedSnapshot(t *testing.T) {
 
 // Every damage is an error that names the file.
 func TestDamage(t *testing.T) {
-	whole, err := os.ReadFile(write(t, t.TempDir(), Manifest{Ensemble: "shop", Time: noon}))
-	testutil.Must(t, err)
+	whole := testutil.ReadFile(t, write(t, t.TempDir(), Manifest{Ensemble: "shop", Time: noon}))
 	path := filepath.Join(t.TempDir(), "shop.tar.gz")
 	check := func(what string, b []byte) {
 		t.Helper()
@@ -142,8 +141,7 @@ func TestOtherArchives(t *testing.T) {
 		{"an empty snapshot", "snapshot.a", []string{"manifest.json", emptyFile, "snapshot.a", ""}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "b.tar.gz")
-			testutil.Must(t, os.WriteFile(path, pressed(t, archived(t, tc.members...)), 0o600))
+			path := testutil.TempFile(t, "b.tar.gz", string(pressed(t, archived(t, tc.members...))))
 			if _, err := Verify(t.Context(), path); err == nil || !strings.Contains(err.Error(), tc.want) {
 				t.Errorf("got %v, want %s", err, tc.want)
 			}
@@ -163,8 +161,7 @@ func TestPrune(t *testing.T) {
 		filepath.Join(dir, "shop-20200102T000000Z-a.tar.gz"), // no backup
 		filepath.Join(dir, "notes.txt"),
 	}
-	text, err := os.ReadFile(ours[0])
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, ours[0])
 	for i, text := range [][]byte{text, []byte("x"), []byte("x")} {
 		testutil.Must(t, os.WriteFile(others[i+1], text, 0o600))
 	}

@@ -105,10 +105,8 @@ func TestJavaServersDoNotCountWrites(t *testing.T) {
 // adminServer answers like the AdminServer of a Java server.
 func adminServer(t *testing.T, file string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "test", "server", "interop", "testdata", "admin", file))
-	testutil.Must(t, err)
-	var answers map[string]json.RawMessage
-	testutil.Must(t, json.Unmarshal(text, &answers))
+	text := testutil.ReadFile(t, filepath.Join("..", "..", "test", "server", "interop", "testdata", "admin", file))
+	answers := testutil.JSON[map[string]json.RawMessage](t, text)
 	names := map[string]string{fourletter.Cons: "connections", fourletter.Dump: "dump", fourletter.Wchc: "watches"}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write(answers[names[strings.TrimPrefix(r.URL.Path, "/commands/")]])

@@ -391,9 +391,5 @@ func TestNoQuorum(t *testing.T) {
 	if !slices.Equal(codes, []Code{NoQuorum, HostDown, ServerStopped}) || found[0].Severity != Critical {
 		t.Fatalf("%+v", found)
 	}
-	for _, part := range []string{"2 of 3 voters", "zk2, zk3 are down", "zk1 does not reach server 2: timeout"} {
-		if !strings.Contains(found[0].What, part) {
-			t.Errorf("it does not say %q: %s", part, found[0].What)
-		}
-	}
+	testutil.Contains(t, found[0].What, "2 of 3 voters", "zk2, zk3 are down", "zk1 does not reach server 2: timeout")
 }

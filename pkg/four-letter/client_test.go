@@ -2,14 +2,9 @@ package fourletter
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,25 +14,18 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/pki"
 )
 
 // serve answers words on a loopback port until the test ends: with what answer
 // returns, or by hanging until the client leaves when that is nil.
 func serve(t *testing.T, answer func(word string) []byte) string {
 	t.Helper()
-	return serveOn(t, listen(t), answer)
-}
-
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testutil.Must(t, err)
-	return l
+	return serveOn(t, testutil.Listen(t), answer)
 }
 
 func serveOn(t *testing.T, l net.Listener, answer func(word string) []byte) string {
 	t.Helper()
-	t.Cleanup(func() { l.Close() })
 	go func() {
 		for {
 			conn, err := l.Accept()
@@ -127,8 +115,9 @@ func TestAskTimeout(t *testing.T) {
 }
 
 func TestAskTLS(t *testing.T) {
-	cert, pool := certificate(t)
-	l := tls.NewListener(listen(t), &tls.Config{Certificates: []tls.Certificate{cert}})
+	ca := pki.NewAuthority(t, "test")
+	cert, pool := ca.Issue(t, pki.Request{Name: "zk1", Hosts: []string{"127.0.0.1"}}).TLS(), ca.Pool()
+	l := tls.NewListener(testutil.Listen(t), &tls.Config{Certificates: []tls.Certificate{cert}})
 	address := serveOn(t, l, func(string) []byte { return []byte(Imok) })
 	got, err := Client{TLS: &tls.Config{RootCAs: pool}}.Ask(t.Context(), address, Ruok)
 	if err != nil || string(got) != Imok {
@@ -142,21 +131,6 @@ func TestAskTLS(t *testing.T) {
 	if !errors.As(err, &ask) || !errors.Is(err, ErrEmpty) || !strings.Contains(ask.Try, "--tls=false") {
 		t.Errorf("a port without TLS: %v", err)
 	}
-}
-
-func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	testutil.Must(t, err)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	testutil.Must(t, err)
-	parsed, err := x509.ParseCertificate(der)
-	testutil.Must(t, err)
-	pool := x509.NewCertPool()
-	pool.AddCert(parsed)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
 func TestWithPort(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -48,11 +47,7 @@ func wordOf(name string) (word string, read func([]byte) (writer, error)) {
 
 func goldens(t testing.TB) []string {
 	t.Helper()
-	names, err := filepath.Glob("testdata/3.*/*/*.txt")
-	if err != nil || len(names) < 50 {
-		t.Fatalf("%d golden files: %v", len(names), err)
-	}
-	return names
+	return testutil.Glob(t, "testdata/3.*/*/*.txt", 50)
 }
 
 // TestJavaAnswersRoundTrip reads what Java servers answered and writes it again,
@@ -64,8 +59,7 @@ func TestJavaAnswersRoundTrip(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			java, err := os.ReadFile(name)
-			testutil.Must(t, err)
+			java := testutil.ReadFile(t, name)
 			a, err := read(java)
 			testutil.Must(t, err)
 			ours := printed(t, a)

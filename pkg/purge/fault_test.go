@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
@@ -24,10 +25,7 @@ import (
 func jobWithSnapshots(t *testing.T) Job {
 	t.Helper()
 	j := Job{DataDir: t.TempDir(), LogDir: t.TempDir(), Keep: 3}
-	s, err := storage.Open(storage.Options{DataDir: j.DataDir, LogDir: j.LogDir, PreAllocKB: 1})
-	must(t, err)
-	r, err := s.Recover(context.Background())
-	must(t, err)
+	s, r := stored.Recover(t, storage.Options{DataDir: j.DataDir, LogDir: j.LogDir, PreAllocKB: 1})
 	for z := int64(1); z <= 12; z++ {
 		x := &txn.Txn{
 			Header: txn.Header{ClientID: 7, Cxid: int32(z), Zxid: z, Time: 1_600_000_000_000 + z, Type: proto.OpCreate},

@@ -54,8 +54,7 @@ var must = testutil.Must
 
 // TestLikeApache compares with what PurgeTxnLog left of the same directories.
 func TestLikeApache(t *testing.T) {
-	text, err := os.ReadFile("testdata/apache.txt")
-	must(t, err)
+	text := testutil.ReadFile(t, "testdata/apache.txt")
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	for lines.Scan() {
 		head, want, _ := strings.Cut(lines.Text(), ": ")
@@ -145,8 +144,7 @@ func TestFullCheck(t *testing.T) {
 // do not count as snapshots.
 func TestForeignFiles(t *testing.T) {
 	j := javaDirs(t)
-	outside := filepath.Join(t.TempDir(), "snapshot.1")
-	must(t, os.WriteFile(outside, []byte("precious"), 0o600))
+	outside := testutil.TempFile(t, "snapshot.1", "precious")
 	names := []string{"snapshot.1.tmp", "snapshot.01", "snapshot.A", "snapshot.", "snapshot.1.bak", "snapshot.1.snappy.gz", "log.1.gz",
 		"log.", "log.zz", "acceptedEpoch", "currentEpoch", "snapshot.10000000000000000", "log.+1", "log.-1", "snapshot.0x1", "snapshot.1 "}
 	for _, name := range names {
@@ -256,8 +254,7 @@ func TestApplyAfterAChange(t *testing.T) {
 // replace puts another file of the same content in a file's place.
 func replace(t *testing.T, path string) {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	must(t, err)
+	text := testutil.ReadFile(t, path)
 	must(t, os.WriteFile(path+".new", text, 0o600))
 	must(t, os.Rename(path+".new", path))
 }

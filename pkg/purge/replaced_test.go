@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
 )
@@ -78,14 +80,10 @@ func TestChoose(t *testing.T) {
 // and of somebody else, and their names.
 func replacedHistories(t *testing.T, j Job) (old, young, older, foreign string) {
 	t.Helper()
-	s, err := storage.Open(storage.Options{DataDir: j.DataDir, LogDir: j.LogDir, PreAllocKB: 1})
-	must(t, err)
-	_, err = s.Recover(t.Context())
-	must(t, err)
+	s, _ := stored.Recover(t, storage.Options{DataDir: j.DataDir, LogDir: j.LogDir, PreAllocKB: 1})
 	must(t, s.Truncate(11))
 	must(t, s.Close())
-	names, err := filepath.Glob(filepath.Join(j.DataDir, "replaced-*"))
-	must(t, err)
+	names := testutil.Glob(t, filepath.Join(j.DataDir, "replaced-*"), 0)
 	now := time.Now()
 	young, old = filepath.Base(names[0]), replaced.Name(replaced.ByServer, now.Add(-8*24*time.Hour))
 	older, foreign = replaced.Name(replaced.ByRejoin, now.Add(-9*24*time.Hour)), replaced.Name(replaced.ByCut, now.Add(-9*24*time.Hour))
@@ -122,8 +120,7 @@ func TestPurgeReplaced(t *testing.T) {
 	limits := DefaultLimits()
 	j.Replaced = &limits
 	for file, reason := range map[string]string{"zkctl.rejoin": "followed", "zkctl.rejoining": "interrupted", "zkctl.intent": "being replaced"} {
-		path := filepath.Join(j.DataDir, versionDir, file)
-		must(t, os.WriteFile(path, nil, 0o600))
+		path := testutil.WriteFile(t, filepath.Join(j.DataDir, versionDir, file), "", 0o600)
 		p, r, err := j.Run(t.Context())
 		if err != nil || len(r.Replaced) > 0 || !strings.Contains(p.Busy, reason) || len(p.Aside) != 4 {
 			t.Errorf("%s: %+v, %v", file, p, err)

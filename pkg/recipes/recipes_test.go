@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
 )
@@ -16,10 +17,7 @@ const patience = 30 * time.Second
 
 func session(t *testing.T) *client.Client {
 	t.Helper()
-	c, err := client.Open(t.Context(), client.Config{Servers: servers})
-	testutil.Must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return c
+	return zkclient.Open(t, client.Config{Servers: servers})
 }
 
 type result struct {
@@ -37,11 +35,7 @@ func ask(t *testing.T, path string, lock func(context.Context, *client.Client, s
 		h, err := lock(t.Context(), c, path, recipes.Options{})
 		out <- result{h, err}
 	}()
-	for end := time.Now().Add(patience); length(t, c, path) <= before; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the request is not in the queue")
-		}
-	}
+	testutil.Waiter{Limit: patience, Pause: 5 * time.Millisecond}.Until(t, "the request is in the queue", func() bool { return length(t, c, path) > before })
 	return out
 }
 

@@ -2,25 +2,25 @@ package server
 
 import (
 	"bytes"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/internal/testutil/fetch"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 )
 
 // runAdmin starts a server with an AdminServer; get sends requests to it.
@@ -30,17 +30,7 @@ func runAdmin(t *testing.T, dir, extra string) (r *running, get func(method, pat
 	r = run(t, dir, freePort(t), fmt.Sprintf("admin.serverPort=%d\nadmin.rateLimiterIntervalInMS=0\n%s", port, extra))
 	return r, func(method, path, auth string, body []byte) (*http.Response, []byte) {
 		t.Helper()
-		q, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://127.0.0.1:%d%s", port, path), bytes.NewReader(body))
-		testutil.Must(t, err)
-		if auth != "" {
-			q.Header.Set("Authorization", auth)
-		}
-		resp, err := http.DefaultClient.Do(q)
-		testutil.Must(t, err)
-		defer resp.Body.Close()
-		got, err := io.ReadAll(resp.Body)
-		testutil.Must(t, err)
-		return resp, got
+		return fetch.Do(t, method, fmt.Sprintf("http://127.0.0.1:%d%s", port, path), auth, bytes.NewReader(body))
 	}
 }
 
@@ -77,23 +67,15 @@ func shape(v any) string {
 func TestAdminShapes(t *testing.T) {
 	r, get := runAdmin(t, t.TempDir(), "")
 	c := r.dial(t)
-	if _, err := c.Create("/a", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Create("/a/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	gozk.Create(t, c, "/a", "", 0)
+	gozk.Create(t, c, "/a/e", "", zk.FlagEphemeral)
 	if _, _, _, err := c.GetW("/a"); err != nil {
 		t.Fatal(err)
 	}
-	files, err := filepath.Glob("testdata/admin/standalone/*.json")
-	if err != nil || len(files) < 20 {
-		t.Fatal(files, err)
-	}
+	files := testutil.Glob(t, "testdata/admin/standalone/*.json", 20)
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
-		text, err := os.ReadFile(file)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, file)
 		resp, got := get("GET", "/commands/"+name, "", nil)
 		var theirs, ours any
 		testutil.Must(t, json.Unmarshal(text, &theirs))
@@ -124,13 +106,9 @@ func TestMetricsProvider(t *testing.T) {
 	port := freePort(t)
 	run(t, t.TempDir(), freePort(t), fmt.Sprintf("metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider\n"+
 		"metricsProvider.httpHost=127.0.0.1\nmetricsProvider.httpPort=%d\nmetricsProvider.exportJvmInfo=false\n", port))
-	resp, err := http.Get(fmt.Sprintf("http://127.0.0.1:%d/metrics", port))
-	testutil.Must(t, err)
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil || !bytes.Contains(text, []byte("\nznode_count 5\n")) || bytes.Contains(text, []byte("\ngo_")) {
-		t.Errorf("%v: %s", err, text)
-	}
+	text := fetch.Text(t, fmt.Sprintf("http://127.0.0.1:%d/metrics", port))
+	testutil.Contains(t, text, "\nznode_count 5\n")
+	testutil.Lacks(t, text, "\ngo_")
 }
 
 // TestSnapshotAndRestore saves a state and restores it later.
@@ -139,16 +117,14 @@ func TestSnapshotAndRestore(t *testing.T) {
 	r, get := runAdmin(t, dir, "")
 	c := r.dial(t)
 	const auth = "digest root:secret"
-	_, err := c.Create("/kept", []byte("first"), 0, zk.WorldACL(zk.PermAll))
-	testutil.Must(t, err)
+	gozk.Create(t, c, "/kept", "first", 0)
 	resp, snapshot := get("GET", "/commands/snapshot?streaming=true", auth, nil)
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Last_zxid") == "" || resp.Header.Get("Snapshot_size") != fmt.Sprint(len(snapshot)) {
 		t.Fatalf("%d %v, %d bytes", resp.StatusCode, resp.Header, len(snapshot))
 	}
-	_, err = c.Set("/kept", []byte("second"), -1)
+	_, err := c.Set("/kept", []byte("second"), -1)
 	testutil.Must(t, err)
-	_, err = c.Create("/later", nil, 0, zk.WorldACL(zk.PermAll))
-	testutil.Must(t, err)
+	gozk.Create(t, c, "/later", "", 0)
 	for name, bad := range map[string][]byte{"cut": snapshot[:len(snapshot)-9], "flipped": flip(snapshot), "nothing": nil, "else": []byte("PK")} {
 		if resp, text := get("POST", "/commands/restore", auth, bad); resp.StatusCode < 400 {
 			t.Fatalf("%s: %d %s", name, resp.StatusCode, text)
@@ -232,14 +208,7 @@ func TestAdminBehindProxy(t *testing.T) {
 func TestShedConnections(t *testing.T) {
 	r, get := runAdmin(t, t.TempDir(), "")
 	for range 4 { // these clients do not connect again
-		c, err := net.Dial("tcp", r.address)
-		testutil.Must(t, err)
-		t.Cleanup(func() { _ = c.Close() })
-		hello := proto.ConnectRequest{Timeout: 40000, Password: make([]byte, 16)}.Append(nil)
-		_, err = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(hello))), hello...))
-		testutil.Must(t, err)
-		_, err = io.ReadFull(c, make([]byte, 4))
-		testutil.Must(t, err)
+		rawconn.Session(t, r.address, 40*time.Second, patience)
 	}
 	for _, c := range []struct {
 		auth, body   string
@@ -283,10 +252,8 @@ func TestAdminRate(t *testing.T) {
 
 // TestAdminPortTaken: if the port in zoo.cfg is in use, a standalone server stops.
 func TestAdminPortTaken(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	testutil.Must(t, err)
-	defer ln.Close()
-	err = tryRun(t, fmt.Sprintf("admin.serverPort=%d\n", ln.Addr().(*net.TCPAddr).Port))
+	ln := testutil.Listen(t)
+	err := tryRun(t, fmt.Sprintf("admin.serverPort=%d\n", ln.Addr().(*net.TCPAddr).Port))
 	if err == nil || !strings.Contains(err.Error(), "admin.serverPort") || !strings.Contains(err.Error(), "process") {
 		t.Errorf("%v", err)
 	}

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 )
 
 // TestAuditFile: a relative file is below the log directory, other users cannot read it,
@@ -17,18 +16,11 @@ func TestAuditFile(t *testing.T) {
 	dir := t.TempDir()
 	r := run(t, dir, freePort(t), "audit.enable=true\nauditlog.file=audit.log\n")
 	c := r.dial(t)
-	if _, err := c.Create("/a", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	gozk.Create(t, c, "/a", "", 0)
 	testutil.Must(t, r.stop())
 	path := filepath.Join(dir, "audit.log")
-	text, err := os.ReadFile(path)
-	testutil.Must(t, err)
-	for _, want := range []string{"operation=serverStart\tresult=success\n", "operation=create\tznode=/a\tznode_type=persistent\tresult=success\n", "operation=serverStop\tresult=invoked\n"} {
-		if !strings.Contains(string(text), want) {
-			t.Errorf("no %q in\n%s", want, text)
-		}
-	}
+	text := testutil.ReadFile(t, path)
+	testutil.Contains(t, string(text), "operation=serverStart\tresult=success\n", "operation=create\tznode=/a\tznode_type=persistent\tresult=success\n", "operation=serverStop\tresult=invoked\n")
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm()&0o007 != 0 {
 		t.Errorf("%v, %v", info.Mode(), err)
 	}

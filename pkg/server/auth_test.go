@@ -29,8 +29,7 @@ const (
 func policyOf(t *testing.T, lines, jaas string, mode os.FileMode) (*auth.Policy, string, error) {
 	t.Helper()
 	if jaas != "" {
-		file := filepath.Join(t.TempDir(), "jaas.conf")
-		testutil.Must(t, os.WriteFile(file, []byte(jaas), mode))
+		file := testutil.WriteFile(t, filepath.Join(t.TempDir(), "jaas.conf"), jaas, mode)
 		lines += "\njava.security.auth.login.config=" + file
 	}
 	cfg, warnings, err := config.Parse("zoo.cfg", strings.NewReader("dataDir=/tmp\nclientPort=2181\n"+lines))

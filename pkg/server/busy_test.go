@@ -10,6 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -17,9 +18,7 @@ import (
 func TestBusy(t *testing.T) {
 	r, get := runAdmin(t, t.TempDir(), "4lw.commands.whitelist=dump\n") // dump also allows busy
 	c := r.dial(t)
-	if _, err := c.Create("/config", []byte("12345"), 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	gozk.Create(t, c, "/config", "12345", 0)
 	for range 7 {
 		_, err := c.Set("/config", []byte("12345"), -1)
 		testutil.Must(t, err)
@@ -44,11 +43,7 @@ func TestBusy(t *testing.T) {
 		t.Errorf("paths: %+v", a.Paths)
 	}
 	_, admin := get("GET", "/commands/top_writers", "", nil)
-	for _, want := range []string{`"writes" : 10`, `"session_id" : ` + fmt.Sprint(c.SessionID()), `"path" : "/config"`, `"below" : 2`} {
-		if !strings.Contains(string(admin), want) {
-			t.Errorf("top_writers has no %s:\n%s", want, admin)
-		}
-	}
+	testutil.Contains(t, string(admin), `"writes" : 10`, `"session_id" : `+fmt.Sprint(c.SessionID()), `"path" : "/config"`, `"below" : 2`)
 	var b bytes.Buffer
 	r = run(t, t.TempDir(), freePort(t), "4lw.commands.whitelist=srvr\n")
 	if !strings.Contains(string(r.frontConfig().Word(fourletter.Busy, &b)), "not in the whitelist") {
@@ -63,9 +58,7 @@ func TestCloseSession(t *testing.T) {
 	if _, err := c.SetACL("/", append(zk.DigestACL(zk.PermAll, "root", "secret"), zk.WorldACL(zk.PermAll&^zk.PermAdmin)...), -1); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Create("/lock", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	gozk.Create(t, c, "/lock", "", zk.FlagEphemeral)
 	_, _, gone, err := other.ExistsW("/lock")
 	testutil.Must(t, err)
 	id := fmt.Sprintf("?session=0x%x", uint64(c.SessionID()))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -142,11 +143,8 @@ func TestWrongLeaderDigestsAfterRestart(t *testing.T) {
 // It has no vote after the next start.
 func TestDigestMismatchAtStop(t *testing.T) {
 	s := New(&config.Config{}, Options{Logger: slog.New(slog.DiscardHandler)})
-	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
-	testutil.Must(t, err)
+	store, r := stored.Recover(t, storage.Options{DataDir: t.TempDir()})
 	defer store.Close()
-	r, err := store.Recover(t.Context())
-	testutil.Must(t, err)
 	s.store = store
 	s.pipeline = pipeline.New(pipeline.Config{Self: 1, TickTime: time.Second, SnapCount: 100, Digests: true, Logger: s.log}, store, r)
 	s.consensus = quorum.NewStandalone(0, &diskLog{store: store, pipeline: s.pipeline}, s.pipeline, s.log, s.metrics)

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
@@ -29,17 +29,14 @@ func TestAdminSnapshotWithoutFiles(t *testing.T) {
 	dir := t.TempDir()
 	r, get := runAdmin(t, dir, "")
 	c := r.dial(t)
-	if _, err := c.Create("/kept", nil, 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	gozk.Create(t, c, "/kept", "", 0)
 	version := filepath.Join(dir, storage.VersionDir)
 	testutil.Must(t, os.Rename(version, filepath.Join(dir, "moved")))
 	resp, body := get("GET", "/commands/snapshot", "digest root:secret", nil) // the server may not have noticed it yet
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Snapshot_size") != fmt.Sprint(len(body)) {
 		t.Fatalf("%d %v: %.200q", resp.StatusCode, resp.Header, body)
 	}
-	file := filepath.Join(t.TempDir(), "snapshot."+strings.TrimPrefix(resp.Header.Get("Last_zxid"), "0x"))
-	testutil.Must(t, os.WriteFile(file, body, 0o600))
+	file := testutil.WriteFile(t, filepath.Join(t.TempDir(), "snapshot."+strings.TrimPrefix(resp.Header.Get("Last_zxid"), "0x")), string(body), 0o600)
 	got, _, err := storage.ReadSnapshotFile(file, tree.Options{})
 	testutil.Must(t, err)
 	if _, ok := got.Get("/kept"); !ok {
@@ -60,11 +57,8 @@ func TestAdminSnapshotWithoutFiles(t *testing.T) {
 // A follower has acknowledged what it has logged. It must keep that, too, although it has not seen
 // the commit. It must not keep what a leader has removed.
 func TestUnappliedProposalsAreKept(t *testing.T) {
-	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
-	testutil.Must(t, err)
+	store, recovered := stored.Recover(t, storage.Options{DataDir: t.TempDir()})
 	defer store.Close()
-	recovered, err := store.Recover(t.Context())
-	testutil.Must(t, err)
 	p := pipeline.New(pipeline.Config{TickTime: time.Second, SnapCount: 1000, Logger: slog.New(slog.DiscardHandler)}, store, recovered)
 	log := &diskLog{store: store, pipeline: p}
 	p.Start(quorum.NewStandalone(0, log, p, nil, nil))
@@ -76,7 +70,7 @@ func TestUnappliedProposalsAreKept(t *testing.T) {
 	}
 	testutil.Must(t, errors.Join(log.Append(ps[:3]), log.Append(ps[3:]), log.Sync()))
 	p.Commit(ps[:2])
-	_, _, err = p.Frozen()
+	_, _, err := p.Frozen()
 	testutil.Must(t, err)
 	if got := log.unapplied(); !reflect.DeepEqual(got, ps[2:]) {
 		t.Errorf("after the commit of two: %v", got)

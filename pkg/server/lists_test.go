@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -17,9 +18,7 @@ func TestListsCopyNoWatches(t *testing.T) {
 	const watches, pathSize = 1000, 4000
 	port := freePort(t)
 	r := run(t, t.TempDir(), freePort(t), fmt.Sprintf("admin.serverPort=%d\n", port))
-	c, err := client.Open(t.Context(), client.Config{Servers: []string{r.address}})
-	testutil.Must(t, err)
-	defer c.Leave()
+	c := zkclient.Visit(t, client.Config{Servers: []string{r.address}})
 	for i := range watches {
 		if _, w, err := c.StatW(t.Context(), fmt.Sprintf("/%0*d", pathSize, i)); w == nil {
 			t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -57,9 +58,8 @@ func TestMetricsWithTLS(t *testing.T) {
 				t.Errorf("%d ports are open, want one", len(r.httpPorts))
 			}
 			conn := r.dial(t)
-			_, err := conn.Create("/hidden", nil, 0, zk.WorldACL(zk.PermAll))
-			testutil.Must(t, err)
-			_, err = conn.SetACL("/", zk.DigestACL(zk.PermAll, "root", "secret"), -1)
+			gozk.Create(t, conn, "/hidden", "", 0)
+			_, err := conn.SetACL("/", zk.DigestACL(zk.PermAll, "root", "secret"), -1)
 			testutil.Must(t, err)
 			for client, conf := range clients {
 				text := scrape(t, port, conf)

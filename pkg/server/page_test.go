@@ -13,6 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -112,8 +113,7 @@ func TestPageChildren(t *testing.T) {
 	r, p := runPage(t, "")
 	c := r.dial(t)
 	for i := range 250 {
-		_, err := c.Create(fmt.Sprintf("/n%03d", i), nil, 0, zk.WorldACL(zk.PermAll))
-		testutil.Must(t, err)
+		gozk.Create(t, c, fmt.Sprintf("/n%03d", i), "", 0)
 	}
 	for _, test := range []struct {
 		query url.Values
@@ -201,8 +201,7 @@ func TestPageClients(t *testing.T) {
 	r, p := runPage(t, "")
 	c := r.dial(t)
 	for i := range 3 {
-		_, err := c.Create(fmt.Sprintf("/e%d", i), nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
-		testutil.Must(t, err)
+		gozk.Create(t, c, fmt.Sprintf("/e%d", i), "", zk.FlagEphemeral)
 	}
 	_, _, _, err := c.GetW("/e0")
 	testutil.Must(t, err)

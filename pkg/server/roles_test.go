@@ -10,9 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 )
@@ -76,14 +75,12 @@ func TestMetricNamesLikeApache(t *testing.T) {
 	roles[fourletter.ModeStandalone] = run(t, t.TempDir(), freePort(t), "")
 	for role, r := range roles {
 		c := r.dial(t)
-		_, err := c.Create("/"+role, nil, 0, zk.WorldACL(zk.PermAll))
-		testutil.Must(t, err)
-		_, _, err = c.Get("/" + role)
+		gozk.Create(t, c, "/"+role, "", 0)
+		_, _, err := c.Get("/" + role)
 		testutil.Must(t, err)
 	}
 	for role, r := range roles {
-		text, err := os.ReadFile(filepath.Join("..", "four-letter", "testdata", "3.9", role, "mntr.txt"))
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, filepath.Join("..", "four-letter", "testdata", "3.9", role, "mntr.txt"))
 		theirs, err := fourletter.ParseMntr(text)
 		if err != nil || len(theirs.Pairs) < 400 {
 			t.Fatalf("%d names, %v", len(theirs.Pairs), err)
@@ -121,8 +118,7 @@ func TestMetricNamesLikeApache(t *testing.T) {
 func TestWriteMetricsByRole(t *testing.T) {
 	roles := byRole(t)
 	for role, r := range roles {
-		_, err := r.dial(t).Create("/"+role, nil, 0, zk.WorldACL(zk.PermAll))
-		testutil.Must(t, err)
+		gozk.Create(t, r.dial(t), "/"+role, "", 0)
 	}
 	const some = -1
 	leader := roles[fourletter.ModeLeader].cfg.MyID

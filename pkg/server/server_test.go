@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -98,12 +97,9 @@ func TestStandalone(t *testing.T) {
 		t.Error(err)
 	}
 	for i := range 50 {
-		_, err := c.Create(fmt.Sprintf("/n%02d", i), []byte("x"), 0, zk.WorldACL(zk.PermAll))
-		testutil.Must(t, err)
+		gozk.Create(t, c, fmt.Sprintf("/n%02d", i), "x", 0)
 	}
-	if _, err := c.Create("/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	gozk.Create(t, c, "/e", "", zk.FlagEphemeral)
 	if _, err := c.Multi(&zk.DeleteRequest{Path: "/n00", Version: -1}, &zk.SetDataRequest{Path: "/n01", Data: []byte("y"), Version: 0}); err != nil {
 		t.Fatal(err)
 	}
@@ -140,8 +136,7 @@ func TestSessionOutlivesServer(t *testing.T) {
 	dir, port := t.TempDir(), freePort(t)
 	r := run(t, dir, port, "")
 	c := r.dial(t)
-	_, err := c.Create("/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
-	testutil.Must(t, err)
+	gozk.Create(t, c, "/e", "", zk.FlagEphemeral)
 	id := c.SessionID()
 	testutil.Must(t, r.stop())
 	run(t, dir, port, "")
@@ -163,9 +158,7 @@ func TestSessionOutlivesServer(t *testing.T) {
 func TestWordsParse(t *testing.T) {
 	r := run(t, t.TempDir(), freePort(t), "")
 	c := r.dial(t)
-	if _, err := c.Create("/e", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatal(err)
-	}
+	gozk.Create(t, c, "/e", "", zk.FlagEphemeral)
 	if _, _, _, err := c.GetW("/e"); err != nil {
 		t.Fatal(err)
 	}
@@ -236,8 +229,7 @@ func TestCannotStart(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), r.address) || !strings.Contains(err.Error(), fmt.Sprintf("process %d (", os.Getpid())) {
 		t.Errorf("the port is in use: %v", err)
 	}
-	file := filepath.Join(t.TempDir(), "file")
-	testutil.Must(t, os.WriteFile(file, nil, 0o600))
+	file := testutil.TempFile(t, "file", "")
 	if err := start(file, ""); err == nil || errors.Is(err, context.Canceled) {
 		t.Errorf("the data directory is a file: %v", err)
 	}

@@ -56,8 +56,7 @@ func TestSecurePortBesideThePlainOne(t *testing.T) {
 	address := fmt.Sprintf("127.0.0.1:%d", secure)
 	// Each port counts its own connections.
 	a, b := connect(t, r.address, nil), connect(t, address, conf)
-	_, err := a.Create("/a", []byte("x"), 0, zk.WorldACL(zk.PermAll))
-	testutil.Must(t, err)
+	gozk.Create(t, a, "/a", "x", 0)
 	if data, _, err := b.Get("/a"); err != nil || string(data) != "x" {
 		t.Fatal(data, err)
 	}

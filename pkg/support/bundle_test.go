@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/targz"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -24,25 +25,15 @@ var update = flag.Bool("update", false, "rewrite testdata/README.txt")
 // unpack returns the files of an archive, in their order.
 func unpack(t *testing.T, archive string) (names []string, texts map[string]string) {
 	t.Helper()
-	f, err := os.Open(archive)
-	testutil.Must(t, err)
-	defer f.Close()
-	zip, err := gzip.NewReader(f)
-	testutil.Must(t, err)
 	texts = make(map[string]string)
-	for r := tar.NewReader(zip); ; {
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return names, texts
+	for _, f := range targz.Files(t, archive) {
+		if !filepath.IsLocal(f.Name) || f.Typeflag != tar.TypeReg || f.Mode != 0o600 {
+			t.Errorf("%q, type %c, mode %o", f.Name, f.Typeflag, f.Mode)
 		}
-		text, readErr := io.ReadAll(r)
-		testutil.Must(t, errors.Join(err, readErr))
-		if !filepath.IsLocal(h.Name) || h.Typeflag != tar.TypeReg || h.Mode != 0o600 {
-			t.Errorf("%q, type %c, mode %o", h.Name, h.Typeflag, h.Mode)
-		}
-		names = append(names, h.Name)
-		texts[h.Name] = string(text)
+		names = append(names, f.Name)
+		texts[f.Name] = f.Text
 	}
+	return names, texts
 }
 
 func newBundle(t *testing.T) *Bundle {
@@ -62,23 +53,19 @@ func TestContents(t *testing.T) {
 	b := newBundle(t)
 	at := time.Date(2026, 12, 23, 3, 12, 0, 0, time.UTC)
 	b.Contents = Contents{Ensemble: "shop", Time: at, Since: at.Add(-24 * time.Hour), Command: "zkctl support-bundle -i hosts.yaml", Version: "v1.0.0"}
-	must := func(err error) {
-		t.Helper()
-		testutil.Must(t, err)
-	}
-	must(b.Text("hosts/zk1/zoo.cfg", "configuration", Settings, "tickTime=2000\nssl.keyStore.password=Secret-12\n"))
-	must(b.Text("doctor.txt", "what is wrong: zkctl doctor", Prose, "no findings\n"))
-	must(b.Text("events.txt", "what happened: zkctl events", Prose, ""))
-	must(b.Text("hosts/zk1/words/srvr.txt", "answer to srvr", Prose, "Mode: leader\n"))
-	must(b.Text("hosts/zk1/words/conf.txt", "answer to conf", Prose, "clientPort=2181\n"))
-	must(b.Add("hosts/zk1"+logName, "log of the server, with rotated files", Prose, func(w io.Writer) (string, error) {
+	testutil.Must(t, b.Text("hosts/zk1/zoo.cfg", "configuration", Settings, "tickTime=2000\nssl.keyStore.password=Secret-12\n"))
+	testutil.Must(t, b.Text("doctor.txt", "what is wrong: zkctl doctor", Prose, "no findings\n"))
+	testutil.Must(t, b.Text("events.txt", "what happened: zkctl events", Prose, ""))
+	testutil.Must(t, b.Text("hosts/zk1/words/srvr.txt", "answer to srvr", Prose, "Mode: leader\n"))
+	testutil.Must(t, b.Text("hosts/zk1/words/conf.txt", "answer to conf", Prose, "clientPort=2181\n"))
+	testutil.Must(t, b.Add("hosts/zk1"+logName, "log of the server, with rotated files", Prose, func(w io.Writer) (string, error) {
 		_, err := io.WriteString(w, strings.Repeat("x", 5000)+" Secret-12\n")
 		return "only the end of zookeeper.log", err
 	}))
 	b.Lacks("zk2", "files of the host", errors.New("no route\nto host"))
 	file := filepath.Join(t.TempDir(), "zkctl-support-shop.tar.gz")
 	size, err := b.Save(file)
-	must(err)
+	testutil.Must(t, err)
 	info, err := os.Stat(file)
 	if err != nil || info.Size() != size || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v %v, want %d bytes", info, err, size)
@@ -157,8 +144,7 @@ func TestLogs(t *testing.T) {
 			if len(b.Files) != 1 || b.Files[0].Note != c.note {
 				t.Fatalf("%+v", b.Files)
 			}
-			text, err := os.ReadFile(b.Files[0].temp)
-			testutil.Must(t, err)
+			text := testutil.ReadFile(t, b.Files[0].temp)
 			var got []string
 			for l := range strings.Lines(string(text)) {
 				_, msg, found := strings.Cut(strings.TrimSpace(l), "msg=")

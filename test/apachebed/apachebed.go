@@ -22,6 +22,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -244,12 +245,7 @@ func (b *Bed) ClientConfig(hosts ...*testbed.Host) client.Config {
 // Connect opens a session with [Bed.ClientConfig], which lasts until the test ends.
 func (b *Bed) Connect(t *testing.T, hosts ...*testbed.Host) *client.Client {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	c, err := client.Open(ctx, b.ClientConfig(hosts...))
-	harness.Must(t, err)
-	t.Cleanup(c.Leave)
-	return c
+	return zkclient.Visit(t, b.ClientConfig(hosts...))
 }
 
 // Logs returns the end of the logs of Apache's servers and of the journals.

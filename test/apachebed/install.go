@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
@@ -70,11 +71,7 @@ func software(t *testing.T, o Options) []byte {
 	case Kafka39:
 		files = ensemble.ReleaseJars(t, cmp.Or(o.Release, ensemble.Line39))
 	}
-	archive, err := exec.CommandContext(t.Context(), "tar", append([]string{"-c", "--mode=644", "--transform=s,.*/,,"}, files...)...).Output()
-	if err != nil {
-		t.Fatalf("pack %v: %v", files, err)
-	}
-	return archive
+	return testutil.Output(t, exec.CommandContext(t.Context(), "tar", append([]string{"-c", "--mode=644", "--transform=s,.*/,,"}, files...)...))
 }
 
 // debianPackages returns a directory with the server's packages for the machine's release of Debian. They are downloaded
@@ -171,9 +168,7 @@ func (b *Bed) startKerberos(t *testing.T) {
 // has no route to the controller. So the file names a relay on loopback.
 func (b *Bed) relayKDC(t *testing.T) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	harness.Must(t, err)
-	t.Cleanup(func() { _ = listener.Close() })
+	listener := testutil.Listen(t)
 	relay := func(from net.Conn) {
 		defer func() { _ = from.Close() }()
 		to, err := b.Controller().Dial(t.Context(), "tcp", b.KDC.Address)
@@ -192,10 +187,7 @@ func (b *Bed) relayKDC(t *testing.T) string {
 			go relay(conn)
 		}
 	}()
-	text, err := os.ReadFile(b.KDC.Config)
-	harness.Must(t, err)
+	text := testutil.ReadFile(t, b.KDC.Config)
 	text = bytes.ReplaceAll(text, []byte(b.KDC.Address), []byte(listener.Addr().String()))
-	path := filepath.Join(t.TempDir(), "krb5.conf")
-	harness.Must(t, os.WriteFile(path, text, 0o600))
-	return path
+	return testutil.TempFile(t, "krb5.conf", string(text))
 }

@@ -60,11 +60,9 @@ func waitLog(t *testing.T, e *Ensemble, sid int, text string) {
 func alone(t *testing.T, e *Ensemble, sid int, do func()) {
 	t.Helper()
 	path := filepath.Join(e.Dir(sid), "zoo.cfg")
-	list, err := os.ReadFile(path)
-	testutil.Must(t, err)
+	list := testutil.ReadFile(t, path)
 	testutil.Must(t, os.WriteFile(path, regexp.MustCompile(`(?m)^server\..*\n`).ReplaceAll(list, nil), 0o644))
-	e.Restart(sid)
-	e.WaitServing(sid)
+	startServing(t, e, sid)
 	do()
 	e.Stop(sid)
 	testutil.Must(t, os.WriteFile(path, list, 0o644))
@@ -147,8 +145,7 @@ func TestOldServerIsKeptOut(t *testing.T) {
 	}
 	for _, sid := range []int{1, 2} { // it must not win the next election either
 		e.Kill(sid)
-		e.Restart(sid)
-		e.WaitServing(sid)
+		startServing(t, e, sid)
 		wantAll(t, e.Addr(sid), "new", 50)
 	}
 	if out, err := cli.Output(t, "status", "--servers", e.ConnectString()); err == nil || !strings.Contains(out, "kept-out") {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -26,10 +27,7 @@ import (
 // last zxid in which one znode has different data.
 func writeWrongTree(t *testing.T, e *Ensemble, sid int, path string) {
 	t.Helper()
-	store, err := storage.Open(storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), Member: true})
-	testutil.Must(t, err)
-	r, err := store.Recover(t.Context())
-	testutil.Must(t, err)
+	store, r := stored.Recover(t, storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), Member: true})
 	last := r.LastZxid
 	res := r.Tree.Apply(&txn.Txn{Header: txn.Header{Zxid: last, Type: proto.OpSetData}, Body: &txn.SetData{Path: path, Data: []byte("wrong"), Version: 1}})
 	if res.Code != proto.OK {
@@ -37,7 +35,7 @@ func writeWrongTree(t *testing.T, e *Ensemble, sid int, path string) {
 	}
 	r.Tree.SetLastZxid(last)
 	digest := r.Tree.Digest()
-	_, err = store.WriteSnapshot(r.Tree.Snapshot(), &digest)
+	_, err := store.WriteSnapshot(r.Tree.Snapshot(), &digest)
 	testutil.Must(t, err)
 	testutil.Must(t, store.Close())
 }
@@ -62,11 +60,8 @@ func status(t *testing.T, e *Ensemble) (string, int) {
 // digest returns the digest of a server's tree, computed from its files.
 func digest(t *testing.T, e *Ensemble, sid int) uint64 {
 	t.Helper()
-	store, err := storage.Open(storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), WindowCount: 1})
-	testutil.Must(t, err)
+	store, r := stored.Recover(t, storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), WindowCount: 1})
 	defer store.Close()
-	r, err := store.Recover(t.Context())
-	testutil.Must(t, err)
 	return r.Tree.Digest()
 }
 
@@ -111,8 +106,7 @@ func replaceWrongTree(t *testing.T, o Options) {
 	e.WaitLevel()
 	e.Stop(victim)
 	writeWrongTree(t, e, victim, "/n1")
-	e.Restart(victim)
-	e.WaitServing(victim)
+	startServing(t, e, victim)
 	pid := e.PID(victim)
 	create(t, c, "/after")
 	Eventually(t, "the wrong tree to be noticed", func() bool { return strings.Contains(e.Log(victim), "setting this server's history aside") })
@@ -199,10 +193,7 @@ func TestWrongTreeIsFoundAtStart(t *testing.T) {
 // match its tree.
 func appendTxn(t *testing.T, e *Ensemble, sid int) {
 	t.Helper()
-	store, err := storage.Open(storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), ForceSync: true})
-	testutil.Must(t, err)
-	r, err := store.Recover(t.Context())
-	testutil.Must(t, err)
+	store, r := stored.Recover(t, storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), ForceSync: true})
 	x := txn.Txn{Header: txn.Header{Zxid: r.LastZxid + 1, Type: proto.OpError}, Body: &txn.Error{Code: proto.ErrNoNode},
 		Digest: &txn.Digest{Version: txn.DigestVersion, Tree: r.Tree.Digest() + 1}}
 	testutil.Must(t, errors.Join(store.Append([]storage.Record{{Zxid: x.Zxid, Data: x.Append(nil)}}), store.Sync(), store.Close()))
@@ -295,8 +286,7 @@ func restoreFrom(t *testing.T, e *Ensemble, right int) {
 	if err != nil || len(made) != 1 {
 		t.Fatal(made, err)
 	}
-	text, err := os.ReadFile(made[0])
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, made[0])
 	for sid := 1; sid <= e.Len(); sid++ {
 		for _, dir := range []string{"zkdata", "zkdatalog"} {
 			version := filepath.Join(e.Dir(sid), dir, "version-2")

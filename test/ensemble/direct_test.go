@@ -13,9 +13,7 @@ import (
 // TestConnections finds a connection of this process.
 func TestConnections(t *testing.T) {
 	need.Program(t, "ss", "iproute2")
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	testutil.Must(t, err)
-	defer l.Close()
+	l := testutil.Listen(t)
 	c, err := net.Dial("tcp", l.Addr().String())
 	testutil.Must(t, err)
 	defer c.Close()

@@ -255,9 +255,7 @@ func (e *Ensemble) Dir(sid int) string { return e.servers[sid-1].dir }
 // Log returns everything that a server has logged so far.
 func (e *Ensemble) Log(sid int) string {
 	e.t.Helper()
-	b, err := os.ReadFile(e.servers[sid-1].logFile())
-	testutil.Must(e.t, err)
-	return string(b)
+	return string(testutil.ReadFile(e.t, e.servers[sid-1].logFile()))
 }
 
 // Status returns the status that a server reports.

@@ -20,8 +20,7 @@ func TestStandalone(t *testing.T) {
 	if st := e.Status(1); st.State != fourletter.Unreachable {
 		t.Errorf("state %v after Stop, want unreachable", st.State)
 	}
-	e.Restart(1)
-	e.WaitServing(1)
+	startServing(t, e, 1)
 }
 
 func TestLeaderKilledPausedAndCutOff(t *testing.T) {

@@ -100,8 +100,7 @@ func lag(t *testing.T, e *Ensemble, leader, behind int, parent string) string {
 			}
 		}
 	}()
-	e.Restart(behind)
-	e.WaitServing(behind)
+	startServing(t, e, behind)
 	close(stop)
 	testutil.Must(t, <-stopped)
 	e.WaitLevel()
@@ -162,9 +161,5 @@ func TestDiffFromLogToJava(t *testing.T) {
 		e.WaitAll()
 	}
 	log := strings.ReplaceAll(e.Log(behind), "expected 0x1\n", "\n") // logged for the first packet on each link
-	for _, bad := range []string{"expected 0x", "out of order", "Digests are not matching", "does not match"} {
-		if strings.Contains(log, bad) {
-			t.Errorf("Apache's server logs %q:\n%s", bad, log)
-		}
-	}
+	testutil.Lacks(t, log, "expected 0x", "out of order", "Digests are not matching", "does not match")
 }

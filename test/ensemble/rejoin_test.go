@@ -21,9 +21,7 @@ var client = gozk.Client{Timeout: 10 * time.Second}.Connect
 
 func create(t *testing.T, c *zk.Conn, path string) {
 	t.Helper()
-	if _, err := c.Create(path, []byte(path), 0, zk.WorldACL(zk.PermAll)); err != nil {
-		t.Fatalf("create %s: %v", path, err)
-	}
+	gozk.Create(t, c, path, path, 0)
 }
 
 // rejoin runs zkctl's rejoin command on a server's directory.
@@ -73,8 +71,7 @@ func TestRejoinAfterCorruption(t *testing.T) {
 	}
 	e.Stop(victim)
 	logs, _ := dataFiles(t, e, victim, "log.*")
-	text, err := os.ReadFile(logs[len(logs)-1])
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, logs[len(logs)-1])
 	text[100] ^= 1
 	testutil.Must(t, os.WriteFile(logs[len(logs)-1], text, 0o644))
 	if out, err := cli.Output(t, "server", "start-foreground", "--config", filepath.Join(e.Dir(victim), "zoo.cfg")); err == nil || !strings.Contains(out, "try: zkctl server rejoin --config") {

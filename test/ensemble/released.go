@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -28,8 +29,6 @@ func Released(t testing.TB, commit string) string {
 		t.Fatalf("the history has no commit %s, which this test compiles; clone the whole repository: %v %s", commit, err, out)
 	}
 	dir := t.TempDir()
-	if out, err := exec.Command("bash", "-o", "pipefail", "-c", buildRelease, "bash", commit, dir).CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
+	testutil.Run(t, exec.Command("bash", "-o", "pipefail", "-c", buildRelease, "bash", commit, dir))
 	return filepath.Join(dir, "zkctl")
 }

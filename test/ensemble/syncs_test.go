@@ -68,8 +68,7 @@ func TestSyncsAreSeen(t *testing.T) {
 	e.Kill(behind)
 	create(t, c, "/missed")
 	before := len(e.Syncs(leader, behind))
-	e.Restart(behind)
-	e.WaitServing(behind)
+	startServing(t, e, behind)
 	if got := e.Syncs(leader, behind); len(got) <= before || got[before] != Diff {
 		t.Errorf("%v, of which %d were before; want %s next", got, before, Diff)
 	}

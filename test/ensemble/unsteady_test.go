@@ -10,6 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/internal/cli"
@@ -33,9 +34,7 @@ func found(t *testing.T, e *Ensemble) map[string]string {
 
 // TestDoctorFindsUnsteady causes each fault of which only the events and the sessions tell.
 func TestDoctorFindsUnsteady(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a long test")
-	}
+	testutil.Long(t, "a long test")
 	e := Start(t, Options{Servers: 3, Config: map[string]string{"maxClientCnxns": "0", "maxSessionTimeout": "60000", "4lw.commands.whitelist": "srvr,mntr,conf,envi"}})
 	for range 6 { // a rolling restart is no fault
 		sid := e.WaitLeader()
@@ -47,9 +46,7 @@ func TestDoctorFindsUnsteady(t *testing.T) {
 		t.Fatalf("a healthy ensemble has findings: %v", codes)
 	}
 
-	conn, _, err := zk.Connect([]string{e.Addr(1)}, 60*TickTime, zk.WithLogInfo(false))
-	testutil.Must(t, err)
-	defer conn.Close()
+	conn := gozk.Client{Timeout: 60 * TickTime}.Dial(t, e.Addr(1))
 	for range 20 {
 		batch := make([]any, 1000)
 		for i := range batch {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -130,21 +130,11 @@ func Logs(hosts []*testbed.Host, script string, args ...string) string {
 	return strings.Join(texts, "")
 }
 
-// Connect creates a client on the controller for the servers of some hosts. The caller closes it. One
+// Connect creates a client on the controller for the servers of some hosts. It is closed with the test. One
 // attempt to connect takes at most dial.
 func Connect(t *testing.T, tb *testbed.Testbed, log *Transcript, hosts []*testbed.Host, session, dial time.Duration) *zk.Conn {
 	t.Helper()
-	var servers []string
-	for _, h := range hosts {
-		servers = append(servers, h.Addr.String()+":2181")
-	}
-	conn, _, err := zk.Connect(servers, session, zk.WithLogger(log), zk.WithDialer(
-		func(network, address string, timeout time.Duration) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(context.Background(), min(timeout, dial))
-			defer cancel()
-			return tb.Controller().Dial(ctx, network, address)
-		}))
-	Must(t, err)
+	conn, _ := hostclient.Start(t, tb, log, hosts, session, dial)
 	return conn
 }
 

@@ -5,6 +5,7 @@ package kdc
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -100,9 +101,7 @@ func port(t testing.TB) string {
 
 func (k *KDC) write(name, text string) string {
 	k.t.Helper()
-	path := filepath.Join(k.dir, name)
-	testutil.Must(k.t, os.WriteFile(path, []byte(text), 0o644))
-	return path
+	return testutil.WriteFile(k.t, filepath.Join(k.dir, name), text, 0o644)
 }
 
 // Env returns the environment for programs that use this realm.
@@ -115,9 +114,7 @@ func (k *KDC) run(program string, args ...string) {
 	k.t.Helper()
 	cmd := exec.Command(need.Program(k.t, program, packages), args...)
 	cmd.Env = k.Env()
-	if out, err := cmd.CombinedOutput(); err != nil {
-		k.t.Fatalf("%s %q: %v\n%s", program, args, err, out)
-	}
+	testutil.Run(k.t, cmd)
 }
 
 // Resume starts the KDC again after Stop, and waits until it serves.
@@ -138,11 +135,16 @@ func (k *KDC) Resume() {
 		cancel()
 		<-ended
 	}
-	for limit := time.Now().Add(30 * time.Second); strings.Count(k.Log(), ready) == starts; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(limit) || len(ended) > 0 {
-			k.t.Fatalf("the KDC does not start:\n%s", k.Log())
+	testutil.Waiter{Limit: 30 * time.Second, Pause: 10 * time.Millisecond}.NoError(k.t, "the KDC starts", func() error {
+		log := k.Log()
+		if strings.Count(log, ready) > starts {
+			return nil
 		}
-	}
+		if len(ended) > 0 {
+			k.t.Fatalf("the KDC has ended:\n%s", log)
+		}
+		return errors.New(log)
+	})
 }
 
 // Stop ends the process of the KDC, if it runs.

@@ -1,7 +1,6 @@
 package manual
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"testing"
@@ -11,8 +10,7 @@ import (
 )
 
 func TestExampleOfAuthToLocal(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/security.md")
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, root+"/docs/security.md")
 	example := regexp.MustCompile("`security.auth_to_local`.*`(RULE:[^`]*)`").FindSubmatch(text)
 	if example == nil {
 		t.Fatal("docs/security.md has no example of a rule")
@@ -47,8 +45,7 @@ func TestNoLinksInCode(t *testing.T) {
 		t.Errorf("found %q in the sample", got)
 	}
 	for _, page := range files(t, ".md", ".") {
-		text, err := os.ReadFile(page)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, page)
 		for _, found := range linksInCode(string(text)) {
 			t.Errorf("%s has %s in code; was it rewritten as a link?", page, found)
 		}

@@ -74,8 +74,7 @@ func follow(page, target string) error {
 func TestLinks(t *testing.T) {
 	checked := 0
 	for _, page := range files(t, ".md", ".") {
-		text, err := os.ReadFile(page)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, page)
 		for _, target := range links(string(text)) {
 			checked++
 			if err := follow(page, target); err != nil {
@@ -94,8 +93,7 @@ var pageInMessage = regexp.MustCompile(`docs/[\w/-]+\.md(?:, ([A-Z][\w ]+))?`)
 // Messages and comments name pages and sections, too.
 func TestPagesNamedInSource(t *testing.T) {
 	for _, file := range files(t, ".go", "cmd", "internal", "inventory", "pkg", "templates") {
-		text, err := os.ReadFile(file)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, file)
 		for _, m := range pageInMessage.FindAllStringSubmatch(string(text), -1) {
 			target, _, _ := strings.Cut(m[0], ",")
 			if m[1] != "" {
@@ -109,8 +107,7 @@ func TestPagesNamedInSource(t *testing.T) {
 }
 
 func TestLinksOfAlerts(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/monitoring/alerts.yaml")
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, root+"/docs/monitoring/alerts.yaml")
 	found := regexp.MustCompile(`runbook_url: \S+/blob/main/(\S+)`).FindAllStringSubmatch(string(text), -1)
 	if len(found) == 0 {
 		t.Fatal("no alert has a runbook_url")
@@ -125,8 +122,7 @@ func TestLinksOfAlerts(t *testing.T) {
 func TestBrokenLinksAreFound(t *testing.T) {
 	const text = "# Who? `Me`\n\n```\n# comment\n[a](in-code)\n```\n\n`[b](in-code)` [c](https://example.org)\n" +
 		"[good](#who-me) [`wrapped`\ntext](page.md) [bad](#comment) ![image](missing.png)\n"
-	page := filepath.Join(t.TempDir(), "page.md")
-	testutil.Must(t, os.WriteFile(page, []byte(text), 0o600))
+	page := testutil.TempFile(t, "page.md", text)
 	all := links(text)
 	if want := []string{"#who-me", "page.md", "#comment", "missing.png"}; !slices.Equal(all, want) {
 		t.Fatalf("links %q, want %q", all, want)

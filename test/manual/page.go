@@ -52,8 +52,7 @@ func (p *Page) Check(t *testing.T, file string, update bool) {
 		testutil.Must(t, os.WriteFile(file, []byte(p.text.String()), 0o644))
 		return
 	}
-	text, err := os.ReadFile(file)
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, file)
 	got, want := strings.Split(string(text), "\n"), strings.Split(p.text.String(), "\n")
 	for i := range max(len(got), len(want)) {
 		if i >= len(got) || i >= len(want) || got[i] != want[i] {

@@ -17,31 +17,25 @@ import (
 // The commands on the page work. Their certificates, and those of zkctl, pass the strict checks that Python makes since 3.13.
 func TestCertificateRecipes(t *testing.T) {
 	need.Program(t, "openssl", "openssl")
-	check := func(err error) {
-		t.Helper()
-		testutil.Must(t, err)
-	}
 	page, err := os.ReadFile("../../docs/security.md")
-	check(err)
+	testutil.Must(t, err)
 	dir := t.TempDir()
 	run := func(script string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
 		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s\n%v: %s", script, err, out)
-		}
+		testutil.Run(t, cmd)
 	}
 	a, err := authority.Create(filepath.Join(dir, "hosts-tls"), "orders")
-	check(err)
+	testutil.Must(t, err)
 	for _, step := range []authority.Step{authority.Add, authority.Switch, authority.Finish} { // ca.pem has two authorities in between
 		a, err = a.Make(step, "orders")
-		check(err)
+		testutil.Must(t, err)
 		request, err := authority.NewRequest(dir)
-		check(err)
+		testutil.Must(t, err)
 		cert, err := a.Sign(request, "zk1", []string{"10.0.0.1"}, nil)
-		check(err)
-		check(authority.Accept(dir, cert))
+		testutil.Must(t, err)
+		testutil.Must(t, authority.Accept(dir, cert))
 		for _, block := range regexp.MustCompile("(?s)```\n(openssl .*?)```").FindAllSubmatch(page, -1) {
 			run(string(block[1]))
 		}
@@ -62,8 +56,7 @@ func TestCronLines(t *testing.T) {
 	line, found := regexp.MustCompile(`(?m)^ *(?:[0-9*/,-]+ +){5}.*zkctl .*$`), 0
 	relative := regexp.MustCompile(` zkctl | (-i|--inventory|--to|--) [^/]`)
 	for _, page := range append(pages, "../../README.md") {
-		text, err := os.ReadFile(page)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, page)
 		for _, job := range line.FindAllString(string(text), -1) {
 			if found++; relative.MatchString(job) || !strings.Contains(job, " -i /") && !strings.Contains(job, " --servers ") {
 				t.Errorf("%s: use absolute paths, and name the ensemble: %s", page, job)

@@ -55,8 +55,7 @@ func program(t *testing.T) source {
 	s := source{fset: token.NewFileSet()}
 	names := files(t, ".go", "cmd", "internal", "inventory", "pkg", "templates")
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
-		text, err := os.ReadFile(name)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, name)
 		s.add(t, strings.TrimPrefix(name, root+"/"), string(text))
 	}
 	return s

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +13,9 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/fetch"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -82,11 +83,7 @@ func startAdmin(t *testing.T, o ensemble.Options, sids ...int) *ensemble.Ensembl
 	}
 	e := ensemble.Start(t, o)
 	for _, sid := range sids {
-		f, err := os.OpenFile(filepath.Join(e.Dir(sid), "zoo.cfg"), os.O_APPEND|os.O_WRONLY, 0)
-		must(t, err)
-		_, err = fmt.Fprintf(f, "admin.serverAddress=%s\n", hostOf(e, sid))
-		must(t, err)
-		must(t, f.Close())
+		testutil.AppendFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"), "admin.serverAddress="+hostOf(e, sid)+"\n")
 		e.Restart(sid)
 	}
 	return e
@@ -101,13 +98,12 @@ func hostOf(e *ensemble.Ensemble, sid int) string {
 // watch, and enough transactions for a digest.
 func use(t *testing.T, c *zk.Conn) {
 	t.Helper()
-	_, err := c.Create("/a", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
-	must(t, err)
+	gozk.Create(t, c, "/a", "", zk.FlagEphemeral)
 	for range 130 {
 		_, err := c.Set("/a", nil, -1)
 		must(t, err)
 	}
-	_, _, _, err = c.GetW("/a")
+	_, _, _, err := c.GetW("/a")
 	must(t, err)
 }
 
@@ -121,14 +117,7 @@ func adminOf(e *ensemble.Ensemble, sid int) adminServer {
 // ask sends a command with all permissions on /.
 func (a adminServer) ask(t *testing.T, method, command string, body []byte) []byte {
 	t.Helper()
-	q, err := http.NewRequestWithContext(t.Context(), method, string(a)+"/"+command, bytes.NewReader(body))
-	must(t, err)
-	q.Header.Set("Authorization", "digest root:secret")
-	resp, err := http.DefaultClient.Do(q)
-	must(t, err)
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	must(t, err)
+	_, text := fetch.Do(t, method, string(a)+"/"+command, "digest root:secret", bytes.NewReader(body))
 	return text
 }
 

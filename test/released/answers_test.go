@@ -1,11 +1,12 @@
 package released
 
 import (
-	"encoding/json"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // answers collects the fields of JSON values that a program has returned. For
@@ -71,8 +72,7 @@ func TestAnswers(t *testing.T) {
 		`{"version": "1", "error": null, "list": [{"id": 1, "new": true}, {"id": 2}], "paths": {"/a": [5], "/b": []}}`,
 		`{"version": "1", "error": "refused", "list": [], "paths": {}}`,
 	} {
-		var v any
-		must(t, json.Unmarshal([]byte(text), &v))
+		v := testutil.JSON[any](t, []byte(text))
 		a.add("x: ", v)
 	}
 	want := []string{

@@ -5,14 +5,12 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // TestReleasedBackupJob reads scheduled backups and their records, and writes them without a loss.
 func TestReleasedBackupJob(t *testing.T) {
-	files, err := filepath.Glob("testdata/files/*/migrated/" + backupjob.FileName)
-	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
-	}
+	files := testutil.Glob(t, "testdata/files/*/migrated/"+backupjob.FileName, 1)
 	for _, file := range files {
 		job, err := backupjob.Read(file)
 		must(t, err)

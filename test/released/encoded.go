@@ -38,8 +38,7 @@ func EncodedTypes(t *testing.T) (names []string) {
 
 func encodedIn(t *testing.T, dir string, files *token.FileSet, imports types.Importer) (names []string) {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	testutil.Must(t, err)
+	paths := testutil.Glob(t, filepath.Join(dir, "*.go"), 0)
 	var parsed []*ast.File
 	for _, path := range paths {
 		if built, _ := build.Default.MatchFile(dir, filepath.Base(path)); !built || strings.HasSuffix(path, "_test.go") {
@@ -50,7 +49,7 @@ func encodedIn(t *testing.T, dir string, files *token.FileSet, imports types.Imp
 		parsed = append(parsed, f)
 	}
 	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue)}
-	_, err = (&types.Config{Importer: imports}).Check(dir, files, parsed, info)
+	_, err := (&types.Config{Importer: imports}).Check(dir, files, parsed, info)
 	testutil.Must(t, err)
 	for _, f := range parsed {
 		ast.Inspect(f, func(n ast.Node) bool {
@@ -102,13 +101,7 @@ func (e exportFiles) open(path string) (io.ReadCloser, error) { return os.Open(e
 // exportData finds the export data of some packages, and of those that they import.
 func exportData(t *testing.T, patterns ...string) exportFiles {
 	t.Helper()
-	cmd := exec.Command("go", append([]string{"list", "-export", "-deps", "-json=ImportPath,Export"}, patterns...)...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, stderr.String())
-	}
+	out := testutil.Output(t, exec.Command("go", append([]string{"list", "-export", "-deps", "-json=ImportPath,Export"}, patterns...)...))
 	at := make(exportFiles)
 	for d := json.NewDecoder(bytes.NewReader(out)); ; {
 		var p struct{ ImportPath, Export string }

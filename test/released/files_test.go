@@ -16,6 +16,9 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 )
 
 // TestReleasedFiles opens files that released versions wrote. Each version has
@@ -24,10 +27,7 @@ import (
 // zoo.cfg, so it stored its member list in zkctl.members. All data in the files
 // must still be there.
 func TestReleasedFiles(t *testing.T) {
-	versions, err := filepath.Glob("testdata/files/*")
-	if err != nil || len(versions) == 0 {
-		t.Fatal(versions, err)
-	}
+	versions := testutil.Glob(t, "testdata/files/*", 1)
 	for _, from := range versions {
 		t.Run(filepath.Base(from), func(t *testing.T) {
 			same(t, "the inventory", filepath.Join(from, "hosts.json"), checkInventory(t, filepath.Join(from, "hosts.yaml")))
@@ -61,8 +61,7 @@ func open(t *testing.T, from string, n int) {
 	run(t, network, dirs)
 	c := connect(t, network)
 	readAll(t, c, objects(t, from+".json"))
-	_, err := c.Create("/after", nil, 0, zk.WorldACL(zk.PermAll))
-	must(t, err)
+	gozk.Create(t, c, "/after", "", 0)
 }
 
 // readAll checks that a client reads every znode of a dump.
@@ -80,8 +79,7 @@ func readAll(t *testing.T, c *zk.Conn, dump []map[string]any) {
 
 func networkOf(t *testing.T, from string) string {
 	t.Helper()
-	cfg, err := os.ReadFile(filepath.Join(from, "zoo.cfg"))
-	must(t, err)
+	cfg := testutil.ReadFile(t, filepath.Join(from, "zoo.cfg"))
 	return string(regexp.MustCompile(`127\.\d+\.\d+`).Find(cfg))
 }
 
@@ -151,8 +149,7 @@ func same(t *testing.T, what, file string, got []byte) {
 
 func objects(t *testing.T, file string) []map[string]any {
 	t.Helper()
-	text, err := os.ReadFile(file)
-	must(t, err)
+	text := testutil.ReadFile(t, file)
 	return decode(t, text)
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,8 +14,10 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // installedInventory describes three servers on this machine with logins and
@@ -55,7 +56,7 @@ func newInstallation(t *testing.T) installation {
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	in := installation(t.TempDir())
 	t.Cleanup(func() {
-		if out, err := exec.Command(ensemble.Binary(t), "uninstall", "--yes", "-i", in.file("hosts.yaml")).CombinedOutput(); err != nil {
+		if out, err := cli.Output(t, "uninstall", "--yes", "-i", in.file("hosts.yaml")); err != nil {
 			t.Errorf("zkctl uninstall: %v\n%s", err, out)
 		}
 	})
@@ -139,19 +140,14 @@ var exports = []string{"export.json", "export.tar.gz"}
 
 func authFile(t *testing.T) string {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "auth")
-	must(t, os.WriteFile(file, []byte("digest:"+who+"\n"), 0o600))
-	return file
+	return testutil.TempFile(t, "auth", "digest:"+who+"\n")
 }
 
 // TestReleasedInstallation continues with ensembles that released versions
 // installed: with their data, records, certificate authority, backup and
 // exports.
 func TestReleasedInstallation(t *testing.T) {
-	all, err := filepath.Glob("testdata/files/*/installed")
-	if err != nil || len(all) == 0 {
-		t.Fatal(all, err)
-	}
+	all := testutil.Glob(t, "testdata/files/*/installed", 1)
 	for _, from := range all {
 		t.Run(filepath.Base(filepath.Dir(from)), func(t *testing.T) { openInstalled(t, from) })
 	}
@@ -211,9 +207,7 @@ func openInstalled(t *testing.T, from string) {
 func keepsLogins(t *testing.T, from string, in installation) {
 	t.Helper()
 	read := func(path string) string {
-		text, err := os.ReadFile(path)
-		must(t, err)
-		return string(text)
+		return string(testutil.ReadFile(t, path))
 	}
 	files, err := fs.Glob(os.DirFS(from), "*/conf/managed-auth/*")
 	must(t, err)
@@ -257,8 +251,7 @@ func withoutEphemerals(t *testing.T, c *zk.Conn, znodes []map[string]any) []map[
 func signedBy(t *testing.T, authorityDir, serverDir string) {
 	t.Helper()
 	read := func(dir, name string) *x509.Certificate {
-		text, err := os.ReadFile(filepath.Join(dir, name))
-		must(t, err)
+		text := testutil.ReadFile(t, filepath.Join(dir, name))
 		cert, err := authority.ParseCert(text)
 		must(t, err)
 		return cert

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -63,8 +64,7 @@ func (s *schema) keys(path string, defs map[string]*schema, within []string) (al
 func TestReleasedInventory(t *testing.T) {
 	text, err := inventory.Schema()
 	must(t, err)
-	var s schema
-	must(t, json.Unmarshal(text, &s))
+	s := testutil.JSON[schema](t, text)
 	Check(t, "testdata", "inventory", "inventories that people have", unique(s.keys("", s.Defs, nil)))
 }
 

@@ -2,8 +2,9 @@ package released
 
 import (
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestMissing(t *testing.T) {
@@ -33,9 +34,5 @@ func TestMissing(t *testing.T) {
 
 func TestMessageSaysWhatAndWhom(t *testing.T) {
 	got := message("commands", "scripts that call zkctl", "zkctl plan --only")
-	for _, want := range []string{"zkctl plan --only: gone", "scripts that call zkctl", "Deprecated"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%q is not in %q", want, got)
-		}
-	}
+	testutil.Contains(t, got, "zkctl plan --only: gone", "scripts that call zkctl", "Deprecated")
 }

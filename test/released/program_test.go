@@ -3,27 +3,19 @@ package released
 import (
 	"bytes"
 	"encoding/json"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // zkctl runs the program under test and returns its output.
 func zkctl(t *testing.T, args ...string) []byte {
 	t.Helper()
-	cmd := exec.Command(ensemble.Binary(t), args...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("zkctl %s: %v\n%s%s", strings.Join(args, " "), err, out, stderr.String())
-	}
-	return out
+	return []byte(cli.Zkctl{Split: true}.Exits(t, 0, args...).Out)
 }
 
 // dump returns the contents of all data directories below dir, one znode or
@@ -74,13 +66,12 @@ func runLog(t *testing.T) []byte {
 	dir := t.TempDir()
 	t.Setenv("XDG_STATE_HOME", dir)
 	save(t, filepath.Join(dir, "hosts.yaml"), []byte(strings.ReplaceAll(local, "DIR", dir)))
-	out, _ := exec.Command(ensemble.Binary(t), "plan", "-i", filepath.Join(dir, "hosts.yaml")).CombinedOutput()
+	out, _ := cli.Output(t, "plan", "-i", filepath.Join(dir, "hosts.yaml"))
 	logs, err := filepath.Glob(filepath.Join(dir, "zkctl", "log", "*-plan.log"))
 	if err != nil || len(logs) != 1 {
 		t.Fatalf("%q: %v\n%s", logs, err, out)
 	}
-	text, err := os.ReadFile(logs[0])
-	must(t, err)
+	text := testutil.ReadFile(t, logs[0])
 	var b bytes.Buffer
 	for line := range strings.Lines(string(text)) {
 		has := make(map[string]any)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
 )
@@ -14,9 +15,7 @@ import (
 // TestReleasedProgram compiles a program for package quorum of 82bbaf7, which must form an ensemble.
 func TestReleasedProgram(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "program")
-	if out, err := exec.Command("go", "build", "-o", program, "./testdata/program").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	testutil.Run(t, exec.Command("go", "build", "-o", program, "./testdata/program"))
 	var addresses []string
 	for range 8 {
 		addresses = append(addresses, freeport.Address(t))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -81,10 +82,6 @@ func level(t *testing.T, e *ensemble.Ensemble, network string) {
 	})
 }
 
-type silent struct{}
-
-func (silent) Printf(string, ...any) {}
-
 // connect opens a session that survives restarts of the servers.
 func connect(t *testing.T, network string) *zk.Conn {
 	t.Helper()
@@ -93,13 +90,7 @@ func connect(t *testing.T, network string) *zk.Conn {
 
 func connectTo(t *testing.T, server string) *zk.Conn {
 	t.Helper()
-	c, events, err := zk.Connect([]string{server}, time.Hour, zk.WithLogger(silent{}), zk.WithLogInfo(false))
-	must(t, err)
-	go func() {
-		for range events { // discard the events
-		}
-	}()
-	t.Cleanup(c.Close)
+	c := gozk.Client{Timeout: time.Hour}.Dial(t, server)
 	ensemble.Eventually(t, "a session", func() bool { return c.State() == zk.StateHasSession })
 	must(t, c.AddAuth("digest", []byte(who)))
 	return c

@@ -15,6 +15,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -151,17 +152,11 @@ func furnish(t *testing.T, c *zk.Conn) {
 	}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func save(t *testing.T, path string, text []byte) {
 	t.Helper()
-	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	must(t, os.WriteFile(path, text, 0o644))
+	testutil.WriteFile(t, path, string(text), 0o644)
 }
 
 // keep copies the files that a server needs to start again. In zoo.cfg, DIR

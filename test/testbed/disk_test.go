@@ -4,21 +4,19 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestCloneEraseAndSave(t *testing.T) {
 	tb := boot(t, Options{Hosts: 2, Spare: 1, NoSync: true, Prepare: "echo prepared >/root/note"})
 	original, spare := tb.Host(0), tb.Host(1)
-	must := func(err error) {
-		t.Helper()
-		must(t, err)
-	}
 	read := func(h *Host, path string) string {
 		t.Helper()
 		root, err := h.Root()
-		must(err)
+		must(t, err)
 		text, err := os.ReadFile(root + path)
-		must(err)
+		must(t, err)
 		return string(text)
 	}
 	if _, err := spare.Root(); !errors.Is(err, ErrOff) {
@@ -26,9 +24,9 @@ func TestCloneEraseAndSave(t *testing.T) {
 	}
 
 	_, err := original.Exec(t.Context(), "sh", "-c", "echo changed >>/root/note")
-	must(err)
-	must(original.CloneTo(t.Context(), spare))
-	must(spare.Boot(t.Context()))
+	must(t, err)
+	must(t, original.CloneTo(t.Context(), spare))
+	must(t, spare.Boot(t.Context()))
 	for path, want := range map[string]string{
 		"/root/note": "prepared\nchanged\n", "/etc/hostname": "h2\n", "/etc/machine-id": read(original, "/etc/machine-id"),
 	} {
@@ -40,8 +38,8 @@ func TestCloneEraseAndSave(t *testing.T) {
 		t.Error("the original does not answer after it was cloned")
 	}
 
-	must(spare.Erase(t.Context()))
-	must(spare.Boot(t.Context()))
+	must(t, spare.Erase(t.Context()))
+	must(t, spare.Boot(t.Context()))
 	if got := read(spare, "/root/note"); got != "prepared\n" {
 		t.Errorf("the note of an erased host is %q", got)
 	}
@@ -51,10 +49,9 @@ func TestCloneEraseAndSave(t *testing.T) {
 
 	id := read(original, "/etc/machine-id")
 	saved, err := tb.Save(t.Context(), t.TempDir())
-	must(err)
+	must(t, err)
 	again := boot(t, Options{Hosts: 2, Spare: 1, From: saved})
-	out, err := again.SSH(t.Context(), RootUser, again.Host(0), "cat /root/note /etc/machine-id").Output()
-	must(err)
+	out := testutil.Output(t, again.SSH(t.Context(), RootUser, again.Host(0), "cat /root/note /etc/machine-id"))
 	if want := "prepared\nchanged\n" + id; string(out) != want {
 		t.Errorf("a host that starts from a saved disk has %q, want %q", out, want)
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // If crashEnv is set to a folder, the test binary creates a testbed there and
@@ -91,8 +93,7 @@ func TestFailedBootLeavesNothing(t *testing.T) {
 // testbed created.
 func TestSweepRefuses(t *testing.T) {
 	dir := t.TempDir()
-	precious := filepath.Join(dir, "precious")
-	must(t, os.WriteFile(precious, nil, 0o644))
+	precious := testutil.WriteFile(t, filepath.Join(dir, "precious"), "", 0o644)
 	group := filepath.Join(dir, cgroupName("t7"))
 	for _, c := range []struct {
 		name   string

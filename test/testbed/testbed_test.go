@@ -42,16 +42,14 @@ func boot(t *testing.T, opts Options) *Testbed {
 func held(t *testing.T) []string {
 	t.Helper()
 	var list []string
-	children, err := filepath.Glob("/proc/self/task/*/children")
-	must(t, err)
+	children := testutil.Glob(t, "/proc/self/task/*/children", 0)
 	for _, path := range children {
 		b, _ := os.ReadFile(path) // the thread may be gone
 		for _, pid := range strings.Fields(string(b)) {
 			list = append(list, "child "+pid)
 		}
 	}
-	fds, err := filepath.Glob("/proc/self/fd/*")
-	must(t, err)
+	fds := testutil.Glob(t, "/proc/self/fd/*", 0)
 	for _, fd := range fds {
 		if target, err := os.Readlink(fd); err == nil && (strings.HasPrefix(target, "net:") || strings.Contains(target, "testbed") || strings.Contains(target, "/tun")) {
 			list = append(list, "open "+target)

@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -29,11 +30,7 @@ func Open(t *testing.T, columns, lines int, environment ...string) *Terminal {
 // Do runs a command of tmux, and returns its output.
 func (w *Terminal) Do(args ...string) string {
 	w.t.Helper()
-	out, err := exec.Command("tmux", append([]string{"-S", w.socket}, args...)...).CombinedOutput()
-	if err != nil {
-		w.t.Fatalf("tmux %s: %v\n%s", args, err, out)
-	}
-	return string(out)
+	return testutil.Run(w.t, exec.Command("tmux", append([]string{"-S", w.socket}, args...)...))
 }
 
 // Press presses keys by their names in tmux.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,10 +12,8 @@ import (
 // TestInstalledGoCanBePatched: the standard library that the project is built
 // with can be given jumps.
 func TestInstalledGoCanBePatched(t *testing.T) {
-	root, err := exec.Command("go", "env", "GOROOT").Output()
-	testutil.Must(t, err)
-	source, err := os.ReadFile(filepath.Join(strings.TrimSpace(string(root)), "src", "time", "time.go"))
-	testutil.Must(t, err)
+	root := testutil.Output(t, exec.Command("go", "env", "GOROOT"))
+	source := testutil.ReadFile(t, filepath.Join(strings.TrimSpace(string(root)), "src", "time", "time.go"))
 	if got, err := withJumps(string(source)); err != nil || !strings.Contains(got, "sec += dateJump(mono)") {
 		t.Error(err)
 	}

@@ -18,9 +18,7 @@ func TestOnlyNewLinesCount(t *testing.T) {
 printf 'func f() {\n\tshow(out, size)\n\tdb.Sync()\n}\n' >cmd/tool/main.go
 git add . && git -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit -qm first
 touch cmd/cmdutil/show.go`
-	if out, err := exec.Command("sh", "-ec", history).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	testutil.Run(t, exec.Command("sh", "-ec", history))
 	for _, c := range []struct {
 		name, linter, lines string
 		reported            bool

@@ -43,11 +43,9 @@ var testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)\(`)
 // testsOf returns the names of a package's tests.
 func testsOf(t *testing.T, pkg string) (names []string) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(root, pkg, "*_test.go"))
-	testutil.Must(t, err)
+	files := testutil.Glob(t, filepath.Join(root, pkg, "*_test.go"), 0)
 	for _, file := range files {
-		src, err := os.ReadFile(file)
-		testutil.Must(t, err)
+		src := testutil.ReadFile(t, file)
 		for _, f := range testFunc.FindAllStringSubmatch(string(src), -1) {
 			names = append(names, f[1])
 		}

@@ -3,8 +3,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,19 +14,14 @@ import (
 	"github.com/zkctl/zkctl/test/need"
 )
 
-func write(t *testing.T, file, text string) {
-	t.Helper()
-	testutil.Must(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)))
-}
-
 func TestNoTestFallsBetweenTiers(t *testing.T) {
 	t.Chdir(t.TempDir())
-	write(t, "go.mod", "module m\n")
-	write(t, "a/a_test.go", strings.ReplaceAll(fmt.Sprintf(`package a; import "testing"
+	testutil.WriteFile(t, "go.mod", "module m\n", 0o644)
+	testutil.WriteFile(t, "a/a_test.go", strings.ReplaceAll(fmt.Sprintf(`package a; import "testing"
 		func TestPass(t *testing.T) {}
 		func TestPassInPart(t *testing.T) { t.Run("sub", TestLater) }
 		func TestLater(t *testing.T) { t.Skip(%q) }
-		func TestFail(t *testing.T) { t.Error("the reason") }`, need.LeftOut), "\t", ""))
+		func TestFail(t *testing.T) { t.Error("the reason") }`, need.LeftOut), "\t", ""), 0o644)
 	fails := func(o options, want ...string) {
 		t.Helper()
 		o.name, o.packages, o.goFlags = "x", []string{"./..."}, []string{"-vet=off"}
@@ -41,15 +34,15 @@ func TestNoTestFallsBetweenTiers(t *testing.T) {
 	}
 	fails(options{record: true}, "2 passed, 1 skipped, 1 failed", "FAIL: a TestFail", "the reason")
 	fails(options{rest: true}, "1 passed, 1 skipped, 1 failed")
-	write(t, "b/b_test.go", "package b\nimport \"testing\"\nfunc TestB(t *testing.T) { typo() }") // outdates the record
+	testutil.WriteFile(t, "b/b_test.go", "package b\nimport \"testing\"\nfunc TestB(t *testing.T) { typo() }", 0o644) // outdates the record
 	fails(options{rest: true}, "2 passed, 1 skipped, 2 failed", "undefined: typo")
 }
 
 func TestBasicTierDoesNotBuildIntegrationPackages(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("ZKCTL_TEST_ALL", "")
-	write(t, "go.mod", "module m\n")
-	write(t, "a/a_test.go", "package a\nfunc TestA(t *testing.T) {}\nfunc TestMain(m *testing.M) {\n\tos.Exit(ensemble.IntegrationMain(m))\n}")
+	testutil.WriteFile(t, "go.mod", "module m\n", 0o644)
+	testutil.WriteFile(t, "a/a_test.go", "package a\nfunc TestA(t *testing.T) {}\nfunc TestMain(m *testing.M) {\n\tos.Exit(ensemble.IntegrationMain(m))\n}", 0o644)
 	for tier, want := range map[string]int{"": 0, "integration": 1} {
 		t.Setenv("ZKCTL_TEST_TIER", tier)
 		if jobs, err := plan([]string{"./..."}, nil); err != nil || len(jobs) != want {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
 // Dial returns a connection that is closed with the test. Unless patience is 0, it sets the deadline.
@@ -50,13 +49,46 @@ func Ask(t testing.TB, conn net.Conn, payload []byte) []byte {
 	return answer
 }
 
-// Handshake asks for a new session, and returns the payload of the answer. Old clients send no read-only flag.
-func Handshake(conn net.Conn, timeout time.Duration, readOnlyFlag bool) ([]byte, error) {
-	hello := proto.ConnectRequest{Timeout: int32(timeout.Milliseconds()), Password: make([]byte, proto.PasswordSize), HasReadOnly: readOnlyFlag}
-	if _, err := conn.Write(Frame(hello.Append(nil))); err != nil {
+// A Hello is a connect request. It is encoded here, so that a mistake in the server's own encoder does not go unnoticed.
+type Hello struct {
+	Zxid     int64 // the last one that the client has seen
+	Timeout  time.Duration
+	Session  int64  // 0 for a new one
+	Password []byte // nil for 16 zeros
+	Old      bool   // as in version 3.3 and earlier, without the read-only flag
+	ReadOnly bool
+}
+
+// Bytes returns the payload of the request.
+func (h Hello) Bytes() []byte {
+	if h.Password == nil {
+		h.Password = make([]byte, 16)
+	}
+	b := binary.BigEndian.AppendUint32(nil, 0) // protocol version
+	b = binary.BigEndian.AppendUint64(b, uint64(h.Zxid))
+	b = binary.BigEndian.AppendUint32(b, uint32(h.Timeout.Milliseconds()))
+	b = binary.BigEndian.AppendUint64(b, uint64(h.Session))
+	b = append(b, Frame(h.Password)...)
+	switch {
+	case h.Old:
+		return b
+	case h.ReadOnly:
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
+// Send sends the request, and returns the payload of the answer.
+func (h Hello) Send(conn net.Conn) ([]byte, error) {
+	if _, err := conn.Write(Frame(h.Bytes())); err != nil {
 		return nil, err
 	}
 	return Read(conn)
+}
+
+// Handshake asks for a new session, and returns the payload of the answer. Old clients send no read-only flag.
+func Handshake(conn net.Conn, timeout time.Duration, readOnlyFlag bool) ([]byte, error) {
+	return Hello{Timeout: timeout, Old: !readOnlyFlag}.Send(conn)
 }
 
 // Session is [Dial] and the [Handshake] of an old client. To close the connection does not end the session.

@@ -231,8 +231,7 @@ func TestDenied(t *testing.T) {
 			}
 			cmd := exec.Command("/bin/sh", "-c", script, "sh", file, "", "", "/bin/true", "none")
 			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
-			out, err := cmd.Output()
-			testutil.Must(t, err)
+			out := testutil.Output(t, cmd)
 			want := c.denied
 			if want != "" {
 				want = base + want

@@ -15,14 +15,10 @@ func TestStateOf(t *testing.T) {
 	}
 	child := exec.Command("true")
 	testutil.Must(t, child.Start())
-	for end := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
-		if state, parent := stateOf(child.Process.Pid); state == "Z" && parent == os.Getpid() {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("a child that has ended is no zombie")
-		}
-	}
+	testutil.Waiter{Limit: 30 * time.Second, Pause: time.Millisecond}.Until(t, "the child that has ended is a zombie", func() bool {
+		state, parent := stateOf(child.Process.Pid)
+		return state == "Z" && parent == os.Getpid()
+	})
 	_ = child.Wait()
 	if state, _ := stateOf(child.Process.Pid); state != "" {
 		t.Errorf("state %q after the end", state)

@@ -123,8 +123,7 @@ func TestNamesAsJava(t *testing.T) {
 	}
 	cmd := exec.CommandContext(t.Context(), java, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "testdata/Names.java")
 	cmd.Stdin = strings.NewReader(in.String())
-	out, err := cmd.Output()
-	testutil.Must(t, err)
+	out := testutil.Output(t, cmd)
 	lines, asked := strings.Fields(string(out)), strings.Split(in.String(), "\n")
 	if len(lines) != len(want) {
 		t.Fatalf("%d answers for %d requests", len(lines), len(want))

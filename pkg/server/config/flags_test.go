@@ -52,8 +52,7 @@ func TestShellWordsLikeShell(t *testing.T) {
 		t.Fatal("no sh on this host")
 	}
 	for _, text := range []string{`a  b`, `'a b'"c d"e`, `a\ b \\ \'`, `"a\\b\"c\d"`, `'' "" a`, `a'b\c'd`, "a\tb", `"it's"`} {
-		out, err := exec.Command(sh, "-c", `printf '[%s]' `+text).Output()
-		testutil.Must(t, err)
+		out := testutil.Output(t, exec.Command(sh, "-c", `printf '[%s]' `+text))
 		words, err := shellWords(text)
 		if got := "[" + strings.Join(words, "][") + "]"; err != nil || got != string(out) {
 			t.Errorf("%s: got %s, %v; sh returns %s", text, got, err, out)

@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,10 +14,7 @@ import (
 
 // TestPropertiesLikeJava compares the result with that of java.util.Properties for the same files.
 func TestPropertiesLikeJava(t *testing.T) {
-	inputs, err := filepath.Glob("testdata/properties/*.in")
-	if err != nil || len(inputs) == 0 {
-		t.Fatalf("no inputs: %v", err)
-	}
+	inputs := testutil.Glob(t, "testdata/properties/*.in", 1)
 	for _, in := range inputs {
 		t.Run(filepath.Base(in), func(t *testing.T) {
 			text := read(t, in)
@@ -75,8 +71,7 @@ func TestPropertyLineNumbers(t *testing.T) {
 func FuzzProperties(f *testing.F) {
 	inputs, _ := filepath.Glob("testdata/properties/*.in")
 	for _, in := range inputs {
-		text, err := os.ReadFile(in)
-		testutil.Must(f, err)
+		text := testutil.ReadFile(f, in)
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {

@@ -20,8 +20,7 @@ func TestFilesBeyondLimits(t *testing.T) {
 		return b.String()
 	}
 	dir := t.TempDir()
-	dynamic := filepath.Join(dir, "dynamic")
-	testutil.Must(t, os.WriteFile(dynamic, []byte(lines(maxKeys+1, "server.%d=h:1:2")), 0o600))
+	dynamic := testutil.WriteFile(t, filepath.Join(dir, "dynamic"), lines(maxKeys+1, "server.%d=h:1:2"), 0o600)
 	testutil.Must(t, os.Symlink("/dev/zero", filepath.Join(dir, "myid")))
 	for _, tt := range []struct{ text, want string }{
 		{strings.Repeat("#", limit.Settings), "zoo.cfg: too large: the limit is 1 MiB; check that it is the right file"},

@@ -110,8 +110,7 @@ func TestStopKillsAfterTimeout(t *testing.T) {
 // A pid file that a crash left must not be taken for a running server, even
 // when its number is that of a living process.
 func TestStalePIDFile(t *testing.T) {
-	path := filepath.Join(t.TempDir(), PIDFileName)
-	testutil.Must(t, os.WriteFile(path, []byte(strconv.Itoa(os.Getppid())), 0o644))
+	path := testutil.WriteFile(t, filepath.Join(t.TempDir(), PIDFileName), strconv.Itoa(os.Getppid()), 0o644)
 	if pid, err := Running(path); pid != 0 || err != nil {
 		t.Errorf("Running = %d, %v, want none", pid, err)
 	}

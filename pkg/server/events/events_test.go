@@ -57,8 +57,7 @@ func TestRecordSurvivesTornLines(t *testing.T) {
 	}
 	testutil.Must(t, write(dir, event("a"), event("b\nc")))
 	file := filepath.Join(dir, FileName)
-	text, err := os.ReadFile(file)
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, file)
 	torn := slices.Concat(text, []byte("\x00\x00\nnull\n{}\n"), text[:20])
 	testutil.Must(t, os.WriteFile(file, torn, 0o640))
 	testutil.Must(t, write(dir, event("d")))
@@ -257,9 +256,8 @@ func TestListHasWhatWaits(t *testing.T) {
 	defer l.Close()
 	defer close(block)
 	l.Add(event("a"))
-	for len(read(t, dir)) == 0 { // a is written, and still waits for the answer
-		time.Sleep(time.Millisecond)
-	}
+	// a is written, and still waits for the answer.
+	testutil.Waiter{Limit: time.Minute, Pause: time.Millisecond}.Until(t, "the first event", func() bool { return len(read(t, dir)) > 0 })
 	l.Add(event("b"))
 	list, err := l.List()
 	testutil.Must(t, err)

@@ -106,8 +106,7 @@ func TestDumpWithoutTransactions(t *testing.T) {
 		{strings.Repeat("\x00", 1<<16), "note the file holds no transaction"},
 		{"tickTime=2000\ninitLimit=10\n", "damage the file's header is not that of a log"},
 	} {
-		path := filepath.Join(dir, "log.1")
-		testutil.Must(t, os.WriteFile(path, []byte(c.text), 0o644))
+		path := testutil.WriteFile(t, filepath.Join(dir, "log.1"), c.text, 0o644)
 		findings, err := Dump(t.Context(), []string{path}, DumpOptions{}, func(*Entry) error { return nil })
 		testutil.Must(t, err)
 		wantFindings(t, findings, c.want)

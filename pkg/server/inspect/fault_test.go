@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
@@ -30,31 +31,24 @@ func onDisk(d *faultdisk.Disk) storage.Options {
 func filled(t *testing.T) *faultdisk.Disk {
 	t.Helper()
 	d := faultdisk.New()
-	s, err := storage.Open(onDisk(d))
-	testutil.Must(t, err)
-	r, err := s.Recover(t.Context())
-	testutil.Must(t, err)
-	must := func(err error) {
-		t.Helper()
-		testutil.Must(t, err)
-	}
-	must(s.WriteEpochs(storage.Epochs{Accepted: 5}))
+	s, r := stored.Recover(t, onDisk(d))
+	testutil.Must(t, s.WriteEpochs(storage.Epochs{Accepted: 5}))
 	for z := int64(1); z <= 12; z++ {
 		x := &txn.Txn{
 			Header: txn.Header{Zxid: z, Time: z, Type: proto.OpCreate},
 			Body:   &txn.Create{Path: fmt.Sprintf("/n%d", z), Data: bytes.Repeat([]byte{byte(z)}, 100), ACL: proto.WorldAnyone(), ParentCVersion: int32(z)},
 		}
-		must(s.Append([]storage.Record{{Zxid: z, Data: x.Append(nil)}}))
+		testutil.Must(t, s.Append([]storage.Record{{Zxid: z, Data: x.Append(nil)}}))
 		r.Tree.Apply(x)
 		r.Tree.SetLastZxid(z)
 		switch z {
 		case 4, 8:
 			_, err := s.WriteSnapshot(r.Tree.Snapshot(), nil)
-			must(err)
-			must(s.Roll())
+			testutil.Must(t, err)
+			testutil.Must(t, s.Roll())
 		}
 	}
-	must(s.Close())
+	testutil.Must(t, s.Close())
 	return d.Crash(faultdisk.Nothing)
 }
 
@@ -67,11 +61,8 @@ func recovered(t *testing.T, d *faultdisk.Disk) *storage.Recovered {
 // recoverStore recovers a store, and calls change unless it is nil.
 func recoverStore(t *testing.T, o storage.Options, change func(*storage.Store) error) *storage.Recovered {
 	t.Helper()
-	s, err := storage.Open(o)
-	testutil.Must(t, err)
+	s, r := stored.Recover(t, o)
 	defer s.Close()
-	r, err := s.Recover(t.Context())
-	testutil.Must(t, err)
 	if change != nil {
 		testutil.Must(t, change(s))
 	}
@@ -174,11 +165,8 @@ func TestEveryCrashPointOfSetAside(t *testing.T) {
 	members := filepath.Join("/data", storage.VersionDir, storage.MembersName)
 	promised := func() *faultdisk.Disk {
 		d := filled(t)
-		s, err := storage.Open(onDisk(d))
-		testutil.Must(t, err)
+		s, _ := stored.Recover(t, onDisk(d))
 		defer s.Close()
-		_, err = s.Recover(t.Context())
-		testutil.Must(t, err)
 		testutil.Must(t, errors.Join(s.WriteEpochs(storage.Epochs{Accepted: 9, Current: 8}), s.KeepMembers(storage.Members{Listed: "server.1=a:1:2"})))
 		return d
 	}

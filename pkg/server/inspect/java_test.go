@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -16,9 +17,7 @@ import (
 // javaTool runs a tool of Apache's on this machine's jars.
 func javaTool(t *testing.T, class string, args ...string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("each file starts a JVM")
-	}
+	testutil.Long(t, "each file starts a JVM")
 	need.Program(t, "java", "default-jdk-headless")
 	const dir = "/usr/share/java/"
 	need.File(t, dir+"zookeeper.jar", "libzookeeper-java")
@@ -26,12 +25,7 @@ func javaTool(t *testing.T, class string, args ...string) string {
 	for _, jar := range []string{"zookeeper", "zookeeper-jute", "commons-cli", "commons-io", "slf4j-api", "slf4j-simple", "snappy-java", "metrics-core", "jackson-core", "jackson-databind", "jackson-annotations", "netty-common", "netty-handler", "netty-transport", "netty-buffer"} {
 		path += dir + jar + ".jar:"
 	}
-	cmd := exec.Command("java", append([]string{"-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", path, class}, args...)...)
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s", class, err, out)
-	}
-	return string(out)
+	return string(testutil.Output(t, exec.Command("java", append([]string{"-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", path, class}, args...)...)))
 }
 
 // TestDumpAsApache compares session, cxid, zxid and type of each transaction with

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -275,14 +276,13 @@ func TestCutIsUndone(t *testing.T) {
 func TestCutOfDamagedEnd(t *testing.T) {
 	dir := copied(t, "apache-3.9")
 	path := filepath.Join(dir, "version-2", "log.c")
-	b, err := os.ReadFile(path)
-	testutil.Must(t, err)
+	b := testutil.ReadFile(t, path)
 	second := 16 + 13 + int64(binary.BigEndian.Uint32(b[16+8:])) // 0xd
 	flip(t, path, second+20)
 	if _, err := Cut(t.Context(), CutOptions{Zxid: 0xd, Dirs: []string{dir}, Now: time.Now()}); err == nil || !strings.Contains(err.Error(), "lead to 0xc only") {
 		t.Errorf("cut behind the damage: %v", err)
 	}
-	_, err = Cut(t.Context(), CutOptions{Zxid: 0xc, Dirs: []string{dir}, Now: time.Now()})
+	_, err := Cut(t.Context(), CutOptions{Zxid: 0xc, Dirs: []string{dir}, Now: time.Now()})
 	testutil.Must(t, err)
 	if got := lastOf(t, dir); got != 0xc {
 		t.Errorf("0x%x", got)
@@ -313,11 +313,8 @@ func TestCutRefuses(t *testing.T) {
 // file looks complete, but a server refuses it. Only an Apache server may have cut it on purpose.
 func TestVerifyFindsLostEnd(t *testing.T) {
 	dir := t.TempDir()
-	s, err := storage.Open(storage.Options{DataDir: dir, ForceSync: true, PreAllocKB: 64})
-	testutil.Must(t, err)
+	s, _ := stored.Recover(t, storage.Options{DataDir: dir, ForceSync: true, PreAllocKB: 64})
 	defer s.Close()
-	_, err = s.Recover(t.Context())
-	testutil.Must(t, err)
 	var ends []int64
 	for zxid := int64(1); zxid <= 5; zxid++ {
 		x := txn.Txn{Header: txn.Header{Zxid: zxid, Type: proto.OpCreateSession}, Body: &txn.CreateSession{Timeout: 4000}}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
@@ -39,11 +40,8 @@ func TestEveryCrashPointOfRestoreSnapshot(t *testing.T) {
 	testutil.Repeating(t)
 	member := func() *faultdisk.Disk {
 		d := filled(t)
-		s, err := storage.Open(onDisk(d))
-		testutil.Must(t, err)
+		s, _ := stored.Recover(t, onDisk(d))
 		defer s.Close()
-		_, err = s.Recover(t.Context())
-		testutil.Must(t, err)
 		testutil.Must(t, errors.Join(s.WriteEpochs(storage.Epochs{Accepted: 9, Current: 8}), s.KeepOrigin(storage.Origin{Database: 5})))
 		return d
 	}
@@ -58,11 +56,8 @@ func TestEveryCrashPointOfRestoreSnapshot(t *testing.T) {
 	state := func(d *faultdisk.Disk) string {
 		o := onDisk(d)
 		o.Member = true
-		s, err := storage.Open(o)
-		testutil.Must(t, err)
+		s, r := stored.Recover(t, o)
 		defer s.Close()
-		r, err := s.Recover(t.Context())
-		testutil.Must(t, err)
 		if r.EpochsErr != nil {
 			return "does not start"
 		}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -176,8 +175,7 @@ func BenchmarkSet(b *testing.B) {
 // of a leader, a follower and a standalone server; QuotaMetricsUtils.java for
 // quotas).
 func TestNamesLikeApache(t *testing.T) {
-	text, err := os.ReadFile("testdata/apache-3.9.txt")
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, "testdata/apache-3.9.txt")
 	theirs := strings.Fields(string(text))
 	ours := map[string]string{
 		"goroutines":                   "in place of the threads of a JVM",

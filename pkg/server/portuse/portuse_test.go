@@ -12,11 +12,9 @@ import (
 )
 
 func TestExplain(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	testutil.Must(t, err)
-	defer ln.Close()
+	ln := testutil.Listen(t)
 	address := ln.Addr().String()
-	_, err = net.Listen("tcp", address)
+	_, err := net.Listen("tcp", address)
 	got := Explain(err, address)
 	if want := fmt.Sprintf("held by process %d (", os.Getpid()); !errors.Is(got, err) || !strings.Contains(got.Error(), want) || !strings.Contains(got.Error(), address) {
 		t.Errorf("%v does not tell of %s and %s", got, address, want)

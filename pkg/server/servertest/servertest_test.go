@@ -15,25 +15,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/need"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 func connect(t *testing.T, addrs ...string) *client.Client {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	c, err := client.Open(ctx, client.Config{Servers: addrs, Timeout: time.Minute})
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return c
+	return zkclient.Open(t, client.Config{Servers: addrs, Timeout: time.Minute})
 }
 
 func TestStopAndStart(t *testing.T) {
@@ -172,9 +164,7 @@ func TestOtherModule(t *testing.T) {
 	} {
 		cmd := exec.CommandContext(t.Context(), "go", args...)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "GOPROXY=off", "GOWORK=off")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("go %s: %v\n%s", args[0], err, out)
-		}
+		testutil.Run(t, cmd)
 	}
 }
 

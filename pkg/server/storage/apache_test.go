@@ -39,9 +39,7 @@ func TestTrustEmptyIsForOneStart(t *testing.T) {
 // acknowledged after an incomplete truncation, and the next start completes it (ZOOKEEPER-3701).
 func TestTruncateWithFailingDisk(t *testing.T) {
 	for n := 0; ; n++ {
-		d := faultdisk.New()
-		s, r := mustOpen(t, testOptions(d))
-		testutil.Must(t, history(&script{}, s, r))
+		d, s, r := withHistory(t)
 		d.FailAt(d.Ops()+n, syscall.ENOSPC) // once; what follows it works again
 		err := s.Truncate(5)
 		if err == nil {
@@ -97,8 +95,7 @@ func TestStuckSnapshotHoldsUpNothing(t *testing.T) {
 // torn tail, even if nothing was logged after the start.
 func TestEveryByteOfRecoveredLogIsGuarded(t *testing.T) {
 	testutil.Repeating(t)
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	mustAppend(t, s, recs(1, 4)...)
 	d = d.Crash(faultdisk.Nothing)
 	mustOpen(t, testOptions(d))

@@ -46,9 +46,7 @@ func treeAt(zxid int64) *tree.Tree {
 
 func TestTruncate(t *testing.T) {
 	for _, to := range []int64{0, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12} {
-		d := faultdisk.New()
-		s, r := mustOpen(t, testOptions(d))
-		testutil.Must(t, history(&script{}, s, r))
+		d, s, r := withHistory(t)
 		if err := s.Truncate(to); err != nil {
 			t.Fatalf("truncate to %d: %v", to, err)
 		}
@@ -68,9 +66,7 @@ func TestTruncate(t *testing.T) {
 }
 
 func TestTruncateRefuses(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
-	testutil.Must(t, history(&script{}, s, r))
+	_, s, _ := withHistory(t)
 	for _, to := range []int64{13, 1<<32 | 1} {
 		if err := s.Truncate(to); !errors.Is(err, ErrCannotTruncate) {
 			t.Errorf("truncate to 0x%x: %v", to, err)
@@ -145,9 +141,7 @@ func TestEveryCrashPointOfInstall(t *testing.T) {
 }
 
 func TestInstallLeavesNoOldRecord(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
-	testutil.Must(t, history(&script{}, s, r))
+	d, s, r := withHistory(t)
 	testutil.Must(t, s.Install(treeAt(7).Snapshot(), nil))
 	mustAppend(t, s, recs(8, 9)...)
 	s, r = mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
@@ -162,8 +156,7 @@ func TestEveryCrashPointOfEpochs(t *testing.T) {
 	testutil.Repeating(t)
 	list := []Epochs{{1, 0}, {1, 1}, {5, 1}, {5, 5}, {12, 12}}
 	for ops := 0; ; ops++ {
-		d := faultdisk.New()
-		s, _ := mustOpen(t, testOptions(d))
+		d, s, _ := emptyStore(t)
 		d.StopAfter(ops)
 		done := 0
 		for _, e := range list {
@@ -227,9 +220,7 @@ func TestReadEpochs(t *testing.T) {
 }
 
 func TestStaleIntentIsForgotten(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
-	testutil.Must(t, history(&script{}, s, r))
+	d, _, r := withHistory(t)
 	put(t, d, "/data/version-2/zkctl.intent", []byte("truncate 0x3 0x6\n"))
 	_, r = mustOpen(t, testOptions(d.Crash(faultdisk.All)))
 	if r.LastZxid != 12 {

@@ -151,8 +151,7 @@ func TestEveryByteOfOlderLogIsGuarded(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d := faultdisk.New()
-			s, _ := mustOpen(t, testOptions(d))
+			d, s, _ := emptyStore(t)
 			mustAppend(t, s, recs(1, 4)...)
 			d, s = again(t, d, s)
 			mustAppend(t, s, rec(1<<32|1))
@@ -175,8 +174,7 @@ func TestEveryByteOfOlderLogIsGuarded(t *testing.T) {
 
 func TestEveryByteOfSnapshotIsGuarded(t *testing.T) {
 	testutil.Repeating(t)
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	tr := treeAt(4)
 	tr.SetLastZxid(4)
 	snapshotOf(t, s, tr)
@@ -256,9 +254,7 @@ func TestDamage(t *testing.T) {
 }
 
 func TestInvalidSnapshotsAreSkippedOnlyWithWholeLog(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
-	testutil.Must(t, history(&script{}, s, r))
+	d, _, r := withHistory(t)
 	put(t, d, snap8, get(t, d, snap8)[:200])
 	d = d.Crash(faultdisk.All)
 	r, err := tryRecover(d)
@@ -280,9 +276,7 @@ func TestInvalidSnapshotsAreSkippedOnlyWithWholeLog(t *testing.T) {
 // to continue an older snapshot, because a later epoch can follow any transaction. The simulation
 // of ensembles found this bug (seed 1687).
 func TestSkippedSnapshotFromLeader(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
-	testutil.Must(t, history(&script{}, s, r))
+	d, _, _ := withHistory(t)
 	const first = 2<<32 | 1
 	put(t, d, "/data/version-2/snapshot.100000001", get(t, d, snap8)[:200])
 	put(t, d, "/logs/version-2/log.200000001", javaLog(recs(first, first+2), 9))
@@ -300,9 +294,7 @@ func TestSkippedSnapshotFromLeader(t *testing.T) {
 }
 
 func TestLogThatStartsAfterSnapshotIsRefused(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
-	testutil.Must(t, history(&script{}, s, r))
+	d, _, _ := withHistory(t)
 	for _, name := range []string{"/logs/version-2/log.1", "/logs/version-2/log.7"} {
 		testutil.Must(t, d.Remove(name))
 	}
@@ -312,8 +304,7 @@ func TestLogThatStartsAfterSnapshotIsRefused(t *testing.T) {
 }
 
 func TestFailedSyncStopsAcknowledging(t *testing.T) {
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	mustAppend(t, s, recs(1, 2)...)
 	d.Fail("sync", "log.*", syscall.EIO)
 	testutil.Must(t, s.Append(recs(3, 4)))
@@ -338,8 +329,7 @@ func TestFailedSyncStopsAcknowledging(t *testing.T) {
 
 func TestFullDisk(t *testing.T) {
 	for room := 0; room < 40; room++ {
-		d := faultdisk.New()
-		s, r := mustOpen(t, testOptions(d))
+		d, s, r := emptyStore(t)
 		mustAppend(t, s, recs(1, 4)...)
 		apply(t, r.Tree, recs(1, 4)...)
 		d.Limit(d.Used() + room*faultdisk.Sector)
@@ -374,8 +364,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 func TestLayout(t *testing.T) {
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	if _, err := Open(testOptions(d)); !errors.Is(err, disk.ErrLocked) || !strings.Contains(err.Error(), fmt.Sprint(os.Getpid())) {
 		t.Fatal(err)
 	}

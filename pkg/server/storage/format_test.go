@@ -9,14 +9,12 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
-	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 )
 
 // TestFormat: a directory of format 1 has no file with its format, so that it does not change. A
 // release that knows a newer format notes it, and then no older one continues with the files.
 func TestFormat(t *testing.T) {
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	if _, err := d.Stat(s.snapDir + "/" + FormatName); (Format == 1) != notExist(err) {
 		t.Errorf("format %d, and %s: %v", Format, FormatName, err)
 	}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"path/filepath"
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
@@ -52,8 +51,7 @@ func FuzzLog(f *testing.F) {
 
 // FuzzSnapshot checks that any bytes with a valid seal are read as a tree or as damage.
 func FuzzSnapshot(f *testing.F) {
-	samples, err := filepath.Glob("testdata/*/version-2/snapshot.*")
-	testutil.Must(f, err)
+	samples := testutil.Glob(f, "testdata/*/version-2/snapshot.*", 0)
 	for _, path := range samples {
 		b, err := disk.ReadFile(disk.OS{}, path, 1<<20)
 		testutil.Must(f, err)

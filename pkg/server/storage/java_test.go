@@ -1,12 +1,10 @@
 package storage
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -37,8 +36,7 @@ func startJava(t *testing.T, dir string, snapshots int) (address string, stop fu
 	cfg := filepath.Join(t.TempDir(), "zoo.cfg")
 	text := fmt.Sprintf("tickTime=500\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nsnapCount=%d\nadmin.enableServer=false\n4lw.commands.whitelist=*\n", dir, port, snapshots)
 	testutil.Must(t, os.WriteFile(cfg, []byte(text), 0o600))
-	jars, err := filepath.Glob(javaJars + "/*.jar")
-	testutil.Must(t, err)
+	jars := testutil.Glob(t, javaJars+"/*.jar", 0)
 	cmd := exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", fmt.Sprintf("-Dzookeeper.snapCount=%d", snapshots), "-Dzookeeper.preAllocSize=64",
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", strings.Join(keepJars(jars), ":"),
 		"org.apache.zookeeper.server.quorum.QuorumPeerMain", cfg)
@@ -56,9 +54,18 @@ func startJava(t *testing.T, dir string, snapshots int) (address string, stop fu
 		}
 		return out.String()
 	}
-	t.Cleanup(func() { stop() })
+	t.Cleanup(func() {
+		if log := stop(); t.Failed() {
+			t.Log(log)
+		}
+	})
 	address = fmt.Sprintf("127.0.0.1:%d", port)
-	awaitServing(t, address, gone, stop)
+	testutil.Waiter{Limit: time.Minute, Pause: 50 * time.Millisecond}.Until(t, "the Java server serves", func() bool {
+		if len(gone) > 0 {
+			t.Fatalf("the Java server ended with %v", cmd.ProcessState)
+		}
+		return strings.Contains(ask(t, address, "srvr"), "Mode: standalone")
+	})
 	return address, stop
 }
 
@@ -76,38 +83,10 @@ func keepJars(all []string) []string {
 	return jars
 }
 
-// awaitServing waits until the server answers.
-func awaitServing(t *testing.T, address string, gone chan error, stop func() string) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
-		select {
-		case err := <-gone:
-			gone <- err
-			t.Fatalf("the Java server ended: %v\n%s", err, stop())
-		case <-time.After(50 * time.Millisecond):
-		}
-		if strings.Contains(ask(address, "srvr"), "Mode: standalone") {
-			return
-		}
-	}
-	t.Fatalf("the Java server does not serve\n%s", stop())
-}
-
-func ask(address, word string) string {
-	c, err := net.DialTimeout("tcp", address, time.Second)
-	if err != nil {
-		return ""
-	}
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(5 * time.Second))
-	if _, err := c.Write([]byte(word)); err != nil {
-		return ""
-	}
-	var b strings.Builder
-	for s := bufio.NewScanner(c); s.Scan(); {
-		b.WriteString(s.Text() + "\n")
-	}
-	return b.String()
+// ask returns the answer to a four-letter word, or nothing.
+func ask(t *testing.T, address, word string) string {
+	answer, _ := fourletter.Client{Timeout: 5 * time.Second}.Ask(t.Context(), address, word)
+	return string(answer)
 }
 
 var dial = gozk.Client{Timeout: 20 * time.Second}.Connect
@@ -123,8 +102,7 @@ func TestReadJavaFiles(t *testing.T) {
 	c := dial(t, address)
 	acl := zk.DigestACL(zk.PermAll, "user", "secret")
 	for i := range 60 {
-		_, err := c.Create(fmt.Sprintf("/a%03d", i), []byte(fmt.Sprint(i)), 0, zk.WorldACL(zk.PermAll))
-		testutil.Must(t, err)
+		gozk.Create(t, c, fmt.Sprintf("/a%03d", i), fmt.Sprint(i), 0)
 	}
 	must := func(_ any, err error) {
 		t.Helper()
@@ -138,8 +116,8 @@ func TestReadJavaFiles(t *testing.T) {
 	if _, err := c.Create("/a001", nil, 0, acl); !errors.Is(err, zk.ErrNodeExists) {
 		t.Fatal(err)
 	}
-	zxid := fieldOf(ask(address, "srvr"), "Zxid: ")
-	nodes := fieldOf(ask(address, "srvr"), "Node count: ")
+	zxid := fieldOf(ask(t, address, "srvr"), "Zxid: ")
+	nodes := fieldOf(ask(t, address, "srvr"), "Node count: ")
 	stop()
 
 	_, r := mustOpen(t, osOptions(dir))
@@ -201,7 +179,7 @@ func TestJavaReadsOurFiles(t *testing.T) {
 			// The Java server must read the remaining snapshot. It refuses to start without any.
 			testutil.Must(t, os.Remove(filepath.Join(dir, VersionDir, SnapshotFileName(0, c.compression))))
 			address, stop := startJava(t, dir, 1000)
-			if got := fieldOf(ask(address, "mntr"), "zk_digest_mismatches_count\t"); got != "0" {
+			if got := fieldOf(ask(t, address, "mntr"), "zk_digest_mismatches_count\t"); got != "0" {
 				t.Errorf("the Java server counts %q digest mismatches", got)
 			}
 			c := dial(t, address)
@@ -210,8 +188,7 @@ func TestJavaReadsOurFiles(t *testing.T) {
 					t.Fatalf("/n%x: %v", z, err)
 				}
 			}
-			_, err = c.Create("/java", nil, 0, zk.WorldACL(zk.PermAll))
-			testutil.Must(t, err)
+			gozk.Create(t, c, "/java", "", 0)
 			out := stop()
 			// Without a digest, the Java server logs that it is missing, as with snapshots of older
 			// releases.
@@ -240,10 +217,7 @@ func complains(log string) bool {
 
 // TestSamples reads files that unmodified Apache servers wrote.
 func TestSamples(t *testing.T) {
-	dirs, err := filepath.Glob("testdata/*/version-2")
-	if err != nil || len(dirs) == 0 {
-		t.Fatal("no samples", err)
-	}
+	dirs := testutil.Glob(t, "testdata/*/version-2", 1)
 	for _, dir := range dirs {
 		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {
 			to := t.TempDir()

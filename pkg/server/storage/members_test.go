@@ -21,8 +21,7 @@ var keptMembers = Members{Listed: "server.1=a:1:2:participant\nversion=0", After
 func TestKeepMembers(t *testing.T) {
 	later := Members{Listed: keptMembers.InForce}
 	for nth := 0; ; nth++ {
-		d := faultdisk.New()
-		s, r := mustOpen(t, testOptions(d))
+		d, s, r := emptyStore(t)
 		if r.Members != (Members{}) {
 			t.Fatalf("a new directory has %+v", r.Members)
 		}
@@ -100,8 +99,7 @@ func TestConfigBefore(t *testing.T) {
 		x := &txn.Txn{Header: txn.Header{Zxid: zxid, Type: proto.OpReconfig}, Body: &txn.SetData{Path: tree.ConfigPath, Data: []byte(text), Version: -1}}
 		return Record{Zxid: zxid, Data: x.Append(nil)}
 	}
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	for i, want := range []string{"", "first", "second"} {
 		testutil.Must(t, errors.Join(s.Append([]Record{change(int64(i+1), []string{"first", "second", "third"}[i])}), s.Sync()))
 		var r *Recovered

@@ -130,8 +130,7 @@ func offsetOf(fsys disk.FS, path string, zxid int64) (int, error) {
 // a power failure, which undoes the last mark. They have the records 1 to last, one in each batch.
 func openLogs(t *testing.T) (killed, failed *faultdisk.Disk, last int64) {
 	t.Helper()
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	for last < 90 {
 		last++
 		mustAppend(t, s, rec(last))
@@ -204,8 +203,7 @@ func TestEveryLengthOfOpenLog(t *testing.T) {
 // mark must not count, because the client does not know the file's key.
 func TestForgedMark(t *testing.T) {
 	for _, knowsKey := range []bool{false, true} {
-		d := faultdisk.New()
-		s, _ := mustOpen(t, testOptions(d))
+		d, s, _ := emptyStore(t)
 		mustAppend(t, s, recSize(1, 20_000), rec(2)) // then the next batch is written up to its mark at once
 		mustAppend(t, s, rec(3))
 		key := s.seg.key
@@ -352,8 +350,7 @@ func TestLongBatch(t *testing.T) {
 	testutil.NoRace(t)
 	t.Parallel()
 	for ops := 0; ; ops++ {
-		d := faultdisk.New()
-		s, _ := mustOpen(t, testOptions(d))
+		d, s, _ := emptyStore(t)
 		mustAppend(t, s, rec(1))
 		d.StopAfter(ops)
 		run, err := &script{acked: 1, begun: 1}, error(nil)
@@ -386,8 +383,7 @@ func TestLongBatch(t *testing.T) {
 
 // TestReadersOfOpenLog: a log that is being written reads as one with a normal end.
 func TestReadersOfOpenLog(t *testing.T) {
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	for z := int64(1); z < 100; z++ {
 		mustAppend(t, s, rec(z))
 		l, err := openLog(d, log1)

@@ -17,8 +17,7 @@ const epoch2 = int64(2 << 32)
 // epoch 2), log.200000003 (one), and snapshots at 0, 4 and 0x200000001.
 func twoEpochs(t *testing.T) *faultdisk.Disk {
 	t.Helper()
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	testutil.Must(t, s.WriteEpochs(Epochs{Accepted: 3, Current: 2}))
 	for _, part := range [][]Record{recs(1, 6), recs(7, 9), recs(epoch2+1, epoch2+2), recs(epoch2+3, epoch2+3)} {
 		mustAppend(t, s, part...)
@@ -106,8 +105,7 @@ func recoverErr(t *testing.T, d *faultdisk.Disk) error {
 // log that begins the next epoch are not accepted as a complete history.
 func TestMissingInstalledSnapshot(t *testing.T) {
 	for _, more := range []bool{false, true} {
-		d := faultdisk.New()
-		s, _ := mustOpen(t, testOptions(d))
+		d, s, _ := emptyStore(t)
 		testutil.Must(t, s.Install(treeAt(9).Snapshot(), nil))
 		if more {
 			mustAppend(t, s, rec(epoch2+1))

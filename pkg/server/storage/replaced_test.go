@@ -101,8 +101,7 @@ func found(r *Recovered) string { return fmt.Sprintf("0x%x %x", r.LastZxid, r.Tr
 
 // TestNewServerSetsNothingAside: the empty first snapshot of a new server is not a history.
 func TestNewServerSetsNothingAside(t *testing.T) {
-	d := faultdisk.New()
-	s, _ := mustOpen(t, testOptions(d))
+	d, s, _ := emptyStore(t)
 	testutil.Must(t, s.Install(grown(recs(1, 5)).Snapshot(), nil))
 	s, r := mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
 	if names := replacedDirs(t, s); r.LastZxid != 5 || len(names) > 0 || hasFile(t, s, "/data/version-2", "snapshot.0") {
@@ -114,8 +113,7 @@ func TestNewServerSetsNothingAside(t *testing.T) {
 // first with a truncation, then with its snapshot, and takes over its epochs. The data is set
 // aside.
 func TestEmptyLeaderDeletesNothing(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
+	d, s, r := emptyStore(t)
 	testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.Truncate(0)))
 	if r, err := s.Recover(context.Background()); err != nil || r.LastZxid != 0 {
 		t.Fatal(r, err)
@@ -142,8 +140,7 @@ func TestEmptyLeaderDeletesNothing(t *testing.T) {
 // TestRestoredEpochs: a member gets its epoch back only with the history that the ensemble knows,
 // whatever was restored in between.
 func TestRestoredEpochs(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
+	_, s, r := emptyStore(t)
 	testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.Truncate(9)))
 	_, err := s.Recover(context.Background())
 	testutil.Must(t, err)
@@ -171,9 +168,7 @@ func TestRestoredEpochs(t *testing.T) {
 // TestLaterTruncateKeepsReplacedLogs: files that lead up to a truncation are linked, and a later
 // truncation to an earlier zxid must not shorten them there.
 func TestLaterTruncateKeepsReplacedLogs(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
-	testutil.Must(t, history(&script{}, s, r))
+	_, s, _ := withHistory(t)
 	var ends []int64
 	for _, to := range []int64{11, 10, 5, 2} {
 		ends = append(ends, s.LastZxid())
@@ -203,9 +198,7 @@ func TestEveryCrashPointKeepsWhatIsReplaced(t *testing.T) {
 	} {
 		whole := contents(recs(1, 12))
 		for ops, done := 0, false; !done; ops++ {
-			d := faultdisk.New()
-			s, r := mustOpen(t, testOptions(d))
-			testutil.Must(t, history(&script{}, s, r))
+			d, s, _ := withHistory(t)
 			d.StopAfter(ops)
 			_ = replace(s) // stops there
 			done = !d.Stopped()
@@ -234,8 +227,7 @@ func TestEveryCrashPointOfRestore(t *testing.T) {
 	t.Parallel()
 	for _, member := range []bool{false, true} { // it was one in any case
 		for ops, done := 0, false; !done; ops++ {
-			d := faultdisk.New()
-			s, r := mustOpen(t, testOptions(d))
+			d, s, r := emptyStore(t)
 			testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.KeepMembers(keptMembers), s.Truncate(3), s.Close()))
 			d = fresh(d)
 			s, err := Open(testOptions(d))
@@ -265,8 +257,7 @@ func TestEveryOperationOfRestoreFails(t *testing.T) {
 	t.Parallel()
 	for _, f := range []faultdisk.Fault{{Err: syscall.EIO}, {Err: syscall.EIO, Effect: faultdisk.EffectAll}, {Err: syscall.ENOSPC, Stays: true}} {
 		for n, hit := 0, true; hit; n += stride(1) {
-			d := faultdisk.New()
-			s, r := mustOpen(t, testOptions(d))
+			d, s, r := emptyStore(t)
 			testutil.Must(t, errors.Join(history(&script{}, s, r), s.WriteEpochs(Epochs{5, 5}), s.KeepMembers(keptMembers), s.Truncate(3), s.Close()))
 			name := replacedDirs(t, s)[0]
 			d.Restart()
@@ -355,11 +346,7 @@ func TestReplacedWithFullDisk(t *testing.T) {
 			if r, err := s.Recover(context.Background()); err != nil || r.LastZxid != c.to {
 				t.Fatal(r, err)
 			}
-			for _, want := range c.says {
-				if !strings.Contains(log.String(), want) {
-					t.Errorf("the log lacks %q:\n%s", want, log.String())
-				}
-			}
+			testutil.Contains(t, log.String(), c.says...)
 			if got := strings.Contains(log.String(), "set the replaced history aside"); got != c.kept {
 				t.Errorf("kept %t:\n%s", got, log.String())
 			}
@@ -370,9 +357,7 @@ func TestReplacedWithFullDisk(t *testing.T) {
 // TestDiskErrorDeletesNothing: any other disk error stops the server before it deletes data.
 func TestDiskErrorDeletesNothing(t *testing.T) {
 	for _, op := range []string{"mkdir", "write", "sync", "rename", "link", "syncdir"} {
-		d := faultdisk.New()
-		s, r := mustOpen(t, testOptions(d))
-		testutil.Must(t, history(&script{}, s, r))
+		d, s, r := withHistory(t)
 		for _, pattern := range []string{"replaced-*", "log.*", ReplacedInfoName} {
 			d.Fail(op, pattern, syscall.EIO)
 		}
@@ -424,9 +409,7 @@ func TestReplacedIsCopied(t *testing.T) {
 func TestIntentOfAnOlderRelease(t *testing.T) {
 	for text, want := range map[string]int64{"truncate 0x3 0xc": 3, "install 0x8 0xc": 8, "install 0x9 0xc": 12} {
 		for _, b := range [][]byte{[]byte(text), addChecksum(intentName, text)} {
-			d := faultdisk.New()
-			s, r := mustOpen(t, testOptions(d))
-			testutil.Must(t, history(&script{}, s, r))
+			d, s, r := withHistory(t)
 			put(t, d, "/data/version-2/zkctl.intent", b)
 			s, r = mustOpen(t, testOptions(d.Crash(faultdisk.All)))
 			if r.LastZxid != want || hasFile(t, s, "/data/version-2", intentName) {
@@ -448,8 +431,7 @@ func TestIntentOfAnOlderRelease(t *testing.T) {
 // TestRestoreRefuses: Restore refuses damaged or missing data and changes nothing.
 func TestRestoreRefuses(t *testing.T) {
 	truncated := func() (*faultdisk.Disk, string) {
-		d := faultdisk.New()
-		s, r := mustOpen(t, testOptions(d))
+		d, s, r := emptyStore(t)
 		testutil.Must(t, errors.Join(history(&script{}, s, r), s.Truncate(3), s.Close()))
 		return d, replacedDirs(t, s)[0]
 	}

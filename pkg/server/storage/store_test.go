@@ -54,6 +54,22 @@ func mustOpen(t testing.TB, o Options) (*Store, *Recovered) {
 	return s, r
 }
 
+// emptyStore opens a store on a new disk.
+func emptyStore(t testing.TB) (*faultdisk.Disk, *Store, *Recovered) {
+	t.Helper()
+	d := faultdisk.New()
+	s, r := mustOpen(t, testOptions(d))
+	return d, s, r
+}
+
+// withHistory is emptyStore after [history].
+func withHistory(t testing.TB) (*faultdisk.Disk, *Store, *Recovered) {
+	t.Helper()
+	d, s, r := emptyStore(t)
+	testutil.Must(t, history(&script{}, s, r))
+	return d, s, r
+}
+
 func mustAppend(t testing.TB, s *Store, records ...Record) {
 	t.Helper()
 	testutil.Must(t, s.Append(records))
@@ -99,8 +115,7 @@ func apply(t testing.TB, tr *tree.Tree, records ...Record) {
 }
 
 func TestAppendAndRecover(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
+	d, s, r := emptyStore(t)
 	if !r.Fresh || r.LastZxid != 0 {
 		t.Fatalf("empty directory recovered as %+v", r)
 	}
@@ -131,8 +146,7 @@ func TestAppendRefusesGaps(t *testing.T) {
 }
 
 func TestSnapshotAndRecover(t *testing.T) {
-	d := faultdisk.New()
-	s, r := mustOpen(t, testOptions(d))
+	d, s, r := emptyStore(t)
 	list := recs(1, 10)
 	mustAppend(t, s, list...)
 	apply(t, r.Tree, list[:6]...)
@@ -309,8 +323,7 @@ func TestEveryCrashPointOfSnapshot(t *testing.T) {
 func TestEveryCrashPointOfRecover(t *testing.T) {
 	testutil.Repeating(t)
 	for seed := range uint64(30) {
-		d := faultdisk.New()
-		s, _ := mustOpen(t, testOptions(d))
+		d, s, _ := emptyStore(t)
 		c := &script{}
 		testutil.Must(t, c.append(s, recs(1, 20)...))
 		testutil.Must(t, s.Append(recs(21, 60)))

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -148,8 +147,7 @@ func TestEncryptedKeys(t *testing.T) {
 			dir := t.TempDir()
 			pki.Write(t, dir, "plain.pem", id.KeyPEM(t))
 			testutil.RunIn(t, dir, "openssl", append([]string{"pkcs8", "-topk8", "-in", "plain.pem", "-out", "k.pem", "-passout", "pass:" + password}, args...)...)
-			text, err := os.ReadFile(filepath.Join(dir, "k.pem"))
-			testutil.Must(t, err)
+			text := testutil.ReadFile(t, filepath.Join(dir, "k.pem"))
 			location := pki.Write(t, dir, "k.pem", append(text, id.CertPEM()...))
 			pair, err := (store{"ssl.keyStore.", config.Store{Location: location, Password: password}}).keyPair()
 			if err != nil || !pair.Leaf.Equal(id.Cert) {

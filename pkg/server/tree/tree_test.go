@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -512,11 +511,9 @@ func TestGoldenSnapshot(t *testing.T) {
 	}
 	name := filepath.Join("testdata", "golden", "snapshot.hex")
 	if *update {
-		testutil.Must(t, os.MkdirAll(filepath.Dir(name), 0o755))
-		testutil.Must(t, os.WriteFile(name, []byte(hex.Dump(b.Bytes())), 0o644))
+		testutil.WriteFile(t, name, hex.Dump(b.Bytes()), 0o644)
 	}
-	want, err := os.ReadFile(name)
-	testutil.Must(t, err)
+	want := testutil.ReadFile(t, name)
 	if got := hex.Dump(b.Bytes()); got != string(want) {
 		t.Errorf("the bytes of a snapshot changed; if that is meant run with -update:\n%s", got)
 	}
@@ -526,8 +523,7 @@ func TestGoldenSnapshot(t *testing.T) {
 // children of small directories in the order of their creation, and those of large
 // directories by hash. The order of siblings in a snapshot has no meaning.
 func TestReadsSnapshotInHashOrder(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("testdata", "golden", "snapshot-in-hash-order.hex"))
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, filepath.Join("testdata", "golden", "snapshot-in-hash-order.hex"))
 	got, err := Read(bytes.NewReader(undump(t, string(text))), Options{})
 	testutil.Must(t, err)
 	want := sample()

@@ -4,10 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -16,18 +15,10 @@ import (
 // goroutines that share one session. The server runs on the same machine and does not sync its log.
 func BenchmarkClients(b *testing.B) {
 	e := ensemble.Start(b, ensemble.Options{Config: map[string]string{"forceSync": "no"}})
-	c, err := client.Open(b.Context(), client.Config{Servers: e.Addrs()})
-	testutil.Must(b, err)
-	defer c.Close()
-	other, events, err := zk.Connect(e.Addrs(), 10*time.Second, zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
-	testutil.Must(b, err)
-	defer other.Close()
-	go func() {
-		for range events { // or the client drops events
-		}
-	}()
+	c := zkclient.Open(b, client.Config{Servers: e.Addrs()})
+	other := gozk.Client{Timeout: 10 * time.Second}.Dial(b, e.Addrs()...)
 	data := make([]byte, 100)
-	_, err = c.Create(b.Context(), "/bench", data)
+	_, err := c.Create(b.Context(), "/bench", data)
 	testutil.Must(b, err)
 	for _, bench := range []struct {
 		name string

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -163,12 +164,12 @@ func TestCacheFromWatches(t *testing.T) {
 func followChanges(t *testing.T, e *ensemble.Ensemble, seed uint64) {
 	rnd, root := rand.New(rand.NewPCG(seed, 0)), fmt.Sprint("/seed", seed)
 	cfg := client.Config{Servers: e.Addrs(), Timeout: 40 * time.Second}
-	_, err := open(t, cfg).Create(patient(t), root, nil)
+	_, err := zkclient.Open(t, cfg).Create(patient(t), root, nil)
 	testutil.Must(t, err)
 	cfg.Chroot = root
-	writer, r, tree := open(t, cfg), new(relay), make(map[string]string)
+	writer, r, tree := zkclient.Open(t, cfg), new(relay), make(map[string]string)
 	cfg.Dial = r.dial
-	k := &cache{c: open(t, cfg), data: make(map[string]string), watches: map[string]*client.Watch{"/": nil}}
+	k := &cache{c: zkclient.Open(t, cfg), data: make(map[string]string), watches: map[string]*client.Watch{"/": nil}}
 	for round := range 12 {
 		between := rnd.IntN(2) == 0
 		r.events.Store(between)

@@ -9,20 +9,12 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
-
-// open connects a client to all servers, and closes it with the test.
-func open(t *testing.T, cfg client.Config) *client.Client {
-	t.Helper()
-	c, err := client.Open(t.Context(), cfg)
-	testutil.Must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return c
-}
 
 // patient returns a context for requests that may wait for an election.
 func patient(t *testing.T) context.Context {
@@ -50,11 +42,11 @@ func TestSessionSurvives(t *testing.T) {
 	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"fastFailover": "false", "syncLimit": "50", "forceSync": "no"}})
 	e.WaitAll()
 	ctx := patient(t)
-	other := open(t, client.Config{Servers: e.Addrs()})
+	other := zkclient.Open(t, client.Config{Servers: e.Addrs()})
 	if _, err := other.Create(ctx, "/chroot", nil); err != nil {
 		t.Fatal(err)
 	}
-	c := open(t, client.Config{Servers: e.Addrs(), Chroot: "/chroot", Timeout: 20 * time.Second})
+	c := zkclient.Open(t, client.Config{Servers: e.Addrs(), Chroot: "/chroot", Timeout: 20 * time.Second})
 	if path, err := c.Create(ctx, "/e-", []byte("x"), client.Ephemeral, client.Sequential); err != nil || path != "/e-0000000000" {
 		t.Fatalf("created %q, %v", path, err)
 	}

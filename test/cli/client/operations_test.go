@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
@@ -200,7 +201,7 @@ func TestOperations(t *testing.T) {
 			launch := s.launch(t)
 			e := ensemble.Start(t, ensemble.Options{Launch: func(int) ensemble.Launcher { return launch }, Config: map[string]string{"extendedTypesEnabled": "true"}})
 			b := new(breaker)
-			c := open(t, client.Config{Servers: e.Addrs(), Timeout: 30 * time.Second, Dial: b.dial})
+			c := zkclient.Open(t, client.Config{Servers: e.Addrs(), Timeout: 30 * time.Second, Dial: b.dial})
 			for _, op := range operations() {
 				if op.since > s.version {
 					continue

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/servertest"
@@ -26,12 +26,12 @@ func TestExpiry(t *testing.T) {
 	t.Parallel() // it mostly waits
 	e := servertest.New(t, 1)
 	ctx := patient(t)
-	other := open(t, client.Config{Servers: e.Addrs()})
+	other := zkclient.Open(t, client.Config{Servers: e.Addrs()})
 	var away atomic.Bool
 	var refused atomic.Int32
 	var current atomic.Pointer[net.Conn]
 	var states []client.State
-	c := open(t, client.Config{
+	c := zkclient.Open(t, client.Config{
 		Servers: e.Addrs(), Timeout: 4 * time.Second,
 		OnState: func(s client.State) { states = append(states, s) },
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -90,7 +90,7 @@ func TestExpiry(t *testing.T) {
 func TestLargeAnswer(t *testing.T) {
 	e := servertest.New(t, 1)
 	ctx := patient(t)
-	c := open(t, client.Config{Servers: e.Addrs(), MaxReply: 1000})
+	c := zkclient.Open(t, client.Config{Servers: e.Addrs(), MaxReply: 1000})
 	if _, err := c.Create(ctx, "/large", make([]byte, 2000)); err != nil {
 		t.Fatal(err)
 	}
@@ -143,10 +143,9 @@ const loginFile = `Server {
 
 // TestSASL logs in with the right and with a wrong password.
 func TestSASL(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "jaas.conf")
-	testutil.Must(t, os.WriteFile(file, []byte(loginFile), 0o600))
+	file := testutil.TempFile(t, "jaas.conf", loginFile)
 	e := servertest.New(t, 1, "java.security.auth.login.config="+file, "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
-	c := open(t, client.Config{Servers: e.Addrs(), SASL: &client.SASL{User: "bob", Password: "secret"}})
+	c := zkclient.Open(t, client.Config{Servers: e.Addrs(), SASL: &client.SASL{User: "bob", Password: "secret"}})
 	ids, err := c.WhoAmI(patient(t))
 	if err != nil || !slices.Contains(ids, client.ID{Scheme: "sasl", ID: "bob"}) {
 		t.Errorf("the client is %v, %v", ids, err)
@@ -160,7 +159,7 @@ func TestSASL(t *testing.T) {
 func TestCredentials(t *testing.T) {
 	e := servertest.New(t, 1)
 	ctx := patient(t)
-	c := open(t, client.Config{Servers: e.Addrs(), Auth: []client.Auth{{Scheme: "digest", Data: []byte("a:1")}}})
+	c := zkclient.Open(t, client.Config{Servers: e.Addrs(), Auth: []client.Auth{{Scheme: "digest", Data: []byte("a:1")}}})
 	_, err := c.Create(ctx, "/mine", nil, client.WithACL(client.CreatorACL()...))
 	testutil.Must(t, err)
 	if err := c.AddAuth(ctx, "nonsense", []byte("x")); !errors.Is(err, client.ErrAuthFailed) {
@@ -169,7 +168,7 @@ func TestCredentials(t *testing.T) {
 	if _, _, err := c.Get(ctx, "/mine"); err != nil {
 		t.Errorf("after refused credentials: %v", err)
 	}
-	other := open(t, client.Config{Servers: e.Addrs()})
+	other := zkclient.Open(t, client.Config{Servers: e.Addrs()})
 	if _, _, err := other.Get(ctx, "/mine"); !errors.Is(err, client.ErrNoAuth) {
 		t.Errorf("without credentials: %v", err)
 	}
@@ -188,7 +187,7 @@ func TestTLS(t *testing.T) {
 	pki.Write(t, dir, "server.pem", ca.Issue(t, pki.Request{Name: "zk1", Hosts: []string{"zk1"}}).StorePEM(t))
 	e := servertest.New(t, 1, "client.portUnification=true", "ssl.clientAuth=none",
 		"ssl.keyStore.location="+filepath.Join(dir, "server.pem"), "ssl.trustStore.location="+filepath.Join(dir, "ca.pem"))
-	c := open(t, client.Config{Servers: e.Addrs(), TLS: &tls.Config{RootCAs: ca.Pool(), ServerName: "zk1"}})
+	c := zkclient.Open(t, client.Config{Servers: e.Addrs(), TLS: &tls.Config{RootCAs: ca.Pool(), ServerName: "zk1"}})
 	if _, err := c.Create(patient(t), "/tls", nil); err != nil {
 		t.Error(err)
 	}
@@ -202,7 +201,7 @@ func TestReadOnly(t *testing.T) {
 	e := ensemble.Start(t, ensemble.Options{Servers: 3, Config: map[string]string{"readonlymode.enabled": "true", "localSessionsEnabled": "true", "fastFailover": "false"}})
 	e.WaitAll()
 	ctx := patient(t)
-	writer := open(t, client.Config{Servers: e.Addrs()})
+	writer := zkclient.Open(t, client.Config{Servers: e.Addrs()})
 	if _, err := writer.Create(ctx, "/a", []byte("x")); err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +212,7 @@ func TestReadOnly(t *testing.T) {
 		text, err := fourletter.Ask(ctx, e.Addr(3), fourletter.Isro)
 		return err == nil && string(text) == fourletter.ReadOnly
 	})
-	c := open(t, client.Config{Servers: e.Addrs(), ReadOnly: true, Timeout: 20 * time.Second})
+	c := zkclient.Open(t, client.Config{Servers: e.Addrs(), ReadOnly: true, Timeout: 20 * time.Second})
 	if s := c.Session(); s.State != client.ConnectedReadOnly || s.Server != e.Addr(3) {
 		t.Errorf("%+v", s)
 	}
@@ -247,7 +246,7 @@ func TestUnknownRequest(t *testing.T) {
 	launch := ensemble.JavaOf(t, ensemble.Line34)
 	e := ensemble.Start(t, ensemble.Options{Launch: func(int) ensemble.Launcher { return launch }})
 	ctx := patient(t)
-	c := open(t, client.Config{Servers: e.Addrs()})
+	c := zkclient.Open(t, client.Config{Servers: e.Addrs()})
 	for range 20 {
 		if _, err := c.AddWatch(ctx, "/", false); !errors.Is(err, client.ErrUnimplemented) {
 			t.Fatalf("a persistent watch: %v", err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/cli"
@@ -18,10 +19,7 @@ var check = testutil.Must
 
 func open(t *testing.T, address string) *client.Client {
 	t.Helper()
-	c, err := client.Open(t.Context(), client.Config{Servers: []string{address}, Timeout: time.Minute})
-	check(t, err)
-	t.Cleanup(c.Leave)
-	return c
+	return zkclient.Visit(t, client.Config{Servers: []string{address}, Timeout: time.Minute})
 }
 
 // An outcome is what a command printed.

@@ -6,20 +6,20 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // constantOf evaluates a constant of a package that is written with numbers and units of time.
 func constantOf(t *testing.T, dir, name string) int64 {
 	t.Helper()
 	units := strings.NewReplacer("time.Second", "1", "time.Minute", "60", "math.MaxInt32", "(1<<31-1)", "math.MaxUint32", "(1<<32-1)")
-	files, err := filepath.Glob(filepath.Join("../../..", dir, "*.go"))
-	check(t, err)
+	files := testutil.Glob(t, filepath.Join("../../..", dir, "*.go"), 0)
 	for _, file := range files {
 		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
 		check(t, err)
@@ -49,8 +49,7 @@ func states(text string, want int64) bool {
 }
 
 func TestPageHasTheConstants(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/limits.md")
-	check(t, err)
+	page := testutil.ReadFile(t, "../../../docs/reference/limits.md")
 	for _, tt := range []struct{ row, dir, name string }{
 		{"length of a request", "pkg/server/jute", "DefaultMaxBuffer"},
 		{"memory for requests", "pkg/server/pipeline", "defaultRequestMemory"},

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -87,12 +89,8 @@ func ask(t *testing.T, q question) question {
 	text, err := json.Marshal(q)
 	check(t, err)
 	check(t, os.WriteFile(file, text, 0o600))
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestCostOfHistory$", "-limits.past.job="+file)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	text, err = os.ReadFile(file)
-	check(t, err)
+	testutil.Run(t, exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestCostOfHistory$", "-limits.past.job="+file))
+	text = testutil.ReadFile(t, file)
 	check(t, json.Unmarshal(text, &q))
 	return q
 }
@@ -123,8 +121,7 @@ func answer(t *testing.T, file string) {
 	var usage syscall.Rusage
 	check(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	q.Took, q.CallerCPU = time.Since(start), time.Duration(usage.Utime.Nano()+usage.Stime.Nano())
-	status, err := os.ReadFile("/proc/self/status") // the peak in usage includes that of the parent
-	check(t, err)
+	status := testutil.ReadFile(t, "/proc/self/status") // the peak in usage includes that of the parent
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	_, err = fmt.Sscan(peak, &q.CallerKiB)
 	check(t, err)
@@ -193,11 +190,8 @@ func (s wideTree) WriteTo(out io.Writer) (int64, error) {
 // writeHistory writes a snapshot and a log. The log has as many writes below /other as /app has values, and then the
 // deletes of these values. It returns the zxid before the first delete, and the last one.
 func writeHistory(t *testing.T, dir string, size, subtree int) (before, last past.Zxid) {
-	store, err := storage.Open(storage.Options{DataDir: dir})
-	check(t, err)
+	store, _ := stored.Recover(t, storage.Options{DataDir: dir})
 	defer func() { check(t, store.Close()) }()
-	_, err = store.Recover(t.Context())
-	check(t, err)
 	zxid := int64(1 << 32)
 	write := func(op proto.Op, body txn.Body) {
 		zxid++
@@ -209,7 +203,7 @@ func writeHistory(t *testing.T, dir string, size, subtree int) (before, last pas
 	}
 	write(proto.OpCreateSession, &txn.CreateSession{Timeout: 4000})
 	check(t, store.Sync())
-	_, err = store.WriteSnapshot(wideTree{subtree, size - subtree}, new(uint64(1)))
+	_, err := store.WriteSnapshot(wideTree{subtree, size - subtree}, new(uint64(1)))
 	check(t, err)
 	for i := range subtree {
 		write(proto.OpSetData, &txn.SetData{Path: leaf("/other", i), Data: make([]byte, valueSize), Version: 1})

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,10 +38,7 @@ func TestWatchesWithInstalledWhitelist(t *testing.T) {
 	}})
 	at := e.Addr(1)
 	host, _, _ := net.SplitHostPort(at)
-	file := filepath.Join(e.Dir(1), "zoo.cfg")
-	text, err := os.ReadFile(file)
-	check(t, err)
-	check(t, os.WriteFile(file, append(text, "admin.serverAddress="+host+"\n"...), 0o644))
+	testutil.AppendFile(t, filepath.Join(e.Dir(1), "zoo.cfg"), "admin.serverAddress="+host+"\n")
 	e.Restart(1)
 	e.WaitAll()
 	session := watchSome(t, at)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -42,12 +43,7 @@ func config(e *ensemble.Ensemble) bench.Config {
 // connect returns a client for the test itself.
 func connect(t *testing.T, e *ensemble.Ensemble) *client.Client {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), ensemble.Patience)
-	defer cancel()
-	c, err := client.Open(ctx, client.Config{Servers: e.Addrs()})
-	testutil.Must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return c
+	return zkclient.Open(t, client.Config{Servers: e.Addrs()})
 }
 
 // checkChildren checks the names below a znode.
@@ -267,8 +263,7 @@ func TestCredentials(t *testing.T) {
 	authority := pki.NewAuthority(t, "CA")
 	dir := t.TempDir()
 	file := func(name string, data []byte) string {
-		path := filepath.Join(dir, name)
-		testutil.Must(t, os.WriteFile(path, data, 0o600))
+		path := testutil.WriteFile(t, filepath.Join(dir, name), string(data), 0o600)
 		return path
 	}
 	server := file("server.pem", authority.Issue(t, pki.Request{Name: "server", Hosts: []string{"127.0.0.1"}}).StorePEM(t))

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -16,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -95,8 +96,7 @@ func TestHoldersUnderFaults(t *testing.T) {
 		e.WaitAll()
 	}
 	holders.Wait()
-	text, err := os.ReadFile(history)
-	must(t, err)
+	text := testutil.ReadFile(t, history)
 	var last, number int64
 	for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
 		token, err := strconv.ParseInt(line, 10, 64)
@@ -116,10 +116,7 @@ func TestHoldersUnderFaults(t *testing.T) {
 
 func open(t *testing.T, e *ensemble.Ensemble) *client.Client {
 	t.Helper()
-	c, err := client.Open(t.Context(), client.Config{Servers: e.Addrs()})
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return c
+	return zkclient.Open(t, client.Config{Servers: e.Addrs()})
 }
 
 // holder returns the process that holds the lock, or 0 if nobody does.

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/configfile"
 	"github.com/zkctl/zkctl/pkg/recipes"
@@ -241,11 +242,8 @@ func (s spy) Write(b []byte) (int, error) {
 
 func openThrough(t *testing.T, e *ensemble.Ensemble, see func([]byte)) *client.Client {
 	t.Helper()
-	c, err := client.Open(t.Context(), client.Config{Servers: e.Addrs(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+	return zkclient.Open(t, client.Config{Servers: e.Addrs(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		nc, err := new(net.Dialer).DialContext(ctx, network, address)
 		return spy{nc, see}, err
 	}})
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return c
 }

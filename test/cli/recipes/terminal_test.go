@@ -2,7 +2,6 @@ package recipes
 
 import (
 	"fmt"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/tmux"
 )
 
 // TestTerminal types into a shell: the command has the terminal, Ctrl-Z and fg work, and Ctrl-C also ends a script.
@@ -18,25 +18,13 @@ func TestTerminal(t *testing.T) {
 	t.Parallel()
 	need.Program(t, "tmux", "tmux")
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"maxSessionTimeout": "120000"}})
-	socket := t.TempDir() + "/tmux"
-	tmux := func(args ...string) string {
-		out, err := exec.Command("tmux", append([]string{"-S", socket}, args...)...).CombinedOutput()
-		if err != nil {
-			t.Fatalf("tmux %s: %v\n%s", args, err, out)
-		}
-		return string(out)
-	}
-	tmux("-f", "/dev/null", "new-session", "-d", "-x", "200", "-y", "50", "bash", "--noprofile", "--norc")
-	t.Cleanup(func() { tmux("kill-server") })
-	enter := func(line string) {
-		tmux("send-keys", "-l", line)
-		tmux("send-keys", "Enter")
-	}
+	w := tmux.Open(t, 200, 50)
+	enter := w.Enter
 	shows := func(pattern string) {
 		t.Helper()
 		r := regexp.MustCompile("(?m)" + pattern)
 		testutil.Waiter{Limit: ensemble.Patience, Pause: 50 * time.Millisecond}.NoError(t, pattern, func() error {
-			if screen := tmux("capture-pane", "-p"); !r.MatchString(screen) {
+			if screen := w.Do("capture-pane", "-p"); !r.MatchString(screen) {
 				return fmt.Errorf("the screen shows\n%s", screen)
 			}
 			return nil
@@ -48,13 +36,13 @@ func TestTerminal(t *testing.T) {
 	shows("^started$")
 	enter("first")
 	shows("^first\nfirst$")
-	tmux("send-keys", "C-z")
+	w.Do("send-keys", "C-z")
 	shows(`^\[1\]\+  Stopped`)
 	enter("fg")
 	shows("^> fg\n.") // bash names the job when the terminal echoes again
 	enter("second")
 	shows("^second\nsecond$")
-	tmux("send-keys", "C-c")
+	w.Do("send-keys", "C-c")
 	shows(`\^C\s*` + prompt)
 	enter("echo status $?")
 	shows("^status 130$")
@@ -67,11 +55,11 @@ func TestTerminal(t *testing.T) {
 			enter("typed")
 			shows("^typed\ntyped$")
 		}
-		tmux("send-keys", "C-c")
+		w.Do("send-keys", "C-c")
 		shows(prompt)
 		enter("echo status $?")
 		shows("^status 130$")
-		if screen := tmux("capture-pane", "-p"); strings.Contains(screen, "\nwrong") {
+		if screen := w.Do("capture-pane", "-p"); strings.Contains(screen, "\nwrong") {
 			t.Errorf("the script goes on after Ctrl-C:\n%s", screen)
 		}
 	}

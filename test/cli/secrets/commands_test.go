@@ -2,7 +2,6 @@ package secrets
 
 import (
 	"flag"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -56,8 +55,7 @@ func notRun() map[string]string {
 // commands returns all commands, and whether each has output formats. A test of cmd/zkctl keeps the page complete.
 func commands(t *testing.T) map[string]bool {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/reference/commands.md")
-	testutil.Must(t, err)
+	page := testutil.ReadFile(t, "../../../docs/reference/commands.md")
 	all := make(map[string]bool)
 	for _, section := range regexp.MustCompile(`(?m)^#+ zkctl `).Split(string(page), -1)[1:] {
 		name, text, _ := strings.Cut(section, "\n")

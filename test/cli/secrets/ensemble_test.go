@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil/fetch"
 	"github.com/zkctl/zkctl/internal/watchquery"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server"
@@ -165,16 +166,7 @@ func (w *world) fetch(port int, route, login string) (last string) {
 		if method == http.MethodPost && strings.HasPrefix(route, "/commands/restore") {
 			body = strings.NewReader("not a snapshot")
 		}
-		request, err := http.NewRequestWithContext(w.t.Context(), method, fmt.Sprintf("http://127.0.0.1:%d%s", port, route), body)
-		w.must(err)
-		if request.Close = true; login != "" {
-			request.Header.Set("Authorization", login)
-		}
-		answer, err := http.DefaultClient.Do(request)
-		w.must(err)
-		text, err := io.ReadAll(answer.Body)
-		w.must(err)
-		w.must(answer.Body.Close())
+		answer, text := fetch.Do(w.t, method, fmt.Sprintf("http://127.0.0.1:%d%s", port, route), login, body)
 		last = string(text)
 		w.collect(method+" "+route, fmt.Sprint(answer.Header, last))
 	}

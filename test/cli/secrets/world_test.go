@@ -2,16 +2,13 @@
 package secrets
 
 import (
-	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -22,6 +19,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/targz"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
@@ -56,9 +55,7 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) must(err error) {
 	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	testutil.Must(w.t, err)
 }
 
 var placeholder = regexp.MustCompile(`<<[\w-]+>>`)
@@ -151,7 +148,9 @@ func (w *world) collectFiles() {
 				w.t.Errorf("everybody can read %s, which has a secret", file)
 			}
 		case strings.HasSuffix(file, ".tar.gz"):
-			return w.collectArchive(file, text)
+			for _, f := range targz.Files(w.t, file) {
+				w.collect(filepath.Base(file)+": "+f.Name, f.Text)
+			}
 		default:
 			w.collect(file, string(text))
 		}
@@ -166,27 +165,6 @@ func (w *world) learnKeys(file string, text []byte) {
 			key := block.Bytes[48:66] // within the private part of a P-256 key, and within one line
 			w.secrets["the key "+hex.EncodeToString(key[:2])+" in "+file] = string(key)
 		}
-	}
-}
-
-func (w *world) collectArchive(file string, packed []byte) error {
-	z, err := gzip.NewReader(bytes.NewReader(packed))
-	if err != nil {
-		return err
-	}
-	for archive := tar.NewReader(z); ; {
-		header, err := archive.Next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		text, err := io.ReadAll(archive)
-		if err != nil {
-			return err
-		}
-		w.collect(filepath.Base(file)+": "+header.Name, string(text))
 	}
 }
 

@@ -85,8 +85,7 @@ func compare(t *testing.T, lines, theirs, ours []string) {
 // commands returns the commands, and a script with a marker before each one: a znode that does not exist.
 func commands(t *testing.T) (lines []string, script string) {
 	t.Helper()
-	data, err := os.ReadFile(filepath.Join("testdata", "commands.txt"))
-	testutil.Must(t, err)
+	data := testutil.ReadFile(t, filepath.Join("testdata", "commands.txt"))
 	var b strings.Builder
 	for i, line := range strings.Split(strings.TrimSpace(string(data)), "\n") {
 		lines = append(lines, line)

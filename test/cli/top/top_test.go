@@ -53,11 +53,8 @@ func TestTop(t *testing.T) {
 	w.Enter(ensemble.Binary(t) + " top --interval 1s --servers " + e.ConnectString())
 	w.shows("HEALTHY, "+e.Addr(leader)+" leads", "no findings", "follower", "writes/s")
 
-	conn, _, err := zk.Connect([]string{e.Addr(leader)}, 10*time.Second, zk.WithLogger(gozk.Quiet()))
-	testutil.Must(t, err)
-	defer conn.Close()
-	_, err = conn.Create("/世界", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
-	testutil.Must(t, err)
+	conn := gozk.Client{Timeout: 10 * time.Second}.Dial(t, e.Addr(leader))
+	gozk.Create(t, conn, "/世界", "", zk.FlagEphemeral)
 	w.Press("2")
 	w.shows("[2 clients]", fmt.Sprintf("0x%x", uint64(conn.SessionID())))
 	w.Press("Enter")

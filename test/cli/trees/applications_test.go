@@ -94,11 +94,6 @@ func noneLost(t *testing.T, acked, stored []string) {
 	}
 }
 
-func writeFile(t *testing.T, name, text string) string {
-	t.Helper()
-	return testutil.WriteFile(t, filepath.Join(t.TempDir(), name), text, 0o600)
-}
-
 const clickHouseConfig = `<yandex>
 <logger><level>warning</level><console>1</console></logger>
 <listen_host>127.0.0.1</listen_host><http_port>%d</http_port>
@@ -114,7 +109,7 @@ func TestUndoUnderClickHouse(t *testing.T) {
 	binary := need.Program(t, "clickhouse-server", "clickhouse-server")
 	e, ports := start(t, nil), freeport.Many(t, 2)
 	host, port, _ := strings.Cut(e.Addr(1), ":")
-	server := launch(t, binary, "--config-file="+writeFile(t, "config.xml", fmt.Sprintf(clickHouseConfig, ports[0], ports[1], t.TempDir(), host, port)))
+	server := launch(t, binary, "--config-file="+testutil.TempFile(t, "config.xml", fmt.Sprintf(clickHouseConfig, ports[0], ports[1], t.TempDir(), host, port)))
 	query := func(sql string) (string, bool) {
 		answer, err := (&http.Client{Timeout: ensemble.Patience}).Post(fmt.Sprint("http://127.0.0.1:", ports[0]), "text/plain", strings.NewReader(sql))
 		if err != nil {
@@ -166,7 +161,7 @@ func TestUndoUnderKafka(t *testing.T) {
 	}
 	ids := func(p *program) []string { return regexp.MustCompile(`(?m)^id \d+;$`).FindAllString(p.output(), -1) }
 	e, address := start(t, nil), freeport.Address(t)
-	broker := java("kafka.Kafka", writeFile(t, "server.properties", fmt.Sprintf(kafkaConfig, address, t.TempDir(), e.Addr(1))))
+	broker := java("kafka.Kafka", testutil.TempFile(t, "server.properties", fmt.Sprintf(kafkaConfig, address, t.TempDir(), e.Addr(1))))
 	producer := java(source, address, "produce")
 	acked := func() []string { return ids(producer) }
 	awaitMore(t, "at first", acked)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 	"github.com/zkctl/zkctl/pkg/shell/trees"
@@ -53,9 +54,7 @@ func newUser(t *testing.T, e *ensemble.Ensemble, cfg client.Config) *user {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*ensemble.Patience) // for a whole test
 	t.Cleanup(cancel)
 	cfg.Servers, cfg.Timeout = e.Addrs(), 30*time.Second
-	c, err := client.Open(ctx, cfg)
-	testutil.Must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
+	c := zkclient.Open(t, cfg)
 	return &user{t: t, ctx: ctx, c: c, cfg: cfg}
 }
 
@@ -185,9 +184,7 @@ func TestRoundTrip(t *testing.T) {
 			// The same through files on the disk.
 			extracted := filepath.Join(dir, "extracted")
 			testutil.Must(t, os.Mkdir(extracted, 0o700))
-			if out, err := exec.Command("tar", "-C", extracted, "-xf", filepath.Join(dir, "t.tar")).CombinedOutput(); err != nil {
-				t.Fatalf("tar: %v\n%s", err, out)
-			}
+			testutil.Run(t, exec.Command("tar", "-C", extracted, "-xf", filepath.Join(dir, "t.tar")))
 			u.compare("/tree", extracted, "/copied")
 		})
 	}

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -12,12 +11,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/go-zookeeper/zk"
-
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/freeport"
-	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -50,16 +47,13 @@ func passwordOf(name, version string) string { return name + `"\; ä:` + hush + 
 
 // TestSecureRunningEnsemble switches logins and TLS on while a client with credentials writes. Then it replaces all passwords.
 func TestSecureRunningEnsemble(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a long scene")
-	}
+	testutil.Long(t, "a long scene")
 	t.Parallel()
 	w := boot(t, testbed.Plain).scene(t)
 	inv := w.installed(t)
 	stranger, _ := w.connect(t, w.hosts())
 	for _, znode := range []string{"/app", "/app/a", "/app/a/b", "/app/public", "/app/public/c"} {
-		_, err := stranger.Create(znode, nil, 0, zk.WorldACL(zk.PermAll))
-		must(t, err)
+		gozk.Create(t, stranger, znode, "", 0)
 	}
 	w.login = "kafka:" + passwordOf("kafka", "1")
 	wr := w.startWriter(t)
@@ -94,20 +88,18 @@ func TestSecureRunningEnsemble(t *testing.T) {
 	stranger.Close()
 	run(0, "install", "--yes")
 	says(t, run(0, "install"), "nothing to do")
-	wr.progress(t)
+	wr.Progress(t)
 	w.checkClosed(t)
 
 	writePasswords(t, inv, "2", "admin", "kafka", "servers")
 	before := w.pids(t)
 	says(t, run(1, "install", "--yes"), "its password is dropped", "sasl:kafka")
-	if now := w.pids(t); now != before {
-		t.Errorf("a refused run restarted servers: processes %s, and before %s", now, before)
-	}
+	w.wantPIDs(t, before)
 	must(t, os.WriteFile(filepath.Join(filepath.Dir(inv), "former"), []byte(passwordOf("kafka", "1")), 0o600))
 	rewrite(", previousPassword: {file: former}")
 	says(t, run(0, "install", "--yes"), "step 3 of 3: drop the former one")
 	says(t, run(0, "install"), "nothing to do")
-	wr.progress(t)
+	wr.Progress(t)
 
 	w.login = "kafka:" + passwordOf("kafka", "2")
 	wr.check(t, inv)
@@ -181,17 +173,12 @@ func TestKerberosFromInventory(t *testing.T) {
 	k := kdc.Start(t, kdc.Options{})
 	keytab, operator := k.Keytab("zookeeper/127.0.0.1", "zookeeper/127.0.0.4"), k.Keytab("ops")
 	d, inv := newLocalUser(t), demoInventory(t)
-	open, err := os.ReadFile(inv)
-	must(t, err)
+	open := testutil.ReadFile(t, inv)
 	rewrite := func(format string, args ...string) {
 		text := strings.NewReplacer(args...).Replace(format)
 		must(t, os.WriteFile(inv, append(open[:len(open):len(open)], text...), 0o600))
 	}
-	t.Cleanup(func() { // leave no process running, even if the test fails
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes", "--revert")
-	})
+	d.uninstallAtEnd(t, "-i", inv, "--revert")
 	const withKerberos = `auth:
   superUser: ops@ZK.TEST
   required: true
@@ -207,8 +194,7 @@ func TestKerberosFromInventory(t *testing.T) {
 	says(t, d.exits(t, 0, "install", "-i", inv).stdout, "nothing to do")
 	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/apps/hbase").stdout, "hbase@ZK.TEST")
 	files := func() string {
-		paths, err := filepath.Glob(filepath.Join(d.home, ".zkctl/local/zk1/conf/managed-auth/*"))
-		must(t, err)
+		paths := testutil.Glob(t, filepath.Join(d.home, ".zkctl/local/zk1/conf/managed-auth/*"), 0)
 		var out []string
 		for _, path := range paths {
 			info, err := os.Stat(path)
@@ -247,8 +233,7 @@ func TestKerberosFromInventory(t *testing.T) {
 // TestSecuredMembersChange changes the members with reconfig while zkctl's own password changes, and locks a client out on purpose.
 func TestSecuredMembersChange(t *testing.T) {
 	d, inv := newLocalUser(t), demoInventory(t)
-	text, err := os.ReadFile(inv)
-	must(t, err)
+	text := testutil.ReadFile(t, inv)
 	text = bytes.Replace(text, []byte("\nconfig:\n"), []byte(`
 auth:
   superUser: admin
@@ -260,20 +245,14 @@ config:
 `), 1)
 	must(t, os.WriteFile(inv, text, 0o600))
 	writePasswords(t, inv, "1", "admin", "servers")
-	t.Cleanup(func() { // leave no process running, even if the test fails
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes")
-	})
+	d.uninstallAtEnd(t, "-i", inv)
 	d.exits(t, 0, "install", "-i", inv, "--yes")
 	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/").stdout, "admin")
 	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper").stdout, "admin", "anyone")
 	saysNot(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper/config").stdout, "admin")
 
 	port := regexp.MustCompile(`client: (\d+)`).FindSubmatch(text)[1]
-	stranger, _, err := zk.Connect([]string{"127.0.0.1:" + string(port)}, sessionTimeout, zk.WithLogger(&harness.Transcript{}))
-	must(t, err)
-	defer stranger.Close()
+	stranger := gozk.Client{Timeout: sessionTimeout}.Dial(t, "127.0.0.1:"+string(port))
 	eventually(t, "a read without a login", func() error { _, _, err := stranger.Get("/zookeeper"); return err })
 	must(t, os.WriteFile(inv, bytes.Replace(text, []byte("auth:\n"), []byte("auth:\n  required: true\n"), 1), 0o600))
 	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").stdout, "would be locked out")

@@ -3,13 +3,12 @@ package e2e
 import (
 	"encoding/base64"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -27,9 +26,7 @@ func scheduledBackups(t *testing.T, w *world) {
 	harness.ExecAll(t, w.hosts(), "rm -rf "+backupDir+" "+copiesDir+" && install -d -o zookeeper "+copiesDir)
 	inv := w.scheduleBackup(t, time.Now().Add(-10*time.Minute))
 	says(t, w.ok(t, "plan", "-i", inv).all(), "nothing to do")
-	if now := w.pids(t); now != pids {
-		t.Errorf("servers were restarted: %s, then %s", pids, now)
-	}
+	w.wantPIDs(t, pids)
 	w.eventuallySays(t, "last backup: none yet", "status", "-i", inv)
 
 	// The hosts get the time while all of them run. If the machine is too slow for that, they get a later one.
@@ -54,8 +51,7 @@ func scheduledBackups(t *testing.T, w *world) {
 	}
 	w.eventuallySays(t, backupDir+"/e2e-", "status", "-i", inv)
 	h := w.others(away)[0]
-	file := filepath.Join(t.TempDir(), "copy.tar.gz")
-	must(t, os.WriteFile(file, w.fetch(t, h, "cat $(ls "+copiesDir+"/*.tar.gz | head -n 1)"), 0o600))
+	file := testutil.TempFile(t, "copy.tar.gz", string(w.fetch(t, h, "cat $(ls "+copiesDir+"/*.tar.gz | head -n 1)")))
 	must(t, away.Boot(t.Context()))
 	w.healthy(t, inv)
 	listed := regexp.MustCompile(`\S+:/\S+\.tar\.gz`).FindString(w.ok(t, "backup", "list", "-i", inv).all())

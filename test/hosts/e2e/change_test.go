@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -34,16 +35,16 @@ func rollingChange(t *testing.T, w *world) {
 	w.healthy(t, changed)
 
 	wr := w.startWriter(t)
-	session := wr.conn.SessionID()
+	session := wr.Conn.SessionID()
 	stop := w.restarts(t)
 	r := w.ok(t, "install", "-i", changed, "--yes")
-	wr.progress(t)
+	wr.Progress(t)
 	down := stop()
 	want := w.others(leader)[1].Name + "," + leader.Name
 	if got := strings.Join(down, ","); got != want {
 		t.Errorf("servers went down in the order %s, want %s", got, want)
 	}
-	if now := wr.conn.SessionID(); now != session {
+	if now := wr.Conn.SessionID(); now != session {
 		t.Errorf("the client had session %#x and has %#x", session, now)
 	}
 	wr.check(t, changed)
@@ -302,8 +303,7 @@ func foreignData(t *testing.T, w *world) {
 	// An ID that contradicts the inventory is never overwritten silently.
 	w.installed(t)
 	swapped := w.inventory(t, inventorySpec{})
-	text, err := os.ReadFile(swapped)
-	must(t, err)
+	text := testutil.ReadFile(t, swapped)
 	must(t, os.WriteFile(swapped, []byte(strings.ReplaceAll(string(text), "{name: h3,", "{id: 7, name: h3,")), 0o600))
 	r = w.zkctl(t, "install", "-i", swapped, "--yes")
 	if r.code == 0 {

@@ -1,19 +1,17 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
+	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -80,13 +78,7 @@ func (w *world) host(t *testing.T, name string) *testbed.Host {
 
 // others returns all hosts except h.
 func (w *world) others(h *testbed.Host) []*testbed.Host {
-	var out []*testbed.Host
-	for _, o := range w.hosts() {
-		if o != h {
-			out = append(out, o)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(w.hosts()), func(o *testbed.Host) bool { return o == h })
 }
 
 // newLeader waits until the other hosts report a leader other than old.
@@ -107,39 +99,18 @@ func (w *world) newLeader(t *testing.T, inv string, old *testbed.Host) *testbed.
 // connect creates a client on the controller for the servers of some hosts.
 func (w *world) connect(t *testing.T, hosts []*testbed.Host) (*zk.Conn, <-chan zk.Event) {
 	t.Helper()
-	var servers []string
-	for _, h := range hosts {
-		servers = append(servers, h.Addr.String()+":2181")
-	}
-	conn, events, err := zk.Connect(servers, sessionTimeout, zk.WithLogger(w.log), zk.WithDialer(
-		func(network, address string, timeout time.Duration) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(context.Background(), min(timeout, 3*time.Second))
-			defer cancel()
-			return w.tb.Controller().Dial(ctx, network, address)
-		}))
-	must(t, err)
-	t.Cleanup(conn.Close)
+	conn, events := hostclient.Start(t, w.tb, w.log, hosts, sessionTimeout, 3*time.Second)
 	if w.login != "" {
 		eventually(t, "the login of a client", func() error { return conn.AddAuth("digest", []byte(w.login)) })
 	}
 	return conn, events
 }
 
-// writer is a client that creates one znode after another and records which of
-// them were acknowledged.
+// writer is a writing client that must keep its session.
 type writer struct {
-	pace sample.Pace
-	w    *world
-	conn *zk.Conn
-	root string
-	stop chan struct{}
-	done chan struct{}
-
-	mu      sync.Mutex
-	acked   []string
-	unknown int           // writes without an answer
-	longest time.Duration // between two acknowledgements
-	expired bool
+	*hostclient.Writer
+	w       *world
+	expired atomic.Bool
 }
 
 // startWriter starts a client that writes until check is called.
@@ -152,77 +123,16 @@ func (w *world) startWriter(t *testing.T) *writer {
 func (w *world) startWriterOn(t *testing.T, hosts []*testbed.Host) *writer {
 	t.Helper()
 	conn, events := w.connect(t, hosts)
-	wr := &writer{w: w, conn: conn, root: fmt.Sprintf("/writer-%d", time.Now().UnixNano()), stop: make(chan struct{}), done: make(chan struct{})}
+	wr := &writer{w: w}
 	go func() {
 		for e := range events {
 			if e.State == zk.StateExpired {
-				wr.mu.Lock()
-				wr.expired = true
-				wr.mu.Unlock()
+				wr.expired.Store(true)
 			}
 		}
 	}()
-	eventually(t, "a client's first write", func() error {
-		_, err := conn.Create(wr.root, nil, 0, zk.WorldACL(zk.PermAll))
-		if errors.Is(err, zk.ErrNodeExists) {
-			return nil
-		}
-		return err
-	})
-	go wr.write()
-	t.Cleanup(wr.halt)
-	wr.progress(t)
+	wr.Writer = hostclient.StartWriter(t, conn, fmt.Sprintf("/writer-%d", time.Now().UnixNano()), 0)
 	return wr
-}
-
-func (wr *writer) write() {
-	defer close(wr.done)
-	last := time.Now()
-	for n := 0; ; n++ {
-		select {
-		case <-wr.stop:
-			return
-		case <-wr.pace.Next(0):
-		}
-		name := fmt.Sprintf("%s/n%08d", wr.root, n)
-		_, err := wr.conn.Create(name, []byte(name), 0, zk.WorldACL(zk.PermAll))
-		wr.mu.Lock()
-		if err == nil {
-			wr.acked = append(wr.acked, name)
-			wr.longest, last = max(wr.longest, time.Since(last)), time.Now()
-		} else {
-			wr.unknown++
-		}
-		wr.mu.Unlock()
-	}
-}
-
-func (wr *writer) halt() {
-	select {
-	case <-wr.stop:
-	default:
-		close(wr.stop)
-	}
-	<-wr.done
-}
-
-func (wr *writer) count() int {
-	wr.mu.Lock()
-	defer wr.mu.Unlock()
-	return len(wr.acked)
-}
-
-// progress waits until more writes are acknowledged.
-func (wr *writer) progress(t *testing.T) {
-	t.Helper()
-	before := wr.count()
-	eventually(t, "progress of the writing client", func() error {
-		wr.pace.Hurry(time.Second)
-		if n := wr.count(); n < before+20 {
-			return fmt.Errorf("%d writes acknowledged before and %d now", before, n)
-		}
-		return nil
-	})
 }
 
 // check stops writing and checks that every server has every acknowledged
@@ -235,46 +145,20 @@ func (wr *writer) check(t *testing.T, inv string) {
 // checkOn is check for the servers on some hosts.
 func (wr *writer) checkOn(t *testing.T, inv string, hosts []*testbed.Host) {
 	t.Helper()
-	wr.halt()
+	wr.Halt()
 	wr.w.healthy(t, inv)
-	wr.mu.Lock()
-	defer wr.mu.Unlock()
-	t.Logf("%d writes acknowledged, %d without answer, longest gap %v", len(wr.acked), wr.unknown, wr.longest.Round(time.Millisecond))
-	if wr.expired {
+	acked := wr.Acked()
+	t.Logf("%d writes acknowledged, %d without answer, longest gap %v", len(acked), wr.Unknown, wr.Longest.Round(time.Millisecond))
+	if wr.expired.Load() {
 		t.Error("the client lost its session")
 	}
 	for _, h := range hosts {
 		conn, _ := wr.w.connect(t, []*testbed.Host{h})
-		have := children(t, conn, wr.root)
-		lost := 0
-		for _, name := range wr.acked {
-			if !have[name] {
-				lost++
-				if lost <= 3 {
-					t.Errorf("%s: the acknowledged write %s is lost", h.Name, name)
-				}
-			}
-		}
-		if max := len(wr.acked) + wr.unknown; len(have) > max {
+		have := hostclient.Children(t, conn, wr.Root)
+		hostclient.WantWrites(t, h.Name, have, acked)
+		if max := len(acked) + wr.Unknown; len(have) > max {
 			t.Errorf("%s: %d znodes after at most %d writes", h.Name, len(have), max)
 		}
 		conn.Close()
 	}
-}
-
-// children returns the znodes that a server has below a path, after a sync.
-func children(t *testing.T, conn *zk.Conn, root string) map[string]bool {
-	t.Helper()
-	have := make(map[string]bool)
-	eventually(t, "the children of "+root, func() error {
-		if _, err := conn.Sync(root); err != nil {
-			return err
-		}
-		names, _, err := conn.Children(root)
-		for _, name := range names {
-			have[root+"/"+name] = true
-		}
-		return err
-	})
-	return have
 }

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -81,9 +81,7 @@ func (k *kept) on(t *testing.T, h *testbed.Host) {
 // inventoryOf writes an inventory of some of the hosts and returns its path.
 func (w *world) inventoryOf(t *testing.T, spec inventorySpec, hosts []*testbed.Host) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "hosts.yaml")
-	must(t, os.WriteFile(path, []byte(spec.text(hosts)), 0o600))
-	return path
+	return testutil.TempFile(t, "hosts.yaml", spec.text(hosts))
 }
 
 // growFromOne grows an ensemble from one server to three. The two new servers
@@ -171,8 +169,7 @@ func keepIDs(t *testing.T, w *world) {
 				text += "  - " + line + "\n"
 			}
 		}
-		path := filepath.Join(t.TempDir(), "hosts.yaml")
-		must(t, os.WriteFile(path, []byte(text), 0o600))
+		path := testutil.TempFile(t, "hosts.yaml", text)
 		return path
 	}
 	all := write("")
@@ -216,8 +213,7 @@ func adopt(t *testing.T, w *world) {
 		says(t, r.all(), "/data/zookeeper holds ZooKeeper data of a stopped server", "id 7", "/opt/zookeeper/conf/zoo.cfg",
 			"id: 7, paths: {dataDir: /data/zookeeper, dataLogDir: /data/zookeeper}", "--take-over", "--ignore-data /data/zookeeper", "nothing was changed")
 	}
-	text, err := os.ReadFile(inv)
-	must(t, err)
+	text := testutil.ReadFile(t, inv)
 	must(t, os.WriteFile(inv, []byte(strings.Replace(string(text), "{name: h1,", "{id: 7, paths: {dataDir: /data/zookeeper, dataLogDir: /data/zookeeper}, name: h1,", 1)), 0o600))
 	w.ok(t, "install", "-i", inv, "--yes", "--take-over")
 	k.check(t, inv, w.hosts()[:1])

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // An example is a command of the manual, and the lines of output that the manual shows.
@@ -18,8 +20,7 @@ type example struct {
 // examples returns the commands of zkctl in the indented blocks of a page, by heading.
 func examples(t *testing.T, page string) map[string][]example {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../../..", page))
-	must(t, err)
+	text := testutil.ReadFile(t, filepath.Join("../../..", page))
 	all, heading := make(map[string][]example), ""
 	for line := range strings.SplitSeq(string(text), "\n") {
 		code, indented := strings.CutPrefix(line, "    ")
@@ -118,8 +119,7 @@ func documented(t *testing.T, w *world) {
 func documentedPlan(t *testing.T, w *world) {
 	t.Helper()
 	inv := filepath.Join(w.dir, "hosts.yaml")
-	text, err := os.ReadFile(inv)
-	must(t, err)
+	text := testutil.ReadFile(t, inv)
 	must(t, os.WriteFile(inv, []byte(strings.Replace(string(text), "\nconfig:\n", "\nconfig:\n  maxClientCnxns: 100\n", 1)), 0o600))
 	page := examples(t, "docs/change.md")
 	shown := page["Change a setting"]

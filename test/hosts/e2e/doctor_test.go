@@ -9,6 +9,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -22,9 +23,7 @@ type diagnosis struct {
 
 // TestDoctor causes faults on an ensemble. Each time zkctl doctor finds the reason, and its commands remove it.
 func TestDoctor(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a long test")
-	}
+	testutil.Long(t, "a long test")
 	t.Parallel()
 	w := boot(t, testbed.Systemd).scene(t)
 	inv := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}})

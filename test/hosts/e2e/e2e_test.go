@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -49,6 +50,17 @@ func play(t *testing.T, flavour testbed.Flavour, scenes []scene) {
 				t.Skip("a long scene")
 			}
 			s.run(t, w.scene(t))
+		})
+	}
+}
+
+// playBare plays each scene on hosts without an installation.
+func (w *world) playBare(t *testing.T, scenes []scene) {
+	for _, s := range scenes {
+		t.Run(s.name, func(t *testing.T) {
+			w := w.scene(t)
+			w.bare(t)
+			s.run(t, w)
 		})
 	}
 }
@@ -122,9 +134,7 @@ func TestPlain(t *testing.T) {
 }
 
 func TestSystemd(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the smoke test is TestPlain")
-	}
+	testutil.Long(t, "the smoke test is TestPlain")
 	t.Parallel()
 	play(t, testbed.Systemd, append(slices.Concat(common(), withUnits(), underBoth(portable())),
 		scene{"sudo", sudoLogin, true},

@@ -22,14 +22,14 @@ func killLeader(t *testing.T, w *world) {
 	if w.flavour == testbed.Systemd {
 		began := time.Now()
 		w.newLeader(t, inv, old)
-		wr.progress(t)
+		wr.Progress(t)
 		w.comesBack(t, old, pid)
 		t.Logf("systemd had the killed server back after %v", time.Since(began).Round(time.Millisecond))
 	} else {
 		began := time.Now()
 		w.newLeader(t, inv, old)
 		t.Logf("another server led after %v, as status saw it", time.Since(began).Round(time.Millisecond))
-		wr.progress(t)
+		wr.Progress(t)
 		says(t, w.exits(t, 3, "status", "-i", inv).stdout, old.Name, "unreachable")
 		w.ok(t, "start", "-i", inv)
 		w.comesBack(t, old, pid)
@@ -72,7 +72,7 @@ func cutFollower(t *testing.T, w *world) {
 		}
 		return fmt.Errorf("%+v", r)
 	})
-	wr.progress(t)
+	wr.Progress(t)
 	must(t, w.tb.Heal(t.Context()))
 	w.healthy(t, inv)
 	wr.check(t, inv)
@@ -86,10 +86,10 @@ func cutLeader(t *testing.T, w *world) {
 	old := w.leader(t, inv)
 	w.isolate(t, old)
 	w.newLeader(t, inv, old)
-	wr.progress(t)
+	wr.Progress(t)
 	must(t, w.tb.Heal(t.Context()))
 	w.healthy(t, inv)
-	wr.progress(t)
+	wr.Progress(t)
 
 	for _, out := range []bool{true, false} {
 		old = w.leader(t, inv)
@@ -102,11 +102,11 @@ func cutLeader(t *testing.T, w *world) {
 		}
 		began := time.Now()
 		w.newLeader(t, inv, old)
-		wr.progress(t)
+		wr.Progress(t)
 		t.Logf("one way (out: %v): another leader and writes go on after %v", out, time.Since(began).Round(time.Millisecond))
 		must(t, w.tb.Heal(t.Context()))
 		w.healthy(t, inv)
-		wr.progress(t)
+		wr.Progress(t)
 	}
 	wr.check(t, inv)
 }
@@ -119,13 +119,13 @@ func powerCut(t *testing.T, w *world) {
 	h := w.leader(t, inv)
 	must(t, h.Kill(t.Context()))
 	w.newLeader(t, inv, h)
-	wr.progress(t)
+	wr.Progress(t)
 	w.degraded(t, "status", inv)
 	must(t, h.Boot(t.Context()))
 	w.healthy(t, inv)
-	wr.progress(t)
+	wr.Progress(t)
 	wr.check(t, inv)
-	wr.conn.Close()
+	wr.Conn.Close()
 
 	w.each(t, func(h *testbed.Host) error { return h.Kill(t.Context()) })
 	w.exits(t, 4, "status", "-i", inv, "--timeout", "1s")
@@ -142,7 +142,7 @@ func rebootLeader(t *testing.T, w *world) {
 	old := w.leader(t, inv)
 	must(t, old.Reboot(t.Context()))
 	w.healthy(t, inv)
-	wr.progress(t)
+	wr.Progress(t)
 	wr.check(t, inv)
 	// The server runs the same way as after install: same account, log and
 	// limits.

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,11 +14,7 @@ import (
 func TestLocalRescue(t *testing.T) {
 	d := newLocalUser(t)
 	inv := demoInventory(t)
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes")
-	})
+	d.uninstallAtEnd(t, "-i", inv)
 	d.exits(t, 0, "install", "-i", inv, "--yes")
 	d.exits(t, 0, "znode", "create", "-i", inv, "/kept", "acknowledged")
 	dirs, err := filepath.Glob(filepath.Join(d.home, ".zkctl/local/zk?/zkdata*"))
@@ -40,8 +35,7 @@ func TestLocalRescue(t *testing.T) {
 	for _, args := range [][]string{{"stop"}, {"stop", "--only", "zk1"}, {"restart"}, {"restart", "--at-once"}, {"install"}, {"install", "--start-empty"}, {"uninstall"}} {
 		says(t, d.exits(t, 1, append(args, "-i", inv, "--yes")...).stderr, "only in memory", "zkctl restart --rescue")
 	}
-	program, err := os.ReadFile(d.bin)
-	must(t, err)
+	program := testutil.ReadFile(t, d.bin)
 	other := filepath.Join(t.TempDir(), "zkctl")
 	must(t, os.WriteFile(other, append(program, 0), 0o755))
 	says(t, d.exits(t, 1, "upgrade", "-i", inv, "--binary", other, "--yes").stderr, "only in memory")

@@ -4,14 +4,15 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // changeHosts removes the leader while a client writes, and adds it again with
 // install. Then it renames a host, and changes the name back in the inventory.
 func changeHosts(t *testing.T, w *world) {
 	inv := w.installed(t)
-	before, err := os.ReadFile(inv)
-	must(t, err)
+	before := testutil.ReadFile(t, inv)
 	restore := func() { must(t, os.WriteFile(inv, before, 0o600)) }
 	leader := w.leader(t, inv)
 	wr := w.startWriter(t)
@@ -19,13 +20,12 @@ func changeHosts(t *testing.T, w *world) {
 	r := w.ok(t, "remove", leader.Name, "-i", inv, "--dry-run")
 	says(t, r.stdout, "stop server "+leader.Name, "-  - {name: "+leader.Name, "note: "+leader.Name+" leads")
 	w.ok(t, "remove", leader.Name, "-i", inv, "--yes")
-	text, err := os.ReadFile(inv)
-	must(t, err)
+	text := testutil.ReadFile(t, inv)
 	if strings.Contains(string(text), leader.Name) || w.has(t, leader.Name, "[ -e /etc/zkctl/zoo.cfg ]") || !w.has(t, leader.Name, "[ -e "+dataDir+"/version-2 ]") {
 		t.Errorf("%s was not removed, or its data is gone; the inventory is\n%s", leader.Name, text)
 	}
 	w.healthy(t, inv)
-	wr.progress(t)
+	wr.Progress(t)
 
 	restore()
 	w.ok(t, "install", "-i", inv, "--yes", "--revert")

@@ -7,36 +7,26 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // TestIdentity uses outdated and mistaken inventories, and hosts without their disks.
 func TestIdentity(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it needs a fourth host")
-	}
+	testutil.Long(t, "it needs a fourth host")
 	t.Parallel()
-	w := bootHosts(t, testbed.Systemd, 4)
-	for _, s := range []scene{
+	bootHosts(t, testbed.Systemd, 4).playBare(t, []scene{
 		{name: "outdated inventory", run: outdatedInventory},
 		{name: "second ensemble", run: secondEnsemble},
 		{name: "wrong address", run: wrongAddress},
 		{name: "disks not mounted", run: disksNotMounted},
-	} {
-		t.Run(s.name, func(t *testing.T) {
-			w := w.scene(t)
-			w.bare(t)
-			s.run(t, w)
-		})
-	}
+	})
 }
 
 // file writes a file in the directory of the scene, and returns its path.
 func (w *world) file(t *testing.T, name, text string) string {
 	t.Helper()
-	path := filepath.Join(w.dir, name)
-	must(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
+	return testutil.WriteFile(t, filepath.Join(w.dir, name), text, 0o600)
 }
 
 // refused runs commands that must fail with a text, and that must not restart a server.
@@ -46,9 +36,7 @@ func (w *world) refused(t *testing.T, inv, text string, commands ...string) {
 	for _, command := range commands {
 		says(t, w.exits(t, 1, append(strings.Fields(command), "-i", inv)...).stderr, text)
 	}
-	if after := w.pids(t); after != before {
-		t.Errorf("the servers were %q and are %q", before, after)
-	}
+	w.wantPIDs(t, before)
 }
 
 func outdatedInventory(t *testing.T, w *world) {
@@ -73,7 +61,7 @@ func outdatedInventory(t *testing.T, w *world) {
 	found := w.exits(t, 3, "doctor", "-i", old).stdout
 	says(t, found, "inventory-outdated", "zkctl inventory pull root@"+h[0].Addr.String())
 	saysNot(t, found, "zkctl install -i", "zkctl start")
-	wr.progress(t)
+	wr.Progress(t)
 	wr.checkOn(t, inv, []*testbed.Host{h[0], h[1], h[3]})
 
 	pulled := w.ok(t, "inventory", "pull", "ops@"+h[3].Addr.String()).stdout
@@ -82,8 +70,7 @@ func outdatedInventory(t *testing.T, w *world) {
 	cmd.Env = append(cmd.Env, "ZKCTL_DIGESTAUTHENTICATIONPROVIDER_SUPERDIGEST="+secret)
 	says(t, w.run(t, cmd, "plan with the pulled inventory").stdout, "nothing to do")
 
-	plain, err := os.ReadFile(inv)
-	must(t, err)
+	plain := testutil.ReadFile(t, inv)
 	w.ok(t, "tls", "enable", "-i", inv, "--yes")
 	old = w.file(t, "old.yaml", string(plain))
 	says(t, w.exits(t, 1, "plan", "-i", old).stdout, "revision 3", "TLS would be switched off")
@@ -108,9 +95,7 @@ func secondEnsemble(t *testing.T, w *world) {
 	w.ok(t, "stop", "-i", second, "--yes", "--only", hosts[0].Name)
 	says(t, w.exits(t, 3, "doctor", "-i", second).stdout, "zkctl-second-"+hosts[0].Name)
 	w.ok(t, "start", "-i", second)
-	if now := w.pids(t); now != pids {
-		t.Errorf("the servers of the first ensemble were %q and are %q", pids, now)
-	}
+	w.wantPIDs(t, pids)
 	wr.checkOn(t, first, hosts)
 
 	w.ok(t, "uninstall", "-i", first, "--yes")
@@ -132,8 +117,7 @@ func wrongAddress(t *testing.T, w *world) {
 	w.ok(t, "install", "-i", production, "--yes")
 	w.ok(t, "install", "-i", staging, "--yes")
 	w.ok(t, "backup", "-i", production, "--to", w.dir)
-	backups, err := filepath.Glob(filepath.Join(w.dir, "*.tar.gz"))
-	must(t, err)
+	backups := testutil.Glob(t, filepath.Join(w.dir, "*.tar.gz"), 0)
 	w.ok(t, "backup", "-i", staging, "--to", w.dir, "--keep", "1")
 	if _, err := os.Stat(backups[0]); err != nil {
 		t.Fatalf("the backup of the other ensemble: %v", err)

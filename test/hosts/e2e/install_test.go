@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -50,8 +52,7 @@ func installFromNothing(t *testing.T, w *world) {
 // The binary is not sent again.
 func installWithBinary(t *testing.T, w *world) {
 	w.bare(t)
-	exe, err := os.ReadFile(binary(t))
-	must(t, err)
+	exe := testutil.ReadFile(t, binary(t))
 	w.each(t, func(h *testbed.Host) error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -94,14 +95,12 @@ func (w *world) keptAtBoot(t *testing.T, h *testbed.Host) {
 // and contains no secret. It returns the log.
 func (w *world) runLog(t *testing.T, verb string) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(w.home, ".zkctl/log/*-"+verb+".log"))
-	must(t, err)
+	files := testutil.Glob(t, filepath.Join(w.home, ".zkctl/log/*-"+verb+".log"), 0)
 	if len(files) == 0 {
 		t.Fatal("the run left no log")
 	}
 	path := files[len(files)-1]
-	text, err := os.ReadFile(path)
-	must(t, err)
+	text := testutil.ReadFile(t, path)
 	says(t, string(text), "host=h1", "host=h2", "host=h3")
 	saysNot(t, string(text), testbed.RootPassword, testbed.SudoPassword, testbed.SudoPasswordPassword)
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
@@ -199,7 +198,7 @@ func uninstall(t *testing.T, w *world) {
 	inv := w.installed(t)
 	wr := w.startWriter(t)
 	wr.check(t, inv)
-	wr.conn.Close()
+	wr.Conn.Close()
 	ids := w.ids(t)
 
 	r := w.exits(t, 1, "uninstall", "-i", inv)
@@ -224,8 +223,8 @@ func uninstall(t *testing.T, w *world) {
 	}
 	for _, h := range w.hosts() {
 		conn, _ := w.connect(t, []*testbed.Host{h})
-		if have := children(t, conn, wr.root); len(have) < len(wr.acked) {
-			t.Errorf("%s: %d of %d znodes are there again", h.Name, len(have), len(wr.acked))
+		if have := hostclient.Children(t, conn, wr.Root); len(have) < len(wr.Acked()) {
+			t.Errorf("%s: %d of %d znodes are there again", h.Name, len(have), len(wr.Acked()))
 		}
 		conn.Close()
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 )
 
@@ -96,8 +97,7 @@ func TestInitSecure(t *testing.T) {
 	pulled := d.exits(t, 0, "inventory", "pull", "localhost")
 	says(t, pulled.stdout, "file: hosts-secrets/admin")
 	says(t, pulled.stderr, "hosts-secrets/admin, hosts-secrets/app, hosts-secrets/servers")
-	password, err := os.ReadFile(filepath.Join(d.dir, "hosts-secrets", "admin"))
-	must(t, err)
+	password := testutil.ReadFile(t, filepath.Join(d.dir, "hosts-secrets", "admin"))
 	saysNot(t, pulled.all(), strings.TrimSpace(string(password)))
 
 	host := *d

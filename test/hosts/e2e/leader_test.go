@@ -20,7 +20,7 @@ func moveLeader(t *testing.T, w *world) {
 	says(t, r.stderr, "nothing was changed", "--yes")
 
 	says(t, w.ok(t, "leader", "move", to.Name, "-i", inv, "--yes").stdout, to.Name+" leads; before, it was "+from.Name)
-	wr.progress(t)
+	wr.Progress(t)
 	if now, e := w.ledBy(t, inv); now != to || e != epoch+1 {
 		t.Errorf("%s leads epoch %d, want %s and %d", now.Name, e, to.Name, epoch+1)
 	}
@@ -29,13 +29,13 @@ func moveLeader(t *testing.T, w *world) {
 	says(t, w.exits(t, 1, "leader", "move", "nobody", "-i", inv, "--yes").stderr, "the inventory has no such host")
 
 	w.ok(t, "leader", "move", "-i", inv, "--yes")
-	wr.progress(t)
+	wr.Progress(t)
 	next, e := w.ledBy(t, inv)
 	if next == to || e != epoch+2 {
 		t.Errorf("%s leads epoch %d after a move from %s, want %d", next.Name, e, to.Name, epoch+2)
 	}
 	w.ok(t, "restart", "--only", next.Name, "-i", inv, "--yes")
-	wr.progress(t)
+	wr.Progress(t)
 	if now, e := w.ledBy(t, inv); now == next || e != epoch+3 {
 		t.Errorf("%s leads epoch %d after a restart of %s, want %d", now.Name, e, next.Name, epoch+3)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
@@ -51,8 +52,7 @@ func (d *localUser) run(ctx context.Context, t *testing.T, code int, text string
 // demoInventory returns inventory/local.yaml with free ports. A stall of a busy machine causes no election.
 func demoInventory(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../inventory/local.yaml")
-	must(t, err)
+	text := testutil.ReadFile(t, "../../../inventory/local.yaml")
 	ports := freeport.Many(t, 12)
 	changed := regexp.MustCompile(`(client|quorum|election|serverPort): \d+`).ReplaceAllStringFunc(string(text), func(key string) string {
 		port := ports[0]
@@ -63,20 +63,14 @@ func demoInventory(t *testing.T) string {
 		t.Fatalf("inventory/local.yaml has %d ports, want 12", 12-len(ports))
 	}
 	changed = regexp.MustCompile(`  clientPortAddress.*\n`).ReplaceAllString(changed, "${0}  fastFailover: false\n")
-	path := filepath.Join(t.TempDir(), "local.yaml")
-	must(t, os.WriteFile(path, []byte(changed), 0o600))
-	return path
+	return testutil.TempFile(t, "local.yaml", changed)
 }
 
 // TestLocalDemo runs the demo from the README.
 func TestLocalDemo(t *testing.T) {
 	d := newLocalUser(t)
 	inv := demoInventory(t)
-	t.Cleanup(func() { // leave no process running, even if the test fails
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes")
-	})
+	d.uninstallAtEnd(t, "-i", inv)
 	r := d.exits(t, 0, "install", "-i", inv, "--yes")
 	t.Logf("the demo took %v", r.took.Round(time.Millisecond))
 	table := r.stdout[strings.LastIndex(r.stdout, "HOST"):]
@@ -159,8 +153,7 @@ func TestInventoryFaults(t *testing.T) {
 		{"environment", "hosts: [{address: \"${NO_SUCH_VARIABLE}\"}]\n", []string{"hosts.yaml:1:", "NO_SUCH_VARIABLE is not set"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			path := filepath.Join(d.dir, "hosts.yaml")
-			must(t, os.WriteFile(path, []byte(c.text), 0o600))
+			testutil.WriteFile(t, filepath.Join(d.dir, "hosts.yaml"), c.text, 0o600)
 			for _, args := range [][]string{{"inventory", "check"}, {"plan"}, {"install", "--yes"}, {"status"}, {"uninstall", "--yes"}} {
 				r := d.exits(t, 1, append(args, "-i", "hosts.yaml")...)
 				says(t, r.stderr, c.want...)
@@ -189,12 +182,10 @@ func TestInventorySources(t *testing.T) {
 			t.Errorf("%d participants: warned %v\n%s", n, got, r.stderr)
 		}
 	}
-	over := filepath.Join(d.dir, "over.yaml")
-	must(t, os.WriteFile(over, []byte("ports: {client: 12181}\n"), 0o600))
+	over := testutil.WriteFile(t, filepath.Join(d.dir, "over.yaml"), "ports: {client: 12181}\n", 0o600)
 	says(t, d.input(t, 0, hosts(3), "inventory", "check", "-i", "-", "-i", over).stdout, "12181")
 
-	first := filepath.Join(d.dir, "first.yaml")
-	must(t, os.WriteFile(first, []byte(d.exits(t, 0, "init").stdout), 0o600))
+	first := testutil.WriteFile(t, filepath.Join(d.dir, "first.yaml"), d.exits(t, 0, "init").stdout, 0o600)
 	d.exits(t, 0, "inventory", "check", "-i", first)
 	says(t, d.exits(t, 0, "inventory", "schema").stdout, `"$schema"`, "dataLogDir")
 	says(t, d.exits(t, 1, "install", "-i", "nowhere.yaml").stderr, "nowhere.yaml")

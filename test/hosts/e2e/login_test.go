@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -18,8 +19,7 @@ func (w *world) userWithoutKey(t *testing.T) *world {
 	t.Helper()
 	s := *w
 	s.home = t.TempDir()
-	known, err := os.ReadFile(w.tb.KnownHosts())
-	must(t, err)
+	known := testutil.ReadFile(t, w.tb.KnownHosts())
 	must(t, os.Mkdir(filepath.Join(s.home, ".ssh"), 0o700))
 	must(t, os.WriteFile(s.knownHosts(), known, 0o600))
 	return &s
@@ -138,9 +138,7 @@ func agentLogin(t *testing.T, w *world) {
 	must(t, err)
 	add := exec.CommandContext(t.Context(), "ssh-add", w.tb.KeyFile())
 	add.Env = append(os.Environ(), "SSH_AUTH_SOCK="+socket)
-	if out, err := add.CombinedOutput(); err != nil {
-		t.Fatalf("ssh-add: %v\n%s", err, out)
-	}
+	testutil.Run(t, add)
 	s.exits(t, 1, "plan", "-i", inv) // without the agent
 	cmd := s.command(t.Context(), "plan", "-i", inv)
 	cmd.Env = append(cmd.Env, "SSH_AUTH_SOCK="+socket)
@@ -153,12 +151,9 @@ func agentLogin(t *testing.T, w *world) {
 func passphraseLogin(t *testing.T, w *world) {
 	s := w.userWithoutKey(t)
 	key := filepath.Join(s.home, "locked")
-	text, err := os.ReadFile(w.tb.KeyFile())
-	must(t, err)
+	text := testutil.ReadFile(t, w.tb.KeyFile())
 	must(t, os.WriteFile(key, text, 0o600))
-	if out, err := exec.Command("ssh-keygen", "-p", "-P", "", "-N", "open sesame", "-f", key).CombinedOutput(); err != nil {
-		t.Fatalf("ssh-keygen: %v\n%s", err, out)
-	}
+	testutil.Run(t, exec.Command("ssh-keygen", "-p", "-P", "", "-N", "open sesame", "-f", key))
 	inv := s.inventory(t, inventorySpec{ssh: "user: root, identityFiles: [" + key + "]"})
 	term := s.terminal(t, "plan", "-i", inv)
 	term.expect(t, "passphrase of "+key)
@@ -205,8 +200,7 @@ func (w *world) viaSSHConfig(t *testing.T) {
 	for i, h := range w.hosts() {
 		text += fmt.Sprintf("  - {name: %s, address: %s, ssh: {address: zk%d}}\n", h.Name, h.Addr, i+1)
 	}
-	inv := filepath.Join(t.TempDir(), "hosts.yaml")
-	must(t, os.WriteFile(inv, []byte(text), 0o600))
+	inv := testutil.TempFile(t, "hosts.yaml", text)
 	says(t, s.ok(t, "plan", "-i", inv).all(), "h1: connected", "h2: connected", "h3: connected")
 }
 
@@ -215,8 +209,7 @@ func hostKeys(t *testing.T, w *world) {
 	s := w.userWithoutKey(t)
 	inv := s.inventory(t, inventorySpec{ssh: fmt.Sprintf("user: root, identityFiles: [%s]", w.tb.KeyFile())})
 	s.ok(t, "plan", "-i", inv)
-	known, err := os.ReadFile(s.knownHosts())
-	must(t, err)
+	known := testutil.ReadFile(t, s.knownHosts())
 
 	// Replace the key of h2, which is in the second line.
 	lines := strings.Split(strings.TrimSpace(string(known)), "\n")
@@ -237,8 +230,7 @@ func hostKeys(t *testing.T, w *world) {
 	says(t, r.all(), "h1: connected", "h2", "h3", "--accept-new-host-keys", "SHA256:")
 	s.ok(t, "plan", "-i", inv, "--accept-new-host-keys")
 	for _, h := range w.hosts() { // use ssh-keygen, as the system's ssh config may require hashed names
-		out, err := exec.Command("ssh-keygen", "-f", s.knownHosts(), "-F", h.Addr.String()).Output()
-		must(t, err)
+		out := testutil.Output(t, exec.Command("ssh-keygen", "-f", s.knownHosts(), "-F", h.Addr.String()))
 		says(t, string(out), " ssh-ed25519 ")
 	}
 	s.ok(t, "plan", "-i", inv) // strict checking again, now with known keys

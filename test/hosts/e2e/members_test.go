@@ -2,12 +2,12 @@ package e2e
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -23,15 +23,14 @@ func changeMembers(t *testing.T, w *world) {
 	says(t, w.ok(t, "reconfig", "-i", all, "--yes").stdout, "are those of the inventory")
 
 	leader := w.leader(t, all)
-	fewer := filepath.Join(w.dir, "fewer.yaml")
-	must(t, os.WriteFile(fewer, []byte(spec.text(w.others(leader))), 0o600))
+	fewer := testutil.WriteFile(t, filepath.Join(w.dir, "fewer.yaml"), spec.text(w.others(leader)), 0o600)
 	wr := w.startWriter(t)
 	r := w.zkctl(t, "plan", "-i", fewer)
 	says(t, r.stdout, "is in it, but not in the inventory", "zkctl reconfig")
 	w.ok(t, "reconfig", "-i", fewer, "--yes")
 	w.healthy(t, fewer)
 	w.unchanged(t, fewer)
-	wr.progress(t)
+	wr.Progress(t)
 
 	says(t, w.exits(t, 1, "reconfig", "-i", all, "--yes").stderr, "outdated")
 	w.ok(t, "reconfig", "-i", all, "--yes", "--revert")

@@ -9,8 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-zookeeper/zk"
-
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -86,8 +85,7 @@ func purgeAndSchedule(t *testing.T, w *world) {
 	w.healthy(t, inv)
 	conn, _ := w.connect(t, w.hosts())
 	write := func(path string) {
-		_, err := conn.Create(path, nil, 0, zk.WorldACL(zk.PermAll))
-		must(t, err)
+		gozk.Create(t, conn, path, "", 0)
 	}
 	for n := 0; snapshots(t, w.hosts()[0]) <= 5; n++ {
 		write(fmt.Sprintf("/p%06d", n))

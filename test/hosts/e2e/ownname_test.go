@@ -2,12 +2,11 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -24,8 +23,7 @@ func ownName(t *testing.T, w *world) {
 echo 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret"; };' >/home/ops/jaas.conf`, h.Name)
 		defer execIn(t, h, `cat /etc/hosts.before >/etc/hosts; rm -rf /etc/hosts.before /home/ops /srv/audit`)
 	}
-	inv := filepath.Join(t.TempDir(), "hosts.yaml")
-	must(t, os.WriteFile(inv, []byte(text), 0o600))
+	inv := testutil.TempFile(t, "hosts.yaml", text)
 
 	r := w.ok(t, "install", "-i", inv, "--yes", "--diff")
 	says(t, r.stdout, "h1 resolves to 127.0.1.1 on this host", "+quorumListenOnAllIPs=true", "HEALTHY")

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -21,8 +23,7 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 	next := w.kazoo(t, hosts)
 	last := max(next("zxid"), w.lockToken(t, hosts))
 	w.ok(t, "backup", "-i", inv, "--to", dir) // with the session of the client
-	files, err := filepath.Glob(filepath.Join(dir, "*.tar.gz"))
-	must(t, err)
+	files := testutil.Glob(t, filepath.Join(dir, "*.tar.gz"), 0)
 	for range 2 {
 		w.ok(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
 		last = max(last, w.lockToken(t, hosts))
@@ -43,8 +44,7 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 
 	// The session is in the backup and alive, but its later ephemeral znodes are not.
 	w.ok(t, "backup", "-i", inv, "--to", dir, "--keep", "1")
-	files, err = filepath.Glob(filepath.Join(dir, "*.tar.gz"))
-	must(t, err)
+	files = testutil.Glob(t, filepath.Join(dir, "*.tar.gz"), 0)
 	if len(files) != 2 {
 		t.Fatalf("--keep 1 must keep the backup of the former installation too: %q", files)
 	}
@@ -53,18 +53,10 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 	next("zxid")
 }
 
-func clientAddresses(hosts []*testbed.Host) string {
-	var list []string
-	for _, h := range hosts {
-		list = append(list, h.Addr.String()+":2181")
-	}
-	return strings.Join(list, ",")
-}
-
 // lockToken takes a lock and returns its token.
 func (w *world) lockToken(t *testing.T, hosts []*testbed.Host) int64 {
 	t.Helper()
-	r := w.ok(t, "lock", "/lock", "--servers", clientAddresses(hosts), "--", "sh", "-c", "echo $ZKCTL_LOCK_TOKEN")
+	r := w.ok(t, "lock", "/lock", "--servers", strings.Join(hostclient.Addresses(hosts), ","), "--", "sh", "-c", "echo $ZKCTL_LOCK_TOKEN")
 	token, err := strconv.ParseInt(strings.TrimSpace(r.stdout), 10, 64)
 	must(t, err)
 	return token
@@ -74,12 +66,8 @@ func (w *world) lockToken(t *testing.T, hosts []*testbed.Host) int64 {
 func (w *world) kazoo(t *testing.T, hosts []*testbed.Host) (next func(prefix string) int64) {
 	t.Helper()
 	python := need.Python(t, "kazoo", "python3-kazoo")
-	cmd := w.tb.Controller().Command(t.Context(), python, "testdata/kazoo_writer.py", clientAddresses(hosts))
-	in, err := cmd.StdinPipe()
-	must(t, err)
-	out, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
+	cmd := w.tb.Controller().Command(t.Context(), python, "testdata/kazoo_writer.py", strings.Join(hostclient.Addresses(hosts), ","))
+	in, out := testutil.StartPiped(t, cmd)
 	t.Cleanup(func() {
 		_ = in.Close()
 		_ = cmd.Wait() // the end of the test kills it

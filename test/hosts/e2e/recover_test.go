@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -17,30 +16,20 @@ import (
 
 // TestLostHosts covers the loss of most hosts, and of all of them.
 func TestLostHosts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it needs five hosts")
-	}
+	testutil.Long(t, "it needs five hosts")
 	t.Parallel()
-	w := bootHosts(t, testbed.Plain, 5)
-	for _, s := range []scene{
+	bootHosts(t, testbed.Plain, 5).playBare(t, []scene{
 		{name: "restore on rebuilt hosts", run: restoreOnRebuiltHosts},
 		{name: "one of three", run: recoverOneOfThree},
 		{name: "two of five", run: recoverTwoOfFive},
 		{name: "observer", run: recoverFromObserver},
-	} {
-		t.Run(s.name, func(t *testing.T) {
-			w := w.scene(t)
-			w.bare(t)
-			s.run(t, w)
-		})
-	}
+	})
 }
 
 // installText installs an inventory and returns its path.
 func (w *world) installText(t *testing.T, text string) string {
 	t.Helper()
-	inv := filepath.Join(t.TempDir(), "hosts.yaml")
-	must(t, os.WriteFile(inv, []byte(text), 0o600))
+	inv := testutil.TempFile(t, "hosts.yaml", text)
 	w.ok(t, "install", "-i", inv, "--yes")
 	return inv
 }

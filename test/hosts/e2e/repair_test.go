@@ -9,10 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/freeport"
-	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/cli"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/need"
@@ -41,6 +40,25 @@ func newDesk(t *testing.T, servers int) *desk {
 		d.ports = append(d.ports, freeport.Many(t, 5))
 		t.Cleanup(func() { d.try("server", "stop", "--config", d.path(i+1, "conf/zoo.cfg")) })
 	}
+	return d
+}
+
+// installedDesk is newDesk after an installation with some keys in the inventory.
+func installedDesk(t *testing.T, servers int, keys string) *desk {
+	t.Helper()
+	d := newDesk(t, servers)
+	d.write(keys, "")
+	d.run(0, "install --yes")
+	return d
+}
+
+// deskWithLogins is installedDesk with the first passwords of admin and app.
+func deskWithLogins(t *testing.T, servers int, keys string) *desk {
+	t.Helper()
+	d := newDesk(t, servers)
+	d.write(keys, "")
+	writePasswords(t, d.file, "1", "admin", "app")
+	d.run(0, "install --yes")
 	return d
 }
 
@@ -96,10 +114,7 @@ const deskLogins = "auth: {superUser: admin, users: [{name: admin, password: {fi
 
 // An operator without the applications' passwords recovers. The lost hosts return, and join only without their old data.
 func TestRepairAfterHostsReturn(t *testing.T) {
-	d := newDesk(t, 3)
-	d.write(deskLogins, "")
-	writePasswords(t, d.file, "1", "admin", "app")
-	d.run(0, "install --yes")
+	d := deskWithLogins(t, 3, deskLogins)
 	d.run(0, "znode create /before x")
 	d.server("stop", 2, 3)
 	d.write(deskLogins, "23")
@@ -124,9 +139,7 @@ func TestRepairAfterHostsReturn(t *testing.T) {
 
 // The lost hosts return and get a later revision than that of the recovery, so the old inventory looks current.
 func TestReturnedHostsWithLaterRevision(t *testing.T) {
-	d := newDesk(t, 3)
-	d.write("", "")
-	d.run(0, "install --yes")
+	d := installedDesk(t, 3, "")
 	d.server("stop", 2, 3)
 	d.write("", "23")
 	d.run(0, "recover --yes")
@@ -145,9 +158,7 @@ func TestReturnedHostsWithLaterRevision(t *testing.T) {
 // Hosts that were lost before the first write have no transaction, but could still outvote the recovered server.
 func TestHostsReturnWithoutWrites(t *testing.T) {
 	const keys = "tls: {managed: true}"
-	d := newDesk(t, 3)
-	d.write(keys, "")
-	d.run(0, "install --yes")
+	d := installedDesk(t, 3, keys)
 	d.server("stop", 2, 3)
 	d.write(keys, "23")
 	d.run(0, "recover --yes")
@@ -166,10 +177,7 @@ func TestHostsReturnWithReconfig(t *testing.T) {
 				sample.Omit(t)
 			}
 			keys := "  reconfigEnabled: true\n  standaloneEnabled: " + alone + "\n" + deskLogins
-			d := newDesk(t, 3)
-			d.write(keys, "")
-			writePasswords(t, d.file, "1", "admin", "app")
-			d.run(0, "install --yes")
+			d := deskWithLogins(t, 3, keys)
 			d.server("stop", 2, 3)
 			d.write(keys, "23")
 			d.run(0, "recover --yes")
@@ -204,9 +212,7 @@ func TestRemovedHostIsAddedAgain(t *testing.T) {
 
 func TestRepairRevertedMachines(t *testing.T) {
 	sample.Omit(t)
-	d := newDesk(t, 3)
-	d.write("", "")
-	d.run(0, "install --yes")
+	d := installedDesk(t, 3, "")
 	d.run(0, "znode create /a kept")
 	inEach := func(id int, script string) {
 		must(t, exec.Command("sh", "-ec", `cd "$0"; `+script, d.path(id, "")).Run())
@@ -229,14 +235,10 @@ func TestRepairRevertedMachines(t *testing.T) {
 }
 
 func TestFormerPasswords(t *testing.T) {
-	d := newDesk(t, 1)
-	d.write(deskLogins, "")
-	writePasswords(t, d.file, "1", "admin", "app")
-	d.run(0, "install --yes")
+	d := deskWithLogins(t, 1, deskLogins)
 	asApp := func(code int, version, line string) {
 		t.Helper()
-		file := filepath.Join(t.TempDir(), "login")
-		must(t, os.WriteFile(file, []byte("digest:app:"+passwordOf("app", version)), 0o600))
+		file := testutil.TempFile(t, "login", "digest:app:"+passwordOf("app", version))
 		d.exits(code, append(strings.Fields(line), "--auth-file", file, "--servers", fmt.Sprint("127.0.0.1:", d.ports[0][0]))...)
 	}
 	asApp(0, "1", "znode create /app x auth::cdrwa")
@@ -257,9 +259,7 @@ func TestFormerPasswords(t *testing.T) {
 func TestSecretsStayOutOfGit(t *testing.T) {
 	d := newDesk(t, 1)
 	git := func(args ...string) string {
-		out, err := exec.Command(need.Program(t, "git", "git"), append([]string{"-C", filepath.Dir(d.file)}, args...)...).Output()
-		must(t, err)
-		return string(out)
+		return string(testutil.Output(t, exec.Command(need.Program(t, "git", "git"), append([]string{"-C", filepath.Dir(d.file)}, args...)...)))
 	}
 	git("init")
 	d.write("tls: {managed: true}\n"+deskLogins, "")
@@ -272,12 +272,8 @@ func TestSecretsStayOutOfGit(t *testing.T) {
 }
 
 func TestClosingThePlainPort(t *testing.T) {
-	d := newDesk(t, 1)
-	d.write("tls: {managed: true}", "")
-	d.run(0, "install --yes")
-	plain, _, err := zk.Connect([]string{fmt.Sprint("127.0.0.1:", d.ports[0][0])}, sessionTimeout, zk.WithLogger(&harness.Transcript{}))
-	must(t, err)
-	defer plain.Close()
+	d := installedDesk(t, 1, "tls: {managed: true}")
+	plain := gozk.Client{Timeout: sessionTimeout}.Dial(t, fmt.Sprint("127.0.0.1:", d.ports[0][0]))
 	eventually(t, "a read", func() error { _, _, err := plain.Get("/"); return err })
 	d.write("tls: {managed: true}\nports: {secureOnly: true}", "")
 	says(t, d.run(1, "install --yes"), "it does not use TLS", "--allow-lockout")
@@ -286,9 +282,7 @@ func TestClosingThePlainPort(t *testing.T) {
 }
 
 func TestStopWithWeights(t *testing.T) {
-	d := newDesk(t, 3)
-	d.write("  group.1: '1:2:3'\n  weight.3: 0", "")
-	d.run(0, "install --yes")
+	d := installedDesk(t, 3, "  group.1: '1:2:3'\n  weight.3: 0")
 	says(t, d.run(0, "stop --only zk1 --dry-run"), "does not serve after this plan")
 	saysNot(t, d.run(0, "stop --only zk3 --dry-run"), "does not serve")
 	says(t, d.run(0, "restart --dry-run"), "does not serve during the restart of zk1")
@@ -325,10 +319,7 @@ func TestRoutineJobsFollowMembers(t *testing.T) {
 }
 
 func TestDoctorAfterPartialRuns(t *testing.T) {
-	d := newDesk(t, 3)
-	d.write(deskLogins, "")
-	writePasswords(t, d.file, "1", "admin", "app")
-	d.run(0, "install --yes")
+	d := deskWithLogins(t, 3, deskLogins)
 	writePasswords(t, d.file, "2", "app")
 	d.run(0, "install --yes --only zk3")
 	found := d.run(3, "doctor")
@@ -338,8 +329,7 @@ func TestDoctorAfterPartialRuns(t *testing.T) {
 
 	d.run(0, "restart --yes --only zk1")
 	saysNot(t, d.try("doctor", "-i", d.file), "logins-differ", "run-unfinished")
-	logs, err := filepath.Glob(d.path(1, "*/changes.log"))
-	must(t, err)
+	logs := testutil.Glob(t, d.path(1, "*/changes.log"), 0)
 	must(t, exec.Command("sed", append([]string{"-i", "$d"}, logs...)...).Run()) // a run that is killed writes no end
 	says(t, d.run(3, "doctor"), "run-unfinished", "zkctl restart")
 }

@@ -2,20 +2,18 @@ package e2e
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // TestReplace moves the leader to another machine while a client writes, once
 // with the member list in zoo.cfg and once with reconfigEnabled.
 func TestReplace(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it needs a fourth host")
-	}
+	testutil.Long(t, "it needs a fourth host")
 	t.Parallel()
 	w := bootHosts(t, testbed.Plain, 4)
 	for _, v := range []struct {
@@ -32,8 +30,7 @@ func TestReplace(t *testing.T) {
 func replaceLeader(t *testing.T, w *world, config []string) {
 	w.bare(t)
 	spare := w.hosts()[3]
-	inv := filepath.Join(t.TempDir(), "hosts.yaml")
-	must(t, os.WriteFile(inv, []byte(inventorySpec{config: config}.text(w.hosts()[:3])), 0o600))
+	inv := testutil.TempFile(t, "hosts.yaml", inventorySpec{config: config}.text(w.hosts()[:3]))
 	w.ok(t, "install", "-i", inv, "--yes")
 	old := w.leader(t, inv)
 	var stay []*testbed.Host
@@ -44,7 +41,7 @@ func replaceLeader(t *testing.T, w *world, config []string) {
 	}
 	wr := w.startWriterOn(t, stay)
 	w.ok(t, "replace", old.Name, "--address", spare.Addr.String(), "-i", inv, "--yes")
-	wr.progress(t)
+	wr.Progress(t)
 	if w.has(t, old.Name, "[ -e /etc/zkctl/zoo.cfg ]") || serverPID(t, old) != "" {
 		t.Errorf("%s still has a server", old.Name)
 	}
@@ -53,7 +50,7 @@ func replaceLeader(t *testing.T, w *world, config []string) {
 	}
 	says(t, w.ok(t, "plan", "-i", inv).stdout, "nothing to do")
 	wr.checkOn(t, inv, append(stay, spare))
-	if wr.longest > 30*time.Second {
-		t.Errorf("no write was acknowledged for %v", wr.longest)
+	if wr.Longest > 30*time.Second {
+		t.Errorf("no write was acknowledged for %v", wr.Longest)
 	}
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -26,14 +25,9 @@ type localEnsemble struct {
 // installLocally installs the demo with short ticks and further YAML.
 func installLocally(t *testing.T, more string) *localEnsemble {
 	t.Helper()
-	demo, err := os.ReadFile(demoInventory(t))
-	must(t, err)
+	demo := testutil.ReadFile(t, demoInventory(t))
 	e := &localEnsemble{newLocalUser(t), strings.Replace(string(demo), "\nconfig:\n", "\nconfig:\n  tickTime: 500\n  syncLimit: 10\n  preAllocSize: 64\n", 1) + more}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		e.run(ctx, t, 0, "", "uninstall", "-i", "hosts.yaml", "--delete-data", "--yes")
-	})
+	e.uninstallAtEnd(t, "-i", "hosts.yaml")
 	e.edit(t)
 	e.exits(t, 0, "install", "--yes")
 	return e
@@ -129,8 +123,7 @@ func shutOutClients(t *testing.T, w *world) {
 		before = append(before, execIn(t, h, files))
 	}
 	bad := w.inventory(t, inventorySpec{config: []string{"clientPortAddress: 127.0.0.1"}, extra: "service: {maxOpenFiles: 4000}"})
-	renamed := filepath.Join(t.TempDir(), "hosts.yaml")
-	must(t, os.WriteFile(renamed, []byte(strings.ReplaceAll(string(testutil.ReadFile(t, bad)), "{name: h", "{name: other")), 0o600))
+	renamed := testutil.TempFile(t, "hosts.yaml", strings.ReplaceAll(string(testutil.ReadFile(t, bad)), "{name: h", "{name: other"))
 	for _, file := range []string{bad, renamed} {
 		r := w.exits(t, 1, "install", "-i", file, "--yes")
 		says(t, r.all(), "clients cannot connect", "clientPortAddress=127.0.0.1", "put back, and it was started again and serves")

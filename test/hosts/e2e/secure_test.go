@@ -1,15 +1,13 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -23,14 +21,11 @@ func secureInventory(t *testing.T) string {
 	operator := ca.Issue(t, pki.Request{Name: "operator", Hosts: []string{"127.0.0.1"}})
 	pki.Write(t, dir, "operator.crt", operator.CertPEM())
 	pki.Write(t, dir, "operator.key", operator.KeyPEM(t))
-	text, err := os.ReadFile(demoInventory(t))
-	must(t, err)
+	text := testutil.ReadFile(t, demoInventory(t))
 	changed := regexp.MustCompile(`client: (\d+)`).ReplaceAllString(string(text), "secureClient: $1, secureOnly: true")
 	keys := fmt.Sprintf("tls: {ca: %[1]s/ca.pem, cert: %[1]s/operator.crt, key: %[1]s/operator.key}\nconfig:\n  ssl.keyStore.location: %[1]s/server.pem\n  ssl.trustStore.location: %[1]s/ca.pem\n", dir)
 	changed = regexp.MustCompile(`config:\n  clientPortAddress.*\n`).ReplaceAllLiteralString(changed, keys)
-	path := filepath.Join(dir, "secure.yaml")
-	must(t, os.WriteFile(path, []byte(changed), 0o600))
-	return path
+	return testutil.WriteFile(t, filepath.Join(dir, "secure.yaml"), changed, 0o600)
 }
 
 // TestSecureOnly installs an ensemble that has only TLS ports, and runs the
@@ -38,11 +33,7 @@ func secureInventory(t *testing.T) string {
 func TestSecureOnly(t *testing.T) {
 	d := newLocalUser(t)
 	inv := secureInventory(t)
-	t.Cleanup(func() { // leave no process running, even if the test fails
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		d.run(ctx, t, 0, "", "uninstall", "-i", inv, "--delete-data", "--yes")
-	})
+	d.uninstallAtEnd(t, "-i", inv)
 	r := d.exits(t, 0, "install", "-i", inv, "--yes")
 	if table := r.stdout[strings.LastIndex(r.stdout, "HOST"):]; strings.Count(table, "serving") != 3 || strings.Count(table, "leader*") != 1 {
 		t.Errorf("it does not end with the status of three servers:\n%s", table)

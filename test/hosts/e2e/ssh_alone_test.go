@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
@@ -121,9 +122,7 @@ func TestSSHAlone(t *testing.T) {
 
 func (w *world) onController(t *testing.T, line string) {
 	t.Helper()
-	if out, err := w.tb.Controller().Command(t.Context(), strings.Fields(line)...).CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", line, err, out)
-	}
+	testutil.Run(t, w.tb.Controller().Command(t.Context(), strings.Fields(line)...))
 }
 
 // passwordOnlyIfShutOut has a user who needs a password for SSH. One silent server is reported without a login.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // An sshCommand is a command that is typed while only SSH reaches the hosts.
@@ -127,8 +129,7 @@ func migrationCommands() []sshCommand {
 
 // The reference is generated from the commands, and a test of cmd/zkctl keeps it complete.
 func TestEveryCommandIsTypedOverSSH(t *testing.T) {
-	reference, err := os.ReadFile("../../../docs/reference/commands.md")
-	must(t, err)
+	reference := testutil.ReadFile(t, "../../../docs/reference/commands.md")
 	typed, found := slices.Concat(dailyCommands(), otherCommands(), lastCommands(), migrationCommands()), 0
 	for _, section := range strings.Split(string(reference), "## zkctl ")[1:] {
 		name, text, _ := strings.Cut(section, "\n")

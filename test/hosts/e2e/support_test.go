@@ -1,11 +1,7 @@
 package e2e
 
 import (
-	"archive/tar"
-	"compress/gzip"
 	"context"
-	"errors"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -15,36 +11,25 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/targz"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // bundled returns the files of a support bundle, without the directory above them.
 func bundled(t *testing.T, archive string) map[string]string {
 	t.Helper()
-	f, err := os.Open(archive)
-	must(t, err)
-	defer f.Close()
-	zip, err := gzip.NewReader(f)
-	must(t, err)
 	out := make(map[string]string)
-	for r := tar.NewReader(zip); ; {
-		h, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return out
-		}
-		must(t, err)
-		text, err := io.ReadAll(r)
-		must(t, err)
-		_, name, _ := strings.Cut(h.Name, "/")
-		out[name] = string(text)
+	for _, f := range targz.Files(t, archive) {
+		_, name, _ := strings.Cut(f.Name, "/")
+		out[name] = f.Text
 	}
+	return out
 }
 
 // TestSupportBundle gives an ensemble every secret that it can have, and looks for each in the bundle.
 func TestSupportBundle(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a long test")
-	}
+	testutil.Long(t, "a long test")
 	t.Parallel()
 	w := boot(t, testbed.Systemd).scene(t)
 	inv := w.inventory(t, inventorySpec{config: []string{

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -13,9 +14,7 @@ import (
 // TestManagedTLS switches TLS on while a client writes, with an interruption
 // halfway. Then it renews the certificates and their authority, and goes back.
 func TestManagedTLS(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a long scene")
-	}
+	testutil.Long(t, "a long scene")
 	t.Parallel()
 	w := boot(t, testbed.Plain).scene(t)
 	inv := w.installed(t)
@@ -23,7 +22,7 @@ func TestManagedTLS(t *testing.T) {
 		t.Fatal("without TLS, the leader does not answer an observer")
 	}
 	wr := w.startWriter(t)
-	session := wr.conn.SessionID()
+	session := wr.Conn.SessionID()
 
 	cmd := w.command(t.Context(), "tls", "enable", "-i", inv, "--yes")
 	go w.when(t, func() bool { return w.has(t, "h2", "grep -q sslQuorum=true /etc/zkctl/zoo.cfg") }, func() { _ = cmd.Process.Signal(syscall.SIGINT) })
@@ -32,7 +31,7 @@ func TestManagedTLS(t *testing.T) {
 		t.Errorf("exit status %d", r.code)
 	}
 	says(t, r.all(), "not done", "run the command again")
-	wr.progress(t)
+	wr.Progress(t)
 	w.exits(t, 3, "tls", "status", "-i", inv)
 	r = w.ok(t, "tls", "enable", "-i", inv, "--yes")
 	t.Logf("the rest of the switch took %v", r.took.Round(time.Millisecond))
@@ -51,9 +50,7 @@ func TestManagedTLS(t *testing.T) {
 	says(t, w.ok(t, "tls", "rotate", "-i", inv, "--due").stdout, "nothing to do")
 	before := w.pids(t)
 	w.ok(t, "tls", "rotate", "-i", inv, "--yes")
-	if now := w.pids(t); now != before {
-		t.Errorf("tls rotate restarted servers: processes %s, and before %s", now, before)
-	}
+	w.wantPIDs(t, before)
 	for _, step := range [][]string{nil, {"--switch"}, {"--finish"}} {
 		says(t, w.ok(t, append([]string{"tls", "rotate", "--authority", "-i", inv, "--yes"}, step...)...).stdout, "next: ")
 	}
@@ -65,12 +62,12 @@ func TestManagedTLS(t *testing.T) {
 	if !w.admitsPlain(t, w.leader(t, inv)) {
 		t.Error("without TLS again, the leader does not answer an observer")
 	}
-	if now := wr.conn.SessionID(); now != session {
+	if now := wr.Conn.SessionID(); now != session {
 		t.Errorf("the client had session %#x and has %#x", session, now)
 	}
 	wr.check(t, inv)
-	if wr.longest > sessionTimeout {
-		t.Errorf("no write was acknowledged for %v", wr.longest)
+	if wr.Longest > sessionTimeout {
+		t.Errorf("no write was acknowledged for %v", wr.Longest)
 	}
 	w.tidy(t)
 }

@@ -43,12 +43,10 @@ func undoDelete(t *testing.T, w *world) {
 		t.Errorf("%v is more than a minute for 100,000 znodes", all)
 	}
 
-	wr.progress(t)
+	wr.Progress(t)
 	wr.check(t, inv)
 	w.ok(t, "znode", "diff", "-i", inv, "/"+before, "/undo")
 	says(t, w.ok(t, "znode", "create", "-i", inv, "-s", "/undo/queue/n-").all(), "n-0000000017")
-	if after := w.pids(t); after != pids {
-		t.Errorf("servers have restarted: the processes were %s, and are %s", pids, after)
-	}
+	w.wantPIDs(t, pids)
 	w.ok(t, "znode", "deleteall", "-i", inv, "/undo")
 }

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -31,6 +31,8 @@ const patience = 90 * time.Second
 var (
 	must       = harness.Must
 	execIn     = harness.Exec
+	says       = testutil.Contains
+	saysNot    = testutil.Lacks
 	eventually = harness.Within(patience)
 )
 
@@ -162,25 +164,6 @@ func (w *world) degraded(t *testing.T, command, inv string) (r result) {
 	return r
 }
 
-// says checks that a text contains all words.
-func says(t *testing.T, text string, words ...string) {
-	t.Helper()
-	for _, word := range words {
-		if !strings.Contains(text, word) {
-			t.Errorf("it does not say %q:\n%s", word, text)
-		}
-	}
-}
-
-func saysNot(t *testing.T, text string, words ...string) {
-	t.Helper()
-	for _, word := range words {
-		if strings.Contains(text, word) {
-			t.Errorf("it says %q:\n%s", word, text)
-		}
-	}
-}
-
 // serverPID returns the process ID of a host's server, or "" if none runs.
 func serverPID(t *testing.T, h *testbed.Host) string {
 	t.Helper()
@@ -196,12 +179,18 @@ func (w *world) pids(t *testing.T) string {
 	return strings.Join(pids, " ")
 }
 
+// wantPIDs checks that no server has restarted since pids returned before.
+func (w *world) wantPIDs(t *testing.T, before string) {
+	t.Helper()
+	if now := w.pids(t); now != before {
+		t.Errorf("servers have restarted: the processes were %q, and are %q", before, now)
+	}
+}
+
 // inventory writes an inventory of the hosts and returns its path.
 func (w *world) inventory(t *testing.T, spec inventorySpec) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "hosts.yaml")
-	must(t, os.WriteFile(path, []byte(spec.text(w.hosts())), 0o600))
-	return path
+	return testutil.TempFile(t, "hosts.yaml", spec.text(w.hosts()))
 }
 
 // inventorySpec describes how an inventory differs from the default one.

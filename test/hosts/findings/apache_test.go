@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
@@ -29,9 +30,7 @@ func (r release) hides(code doctor.Code) bool {
 // TestApache causes the faults on ensembles of Apache ZooKeeper, whose hosts have no zkctl. They are installed as Debian's
 // package does it, with a systemd unit.
 func TestApache(t *testing.T) {
-	if testing.Short() {
-		t.Skip("boots hosts")
-	}
+	testutil.Long(t, "boots hosts")
 	if !*all {
 		t.Skip("not in the sample, which has TestOperate of test/hosts/migration: run make findings")
 	}

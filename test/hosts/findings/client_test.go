@@ -9,15 +9,14 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // client returns a session with one of the servers on some hosts, from a machine beside the operator's.
 func (w *world) client(t *testing.T, hosts ...*testbed.Host) *zk.Conn {
 	t.Helper()
-	conn := harness.Connect(t, w.tb, w.log, hosts, 10*time.Second, 3*time.Second)
-	t.Cleanup(conn.Close)
-	return conn
+	return harness.Connect(t, w.tb, w.log, hosts, 10*time.Second, 3*time.Second)
 }
 
 // write creates n znodes with a size through the servers on some hosts, below a znode of its own, and returns its path.
@@ -26,17 +25,9 @@ func (w *world) write(t *testing.T, n, size int, hosts ...*testbed.Host) string 
 	conn := w.client(t, hosts...)
 	defer conn.Close()
 	root, data := fmt.Sprintf("/w%d", time.Now().UnixNano()), make([]byte, size)
-	create := func(path string) {
-		eventually(t, "create "+path, func() error {
-			if _, err := conn.Create(path, data, 0, zk.WorldACL(zk.PermAll)); !errors.Is(err, zk.ErrNodeExists) {
-				return err
-			}
-			return nil
-		})
-	}
-	create(root)
+	hostclient.Create(t, conn, root, data)
 	for i := range n {
-		create(fmt.Sprintf("%s/n%06d", root, i))
+		hostclient.Create(t, conn, fmt.Sprintf("%s/n%06d", root, i), data)
 	}
 	return root
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
@@ -137,9 +138,7 @@ func (s *scene) await(t *testing.T) []finding {
 
 // TestFindings causes one fault after the other on an ensemble of three hosts.
 func TestFindings(t *testing.T) {
-	if testing.Short() {
-		t.Skip("boots hosts")
-	}
+	testutil.Long(t, "boots hosts")
 	t.Parallel()
 	w := newWorld(t, 3)
 	for _, f := range faults() {

@@ -62,17 +62,7 @@ func (w *world) servers() []*testbed.Host { return w.tb.Hosts()[:len(w.tb.Hosts(
 
 // others returns the servers without some of them.
 func (w *world) others(without ...*testbed.Host) []*testbed.Host {
-	var out []*testbed.Host
-	for _, h := range w.servers() {
-		known := false
-		for _, o := range without {
-			known = known || h == o
-		}
-		if !known {
-			out = append(out, h)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(w.servers()), func(h *testbed.Host) bool { return slices.Contains(without, h) })
 }
 
 // inventory writes hosts.yaml on the operator's machine. extra has further lines, by the name of a host, or "" for the top level

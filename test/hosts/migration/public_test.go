@@ -2,14 +2,13 @@ package migration
 
 import (
 	"cmp"
-	"os"
 	"regexp"
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -78,7 +77,5 @@ func (j *journey) findings() []string {
 
 func publicScript(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile("testdata/public/" + name + ".sh")
-	harness.Must(t, err)
-	return string(text)
+	return string(testutil.ReadFile(t, "testdata/public/"+name+".sh"))
 }

@@ -13,8 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -30,9 +32,7 @@ func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
 // TestOperations interrupts operations while a client writes, and repeats them.
 func TestOperations(t *testing.T) {
-	if testing.Short() {
-		t.Skip("boots hosts")
-	}
+	testutil.Long(t, "boots hosts")
 	t.Parallel()
 	for _, op := range operations() {
 		if !*all && op.usual == "" {
@@ -111,7 +111,7 @@ type scene struct {
 	*world
 	operation
 	leader, follower string // before the operation
-	writer           *writer
+	writer           *hostclient.Writer
 	gone             [2]int // which acknowledged writes the operation gives up: from, and up to
 }
 
@@ -284,7 +284,7 @@ func (s *scene) words(command string, more ...string) []string {
 func (s *scene) judge(t *testing.T, before int64, f fault) {
 	t.Helper()
 	now := s.healthy(t)
-	s.writer.progress(t)
+	s.writer.Progress(t)
 	var hosts []*testbed.Host
 	for _, v := range now.Servers {
 		for _, h := range s.servers() {
@@ -293,11 +293,11 @@ func (s *scene) judge(t *testing.T, before int64, f fault) {
 			}
 		}
 	}
-	s.writer.halt()
+	s.writer.Halt()
 	s.has(t, s.writer, hosts, s.gone)
 	elections, most := now.epoch(t)-before, s.elects+f.elections
 	if elections > most {
 		t.Errorf("%d elections, but the operation needs %d and the fault %d", elections, s.elects, f.elections)
 	}
-	t.Logf("%d writes acknowledged on %d servers, longest pause %v; %d elections, at most %d are needed", s.writer.count(), len(hosts), s.writer.longest.Round(time.Millisecond), elections, most)
+	t.Logf("%d writes acknowledged on %d servers, longest pause %v; %d elections, at most %d are needed", len(s.writer.Acked()), len(hosts), s.writer.Longest.Round(time.Millisecond), elections, most)
 }

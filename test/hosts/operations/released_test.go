@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
@@ -17,9 +18,7 @@ import (
 // back, operates it with that version, and upgrades it again. The inventory
 // stays the same, and a client writes all the time.
 func TestFirstVersion(t *testing.T) {
-	if testing.Short() {
-		t.Skip("boots hosts")
-	}
+	testutil.Long(t, "boots hosts")
 	t.Parallel()
 	for i, commit := range ensemble.Releases() {
 		t.Run(commit, func(t *testing.T) {
@@ -50,7 +49,7 @@ func upgradeFrom(t *testing.T, commit string) {
 		t.Helper()
 		by.ok(t, command, "-i", inventory, "--yes")
 		w.runs(t, commit, released)
-		wr.progress(t)
+		wr.Progress(t)
 		w.has(t, wr, w.servers(), [2]int{})
 		now := w.healthy(t).epoch(t)
 		if now > epoch+1 {
@@ -77,14 +76,7 @@ func upgradeFrom(t *testing.T, commit string) {
 // output returns the standard output of a zkctl that must succeed.
 func (w *world) output(t *testing.T, args ...string) []byte {
 	t.Helper()
-	cmd := w.tb.SSH(t.Context(), "root", w.operator, append([]string{w.program}, args...)...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("zkctl %s: %v\n%s%s", strings.Join(args, " "), err, out, &stderr)
-	}
-	return out
+	return testutil.Output(t, w.tb.SSH(t.Context(), "root", w.operator, append([]string{w.program}, args...)...))
 }
 
 // pull gets the inventory from a host, and returns its file on the operator's
@@ -110,8 +102,7 @@ func (w *world) hasIdentity(t *testing.T, epoch int64, commit string) {
 	if own, pulled := plan(inventory), plan(file); own != pulled || own == "" {
 		t.Errorf("the plan of the inventory is\n%s\nand that of the one on the hosts\n%s", own, pulled)
 	}
-	var pulled install.Plan
-	must(t, json.Unmarshal([]byte(plan(file)), &pulled))
+	pulled := testutil.JSON[install.Plan](t, []byte(plan(file)))
 	want := map[string][]string{"bddf668": {"profile"}}[commit] // it exported ZOOCFG as a path
 	for _, h := range pulled.Hosts {
 		var steps []string

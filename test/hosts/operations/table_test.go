@@ -124,13 +124,13 @@ func upgrade(t *testing.T, s *scene) {
 
 // backUp makes a backup, which has all writes that were acknowledged before.
 func backUp(t *testing.T, s *scene) {
-	s.gone[0] = s.writer.count()
+	s.gone[0] = len(s.writer.Acked())
 	s.ok(t, "backup", "-i", inventory, "--to", "/root/backups")
-	s.writer.progress(t)
+	s.writer.Progress(t)
 }
 
 // restored notes which writes the restore has given up.
-func restored(_ *testing.T, s *scene) { s.gone[1] = s.writer.count() }
+func restored(_ *testing.T, s *scene) { s.gone[1] = len(s.writer.Acked()) }
 
 func verifyBackups(t *testing.T, s *scene) {
 	s.ok(t, "backup", "verify", "/root/backups/*.tar.gz")

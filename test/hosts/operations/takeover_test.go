@@ -11,8 +11,9 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
@@ -88,9 +89,7 @@ func listing(t *testing.T, dir string) string {
 
 func (m migration) connect(t *testing.T, sid int) *zk.Conn {
 	t.Helper()
-	c, _, err := zk.Connect([]string{m.Addr(sid)}, sessionTimeout, zk.WithLogger(&harness.Transcript{}))
-	must(t, err)
-	t.Cleanup(c.Close)
+	c := gozk.Client{Timeout: sessionTimeout}.Dial(t, m.Addr(sid))
 	eventually(t, "a session", func() error {
 		_, err := c.Sync("/")
 		return err
@@ -102,9 +101,7 @@ func (m migration) connect(t *testing.T, sid int) *zk.Conn {
 // the ensemble, with and without the old zoo.cfg. Then it migrates one server
 // after the other.
 func TestTakeOver(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts Apache ZooKeeper")
-	}
+	testutil.Long(t, "starts Apache ZooKeeper")
 	t.Parallel()
 	java := ensemble.Java(t)
 	m := migration{dir: t.TempDir()}
@@ -113,8 +110,7 @@ func TestTakeOver(t *testing.T) {
 	const znodes = 40
 	c := m.connect(t, 1)
 	for i := range znodes {
-		_, err := c.Create(fmt.Sprintf("/n%d", i), nil, 0, zk.WorldACL(zk.PermAll))
-		must(t, err)
+		gozk.Create(t, c, fmt.Sprintf("/n%d", i), "", 0)
 	}
 	c.Close()
 

@@ -27,7 +27,7 @@ func (w *world) worthTyping(line string) bool {
 		return false
 	}
 	name := verb(line)
-	return changesHost.MatchString(line) || name == "inventory pull" || name != "" && w.tools.knows(name, "--dry-run")
+	return changesHost.MatchString(line) || name == "inventory pull" || name != "" && w.tools.knows(w.t, name, "--dry-run")
 }
 
 // doctor returns the findings of zkctl doctor, and whether it could look for them.

@@ -41,10 +41,10 @@ func commandKinds() []kind {
 		{"tls enable", func(_ *world, c *cluster) int { return weigh(c.view.whole && !c.current().tls, 2, 0) }, (*world).enableTLS},
 		{"recover", func(w *world, c *cluster) int {
 			lost := where(w.members(c), func(h *host) bool { return !h.On() })
-			return weigh(w.tools.knows("recover", "--yes"), weigh(2*len(lost) >= len(w.members(c)), 60, 1), 0)
+			return weigh(w.tools.knows(w.t, "recover", "--yes"), weigh(2*len(lost) >= len(w.members(c)), 60, 1), 0)
 		}, func(w *world, c *cluster) { w.operate(c, w.someSheet(c), "recover") }},
 		{"inventory pull", func(w *world, c *cluster) int {
-			return weigh(w.tools.knows("inventory", "pull") && c.view.whole, 3, 0)
+			return weigh(w.tools.knows(w.t, "inventory", "pull") && c.view.whole, 3, 0)
 		}, (*world).pull},
 		{"the failed command again", func(_ *world, c *cluster) int { return weigh(c.unfinished != nil, 30, 0) }, func(w *world, c *cluster) {
 			w.count(nil, w.enter(*c.unfinished).outcome)
@@ -78,7 +78,7 @@ func (w *world) control(c *cluster, verb string, onlyPercent int) {
 
 func (w *world) install(c *cluster) {
 	s, words := w.someSheet(c), []string{"install"}
-	if s.kind == "outdated" && w.chance(25) && w.tools.knows("install", "--revert") {
+	if s.kind == "outdated" && w.chance(25) && w.tools.knows(w.t, "install", "--revert") {
 		w.kind, words = "install --revert", append(words, "--revert")
 	}
 	w.operate(c, s, words...)

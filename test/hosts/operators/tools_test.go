@@ -14,8 +14,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // tools are what all seeds share.
@@ -39,8 +41,7 @@ func newTools(t *testing.T) *tools {
 	if stripped := filepath.Join(t.TempDir(), "zkctl"); exec.Command("strip", "-o", stripped, source).Run() == nil {
 		source = stripped
 	}
-	program, err := os.ReadFile(source)
-	must(t, err)
+	program := testutil.ReadFile(t, source)
 	tl := &tools{layouts: layouts(), adopted: adoptedLayouts(), secured: securedLayouts()}
 	for _, l := range slices.Concat(tl.layouts, tl.adopted, tl.secured) {
 		l.dir = t.TempDir()
@@ -50,8 +51,7 @@ func newTools(t *testing.T) *tools {
 		tl.releases[i] = t.TempDir()
 		path := filepath.Join(tl.releases[i], "zkctl")
 		must(t, os.WriteFile(path, program, 0o755))
-		out, err := exec.Command("cksum", path).Output()
-		must(t, err)
+		out := testutil.Output(t, exec.Command("cksum", path))
 		fmt.Fprintf(&known, "\t'%s') exec echo \"%x  ${2:--}\" ;;\n", strings.TrimSuffix(string(out), " "+path+"\n"), sha256.Sum256(program))
 		tl.programs[i], program = program, append(program, "next"...)
 	}
@@ -90,12 +90,11 @@ const noMounts = "/etc/no-mounts"
 
 // knows reports whether the help of a command, such as "tls enable", mentions a word. Older releases lack some commands and
 // flags.
-func (tl *tools) knows(command, word string) bool {
+func (tl *tools) knows(t *testing.T, command, word string) bool {
 	help, ok := tl.help.Load(command)
 	if !ok {
 		// An unknown command has no help on the standard output.
-		out, _ := exec.Command(filepath.Join(tl.releases[0], "zkctl"), append(strings.Fields(command), "--help")...).Output()
-		help = string(out)
+		help = cli.Zkctl{Path: filepath.Join(tl.releases[0], "zkctl"), Split: true}.Try(t, append(strings.Fields(command), "--help")...).Out
 		tl.help.Store(command, help)
 	}
 	return strings.Contains(help.(string), word)

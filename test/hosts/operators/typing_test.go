@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -13,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // A command is a line that an operator types for an ensemble.
@@ -101,13 +102,13 @@ func verb(line string) string {
 // confirmed adds the flags with which a command does not ask, and does not wait long for servers that cannot serve.
 func (w *world) confirmed(line string) string {
 	name := strings.TrimSuffix(verb(line), " move")
-	if name != "" && w.tools.knows(name, "--yes") && !strings.Contains(line, "--yes") {
+	if name != "" && w.tools.knows(w.t, name, "--yes") && !strings.Contains(line, "--yes") {
 		line += " --yes"
 	}
-	if name != "" && w.tools.knows(name, "how long servers may take") && !strings.Contains(line, "--timeout") {
+	if name != "" && w.tools.knows(w.t, name, "how long servers may take") && !strings.Contains(line, "--timeout") {
 		line += " --timeout 12s"
 	}
-	if name != "" && w.tools.knows(name, "--verbose") { // a run that is killed has then reported all its changes
+	if name != "" && w.tools.knows(w.t, name, "--verbose") { // a run that is killed has then reported all its changes
 		line += " --verbose"
 	}
 	return line
@@ -135,8 +136,7 @@ func (w *world) enter(cmd command) result {
 
 	w.checkUntouched(other, theirs, other.view.serving)
 	w.checkEngines(cmd, r, engines)
-	text, err := os.ReadFile(filepath.Join(w.dir, file))
-	must(w.t, err)
+	text := testutil.ReadFile(w.t, filepath.Join(w.dir, file))
 	r.inventory = string(text)
 	w.note(cmd, r, owed)
 	w.check(c)

@@ -2,13 +2,13 @@ package operators
 
 import (
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -110,8 +110,7 @@ func where[T any](all []T, test func(T) bool) []T {
 // write writes a file on the operator's machine.
 func (w *world) write(path, text string) {
 	path = filepath.Join(w.dir, path)
-	must(w.t, os.MkdirAll(filepath.Dir(path), 0o755))
-	must(w.t, os.WriteFile(path, []byte(text), 0o644))
+	testutil.WriteFile(w.t, path, text, 0o644)
 }
 
 func (w *world) other(c *cluster) *cluster {

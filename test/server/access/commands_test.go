@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/cli"
@@ -135,7 +136,7 @@ func (w *world) checkCommand(t *testing.T, u user, name string, c command, owner
 	if c.who == appOwner {
 		may = u.owns(owner)
 	}
-	tmp := filepath.Dir(write(t, "data", "x"))
+	tmp := filepath.Dir(testutil.TempFile(t, "data", "x"))
 	must(t, os.WriteFile(filepath.Join(tmp, "t.tmpl"), fmt.Appendf(nil, `{{get "%s/item"}}`, dir), 0o600))
 	must(t, os.Link(export, filepath.Join(tmp, "export.json")))
 	until, seconds := "", "0"
@@ -204,10 +205,10 @@ func (w *world) flags(t *testing.T, u user) []string {
 	case u.name == "":
 		return []string{"--servers", w.Addr(1)}
 	case !u.configured:
-		return []string{"--servers", w.Addr(1), "--auth-file", write(t, "auth", "digest:"+u.name+":"+u.password)}
+		return []string{"--servers", w.Addr(1), "--auth-file", testutil.TempFile(t, "auth", "digest:"+u.name+":"+u.password)}
 	}
 	_, port, _ := net.SplitHostPort(w.Addr(1))
-	return []string{"-i", write(t, "hosts.yaml", fmt.Sprintf(`name: access
+	return []string{"-i", testutil.TempFile(t, "hosts.yaml", fmt.Sprintf(`name: access
 ports: {client: %s}
 connection: local
 paths: {baseDir: %q, confDir: %q}
@@ -218,7 +219,7 @@ auth:
   users:
     - {name: admin, password: {file: %q}}
     - {name: app, password: {file: %q}}
-`, port, w.Dir(1), w.Dir(1), w.host, u.name, write(t, "admin", super().password), write(t, "app", ordinary().password)))}
+`, port, w.Dir(1), w.Dir(1), w.host, u.name, testutil.TempFile(t, "admin", super().password), testutil.TempFile(t, "app", ordinary().password)))}
 }
 
 // run runs zkctl. If the output has the text until, it ends the command, and the status is 0.

@@ -6,12 +6,12 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // who may use a route.
@@ -105,11 +105,9 @@ func (w *world) routeNames(t *testing.T) []string {
 	_, list := w.send(t, adminPort, "", anonymous(), "/commands", "")
 	names := append(matches(`href="([^"]+)"`, list), "/commands")
 	for _, pattern := range []string{"admin*.go", "internal/report/admin*.go", "admin/*.go", "admin/page/*.go"} {
-		files, err := filepath.Glob("../../../pkg/server/" + pattern)
-		must(t, err)
+		files := testutil.Glob(t, "../../../pkg/server/"+pattern, 0)
 		for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
-			source, err := os.ReadFile(file)
-			must(t, err)
+			source := testutil.ReadFile(t, file)
 			names = slices.Concat(names, matches(`"(/page/[^".]+)"`, string(source)), matches(`(?:Path == |Handle(?:Func)?\()"([^"]+)"`, string(source)))
 		}
 	}

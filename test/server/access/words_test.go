@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -216,7 +217,7 @@ func TestWordAfterAKerberosLogin(t *testing.T) {
 	realm := kdc.Start(t, kdc.Options{})
 	section := fmt.Sprintf(`Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true keyTab=%q principal="zookeeper/zk@ZK.TEST";`, realm.Keytab("zookeeper/zk"))
 	w := newWorld(t, true, map[string]string{
-		"java.security.auth.login.config": write(t, "jaas.conf", strings.Replace(jaas, "Server {", section, 1)), "java.security.krb5.conf": realm.Config,
+		"java.security.auth.login.config": testutil.TempFile(t, "jaas.conf", strings.Replace(jaas, "Server {", section, 1)), "java.security.krb5.conf": realm.Config,
 		"kerberos.removeRealmFromPrincipal": "true",
 	})
 	login := &client.SASL{Kerberos: &client.Kerberos{Principal: "app@ZK.TEST", Keytab: realm.Keytab("app"), Config: realm.Config, Service: "zookeeper/zk"}}

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -74,7 +75,7 @@ func bothWays(t *testing.T, test func(*testing.T, *world)) {
 func newWorld(t *testing.T, enforced bool, more map[string]string) *world {
 	t.Helper()
 	config := map[string]string{
-		"java.security.auth.login.config": write(t, "jaas.conf", jaas), "superUser": "admin", "4lw.checkACL": "true",
+		"java.security.auth.login.config": testutil.TempFile(t, "jaas.conf", jaas), "superUser": "admin", "4lw.checkACL": "true",
 		"authProvider.sasl":    "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
 		"enforce.auth.enabled": fmt.Sprint(enforced), "enforce.auth.schemes": "sasl",
 		"admin.rateLimiterIntervalInMS": "0", "maxSessionTimeout": "60000", "forceSync": "no",
@@ -83,8 +84,7 @@ func newWorld(t *testing.T, enforced bool, more map[string]string) *world {
 	w := &world{enforced: enforced, Ensemble: ensemble.Start(t, ensemble.Options{Idle: true, Config: config})}
 	w.host, _, _ = net.SplitHostPort(w.Addr(1))
 	file := filepath.Join(w.Dir(1), "zoo.cfg")
-	text, err := os.ReadFile(file)
-	must(t, err)
+	text := testutil.ReadFile(t, file)
 	on := "admin.serverAddress=" + w.host + "\nadmin.serverPort=" + adminPort + "\nmetricsProvider.httpHost=" + w.host + "\nmetricsProvider.httpPort=" + metricsPort +
 		"\nmetricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"
 	must(t, os.WriteFile(file, []byte(strings.Replace(string(text), "admin.enableServer=false", on, 1)), 0o600))
@@ -143,10 +143,7 @@ func (w *world) create(t *testing.T, path, data string, acl []proto.ACL, ephemer
 func (w *world) open(t *testing.T, cfg client.Config) *client.Client {
 	t.Helper()
 	cfg.Servers = w.Addrs()
-	c, err := client.Open(t.Context(), cfg)
-	must(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	return c
+	return zkclient.Open(t, cfg)
 }
 
 // serves reports whether the server serves a user as a client.
@@ -179,14 +176,6 @@ func checkRows[Row any](t *testing.T, table map[string]Row, names []string) {
 			t.Errorf("%s has a row, but the program does not list it", name)
 		}
 	}
-}
-
-// write creates a private file in a new directory, and returns its path.
-func write(t *testing.T, name, text string) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), name)
-	must(t, os.WriteFile(file, []byte(text), 0o600))
-	return file
 }
 
 var must = testutil.Must

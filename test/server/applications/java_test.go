@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -34,15 +35,13 @@ func (s *site) write(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(s.dir, name)
 	must(t, os.MkdirAll(filepath.Dir(path), 0o700))
-	must(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
+	return testutil.WriteFile(t, path, text, 0o600)
 }
 
 // settings returns the code block with an index below a heading of docs/connect.md, with the addresses of the ensemble.
 func (s *site) settings(t *testing.T, heading string, index int) string {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/connect.md")
-	must(t, err)
+	page := testutil.ReadFile(t, "../../../docs/connect.md")
 	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n##")
 	parts := strings.Split(section, "```")
@@ -78,9 +77,7 @@ func (s *site) compileWith(t *testing.T, driver, jars string) *java {
 	classes := t.TempDir()
 	javac := exec.Command(need.Program(t, "javac", "default-jdk-headless"), "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC",
 		"-proc:none", "-cp", jars, "-d", classes, "testdata/Child.java", "testdata/Driver.java", "testdata/"+driver+".java")
-	if out, err := javac.CombinedOutput(); err != nil {
-		t.Fatalf("javac: %v\n%s", err, out)
-	}
+	testutil.Run(t, javac)
 	name, err := os.Hostname()
 	must(t, err)
 	return &java{site: s, classes: classes, jars: jars, flags: []string{

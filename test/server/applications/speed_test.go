@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -80,9 +81,7 @@ func (m *meter) kafka(t *testing.T) func(round int) {
 	k := newKafka(t, m.site, kafka39())
 	k.zookeeper += "log.segment.delete.delay.ms=0\n"
 	k.boot(t, 3)
-	c, err := client.Open(t.Context(), client.Config{Servers: m.servers, Timeout: 40 * time.Second})
-	must(t, err)
-	t.Cleanup(c.Leave)
+	c := zkclient.Visit(t, client.Config{Servers: m.servers, Timeout: 40 * time.Second})
 	return func(round int) {
 		topic, size := fmt.Sprint("wide", round), *partitions
 		if round < *rounds {

@@ -108,15 +108,7 @@ func connect(t *testing.T, c cluster, first int) *zk.Conn {
 // connectTo opens a client that uses only some of a cluster's servers.
 func connectTo(t *testing.T, on cluster, addrs []string, first int, timeout time.Duration) *zk.Conn {
 	t.Helper()
-	c, events, err := zk.Connect(addrs, timeout, zk.WithHostProvider(&servers{addrs: addrs, next: first}),
-		zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false), zk.WithDialer(on.Dial))
-	testutil.Must(t, err)
-	go func() {
-		for range events {
-		}
-	}()
-	t.Cleanup(c.Close)
-	return c
+	return gozk.Client{Timeout: timeout, Hosts: &servers{addrs: addrs, next: first}, Dialer: on.Dial}.Dial(t, addrs...)
 }
 
 // decided reports whether err proves that a write succeeded or failed.

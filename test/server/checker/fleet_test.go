@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
@@ -79,9 +80,7 @@ command -v journalctl >/dev/null && journalctl -u 'zkctl*' -n 60 --no-pager -o s
 
 func (f *fleet) must(err error) {
 	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
+	testutil.Must(f.t, err)
 }
 
 func (f *fleet) Len() int { return len(f.tb.Hosts()) }

@@ -116,12 +116,17 @@ func runStreams(ctx context.Context, on cluster, address string, l *log, kept *a
 	}
 }
 
-func (s *stream) open() error {
-	hello := proto.ConnectRequest{Timeout: 2 * int32(sessionTimeout.Milliseconds()), Password: make([]byte, proto.PasswordSize)}
-	if _, err := s.conn.Write(jute.AppendBuffer(nil, hello.Append(nil))); err != nil {
-		return err
+// greet is the handshake. The session is new unless hello names one.
+func (s *stream) greet(hello rawconn.Hello) (*jute.Decoder, error) {
+	hello.Timeout, hello.Old = 2*sessionTimeout, true
+	if _, err := s.conn.Write(rawconn.Frame(hello.Bytes())); err != nil {
+		return nil, err
 	}
-	if _, err := s.read(); err != nil {
+	return s.read()
+}
+
+func (s *stream) open() error {
+	if _, err := s.greet(rawconn.Hello{}); err != nil {
 		return err
 	}
 	return s.exchange(

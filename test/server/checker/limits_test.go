@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -115,11 +116,7 @@ func (m *mover) visit(conn net.Conn) error {
 // resume resumes the session, or begins one. From then on, no write of an earlier connection may take effect.
 func (m *mover) resume(conn net.Conn) error {
 	m.stream = stream{conn: conn, in: bufio.NewReader(conn), own: m.own, view: view{zxid: m.view.zxid, version: m.view.version}}
-	hello := proto.ConnectRequest{Timeout: 2 * int32(sessionTimeout.Milliseconds()), SessionID: m.session.SessionID, Password: m.session.Password, LastZxidSeen: m.view.zxid}
-	if _, err := conn.Write(jute.AppendBuffer(nil, hello.Append(nil))); err != nil {
-		return err
-	}
-	d, err := m.read()
+	d, err := m.greet(rawconn.Hello{Session: m.session.SessionID, Password: m.session.Password, Zxid: m.view.zxid})
 	if err != nil {
 		return err
 	}

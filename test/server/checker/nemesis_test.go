@@ -192,9 +192,7 @@ func work(ctx context.Context, t *testing.T, on cluster, r *rand.Rand, rec *reco
 // passed to its kernel survives a power cut. test/server/simulation has its own clocks
 // and disks.
 func TestNemesis(t *testing.T) {
-	if testing.Short() {
-		t.Skip("boots hosts")
-	}
+	testutil.Long(t, "boots hosts")
 	testutil.Must(t, flags.check())
 	testbed.Need(t)
 	r := random(t)

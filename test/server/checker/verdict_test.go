@@ -143,8 +143,7 @@ func TestFatalLogLines(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		testutil.Must(t, os.WriteFile(filepath.Join(dir, "server.log"), []byte(text+"\n"), 0o600))
-		out, err := exec.Command("/bin/sh", "-c", fatalLines, "sh", dir).Output()
-		testutil.Must(t, err)
+		out := testutil.Output(t, exec.Command("/bin/sh", "-c", fatalLines, "sh", dir))
 		if got := strings.TrimSpace(string(out)); (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("of %q it says %q", text, got)
 		}

@@ -147,11 +147,9 @@ func goldenDir(target string) string { return filepath.Join("testdata", "golden"
 func loadGolden(t *testing.T, dir string) golden {
 	t.Helper()
 	g := make(golden)
-	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
-	testutil.Must(t, err)
+	files := testutil.Glob(t, filepath.Join(dir, "*.txt"), 0)
 	for _, file := range files {
-		text, err := os.ReadFile(file)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, file)
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")
 		g[name] = make(map[string]string)
 		for part := range strings.SplitSeq("\n"+string(text), "\n== ") {

@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -15,8 +14,7 @@ const compatibilityDoc = "../../../docs/reference/compatibility.md"
 
 // The page must list all operations, errors and words, and the reasons for differences in all cases.
 func TestCompatibilityDoc(t *testing.T) {
-	text, err := os.ReadFile(compatibilityDoc)
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, compatibilityDoc)
 	doc := string(text)
 	wantListed(t, doc)
 	for _, s := range loadScripts(t) {

@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -50,15 +49,11 @@ var caseName = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)*$`)
 // loadScripts reads the case files.
 func loadScripts(t *testing.T) []*script {
 	t.Helper()
-	files, err := filepath.Glob("testdata/cases/*.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no case files: %v", err)
-	}
+	files := testutil.Glob(t, "testdata/cases/*.txt", 1)
 	var all []*script
 	where := make(map[string]string)
 	for _, file := range files {
-		text, err := os.ReadFile(file)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, file)
 		list, err := parseScripts(strings.TrimSuffix(filepath.Base(file), ".txt"), string(text))
 		if err != nil {
 			t.Fatalf("%s:%v", file, err)

@@ -2,13 +2,10 @@ package interop
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -26,15 +23,13 @@ func TestAddressLists(t *testing.T) {
 	removeRelays(t, e)
 	member := regexp.MustCompile(`(?m)^(server\.\d=)(127\.\d+\.\d+\.)(\d)(:\d+:\d+)$`)
 	for sid := 1; sid <= e.Len(); sid++ {
-		path := filepath.Join(e.Dir(sid), "zoo.cfg")
-		cfg, err := os.ReadFile(path)
-		testutil.Must(t, err)
-		listed := member.ReplaceAllStringFunc(string(cfg), func(line string) string {
-			m := member.FindStringSubmatch(line)
-			n, _ := strconv.Atoi(m[3])
-			return fmt.Sprintf("%s|%s%d%s", line, m[2], 200+n, m[4])
+		rewrite(t, e, sid, func(cfg string) string {
+			return member.ReplaceAllStringFunc(cfg, func(line string) string {
+				m := member.FindStringSubmatch(line)
+				n, _ := strconv.Atoi(m[3])
+				return fmt.Sprintf("%s|%s%d%s", line, m[2], 200+n, m[4])
+			})
 		})
-		testutil.Must(t, os.WriteFile(path, []byte(listed), 0o644))
 	}
 	e.RestartAll()
 	leadByEach(t, k, e)

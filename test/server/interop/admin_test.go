@@ -17,6 +17,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/fetch"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -31,12 +32,7 @@ func startWithAdmin(t *testing.T, o ensemble.Options) *ensemble.Ensemble {
 	o.Idle, o.Config = true, ensemble.Steady(o.Config)
 	e := ensemble.Start(t, o)
 	for sid := 1; sid <= e.Len(); sid++ {
-		f, err := os.OpenFile(filepath.Join(e.Dir(sid), "zoo.cfg"), os.O_APPEND|os.O_WRONLY, 0)
-		testutil.Must(t, err)
-		_, err = fmt.Fprintf(f, "admin.serverAddress=%s\nadmin.serverPort=%d\n", hostOf(e.Addr(sid)), adminPort)
-		if cerr := f.Close(); err != nil || cerr != nil {
-			t.Fatal(err, cerr)
-		}
+		testutil.AppendFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"), fmt.Sprintf("admin.serverAddress=%s\nadmin.serverPort=%d\n", hostOf(e.Addr(sid)), adminPort))
 	}
 	e.RestartAll()
 	return e
@@ -50,15 +46,7 @@ func hostOf(addr string) string {
 // adminAsk sends a command to the AdminServer with all permissions on /.
 func adminAsk(t *testing.T, method, addr, command string, body io.Reader) (*http.Response, []byte) {
 	t.Helper()
-	q, err := http.NewRequestWithContext(t.Context(), method, fmt.Sprintf("http://%s:%d/commands/%s", hostOf(addr), adminPort, command), body)
-	testutil.Must(t, err)
-	q.Header.Set("Authorization", "digest root:secret")
-	resp, err := http.DefaultClient.Do(q)
-	testutil.Must(t, err)
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	testutil.Must(t, err)
-	return resp, text
+	return fetch.Do(t, method, fmt.Sprintf("http://%s:%d/commands/%s", hostOf(addr), adminPort, command), "digest root:secret", body)
 }
 
 // TestAdminRoles compares the answers of the AdminServers of a leader, a
@@ -75,10 +63,7 @@ func TestAdminRoles(t *testing.T) {
 		for _, line := range []string{"3.9", "3.8"} {
 			for command, answer := range recorded(t, line, role) {
 				_, text := adminAsk(t, http.MethodGet, e.Addr(sid), command, nil)
-				var mine any
-				if err := json.Unmarshal(text, &mine); err != nil {
-					t.Fatalf("%s of a %s: %v in %s", command, role, err, text)
-				}
+				mine := testutil.JSON[any](t, text)
 				compareFields(t, fmt.Sprintf("%s of a %s, beside %s", command, role, line), fields(mine), fields(answer), line == "3.9")
 			}
 		}
@@ -96,8 +81,7 @@ func useFromAll(t *testing.T, addr string, first bool) {
 		_, err = c.Sync("/a")
 	}
 	testutil.Must(t, err)
-	_, err = c.Create("/a/e", nil, zk.FlagEphemeral|zk.FlagSequence, zk.WorldACL(zk.PermAll))
-	testutil.Must(t, err)
+	gozk.Create(t, c, "/a/e", "", zk.FlagEphemeral|zk.FlagSequence)
 	_, _, _, err = c.GetW("/a")
 	testutil.Must(t, err)
 }
@@ -105,8 +89,7 @@ func useFromAll(t *testing.T, addr string, first bool) {
 // recorded returns the recorded answers of Apache's servers by command.
 func recorded(t *testing.T, line, role string) map[string]any {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("testdata", "admin", line+"-"+role+".json"))
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, filepath.Join("testdata", "admin", line+"-"+role+".json"))
 	var answers map[string]any
 	if err := json.Unmarshal(text, &answers); err != nil || len(answers) < 20 {
 		t.Fatalf("%d answers: %v", len(answers), err)
@@ -169,16 +152,14 @@ func addFields(at string, v any, set map[string]bool) {
 func TestRestoreEnsemble(t *testing.T) {
 	e := startWithAdmin(t, ensemble.Options{Servers: 3, Config: map[string]string{"admin.enableServer": "true"}})
 	c := dialServer(t, e.Addrs()...)
-	_, err := c.Create("/kept", []byte("first"), 0, zk.WorldACL(zk.PermAll))
-	testutil.Must(t, err)
+	gozk.Create(t, c, "/kept", "first", 0)
 	e.WaitLevel()
 	resp, snapshot := adminAsk(t, http.MethodGet, e.Addr(e.WaitLeader()), "snapshot?streaming=true", nil)
 	if resp.StatusCode != http.StatusOK {
 		t.Fatalf("%d: %s", resp.StatusCode, snapshot)
 	}
 	zxid := strings.TrimPrefix(resp.Header.Get("last_zxid"), "0x")
-	_, err = c.Create("/later", nil, 0, zk.WorldACL(zk.PermAll))
-	testutil.Must(t, err)
+	gozk.Create(t, c, "/later", "", 0)
 	if resp, text := adminAsk(t, http.MethodPost, e.Addr(1), "restore", strings.NewReader(string(snapshot))); resp.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(text), "docs/backup.md") {
 		t.Fatalf("restore on a member: %d %s", resp.StatusCode, text)
 	}
@@ -203,8 +184,7 @@ func TestRestoreEnsemble(t *testing.T) {
 
 func wantRestored(t *testing.T, addr string) {
 	t.Helper()
-	c, _, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogger(gozk.Quiet()))
-	testutil.Must(t, err)
+	c := gozk.Client{Timeout: 10 * time.Second}.Dial(t, addr)
 	defer c.Close()
 	if data, _, err := c.Get("/kept"); err != nil || string(data) != "first" {
 		t.Errorf("%s: /kept holds %q, %v", addr, data, err)

@@ -2,7 +2,6 @@ package interop
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -30,9 +29,7 @@ func TestAudit(t *testing.T) {
 	o.Config = maps.Clone(o.Config)
 	maps.Copy(o.Config, map[string]string{"audit.enable": "true", "auditlog.file": "audit.log", "extendedTypesEnabled": "true"})
 	got := audited(t, ensemble.Start(t, o), func(e *ensemble.Ensemble, sid int) string {
-		text, err := os.ReadFile(filepath.Join(e.Dir(sid), "zkdatalog", "audit.log"))
-		testutil.Must(t, err)
-		return string(text)
+		return string(testutil.ReadFile(t, filepath.Join(e.Dir(sid), "zkdatalog", "audit.log")))
 	})
 	for _, role := range []string{"follower", "leader"} {
 		if mine, apaches := strings.Join(got[role], "\n"), strings.Join(want[role], "\n"); mine != apaches || len(want[role]) < 3 {

@@ -144,8 +144,7 @@ func (d *directories) become(to kind) {
 
 func (d *directories) epochFile(sid int, name string) int64 {
 	d.t.Helper()
-	text, err := os.ReadFile(filepath.Join(d.e.Dir(sid), "zkdata", "version-2", name))
-	testutil.Must(d.t, err)
+	text := testutil.ReadFile(d.t, filepath.Join(d.e.Dir(sid), "zkdata", "version-2", name))
 	line, _, _ := strings.Cut(string(text), "\n") // zkctl writes a checksum in the second line, which Apache's server does not read
 	epoch, err := strconv.ParseInt(line, 10, 64)
 	testutil.Must(d.t, err)

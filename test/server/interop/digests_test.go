@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -74,8 +75,7 @@ func mismatchZxid(line string) int64 {
 // this digest.
 func ahead(t *testing.T, dir string, zxid int64) bool {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "zkdata", "version-2", "snapshot.*"))
-	testutil.Must(t, err)
+	files := testutil.Glob(t, filepath.Join(dir, "zkdata", "version-2", "snapshot.*"), 0)
 	for _, file := range files {
 		tr, info, err := storage.ReadSnapshotFile(file, tree.Options{ExtendedTypes: true})
 		if err == nil && info.HasDigest && info.DigestZxid == zxid && matchesDigest(t, dir, tr, info, zxid) {
@@ -113,8 +113,7 @@ func TestOverwrittenSnapshot(t *testing.T) {
 // match the digest at zxid itself.
 func matchesDigest(t *testing.T, dir string, tr *tree.Tree, info storage.SnapshotInfo, zxid int64) bool {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "zk*", "version-2", "log.*"))
-	testutil.Must(t, err)
+	files := testutil.Glob(t, filepath.Join(dir, "zk*", "version-2", "log.*"), 0)
 	slices.SortFunc(files, func(a, b string) int { return cmp.Compare(zxidOf(a), zxidOf(b)) })
 	for _, file := range files {
 		l, err := storage.OpenLog(file)
@@ -166,10 +165,7 @@ func TestSnapshotAheadOfItsZxid(t *testing.T) {
 		want bool
 	}{{"/a/b", true}, {"/a/c", false}, {"", false}} {
 		dir := t.TempDir()
-		s, err := storage.Open(storage.Options{DataDir: filepath.Join(dir, "zkdata"), ForceSync: true})
-		testutil.Must(t, err)
-		_, err = s.Recover(t.Context())
-		testutil.Must(t, err)
+		s, _ := stored.Recover(t, storage.Options{DataDir: filepath.Join(dir, "zkdata"), ForceSync: true})
 		truth, seen := tree.New(tree.Options{}), tree.New(tree.Options{})
 		var digest uint64
 		for i, b := range bodies {
@@ -187,7 +183,7 @@ func TestSnapshotAheadOfItsZxid(t *testing.T) {
 			seen.Apply(&txn.Txn{Header: txn.Header{Zxid: 3, Type: proto.OpDelete}, Body: &txn.Delete{Path: x.gone}})
 		}
 		file := filepath.Join(dir, "zkdata", "version-2", storage.SnapshotName(3))
-		_, err = storage.WriteSnapshotFile(file, seen.Snapshot(), &digest, "")
+		_, err := storage.WriteSnapshotFile(file, seen.Snapshot(), &digest, "")
 		testutil.Must(t, err)
 		if got := ahead(t, dir, 3); got != x.want {
 			t.Errorf("without %q: %t", x.gone, got)

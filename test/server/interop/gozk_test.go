@@ -9,7 +9,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -55,14 +54,7 @@ const sessionTimeout = 35 * time.Second
 func dial(t *testing.T, address string) *goClient {
 	t.Helper()
 	c := &goClient{t: t, selector: &selector{address: address}}
-	conn, events, err := zk.Connect([]string{address}, sessionTimeout, zk.WithHostProvider(c.selector), zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
-	testutil.Must(t, err)
-	go func() {
-		for range events { // read all events, or the client drops events that tests wait for
-		}
-	}()
-	c.Conn = conn
-	t.Cleanup(conn.Close)
+	c.Conn = gozk.Client{Timeout: sessionTimeout, Hosts: c.selector}.Dial(t, address)
 	c.waitSession()
 	return c
 }

@@ -51,10 +51,7 @@ func compileC(t *testing.T, source string) program {
 	t.Helper()
 	gcc, binary := need.Program(t, "gcc", cPackages), filepath.Join(t.TempDir(), "client")
 	need.File(t, "/usr/include/zookeeper/zookeeper.h", cPackages)
-	out, err := exec.Command(gcc, "-Wall", "-DTHREADED", "-o", binary, "testdata/"+source, "-lzookeeper_mt", "-lpthread").CombinedOutput()
-	if err != nil {
-		t.Fatalf("gcc: %v\n%s", err, out)
-	}
+	testutil.Run(t, exec.Command(gcc, "-Wall", "-DTHREADED", "-o", binary, "testdata/"+source, "-lzookeeper_mt", "-lpthread"))
 	return program{name: "the C client", args: []string{binary}}
 }
 
@@ -63,14 +60,18 @@ func TestCClient(t *testing.T) { cClient(t).compare(t) }
 // zkCli.sh runs each line separately. Times, zxids and log messages are masked.
 func TestZkCli(t *testing.T) {
 	script := need.Program(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
-	commands, err := os.ReadFile("testdata/zkcli.txt")
-	testutil.Must(t, err)
+	commands := testutil.ReadFile(t, "testdata/zkcli.txt")
 	play := func(t *testing.T, o ensemble.Options) string {
 		e := ensemble.Start(t, o)
 		first := zkCli(t, script, e.ConnectString(), commands)
 		roll(e)()
 		return first + "-- after other servers took over\n" + zkCli(t, script, e.ConnectString(), []byte("ls -R /\nget /a\nquit\n"))
 	}
+	likeApache(t, play)
+}
+
+// likeApache compares the transcripts of a standalone Apache server and of our ensemble.
+func likeApache(t *testing.T, play func(*testing.T, ensemble.Options) string) {
 	var want, got string
 	t.Run("apache", func(t *testing.T) {
 		o, java := options(1), ensemble.Java(t)

@@ -54,11 +54,7 @@ func startSteady(t *testing.T, p program, servers string) steadyClient {
 	defer func() { _ = stderr.Close() }()
 	cmd := exec.CommandContext(t.Context(), p.args[0], append(p.args[1:], servers)...)
 	cmd.Stderr = stderr
-	in, err := cmd.StdinPipe()
-	testutil.Must(t, err)
-	out, err := cmd.StdoutPipe()
-	testutil.Must(t, err)
-	testutil.Must(t, cmd.Start())
+	in, out := testutil.StartPiped(t, cmd)
 	t.Cleanup(func() {
 		_ = cmd.Wait() // the end of the test has killed it
 		if text, err := os.ReadFile(stderr.Name()); err == nil && t.Failed() {

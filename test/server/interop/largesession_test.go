@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -73,10 +74,7 @@ func TestLargeSessionEnds(t *testing.T) {
 
 func openClient(t *testing.T, address string) *client.Client {
 	t.Helper()
-	c, err := client.Open(t.Context(), client.Config{Servers: []string{address}, Timeout: 40 * time.Second})
-	testutil.Must(t, err)
-	t.Cleanup(c.Leave)
-	return c
+	return zkclient.Visit(t, client.Config{Servers: []string{address}, Timeout: 40 * time.Second})
 }
 
 // createEphemerals creates a parent, and ephemerals below it with paths of about 350 bytes.

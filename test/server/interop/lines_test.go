@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -19,9 +20,7 @@ func compile(t *testing.T, name, path, class string, others ...string) program {
 	for _, source := range append(others, class) {
 		args = append(args, "testdata/"+source+".java")
 	}
-	if out, err := exec.Command(javac, args...).CombinedOutput(); err != nil {
-		t.Fatalf("javac: %v\n%s", err, out)
-	}
+	testutil.Run(t, exec.Command(javac, args...))
 	return program{name: name, args: javaProgram(classes+":"+path, class)}
 }
 

@@ -152,8 +152,7 @@ func TestAlternatingServersOnSameFiles(t *testing.T) {
 // start, or "" if there is none.
 func newestSnapshot(t *testing.T, e *ensemble.Ensemble) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(e.Dir(1), "zkdata", "version-2", "snapshot.*"))
-	testutil.Must(t, err)
+	files := testutil.Glob(t, filepath.Join(e.Dir(1), "zkdata", "version-2", "snapshot.*"), 0)
 	if len(files) == 0 {
 		return ""
 	}

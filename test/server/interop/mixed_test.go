@@ -60,8 +60,7 @@ func (k kind) launcher(t *testing.T) ensemble.Launcher {
 func removeEmptyLogs(t *testing.T, dir string) {
 	t.Helper()
 	const header = 16
-	files, err := filepath.Glob(filepath.Join(dir, "log.*"))
-	testutil.Must(t, err)
+	files := testutil.Glob(t, filepath.Join(dir, "log.*"), 0)
 	for _, file := range files {
 		st, err := os.Stat(file)
 		if err == nil && st.Size() < header {
@@ -179,10 +178,7 @@ func removeRelays(t *testing.T, e *ensemble.Ensemble) {
 	t.Helper()
 	relays := regexp.MustCompile(`(?m)^(server\.(\d)=127\.\d+\.\d+)\.\d+:`)
 	for sid := 1; sid <= e.Len(); sid++ {
-		path := filepath.Join(e.Dir(sid), "zoo.cfg")
-		cfg, err := os.ReadFile(path)
-		testutil.Must(t, err)
-		testutil.Must(t, os.WriteFile(path, relays.ReplaceAll(cfg, []byte("$1.$2:")), 0o644))
+		rewrite(t, e, sid, func(cfg string) string { return relays.ReplaceAllString(cfg, "$1.$2:") })
 	}
 }
 

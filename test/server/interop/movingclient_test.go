@@ -10,7 +10,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -68,15 +67,7 @@ type movingClient struct {
 func newMovingClient(t *testing.T, e *ensemble.Ensemble, home int) *movingClient {
 	t.Helper()
 	r := &movingClient{goClient: &goClient{t: t, selector: &selector{address: e.Addr(home)}}}
-	conn, events, err := zk.Connect(e.Addrs(), sessionTimeout, zk.WithHostProvider(r.selector), zk.WithDialer(r.wire.dial),
-		zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
-	testutil.Must(t, err)
-	go func() {
-		for range events { // read all events, or the client drops events that tests wait for
-		}
-	}()
-	r.Conn = conn
-	t.Cleanup(conn.Close)
+	r.Conn = gozk.Client{Timeout: sessionTimeout, Hosts: r.selector, Dialer: r.wire.dial}.Dial(t, e.Addrs()...)
 	r.waitSession()
 	r.session = r.SessionID()
 	r.ephemeral = r.create(fmt.Sprintf("/moving/%d", home), "", zk.FlagEphemeral)

@@ -168,8 +168,7 @@ func (m *mixture) getAhead(leader, nextLeader int, helpers []int) (done func()) 
 // writing.
 func lastLogged(t *testing.T, e *ensemble.Ensemble, sid int) int64 {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(e.Dir(sid), "zkdatalog", "version-2", "log.*"))
-	testutil.Must(t, err)
+	files := testutil.Glob(t, filepath.Join(e.Dir(sid), "zkdatalog", "version-2", "log.*"), 0)
 	slices.SortFunc(files, byZxidName)
 	for _, file := range slices.Backward(files) {
 		if last := lastIn(t, file); last != 0 {

@@ -5,9 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-
-	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -27,9 +25,7 @@ func TestWriteAfterRejoiningApache(t *testing.T) {
 		}
 		return leader == java
 	})
-	c, _, err := zk.Connect([]string{e.Addr(1)}, 40*time.Second, zk.WithLogInfo(false))
-	testutil.Must(t, err)
-	defer c.Close()
+	c := gozk.Client{Timeout: 40 * time.Second}.Dial(t, e.Addr(1))
 	reads := func() bool { _, _, err := c.Exists("/"); return err == nil }
 	terms := func() int { return strings.Count(e.Log(1), "serving clients") }
 	ensemble.Eventually(t, "a session", reads)

@@ -54,11 +54,7 @@ func (p program) try(t *testing.T, servers string, cue func()) (string, error) {
 	cmd.Env = append(os.Environ(), p.env...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
-	in, err := cmd.StdinPipe()
-	testutil.Must(t, err)
-	out, err := cmd.StdoutPipe()
-	testutil.Must(t, err)
-	testutil.Must(t, cmd.Start())
+	in, out := testutil.StartPiped(t, cmd)
 	cued := false
 	transcript := follow(out, in, func() {
 		cued = true

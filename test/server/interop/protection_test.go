@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -35,7 +36,7 @@ func protections() []protection {
 				openRaw(t, a, 20*time.Second)
 				openRaw(t, a, 20*time.Second)
 				r := dialRaw(t, a)
-				r.write(oldHandshake(0, 20000, 0, make([]byte, 16)))
+				r.write(rawconn.Hello{Timeout: 20 * time.Second, Old: true}.Bytes())
 				return ended(r.conn)
 			}},
 		{"weighed sessions in a time", map[string]string{
@@ -43,10 +44,10 @@ func protections() []protection {
 		}, func(t *testing.T, a string) string { // 6 tokens: a new session takes 3, a reconnecting one 2
 			first := openRaw(t, a, 20*time.Second)
 			again := dialRaw(t, a)
-			again.write(oldHandshake(0, 20000, first.session, first.password))
+			again.write(rawconn.Hello{Timeout: 20 * time.Second, Session: first.session, Password: first.password, Old: true}.Bytes())
 			out := fmt.Sprintln(again.readHandshake() == nil)
 			r := dialRaw(t, a)
-			r.write(oldHandshake(0, 20000, 0, make([]byte, 16)))
+			r.write(rawconn.Hello{Timeout: 20 * time.Second, Old: true}.Bytes())
 			return out + ended(r.conn)
 		}},
 		{"large requests", map[string]string{"largeRequestThreshold": "1000", "largeRequestMaxBytes": "5000"}, largeRequests},
@@ -104,7 +105,7 @@ func tooMany(t *testing.T, address string) string {
 		}
 		t.Cleanup(func() { _ = nc.Close() })
 		r := &raw{t: t, conn: nc}
-		if _, err := nc.Write(oldHandshake(0, 20000, 0, make([]byte, 16))); err != nil {
+		if _, err := nc.Write(rawconn.Hello{Timeout: 20 * time.Second, Old: true}.Bytes()); err != nil {
 			break
 		}
 		if err := r.readHandshake(); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -22,7 +23,7 @@ const rawTimeout = 20 * time.Second
 func TestOldClient(t *testing.T) {
 	e := ensemble.Start(t, options(1))
 	r := dialRaw(t, e.Addr(1))
-	hello := oldHandshake(0, 10_000, 0, make([]byte, 16))
+	hello := rawconn.Hello{Timeout: 10 * time.Second, Old: true}.Bytes()
 	if len(hello) != 44 {
 		t.Fatalf("the handshake has %d bytes", len(hello))
 	}
@@ -96,7 +97,7 @@ func TestSessionExpires(t *testing.T) {
 			t.Errorf("expired %v after the last answer; the timeout is %v", late, timeout)
 		}
 		again := dialRaw(t, e.Addr(1))
-		again.write(oldHandshake(0, 5000, r.session, r.password))
+		again.write(rawconn.Hello{Timeout: 5 * time.Second, Session: r.session, Password: r.password, Old: true}.Bytes())
 		if err := again.readHandshake(); err != nil || again.session != 0 || again.timeout != 0 {
 			t.Errorf("an expired session was taken up: 0x%x, %d ms, %v", again.session, again.timeout, err)
 		}
@@ -107,19 +108,19 @@ func TestHandshakeRefused(t *testing.T) {
 	both(t, func(t *testing.T, e *ensemble.Ensemble) {
 		owner := openRaw(t, e.Addr(1), rawTimeout)
 		thief := dialRaw(t, e.Addr(e.Len()))
-		thief.write(oldHandshake(0, 10_000, owner.session, bytes.Repeat([]byte{7}, 16)))
+		thief.write(rawconn.Hello{Timeout: 10 * time.Second, Session: owner.session, Password: bytes.Repeat([]byte{7}, 16), Old: true}.Bytes())
 		if err := thief.readHandshake(); err != nil || thief.session != 0 || thief.timeout != 0 {
 			t.Errorf("with a wrong password: session 0x%x, %d ms, %v", thief.session, thief.timeout, err)
 		}
 		thief.wantClosed("after a wrong password")
 		back := dialRaw(t, e.Addr(1))
-		back.write(oldHandshake(0, 10_000, owner.session, owner.password))
+		back.write(rawconn.Hello{Timeout: 10 * time.Second, Session: owner.session, Password: owner.password, Old: true}.Bytes())
 		if err := back.readHandshake(); err != nil || back.session != owner.session {
 			t.Errorf("with the right password: session 0x%x, want 0x%x, %v", back.session, owner.session, err)
 		}
 
 		ahead := dialRaw(t, e.Addr(1))
-		ahead.write(oldHandshake(1<<50, 10_000, 0, make([]byte, 16)))
+		ahead.write(rawconn.Hello{Zxid: 1 << 50, Timeout: 10 * time.Second, Old: true}.Bytes())
 		ahead.wantClosed("a client that has seen more than the server")
 		for name, bytes := range map[string][]byte{
 			"half a handshake": make([]byte, 20),
@@ -334,7 +335,7 @@ func TestMaxClientCnxns(t *testing.T) {
 		// yet.
 		ensemble.Eventually(t, "a connection", func() bool {
 			r := dialRaw(t, e.Addr(1))
-			r.write(oldHandshake(0, 20_000, 0, make([]byte, 16)))
+			r.write(rawconn.Hello{Timeout: 20 * time.Second, Old: true}.Bytes())
 			if r.readHandshake() != nil {
 				return false
 			}
@@ -352,7 +353,7 @@ func TestMaxClientCnxns(t *testing.T) {
 		}
 		defer conn.Close()
 		r := &raw{t: t, conn: conn}
-		r.write(oldHandshake(0, 20_000, 0, make([]byte, 16)))
+		r.write(rawconn.Hello{Timeout: 20 * time.Second, Old: true}.Bytes())
 		return r.readHandshake() == nil
 	})
 }

@@ -150,8 +150,7 @@ func TestQuorumSASLRefused(t *testing.T) {
 // rewrite changes a server's zoo.cfg.
 func rewrite(t *testing.T, e *ensemble.Ensemble, sid int, change func(string) string) {
 	t.Helper()
-	path := filepath.Join(e.Dir(sid), "zoo.cfg")
-	testutil.WriteFile(t, path, change(string(testutil.ReadFile(t, path))), 0o644)
+	testutil.EditFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"), change)
 }
 
 // peerKeys returns the settings for TLS between servers, with the files of a

@@ -28,15 +28,5 @@ func TestZkCliQuota(t *testing.T) {
 		return first + "-- another quota\n" + second + "-- after other servers took over\n" +
 			zkCli(t, script, e.ConnectString(), []byte("listquota /r\ncreate /r/c\nls /r\nquit\n"))
 	}
-	var want, got string
-	t.Run("apache", func(t *testing.T) {
-		o, java := options(1), ensemble.Java(t)
-		o.Launch = func(int) ensemble.Launcher { return java }
-		want = play(t, o)
-	})
-	t.Run("ensemble", func(t *testing.T) { got = play(t, options(3)) })
-	t.Logf("transcript with ours:\n%s", got)
-	if want != "" && got != want {
-		t.Errorf("ours differs from Apache's server:\n%s", difference(want, got))
-	}
+	likeApache(t, play)
 }

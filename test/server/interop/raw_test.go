@@ -2,7 +2,6 @@ package interop
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net"
@@ -33,32 +32,18 @@ const rawPatience = 30 * time.Second
 
 func dialRaw(t *testing.T, address string) *raw {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", address, rawPatience)
-	testutil.Must(t, err)
-	t.Cleanup(func() { _ = conn.Close() })
-	return &raw{t: t, conn: conn}
+	return &raw{t: t, conn: rawconn.Dial(t, address, 0)}
 }
 
 // openRaw returns a raw client with its own session.
 func openRaw(t *testing.T, address string, timeout time.Duration) *raw {
 	t.Helper()
 	r := dialRaw(t, address)
-	r.write(oldHandshake(0, int32(timeout.Milliseconds()), 0, make([]byte, 16)))
+	r.write(rawconn.Hello{Timeout: timeout, Old: true}.Bytes())
 	if err := r.readHandshake(); err != nil || r.session == 0 {
 		t.Fatalf("session 0x%x, %v", r.session, err)
 	}
 	return r
-}
-
-// oldHandshake returns the connect request of version 3.3 and earlier: 44 bytes
-// without the read-only flag.
-func oldHandshake(zxid int64, timeout int32, session int64, password []byte) []byte {
-	b := binary.BigEndian.AppendUint32(nil, 0) // protocol version
-	b = binary.BigEndian.AppendUint64(b, uint64(zxid))
-	b = binary.BigEndian.AppendUint32(b, uint32(timeout))
-	b = binary.BigEndian.AppendUint64(b, uint64(session))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(password)))
-	return append(b, password...)
 }
 
 // write sends one frame.

@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"os/exec"
 	"testing"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -19,12 +18,7 @@ func TestReadOnlyClients(t *testing.T) {
 		program{name: "kazoo", args: []string{python, "testdata/kazoo_readonly.py"}}.readOnly(t, "connected CONNECTED_RO\n")
 	})
 	t.Run("java", func(t *testing.T) {
-		javac, classes, path := need.Program(t, "javac", javacPackages), t.TempDir(), ensemble.ClassPath(t)
-		if out, err := exec.Command(javac, "-J-XX:+UseSerialGC", "-J-XX:TieredStopAtLevel=1", "-d", classes, "-cp", path, "testdata/JavaReadOnly.java").CombinedOutput(); err != nil {
-			t.Fatalf("javac: %v\n%s", err, out)
-		}
-		program{name: "Apache's Java client", args: []string{"java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
-			"-cp", classes + ":" + path, "JavaReadOnly"}}.readOnly(t, "connected CONNECTEDREADONLY\n")
+		javaClient(t, "JavaReadOnly").readOnly(t, "connected CONNECTEDREADONLY\n")
 	})
 }
 

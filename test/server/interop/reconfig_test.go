@@ -267,8 +267,7 @@ func TestReconfigFiles(t *testing.T) {
 	r.members(1, e.Member(1, "participant"), e.Member(2, "participant"))
 	for _, sid := range []int{1, 2} {
 		ensemble.Eventually(t, fmt.Sprintf("the files of server %d", sid), func() bool {
-			cfg, err := os.ReadFile(filepath.Join(e.Dir(sid), "zoo.cfg"))
-			testutil.Must(t, err)
+			cfg := testutil.ReadFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"))
 			_, name, found := strings.Cut(string(cfg), "dynamicConfigFile=")
 			if !found || strings.Contains(string(cfg), "server.") {
 				return false

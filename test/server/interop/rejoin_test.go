@@ -74,14 +74,10 @@ func rejoinMixed(t *testing.T, leads, other kind) {
 // transactions.
 func damage(t *testing.T, e *ensemble.Ensemble, sid int) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(e.Dir(sid), "zkdatalog", "version-2", "log.*"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no logs: %v", err)
-	}
+	files := testutil.Glob(t, filepath.Join(e.Dir(sid), "zkdatalog", "version-2", "log.*"), 1)
 	slices.SortFunc(files, byZxidName)
 	for _, file := range slices.Backward(files) {
-		text, err := os.ReadFile(file)
-		testutil.Must(t, err)
+		text := testutil.ReadFile(t, file)
 		if len(text) > 200 && text[100] != 0 {
 			text[100] ^= 1
 			testutil.Must(t, os.WriteFile(file, text, 0o644))

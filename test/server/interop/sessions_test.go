@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -134,7 +136,7 @@ func (s *sessionScript) note(format string, args ...any) {
 
 // newHandshake returns the connect request of version 3.4 and later.
 func newHandshake(session int64, password []byte, readOnly bool) []byte {
-	return jute.AppendBool(oldHandshake(0, int32(rawTimeout.Milliseconds()), session, password), readOnly)
+	return rawconn.Hello{Timeout: rawTimeout, Session: session, Password: password, ReadOnly: readOnly}.Bytes()
 }
 
 // handshake sends a handshake and records the answer. It returns nil if there
@@ -330,11 +332,11 @@ func (s *sessionScript) readOnly(local bool) {
 	s.wordLines(sid, fourletter.Stat, "READ-ONLY", "Mode")
 	s.wordLines(sid, fourletter.Mntr, "zk_server_state")
 
-	s.handshake("an old client", sid, oldHandshake(0, 10000, 0, make([]byte, 16)))
+	s.handshake("an old client", sid, rawconn.Hello{Timeout: 10 * time.Second, Old: true}.Bytes())
 	s.handshake("a client that writes", sid, newHandshake(0, make([]byte, 16), false))
 	s.handshake("a global session", sid, newHandshake(writer.session, writer.password, true))
 	s.handshake("a global session, wrong password", sid, newHandshake(writer.session, make([]byte, 16), true))
-	s.handshake("ahead", sid, jute.AppendBool(oldHandshake(s.base+1, 10000, 0, make([]byte, 16)), true))
+	s.handshake("ahead", sid, rawconn.Hello{Zxid: s.base + 1, Timeout: 10 * time.Second, ReadOnly: true}.Bytes())
 	s.handshake("an unknown session, wrong password", sid, newHandshake(77, make([]byte, 16), true))
 	s.handshake("an unknown session", sid, newHandshake(77, password(77), true))
 	r := s.handshake("new", sid, newHandshake(0, make([]byte, 16), true))

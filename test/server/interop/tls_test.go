@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -75,11 +74,8 @@ func (k *keyring) trust(name string, ca *pki.Authority) {
 func (k *keyring) jks(name string) string {
 	k.t.Helper()
 	keytool, to := need.Program(k.t, "keytool", javacPackages), k.path(name+".jks")
-	out, err := exec.Command(keytool, "-importkeystore", "-noprompt", "-srckeystore", k.path(name+".p12"), "-srcstoretype", "PKCS12", "-srcstorepass", storePassword,
-		"-destkeystore", to, "-deststoretype", "JKS", "-deststorepass", storePassword).CombinedOutput()
-	if err != nil {
-		k.t.Fatalf("keytool: %v\n%s", err, out)
-	}
+	testutil.Run(k.t, exec.Command(keytool, "-importkeystore", "-noprompt", "-srckeystore", k.path(name+".p12"), "-srcstoretype", "PKCS12", "-srcstorepass", storePassword,
+		"-destkeystore", to, "-deststoretype", "JKS", "-deststorepass", storePassword))
 	return to
 }
 
@@ -121,13 +117,7 @@ func output(t *testing.T, env []string, args ...string) string {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), env...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s\n%s", args[0], err, out, stderr.String())
-	}
-	return string(out)
+	return string(testutil.Output(t, cmd))
 }
 
 // bothServers runs a test with Apache's server and with zkctl. Both must return

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -195,7 +196,7 @@ func TestUsagePipelinedHandshake(t *testing.T) {
 				return append(jute.AppendInt(jute.AppendInt(nil, xid), int32(op)), body...)
 			}
 			path := "/kafka" + strconv.Itoa(sid)
-			all := frame(nil, append(oldHandshake(0, 20_000, 0, make([]byte, 16)), 0))
+			all := frame(nil, rawconn.Hello{Timeout: 20 * time.Second}.Bytes())
 			auth := jute.AppendBuffer(jute.AppendString(jute.AppendInt(nil, 0), "digest"), []byte("user:secret"))
 			all = frame(all, request(proto.XidAuth, proto.OpAuth, auth))
 			all = frame(all, request(1, proto.OpCreate, createBody(path, nil, 0)))
@@ -238,7 +239,7 @@ func TestUsageSessionTimeoutChanged(t *testing.T) {
 		first.call(1, proto.OpCreate, createBody("/leader", nil, ephemeralFlag))
 		again := dialRaw(t, e.Addr(e.Len()))
 		const longer = 20_000
-		again.write(oldHandshake(0, longer, first.session, first.password))
+		again.write(rawconn.Hello{Timeout: longer * time.Millisecond, Session: first.session, Password: first.password, Old: true}.Bytes())
 		if err := again.readHandshake(); err != nil || again.session != first.session || again.timeout != longer {
 			t.Fatalf("session 0x%x of 0x%x, timeout %d, %v", again.session, first.session, again.timeout, err)
 		}
@@ -255,7 +256,7 @@ func TestUsageSessionTimeoutChanged(t *testing.T) {
 		again.call(1, proto.OpExists, pathWatch("/leader", false))
 
 		shorter := dialRaw(t, e.Addr(1))
-		shorter.write(oldHandshake(0, 1000, first.session, first.password))
+		shorter.write(rawconn.Hello{Timeout: time.Second, Session: first.session, Password: first.password, Old: true}.Bytes())
 		if err := shorter.readHandshake(); err != nil || shorter.session != first.session || shorter.timeout != 1000 {
 			t.Fatalf("session 0x%x of 0x%x, timeout %d, %v", shorter.session, first.session, shorter.timeout, err)
 		}

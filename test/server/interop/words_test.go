@@ -10,6 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
@@ -60,14 +61,12 @@ func answers(t *testing.T, e *ensemble.Ensemble, ephemerals bool) map[string]map
 	for sid := 1; sid <= e.Len(); sid++ {
 		c := dialServer(t, e.Addr(sid))
 		if sid == 1 {
-			_, err := c.Create("/words", []byte("data"), 0, zk.WorldACL(zk.PermAll))
-			testutil.Must(t, err)
+			gozk.Create(t, c, "/words", "data", 0)
 		} else if _, err := c.Sync("/words"); err != nil {
 			t.Fatal(err)
 		}
 		if ephemerals {
-			_, err := c.Create("/words/e", nil, zk.FlagEphemeral|zk.FlagSequence, zk.WorldACL(zk.PermAll))
-			testutil.Must(t, err)
+			gozk.Create(t, c, "/words/e", "", zk.FlagEphemeral|zk.FlagSequence)
 		}
 		_, _, _, err := c.GetW("/words")
 		testutil.Must(t, err)

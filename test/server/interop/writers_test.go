@@ -13,7 +13,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
@@ -80,7 +79,8 @@ func startWriters(t *testing.T, e *ensemble.Ensemble) *writers {
 	for sid := 1; sid <= e.Len(); sid++ {
 		r := &roundRobin{addresses: append(e.Addrs()[sid-1:], e.Addrs()[:sid-1]...)}
 		wire := new(wire)
-		c := dialRoundRobin(t, r, wire)
+		c := &goClient{t: t, Conn: gozk.Client{Timeout: sessionTimeout, Hosts: r, Dialer: wire.dial}.Dial(t, r.addresses...)}
+		c.waitSession()
 		w := &writer{c: c.Conn, roundRobin: r, wire: wire, dir: fmt.Sprintf("/writer-%d", sid), session: c.SessionID(), want: make(map[string]string), gone: ws.gone}
 		c.create(w.dir, "", 0)
 		c.create(w.dir+"/tally", "", 0)
@@ -88,20 +88,6 @@ func startWriters(t *testing.T, e *ensemble.Ensemble) *writers {
 		ws.done.Go(func() { ws.run(w) })
 	}
 	return ws
-}
-
-func dialRoundRobin(t *testing.T, r *roundRobin, w *wire) *goClient {
-	t.Helper()
-	conn, events, err := zk.Connect(r.addresses, sessionTimeout, zk.WithHostProvider(r), zk.WithDialer(w.dial), zk.WithLogger(gozk.Quiet()), zk.WithLogInfo(false))
-	testutil.Must(t, err)
-	go func() {
-		for range events { // discard the events
-		}
-	}()
-	t.Cleanup(conn.Close)
-	c := &goClient{Conn: conn, t: t}
-	c.waitSession()
-	return c
 }
 
 func (ws *writers) run(w *writer) {

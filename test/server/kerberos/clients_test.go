@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/kerberos"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/kdc"
@@ -38,7 +39,7 @@ func TestKazoo(t *testing.T) {
 	s.RestartAll()
 	cmd := exec.CommandContext(t.Context(), python, "testdata/login.py", s.Addr(1))
 	cmd.Env = append(k.Env(), "KRB5CCNAME="+k.Kinit("alice", k.Keytab("alice")))
-	if got := output(t, cmd); got != "sasl:alice@ZK.TEST" {
+	if got := strings.TrimSpace(string(testutil.Output(t, cmd))); got != "sasl:alice@ZK.TEST" {
 		t.Errorf("the id is %q", got)
 	}
 }

@@ -3,12 +3,12 @@ package kerberos
 import (
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/jute"
@@ -97,8 +97,7 @@ func TestServerCheck(t *testing.T) {
 	t.Parallel()
 	k := kdc.Start(t, kdc.Options{})
 	s := newSite(t, k, 3)
-	good, err := os.ReadFile(s.keytab(1))
-	check(t, err)
+	good := testutil.ReadFile(t, s.keytab(1))
 	cut := write(t, filepath.Join(t.TempDir(), "cut"), string(good[:len(good)-10]))
 	k.Stop()
 	wantCheck := func(want string) {

@@ -25,8 +25,7 @@ var check = testutil.Must
 
 func write(t *testing.T, path, text string) string {
 	t.Helper()
-	check(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
+	return testutil.WriteFile(t, path, text, 0o600)
 }
 
 // module returns a login module as Apache's guide writes it.
@@ -91,10 +90,7 @@ func (s *site) sections(sid int, accept, login string) string {
 
 // configure adds lines to zoo.cfg.
 func (s *site) configure(sid int, lines ...string) {
-	path := filepath.Join(s.Dir(sid), "zoo.cfg")
-	text, err := os.ReadFile(path)
-	check(s.t, err)
-	write(s.t, path, string(text)+strings.Join(lines, "\n")+"\n")
+	testutil.AppendFile(s.t, filepath.Join(s.Dir(sid), "zoo.cfg"), strings.Join(lines, "\n")+"\n")
 }
 
 func (s *site) waitLog(sid int, text string) {
@@ -154,16 +150,5 @@ func java(t *testing.T, k *kdc.KDC, input string, args ...string) string {
 		"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", ensemble.ClassPath(t), "-Djava.security.krb5.conf=" + k.Config,
 	}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
-	return output(t, cmd)
-}
-
-func output(t *testing.T, cmd *exec.Cmd) string {
-	t.Helper()
-	var log strings.Builder
-	cmd.Stderr = &log
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%v: %v\n%s%s", cmd.Args, err, out, &log)
-	}
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(string(testutil.Output(t, cmd)))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -68,8 +69,7 @@ func newScenario(t *testing.T, who lineup) *scenario {
 func (p *scenario) list(sid int, members ...int) {
 	p.t.Helper()
 	path := filepath.Join(p.Dir(sid), "zoo.cfg")
-	text, err := os.ReadFile(path)
-	testutil.Must(p.t, err)
+	text := testutil.ReadFile(p.t, path)
 	text = regexp.MustCompile(`(?m)^(server\.|clientPort).*\n`).ReplaceAll(text, nil)
 	if len(members) == 0 {
 		host, port, err := net.SplitHostPort(p.Addr(sid))
@@ -107,9 +107,7 @@ func (p *scenario) wipe(sid int) {
 // client returns a client of a server.
 func (p *scenario) client(sid int) *zk.Conn {
 	p.t.Helper()
-	c, _, err := zk.Connect([]string{p.Addr(sid)}, 10*time.Second, zk.WithLogInfo(false))
-	testutil.Must(p.t, err)
-	return c
+	return gozk.Client{Timeout: 10 * time.Second}.Dial(p.t, p.Addr(sid))
 }
 
 // written is the number of znodes that write creates.
@@ -123,8 +121,7 @@ func (p *scenario) write(sid int, prefix string) {
 	c := p.client(sid)
 	defer c.Close()
 	for i := range written {
-		_, err := c.Create(fmt.Sprintf("/%s%d", prefix, i), nil, 0, zk.WorldACL(zk.PermAll))
-		testutil.Must(p.t, err)
+		gozk.Create(p.t, c, fmt.Sprintf("/%s%d", prefix, i), "", 0)
 	}
 }
 

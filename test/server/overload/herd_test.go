@@ -15,25 +15,19 @@ import (
 // TestClientsShareALongList: the answers together exceed the limit for all output, and a change of
 // the list follows them. Every client gets its list and then the event.
 func TestClientsShareALongList(t *testing.T) {
-	if testing.Short() {
-		t.Skip("transfers 500 MB")
-	}
+	testutil.Long(t, "transfers 500 MB")
 	const listers, children, nameSize = 6, 70, 1_000_000
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"forceSync": "no", "maxSessionTimeout": fmt.Sprint(sessionTimeout.Milliseconds())}})
-	must := func(err error) {
-		t.Helper()
-		testutil.Must(t, err)
-	}
 	connect := func() *client {
 		c, err := open(e.Addr(1))
-		must(err)
+		testutil.Must(t, err)
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
 	admin := connect()
 	add := func(path string) {
 		_, err := admin.do(proto.OpCreate, create(path, nil))
-		must(err)
+		testutil.Must(t, err)
 	}
 	add("/list")
 	for n := range children {
@@ -43,9 +37,9 @@ func TestClientsShareALongList(t *testing.T) {
 	for range listers {
 		c := connect()
 		_, err := c.Write(c.request(proto.OpGetChildren, proto.PathWatch{Path: "/list", Watch: true}.Append(nil)))
-		must(err)
+		testutil.Must(t, err)
 		var size uint32
-		must(binary.Read(c, binary.BigEndian, &size))
+		testutil.Must(t, binary.Read(c, binary.BigEndian, &size))
 		if want := proto.ReplyHeaderSize + 4 + children*(4+nameSize); int(size) != want {
 			t.Fatalf("an answer of %d bytes, want %d", size, want)
 		}

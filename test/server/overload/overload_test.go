@@ -61,9 +61,7 @@ func attacks() []attack {
 }
 
 func TestOverload(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a gigabyte of memory")
-	}
+	testutil.Long(t, "takes a gigabyte of memory")
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{
 		"maxClientCnxns": "0", "tickTime": "2000", "snapCount": "1000000", "maxSessionTimeout": fmt.Sprint(sessionTimeout.Milliseconds()),
 	}})

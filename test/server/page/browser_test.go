@@ -165,11 +165,16 @@ func value[T any](p *tab, script string) T {
 // wait waits until a script returns true.
 func (p *tab) wait(script string) {
 	p.t.Helper()
-	for deadline := time.Now().Add(patience); !value[bool](p, "Boolean("+script+")"); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			p.t.Fatalf("still not true: %s; the page shows\n%s", script, p.text())
+	holds := false
+	defer func() {
+		if !holds {
+			p.t.Logf("the page shows\n%s", p.text())
 		}
-	}
+	}()
+	testutil.Waiter{Limit: patience, Pause: 20 * time.Millisecond}.Until(p.t, script, func() bool {
+		holds = value[bool](p, "Boolean("+script+")")
+		return holds
+	})
 }
 
 // shows waits until the page shows a text.

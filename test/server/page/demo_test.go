@@ -22,8 +22,7 @@ type demo struct {
 
 func installDemo(t *testing.T) demo {
 	t.Helper()
-	text, err := os.ReadFile("../../../inventory/local.yaml")
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, "../../../inventory/local.yaml")
 	d := demo{home: t.TempDir(), ports: make(map[string][]string)}
 	inventory := regexp.MustCompile(`(client|quorum|election|serverPort): \d+`).ReplaceAllStringFunc(string(text), func(setting string) string {
 		key, _, _ := strings.Cut(setting, ":")

@@ -1,8 +1,6 @@
 package page
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
@@ -11,8 +9,7 @@ import (
 
 // With enforced logins, the page shows clients only after a user of the JAAS file has signed in.
 func TestEnforcedLogin(t *testing.T) {
-	jaas := filepath.Join(t.TempDir(), "jaas.conf")
-	testutil.Must(t, os.WriteFile(jaas, []byte(`Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_admin="secret"; };`), 0o600))
+	jaas := testutil.TempFile(t, "jaas.conf", `Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_admin="secret"; };`)
 	b := startBrowser(t)
 	e := ensemble.Start(t, ensemble.Options{
 		Direct: true,

@@ -11,7 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 )
 
 var (
@@ -31,8 +31,7 @@ func TestPictures(t *testing.T) {
 		url = address(e, e.Follower())
 		c := connect(t, e.Addr(e.Follower()))
 		fill(t, c)
-		_, err := c.Create("/app/lock", nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
-		testutil.Must(t, err)
+		gozk.Create(t, c, "/app/lock", "", zk.FlagEphemeral)
 	}
 	for _, width := range []int64{360, 768, 1440} {
 		for _, dark := range []bool{false, true} {

@@ -87,8 +87,7 @@ func config(e *ensemble.Ensemble, sid int) string {
 
 func resident(t *testing.T, e *ensemble.Ensemble, sid int) int64 {
 	t.Helper()
-	statm, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", e.PID(sid)))
-	must(t, err)
+	statm := testutil.ReadFile(t, fmt.Sprintf("/proc/%d/statm", e.PID(sid)))
 	pages, err := strconv.ParseInt(string(bytes.Fields(statm)[1]), 10, 64)
 	must(t, err)
 	return pages * int64(os.Getpagesize()) >> 20

@@ -1,7 +1,6 @@
 package monitoring
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,8 +10,7 @@ import (
 
 // TestJMXTable checks that servers show each metric in the column "zkctl".
 func TestJMXTable(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(docs, "jmx.md"))
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, filepath.Join(docs, "jmx.md"))
 	names, rows := shown(t), 0
 	for line := range strings.Lines(string(text)) {
 		if cells := strings.Split(line, "|"); len(cells) == 6 && strings.Contains(cells[1], "`") {

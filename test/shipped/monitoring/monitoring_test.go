@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -90,8 +89,7 @@ func TestMetricsOfExpression(t *testing.T) {
 }
 
 func TestDashboard(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(docs, "grafana-zookeeper.json"))
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, filepath.Join(docs, "grafana-zookeeper.json"))
 	var board struct {
 		Templating struct {
 			List []struct {
@@ -132,8 +130,7 @@ func TestDashboard(t *testing.T) {
 }
 
 func TestAlerts(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(docs, "alerts.yaml"))
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, filepath.Join(docs, "alerts.yaml"))
 	var file struct {
 		Groups []struct {
 			Name  string

@@ -3,7 +3,6 @@ package monitoring
 import (
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -130,8 +129,7 @@ func (s situation) test() string {
 func TestRules(t *testing.T) {
 	rules, err := filepath.Abs(filepath.Join(docs, "alerts.yaml"))
 	testutil.Must(t, err)
-	text, err := os.ReadFile(rules)
-	testutil.Must(t, err)
+	text := testutil.ReadFile(t, rules)
 	tests := fmt.Sprintf("rule_files: [%q]\nevaluation_interval: 1m\ntests:\n", rules)
 	for _, s := range situations() {
 		tests += s.test()
@@ -142,8 +140,7 @@ func TestRules(t *testing.T) {
 		}
 	}
 	tool := need.Program(t, "promtool", "prometheus")
-	file := filepath.Join(t.TempDir(), "tests.yaml")
-	testutil.Must(t, os.WriteFile(file, []byte(tests), 0o600))
+	file := testutil.TempFile(t, "tests.yaml", tests)
 	if out, err := exec.Command(tool, "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/stored"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -42,12 +44,7 @@ import (
 
 func errOf[T any](_ T, err error) error { return err }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
+var must = testutil.Must
 
 // A field that is left out has a default. If it cannot have one, the result is an error and not a panic.
 func TestRequiredFields(t *testing.T) {
@@ -139,10 +136,10 @@ func TestChosenPortStays(t *testing.T) {
 	first, from, to := s.Addr().String(), filepath.Join(dir, storage.VersionDir), filepath.Join(dir, "away")
 	for _, want := range []bool{true, false} {
 		must(t, os.Rename(from, to))
-		for _, gone := s.FilesGone(); gone != want; _, gone = s.FilesGone() {
-			must(t, ctx.Err())
-			time.Sleep(5 * time.Millisecond)
-		}
+		testutil.Waiter{Limit: time.Minute, Pause: 5 * time.Millisecond}.Until(t, "the server notices its files", func() bool {
+			_, gone := s.FilesGone()
+			return gone == want
+		})
 		from, to = to, from
 	}
 	if must(t, s.WaitServing(ctx)); s.Addr().String() != first {
@@ -152,11 +149,8 @@ func TestChosenPortStays(t *testing.T) {
 
 // The ports get only an address, and then a request that they refuse and log.
 func TestPorts(t *testing.T) {
-	store, err := storage.Open(storage.Options{DataDir: t.TempDir()})
-	must(t, err)
+	store, recovered := stored.Recover(t, storage.Options{DataDir: t.TempDir()})
 	defer func() { _ = store.Close() }()
-	recovered, err := store.Recover(t.Context())
-	must(t, err)
 	f, err := front.Listen(t.Context(), front.Config{Addr: "127.0.0.1:0"}, pipeline.New(pipeline.Config{}, store, recovered))
 	must(t, err)
 	a, err := admin.Listen(t.Context(), admin.Options{Address: "127.0.0.1:0"})

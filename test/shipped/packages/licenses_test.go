@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // checkLicenses compares the files of each package with the modules that its program says it links.
@@ -15,9 +17,7 @@ func checkLicenses(t *testing.T, dist string) {
 	list := func(script string) string {
 		cmd := exec.Command("sh", "-c", script, dir)
 		cmd.Dir = dist
-		out, err := cmd.Output()
-		must(t, err)
-		return string(out)
+		return string(testutil.Output(t, cmd))
 	}
 	files := map[string]string{"archive": list(`tar -C "$0" --strip-components=1 -xvf *.tar.gz`), "deb": list("dpkg-deb -c *.deb")}
 	rpm := list("cat *.rpm") // its header has the directories of its files in plain text

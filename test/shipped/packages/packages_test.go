@@ -19,10 +19,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -67,9 +67,7 @@ func pack(t *testing.T, dir, dist string, settings ...string) {
 		"SOURCE_DATE_EPOCH=1700000000", "SYSTEMS=linux", "ARCHS="+runtime.GOARCH, "DIST="+dist)
 	cmd.Args = append(cmd.Args, settings...)
 	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("make package: %v\n%s", err, out)
-	}
+	testutil.Run(t, cmd)
 	t.Logf("make package took %v", time.Since(began).Round(time.Millisecond))
 }
 
@@ -151,11 +149,7 @@ func installDeb(t *testing.T, deb string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
-		out, err := tb.SSH(ctx, "root", desk, words...).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s: %v\n%s", strings.Join(words, " "), err, out)
-		}
-		return string(out)
+		return testutil.Run(t, tb.SSH(ctx, "root", desk, words...))
 	}
 	put := func(path, content string) {
 		t.Helper()
@@ -197,16 +191,9 @@ func installDeb(t *testing.T, deb string) {
 // write creates a znode as a client and reads it again.
 func write(t *testing.T, tb *testbed.Testbed, servers []string) {
 	t.Helper()
-	conn, _, err := zk.Connect(servers, 10*time.Second, zk.WithLogInfo(false), zk.WithDialer(
-		func(network, address string, timeout time.Duration) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(context.Background(), timeout)
-			defer cancel()
-			return tb.Controller().Dial(ctx, network, address)
-		}))
-	must(t, err)
+	conn := gozk.Client{Timeout: 10 * time.Second, Dialer: hostclient.Dialer(tb, time.Minute)}.Dial(t, servers...)
 	defer conn.Close()
-	_, err = conn.Create("/packages", []byte("from a deb"), 0, zk.WorldACL(zk.PermAll))
-	must(t, err)
+	gozk.Create(t, conn, "/packages", "from a deb", 0)
 	if got, _, err := conn.Get("/packages"); err != nil || string(got) != "from a deb" {
 		t.Errorf("read %q, %v", got, err)
 	}

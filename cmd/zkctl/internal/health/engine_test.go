@@ -17,11 +17,7 @@ func wantVerdict(t *testing.T, s *Survey, want fourletter.Verdict, says ...strin
 	if s.Verdict != want {
 		t.Errorf("%v, want %v:\n%s", s.Verdict, want, &out)
 	}
-	for _, part := range says {
-		if !strings.Contains(out.String(), part) {
-			t.Errorf("%q is missing:\n%s", part, &out)
-		}
-	}
+	testutil.Contains(t, out.String(), says...)
 }
 
 func TestEngines(t *testing.T) {

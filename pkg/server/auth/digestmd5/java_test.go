@@ -24,11 +24,7 @@ func startJava(t *testing.T, args ...string) *javaPeer {
 	java := need.Program(t, "java", "default-jdk-headless")
 	need.Program(t, "javac", "default-jdk-headless")
 	cmd := exec.CommandContext(t.Context(), java, append([]string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "testdata/Peer.java"}, args...)...)
-	in, err := cmd.StdinPipe()
-	testutil.Must(t, err)
-	out, err := cmd.StdoutPipe()
-	testutil.Must(t, err)
-	testutil.Must(t, cmd.Start())
+	in, out := testutil.StartPiped(t, cmd)
 	t.Cleanup(func() {
 		_ = in.Close()
 		_ = cmd.Wait()

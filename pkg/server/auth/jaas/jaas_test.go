@@ -3,8 +3,6 @@ package jaas
 import (
 	"encoding/binary"
 	"errors"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -153,8 +151,7 @@ func TestJavaProperties(t *testing.T) {
 }
 
 func TestLoad(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "my jaas.conf")
-	testutil.Must(t, os.WriteFile(path, []byte(example), 0o600))
+	path := testutil.TempFile(t, "my jaas.conf", example)
 	for _, location := range []string{path, "=" + path, "file:" + path, "file://" + strings.ReplaceAll(path, " ", "%20")} {
 		if f, err := Load(location); err != nil || f.Name != path {
 			t.Errorf("%s: %v", location, err)

@@ -1,0 +1,69 @@
+// Package hostclient has clients for the servers on a testbed.
+package hostclient
+
+import (
+	"context"
+	"errors"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+var eventually = testutil.Waiter{Limit: 3 * time.Minute, Pause: 100 * time.Millisecond}.NoError
+
+// Addresses returns the client addresses of the servers on some hosts.
+func Addresses(hosts []*testbed.Host) (servers []string) {
+	for _, h := range hosts {
+		servers = append(servers, h.Addr.String()+":2181")
+	}
+	return servers
+}
+
+// Dialer connects from the controller. One attempt takes at most limit.
+func Dialer(tb *testbed.Testbed, limit time.Duration) zk.Dialer {
+	return func(network, address string, timeout time.Duration) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), min(timeout, limit))
+		defer cancel()
+		return tb.Controller().Dial(ctx, network, address)
+	}
+}
+
+// Start is [gozk.Client.Start] on the controller, for the servers of some hosts.
+func Start(t *testing.T, tb *testbed.Testbed, log zk.Logger, hosts []*testbed.Host, session, dial time.Duration) (*zk.Conn, <-chan zk.Event) {
+	t.Helper()
+	return gozk.Client{Timeout: session, Dialer: Dialer(tb, dial), Logger: log}.Start(t, Addresses(hosts)...)
+}
+
+// Create tries to create a znode until it exists.
+func Create(t *testing.T, conn *zk.Conn, path string, data []byte) {
+	t.Helper()
+	eventually(t, "create "+path, func() error {
+		if _, err := conn.Create(path, data, 0, zk.WorldACL(zk.PermAll)); !errors.Is(err, zk.ErrNodeExists) {
+			return err
+		}
+		return nil
+	})
+}
+
+// Children returns the paths that a server has below root, after a sync.
+func Children(t *testing.T, conn *zk.Conn, root string) map[string]bool {
+	t.Helper()
+	have := make(map[string]bool)
+	eventually(t, "the children of "+root, func() error {
+		if _, err := conn.Sync(root); err != nil {
+			return err
+		}
+		names, _, err := conn.Children(root)
+		for _, name := range names {
+			have[root+"/"+name] = true
+		}
+		return err
+	})
+	return have
+}
