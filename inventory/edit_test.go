@@ -120,8 +120,7 @@ func TestEditHostByHand(t *testing.T) {
 func TestEditFiles(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
-		path := testutil.WriteFile(t, filepath.Join(dir, name), text, 0o640)
-		return path
+		return testutil.WriteFile(t, filepath.Join(dir, name), text, 0o640)
 	}
 	remove := func(src inventory.Source) ([]byte, error) { return inventory.RemoveHost(src, "b") }
 	base, more := write("base.yaml", "name: x\nssh: {user: u}\n"), write("more.yaml", "hosts:\n- address: a\n- address: b\n- address: c\n")
@@ -144,9 +143,7 @@ func TestEditFiles(t *testing.T) {
 	if target, err := os.Readlink(link); err != nil || target != "more.yaml" {
 		t.Errorf("the link is %s, %v", target, err)
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 3 {
-		t.Errorf("files: %v, %v", left, err)
-	}
+	testutil.WantEntries(t, dir, 3)
 
 	again := write("again.yaml", "hosts: [{address: b}, {address: a}]")
 	write("more.yaml", "hosts:\n- address: a\n- address: b\n")

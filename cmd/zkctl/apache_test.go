@@ -52,18 +52,6 @@ func runAdopted(t *testing.T, dir, command string) (int, string) {
 	return code, out.String() + errOut.String()
 }
 
-// contentOf returns the names and sizes of the files below a directory.
-func contentOf(t *testing.T, dir string) (all []string) {
-	err := filepath.Walk(dir, func(file string, info os.FileInfo, err error) error {
-		if err == nil && !info.IsDir() {
-			all = append(all, fmt.Sprint(file, info.Size(), info.ModTime()))
-		}
-		return err
-	})
-	testutil.Must(t, err)
-	return all
-}
-
 // Every command that takes an inventory either works with Apache's servers, or refuses before it changes anything.
 func TestCommandsWithApache(t *testing.T) {
 	// These only connect to the servers, or only read the inventory.
@@ -93,12 +81,12 @@ func TestCommandsWithApache(t *testing.T) {
 	}
 	visit("", commands(cmdutil.Environment{Getenv: func(string) string { return "" }}))
 	dir := adopted(t)
-	before := contentOf(t, dir)
+	before := testutil.Listing(t, dir)
 	for command, want := range refused {
 		if code, out := runAdopted(t, dir, command); code != cmdutil.ExitFailed || !strings.Contains(out, want) || !strings.Contains(out, "try: ") {
 			t.Errorf("zkctl %s: status %d, want 1 with %q and advice:\n%s", command, code, want, out)
 		}
-		if after := contentOf(t, dir); !slices.Equal(before, after) {
+		if after := testutil.Listing(t, dir); !slices.Equal(before, after) {
 			t.Fatalf("zkctl %s has changed files: %v", command, after)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 func writeFiles(t *testing.T, dir string, files map[string]string) {
 	t.Helper()
 	for name, text := range files {
-		testutil.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		testutil.WriteFile(t, filepath.Join(dir, name), text, 0o600)
 	}
 }
 

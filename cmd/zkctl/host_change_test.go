@@ -16,11 +16,7 @@ func TestHostChangeMistakes(t *testing.T) {
 	inv := writeLocal(t, r.home, "local.yaml", "")
 	one := testutil.WriteFile(t, filepath.Join(r.home, "one.yaml"), "connection: local\nhosts:\n  - {name: zk1, address: 127.0.0.1}\n", 0o644)
 	before := testutil.ReadFile(t, inv)
-	for _, tc := range []struct {
-		args   string
-		code   int
-		stderr string
-	}{
+	for _, tc := range []mistake{
 		{"remove zk1", cmdutil.ExitUsage, `which hosts\? name an inventory with -i`},
 		{"remove -i " + inv, cmdutil.ExitUsage, "remove takes one host"},
 		{"remove zk1 zk2 -i " + inv, cmdutil.ExitUsage, "remove takes one host"},

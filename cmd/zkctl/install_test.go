@@ -59,6 +59,13 @@ func match(t *testing.T, what, text string, patterns ...string) {
 // realZkctl returns the path of the program to install. The test binary cannot run as a server.
 var realZkctl = ensemble.Binary
 
+// A mistake is a command line that fails, with a pattern for its message.
+type mistake struct {
+	args   string
+	code   int
+	stderr string
+}
+
 // writeLocal writes an inventory of three servers on this machine.
 func writeLocal(t *testing.T, dir, name, config string) string {
 	t.Helper()
@@ -242,11 +249,7 @@ func TestSetupMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	inv := writeLocal(t, r.home, "local.yaml", "")
 	bad := testutil.WriteFile(t, filepath.Join(r.home, "bad.yaml"), "hosts:\n  - {name: zk1, adress: 10.0.0.1}\n", 0o644)
-	for _, tc := range []struct {
-		args   string
-		code   int
-		stderr string
-	}{
+	for _, tc := range []mistake{
 		{"install", cmdutil.ExitUsage, `which hosts\? name an inventory with -i`},
 		{"install -i " + inv + " extra", cmdutil.ExitUsage, "install takes no argument"},
 		{"upgrade -i " + inv + " extra", cmdutil.ExitUsage, "upgrade takes no argument"},

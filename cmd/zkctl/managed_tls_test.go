@@ -13,18 +13,13 @@ import (
 func TestManagedTLSMistakes(t *testing.T) {
 	r := noTerminal{t, t.TempDir()}
 	write := func(name, text string) string {
-		path := testutil.WriteFile(t, filepath.Join(r.home, name), "connection: local\n"+text+"hosts:\n  - {name: zk1, address: 127.0.0.1}\n", 0o644)
-		return path
+		return testutil.WriteFile(t, filepath.Join(r.home, name), "connection: local\n"+text+"hosts:\n  - {name: zk1, address: 127.0.0.1}\n", 0o644)
 	}
 	off := write("off.yaml", "")
 	own := write("own.yaml", "config: {ssl.keyStore.location: /own.pem}\n")
 	port := write("port.yaml", "tls: {managed: true}\nports: {secureClient: 2281}\n")
 	only := write("only.yaml", "tls: {managed: true}\nports: {secureClient: 2281, secureOnly: true}\n")
-	for _, tc := range []struct {
-		args   string
-		code   int
-		stderr string
-	}{
+	for _, tc := range []mistake{
 		{"tls enable", cmdutil.ExitUsage, `which hosts\? name an inventory with -i`},
 		{"tls enable zk1 -i " + off, cmdutil.ExitUsage, "tls enable takes no argument"},
 		{"tls enable -i " + own, cmdutil.ExitFailed, "nothing was changed(.*\n)*.*ssl.keyStore.location contradicts tls.managed"},

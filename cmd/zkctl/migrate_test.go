@@ -14,11 +14,7 @@ func TestMigrateRefusesMistakes(t *testing.T) {
 	plain := writeLocal(t, r.home, "plain.yaml", "")
 	adopted := writeLocal(t, r.home, "adopted.yaml", "engine: apache\napache: {version: 3.8.0, user: nobody, config: '"+r.home+"/{name}.cfg', dataDir: '"+r.home+"/old/{name}'}\n")
 	before := testutil.ReadFile(t, adopted)
-	for _, tc := range []struct {
-		args   string
-		code   int
-		stderr string
-	}{
+	for _, tc := range []mistake{
 		{"zk1 -i " + adopted, cmdutil.ExitUsage, "a host with --only"},
 		{"--back --finish -i " + adopted, cmdutil.ExitUsage, "--finish and --back exclude each other"},
 		{"--finish --only zk1 -i " + adopted, cmdutil.ExitUsage, "--finish and --only exclude each other"},

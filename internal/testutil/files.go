@@ -2,6 +2,7 @@ package testutil
 
 import (
 	"encoding/json"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -59,6 +60,36 @@ func Glob(t testing.TB, pattern string, least int) []string {
 		t.Fatalf("%s matches %q (%v), want at least %d paths", pattern, paths, err, least)
 	}
 	return paths
+}
+
+// GlobOne returns the only path that matches a pattern.
+func GlobOne(t testing.TB, pattern string) string {
+	t.Helper()
+	paths := Glob(t, pattern, 1)
+	if len(paths) > 1 {
+		t.Fatalf("%s matches %q, want one path", pattern, paths)
+	}
+	return paths[0]
+}
+
+// WantEntries checks how many entries a directory has.
+func WantEntries(t testing.TB, dir string, n int) {
+	t.Helper()
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) != n {
+		t.Errorf("%s has %v (%v), want %d entries", dir, entries, err, n)
+	}
+}
+
+// Listing describes the files below a directory, so that a test can see whether one has changed.
+func Listing(t testing.TB, dir string) (lines []string) {
+	t.Helper()
+	Must(t, filepath.Walk(dir, func(file string, info fs.FileInfo, err error) error {
+		if err == nil && !info.IsDir() {
+			lines = append(lines, fmt.Sprintln(file, info.Size(), info.ModTime()))
+		}
+		return err
+	}))
+	return lines
 }
 
 // Golden compares a text with a file. With update, it writes the file first.

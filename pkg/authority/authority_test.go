@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func create(t *testing.T) *Authority {
@@ -34,9 +36,7 @@ func TestCreateOnce(t *testing.T) {
 			t.Fatalf("several authorities: %v", found)
 		}
 	}
-	if left, err := os.ReadDir(filepath.Dir(dir)); err != nil || len(left) != 1 {
-		t.Errorf("%v, %v", left, err)
-	}
+	testutil.WantEntries(t, filepath.Dir(dir), 1)
 	for name, want := range map[string]os.FileMode{KeyFile: 0o600, OperatorFile: 0o600, CertFile: 0o644} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Mode() != want {
 			t.Errorf("%s: %v, %v", name, info, err)
@@ -81,9 +81,7 @@ func TestServerCertificate(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
-		t.Errorf("files: %v, %v", left, err)
-	}
+	testutil.WantEntries(t, dir, 2)
 	if public, err := os.ReadFile(filepath.Join(dir, ServerCertFile)); err != nil || strings.Contains(string(public), "KEY") {
 		t.Errorf("%s: %s, %v", ServerCertFile, public, err)
 	}

@@ -52,9 +52,7 @@ func TestWriteAndRead(t *testing.T) {
 	if _, later, err := Extract(t.Context(), path, t.TempDir(), 0x20); err != nil || filepath.Base(later) != "snapshot.20" {
 		t.Errorf("with a later zxid: %s, %v", later, err)
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("files beside the backup: %v, %v", left, err)
-	}
+	testutil.WantEntries(t, dir, 1)
 }
 
 // A write that fails leaves no file.
@@ -67,9 +65,7 @@ func TestWriteOfDamagedSnapshot(t *testing.T) {
 	if _, _, err = Write(t.Context(), dir, snapshot, Manifest{Ensemble: "shop", Time: noon}); !errors.Is(err, ErrDamaged) {
 		t.Errorf("wrote a damaged snapshot: %v", err)
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
-		t.Errorf("left %v, %v", left, err)
-	}
+	testutil.WantEntries(t, dir, 0)
 }
 
 // Every damage is an error that names the file.
@@ -208,9 +204,7 @@ func FuzzVerify(f *testing.F) {
 		if err == nil && m.Znodes < 1 {
 			t.Errorf("accepted %+v", m)
 		}
-		if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
-			t.Errorf("wrote %v, %v", left, err)
-		}
+		testutil.WantEntries(t, dir, 2)
 	})
 }
 

@@ -37,11 +37,7 @@ func wrongDigest(zxid zab.Zxid) zab.Proposal {
 func dirWithWrongDigest(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	store, err := storage.Open(storage.Options{DataDir: dir})
-	if err == nil {
-		_, err = store.Recover(t.Context())
-	}
-	testutil.Must(t, err)
+	store, _ := stored.Recover(t, storage.Options{DataDir: dir})
 	pr := wrongDigest(1)
 	testutil.Must(t, errors.Join(store.Append([]storage.Record{{Zxid: 1, Data: pr.Data}}), store.Sync(), store.Close(),
 		os.WriteFile(filepath.Join(dir, "myid"), []byte("1\n"), 0o600)))

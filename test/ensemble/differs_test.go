@@ -282,11 +282,8 @@ func restoreFrom(t *testing.T, e *Ensemble, right int) {
 		args = append(args, from)
 	}
 	cli.Must(t, args...)
-	made, err := filepath.Glob(filepath.Join(args[3], "snapshot.*"))
-	if err != nil || len(made) != 1 {
-		t.Fatal(made, err)
-	}
-	text := testutil.ReadFile(t, made[0])
+	made := testutil.GlobOne(t, filepath.Join(args[3], "snapshot.*"))
+	text := testutil.ReadFile(t, made)
 	for sid := 1; sid <= e.Len(); sid++ {
 		for _, dir := range []string{"zkdata", "zkdatalog"} {
 			version := filepath.Join(e.Dir(sid), dir, "version-2")
@@ -296,7 +293,7 @@ func restoreFrom(t *testing.T, e *Ensemble, right int) {
 			continue
 		}
 		version := filepath.Join(e.Dir(sid), "zkdata", "version-2")
-		testutil.Must(t, errors.Join(os.Mkdir(version, 0o755), os.WriteFile(filepath.Join(version, filepath.Base(made[0])), text, 0o644)))
+		testutil.Must(t, errors.Join(os.Mkdir(version, 0o755), os.WriteFile(filepath.Join(version, filepath.Base(made)), text, 0o644)))
 	}
 	e.RestartAll()
 }

@@ -2,7 +2,6 @@ package ensemble
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -227,9 +226,7 @@ func TestDiskUnmounted(t *testing.T) {
 	if out, err := onServer(t, e, 1, "stop", "--rescue"); err == nil || !strings.Contains(out, "--new-disk") {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 { // myid was there before the mount
-		t.Errorf("below the mount: %v, %v", files, err)
-	}
+	testutil.WantEntries(t, dir, 1) // myid was there before the mount
 	rescue(t, e, 1, "--new-disk")
 	e.WaitAll()
 	wantAll(t, e.Addr(1), "n", 5)

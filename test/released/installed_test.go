@@ -185,12 +185,9 @@ func openInstalled(t *testing.T, from string) {
 	keepsLogins(t, from, in)
 
 	zkctl(t, "znode", "create", "--servers", address(network, 1), "/after")
-	backups, err := filepath.Glob(in.file("backups/*"))
-	if err != nil || len(backups) != 1 {
-		t.Fatal(backups, err)
-	}
-	zkctl(t, "backup", "verify", backups[0])
-	in.zkctl(t, "restore", "--yes", backups[0])
+	saved := testutil.GlobOne(t, in.file("backups/*"))
+	zkctl(t, "backup", "verify", saved)
+	in.zkctl(t, "restore", "--yes", saved)
 	c := connect(t, network)
 	readAll(t, c, withoutEphemerals(t, c, znodes))
 	if there, _, err := c.Exists("/after"); there || err != nil {

@@ -81,9 +81,7 @@ func TestFailedBootLeavesNothing(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "boot h1: not ready after 1ns") {
 		t.Errorf("got error %v", err)
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("left: %v, %v", left, err)
-	}
+	testutil.WantEntries(t, dir, 0)
 	if after := held(t); len(after) > len(before) {
 		t.Errorf("the process held %v before and %v now", before, after)
 	}

@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -111,7 +110,5 @@ func TestCreateRefuses(t *testing.T) {
 	if _, err := Create(t.Context(), CreateOptions{Files: find(t, storage.KindOther, dir), Dir: out}); err == nil || !strings.Contains(err.Error(), "goes on with 0xc after 0x5") {
 		t.Errorf("over a gap: %v", err)
 	}
-	if left, err := os.ReadDir(out); err != nil || len(left) != 0 {
-		t.Errorf("left behind: %v, %v", left, err)
-	}
+	testutil.WantEntries(t, out, 0)
 }

@@ -105,10 +105,7 @@ func TestEveryByteOfRecoveredLogIsGuarded(t *testing.T) {
 	}
 	whole := get(t, base, log1)
 	for at := logHeaderSize; at < len(javaLog(recs(1, 4), 0)); at++ {
-		d := base.Crash(faultdisk.All)
-		b := append([]byte(nil), whole...)
-		b[at] ^= 0x10
-		put(t, d, log1, b)
+		d := damagedLog(t, base, whole, at)
 		if r, err := tryRecover(d); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("byte %d: %v %v", at, r, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,6 +35,15 @@ func put(t testing.TB, fsys disk.FS, path string, b []byte) {
 		err = f.Sync()
 	}
 	testutil.Must(t, err)
+}
+
+// damagedLog returns a copy of a disk whose first log is whole but for one bit.
+func damagedLog(t *testing.T, base *faultdisk.Disk, whole []byte, at int) *faultdisk.Disk {
+	t.Helper()
+	d, b := base.Crash(faultdisk.All), slices.Clone(whole)
+	b[at] ^= 0x10
+	put(t, d, log1, b)
+	return d
 }
 
 func get(t testing.TB, fsys disk.FS, path string) []byte {
@@ -94,10 +104,7 @@ func TestEveryByteOfLogIsGuarded(t *testing.T) {
 		if at >= 4 && at < logHeaderSize {
 			continue // the version and the mark are not part of the contents
 		}
-		d := base.Crash(faultdisk.All)
-		b := append([]byte(nil), whole...)
-		b[at] ^= 0x10
-		put(t, d, log1, b)
+		d := damagedLog(t, base, whole, at)
 		r, err := tryRecover(d)
 		switch {
 		case err != nil && !errors.Is(err, ErrCorrupt):
@@ -121,10 +128,7 @@ func TestDamageInLastBatch(t *testing.T) {
 	whole := get(t, base, log1)
 	batch := int(s.seg.pos) - len(appendRecord(appendRecord(nil, rec(3).Data), rec(4).Data))
 	for at := logHeaderSize; at < int(s.seg.pos); at++ {
-		d := base.Crash(faultdisk.All)
-		b := append([]byte(nil), whole...)
-		b[at] ^= 0x10
-		put(t, d, log1, b)
+		d := damagedLog(t, base, whole, at)
 		r, err := tryRecover(d)
 		if at < batch && !errors.Is(err, ErrCorrupt) || at >= batch && (err != nil || r.LastZxid < 2 || r.LastZxid > 3 || len(r.Warnings) == 0) {
 			t.Fatalf("byte %d: %v %v", at, r, err)
@@ -158,10 +162,7 @@ func TestEveryByteOfOlderLogIsGuarded(t *testing.T) {
 			base := d.Crash(faultdisk.Nothing)
 			whole := get(t, base, log1)
 			for at := logHeaderSize; at < len(javaLog(recs(1, 4), 0)); at++ {
-				d := base.Crash(faultdisk.All)
-				b := append([]byte(nil), whole...)
-				b[at] ^= 0x10
-				put(t, d, log1, b)
+				d := damagedLog(t, base, whole, at)
 				if r, err := tryRecover(d); !errors.Is(err, ErrCorrupt) {
 					t.Fatalf("byte %d: %v %v", at, r, err)
 				}

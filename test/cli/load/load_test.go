@@ -263,8 +263,7 @@ func TestCredentials(t *testing.T) {
 	authority := pki.NewAuthority(t, "CA")
 	dir := t.TempDir()
 	file := func(name string, data []byte) string {
-		path := testutil.WriteFile(t, filepath.Join(dir, name), string(data), 0o600)
-		return path
+		return testutil.WriteFile(t, filepath.Join(dir, name), string(data), 0o600)
 	}
 	server := file("server.pem", authority.Issue(t, pki.Request{Name: "server", Hosts: []string{"127.0.0.1"}}).StorePEM(t))
 	ca, users := file("ca.pem", authority.CertPEM()), file("ann", []byte("digest:ann:secret\n"))

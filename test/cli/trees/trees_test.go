@@ -437,9 +437,7 @@ func TestEdit(t *testing.T) {
 	if err := edit("false", "port=2"); err == nil {
 		t.Error("no error for an editor that failed")
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
-		t.Errorf("files left behind: %v, %v", left, err)
-	}
+	testutil.WantEntries(t, dir, 0)
 	// Somebody else changes the znode while the editor runs.
 	ready, finish := filepath.Join(dir, "ready"), filepath.Join(dir, "finish")
 	go func() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -23,22 +24,19 @@ func backupAndRestore(t *testing.T, w *world) {
 	if r.all() != "" {
 		t.Errorf("not quiet: %s", r.all())
 	}
-	files, err := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil || len(files) != 1 {
-		t.Fatalf("%v instead of one backup, %v", files, err)
-	}
-	says(t, w.ok(t, "backup", "verify", files[0]).stdout, "valid")
+	file := testutil.GlobOne(t, filepath.Join(dir, "*"))
+	says(t, w.ok(t, "backup", "verify", file).stdout, "valid")
 
 	w.later(t)
-	says(t, w.exits(t, 1, "restore", "-i", inv, files[0]).all(), "nothing was changed")
-	w.ok(t, "restore", "-i", inv, "--yes", files[0])
+	says(t, w.exits(t, 1, "restore", "-i", inv, file).all(), "nothing was changed")
+	w.ok(t, "restore", "-i", inv, "--yes", file)
 	k.check(t, inv, w.hosts())
 	w.hasNot(t, w.hosts(), "/later")
 
 	w.later(t)
 	away = w.others(w.leader(t, inv))[1]
 	must(t, away.Unplug(t.Context()))
-	says(t, w.exits(t, 3, "restore", "-i", inv, "--yes", files[0]).all(), "not restored: "+away.Name)
+	says(t, w.exits(t, 3, "restore", "-i", inv, "--yes", file).all(), "not restored: "+away.Name)
 	must(t, w.tb.Heal(t.Context()))
 	w.hasNot(t, w.others(away), "/later")
 	w.ok(t, "stop", "-i", inv, "--only", away.Name, "--yes")

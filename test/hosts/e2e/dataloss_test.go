@@ -169,8 +169,7 @@ func keepIDs(t *testing.T, w *world) {
 				text += "  - " + line + "\n"
 			}
 		}
-		path := testutil.TempFile(t, "hosts.yaml", text)
-		return path
+		return testutil.TempFile(t, "hosts.yaml", text)
 	}
 	all := write("")
 	w.ok(t, "install", "-i", all, "--yes")

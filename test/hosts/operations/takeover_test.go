@@ -2,7 +2,6 @@ package operations
 
 import (
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -73,18 +72,7 @@ func (m migration) refuses(t *testing.T, hosts []string, says ...string) {
 
 func listing(t *testing.T, dir string) string {
 	t.Helper()
-	var b strings.Builder
-	must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		info, err := d.Info()
-		if err == nil {
-			fmt.Fprintln(&b, path, info.Size(), info.ModTime())
-		}
-		return err
-	}))
-	return b.String()
+	return strings.Join(testutil.Listing(t, dir), "")
 }
 
 func (m migration) connect(t *testing.T, sid int) *zk.Conn {

@@ -33,15 +33,12 @@ func TestBackupOfApache(t *testing.T) {
 	ws.end(t)
 	before := sameTrees(t, e)
 	zkctl("backup", "-i", inv, "--to", dir, "--keep", "1")
-	files, err := filepath.Glob(filepath.Join(dir, "java-*.tar.gz"))
-	if err != nil || len(files) != 1 {
-		t.Fatal(files, err)
-	}
+	file := testutil.GlobOne(t, filepath.Join(dir, "java-*.tar.gz"))
 	for _, to := range []kind{ours, apache} {
 		_, err := dial(t, e.Addr(1)).Create("/later", nil, 0, open)
 		testutil.Must(t, err)
 		e.Stop(1)
-		zkctl("server", "restore", "--config", filepath.Join(e.Dir(1), "zoo.cfg"), "--yes", files[0])
+		zkctl("server", "restore", "--config", filepath.Join(e.Dir(1), "zoo.cfg"), "--yes", file)
 		k.set(1, to)
 		e.Restart(1)
 		e.WaitServing(1)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
@@ -38,10 +39,7 @@ func TestLaterEpoch(t *testing.T) {
 	stop()
 	dir := t.TempDir()
 	cli.Must(t, "snapshot", "create", "--to", dir, filepath.Join(e.Dir(1), "zkdata"), filepath.Join(e.Dir(1), "zkdatalog"))
-	snapshots, err := filepath.Glob(filepath.Join(dir, "snapshot.*"))
-	if err != nil || len(snapshots) != 1 {
-		t.Fatal(snapshots, err)
-	}
+	snapshot := testutil.GlobOne(t, filepath.Join(dir, "snapshot.*"))
 
 	for _, flags := range [][]string{nil, {"--expire-sessions"}} {
 		on(1, "force-new-ensemble", flags...)
@@ -54,7 +52,7 @@ func TestLaterEpoch(t *testing.T) {
 	}
 
 	for sid := 1; sid <= e.Len(); sid++ { // each reads the clock at another time
-		on(sid, "restore", "--history", "7", snapshots[0])
+		on(sid, "restore", "--history", "7", snapshot)
 	}
 	e.RestartAll()
 	e.WaitAll()
@@ -62,7 +60,7 @@ func TestLaterEpoch(t *testing.T) {
 	stop()
 
 	for sid := 1; sid <= e.Len(); sid++ { // Apache's leader does not step down for a server with a later epoch
-		on(sid, "restore", "--history", "8", "--epoch", strconv.FormatInt(last>>32+100, 10), snapshots[0])
+		on(sid, "restore", "--history", "8", "--epoch", strconv.FormatInt(last>>32+100, 10), snapshot)
 	}
 	k.set(2, apache)
 	k.set(3, apache)

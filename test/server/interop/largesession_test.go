@@ -37,10 +37,7 @@ func TestLargeSessionEnds(t *testing.T) {
 			for leader := e.WaitLeader(); leader != 3; leader = e.WaitLeader() {
 				openClient(t, e.Addr(3)).Leave() // after a transaction, all have the same zxid, and the highest id leads next
 				e.WaitLevel()
-				e.Kill(leader)
-				e.WaitLeader(leader)
-				e.Restart(leader)
-				e.WaitAll()
+				crashLeader(e, leader)
 			}
 
 			owner := openClient(t, e.Addr(3))

@@ -115,10 +115,7 @@ func learnFromLog(t *testing.T, leads, learns kind) {
 	e := ensemble.Start(t, o)
 	e.RestartAll()
 	if leader := e.WaitLeader(); leader == learnerSid {
-		e.Kill(leader)
-		e.WaitLeader(leader)
-		e.Restart(leader)
-		e.WaitAll()
+		crashLeader(e, leader)
 	}
 	c := dial(t, e.Addr(e.WaitLeader()))
 	large := strings.Repeat("large", 8<<10)

@@ -18,10 +18,7 @@ func TestWriteAfterRejoiningApache(t *testing.T) {
 	ensemble.Eventually(t, "Apache's server to lead", func() bool {
 		leader := e.WaitLeader()
 		if leader != java {
-			e.Kill(leader)
-			e.WaitLeader(leader)
-			e.Restart(leader)
-			e.WaitAll()
+			crashLeader(e, leader)
 		}
 		return leader == java
 	})

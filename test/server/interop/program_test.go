@@ -204,3 +204,11 @@ func difference(want, got string) string {
 	}
 	return b.String()
 }
+
+// crashLeader kills the leader, and starts it again when another server leads.
+func crashLeader(e *ensemble.Ensemble, leader int) {
+	e.Kill(leader)
+	e.WaitLeader(leader)
+	e.Restart(leader)
+	e.WaitAll()
+}

@@ -101,10 +101,7 @@ func lead(e *ensemble.Ensemble, sids ...int) int {
 			e.WaitAll()
 			return leader
 		}
-		e.Kill(leader)
-		e.WaitLeader(leader)
-		e.Restart(leader)
-		e.WaitAll()
+		crashLeader(e, leader)
 	}
 }
 

@@ -35,10 +35,7 @@ func rejoinMixed(t *testing.T, leads, other kind) {
 	e := k.startRelayed(t, 0, false)
 	leader := e.WaitLeader()
 	if k.of(leader) != leads || leader == victim { // the others started later
-		e.Kill(leader)
-		e.WaitLeader(leader)
-		e.Restart(leader)
-		e.WaitAll()
+		crashLeader(e, leader)
 		leader = e.WaitLeader()
 	}
 	t.Logf("server %d, %s, leads", leader, k.of(leader))
