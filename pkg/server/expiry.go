@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/readiness"
@@ -19,9 +20,13 @@ const expiryInterval = 5 * time.Second
 func (s *Server) watchExpiry(ctx context.Context) error {
 	for {
 		now := time.Now()
+		var cause condition.Cause
+		if slices.ContainsFunc(s.loadedKeys(), func(k loadedKeys) bool { return k.cert.Leaf.NotAfter.Before(now) }) {
+			cause = condition.Expired
+		}
 		for code, text := range map[condition.Code]string{condition.CertificateExpires: s.expiry(now), condition.CertificateInvalid: s.invalidity(now)} {
 			if text != "" {
-				s.conditions.Set(code, text, "renew it with zkctl tls rotate, or replace the file if zkctl did not create it")
+				s.conditions.SetCaused(code, cause, text, "renew it with zkctl tls rotate, or replace the file if zkctl did not create it")
 			} else {
 				s.conditions.Clear(code)
 			}

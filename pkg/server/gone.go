@@ -109,12 +109,14 @@ func (s *Server) keepTree(ctx context.Context, gone *storage.GoneError) error {
 }
 
 func (s *Server) reportGone(gone *storage.GoneError, zxid int64) {
+	var cause condition.Cause
 	first, flags := "do not stop this process; to write its data to disk again", "--rescue"
 	if gone.OtherDisk {
+		cause = condition.OtherDisk
 		first, flags = "do not stop this process; mount the disk as before, and the server continues; if the disk is lost", "--rescue --new-disk"
 	}
 	do := fmt.Sprintf("%s: zkctl restart %s -i INVENTORY, or on this host: zkctl server stop %[2]s --config %s, and start the server", first, flags, shellquote.Word(s.cfg.File))
-	s.conditions.Set(condition.FilesGone, fmt.Sprintf("%v; the server has stopped serving, and keeps its data up to 0x%x in memory", gone, zxid), do)
+	s.conditions.SetCaused(condition.FilesGone, cause, fmt.Sprintf("%v; the server has stopped serving, and keeps its data up to 0x%x in memory", gone, zxid), do)
 }
 
 // restartFromFiles prepares the next iteration of Run after the files have come back. The store is

@@ -100,12 +100,28 @@ const (
 	Warning Gravity = "warning"
 )
 
+// A Cause tells apart conditions with the same code that need different remedies. Like a code, it never changes.
+type Cause string
+
+// The causes.
+const (
+	// Expired: the certificate of CertificateExpires or CertificateInvalid has expired.
+	Expired Cause = "expired"
+	// OtherDisk: the paths of FilesGone lead to another file system than before.
+	OtherDisk Cause = "other-disk"
+	// SameID: the server is KeptOut because another one has its id.
+	SameID Cause = "same-id"
+	// OlderCopy: like SameID, but the other one had the same address. So this server may have been reverted.
+	OlderCopy Cause = "older-copy"
+)
+
 // A Condition is one problem.
 type Condition struct {
 	Code    Code
 	Gravity Gravity
 	Text    string // one sentence, without a full stop
 	Do      string // the next command to run, or what else to do; may be ""
+	Cause   Cause  // "" unless its code has causes
 }
 
 // A Registry holds the conditions of one server. It is safe for concurrent use. Create it
@@ -124,8 +140,11 @@ func New(logger *slog.Logger) *Registry {
 // Set sets a condition. text describes it in one sentence, do is the next step for the
 // operator. Set may be called repeatedly: it logs only a changed text, which replaces the
 // previous one.
-func (r *Registry) Set(code Code, text, do string) {
-	c := Condition{Code: code, Gravity: code.Gravity(), Text: line(text), Do: line(do)}
+func (r *Registry) Set(code Code, text, do string) { r.SetCaused(code, "", text, do) }
+
+// SetCaused is like [Registry.Set] for a condition with a cause.
+func (r *Registry) SetCaused(code Code, cause Cause, text, do string) {
+	c := Condition{Code: code, Gravity: code.Gravity(), Text: line(text), Do: line(do), Cause: cause}
 	r.mu.Lock()
 	same := r.set[code] == c
 	r.set[code] = c

@@ -28,12 +28,26 @@ func (p *Peer) reportConditions(now time.Time) {
 		condition.DuplicateServer: duplicateServer,
 	} {
 		if text, do := find(s.Status); text != "" && (patient || s.Serving || code == condition.DuplicateServer) {
-			p.cfg.Conditions.Set(code, text, do)
+			p.cfg.Conditions.SetCaused(code, causeOf(code, s.Status), text, do)
 		} else if text == "" {
 			p.cfg.Conditions.Clear(code)
 		}
 	}
 }
+
+// causeOf returns the cause of a condition that is set.
+func causeOf(code condition.Code, s zab.Status) condition.Cause {
+	switch {
+	case code != condition.KeptOut || s.ReplacedBy == nil:
+		return ""
+	case isOlderCopy(s):
+		return condition.OlderCopy
+	}
+	return condition.SameID
+}
+
+// isOlderCopy reports whether a replaced server has data, and the address of the one that has replaced it.
+func isOlderCopy(s zab.Status) bool { return !s.NoVote && s.ReplacedBy.Address == s.Address }
 
 // chooseHistory is the advice for an operator if there are two histories.
 const chooseHistory = "on the server whose data may be replaced: zkctl server rejoin; to keep the data of this one instead: zkctl server force-new-ensemble --help"
@@ -73,7 +87,7 @@ func replaced(s zab.Status) (text, do string) {
 		other = "the server at " + a
 	}
 	switch {
-	case !s.NoVote && a == s.Address:
+	case isOlderCopy(s):
 		return fmt.Sprintf("a newer data directory has had the id of this server, also with the address %s: this one is an older copy, or was replaced, so it takes no part", a),
 			condition.StopDuplicate + " if another machine runs with its id; otherwise stop it, run zkctl server rejoin, and start it"
 	case s.NoVote:

@@ -309,6 +309,9 @@ func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	add("go.version", runtime.Version())
 	for _, c := range w.s.Conditions.List() {
 		add(c.Pair())
+		if c.Cause != "" {
+			add(c.CausePair())
+		}
 	}
 	for _, e := range w.s.Events.Told() {
 		add(e.Key, e.Value)
