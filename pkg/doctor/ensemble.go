@@ -195,7 +195,7 @@ func conditions(f Facts) []Finding {
 	for _, s := range f.Servers {
 		for _, c := range s.Status.Conditions {
 			switch {
-			case (c.Code == condition.CertificateExpires || c.Code == condition.CertificateInvalid && strings.Contains(c.Text, " expired on ")) && len(s.expiring(f.At)) > 0:
+			case (c.Code == condition.CertificateExpires || c.Code == condition.CertificateInvalid && c.Cause == condition.Expired) && len(s.expiring(f.At)) > 0:
 				continue // certificates has the file
 			case c.Code == condition.ForeignServer && outsider:
 				continue // the finding about the other server says what to do
@@ -217,13 +217,8 @@ func (s Server) reports(code condition.Code) bool {
 // lostID reports whether the server is kept out because another one has its id.
 func (s Server) lostID() bool {
 	return slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool {
-		return c.Code == condition.KeptOut && strings.HasPrefix(c.Do, condition.StopDuplicate)
+		return c.Cause == condition.SameID || c.Cause == condition.OlderCopy
 	})
-}
-
-// isOlderCopy reports whether a server is kept out although it has the member's address, as on a reverted machine.
-func isOlderCopy(c condition.Condition) bool {
-	return c.Code == condition.KeptOut && strings.HasPrefix(c.Do, condition.StopDuplicate+" if ")
 }
 
 // advice returns the server's own advice for a condition, unless the inventory allows a better one.
@@ -232,7 +227,7 @@ func (f Facts) advice(c condition.Condition, s Server) string {
 	case !f.managed(s):
 	case c.Code == condition.KeptOut && f.Gate.Recovered != "":
 		return f.hostsReturned()
-	case isOlderCopy(c) && !f.replaceable(s):
+	case c.Cause == condition.OlderCopy && !f.replaceable(s):
 		return "keep its data while no quorum serves, and start the other servers. If most machines were reverted, continue with the newest data that are left: zkctl recover " + f.Inventory
 	case c.Code == condition.DuplicateServer:
 		return c.Do + ". To remove a host that has returned, use the inventory that still has it: zkctl uninstall --only NAME -i FILE"
@@ -251,11 +246,11 @@ func (f Facts) remedy(c condition.Condition, s Server) []string {
 		return []string{"zkctl plan --revert " + f.Inventory}
 	case code == condition.KeptOut && f.managed(s) && !s.lostID(): // which of two servers stays is the decision of the operator
 		return f.rejoin(s)
-	case isOlderCopy(c) && f.managed(s) && f.replaceable(s):
+	case c.Cause == condition.OlderCopy && f.managed(s) && f.replaceable(s):
 		return f.rejoin(s)
-	case (isOlderCopy(c) || code == condition.DuplicateServer) && f.managed(s): // the advice ends with a step that the operator must decide on
+	case (c.Cause == condition.OlderCopy || code == condition.DuplicateServer) && f.managed(s): // the advice ends with a step that the operator must decide on
 		return commands(f.doctor(s))
-	case code == condition.CertificateInvalid && f.managed(s) && strings.Contains(c.Text, "/managed-tls/"):
+	case code == condition.CertificateInvalid && f.managed(s) && slices.ContainsFunc(s.Host.Certs, Certificate.managed):
 		return []string{"zkctl tls rotate " + f.Inventory}
 	}
 	return commands(s.log())

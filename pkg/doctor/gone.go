@@ -12,9 +12,7 @@ func filesGone(s Server) bool { return s.reports(condition.FilesGone) }
 
 // unmounted reports whether the files of a server are gone because another file system is at their place.
 func unmounted(s Server) bool {
-	return slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool {
-		return c.Code == condition.FilesGone && strings.Contains(c.Do, "--new-disk")
-	})
+	return slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool { return c.Cause == condition.OtherDisk })
 }
 
 // rescue returns the commands for a server whose files are gone. Only the operator knows whether an unmounted disk is lost,

@@ -51,7 +51,7 @@ func certificates(f Facts) []Finding {
 				Code: CertExpires, On: s.Name, What: fmt.Sprintf("the certificate %s expires in %s, on %s", c.File, humanize.Age(left), c.Expires.UTC().Format(time.DateOnly)),
 				Advice: "replace the file, and restart the server", Commands: []string{s.on("openssl x509 -noout -subject -issuer -enddate -in %s", c.File)},
 			}
-			if f.managed(s) && strings.Contains(c.File, "/managed-tls/") {
+			if f.managed(s) && c.managed() {
 				found.Advice, found.Commands = "renew it. No server restarts", []string{"zkctl tls rotate --due " + f.Inventory}
 			}
 			if left <= 0 {
@@ -157,3 +157,6 @@ func inventory(f Facts) []Finding {
 		Commands: []string{"zkctl plan " + f.Inventory, "zkctl install " + f.Inventory},
 	}}
 }
+
+// managed reports whether zkctl has created the certificate.
+func (c Certificate) managed() bool { return strings.Contains(c.File, "/managed-tls/") }

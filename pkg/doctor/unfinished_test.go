@@ -13,7 +13,7 @@ import (
 func TestOnlyCopyIsKept(t *testing.T) {
 	alone := fourletter.Status{State: fourletter.Serving, Role: fourletter.ModeStandalone}
 	reverted := fourletter.Status{State: fourletter.NotServing, Conditions: []condition.Condition{
-		{Code: condition.KeptOut, Gravity: condition.Error, Do: condition.StopDuplicate + " if another machine runs with its id"}}}
+		{Code: condition.KeptOut, Gravity: condition.Error, Cause: condition.OlderCopy, Do: condition.StopDuplicate + " if another machine runs with its id"}}}
 	for _, tc := range []struct {
 		name              string
 		status            fourletter.Status

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -165,6 +164,10 @@ func (s *Status) takeEnvi(a EnviAnswer) {
 	s.Conditions = nil
 	for _, p := range a.Pairs {
 		if one, ok := condition.Parse(p.Key, p.Value); ok {
+			key, _ := one.CausePair()
+			if cause, told := a.Get(key); told {
+				one.Cause = condition.Cause(cause)
+			}
 			s.Conditions = append(s.Conditions, one)
 		} else if e, ok := events.ParsePair(p.Key, p.Value); ok {
 			s.Events = append(s.Events, e)
@@ -185,7 +188,7 @@ func (s *Status) takeEnvi(a EnviAnswer) {
 // error certificate-invalid.
 func (s *Status) judgeExpiry() {
 	at := slices.IndexFunc(s.Conditions, func(c condition.Condition) bool {
-		return c.Code == condition.CertificateExpires && strings.Contains(c.Text, " expired on ")
+		return c.Code == condition.CertificateExpires && c.Cause == condition.Expired
 	})
 	switch {
 	case at < 0:
