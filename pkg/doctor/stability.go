@@ -3,15 +3,15 @@ package doctor
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/eventtext"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/events"
-	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
 // manyFlaps is how often within an hour a server has to lose its leader, or to crash, to be flapping. Orderly changes do
@@ -89,10 +89,10 @@ func (f Facts) flaps(s Server) flap {
 	p := flap{server: s}
 	causes := make(map[string]int)
 	for _, e := range f.recent(s) {
-		switch {
-		case e.Kind == events.NoLeader && e.Cause != zab.HandedOver && e.Cause != zab.MembersChanged:
+		switch why := eventtext.ReasonOf(e); {
+		case e.Kind == events.NoLeader && why != eventtext.HandedOver && why != eventtext.MembersChanged:
 			p.lost++
-		case e.Kind == events.Start && e.Cause != "":
+		case why == eventtext.Crashed, why == eventtext.Rebooted:
 			p.crashed++
 		case e.Kind == events.SlowSync:
 			p.slow += e.Count
@@ -115,17 +115,10 @@ func (f Facts) recent(s Server) []events.Event {
 	return slices.DeleteFunc(slices.Clone(s.Status.Events), func(e events.Event) bool { return f.At.Sub(e.Time) > events.RecentTime })
 }
 
-var serverNumber = regexp.MustCompile(`\bserver (\d+)\b`)
-
 // named replaces the numbers of servers in a text by their names: a server only knows the numbers of the others.
 func (f Facts) named(text string) string {
-	return serverNumber.ReplaceAllStringFunc(text, func(found string) string {
-		for _, s := range f.Servers {
-			if found == "server "+strconv.Itoa(s.ID) {
-				return s.Name
-			}
-		}
-		return found
+	return eventtext.Named(text, func(id int64) string {
+		return lists.First(f.Servers, func(s Server) bool { return int64(s.ID) == id }).Name
 	})
 }
 

@@ -3,16 +3,14 @@ package health
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/eventtext"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/server/events"
-	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
 // The kinds of a timeline that are not the kind of a single server's event.
@@ -75,7 +73,7 @@ func NewTimeline(servers []ServerRecord, history []install.HistoryEntry) []Timel
 	slices.SortStableFunc(t.out, func(a, b TimelineEntry) int { return a.Time.Compare(b.Time) })
 	for i := range t.out {
 		e := &t.out[i]
-		e.Text, e.Cause = t.named(e.Text), t.named(e.Cause)
+		e.Text, e.Cause = eventtext.Named(e.Text, t.name), eventtext.Named(e.Cause, t.name)
 	}
 	return t.out
 }
@@ -218,15 +216,17 @@ func (t *timeline) end(s ServerRecord, lost events.Event, next time.Time) string
 		switch {
 		case e.Kind == events.Stop && e.Time.Before(next.Add(electionTime)):
 			return fmt.Sprintf("%s, the leader, was stopped: %s", s.Name, e.Cause)
-		case e.Kind == events.NoLeader && strings.HasPrefix(lost.Cause, "a quorum lost contact"): // it only noticed that they had left
+		case e.Kind == events.NoLeader && eventtext.ReasonOf(lost) == eventtext.LostContact: // it only noticed that they had left
 			return ""
 		case e.Kind == events.NoLeader && e.Epoch == lost.Epoch:
 			left = fmt.Sprintf("%s stopped leading: %s", s.Name, e.Cause)
-			if e.Cause != zab.HandedOver { // a server that is stopped hands over first
+			if eventtext.ReasonOf(e) != eventtext.HandedOver { // a server that is stopped hands over first
 				return left
 			}
-		case e.Kind == events.Start && e.Cause != "":
-			return strings.NewReplacer("the previous run", s.Name+", the leader,", "the host", "the host of "+s.Name+", the leader,").Replace(e.Cause)
+		case eventtext.ReasonOf(e) == eventtext.Crashed:
+			return s.Name + ", the leader, was killed or crashed"
+		case eventtext.ReasonOf(e) == eventtext.Rebooted:
+			return "the host of " + s.Name + ", the leader, was restarted, or lost power"
 		case e.Kind == events.Start, e.Kind == events.Stop:
 			return left
 		}
@@ -271,7 +271,7 @@ func (t *timeline) during(server string, at time.Time) string {
 // without adds an entry for each time without a leader after which the servers did not find one.
 func (t *timeline) without(pending []leaderEvent) {
 	// A server that stopped after it handed over did not learn that the other one led at once.
-	pending = slices.DeleteFunc(pending, func(p leaderEvent) bool { return p.Cause == zab.HandedOver })
+	pending = slices.DeleteFunc(pending, func(p leaderEvent) bool { return eventtext.ReasonOf(p.Event) == eventtext.HandedOver })
 	slices.SortStableFunc(pending, func(a, b leaderEvent) int { return a.Time.Compare(b.Time) })
 	for len(pending) > 0 {
 		first := pending[0]
@@ -328,17 +328,4 @@ func (t *timeline) name(id int64) string {
 		}
 	}
 	return "server " + strconv.FormatInt(id, 10)
-}
-
-var serverNumber = regexp.MustCompile(`\bserver (\d+)\b`)
-
-// named replaces ids by names in a text: a server only knows the ids of the others.
-func (t *timeline) named(text string) string {
-	return serverNumber.ReplaceAllStringFunc(text, func(found string) string {
-		id, err := strconv.ParseInt(strings.TrimPrefix(found, "server "), 10, 64)
-		if err != nil {
-			return found
-		}
-		return t.name(id)
-	})
 }

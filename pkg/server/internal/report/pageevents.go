@@ -2,11 +2,10 @@ package report
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/eventtext"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
@@ -99,16 +98,12 @@ func (x *surveyed) event(group []told) page.Event {
 	return out
 }
 
-var serverNumber = regexp.MustCompile(`\bserver (\d+)\b`)
-
 // named replaces the ids of servers by their addresses.
 func (x *surveyed) named(text string) string {
-	return serverNumber.ReplaceAllStringFunc(text, func(found string) string {
-		id, err := strconv.ParseInt(found[len("server "):], 10, 64)
-		i := slices.IndexFunc(x.members, func(m member) bool { return err == nil && m.id == id })
-		if i < 0 {
-			return found
+	return eventtext.Named(text, func(id int64) string {
+		if i := slices.IndexFunc(x.members, func(m member) bool { return m.id == id }); i >= 0 {
+			return x.members[i].name()
 		}
-		return x.members[i].name()
+		return ""
 	})
 }
