@@ -108,10 +108,11 @@ func TestFindings(t *testing.T) {
 		}, PortInUse, "zk3", "client port 2181 is in use by process 7 (nc)", "ssh zk3 sudo kill 7"},
 		"damaged": {func(f *Facts) {
 			stopped(f).Host.Log.Failure = "no snapshot in /d can be read: corrupt: no seal; restore one"
+			stopped(f).Host.Log.Cause = DataCorrupt
 		}, DataCorrupt, "zk3", "no seal", "zkctl stop -i hosts.yaml --only zk3"},
 		"damaged, Apache": {func(f *Facts) {
 			s := stopped(f)
-			s.Host.Log.Failure, s.Host.Apache = "java.io.IOException: CRC check failed", true
+			s.Host.Log.Failure, s.Host.Log.Cause, s.Host.Apache = "java.io.IOException: CRC check failed", DataCorrupt, true
 		}, DataCorrupt, "zk3", "CRC check failed", "ssh zk3 sudo systemctl stop zkctl-zk3"},
 		"killed for memory": {func(f *Facts) { stopped(f).Host.Killed = Killed{now, "Killed process 100 (zkctl)"} }, OutOfMemory, "zk3", "Killed process 100", "ssh zk3 sudo 'ps -eo rss,pid,args --sort=-rss | head'"},
 		"oom by unit":       {func(f *Facts) { stopped(f).Host.Unit.Result = "oom-kill" }, OutOfMemory, "zk3", "no memory", "ssh zk3 sudo 'ps -eo rss,pid,args --sort=-rss | head'"},

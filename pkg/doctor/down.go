@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -298,13 +297,9 @@ func portInUse(f Facts, s Server) (Finding, bool) {
 	return Finding{}, false
 }
 
-// Messages about damaged data, of zkctl's servers and of Apache's.
-var damage = regexp.MustCompile(`(?i)can be read: |corrupt|Unable to load database on disk|CRC check failed|No snapshot found, but there are log entries|Unreasonable length` +
-	`|epoch, \w+,? is (older than the last zxid|less than the current epoch)|Found .* in .*/(current|accepted)Epoch`)
-
 // dataCorrupt: the server does not start because its data are damaged.
 func dataCorrupt(f Facts, s Server) (Finding, bool) {
-	if s.Host.PID != 0 || !damage.MatchString(s.Host.Log.Failure) {
+	if s.Host.PID != 0 || s.Host.Log.Cause != DataCorrupt {
 		return Finding{}, false
 	}
 	found := Finding{Code: DataCorrupt, What: "its data are damaged: " + brief(s.Host.Log.Failure), Since: s.since()}
@@ -325,9 +320,6 @@ func dataCorrupt(f Facts, s Server) (Finding, bool) {
 	return found, true
 }
 
-// Messages of Go and Java about a lack of memory.
-var noMemory = regexp.MustCompile(`OutOfMemoryError|out of memory|cannot allocate memory|failed to reserve page summary memory`)
-
 // outOfMemory: the kernel killed the server, or it did not get memory.
 func outOfMemory(f Facts, s Server) (Finding, bool) {
 	h := s.Host
@@ -339,7 +331,7 @@ func outOfMemory(f Facts, s Server) (Finding, bool) {
 		since = h.Killed.At
 	case h.Unit.Result == "oom-kill":
 		what = "the kernel killed the server because its unit or the host had no memory left"
-	case noMemory.MatchString(h.Log.Failure):
+	case h.Log.Cause == OutOfMemory:
 		what = "the server ran out of memory: " + brief(h.Log.Failure)
 	}
 	if what == "" {

@@ -123,6 +123,7 @@ type Unit struct {
 type Log struct {
 	File    string
 	Failure string    // the last message about a failure, after which the server did not serve or stop in order
+	Cause   Code      // DataCorrupt or OutOfMemory, if that message says so
 	Failed  time.Time // zero if unknown
 	Seeks   string    // the voters that it does not reach, and why, while it finds no leader
 	Last    time.Time // when the log last changed

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/pkg/doctor"
 )
 
 // logEnd is what the end of a log says about a server.
@@ -139,4 +141,22 @@ func failure(line string, fields map[string]string) (text string, ok bool) {
 		return "", false
 	}
 	return strings.Join(strings.Fields(strings.TrimPrefix(text, "start: ")), " "), true
+}
+
+// Messages about damaged data and about a lack of memory, of zkctl's servers and of Apache's.
+var (
+	damage = regexp.MustCompile(`(?i)can be read: |corrupt|Unable to load database on disk|CRC check failed|No snapshot found, but there are log entries|Unreasonable length` +
+		`|epoch, \w+,? is (older than the last zxid|less than the current epoch)|Found .* in .*/(current|accepted)Epoch`)
+	noMemory = regexp.MustCompile(`OutOfMemoryError|out of memory|cannot allocate memory|failed to reserve page summary memory`)
+)
+
+// causeOf returns the finding that the message about a failure stands for, or "".
+func causeOf(failure string) doctor.Code {
+	switch {
+	case damage.MatchString(failure):
+		return doctor.DataCorrupt
+	case noMemory.MatchString(failure):
+		return doctor.OutOfMemory
+	}
+	return ""
 }

@@ -134,6 +134,7 @@ func (r *reading) readLog(log, journal string, zone *time.Location, now time.Tim
 	}
 	r.Log.SlowSyncs, r.Log.LongestSync = slowSyncs(rest, zone, now.Add(-time.Hour))
 	r.Log.Failure, r.Log.Failed, r.Log.Seeks, r.Log.Serves = end.failure, end.at, end.seeks, end.serves
+	r.Log.Cause = causeOf(end.failure)
 }
 
 // refusal is what Apache's server logs about a zoo.cfg that it refuses.
