@@ -46,12 +46,15 @@ type sinceFlag struct {
 	at   time.Time // zero if not given
 }
 
-const sinceHelp = "--since takes a duration before now, or a time: 2026-01-31T15:04:05Z, 2026-01-31 15:04 or 15:04, in UTC without a zone."
+const (
+	sinceUsage = "begin at TIME, such as 90m, 2d or 15:04"
+	sinceHelp  = "--since takes a duration before now, or a time: 2026-01-31T15:04:05Z, 2026-01-31 15:04 or 15:04, in UTC without a zone."
+)
 
-func (f *sinceFlag) flag() cli.Flag {
-	return &cli.StringFlag{Name: "since", Usage: "`TIME` begin at TIME, such as 90m, 2d or 15:04", Destination: &f.text, Action: func(_ *cli.Context, text string) (err error) {
+func (f *sinceFlag) flag(name, usage string) *cli.StringFlag {
+	return &cli.StringFlag{Name: name, Usage: "`TIME` " + usage, Destination: &f.text, Action: func(_ *cli.Context, text string) (err error) {
 		if f.at, err = events.ParseSince(text, time.Now().UTC()); err != nil {
-			return cmdutil.Usagef("--since %w", err)
+			return cmdutil.Usagef("--%s %w", name, err)
 		}
 		return nil
 	}}
@@ -80,14 +83,9 @@ func EventsCommand(env cmdutil.Environment) *cli.Command {
 			"The kinds are " + strings.Join(eventKinds(), ", ") + ".\n\n" +
 			sinceHelp + " With --since, --last has no default.\n\n" +
 			"Exits 3 if it could not read all hosts.",
-		Flags: append(o.flags(), o.since.flag(),
+		Flags: append(o.flags(), o.since.flag("since", sinceUsage),
 			&cli.StringSliceFlag{Name: "kind", Usage: "`KIND` show only these events; repeatable", Destination: &o.kinds, Action: checkKinds},
-			&cli.IntFlag{Name: "last", Aliases: []string{"n"}, Usage: "`N` show the last N events", Value: 50, Destination: &o.last, Action: func(_ *cli.Context, n int) error {
-				if n < 1 {
-					return cmdutil.Usagef("--last %d: at least 1", n)
-				}
-				return nil
-			}},
+			&cli.IntFlag{Name: "last", Aliases: []string{"n"}, Usage: "`N` show the last N events", Value: 50, Destination: &o.last, Action: cmdutil.InRange("last", 1, 0)},
 			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "go on, and show new events", Destination: &o.follow}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {

@@ -33,20 +33,12 @@ type historyOptions struct {
 // HistoryCommand returns zkctl history.
 func HistoryCommand(env cmdutil.Environment) *cli.Command {
 	o := &historyOptions{Options: hostrun.Options{Env: env, Command: "history"}}
-	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool {
-		return slices.ContainsFunc([]string{"parallel", "timeout", "break-lock", "verbose"}, func(name string) bool { return slices.Contains(f.Names(), name) })
-	})
 	return &cli.Command{
 		Name: "history", Usage: "show the change log: who changed the hosts, when and how",
 		Description: "Every zkctl command that changes a host records that in changes.log, in the directory " +
 			"of the server's log. This command shows these records of all hosts, the newest last, with times in UTC.\n\n" +
 			"Exits 3 if it could not read all hosts.",
-		Flags: append(flags, &cli.IntFlag{Name: "last", Aliases: []string{"n"}, Usage: "`N` show the last N runs", Value: 20, Destination: &o.last, Action: func(_ *cli.Context, n int) error {
-			if n < 1 {
-				return cmdutil.Usagef("--last %d: at least 1", n)
-			}
-			return nil
-		}}),
+		Flags: append(readingFlags(&o.Options), &cli.IntFlag{Name: "last", Aliases: []string{"n"}, Usage: "`N` show the last N runs", Value: 20, Destination: &o.last, Action: cmdutil.InRange("last", 1, 0)}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdutil.Usagef("history takes no argument; name the inventory with -i")

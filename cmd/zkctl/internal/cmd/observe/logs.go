@@ -20,7 +20,6 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
-	"github.com/zkctl/zkctl/pkg/server/events"
 )
 
 const (
@@ -42,7 +41,6 @@ type logsOptions struct {
 // LogsCommand returns zkctl logs.
 func LogsCommand(env cmdutil.Environment) *cli.Command {
 	o := &logsOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "logs"}}}
-	flags := slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "output") })
 	return &cli.Command{
 		Name: "logs", Usage: "show the logs of all servers, merged by time",
 		Description: "Each line begins with the server's name. A message of several lines stays together. With systemd, the journal " +
@@ -51,19 +49,14 @@ func LogsCommand(env cmdutil.Environment) *cli.Command {
 			"Without an inventory it shows the log of this machine's server, or else uses ./hosts.yaml.\n\n" +
 			sinceHelp + " The same applies to --until. With --since, --last has no default. Without --since, --grep searches the last " + fmt.Sprint(searchLines) + " lines of each server.\n\n" +
 			"Exits 3 if it could not read all hosts.",
-		Flags: append(flags, o.since.flag(), o.until.flagUntil(),
+		Flags: append(without(o.flags(), "output"), o.since.flag("since", sinceUsage), o.until.flag("until", "end at TIME"),
 			&cli.StringFlag{Name: "grep", Aliases: []string{"g"}, Usage: "`PATTERN` show only messages that match PATTERN", Destination: &o.grep, Action: func(_ *cli.Context, text string) (err error) {
 				if o.pattern, err = regexp.Compile(text); err != nil {
 					return cmdutil.Usagef("--grep: %w; put a backslash before characters like ( and [ to search for them", err)
 				}
 				return nil
 			}},
-			&cli.IntFlag{Name: "last", Aliases: []string{"n"}, Usage: "`N` show the last N messages", Value: 100, Destination: &o.last, Action: func(_ *cli.Context, n int) error {
-				if n < 0 {
-					return cmdutil.Usagef("--last %d: at least 0", n)
-				}
-				return nil
-			}},
+			&cli.IntFlag{Name: "last", Aliases: []string{"n"}, Usage: "`N` show the last N messages", Value: 100, Destination: &o.last, Action: cmdutil.InRange("last", 0, 0)},
 			&cli.BoolFlag{Name: "follow", Aliases: []string{"f"}, Usage: "go on, and show new messages", Destination: &o.follow}),
 		Action: func(c *cli.Context) error {
 			switch {
@@ -80,15 +73,6 @@ func LogsCommand(env cmdutil.Environment) *cli.Command {
 			return o.run(c)
 		},
 	}
-}
-
-func (f *sinceFlag) flagUntil() cli.Flag {
-	return &cli.StringFlag{Name: "until", Usage: "`TIME` end at TIME", Destination: &f.text, Action: func(_ *cli.Context, text string) (err error) {
-		if f.at, err = events.ParseSince(text, time.Now().UTC()); err != nil {
-			return cmdutil.Usagef("--until %w", err)
-		}
-		return nil
-	}}
 }
 
 func (o *logsOptions) run(c *cli.Context) error {

@@ -36,11 +36,8 @@ type readerOptions struct {
 }
 
 func (o *readerOptions) flags() []cli.Flag {
-	flags := slices.DeleteFunc(o.Options.Flags(), func(f cli.Flag) bool {
-		return slices.ContainsFunc([]string{"parallel", "timeout", "break-lock", "verbose"}, func(name string) bool { return slices.Contains(f.Names(), name) })
-	})
 	path := o.Env.OwnZooCfg()
-	return append(flags, &cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` zoo.cfg of this host", Value: path, DefaultText: "$ZOOCFGDIR/$ZOOCFG", Destination: &o.config})
+	return append(readingFlags(&o.Options), &cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` zoo.cfg of this host", Value: path, DefaultText: "$ZOOCFGDIR/$ZOOCFG", Destination: &o.config})
 }
 
 // servers returns the servers to read. own means that there is no inventory: it is the server of this machine.
@@ -255,4 +252,13 @@ func (r *readers) clockNotes() []string {
 		out = append(out, fmt.Sprintf("the clock of %s is %v %s this machine's; its times are corrected by that", strings.Join(names, ", "), c.ahead.Abs().Round(10*time.Millisecond), how))
 	}
 	return out
+}
+
+// readingFlags returns those flags for hosts that apply if nothing is changed.
+func readingFlags(o *hostrun.Options) []cli.Flag {
+	return without(o.Flags(), "parallel", "timeout", "break-lock", "verbose")
+}
+
+func without(flags []cli.Flag, names ...string) []cli.Flag {
+	return slices.DeleteFunc(flags, func(f cli.Flag) bool { return slices.Contains(names, f.Names()[0]) })
 }

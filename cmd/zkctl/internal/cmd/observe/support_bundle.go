@@ -52,8 +52,8 @@ type supportOptions struct {
 // SupportBundleCommand returns zkctl support-bundle.
 func SupportBundleCommand(env cmdutil.Environment) *cli.Command {
 	o := &supportOptions{logSize: 50 << 20, doctorOptions: doctorOptions{Options: hostrun.Options{Env: env, Command: "support-bundle"}}}
-	since := o.since.flag().(*cli.StringFlag)
-	since.Usage, since.DefaultText = "`TIME` logs from TIME on, such as 2d", "24h"
+	since := o.since.flag("since", "logs from TIME on, such as 2d")
+	since.DefaultText = "24h"
 	return &cli.Command{
 		Name: "support-bundle", Usage: "collect logs, configuration and findings in one file",
 		Description: "For somebody who helps you: the archive has what zkctl doctor, status and events show, and of each host its configuration, " +

@@ -42,20 +42,14 @@ type webOptions struct {
 // WebCommand returns zkctl web.
 func WebCommand(env cmdutil.Environment) *cli.Command {
 	o := &webOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "web"}}}
-	flags := slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "output") })
 	return &cli.Command{
 		Name: "web", Usage: "open the web page of the ensemble in your browser",
 		Description: "The AdminServer of each zkctl server has a web page: the state of the ensemble, findings, charts, clients, znodes and events. " +
 			"It answers only on its own host. This command forwards a port of this machine to it over SSH, prints the address to open, " +
 			"and runs until Ctrl-C. It takes the page of the leader, or of another server if the leader's does not answer.\n\n" +
 			"Without an inventory it prints the address of the page of this machine's server, or else uses ./hosts.yaml.",
-		Flags: append(flags,
-			&cli.IntFlag{Name: "port", Aliases: []string{"p"}, Usage: "`PORT` of 127.0.0.1 to open", DefaultText: fmt.Sprintf("%d, or any free one", webPort), Destination: &o.port, Action: func(_ *cli.Context, n int) error {
-				if n < 1 || n > 65535 {
-					return cmdutil.Usagef("--port %d: 1 to 65535", n)
-				}
-				return nil
-			}}),
+		Flags: append(without(o.flags(), "output"),
+			&cli.IntFlag{Name: "port", Aliases: []string{"p"}, Usage: "`PORT` of 127.0.0.1 to open", DefaultText: fmt.Sprintf("%d, or any free one", webPort), Destination: &o.port, Action: cmdutil.InRange("port", 1, 65535)}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdutil.Usagef("web takes no argument; name the inventory with -i, and a host with --only")
