@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -17,9 +16,9 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // linesPerRun is the number of entries that a run has on one host at most, except when it changes very much.
@@ -59,7 +58,16 @@ func (o *historyOptions) run(ctx context.Context) error {
 	if servers, err = chosenServers(servers, o.OnlyHosts()); err != nil {
 		return err
 	}
-	entries, errs := o.read(ctx, servers)
+	r, err := (&readerOptions{Options: o.Options}).connect(ctx, servers)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	logs := make([][]install.HistoryEntry, len(servers))
+	errs := r.each(func(i int, host transport.Host, v inventory.Server) (err error) {
+		logs[i], err = install.ReadHistory(ctx, host, v, o.last*linesPerRun)
+		return err
+	})
 	failed := errors.Join(errs...)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -67,15 +75,11 @@ func (o *historyOptions) run(ctx context.Context) error {
 	if failed != nil && !slices.Contains(errs, nil) {
 		return failed
 	}
-	entries = lastRuns(entries, o.last)
+	entries := lastRuns(slices.Concat(logs...), o.last)
 	if err := o.Output.Print(o.Env.Stdout, entries, func(w io.Writer) error { return writeHistory(w, ui.ScreenOf(o.Env), entries) }); err != nil {
 		return err
 	}
-	if failed != nil {
-		cmdutil.PrintError(o.Env.Stderr, failed)
-		return cmdutil.ExitError(cmdutil.ExitDegraded)
-	}
-	return nil
+	return partly(o.Env.Stderr, failed)
 }
 
 // chosenServers returns the servers that --only names, or all.
@@ -93,27 +97,6 @@ func chosenServers(servers []inventory.Server, only []string) ([]inventory.Serve
 		return servers, nil
 	}
 	return slices.DeleteFunc(servers, func(v inventory.Server) bool { return !slices.Contains(only, v.Name) }), nil
-}
-
-// read returns the entries of all servers, and an error or nil for each server.
-func (o *historyOptions) read(ctx context.Context, servers []inventory.Server) ([]install.HistoryEntry, []error) {
-	console := ui.NewConsole(o.Env, o.Output)
-	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
-	defer dialer.Close()
-	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect
-	lists, errs := make([][]install.HistoryEntry, len(servers)), make([]error, len(servers))
-	parallel.Do(target.ByMachine(servers), len(servers), func(_ int, group []int) {
-		host, err := connect(ctx, servers[group[0]], servers[group[0]].Name)
-		for _, i := range group {
-			if errs[i] = err; err == nil {
-				lists[i], errs[i] = install.ReadHistory(ctx, host, servers[i], o.last*linesPerRun)
-			}
-		}
-		if err == nil {
-			host.Close()
-		}
-	})
-	return slices.Concat(lists...), errs
 }
 
 // lastRuns returns the entries of the last n runs. The entries of a run are together, and the runs are in the order in

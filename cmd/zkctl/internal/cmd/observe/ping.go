@@ -110,11 +110,7 @@ func (o *pingOptions) run(ctx context.Context) error {
 	if err := o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writePings(w, ui.ScreenOf(o.env), reports) }); err != nil {
 		return err
 	}
-	if failed == nil {
-		return nil
-	}
-	cmdutil.PrintError(o.env.Stderr, failed)
-	return cmdutil.ExitError(cmdutil.ExitDegraded)
+	return partly(o.env.Stderr, failed)
 }
 
 // explainPing adds what to do. If the server does not serve, its answer to srvr says why.

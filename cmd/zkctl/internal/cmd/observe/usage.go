@@ -128,11 +128,7 @@ func (o *usageOptions) finish(missing []clients.Missing, print func(ui.Screen) e
 	if err := print(to); err != nil {
 		return err
 	}
-	if failed != nil {
-		cmdutil.PrintError(o.env.Stderr, failed)
-		return cmdutil.ExitError(cmdutil.ExitDegraded)
-	}
-	return nil
+	return partly(o.env.Stderr, failed)
 }
 
 func missingReports(missing []clients.Missing) []missingReport {
@@ -203,3 +199,12 @@ func shortPath(to ui.Screen, rest int, path string) string {
 
 // most compares numbers, the greatest first.
 func most[N cmp.Ordered](a, b N) int { return cmp.Compare(b, a) }
+
+// partly ends a command that has printed what it could read. failed are the errors of the other servers, or nil.
+func partly(stderr io.Writer, failed error) error {
+	if failed == nil {
+		return nil
+	}
+	cmdutil.PrintError(stderr, failed)
+	return cmdutil.ExitError(cmdutil.ExitDegraded)
+}
