@@ -26,6 +26,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
+	"github.com/zkctl/zkctl/pkg/server/inspect"
 )
 
 // serverOptions are the flags of the commands under `zkctl server`.
@@ -68,6 +69,26 @@ func (o *serverOptions) load(c *cli.Context) (*config.Config, error) {
 		return nil, err
 	}
 	return cfg, o.locate(cfg)
+}
+
+// loadNamed is like load, for a command whose arguments do not name zoo.cfg.
+func (o *serverOptions) loadNamed(c *cli.Context) (*config.Config, error) {
+	cfg, err := o.readFile(cmdutil.CommandPath(c))
+	if err != nil {
+		return nil, err
+	}
+	return cfg, o.locate(cfg)
+}
+
+// remedy says what to do after a change of the server's data has failed.
+func (o *serverOptions) remedy(err error) string {
+	switch {
+	case errors.Is(err, inspect.ErrInUse):
+		return "zkctl server stop --config " + shellquote.Word(o.config)
+	case errors.Is(err, fs.ErrPermission):
+		return target.AsRoot
+	}
+	return "the same command again"
 }
 
 // loadRunning is load for a server that may run already: a zoo.cfg that was

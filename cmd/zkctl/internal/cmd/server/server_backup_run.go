@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime/debug"
-	"slices"
 	"syscall"
 	"time"
 
@@ -168,7 +167,7 @@ func (r *backupRun) snapshot(ctx context.Context, cfg *config.Config, work strin
 	if err := notCurrent(st); err != nil {
 		return nil, err
 	}
-	files, err := inspect.Find(storage.KindOther, slices.Compact([]string{cfg.DataDir, cmp.Or(cfg.DataLogDir, cfg.DataDir)})...)
+	files, err := inspect.Find(storage.KindOther, dataDirs(cfg)...)
 	if err != nil {
 		return nil, err
 	}

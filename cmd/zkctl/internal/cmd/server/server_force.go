@@ -5,16 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
-	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -83,14 +80,10 @@ func (o *forceOptions) force(c *cli.Context) error {
 		return err
 	case errors.Is(err, storage.ErrCorrupt):
 		return forceError(err, "use the data of another server, or restore a backup")
-	case errors.Is(err, inspect.ErrInUse):
-		return forceError(err, "zkctl server stop --config "+shellquote.Word(o.config))
 	case errors.Is(err, inspect.ErrNoHistory):
 		return forceError(err, "run the command on a server that has data; zkctl server replaced lists the replaced data of this one")
-	case errors.Is(err, fs.ErrPermission):
-		return forceError(err, target.AsRoot)
 	case err != nil:
-		return forceError(err, "the same command again")
+		return forceError(err, o.remedy(err))
 	}
 	r := &Forced{Config: o.config, Others: []string{}, Next: NextCommand(o.config)}
 	for _, s := range cfg.Membership().Voters() {

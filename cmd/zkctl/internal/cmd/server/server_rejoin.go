@@ -117,13 +117,8 @@ func (o *rejoinOptions) rejoin(c *cli.Context) error {
 	if err == nil {
 		err = chownLikeDataDir(dataDirs(cfg))
 	}
-	switch {
-	case errors.Is(err, inspect.ErrInUse):
-		return rejoinError(err, "zkctl server stop --config "+shellquote.Word(o.config))
-	case errors.Is(err, fs.ErrPermission):
-		return rejoinError(err, target.AsRoot)
-	case err != nil:
-		return rejoinError(err, "the same command again")
+	if err != nil {
+		return rejoinError(err, o.remedy(err))
 	}
 	return o.output.Print(o.env.Stdout, r, func(w io.Writer) error { return writeRejoined(w, r) })
 }

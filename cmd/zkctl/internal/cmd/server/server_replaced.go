@@ -4,13 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -60,10 +58,7 @@ func (o *replacedOptions) run(c *cli.Context) error {
 	if !restore && len(words) > 0 && !(len(words) == 1 && cmdutil.IsList(words[0])) {
 		return cmdutil.Usagef("server replaced: list, or restore NAME with a name that list shows; zoo.cfg is named by --config")
 	}
-	cfg, err := o.readFile(cmdutil.CommandPath(c))
-	if err == nil {
-		err = o.locate(cfg)
-	}
+	cfg, err := o.loadNamed(c)
 	if err != nil {
 		return err
 	}
@@ -117,14 +112,10 @@ func (o *replacedOptions) restore(c *cli.Context, cfg *config.Config, name strin
 		err = own
 	}
 	switch {
-	case errors.Is(err, inspect.ErrInUse):
-		return restoreError(err, "zkctl server stop --config "+shellquote.Word(o.config))
 	case errors.Is(err, storage.ErrNotWhole):
 		return restoreError(err, "zkctl server replaced --config "+shellquote.Word(o.config)+" lists what there is; nothing was changed")
-	case errors.Is(err, fs.ErrPermission):
-		return restoreError(err, target.AsRoot)
 	case err != nil:
-		return restoreError(err, "the same command again")
+		return restoreError(err, o.remedy(err))
 	}
 	if r.Foreign {
 		r.Next = "zkctl server force-new-ensemble"

@@ -148,10 +148,7 @@ func (o *snapshotOptions) createFromMemory(c *cli.Context) error {
 		return cmdutil.Usagef("snapshot create --from-memory takes no directories, and only the flags --to and --output")
 	}
 	server := &serverOptions{env: o.env, config: o.fromMemory, pidFile: o.env.Getenv("ZOOPIDFILE")}
-	cfg, err := server.readFile(cmdutil.CommandPath(c))
-	if err == nil {
-		err = server.locate(cfg)
-	}
+	cfg, err := server.loadNamed(c)
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"strings"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -70,10 +68,7 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return cmdutil.Usagef("server restore: name one backup; zoo.cfg is named by --config")
 	}
-	cfg, err := o.readFile(cmdutil.CommandPath(c))
-	if err == nil {
-		err = o.locate(cfg)
-	}
+	cfg, err := o.loadNamed(c)
 	if err != nil {
 		return err
 	}
@@ -101,14 +96,10 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	switch {
 	case errors.As(err, new(cmdutil.UsageError)):
 		return err
-	case errors.Is(err, inspect.ErrInUse):
-		return fail(err, "zkctl server stop --config "+shellquote.Word(o.config))
 	case errors.Is(err, backup.ErrDamaged):
 		return datadir.BackupError(err)
-	case errors.Is(err, fs.ErrPermission):
-		return fail(err, target.AsRoot)
 	case err != nil:
-		return fail(err, "the same command again")
+		return fail(err, o.remedy(err))
 	}
 	return o.output.Print(o.env.Stdout, r, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "Restored the backup: the history ends with %v.\n"+
