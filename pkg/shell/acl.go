@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	acls "github.com/zkctl/zkctl/internal/acl"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -72,7 +73,7 @@ func getACL(ctx context.Context, s *command.Session, a command.Args) error {
 		for _, e := range acl {
 			out.ACL = append(out.ACL, e.ID.Scheme+":"+e.ID.ID+":"+acls.Letters(e.Perms))
 		}
-		return printJSON(s.Out, out)
+		return jsontext.Print(s.Out, out)
 	}
 	var b strings.Builder
 	for _, e := range acl {
@@ -112,7 +113,7 @@ func setACL(ctx context.Context, s *command.Session, a command.Args) error {
 	case err != nil:
 		return explain(err, path)
 	case s.JSON:
-		return printJSON(s.Out, Znode{Path: path, Stat: newStat(stat)})
+		return jsontext.Print(s.Out, Znode{Path: path, Stat: newStat(stat)})
 	case a.Has("s"):
 		return printStat(s.Out, stat)
 	}

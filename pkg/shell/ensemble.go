@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -77,7 +78,7 @@ func ensembleCommands() []command.Command {
 					for _, id := range ids {
 						out.Identities = append(out.Identities, identity{Scheme: id.Scheme, ID: id.ID})
 					}
-					return printJSON(s.Out, out)
+					return jsontext.Print(s.Out, out)
 				}
 				fmt.Fprintln(s.Out, "Auth scheme: User")
 				for _, id := range ids {
@@ -142,7 +143,7 @@ func printMembers(s *command.Session, a command.Args, list string, stat client.S
 	switch {
 	case s.JSON:
 		m.Stat = newStat(stat)
-		return printJSON(s.Out, m)
+		return jsontext.Print(s.Out, m)
 	case a.Has("c"):
 		fmt.Fprintf(s.Out, "%s %s\n", m.Version, m.Connect)
 	default:

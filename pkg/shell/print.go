@@ -2,12 +2,12 @@ package shell
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -50,27 +50,6 @@ func printStat(w io.Writer, s client.Stat) error {
 		"aclVersion = %d\nephemeralOwner = 0x%x\ndataLength = %d\nnumChildren = %d\n",
 		uint64(s.Czxid), s.Created().Local().Format(javaTime), uint64(s.Mzxid), s.Modified().Local().Format(javaTime), uint64(s.Pzxid),
 		s.Cversion, s.Version, s.Aversion, uint64(s.EphemeralOwner), s.DataLength, s.NumChildren)
-	return err
-}
-
-// controls escapes the control characters that encoding/json leaves as they are.
-var controls = func() *strings.Replacer {
-	var pairs []string
-	for r := rune(0x7f); r < 0xa0; r++ {
-		pairs = append(pairs, string(r), fmt.Sprintf(`\u%04x`, r))
-	}
-	return strings.NewReplacer(pairs...)
-}()
-
-func printJSON(w io.Writer, value any) error {
-	var b strings.Builder
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	e.SetIndent("", "  ")
-	if err := e.Encode(value); err != nil {
-		return err
-	}
-	_, err := controls.WriteString(w, b.String())
 	return err
 }
 
@@ -121,7 +100,7 @@ func PrintEvents(ctx context.Context, s *command.Session, w *client.Watch) error
 			case !more:
 				return w.Err()
 			case s.JSON:
-				err = printJSON(s.Out, newEvent(e))
+				err = jsontext.Print(s.Out, newEvent(e))
 			default:
 				_, err = fmt.Fprintln(s.Out, eventLine(e))
 			}

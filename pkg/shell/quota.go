@@ -9,6 +9,7 @@ import (
 
 	acls "github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -120,7 +121,7 @@ func listQuota(ctx context.Context, s *command.Session, a command.Args) error {
 	}
 	used := parseLimits(usage)
 	if s.JSON {
-		return printJSON(s.Out, Quota{path, parseLimits(limits), used.Count, used.Bytes})
+		return jsontext.Print(s.Out, Quota{path, parseLimits(limits), used.Count, used.Bytes})
 	}
 	_, err = fmt.Fprintf(s.Out, "Output quota for %s %s\nOutput stat for %s count=%d,bytes=%d\n",
 		shown(s, path), parseLimits(limits), shown(s, path), used.Count, used.Bytes)

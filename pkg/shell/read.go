@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -80,7 +81,7 @@ func readCommands() []command.Command {
 					return explain(err, path)
 				}
 				if s.JSON {
-					return printJSON(s.Out, descendants{Path: path, Count: int64(n)})
+					return jsontext.Print(s.Out, descendants{Path: path, Count: int64(n)})
 				}
 				_, err = fmt.Fprintln(s.Out, n)
 				return err
@@ -154,7 +155,7 @@ func ls(ctx context.Context, s *command.Session, a command.Args) error {
 		if a.Has("s") {
 			out.Stat = newStat(stat)
 		}
-		return printJSON(s.Out, out)
+		return jsontext.Print(s.Out, out)
 	}
 	if _, err := fmt.Fprintln(s.Out, list(s, names)); err != nil || !a.Has("s") {
 		return err
@@ -179,7 +180,7 @@ func lsTree(ctx context.Context, s *command.Session, path string, watch bool) er
 	if err != nil || !s.JSON {
 		return err
 	}
-	return printJSON(s.Out, Listing{Path: path, Children: found[1:], At: s.At})
+	return jsontext.Print(s.Out, Listing{Path: path, Children: found[1:], At: s.At})
 }
 
 func get(ctx context.Context, s *command.Session, a command.Args) error {
@@ -213,7 +214,7 @@ func get(ctx context.Context, s *command.Session, a command.Args) error {
 		} else {
 			out.Data = data
 		}
-		return printJSON(s.Out, out)
+		return jsontext.Print(s.Out, out)
 	}
 	if err := printValue(s, a, data); err != nil || !a.Has("s") {
 		return err
@@ -239,7 +240,7 @@ func stats(ctx context.Context, s *command.Session, a command.Args) error {
 		return explain(err, path)
 	}
 	if s.JSON {
-		return printJSON(s.Out, Znode{Path: path, Stat: newStat(stat), At: s.At})
+		return jsontext.Print(s.Out, Znode{Path: path, Stat: newStat(stat), At: s.At})
 	}
 	return printStat(s.Out, stat)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -154,7 +155,7 @@ func set(ctx context.Context, s *command.Session, a command.Args) error {
 	case err != nil:
 		return explain(err, path)
 	case s.JSON:
-		return printJSON(s.Out, Znode{Path: path, Stat: newStat(stat)})
+		return jsontext.Print(s.Out, Znode{Path: path, Stat: newStat(stat)})
 	case a.Has("s"):
 		return printStat(s.Out, stat)
 	}
@@ -205,7 +206,7 @@ func create(ctx context.Context, s *command.Session, a command.Args) error {
 		return explain(err, path)
 	}
 	if s.JSON {
-		return printJSON(s.Out, Created{made})
+		return jsontext.Print(s.Out, Created{made})
 	}
 	_, err = fmt.Fprintln(s.Out, "Created "+shown(s, made))
 	return err

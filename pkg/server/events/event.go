@@ -14,6 +14,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/jsontext"
 )
 
 // A Kind says what an event is about.
@@ -91,11 +93,8 @@ func OfPurge(files int, bytes int64, err error) Event {
 
 // line returns the event as a line of the record.
 func (e Event) line() []byte {
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	_ = enc.Encode(e) // strings, numbers and times of this century always have a JSON form
-	return b.Bytes()
+	text, _ := jsontext.Line(e) // strings, numbers and times of this century always have a JSON form
+	return text
 }
 
 // Parse returns the events in the text of a record. It skips lines that are not complete.

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -224,15 +225,10 @@ type transferred struct {
 
 // report prints what was done.
 func (t *transfer) report(done string) error {
-	out := newPrinter(t.s)
 	if t.s.JSON {
-		b, err := marshal(transferred{t.out, len(t.ephemerals)})
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "%s\n", b)
-		return out.Flush()
+		return jsontext.Encoder(t.s.Out).Encode(transferred{t.out, len(t.ephemerals)})
 	}
+	out := newPrinter(t.s)
 	fmt.Fprintf(out, "%s %s", done, humanize.Count(t.out.Created+t.out.Changed, "znode"))
 	if t.out.Changed > 0 {
 		fmt.Fprintf(out, ", %d of them overwritten", t.out.Changed)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -258,15 +259,9 @@ func (p *importPlan) apply(ctx context.Context, s *command.Session) error {
 	if err = w.finish(ctx, err); err != nil {
 		return fmt.Errorf("%w\n%s; the same command continues", err, p.summary(w.done))
 	}
-	out := newPrinter(s)
 	if s.JSON {
-		b, err := marshal(imported{w.done, p.same})
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "%s\n", b)
-	} else {
-		fmt.Fprintln(out, p.summary(w.done))
+		return jsontext.Encoder(s.Out).Encode(imported{w.done, p.same})
 	}
-	return out.Flush()
+	_, err = fmt.Fprintln(s.Out, p.summary(w.done))
+	return err
 }

@@ -3,13 +3,13 @@ package trees
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -83,11 +83,8 @@ func (a *array) end() error {
 
 // marshal returns JSON on one line, in which <, > and & stay readable.
 func marshal(v any) ([]byte, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	err := e.Encode(v)
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
+	b, err := jsontext.Line(v)
+	return bytes.TrimSuffix(b, []byte("\n")), err
 }
 
 // progress writes a line when a command takes long, and then less and less often.

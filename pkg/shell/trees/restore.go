@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -331,14 +332,10 @@ func (r *restore) summary(p *restorePlan, t totals) string {
 }
 
 func (r *restore) printResult(p *restorePlan) error {
-	line := []byte(r.summary(p, r.done))
 	if r.s.JSON {
-		var err error
 		result := restored{fmt.Sprintf("%#x", r.was.zxid), imported{r.done, p.same}, append([]restoreStep{}, p.kept...), p.extra, r.was.ephemerals}
-		if line, err = marshal(result); err != nil {
-			return err
-		}
+		return jsontext.Encoder(r.s.Out).Encode(result)
 	}
-	_, err := fmt.Fprintf(r.s.Out, "%s\n", line)
+	_, err := fmt.Fprintln(r.s.Out, r.summary(p, r.done))
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -193,7 +194,6 @@ func (w *watcher) print(ctx context.Context, e client.Event) error {
 			return err
 		}
 	}
-	out := newPrinter(w.s)
 	if w.s.JSON {
 		if data != nil {
 			text := string(data)
@@ -202,13 +202,9 @@ func (w *watcher) print(ctx context.Context, e client.Event) error {
 				text, line.Data, line.Base64 = base64.StdEncoding.EncodeToString(data), nil, &text
 			}
 		}
-		b, err := marshal(line)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "%s\n", b)
-		return out.Flush()
+		return jsontext.Encoder(w.s.Out).Encode(line)
 	}
+	out := newPrinter(w.s)
 	fmt.Fprintf(out, "%s %s %s", humanize.Time(line.Time), line.Event, out.text(e.Path))
 	if data != nil {
 		fmt.Fprintf(out, ": %s", plaintext.Of(string(data))) // without newlines

@@ -21,6 +21,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/tty"
 )
 
@@ -60,7 +61,7 @@ func (o Output) Print(w io.Writer, value any, table func(io.Writer) error) error
 	var err error
 	switch o {
 	case OutputJSON:
-		err = printJSON(&buf, value)
+		err = jsontext.Print(&buf, value)
 	case OutputYAML:
 		err = PrintYAML(&buf, value)
 	default:
@@ -73,27 +74,6 @@ func (o Output) Print(w io.Writer, value any, table func(io.Writer) error) error
 	return err
 }
 
-func printJSON(w io.Writer, value any) error {
-	var text bytes.Buffer
-	e := json.NewEncoder(&text)
-	e.SetEscapeHTML(false)
-	e.SetIndent("", "  ")
-	if err := e.Encode(value); err != nil {
-		return err
-	}
-	_, err := Controls.WriteString(w, text.String())
-	return err
-}
-
-// Controls escapes the control characters that encoding/json leaves as they are. A terminal may execute them.
-var Controls = func() *strings.Replacer {
-	var pairs []string
-	for r := rune(0x7f); r < 0xa0; r++ {
-		pairs = append(pairs, string(r), fmt.Sprintf("\\u%04x", r))
-	}
-	return strings.NewReplacer(pairs...)
-}()
-
 // PrintYAML converts the value to JSON first, so that both have the same fields.
 func PrintYAML(w io.Writer, value any) error {
 	text, err := json.Marshal(value)
@@ -101,7 +81,7 @@ func PrintYAML(w io.Writer, value any) error {
 		return err
 	}
 	var doc yaml.Node
-	if err := yaml.Unmarshal([]byte(Controls.Replace(string(text))), &doc); err != nil {
+	if err := yaml.Unmarshal([]byte(jsontext.Controls.Replace(string(text))), &doc); err != nil {
 		return err
 	}
 	plain(&doc)

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/render"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
@@ -186,7 +187,7 @@ func (o *membersOptions) printChanges(before, now []MemberReport, line func(Memb
 	add := func(what string, m MemberReport) error {
 		if o.output.Structured() {
 			text, err := json.Marshal(MemberChange{Change: what, MemberReport: m, Members: now})
-			out.WriteString(ui.Controls.Replace(string(text)) + "\n")
+			out.WriteString(jsontext.Controls.Replace(string(text)) + "\n")
 			return err
 		}
 		text, err := line(m)

@@ -2,7 +2,6 @@ package observe
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -227,9 +227,7 @@ func (o *eventsOptions) goOn(ctx context.Context, r *readers, own bool, list []h
 func (o *eventsOptions) printNext(e health.TimelineEntry, own bool) error {
 	switch o.Output {
 	case ui.OutputJSON:
-		enc := json.NewEncoder(o.Env.Stdout)
-		enc.SetEscapeHTML(false)
-		return enc.Encode(e)
+		return jsontext.Encoder(o.Env.Stdout).Encode(e)
 	case ui.OutputYAML:
 		fmt.Fprintln(o.Env.Stdout, "---")
 		return ui.PrintYAML(o.Env.Stdout, e)

@@ -3,7 +3,6 @@ package server
 import (
 	"bufio"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
@@ -123,8 +123,7 @@ func snapshotDump(env cmdutil.Environment) *cli.Command {
 
 func (o *snapshotOptions) dump(c *cli.Context, path string, f inspect.Filter) error {
 	w := bufio.NewWriterSize(o.env.Stdout, 64<<10)
-	enc := json.NewEncoder(o.output.Stream(w))
-	enc.SetEscapeHTML(false)
+	enc := jsontext.Encoder(o.output.Stream(w))
 	sessions, err := inspect.DumpSnapshot(c.Context, path, inspect.DumpOptions{Filter: f, Data: o.data}, func(z *inspect.Znode) error {
 		if o.output.Structured() {
 			return enc.Encode(z)

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -167,8 +167,7 @@ func txnlogDump(env cmdutil.Environment) *cli.Command {
 
 func (o *txnlogOptions) dump(ctx context.Context, files inspect.Files, d inspect.DumpOptions) error {
 	w := bufio.NewWriterSize(o.env.Stdout, 64<<10)
-	enc := json.NewEncoder(o.output.Stream(w))
-	enc.SetEscapeHTML(false)
+	enc := jsontext.Encoder(o.output.Stream(w))
 	terminal := ui.ScreenOf(o.env).Terminal
 	findings, err := inspect.Dump(ctx, files.Logs, d, func(e *inspect.Entry) error {
 		if o.output.Structured() {
