@@ -157,7 +157,6 @@ func diffPast(ctx context.Context, s *command.Session, a command.Args) error {
 func printDiff(s *command.Session, a command.Args, old, current *source) error {
 	out := newPrinter(s)
 	defer out.Flush()
-	list := array{w: out}
 	differences := 0
 	err := join(old, current, func(old, current *entry) error {
 		d := compareEntries(old, current)
@@ -168,20 +167,14 @@ func printDiff(s *command.Session, a command.Args, old, current *source) error {
 		switch {
 		case s.JSON:
 			d.Old, d.New = sideOf(old), sideOf(current)
-			return list.add(d)
+			return out.list.add(d)
 		case a.Has("q"):
 			_, err := fmt.Fprintf(out, "%s %s\n", d.Change, out.text(d.Path))
 			return err
 		}
 		return d.print(out, old, current)
 	})
-	if err == nil && s.JSON {
-		err = list.end()
-	}
-	if err == nil {
-		err = out.Flush()
-	}
-	switch {
+	switch err := out.end(err); {
 	case err != nil:
 		return err
 	case differences > 0:

@@ -73,16 +73,7 @@ func runDu(ctx context.Context, s *command.Session, a command.Args) error {
 func printUsage(s *command.Session, list []*usage) error {
 	out := newPrinter(s)
 	if s.JSON {
-		all := array{w: out}
-		for _, u := range list {
-			if err := all.add(u); err != nil {
-				return err
-			}
-		}
-		if err := all.end(); err != nil {
-			return err
-		}
-		return out.Flush()
+		return printList(out, list)
 	}
 	fmt.Fprintf(out, "%8s %8s  %s\n", "DATA", "ZNODES", "PATH")
 	for _, u := range list {

@@ -143,14 +143,13 @@ func runFind(ctx context.Context, s *command.Session, a command.Args) error {
 	}
 	out := newPrinter(s)
 	defer out.Flush()
-	list := array{w: out}
 	var denied denials
 	found := func(e *entry) error {
 		switch {
 		case !q.matches(e):
 			return nil
 		case s.JSON:
-			return list.add(describe(e.path, e.stat))
+			return out.list.add(describe(e.path, e.stat))
 		}
 		_, err := fmt.Fprintln(out, out.text(e.path))
 		return err
@@ -170,13 +169,7 @@ func runFind(ctx context.Context, s *command.Session, a command.Args) error {
 	if err == nil {
 		err = l.flush(ctx)
 	}
-	if err == nil && s.JSON {
-		err = list.end()
-	}
-	if err == nil {
-		err = out.Flush()
-	}
-	if err != nil {
+	if err := out.end(err); err != nil {
 		return err
 	}
 	return denied.err()

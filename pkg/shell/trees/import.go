@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -176,6 +177,14 @@ type importStep struct {
 	Counter int64 `json:"counter,omitempty"`
 }
 
+func (p *importPlan) steps() []importStep {
+	steps := lists.Map(slices.Concat(p.write, p.remove), stepOf)
+	for _, c := range p.counters {
+		steps = append(steps, importStep{Path: c.path, Change: "counter", Counter: c.counter})
+	}
+	return steps
+}
+
 func stepOf(c change) importStep {
 	switch {
 	case c.to == nil:
@@ -203,26 +212,11 @@ func (i importStep) note() string {
 // print shows the changes without making them.
 func (p *importPlan) print(s *command.Session) error {
 	out := newPrinter(s)
-	list := array{w: out}
-	var steps []importStep
-	for _, c := range slices.Concat(p.write, p.remove) {
-		steps = append(steps, stepOf(c))
-	}
-	for _, c := range p.counters {
-		steps = append(steps, importStep{Path: c.path, Change: "counter", Counter: c.counter})
-	}
-	for _, step := range steps {
-		if !s.JSON {
-			fmt.Fprintf(out, "%s %s%s\n", step.Change, out.text(step.Path), step.note())
-		} else if err := list.add(step); err != nil {
-			return err
-		}
-	}
 	if s.JSON {
-		if err := list.end(); err != nil {
-			return err
-		}
-		return out.Flush()
+		return printList(out, p.steps())
+	}
+	for _, step := range p.steps() {
+		fmt.Fprintf(out, "%s %s%s\n", step.Change, out.text(step.Path), step.note())
 	}
 	t := totals{Created: len(p.write) - p.overwrites, Changed: p.overwrites, Deleted: len(p.remove)}
 	fmt.Fprintf(out, "would be %s\n", p.summary(t))
@@ -249,11 +243,9 @@ type imported struct {
 func (p *importPlan) apply(ctx context.Context, s *command.Session) error {
 	w := &writer{c: s.Client, seen: newProgress(s.Err, "written"), counters: p.counters, raises: p.raises}
 	var err error
-	for _, changes := range [][]change{p.write, p.remove} {
-		for _, c := range changes {
-			if err == nil {
-				err = w.add(ctx, c)
-			}
+	for _, c := range slices.Concat(p.write, p.remove) {
+		if err = w.add(ctx, c); err != nil {
+			break
 		}
 	}
 	if err = w.finish(ctx, err); err != nil {

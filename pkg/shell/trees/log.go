@@ -142,24 +142,17 @@ func runLog(ctx context.Context, s *command.Session, a command.Args) error {
 	out := newPrinter(s)
 	defer out.Flush()
 	table := &logTable{out: out, origin: origin, all: a.Has("all"), diff: a.Has("diff"), hidden: s.JSON}
-	list := array{w: out}
 	read, err := past.KeptChanges(ctx, hosts, s.Whole(root), a.Has("R"), since, until, func(c past.Change) error {
 		c.Path = s.Own(c.Path)
 		if err := table.add(c); err != nil || !s.JSON || c.Op == past.NotEmpty {
 			return err
 		}
-		return list.add(logEntryOf(c, origin(c.Session), a.Has("diff")))
+		return out.list.add(logEntryOf(c, origin(c.Session), a.Has("diff")))
 	})
 	if ended := table.end(); err == nil { // what was read before a failure is right
 		err = ended
 	}
-	if err == nil && s.JSON {
-		err = list.end()
-	}
-	if err == nil {
-		err = out.Flush()
-	}
-	if err != nil {
+	if err := out.end(err); err != nil {
 		return err
 	}
 	reportRange(s, a, root, read, table.changes)

@@ -18,10 +18,36 @@ import (
 type printer struct {
 	*bufio.Writer
 	terminal bool
+	list     *array // nil unless the output is JSON
 }
 
 func newPrinter(s *command.Session) printer {
-	return printer{Writer: bufio.NewWriterSize(s.Out, 32<<10), terminal: s.Terminal}
+	p := printer{Writer: bufio.NewWriterSize(s.Out, 32<<10), terminal: s.Terminal}
+	if s.JSON {
+		p.list = &array{w: p.Writer}
+	}
+	return p
+}
+
+// end completes the output of a command that lists something, unless it has failed with err.
+func (p printer) end(err error) error {
+	if err == nil && p.list != nil {
+		err = p.list.end()
+	}
+	if err != nil {
+		return err
+	}
+	return p.Flush()
+}
+
+// printList prints values as a JSON array.
+func printList[T any](out printer, values []T) error {
+	for _, v := range values {
+		if err := out.list.add(v); err != nil {
+			return err
+		}
+	}
+	return out.end(nil)
 }
 
 // text returns a string from a server as it may be printed. Only terminals get a changed one: programs need the real path.

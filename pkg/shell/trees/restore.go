@@ -236,11 +236,8 @@ func remedy(ctx context.Context, err error) string {
 
 // steps returns the lines of a plan.
 func (p *restorePlan) steps() (steps []restoreStep) {
-	for _, c := range slices.Concat(p.write, p.remove) {
-		steps = append(steps, restoreStep{importStep: stepOf(c)})
-	}
-	for _, c := range p.counters {
-		steps = append(steps, restoreStep{importStep: importStep{Path: c.path, Change: "counter", Counter: c.counter}})
+	for _, step := range p.importPlan.steps() {
+		steps = append(steps, restoreStep{importStep: step})
 	}
 	for _, c := range p.versions {
 		steps = append(steps, restoreStep{importStep: importStep{Path: c.path, Change: "version", Bytes: len(c.to.data)}})
@@ -299,18 +296,11 @@ func (r *restore) remarks(w io.Writer, p *restorePlan) {
 // printSteps shows the changes without making them.
 func (r *restore) printSteps(p *restorePlan) error {
 	out := newPrinter(r.s)
-	list := array{w: out}
-	for _, step := range p.steps() {
-		if r.s.JSON {
-			if err := list.add(step); err != nil {
-				return err
-			}
-			continue
-		}
-		fmt.Fprintf(out, "%s %s%s\n", step.Change, out.text(step.Path), pick(step.Reason == "", step.note(), " ("+step.reason()+")"))
-	}
 	if r.s.JSON {
-		return errors.Join(list.end(), out.Flush())
+		return printList(out, p.steps())
+	}
+	for _, step := range p.steps() {
+		fmt.Fprintf(out, "%s %s%s\n", step.Change, out.text(step.Path), pick(step.Reason == "", step.note(), " ("+step.reason()+")"))
 	}
 	r.remarks(out, p)
 	r.raised, r.finished = len(p.counters), len(p.unfinished)

@@ -112,7 +112,6 @@ func runTree(ctx context.Context, s *command.Session, a command.Args) error {
 	}
 	out := newPrinter(s)
 	defer out.Flush()
-	list := array{w: out}
 	d := drawing{out: out, sizes: a.Has("s")}
 	var denied denials
 	err = walkReadable(ctx, s.Client, root, depth, func(z *znode) error {
@@ -122,22 +121,14 @@ func runTree(ctx context.Context, s *command.Session, a command.Args) error {
 		if s.JSON {
 			j := describe(z.path, z.stat)
 			j.Denied = z.denied != nil
-			return list.add(j)
+			return out.list.add(j)
 		}
 		return d.add(z)
 	})
-	if err != nil {
-		return err
+	if err == nil && !s.JSON {
+		fmt.Fprintf(out, "\n%s, %s\n", humanize.Count(d.n, "znode"), humanize.Size(d.bytes))
 	}
-	if s.JSON {
-		err = list.end()
-	} else {
-		_, err = fmt.Fprintf(out, "\n%s, %s\n", humanize.Count(d.n, "znode"), humanize.Size(d.bytes))
-	}
-	if err != nil {
-		return err
-	}
-	if err := out.Flush(); err != nil {
+	if err := out.end(err); err != nil {
 		return err
 	}
 	return denied.err()
