@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -246,18 +245,4 @@ func (c Client) advice(word, address string, err error) string {
 func isTimeout(err error) bool {
 	var timeout net.Error
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout()
-}
-
-// each calls do for 0 to n-1, at most parallel (at least one) at a time.
-func each(n, parallel int, do func(i int)) {
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, max(1, parallel))
-	for i := range n {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			do(i)
-		})
-	}
-	wg.Wait()
 }

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/wire/reach"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -96,11 +97,11 @@ type Status struct {
 // Space is the free space and the size of a file system, in bytes.
 type Space struct{ Free, Total int64 }
 
-// All returns the status of every server, in the order of servers. It asks at most parallel servers
+// All returns the status of every server, in the order of servers. It asks at most most servers
 // at a time.
-func (c Client) All(ctx context.Context, servers []string, parallel int) []Status {
+func (c Client) All(ctx context.Context, servers []string, most int) []Status {
 	all := make([]Status, len(servers))
-	each(len(servers), parallel, func(i int) { all[i] = c.Status(ctx, servers[i]) })
+	parallel.Do(servers, most, func(i int, address string) { all[i] = c.Status(ctx, address) })
 	return all
 }
 

@@ -109,25 +109,17 @@ func checkSteps(list []shortfall, mode counterMode) error {
 
 // rehearseSteps returns an error if the client may not make steps in a znode that exists. Its transactions cannot succeed.
 func rehearseSteps(ctx context.Context, c *client.Client, list []shortfall) error {
-	for group := range slices.Chunk(list, maxRequests) {
-		limited, cancel := soon(ctx)
-		err := parallel(len(group), func(i int) error {
-			if !group[i].exists {
-				return nil
-			}
-			node := group[i].path
-			_, err := c.Multi(limited, append(stepOps(nil, node, 1), client.CheckOp(childPath(node, stepName), client.AnyVersion))...)
-			if errors.Is(err, client.ErrNoAuth) {
-				return fmt.Errorf("nothing was changed: to keep its counter of sequential znodes, children of %s must be created and deleted: %w\n"+
-					"use a login that may do that, such as the super user", node, client.ErrNoAuth)
-			}
-			return nil // another error is the expected one, or appears again
-		})
-		if cancel(); err != nil {
-			return err
+	return inGroups(ctx, list, func(ctx context.Context, s *shortfall) error {
+		if !s.exists {
+			return nil
 		}
-	}
-	return nil
+		_, err := c.Multi(ctx, append(stepOps(nil, s.path, 1), client.CheckOp(childPath(s.path, stepName), client.AnyVersion))...)
+		if errors.Is(err, client.ErrNoAuth) {
+			return fmt.Errorf("nothing was changed: to keep its counter of sequential znodes, children of %s must be created and deleted: %w\n"+
+				"use a login that may do that, such as the super user", s.path, client.ErrNoAuth)
+		}
+		return nil // another error is the expected one, or appears again
+	})
 }
 
 // checkCounters returns an error if the counters of the source cannot be kept. It calls visit for each znode.
@@ -168,25 +160,18 @@ func (t *transfer) checkCounters(ctx context.Context, visit func(*znode) error) 
 
 // eachCounter calls f with the present counter of each znode of the list that exists.
 func eachCounter(ctx context.Context, c *client.Client, list []shortfall, f func(s *shortfall, have int64)) error {
-	for group := range slices.Chunk(list, maxRequests) {
-		limited, cancel := soon(ctx)
-		err := parallel(len(group), func(i int) error {
-			stat, err := c.Stat(limited, group[i].path)
-			if errors.Is(err, client.ErrNoAuth) { // a writer may only change the ACL of a new znode
-				_, stat, err = c.ACL(limited, group[i].path)
-			}
-			if err == nil {
-				f(&group[i], nextNumber(stat))
-			} else if !errors.Is(err, client.ErrNoNode) {
-				return err
-			}
-			return nil
-		})
-		if cancel(); err != nil {
+	return inGroups(ctx, list, func(ctx context.Context, s *shortfall) error {
+		stat, err := c.Stat(ctx, s.path)
+		if errors.Is(err, client.ErrNoAuth) { // a writer may only change the ACL of a new znode
+			_, stat, err = c.ACL(ctx, s.path)
+		}
+		if err == nil {
+			f(s, nextNumber(stat))
+		} else if !errors.Is(err, client.ErrNoNode) {
 			return err
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // stepSize estimates the bytes of one step in a transaction.

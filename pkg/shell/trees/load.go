@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,10 +85,7 @@ func (l *loader) flush(ctx context.Context) error {
 	})
 	cancel()
 	for i, e := range batch {
-		err := errs[2*i]
-		if err == nil {
-			err = errs[2*i+1]
-		}
+		err := cmp.Or(errs[2*i], errs[2*i+1])
 		switch {
 		case err == nil:
 			err = l.visit(e)

@@ -15,7 +15,7 @@ import (
 const maxVersionSteps = 2000
 
 // inGroups calls f for the elements of a list, for many at the same time.
-func inGroups[E shortfall | change](ctx context.Context, list []E, f func(context.Context, *E) error) error {
+func inGroups[E shortfall | change | lock](ctx context.Context, list []E, f func(context.Context, *E) error) error {
 	for group := range slices.Chunk(list, maxRequests) {
 		limited, cancel := soon(ctx)
 		err := parallel(len(group), func(i int) error { return f(limited, &group[i]) })

@@ -63,23 +63,15 @@ type lock struct {
 
 // unlock gives the locked znodes their ACLs for the time of the restore.
 func (p *restorePlan) unlock(ctx context.Context, c *client.Client) error {
-	for group := range slices.Chunk(p.locked, maxRequests) {
-		limited, cancel := soon(ctx)
-		err := parallel(len(group), func(i int) error {
-			l := &group[i]
-			stat, err := c.SetACL(limited, l.path, l.unlocked, l.from.stat.Aversion)
-			if err == nil {
-				l.open, l.from.stat.Aversion = true, stat.Aversion
-			} else if errors.Is(err, client.ErrNoAuth) {
-				return nil // the client may still be permitted to write
-			}
-			return err
-		})
-		if cancel(); err != nil {
-			return err
+	return inGroups(ctx, p.locked, func(ctx context.Context, l *lock) error {
+		stat, err := c.SetACL(ctx, l.path, l.unlocked, l.from.stat.Aversion)
+		if err == nil {
+			l.open, l.from.stat.Aversion = true, stat.Aversion
+		} else if errors.Is(err, client.ErrNoAuth) {
+			return nil // the client may still be permitted to write
 		}
-	}
-	return nil
+		return err
+	})
 }
 
 // rehearse returns an error if the client may not raise the counter of a znode that the plan does not unlock.

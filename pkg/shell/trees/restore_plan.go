@@ -313,21 +313,14 @@ var errStale = errors.New("has changed since the plan was made")
 // a znode that was deleted and created while the question was open may have the same version.
 func (p *restorePlan) verify(ctx context.Context, c *client.Client) error {
 	changes := slices.DeleteFunc(slices.Concat(p.write, p.remove), func(c change) bool { return c.from == nil })
-	for group := range slices.Chunk(changes, maxRequests) {
-		limited, cancel := soon(ctx)
-		err := parallel(len(group), func(i int) error {
-			stat, err := c.Stat(limited, group[i].path)
-			if errors.Is(err, client.ErrNoAuth) { // the client may only change the ACL
-				_, stat, err = c.ACL(limited, group[i].path)
-			}
-			if seen := group[i].from.stat; errors.Is(err, client.ErrNoNode) || err == nil && (stat.Mzxid != seen.Mzxid || stat.Aversion != seen.Aversion) {
-				return fmt.Errorf("%s %w", group[i].path, errStale)
-			}
-			return err
-		})
-		if cancel(); err != nil {
-			return err
+	return inGroups(ctx, changes, func(ctx context.Context, ch *change) error {
+		stat, err := c.Stat(ctx, ch.path)
+		if errors.Is(err, client.ErrNoAuth) { // the client may only change the ACL
+			_, stat, err = c.ACL(ctx, ch.path)
 		}
-	}
-	return nil
+		if seen := ch.from.stat; errors.Is(err, client.ErrNoNode) || err == nil && (stat.Mzxid != seen.Mzxid || stat.Aversion != seen.Aversion) {
+			return fmt.Errorf("%s %w", ch.path, errStale)
+		}
+		return err
+	})
 }

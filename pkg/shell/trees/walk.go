@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -157,12 +158,7 @@ func parallel(n int, f func(i int) error) error {
 		group.Go(func() { errs[i] = f(i) })
 	}
 	group.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(errs...)
 }
 
 // childPath returns the path of a child.

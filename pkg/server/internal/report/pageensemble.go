@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/clientaddr"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -95,29 +96,23 @@ func (v *survey) leader() string {
 // ask asks all members at the same time.
 func (v *survey) ask(before *surveyed) {
 	now := &surveyed{members: v.s.toAsk()}
-	now.statuses = make([]fourletter.Status, len(now.members))
 	client := fourletter.Client{Timeout: surveyTimeout}
 	secure := client
 	if slices.ContainsFunc(now.members, func(m member) bool { return m.tls && !m.here }) {
 		// Without a readable key, the handshake fails, and the server counts as unreachable.
 		secure.TLS, _ = tlsconf.Self("ssl.", v.s.Config.TLS)
 	}
-	var wg sync.WaitGroup
-	for i, m := range now.members {
-		wg.Go(func() {
-			switch {
-			case m.here:
-				now.statuses[i] = fourletter.StatusFrom(m.address, v.s.words.own)
-			case m.noPort:
-				now.statuses[i] = fourletter.Status{Address: m.address, State: fourletter.Mute, Err: errNoPort}
-			case m.tls:
-				now.statuses[i] = secure.Status(context.Background(), m.address)
-			default:
-				now.statuses[i] = client.Status(context.Background(), m.address)
-			}
-		})
-	}
-	wg.Wait()
+	now.statuses = parallel.Map(now.members, func(_ int, m member) fourletter.Status {
+		switch {
+		case m.here:
+			return fourletter.StatusFrom(m.address, v.s.words.own)
+		case m.noPort:
+			return fourletter.Status{Address: m.address, State: fourletter.Mute, Err: errNoPort}
+		case m.tls:
+			return secure.Status(context.Background(), m.address)
+		}
+		return client.Status(context.Background(), m.address)
+	})
 	now.at = time.Now()
 	now.judge(v.s, before)
 	v.mu.Lock()
