@@ -1,4 +1,4 @@
-// Package parallel works on several hosts at the same time.
+// Package parallel does several things at the same time, such as the work on all hosts.
 package parallel
 
 import (
@@ -42,4 +42,21 @@ func Map[T, R any](items []T, do func(int, T) R) []R {
 	out := make([]R, len(items))
 	Do(items, len(items), func(i int, item T) { out[i] = do(i, item) })
 	return out
+}
+
+// Await returns the result of a call that cannot be interrupted, or the cause if ctx ends first. The call then goes on.
+func Await[T any](ctx context.Context, call func() (T, error)) (none T, _ error) {
+	var result T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		result, err = call()
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return none, context.Cause(ctx)
+	}
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -78,7 +78,7 @@ func input(ctx context.Context, s *command.Session, a command.Args) (data []byte
 	case fromFile && s.In == nil:
 		return nil, nil, command.Usagef("--from -: standard input has the commands; name a file")
 	case fromFile:
-		data, err = readAll(ctx, s.In)
+		data, err = parallel.Await(ctx, func() ([]byte, error) { return limit.Read("standard input", s.In, limit.Data) })
 	case len(rest) > 0:
 		data, rest = []byte(rest[0]), rest[1:]
 	}
@@ -92,25 +92,6 @@ func input(ctx context.Context, s *command.Session, a command.Args) (data []byte
 		}
 	}
 	return data, rest, nil
-}
-
-// readAll reads standard input until it ends, or until Ctrl-C ends ctx.
-func readAll(ctx context.Context, r io.Reader) ([]byte, error) {
-	type answer struct {
-		data []byte
-		err  error
-	}
-	got := make(chan answer, 1)
-	go func() {
-		data, err := limit.Read("standard input", r, limit.Data)
-		got <- answer{data, err}
-	}()
-	select {
-	case a := <-got:
-		return a.data, a.err
-	case <-ctx.Done(): // the goroutine stays until the program ends
-		return nil, context.Cause(ctx)
-	}
 }
 
 // version returns the version of -v, or the one after the other arguments as in version 3.4.

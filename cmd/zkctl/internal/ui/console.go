@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -297,32 +298,13 @@ func (c *Console) Ask(ctx context.Context, question string) (string, error) {
 	defer c.mu.Unlock()
 	c.settle()
 	fmt.Fprint(c.out, question)
-	return readAnswer(ctx, func() (string, error) {
+	return parallel.Await(ctx, func() (string, error) {
 		line, err := bufio.NewReader(c.in).ReadString('\n')
 		if errors.Is(err, io.EOF) && line != "" {
 			err = nil
 		}
 		return strings.TrimSpace(line), err
 	})
-}
-
-// readAnswer calls read in a goroutine, because a read of a terminal cannot be cancelled. After Ctrl-C the goroutine stays.
-func readAnswer(ctx context.Context, read func() (string, error)) (string, error) {
-	type answer struct {
-		text string
-		err  error
-	}
-	got := make(chan answer, 1)
-	go func() {
-		text, err := read()
-		got <- answer{text, err}
-	}()
-	select {
-	case a := <-got:
-		return a.text, a.err
-	case <-ctx.Done():
-		return "", context.Cause(ctx)
-	}
 }
 
 // Prompter returns a prompter for passwords and passphrases, nil without a terminal.
@@ -360,7 +342,7 @@ func (p terminalPrompter) Ask(ctx context.Context, q transport.Question) (string
 	if err != nil {
 		return "", err
 	}
-	text, err := readAnswer(ctx, func() (string, error) {
+	text, err := parallel.Await(ctx, func() (string, error) {
 		b, err := term.ReadPassword(fd)
 		return string(b), err
 	})
