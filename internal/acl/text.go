@@ -26,6 +26,25 @@ func Letters(perms int32) string {
 	return b.String()
 }
 
+// Perm returns the permission that a letter stands for, or 0.
+func Perm(letter byte) int32 {
+	for _, p := range permissions {
+		if p.letter == letter {
+			return p.bit
+		}
+	}
+	return 0
+}
+
+// Texts returns each entry as it is typed: scheme:id:permissions. The result is not nil.
+func Texts(list []client.ACL) []string {
+	texts := make([]string, len(list))
+	for i, a := range list {
+		texts[i] = a.ID.Scheme + ":" + a.ID.ID + ":" + Letters(a.Perms)
+	}
+	return texts
+}
+
 // Parse reads scheme:id:permissions,... An id can have colons, and also commas, as in certificates' names.
 // Empty entries are left out, as in zkCli.sh.
 func Parse(text string) ([]client.ACL, error) {
@@ -42,12 +61,7 @@ func Parse(text string) ([]client.ACL, error) {
 		colon := strings.LastIndexByte(rest, ':')
 		a := client.ACL{ID: client.ID{Scheme: scheme, ID: rest[:colon]}}
 		for _, letter := range []byte(rest[colon+1:]) {
-			bit := int32(0)
-			for _, p := range permissions {
-				if p.letter == letter {
-					bit = p.bit
-				}
-			}
+			bit := Perm(letter)
 			if bit == 0 {
 				shown := secret.Text(secret.Prose, entry) // it may be digest:USER:PASSWORD
 				return nil, fmt.Errorf("ACL %s: the permissions are letters of cdrwa, not %q", shown, shown[strings.LastIndexByte(shown, ':')+1:])

@@ -69,11 +69,7 @@ func getACL(ctx context.Context, s *command.Session, a command.Args) error {
 		return explain(err, path)
 	}
 	if s.JSON {
-		out := ACL{Path: path, ACL: []string{}, Stat: newStat(stat)}
-		for _, e := range acl {
-			out.ACL = append(out.ACL, e.ID.Scheme+":"+e.ID.ID+":"+acls.Letters(e.Perms))
-		}
-		return jsontext.Print(s.Out, out)
+		return jsontext.Print(s.Out, ACL{Path: path, ACL: acls.Texts(acl), Stat: newStat(stat)})
 	}
 	var b strings.Builder
 	for _, e := range acl {

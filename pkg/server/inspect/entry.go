@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -61,7 +62,7 @@ func newOp(typ proto.Op, body txn.Body, withData bool) Op {
 	o := Op{Type: typ.String()}
 	switch b := body.(type) {
 	case *txn.Create:
-		o.Path, o.Ephemeral, o.TTL, o.ACL = b.Path, b.Ephemeral, b.TTL, aclText(b.ACL)
+		o.Path, o.Ephemeral, o.TTL, o.ACL = b.Path, b.Ephemeral, b.TTL, acl.Texts(b.ACL)
 		o.setData(b.Data, withData)
 	case *txn.Delete:
 		o.Path = b.Path
@@ -69,7 +70,7 @@ func newOp(typ proto.Op, body txn.Body, withData bool) Op {
 		o.Path, o.Version = b.Path, &b.Version
 		o.setData(b.Data, withData)
 	case *txn.SetACL:
-		o.Path, o.Version, o.ACL = b.Path, &b.Version, aclText(b.ACL)
+		o.Path, o.Version, o.ACL = b.Path, &b.Version, acl.Texts(b.ACL)
 	case *txn.Check:
 		o.Path, o.Version = b.Path, &b.Version
 	case *txn.CreateSession:
@@ -95,28 +96,6 @@ func (o *Op) setData(data []byte, keep bool) {
 	if keep {
 		o.Data = data
 	}
-}
-
-func aclText(list []proto.ACL) []string {
-	out := make([]string, len(list))
-	for i, a := range list {
-		out[i] = a.ID.Scheme + ":" + a.ID.ID + ":" + permText(a.Perms)
-	}
-	return out
-}
-
-// permText formats permissions like zkCli.sh.
-func permText(perms int32) string {
-	var b strings.Builder
-	for _, p := range []struct {
-		bit  int32
-		char byte
-	}{{proto.PermCreate, 'c'}, {proto.PermDelete, 'd'}, {proto.PermRead, 'r'}, {proto.PermWrite, 'w'}, {proto.PermAdmin, 'a'}} {
-		if perms&p.bit != 0 {
-			b.WriteByte(p.char)
-		}
-	}
-	return b.String()
 }
 
 // Paths returns the paths that the operation and its parts changed.

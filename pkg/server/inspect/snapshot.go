@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
@@ -36,7 +37,7 @@ func newZnode(path string, n *tree.Node, kind tree.Kind, withData bool) Znode {
 	z := Znode{
 		Path: path, DataBytes: len(n.SharedData()), Kind: kindText(kind), Czxid: Zxid(n.Czxid()), Mzxid: Zxid(n.Mzxid()), Pzxid: Zxid(n.Pzxid()),
 		Ctime: time.UnixMilli(n.Ctime()).UTC(), Mtime: time.UnixMilli(n.Mtime()).UTC(),
-		Version: n.Version(), Cversion: stat.Cversion, Aversion: n.AVersion(), Children: n.NumChildren(), ACL: aclText(n.ACL()),
+		Version: n.Version(), Cversion: stat.Cversion, Aversion: n.AVersion(), Children: n.NumChildren(), ACL: acl.Texts(n.ACL()),
 	}
 	if kind == tree.Ephemeral {
 		z.Owner = Zxid(n.Owner())

@@ -6,46 +6,18 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
 )
-
-// permissions are the letters of an ACL, in the order in which zkCli.sh prints them.
-var permissions = []struct {
-	letter byte
-	perm   int32
-}{{'c', client.PermCreate}, {'d', client.PermDelete}, {'r', client.PermRead}, {'w', client.PermWrite}, {'a', client.PermAdmin}}
-
-// aclText returns an entry of an ACL as it is typed, such as world:anyone:cdrwa.
-func aclText(a client.ACL) string {
-	b := []byte(a.ID.Scheme + ":" + a.ID.ID + ":")
-	for _, p := range permissions {
-		if a.Perms&p.perm != 0 {
-			b = append(b, p.letter)
-		}
-	}
-	return string(b)
-}
-
-func aclTexts(list []client.ACL) []string {
-	texts := make([]string, len(list))
-	for i, a := range list {
-		texts[i] = aclText(a)
-	}
-	return texts
-}
 
 // parsePerms returns the permissions for letters of cdrwa, and false if there is another one.
 func parsePerms(s string) (perms int32, ok bool) {
 	for i := range len(s) {
-		was := perms
-		for _, p := range permissions {
-			if p.letter == s[i] {
-				perms |= p.perm
-			}
-		}
-		if perms == was {
+		perm := acl.Perm(s[i])
+		if perm&^perms == 0 { // unknown, or repeated
 			return 0, false
 		}
+		perms |= perm
 	}
 	return perms, true
 }

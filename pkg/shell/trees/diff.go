@@ -13,6 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/diff"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -82,7 +83,7 @@ func sideOf(e *entry) *side {
 	sum := sha256.Sum256(e.data)
 	s := &side{Bytes: len(e.data), SHA256: hex.EncodeToString(sum[:])}
 	if e.acl != nil {
-		s.ACL = aclTexts(e.acl)
+		s.ACL = acl.Texts(e.acl)
 	}
 	return s
 }
@@ -213,7 +214,7 @@ func (d difference) print(out printer, old, current *entry) error {
 		fmt.Fprintf(out, "removed %s (%s)\n", name, humanize.Size(int64(len(old.data))))
 	}
 	if d.ACL {
-		fmt.Fprintf(out, "changed ACL of %s: %s -> %s\n", name, out.text(strings.Join(aclTexts(old.acl), " ")), out.text(strings.Join(aclTexts(current.acl), " ")))
+		fmt.Fprintf(out, "changed ACL of %s: %s -> %s\n", name, out.text(strings.Join(acl.Texts(old.acl), " ")), out.text(strings.Join(acl.Texts(current.acl), " ")))
 	}
 	if d.Counter {
 		fmt.Fprintf(out, "changed next sequence number of %s: %d -> %d\n", name, old.next(), current.next())

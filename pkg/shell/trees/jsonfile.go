@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
@@ -46,11 +47,11 @@ func newJSONExporter(w io.Writer, from string) (*jsonExporter, error) {
 	if err != nil {
 		return nil, err
 	}
-	acl, err := marshal(aclTexts(client.WorldACL()))
+	world, err := marshal(acl.Texts(client.WorldACL()))
 	if err != nil {
 		return nil, err
 	}
-	_, err = fmt.Fprintf(x.w, "{\n\"zkctlExport\": %d,\n\"from\": %s,\n\"acl\": %s,\n\"znodes\": [\n", exportVersion, root, acl)
+	_, err = fmt.Fprintf(x.w, "{\n\"zkctlExport\": %d,\n\"from\": %s,\n\"acl\": %s,\n\"znodes\": [\n", exportVersion, root, world)
 	return x, err
 }
 
@@ -66,7 +67,7 @@ func (x *jsonExporter) add(e *entry) error {
 		}
 	}
 	if !sameACL(e.acl, client.WorldACL()) {
-		line.ACL = aclTexts(e.acl)
+		line.ACL = acl.Texts(e.acl)
 	}
 	b, err := marshal(line)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -161,7 +162,7 @@ func details(c past.Change) string {
 	case c.Op == past.SetData && c.Old != nil && c.New != nil:
 		return fmt.Sprintf("%s -> %s, version %d", size(c.Old), size(c.New), c.New.Stat.Version)
 	case c.Op == past.SetACL && c.Old != nil && c.New != nil:
-		return strings.Join(aclTexts(c.Old.ACL), ",") + " -> " + strings.Join(aclTexts(c.New.ACL), ",")
+		return strings.Join(acl.Texts(c.Old.ACL), ",") + " -> " + strings.Join(acl.Texts(c.New.ACL), ",")
 	}
 	z := cmp.Or(c.New, c.Old, &past.Znode{})
 	text := size(z)

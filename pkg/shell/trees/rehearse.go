@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -39,7 +40,7 @@ func rehearseWrites(ctx context.Context, c *client.Client, changes []change) err
 		if ch.to.acl == nil || ch.from != nil && !ch.acl || sameACL(ch.to.acl, client.WorldACL()) {
 			continue
 		}
-		if key := strings.Join(aclTexts(ch.to.acl), "\n"); !seen[key] {
+		if key := strings.Join(acl.Texts(ch.to.acl), "\n"); !seen[key] {
 			seen[key], acls = true, append(acls, ch)
 		}
 	}

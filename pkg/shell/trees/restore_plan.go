@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/server/auth"
 )
 
 // A restorePlan is what a restore changes, and what it leaves.
@@ -59,7 +60,7 @@ func look(ctx context.Context, c *client.Client, was *entry) (sighting, error) {
 	}
 	if aclErr == nil {
 		s.now.stat, s.hasStat, s.now.acl = aclStat, true, list
-		if !sameACL(was.acl, list) && sameACL(withoutDigests(was.acl), list) {
+		if !sameACL(was.acl, list) && sameACL(auth.Mask(was.acl), list) {
 			s.now.acl, s.denied = nil, fmt.Errorf("get the digests in the ACL of %s: %w", was.path, client.ErrNoAuth)
 		}
 	}
@@ -69,17 +70,6 @@ func look(ctx context.Context, c *client.Client, was *entry) (sighting, error) {
 		s.differs = aclStat.Mzxid != was.stat.Mzxid // the new ACL hides the data
 	}
 	return s, nil
-}
-
-// withoutDigests returns an ACL as servers show it to a client that may not change it.
-func withoutDigests(list []client.ACL) []client.ACL {
-	list = slices.Clone(list)
-	for i, a := range list {
-		if user, _, ok := strings.Cut(a.ID.ID, ":"); ok && a.ID.Scheme == "digest" {
-			list[i].ID.ID = user + ":x"
-		}
-	}
-	return list
 }
 
 // survey looks for the znodes of the past on the servers, level by level. It asks by name, because a restored ACL may not

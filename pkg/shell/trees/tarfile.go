@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/textfile"
@@ -44,14 +45,14 @@ type tarDir struct {
 
 func newTarExporter(w io.Writer, from string) *tarExporter {
 	return &tarExporter{w: tar.NewWriter(w), list: znodeList{
-		Version: exportVersion, From: from, ACL: aclTexts(client.WorldACL()), ACLs: map[string][]string{}, NoData: []string{},
+		Version: exportVersion, From: from, ACL: acl.Texts(client.WorldACL()), ACLs: map[string][]string{}, NoData: []string{},
 		Counters: map[string]int64{},
 	}}
 }
 
 func (x *tarExporter) add(e *entry) error {
 	if !sameACL(e.acl, client.WorldACL()) {
-		x.list.ACLs[e.path] = aclTexts(e.acl)
+		x.list.ACLs[e.path] = acl.Texts(e.acl)
 	}
 	if e.data == nil {
 		x.list.NoData = append(x.list.NoData, e.path)

@@ -79,10 +79,8 @@ func (a *adminServer) authorize(r *http.Request, _ admin.Credentials) error {
 
 // mayEverything returns nil if the viewer has all permissions on all znodes. Its error wraps admin.ErrNotAuthorized.
 func (v *viewer) mayEverything() error {
-	for _, r := range rightLetters {
-		if !v.mayAll(r.perm) {
-			return notEverything{}
-		}
+	if allowed(v.mayAll) != proto.PermAll {
+		return notEverything{}
 	}
 	return nil
 }

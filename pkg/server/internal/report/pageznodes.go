@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -22,21 +23,14 @@ const (
 	searchTime   = 2 * time.Second
 )
 
-// rightLetters are the permissions in the order in which they are shown.
-var rightLetters = []struct { //nolint:gochecknoglobals // constant
-	letter byte
-	perm   int32
-}{{'c', proto.PermCreate}, {'d', proto.PermDelete}, {'r', proto.PermRead}, {'w', proto.PermWrite}, {'a', proto.PermAdmin}}
-
-// rights returns the letters of the permissions for which has returns true.
-func rights(has func(perm int32) bool) string {
-	var b strings.Builder
-	for _, r := range rightLetters {
-		if has(r.perm) {
-			b.WriteByte(r.letter)
+// allowed returns the permissions for which has is true.
+func allowed(has func(perm int32) bool) (perms int32) {
+	for perm := int32(1); perm < proto.PermAll; perm <<= 1 {
+		if has(perm) {
+			perms |= perm
 		}
 	}
-	return b.String()
+	return perms
 }
 
 func (u *pageUser) may(n *tree.Node, perm int32) bool { return u.s.Auth.Allowed(n.ACL(), perm, u.ids) }
@@ -88,7 +82,7 @@ func (u *pageUser) Node(q page.NodeQuery) (page.Node, error) {
 	}
 	out := page.Node{
 		Path: q.Path, Kind: kindName(n.Kind()), ACL: []page.ACL{}, Data: data, Null: data == nil,
-		Start: q.Start, Rights: rights(func(perm int32) bool { return u.may(n, perm) }),
+		Start: q.Start, Rights: acl.Letters(allowed(func(perm int32) bool { return u.may(n, perm) })),
 		Stat: page.Stat{
 			Czxid: hexadecimal(st.Czxid), Mzxid: hexadecimal(st.Mzxid), Pzxid: hexadecimal(st.Pzxid),
 			Created: st.Ctime, Changed: st.Mtime, Version: st.Version, Cversion: st.Cversion, Aversion: st.Aversion,
@@ -103,12 +97,12 @@ func (u *pageUser) Node(q page.NodeQuery) (page.Node, error) {
 	}
 	out.Start = max(min(out.Start, n.NumChildren()-1), 0)
 	out.Children = n.ChildrenAt(out.Start, pageChildren)
-	acl := n.ACL()
+	entries := n.ACL()
 	if !u.may(n, proto.PermAdmin) {
-		acl = auth.Mask(acl)
+		entries = auth.Mask(entries)
 	}
-	for _, a := range acl {
-		out.ACL = append(out.ACL, page.ACL{Rights: rights(func(perm int32) bool { return a.Perms&perm != 0 }), Scheme: a.ID.Scheme, ID: a.ID.ID})
+	for _, a := range entries {
+		out.ACL = append(out.ACL, page.ACL{Rights: acl.Letters(a.Perms), Scheme: a.ID.Scheme, ID: a.ID.ID})
 	}
 	return out, nil
 }
