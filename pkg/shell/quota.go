@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
 
@@ -45,25 +46,8 @@ func (l Limits) String() string {
 }
 
 func parseLimits(data []byte) Limits {
-	l := Limits{-1, -1, -1, -1}
-	for field := range strings.FieldsFuncSeq(string(data), func(r rune) bool { return r == ',' || r == ';' }) {
-		name, value, _ := strings.Cut(field, "=")
-		n, err := strconv.ParseInt(strings.TrimSuffix(value, "="), 10, 64)
-		if err != nil {
-			continue
-		}
-		switch name {
-		case "count":
-			l.Count = n
-		case "bytes":
-			l.Bytes = n
-		case "countHardLimit":
-			l.HardCount = n
-		case "byteHardLimit":
-			l.HardBytes = n
-		}
-	}
-	return l
+	v := tree.ParseQuotaValues(data)
+	return Limits{Count: v.Count, Bytes: v.Bytes, HardCount: v.CountHard, HardBytes: v.BytesHard}
 }
 
 // of returns the limit that an option sets.

@@ -2,6 +2,7 @@ package trees
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -68,28 +69,10 @@ func decodeFileName(part string) (name string, more bool, err error) {
 	if strings.HasPrefix(part, ".") {
 		return "", false, fmt.Errorf("hidden files are no znodes; for a znode whose name starts with a dot, write %%2E instead of the dot")
 	}
-	var b strings.Builder
-	for i := 0; i < len(part); i++ {
-		c := part[i]
-		if c == '%' {
-			if i+2 >= len(part) || !isHex(part[i+1]) || !isHex(part[i+2]) {
-				return "", false, fmt.Errorf("%q has a %% without two hexadecimal digits; %%25 stands for %%", part)
-			}
-			c = fromHex(part[i+1])<<4 | fromHex(part[i+2])
-			i += 2
-		}
-		b.WriteByte(c)
+	if name, err = url.PathUnescape(part); err != nil {
+		return "", false, fmt.Errorf("%q has a %% without two hexadecimal digits; %%25 stands for %%", part)
 	}
-	return b.String(), more, nil
-}
-
-func isHex(c byte) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'f' }
-
-func fromHex(c byte) byte {
-	if c <= '9' {
-		return c - '0'
-	}
-	return c | 0x20 - 'a' + 10
+	return name, more, nil
 }
 
 // isText reports whether data is text that people can read and edit.
