@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	acls "github.com/zkctl/zkctl/internal/acl"
@@ -23,12 +22,12 @@ type ACL struct {
 func aclCommands() []command.Command {
 	return []command.Command{
 		command.WithPast(command.Command{
-			Name: "getAcl", Args: "PATH", Usage: "print the ACL of a znode", MinArgs: 1, MaxArgs: 1, Run: getACL, JSON: []any{ACL{}},
+			Name: "getAcl", Args: "PATH", Usage: "print the ACL of a znode", MinArgs: 1, MaxArgs: 1, Run: onPath(getACL), JSON: []any{ACL{}},
 			Options: []command.Option{{Name: "s", Usage: "print the znode's metadata, too"}},
 			Example: "getAcl /app",
 		}, getDepth),
 		{
-			Name: "setAcl", Args: "PATH ACL", Usage: "replace the ACL of a znode", MinArgs: 2, MaxArgs: 2, Run: setACL, JSON: []any{Znode{}},
+			Name: "setAcl", Args: "PATH ACL", Usage: "replace the ACL of a znode", MinArgs: 2, MaxArgs: 2, Run: onPath(setACL), JSON: []any{Znode{}},
 			Options: []command.Option{
 				{Name: "s", Usage: "print the znode's metadata after it"},
 				{Name: "v", Value: "VERSION", Usage: "only if the ACL has this version"},
@@ -59,11 +58,7 @@ func typedACL(s *command.Session, text string) ([]client.ACL, error) {
 	return list, err
 }
 
-func getACL(ctx context.Context, s *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func getACL(ctx context.Context, s *command.Session, a command.Args, path string) error {
 	acl, stat, err := s.Client.ACL(ctx, path)
 	if err != nil {
 		return explain(err, path)
@@ -81,22 +76,14 @@ func getACL(ctx context.Context, s *command.Session, a command.Args) error {
 	return printStat(s.Out, stat)
 }
 
-func setACL(ctx context.Context, s *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func setACL(ctx context.Context, s *command.Session, a command.Args, path string) error {
 	acl, err := typedACL(s, a.At(1))
 	if err != nil {
 		return err
 	}
-	v := client.AnyVersion
-	if text, ok := a.Options["v"]; ok {
-		n, err := strconv.ParseInt(text, 10, 32)
-		if err != nil || n < -1 {
-			return command.Usagef("-v %s: not a version, a number such as 3", text)
-		}
-		v = int32(n)
+	v, err := version(a, nil)
+	if err != nil {
+		return err
 	}
 	if a.Has("R") {
 		if a.Has("v") || a.Has("s") || s.JSON {
@@ -105,15 +92,10 @@ func setACL(ctx context.Context, s *command.Session, a command.Args) error {
 		return setACLs(ctx, s, path, acl)
 	}
 	stat, err := s.Client.SetACL(ctx, path, acl, v)
-	switch {
-	case err != nil:
+	if err != nil {
 		return explain(err, path)
-	case s.JSON:
-		return jsontext.Print(s.Out, Znode{Path: path, Stat: newStat(stat)})
-	case a.Has("s"):
-		return printStat(s.Out, stat)
 	}
-	return nil
+	return printWritten(s, a, path, stat)
 }
 
 // setACLs replaces the ACLs of a tree. It lists the tree first, since the new ACL may not allow that.

@@ -64,14 +64,7 @@ func (s *Shell) sessionCommands() []command.Command {
 		},
 		{
 			Name: "getEphemerals", Args: "[PATH]", Usage: "list the ephemeral znodes of this session", MaxArgs: 1, Example: "getEphemerals /app",
-			Run: func(ctx context.Context, to *command.Session, a command.Args) error {
-				path := "/"
-				if len(a.Rest) > 0 {
-					var err error
-					if path, err = existing(a.At(0)); err != nil {
-						return err
-					}
-				}
+			Run: onPath(func(ctx context.Context, to *command.Session, _ command.Args, path string) error {
 				paths, err := to.Client.Ephemerals(ctx, path)
 				if err != nil {
 					return explain(err, path)
@@ -79,7 +72,7 @@ func (s *Shell) sessionCommands() []command.Command {
 				slices.Sort(paths)
 				_, err = fmt.Fprintln(to.Out, list(to, paths))
 				return err
-			},
+			}),
 		},
 	}
 }
@@ -87,7 +80,7 @@ func (s *Shell) sessionCommands() []command.Command {
 func (s *Shell) watchCommands() []command.Command {
 	return []command.Command{
 		{
-			Name: "addWatch", Args: "PATH", Usage: "report all changes of a znode and of those below it", MinArgs: 1, MaxArgs: 1, Run: s.addWatch,
+			Name: "addWatch", Args: "PATH", Usage: "report all changes of a znode and of those below it", MinArgs: 1, MaxArgs: 1, Run: onPath(s.addWatch),
 			Options: []command.Option{{Name: "m", Value: "MODE", Usage: "PERSISTENT: only of the znode and its children; PERSISTENT_RECURSIVE: the default"}},
 			Help:    "It needs servers of version 3.6 or newer. The other commands set watches for one change with -w.",
 			Example: "addWatch /app",
@@ -133,11 +126,7 @@ func (s *Shell) connect(ctx context.Context, _ *command.Session, a command.Args)
 	return err
 }
 
-func (s *Shell) addWatch(ctx context.Context, to *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func (s *Shell) addWatch(ctx context.Context, to *command.Session, a command.Args, path string) error {
 	recursive := true
 	switch mode := a.Options["m"]; mode {
 	case "", "PERSISTENT_RECURSIVE":
@@ -210,11 +199,11 @@ func (s *Shell) help(_ context.Context, to *command.Session, a command.Args) err
 // describe prints the help of a command.
 func describe(w io.Writer, c command.Command) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\n%s\n", c.Usage, strings.TrimSpace(c.Name+" [options] "+c.Args))
-	if len(c.Options) == 0 {
-		b.Reset()
-		fmt.Fprintf(&b, "%s\n\n%s\n", c.Usage, strings.TrimSpace(c.Name+" "+c.Args))
+	name := c.Name
+	if len(c.Options) > 0 {
+		name += " [options]"
 	}
+	fmt.Fprintf(&b, "%s\n\n%s\n", c.Usage, strings.TrimSpace(name+" "+c.Args))
 	width := 0
 	for _, o := range c.Options {
 		width = max(width, len(dashed(o)))

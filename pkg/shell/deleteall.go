@@ -25,13 +25,10 @@ const (
 // maxBatchBytes limits the size of a transaction: the servers refuse requests of more than 1 MB.
 const maxBatchBytes = 400_000
 
-func deleteAll(ctx context.Context, s *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func deleteAll(ctx context.Context, s *command.Session, a command.Args, path string) error {
 	batch := 1000
 	if text, ok := a.Options["b"]; ok {
+		var err error
 		if batch, err = strconv.Atoi(text); err != nil || batch < 1 {
 			return command.Usagef("-b %s: not a number of at least 1", text)
 		}

@@ -47,20 +47,13 @@ func ensembleCommands() []command.Command {
 		},
 		{
 			Name: "sync", Args: "[PATH]", Usage: "wait until this server has all earlier writes", MaxArgs: 1,
-			Run: func(ctx context.Context, s *command.Session, a command.Args) error {
-				path := "/"
-				if len(a.Rest) > 0 {
-					var err error
-					if path, err = existing(a.At(0)); err != nil {
-						return err
-					}
-				}
+			Run: onPath(func(ctx context.Context, s *command.Session, _ command.Args, path string) error {
 				if err := s.Client.Sync(ctx, path); err != nil {
 					return explain(err, path)
 				}
 				_, err := fmt.Fprintln(s.Out, "Sync is OK")
 				return err
-			},
+			}),
 			Example: "sync /",
 		},
 		{

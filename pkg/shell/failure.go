@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"context"
 	"errors"
 	"strings"
 
@@ -58,4 +59,18 @@ func checkPath(path string) error {
 		return command.Usagef("%s", strings.TrimPrefix(err.Error(), client.ErrBadArguments.Error()+": "))
 	}
 	return nil
+}
+
+// onPath makes the Run function of a command whose first argument is an existing znode, or the root if it is left out.
+func onPath(run func(ctx context.Context, s *command.Session, a command.Args, path string) error) func(context.Context, *command.Session, command.Args) error {
+	return func(ctx context.Context, s *command.Session, a command.Args) error {
+		if len(a.Rest) == 0 {
+			return run(ctx, s, a, "/")
+		}
+		path, err := existing(a.At(0))
+		if err != nil {
+			return err
+		}
+		return run(ctx, s, a, path)
+	}
 }

@@ -66,28 +66,24 @@ func quotaCommands() []command.Command {
 	}
 	return []command.Command{
 		{
-			Name: "listquota", Args: "PATH", Usage: "print the quota of a znode and how much of it is used", MinArgs: 1, MaxArgs: 1, Run: listQuota, JSON: []any{Quota{}},
+			Name: "listquota", Args: "PATH", Usage: "print the quota of a znode and how much of it is used", MinArgs: 1, MaxArgs: 1, Run: onPath(listQuota), JSON: []any{Quota{}},
 			Example: "listquota /app",
 		},
 		{
-			Name: "setquota", Args: "PATH", Usage: "limit the znodes and the data below a znode", MinArgs: 1, MaxArgs: 1, Run: setQuota,
+			Name: "setquota", Args: "PATH", Usage: "limit the znodes and the data below a znode", MinArgs: 1, MaxArgs: 1, Run: onPath(setQuota),
 			Options: limit("LIMIT"),
 			Help:    "Limits that are not given stay as they are. -b and -B take sizes such as 50MiB. Servers from 3.7 on know -N and -B, and need enforceQuota=true for them.",
 			Example: "setquota -n 1000 -B 5000000 /app",
 		},
 		{
-			Name: "delquota", Args: "PATH", Usage: "delete the quota of a znode, or one of its limits", MinArgs: 1, MaxArgs: 1, Run: deleteQuota,
+			Name: "delquota", Args: "PATH", Usage: "delete the quota of a znode, or one of its limits", MinArgs: 1, MaxArgs: 1, Run: onPath(deleteQuota),
 			Options: limit(""),
 			Example: "delquota /app",
 		},
 	}
 }
 
-func listQuota(ctx context.Context, s *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func listQuota(ctx context.Context, s *command.Session, a command.Args, path string) error {
 	at := quotaRoot + path + limitsOf
 	limits, _, err := s.Client.Get(ctx, at)
 	if err != nil && !errors.Is(err, client.ErrNoNode) {
@@ -112,11 +108,7 @@ func listQuota(ctx context.Context, s *command.Session, a command.Args) error {
 	return err
 }
 
-func setQuota(ctx context.Context, s *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func setQuota(ctx context.Context, s *command.Session, a command.Args, path string) error {
 	switch {
 	case len(a.Options) == 0:
 		return command.Usagef("setquota needs a limit: -n, -b, -N or -B")
@@ -194,11 +186,7 @@ func createQuota(ctx context.Context, c *client.Client, path string, l Limits) e
 	return explain(err, at+limitsOf)
 }
 
-func deleteQuota(ctx context.Context, s *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func deleteQuota(ctx context.Context, s *command.Session, a command.Args, path string) error {
 	at := quotaRoot + path + limitsOf
 	data, stat, err := s.Client.Get(ctx, at)
 	if errors.Is(err, client.ErrNoNode) {

@@ -71,11 +71,7 @@ func readCommands() []command.Command {
 		}, statDepth),
 		{
 			Name: "getAllChildrenNumber", Args: "PATH", Usage: "count the znodes below a znode", MinArgs: 1, MaxArgs: 1,
-			Run: func(ctx context.Context, s *command.Session, a command.Args) error {
-				path, err := existing(a.At(0))
-				if err != nil {
-					return err
-				}
+			Run: onPath(func(ctx context.Context, s *command.Session, _ command.Args, path string) error {
 				n, err := s.Client.AllChildrenNumber(ctx, path)
 				if err != nil {
 					return explain(err, path)
@@ -85,7 +81,7 @@ func readCommands() []command.Command {
 				}
 				_, err = fmt.Fprintln(s.Out, n)
 				return err
-			},
+			}),
 			Example: "getAllChildrenNumber /app",
 			JSON:    []any{descendants{}},
 		},

@@ -29,7 +29,7 @@ func writeCommands() []command.Command {
 	}
 	version := command.Option{Name: "v", Value: "VERSION", Usage: "only if the znode has this version"}
 	all := command.Command{
-		Name: "deleteall", Aliases: []string{"rmr"}, Args: "PATH", Usage: "delete a znode and all znodes below it", MinArgs: 1, MaxArgs: 1, Run: deleteAll,
+		Name: "deleteall", Aliases: []string{"rmr"}, Args: "PATH", Usage: "delete a znode and all znodes below it", MinArgs: 1, MaxArgs: 1, Run: onPath(deleteAll),
 		Options: []command.Option{
 			{Name: "b", Value: "N", Usage: "znodes in one transaction (default 1000)"},
 			{Name: "yes", Usage: "do not ask"},
@@ -53,13 +53,13 @@ func writeCommands() []command.Command {
 			Example: `create /app/config "a=1 b=2" world:anyone:r`,
 		},
 		{
-			Name: "set", Args: "PATH DATA [VERSION]", Usage: "replace the data of a znode", MinArgs: 1, MaxArgs: 3, Run: set, JSON: []any{Znode{}},
+			Name: "set", Args: "PATH DATA [VERSION]", Usage: "replace the data of a znode", MinArgs: 1, MaxArgs: 3, Run: onPath(set), JSON: []any{Znode{}},
 			Options: append([]command.Option{{Name: "s", Usage: "print the znode's metadata after it"}, version}, input...),
 			Help:    "Data with spaces needs quotes.",
 			Example: `set /app/config "a=1 b=3"`,
 		},
 		{
-			Name: "delete", Args: "PATH [VERSION]", Usage: "delete a znode without children", MinArgs: 1, MaxArgs: 2, Run: remove,
+			Name: "delete", Args: "PATH [VERSION]", Usage: "delete a znode without children", MinArgs: 1, MaxArgs: 2, Run: onPath(remove),
 			Options: []command.Option{version},
 			Example: "delete /app/config",
 		},
@@ -115,11 +115,7 @@ func version(a command.Args, rest []string) (int32, error) {
 	return 0, command.Usagef("%q after the data: only a version can follow it; data with spaces needs quotes", text)
 }
 
-func set(ctx context.Context, s *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func set(ctx context.Context, s *command.Session, a command.Args, path string) error {
 	data, rest, err := input(ctx, s, a)
 	if err != nil {
 		return err
@@ -132,9 +128,15 @@ func set(ctx context.Context, s *command.Session, a command.Args) error {
 		return err
 	}
 	stat, err := s.Client.Set(ctx, path, data, v)
-	switch {
-	case err != nil:
+	if err != nil {
 		return explain(err, path)
+	}
+	return printWritten(s, a, path, stat)
+}
+
+// printWritten prints the metadata after a write, if that was asked for.
+func printWritten(s *command.Session, a command.Args, path string, stat client.Stat) error {
+	switch {
 	case s.JSON:
 		return jsontext.Print(s.Out, Znode{Path: path, Stat: newStat(stat)})
 	case a.Has("s"):
@@ -239,11 +241,7 @@ func createParents(ctx context.Context, c *client.Client, path string, options .
 	return nil
 }
 
-func remove(ctx context.Context, s *command.Session, a command.Args) error {
-	path, err := existing(a.At(0))
-	if err != nil {
-		return err
-	}
+func remove(ctx context.Context, s *command.Session, a command.Args, path string) error {
 	v, err := version(a, a.Rest[1:])
 	if err != nil {
 		return err

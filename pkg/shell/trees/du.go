@@ -18,7 +18,7 @@ func duCommand() command.Command {
 		JSON:    []any{usage{}},
 		Options: []command.Option{{Name: "d", Value: "DEPTH", Usage: "levels below PATH to show (default 1)"}},
 		MinArgs: 1, MaxArgs: 1,
-		Run: runDu,
+		Run: onZnode(runDu),
 	}
 }
 
@@ -29,11 +29,7 @@ type usage struct {
 	Znodes int    `json:"znodes"`
 }
 
-func runDu(ctx context.Context, s *command.Session, a command.Args) error {
-	root, err := znodeArg(a.At(0))
-	if err != nil {
-		return err
-	}
+func runDu(ctx context.Context, s *command.Session, a command.Args, root string) error {
 	depth, err := depthOf(a, 1)
 	if err != nil {
 		return err

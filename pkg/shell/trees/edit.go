@@ -25,15 +25,11 @@ func editCommand() command.Command {
 		Example: "edit /app/config",
 		MinArgs: 1, MaxArgs: 1,
 		Patient: true,
-		Run:     runEdit,
+		Run:     onZnode(runEdit),
 	}
 }
 
-func runEdit(ctx context.Context, s *command.Session, a command.Args) error {
-	znode, err := znodeArg(a.At(0))
-	if err != nil {
-		return err
-	}
+func runEdit(ctx context.Context, s *command.Session, a command.Args, znode string) error {
 	data, stat, err := s.Client.Get(ctx, znode)
 	if err != nil {
 		return err

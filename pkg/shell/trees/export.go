@@ -33,15 +33,11 @@ func exportCommand() command.Command {
 		},
 		MinArgs: 2, MaxArgs: 2,
 		Patient: true,
-		Run:     runExport,
+		Run:     onZnode(runExport),
 	}
 }
 
-func runExport(ctx context.Context, s *command.Session, a command.Args) error {
-	root, err := znodeArg(a.At(0))
-	if err != nil {
-		return err
-	}
+func runExport(ctx context.Context, s *command.Session, a command.Args, root string) error {
 	file := a.At(1)
 	plainName, packed := strings.CutSuffix(file, ".gz")
 	plainName, short := strings.CutSuffix(plainName, ".tgz")

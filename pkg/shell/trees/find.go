@@ -37,7 +37,7 @@ func findCommand() command.Command {
 			{Name: "acl", Value: "IDENTITY", Usage: "the ACL has digest:bob, or world:anyone:w"},
 		},
 		MinArgs: 1, MaxArgs: 1,
-		Run: runFind,
+		Run: onZnode(runFind),
 	}
 }
 
@@ -132,11 +132,7 @@ func (q *search) option(name, value string, now time.Time) error {
 	return nil
 }
 
-func runFind(ctx context.Context, s *command.Session, a command.Args) error {
-	root, err := znodeArg(a.At(0))
-	if err != nil {
-		return err
-	}
+func runFind(ctx context.Context, s *command.Session, a command.Args, root string) error {
 	q, err := newSearch(a.Options, time.Now())
 	if err != nil {
 		return err

@@ -33,7 +33,7 @@ func logCommand() command.Command {
 		MinArgs: 1, MaxArgs: 1,
 		Patient: true, HostsOnly: true,
 		Offline: func(command.Args) bool { return true },
-		Run:     runLog,
+		Run:     onZnode(runLog),
 	}
 }
 
@@ -122,11 +122,7 @@ func logRange(s *command.Session, a command.Args) (since, until past.Point, err 
 	return since, until, err
 }
 
-func runLog(ctx context.Context, s *command.Session, a command.Args) error {
-	root, err := znodeArg(a.At(0))
-	if err != nil {
-		return err
-	}
+func runLog(ctx context.Context, s *command.Session, a command.Args, root string) error {
 	since, until, err := logRange(s, a)
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ func treeCommand() command.Command {
 		JSON:    []any{znodeJSON{}},
 		Options: []command.Option{depthOption, {Name: "s", Usage: "show the sizes of the data"}},
 		MinArgs: 1, MaxArgs: 1,
-		Run: runTree,
+		Run: onZnode(runTree),
 	}
 }
 
@@ -101,11 +101,7 @@ func (d *denials) err() error {
 	return fmt.Errorf("no permission to read %s: %w", humanize.Count(d.n, "znode"), d.first)
 }
 
-func runTree(ctx context.Context, s *command.Session, a command.Args) error {
-	root, err := znodeArg(a.At(0))
-	if err != nil {
-		return err
-	}
+func runTree(ctx context.Context, s *command.Session, a command.Args, root string) error {
 	depth, err := depthOf(a, -1)
 	if err != nil {
 		return err

@@ -26,7 +26,7 @@ func watchCommand() command.Command {
 		Options: []command.Option{{Name: "R", Usage: "watch everything below PATH, too"}, {Name: "v", Usage: "show the new data"}},
 		MinArgs: 1, MaxArgs: 1,
 		Patient: true,
-		Run:     runWatch,
+		Run:     onZnode(runWatch),
 	}
 }
 
@@ -49,11 +49,7 @@ type watcher struct {
 	data      bool
 }
 
-func runWatch(ctx context.Context, s *command.Session, a command.Args) error {
-	root, err := znodeArg(a.At(0))
-	if err != nil {
-		return err
-	}
+func runWatch(ctx context.Context, s *command.Session, a command.Args, root string) error {
 	w := &watcher{s: s, c: s.Client, path: root, recursive: a.Has("R"), data: a.Has("v")}
 	if _, err := w.c.Stat(ctx, root); errors.Is(err, client.ErrNoNode) {
 		fmt.Fprintf(s.Err, "%s does not exist yet\n", root)
