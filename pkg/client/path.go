@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/zkctl/zkctl/internal/zpath"
 )
 
 // CheckPath returns an error with the reason if path is not the path of a znode. Such a path starts with a slash, has no
@@ -43,26 +45,10 @@ func CheckPath(path string) error {
 }
 
 // full returns the path as the server knows it.
-func (c *Client) full(path string) string {
-	switch {
-	case c.chroot == "":
-		return path
-	case path == "/":
-		return c.chroot
-	}
-	return c.chroot + path
-}
+func (c *Client) full(path string) string { return zpath.Below(c.chroot, path) }
 
 // own returns a path from the server as the caller knows it.
-func (c *Client) own(path string) string {
-	if c.chroot == "" {
-		return path
-	}
-	if path = strings.TrimPrefix(path, c.chroot); path == "" {
-		return "/"
-	}
-	return path
-}
+func (c *Client) own(path string) string { return zpath.Within(c.chroot, path) }
 
 // ParseServers splits a connect string as Java clients use it, "zk1:2181,zk2:2181/chroot", into servers and the chroot.
 func ParseServers(s string) (servers []string, chroot string, err error) {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -92,22 +93,11 @@ func count(requests []Request) {
 }
 
 func parseRequest(path string) (Request, bool) {
-	parent, name := split(path)
-	m := requestName.FindStringSubmatch(name)
+	m := requestName.FindStringSubmatch(path[strings.LastIndexByte(path, '/')+1:])
 	if m == nil {
 		return Request{}, false
 	}
 	n, err := strconv.ParseInt(m[5], 10, 64)
 	id := strings.ReplaceAll(m[1], "-", "") + m[3]
-	return Request{Lock: parent, Node: path, Shared: m[2] == "__READ__" || m[4] == "__rlock__", sequence: n, id: id}, err == nil
-}
-
-// split returns the parent and the name of a znode.
-func split(path string) (parent, name string) {
-	for i := len(path) - 1; i >= 0; i-- {
-		if path[i] == '/' {
-			return cmp.Or(path[:i], "/"), path[i+1:]
-		}
-	}
-	return "/", path
+	return Request{Lock: zpath.Parent(path), Node: path, Shared: m[2] == "__READ__" || m[4] == "__rlock__", sequence: n, id: id}, err == nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -100,7 +101,7 @@ func (q *queuer) wait(ctx context.Context, try bool) error {
 		case try:
 			return ErrTaken
 		}
-		if err := awaitDeletion(ctx, q.c, join(q.path, before)); err != nil {
+		if err := awaitDeletion(ctx, q.c, zpath.Child(q.path, before)); err != nil {
 			return err
 		}
 	}
@@ -110,7 +111,7 @@ func (q *queuer) wait(ctx context.Context, try bool) error {
 func (q *queuer) join(ctx context.Context) error {
 	ops := make([]client.Op, len(q.names))
 	for i, name := range q.names {
-		ops[i] = client.CreateOp(join(q.path, prefix(q.id, name)), q.data, client.Ephemeral, client.Sequential)
+		ops[i] = client.CreateOp(zpath.Child(q.path, prefix(q.id, name)), q.data, client.Ephemeral, client.Sequential)
 	}
 	_, err := q.c.Multi(ctx, ops...)
 	switch {
@@ -128,7 +129,7 @@ func (q *queuer) own(children []string) []string {
 	var out []string
 	for _, c := range contenders(children) {
 		if c.id == q.id {
-			out = append(out, join(q.path, c.name))
+			out = append(out, zpath.Child(q.path, c.name))
 		}
 	}
 	return out
@@ -238,6 +239,3 @@ func ensure(ctx context.Context, c *client.Client, path string) error {
 		}
 	}
 }
-
-// join returns the path of a child.
-func join(path, name string) string { return strings.TrimSuffix(path, "/") + "/" + name }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -30,7 +31,7 @@ func Members(ctx context.Context, c *client.Client, path string) ([]Member, erro
 		var out []Member
 		listed, changed := c.LastZxid(), false
 		for _, name := range names {
-			data, stat, err := c.Get(ctx, join(path, name))
+			data, stat, err := c.Get(ctx, zpath.Child(path, name))
 			if err == nil {
 				out = append(out, newMember(name, data, stat))
 			} else if !errors.Is(err, client.ErrNoNode) {
@@ -141,7 +142,7 @@ func (l *memberList) read(ctx context.Context, name string) error {
 }
 
 func (l *memberList) readMember(ctx context.Context, name string) error {
-	data, stat, w, err := l.c.GetW(ctx, join(l.path, name))
+	data, stat, w, err := l.c.GetW(ctx, zpath.Child(l.path, name))
 	if errors.Is(err, client.ErrNoNode) {
 		l.forget(name)
 		return nil

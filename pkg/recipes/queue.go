@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -39,7 +39,7 @@ func Queue(ctx context.Context, c *client.Client, path string) ([]Request, error
 		if !leaseName.MatchString(name) {
 			continue
 		}
-		r, err := describe(ctx, c, join(path, name))
+		r, err := describe(ctx, c, zpath.Child(path, name))
 		if errors.Is(err, client.ErrNoNode) {
 			continue
 		}
@@ -72,7 +72,7 @@ func Unknown(ctx context.Context, c *client.Client, path string) ([]Request, err
 	}
 	for _, name := range children {
 		if !contenderName.MatchString(name) && !leaseName.MatchString(name) {
-			nodes = append(nodes, join(path, name))
+			nodes = append(nodes, zpath.Child(path, name))
 		}
 	}
 	var out []Request
@@ -103,7 +103,7 @@ func requests(ctx context.Context, c *client.Client, path string, list []contend
 			continue // another znode of the same request
 		}
 		seen[k.id] = true
-		r, err := describe(ctx, c, join(path, k.name))
+		r, err := describe(ctx, c, zpath.Child(path, k.name))
 		if errors.Is(err, client.ErrNoNode) {
 			continue // it has ended meanwhile
 		}
@@ -124,12 +124,4 @@ func requests(ctx context.Context, c *client.Client, path string, list []contend
 func describe(ctx context.Context, c *client.Client, node string) (Request, error) {
 	data, stat, err := c.Get(ctx, node)
 	return Request{Node: node, Session: stat.EphemeralOwner, Token: stat.Czxid, Data: data, Since: stat.Created()}, err
-}
-
-// parentOf returns the path of the parent.
-func parentOf(path string) string {
-	if i := strings.LastIndexByte(path, '/'); i > 0 {
-		return path[:i]
-	}
-	return "/"
 }

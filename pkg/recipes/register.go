@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -59,7 +60,7 @@ func (r Registration) changed(err error) {
 
 // during keeps the entry until the session or ctx ends, or a server refuses it.
 func (r Registration) during(ctx context.Context, c *client.Client) error {
-	node := join(r.Path, r.Name)
+	node := zpath.Child(r.Path, r.Name)
 	for {
 		_, err := c.Create(ctx, node, r.Data, client.Ephemeral)
 		switch {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -31,7 +32,7 @@ func Semaphore(ctx context.Context, c *client.Client, path string, slots int, o 
 	if err := q.waitForSlots(ctx, path, slots, o.Try); err != nil {
 		return nil, err
 	}
-	lease := join(path, q.id)
+	lease := zpath.Child(path, q.id)
 	for {
 		children, _, w, err := c.ChildrenW(ctx, path)
 		if err != nil {
@@ -86,7 +87,7 @@ func dropLease(c *client.Client, lease string) {
 func ensureSlots(ctx context.Context, c *client.Client, path string, slots int) error {
 	data, _, err := c.Get(ctx, path)
 	for errors.Is(err, client.ErrNoNode) {
-		if parent := parentOf(path); parent != "/" {
+		if parent := zpath.Parent(path); parent != "/" {
 			if err := ensure(ctx, c, parent); err != nil {
 				return err
 			}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -101,7 +102,7 @@ func below(ctx context.Context, c *client.Client, path string, progress *deletio
 			paths = append(paths, n.path)
 		}
 		for _, name := range l.names {
-			if child := join(n.path, name); child != "/zookeeper" {
+			if child := zpath.Child(n.path, name); child != "/zookeeper" {
 				queue = append(queue, node{path: child})
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -46,7 +47,7 @@ func walk(ctx context.Context, c *client.Client, path string, visit func(path st
 
 func walkBelow(ctx context.Context, c *client.Client, path string, l listed, visit func(path string) error) error {
 	for _, name := range l.names {
-		if err := visit(join(path, name)); err != nil {
+		if err := visit(zpath.Child(path, name)); err != nil {
 			return err
 		}
 	}
@@ -54,27 +55,19 @@ func walkBelow(ctx context.Context, c *client.Client, path string, l listed, vis
 	next := 0
 	for _, name := range l.names {
 		for ; next < len(l.names) && len(ahead) < lookahead; next++ {
-			ahead = append(ahead, children(ctx, c, join(path, l.names[next])))
+			ahead = append(ahead, children(ctx, c, zpath.Child(path, l.names[next])))
 		}
 		child := <-ahead[0]
 		ahead = slices.Delete(ahead, 0, 1)
 		switch {
 		case errors.Is(child.err, client.ErrNoNode):
 		case child.err != nil:
-			return explain(child.err, join(path, name))
+			return explain(child.err, zpath.Child(path, name))
 		default:
-			if err := walkBelow(ctx, c, join(path, name), child, visit); err != nil {
+			if err := walkBelow(ctx, c, zpath.Child(path, name), child, visit); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
-}
-
-// join returns the path of a child.
-func join(parent, name string) string {
-	if parent == "/" {
-		return "/" + name
-	}
-	return parent + "/" + name
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/internal/treeconn"
@@ -89,20 +90,10 @@ func (s *Session) root() string {
 }
 
 // Whole returns a path as the servers know it.
-func (s *Session) Whole(path string) string {
-	if path == "/" && s.root() != "" {
-		return s.root()
-	}
-	return s.root() + path
-}
+func (s *Session) Whole(path string) string { return zpath.Below(s.root(), path) }
 
 // Own is the reverse of Whole.
-func (s *Session) Own(whole string) string {
-	if whole == s.root() {
-		return "/"
-	}
-	return strings.TrimPrefix(whole, s.root())
-}
+func (s *Session) Own(whole string) string { return zpath.Within(s.root(), whole) }
 
 // Hosts returns the history on the hosts.
 func (s *Session) Hosts() (past.Source, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -214,7 +215,7 @@ func (t *transfer) changeOf(old, from *entry) change {
 	if t.counters == resetCounters {
 		from.counter = 0
 	}
-	return changeOf(below(t.dst.path, from.path), old, from)
+	return changeOf(zpath.Below(t.dst.path, from.path), old, from)
 }
 
 // transferred is what cp and mv have done, for programs.

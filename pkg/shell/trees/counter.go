@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/zkctl/zkctl/internal/wire/raise"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -113,7 +114,7 @@ func rehearseSteps(ctx context.Context, c *client.Client, list []shortfall) erro
 		if !s.exists {
 			return nil
 		}
-		_, err := c.Multi(ctx, append(stepOps(nil, s.path, 1), client.CheckOp(childPath(s.path, stepName), client.AnyVersion))...)
+		_, err := c.Multi(ctx, append(stepOps(nil, s.path, 1), client.CheckOp(zpath.Child(s.path, stepName), client.AnyVersion))...)
 		if errors.Is(err, client.ErrNoAuth) {
 			return fmt.Errorf("nothing was changed: to keep its counter of sequential znodes, children of %s must be created and deleted: %w\n"+
 				"use a login that may do that, such as the super user", s.path, client.ErrNoAuth)
@@ -133,10 +134,10 @@ func (t *transfer) checkCounters(ctx context.Context, visit func(*znode) error) 
 		if i, ok := index[path.Dir(z.path)]; ok && ephemeral(z.stat) {
 			list[i].steps++ // it is not copied
 		}
-		system := t.src.path == "/" && t.src.c.Chroot() == "" && inside(z.path, "/zookeeper")
+		system := t.src.path == "/" && t.src.c.Chroot() == "" && zpath.Inside(z.path, "/zookeeper")
 		if n := counterOf(z.stat, z.kids); n > 0 && !system {
 			index[z.path] = len(list)
-			list = append(list, shortfall{path: below(t.dst.path, within(t.src.path, z.path)), counter: n, steps: n - int64(len(z.kids))})
+			list = append(list, shortfall{path: zpath.Below(t.dst.path, zpath.Within(t.src.path, z.path)), counter: n, steps: n - int64(len(z.kids))})
 		}
 		return visit(z)
 	})
@@ -179,7 +180,7 @@ func stepSize(node string) int { return 2*len(node) + 128 }
 
 func stepOps(ops []client.Op, node string, steps int64) []client.Op {
 	for range steps {
-		ops = appendStep(ops, node, childPath(node, stepName))
+		ops = appendStep(ops, node, zpath.Child(node, stepName))
 	}
 	return ops
 }
@@ -188,7 +189,7 @@ func stepOps(ops []client.Op, node string, steps int64) []client.Op {
 func appendStep(ops []client.Op, node, create string) []client.Op {
 	// The child never exists outside of its transaction, so the client's policy has nothing to choose or to warn of.
 	readOnly := client.WithACL(client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
-	return append(ops, client.CreateOp(create, nil, readOnly), client.DeleteOp(childPath(node, stepName), client.AnyVersion))
+	return append(ops, client.CreateOp(create, nil, readOnly), client.DeleteOp(zpath.Child(node, stepName), client.AnyVersion))
 }
 
 // keepCounter notes the counter that a znode must have at the end.

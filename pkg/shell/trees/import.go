@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -128,7 +129,7 @@ func planImport(ctx context.Context, s *command.Session, list []*entry, root str
 			extra = append(extra, from)
 			return nil
 		}
-		c := changeOf(below(root, to.path), from, to)
+		c := changeOf(zpath.Below(root, to.path), from, to)
 		if from != nil {
 			from.data = nil // only its version is needed
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -128,7 +129,7 @@ func fromServer(ctx context.Context, c *client.Client, root string, depth int, p
 		s.ephemerals, s.changed = nil, 0
 		var begun int64
 		l := &loader{c: c, data: true, acl: true, visit: func(e *entry) error {
-			if e.path = within(root, e.path); e.stat.Mzxid > begun {
+			if e.path = zpath.Within(root, e.path); e.stat.Mzxid > begun {
 				s.changed++
 			}
 			if !yield(e, nil) {
@@ -147,7 +148,7 @@ func fromServer(ctx context.Context, c *client.Client, root string, depth int, p
 			case system && (z.path == "/zookeeper" || strings.HasPrefix(z.path, "/zookeeper/")):
 				return nil
 			case ephemeral(z.stat):
-				s.ephemerals = append(s.ephemerals, within(root, z.path))
+				s.ephemerals = append(s.ephemerals, zpath.Within(root, z.path))
 				return nil
 			case z.denied != nil:
 				return z.denied

@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -31,7 +32,7 @@ type deletion struct {
 
 // continues reports whether the deletion goes on with the work of an earlier run.
 func (d *deletion) continues(r *run) bool {
-	if r.last >= d.spans[0].first || !inside(r.top, d.top) && (!d.final.unfinished() || !inside(d.top, r.top)) {
+	if r.last >= d.spans[0].first || !zpath.Inside(r.top, d.top) && (!d.final.unfinished() || !zpath.Inside(d.top, r.top)) {
 		return false
 	}
 	// A pause after a complete subtree looks like the end of a command.
@@ -54,7 +55,7 @@ func (f *runFinder) deletions() []*deletion {
 			recent = slices.Insert(recent, 0, d)
 		}
 		d.spans, d.znodes, d.began = slices.Insert(d.spans, 0, span{r.first, r.last}), d.znodes+r.lasting, r.began
-		if d.sessions = slices.Insert(d.sessions, 0, r.session); inside(d.top, r.top) {
+		if d.sessions = slices.Insert(d.sessions, 0, r.session); zpath.Inside(d.top, r.top) {
 			d.top = r.top
 		}
 	}
@@ -91,7 +92,7 @@ func (f *editFinder) add(c past.Change) {
 	if c.Op == past.Delete {
 		delete(f.alive, c.Path)
 	}
-	if c.Old == nil || c.New == nil || isFirstWrite(c) || inside(c.Old.Path, tree.SystemPath) ||
+	if c.Old == nil || c.New == nil || isFirstWrite(c) || zpath.Inside(c.Old.Path, tree.SystemPath) ||
 		c.Op == past.SetACL && (isClosed(c.Old.ACL) || slices.ContainsFunc(c.Old.ACL, isTemporary)) {
 		return
 	}

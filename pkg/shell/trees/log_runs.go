@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
 
@@ -63,7 +64,7 @@ func (r *run) add(c past.Change) {
 	if r.count == 0 {
 		r.op, r.first, r.began, r.top = c.Op, c.Zxid, c.Time, c.Path
 	}
-	for !inside(c.Path, r.top) {
+	for !zpath.Inside(c.Path, r.top) {
 		r.top, r.withTop = path.Dir(r.top), false
 	}
 	r.count, r.last, r.seen, r.withTop = r.count+1, c.Zxid, c.Time, r.withTop || c.Path == r.top

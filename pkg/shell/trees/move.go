@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -91,7 +92,7 @@ func (t *transfer) moveAtOnce(ctx context.Context) (bool, error) {
 		}
 		c := t.changeOf(old, from)
 		moved = append(moved, from)
-		total += c.size() + change{path: below(t.src.path, from.path)}.size()
+		total += c.size() + change{path: zpath.Below(t.src.path, from.path)}.size()
 		if total > maxTransaction || len(moved) > maxOps || c.from != nil && c.acl {
 			return errLarge
 		}
@@ -148,7 +149,7 @@ func deletions(root string, znodes []*entry, ephemerals []string) []change {
 	var list []change
 	for _, e := range slices.Backward(znodes) {
 		if !stay[e.path] {
-			list = append(list, change{path: below(root, e.path), from: e})
+			list = append(list, change{path: zpath.Below(root, e.path), from: e})
 		}
 	}
 	return list
@@ -194,7 +195,7 @@ func (t *transfer) rehearseDelete(ctx context.Context) error {
 		ephemerals []string
 	)
 	err := walk(ctx, t.src.c, t.src.path, -1, func(z *znode) error {
-		p := within(t.src.path, z.path)
+		p := zpath.Within(t.src.path, z.path)
 		if ephemeral(z.stat) {
 			ephemerals = append(ephemerals, p)
 			return nil
@@ -238,7 +239,7 @@ func (t *transfer) verify(ctx context.Context) error {
 			return nil
 		}
 		if to == nil || !changeOf(from.path, to, from).none() {
-			return fmt.Errorf("%s was changed while it was copied", below(t.src.path, from.path))
+			return fmt.Errorf("%s was changed while it was copied", zpath.Below(t.src.path, from.path))
 		}
 		return nil
 	})

@@ -1,13 +1,13 @@
 package trees
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -79,24 +79,19 @@ func open(ctx context.Context, s *command.Session, places ...*place) (closeAll f
 
 // contains reports whether a znode is inside the tree at p, or is p.
 func (p place) contains(other place) bool {
-	return p.servers == other.servers && inside(other.path, p.path)
-}
-
-// inside reports whether a znode is in the tree at root.
-func inside(path, root string) bool {
-	return root == "/" || path == root || strings.HasPrefix(path, root+"/")
+	return p.servers == other.servers && zpath.Inside(other.path, p.path)
 }
 
 // whole returns the path as the servers know it.
-func (p place) whole() string { return below(cmp.Or(p.c.Chroot(), "/"), p.path) }
+func (p place) whole() string { return zpath.Below(p.c.Chroot(), p.path) }
 
 // apart returns an error if one place is inside the other, in an ensemble that has two names. The same znode has the same stat.
 func apart(ctx context.Context, src, dst place) error {
 	from, to := src.whole(), dst.whole()
 	outer := from
-	if inside(from, to) {
+	if zpath.Inside(from, to) {
 		outer = to
-	} else if !inside(to, from) {
+	} else if !zpath.Inside(to, from) {
 		return nil
 	}
 	if from == to || src.c == dst.c {
@@ -109,7 +104,7 @@ func apart(ctx context.Context, src, dst place) error {
 	}
 	var stats [2]client.Stat
 	for i, c := range []*client.Client{src.c, dst.c} {
-		own := within(cmp.Or(c.Chroot(), "/"), outer)
+		own := zpath.Within(c.Chroot(), outer)
 		err := c.Sync(ctx, own)
 		if err == nil {
 			stats[i], err = c.Stat(ctx, own)

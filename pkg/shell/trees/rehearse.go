@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -48,7 +49,7 @@ func rehearseWrites(ctx context.Context, c *client.Client, changes []change) err
 		return err
 	}
 	return inGroups(ctx, acls, func(ctx context.Context, ch *change) error {
-		create := client.CreateOp(childPath(ch.path, stepName), nil, client.WithACL(ch.to.acl...))
+		create := client.CreateOp(zpath.Child(ch.path, stepName), nil, client.WithACL(ch.to.acl...))
 		invalid, err := tryOut(ctx, c, client.ErrInvalidACL, append([]client.Op{create}, contradiction(ch.path)...)...)
 		if invalid {
 			return fmt.Errorf("%s: nothing was changed: %s: %w; correct its entries, or use servers that know their schemes",
@@ -92,7 +93,7 @@ func (t *transfer) checkSource(ctx context.Context) error {
 		if ephemeral(z.stat) {
 			return nil
 		}
-		node, n := below(t.dst.path, within(t.src.path, z.path)), int(z.stat.DataLength)
+		node, n := zpath.Below(t.dst.path, zpath.Within(t.src.path, z.path)), int(z.stat.DataLength)
 		if n+len(node) > size+len(largest.path) {
 			largest.path, size = node, n
 		}

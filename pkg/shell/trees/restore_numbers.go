@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 )
@@ -99,7 +100,7 @@ func (p *restorePlan) countersFirst() {
 			rank[node] = -1
 		}
 		if c.to.counter > 0 && c.to.awaitsChild() {
-			rank[childPath(c.path, c.to.kids[0])] = -1
+			rank[zpath.Child(c.path, c.to.kids[0])] = -1
 		}
 	}
 	slices.SortStableFunc(p.write, func(a, b change) int { return rank[a.path] - rank[b.path] })

@@ -7,6 +7,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -73,14 +74,14 @@ func (r *restore) readPast(ctx context.Context, a command.Args) (*former, error)
 		return nil, fmt.Errorf("%s was ephemeral at %v; only its client can create it", r.root, t.Zxid)
 	}
 	for z := range t.All() {
-		node := below(top, within(t.Path, z.Path))
+		node := zpath.Below(top, zpath.Within(t.Path, z.Path))
 		switch {
-		case r.isSystem(node) || !inside(node, r.root) && !inside(r.root, node):
+		case r.isSystem(node) || !zpath.Inside(node, r.root) && !zpath.Inside(r.root, node):
 		case z.Kind == tree.Ephemeral:
 			f.ephemerals++
 		default:
 			kids := slices.DeleteFunc(t.Children(z.Path), func(name string) bool {
-				kid, _ := t.Get(childPath(z.Path, name))
+				kid, _ := t.Get(zpath.Child(z.Path, name))
 				return kid.Kind == tree.Ephemeral
 			})
 			f.add(node, z, kids, r.counters)
@@ -120,7 +121,7 @@ func (r *restore) readSequel(ctx context.Context, top string, since past.Point, 
 		return q, err
 	}
 	read, err := past.KeptChanges(ctx, hosts, top, true, since, past.Point{}, func(c past.Change) error {
-		if c.Path = r.s.Own(c.Path); c.Op == past.NotEmpty || inside(c.Path, r.root) {
+		if c.Path = r.s.Own(c.Path); c.Op == past.NotEmpty || zpath.Inside(c.Path, r.root) {
 			q.runs.runOf(c)
 		}
 		switch {

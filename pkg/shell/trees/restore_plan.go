@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 )
@@ -134,7 +135,7 @@ func (r *restore) planFor(ctx context.Context, found map[string]sighting) (*rest
 	for _, e := range r.was.entries {
 		s := found[e.path]
 		switch {
-		case skip != "" && inside(e.path, skip):
+		case skip != "" && zpath.Inside(e.path, skip):
 		case s.now == nil && r.made[e.path]: // an application has consumed it
 			skip = e.path
 		case s.now == nil && r.was.edits[e.path] != nil:
@@ -181,7 +182,7 @@ func (r *restore) planExisting(p *restorePlan, was *entry, s sighting) {
 			return
 		}
 	}
-	if was.implied || !inside(was.path, r.root) || r.made[was.path] { // a parent is only created
+	if was.implied || !zpath.Inside(was.path, r.root) || r.made[was.path] { // a parent is only created
 		return
 	}
 	if s.denied == nil && (r.force || !c.data) && c.writtenVersion() < was.version {
@@ -227,7 +228,7 @@ func isUnfinished(now, was *entry) bool {
 func (r *restore) planNewer(ctx context.Context, p *restorePlan, found map[string]sighting) error {
 	more := make(map[string]int32) // children that were not found
 	for node, s := range found {
-		if inside(node, r.root) {
+		if zpath.Inside(node, r.root) {
 			more[node] += s.now.stat.NumChildren
 			if node != r.root {
 				more[path.Dir(node)]--
@@ -252,14 +253,14 @@ func (r *restore) planNewer(ctx context.Context, p *restorePlan, found map[strin
 		switch {
 		case r.isSystem(z.path):
 		case ephemeral(z.stat):
-			stay = append(stay, within(r.root, z.path))
+			stay = append(stay, zpath.Within(r.root, z.path))
 		case z.denied != nil:
-			stay = append(stay, within(r.root, z.path))
+			stay = append(stay, zpath.Within(r.root, z.path))
 			if !listed[z.path] && (!old || more[z.path] > 0) {
 				p.keep(z.path, keptUnreadable)
 			}
 		case !old:
-			extra = append(extra, &entry{path: within(r.root, z.path), stat: z.stat})
+			extra = append(extra, &entry{path: zpath.Within(r.root, z.path), stat: z.stat})
 		}
 		return nil
 	})

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -89,7 +90,7 @@ func (u *selection) selects(c past.Change) bool {
 		session, known := u.sessions[s.first]
 		selected = selected || known && session == c.Session && s.has(c.Zxid)
 	}
-	return selected && inside(c.Path, u.root) && path.Base(c.Path) != stepName
+	return selected && zpath.Inside(c.Path, u.root) && path.Base(c.Path) != stepName
 }
 
 func (u *selection) add(c past.Change) {

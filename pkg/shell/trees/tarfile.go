@@ -14,6 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
@@ -232,7 +233,7 @@ func (s *fileSet) entry(f diskFile) (*entry, error) {
 			return nil, err
 		}
 		if begun, more = begun+own, continues; !more {
-			p, begun = childPath(p, begun), ""
+			p, begun = zpath.Child(p, begun), ""
 		}
 	}
 	if more {

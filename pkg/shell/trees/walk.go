@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -144,7 +145,7 @@ func (it *item) list(ctx context.Context, c *client.Client, depth int) (err erro
 func (it *item) expand() {
 	after := it
 	for i, name := range it.kids {
-		kid := &item{znode: znode{path: childPath(it.path, name), depth: it.depth + 1, last: i == len(it.kids)-1}, next: after.next}
+		kid := &item{znode: znode{path: zpath.Child(it.path, name), depth: it.depth + 1, last: i == len(it.kids)-1}, next: after.next}
 		after.next = kid
 		after = kid
 	}
@@ -159,34 +160,4 @@ func parallel(n int, f func(i int) error) error {
 	}
 	group.Wait()
 	return cmp.Or(errs...)
-}
-
-// childPath returns the path of a child.
-func childPath(parent, name string) string {
-	if parent == "/" {
-		return "/" + name
-	}
-	return parent + "/" + name
-}
-
-// below returns the path of a znode from its path in a tree, in which the root is "/".
-func below(root, path string) string {
-	switch {
-	case path == "/":
-		return root
-	case root == "/":
-		return path
-	}
-	return root + path
-}
-
-// within returns the path in the tree at root, the reverse of below.
-func within(root, path string) string {
-	switch {
-	case root == "/":
-		return path
-	case path == root:
-		return "/"
-	}
-	return path[len(root):]
 }

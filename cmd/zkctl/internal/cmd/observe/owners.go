@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/clients"
 )
 
@@ -27,12 +28,12 @@ func owners(sessions []clients.Session, znode string) []ownership {
 		locks := make(map[string]bool)
 		for _, r := range s.Requests {
 			locks[r.Node] = true
-			if below(r.Node, znode) {
+			if zpath.Inside(r.Node, znode) {
 				out = append(out, ownership{path: r.Lock, lock: true, shared: r.Shared, ahead: r.Ahead, session: s})
 			}
 		}
 		for _, p := range s.Ephemerals {
-			if !locks[p] && below(p, znode) {
+			if !locks[p] && zpath.Inside(p, znode) {
 				out = append(out, ownership{path: p, session: s})
 			}
 		}

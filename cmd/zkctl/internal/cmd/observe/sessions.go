@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -159,13 +160,8 @@ func checkPath(what, p string) error {
 	return nil
 }
 
-// below reports whether a path is that of a znode or of one below it.
-func below(p, znode string) bool {
-	return znode == "/" || p == znode || strings.HasPrefix(p, znode+"/")
-}
-
 func owns(s clients.Session, znode string) bool {
-	return slices.ContainsFunc(s.Ephemerals, func(p string) bool { return below(p, znode) })
+	return slices.ContainsFunc(s.Ephemerals, func(p string) bool { return zpath.Inside(p, znode) })
 }
 
 func sessionOrder(by string) func(a, b clients.Session) int {
