@@ -71,6 +71,15 @@ func (c *Client) read(ctx context.Context, op proto.Op, path string, kind watchK
 	return d, r.watch, err
 }
 
+// ask sends a request that has only a path.
+func (c *Client) ask(ctx context.Context, op proto.Op, path string) (*jute.Decoder, error) {
+	r, err := c.pathCall(op, path)
+	if err != nil {
+		return nil, err
+	}
+	return c.do(ctx, r)
+}
+
 // Get returns the data of a znode. The data may be changed by the caller.
 func (c *Client) Get(ctx context.Context, path string) ([]byte, Stat, error) {
 	data, stat, _, err := c.get(ctx, path, false)
@@ -169,11 +178,7 @@ func (c *Client) Delete(ctx context.Context, path string, version int32) error {
 
 // ACL returns the ACL of a znode. [Stat] has the version for [Client.SetACL] as Aversion.
 func (c *Client) ACL(ctx context.Context, path string) ([]ACL, Stat, error) {
-	r, err := c.pathCall(proto.OpGetACL, path)
-	var d *jute.Decoder
-	if err == nil {
-		d, err = c.do(ctx, r)
-	}
+	d, err := c.ask(ctx, proto.OpGetACL, path)
 	var list []ACL
 	if err == nil {
 		list = proto.DecodeACLs(d)
@@ -197,10 +202,7 @@ func (c *Client) SetACL(ctx context.Context, path string, acl []ACL, version int
 // Sync waits until the connected server has all changes that were committed when the leader got the request. Later reads
 // of this client include them.
 func (c *Client) Sync(ctx context.Context, path string) error {
-	r, err := c.pathCall(proto.OpSync, path)
-	if err == nil {
-		_, err = c.do(ctx, r)
-	}
+	_, err := c.ask(ctx, proto.OpSync, path)
 	return wrap("sync", path, err)
 }
 
@@ -213,11 +215,7 @@ func (c *Client) Ping(ctx context.Context) error {
 
 // Ephemerals returns the ephemeral znodes of this session at or below a path. It needs servers of version 3.5.5 or newer.
 func (c *Client) Ephemerals(ctx context.Context, path string) ([]string, error) {
-	r, err := c.pathCall(proto.OpGetEphemerals, path)
-	var d *jute.Decoder
-	if err == nil {
-		d, err = c.do(ctx, r)
-	}
+	d, err := c.ask(ctx, proto.OpGetEphemerals, path)
 	if err != nil {
 		return nil, wrap("list the ephemerals below", path, err)
 	}
@@ -230,11 +228,7 @@ func (c *Client) Ephemerals(ctx context.Context, path string) ([]string, error) 
 
 // AllChildrenNumber returns how many znodes there are below a znode. It needs servers of version 3.5.5 or newer.
 func (c *Client) AllChildrenNumber(ctx context.Context, path string) (int, error) {
-	r, err := c.pathCall(proto.OpGetAllChildrenNumber, path)
-	var d *jute.Decoder
-	if err == nil {
-		d, err = c.do(ctx, r)
-	}
+	d, err := c.ask(ctx, proto.OpGetAllChildrenNumber, path)
 	if err != nil {
 		return 0, wrap("count the znodes below", path, err)
 	}
