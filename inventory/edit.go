@@ -81,13 +81,10 @@ type editor struct {
 }
 
 func newEditor(src Source, name string) (*editor, error) {
-	e := &editor{src: src, doc: newDocument(src), text: textfile.Decode(src.Text)}
-	r := &report{}
-	tree := parseTree(e.doc, r)
-	if err := r.err(nil); err != nil {
+	e, tree, err := parseForEdit(src)
+	if err != nil {
 		return nil, err
 	}
-	e.lines = lineStarts(e.text)
 	hosts := tree.get("hosts")
 	if hosts == nil || hosts.kind != sequence {
 		return nil, ErrNoHost
@@ -103,11 +100,7 @@ func newEditor(src Source, name string) (*editor, error) {
 	if err := yaml.Unmarshal(e.doc.text, &root); err != nil {
 		return nil, err // not reached: parseTree has parsed it
 	}
-	for i := 0; i+1 < len(root.Content[0].Content); i += 2 {
-		if root.Content[0].Content[i].Value == "hosts" {
-			e.list = root.Content[0].Content[i+1]
-		}
-	}
+	_, e.list = child(root.Content[0], "hosts")
 	if e.list == nil || e.list.Kind != yaml.SequenceNode || e.item().Kind != yaml.MappingNode {
 		return nil, editError(hosts.items[e.at].problem("edit it by hand, and run zkctl install", "this host is written with an alias"))
 	}
@@ -169,12 +162,9 @@ func (e *editor) set(key, value string) ([]byte, error) {
 		host.pairs = append(host.pairs, pair{&node{text: key}, &node{text: value}})
 	}
 	item := e.item()
-	for i := 0; i+1 < len(item.Content); i += 2 {
-		if item.Content[i].Value != key {
-			continue
-		}
-		start := e.offset(item.Content[i+1])
-		end := e.scalarEnd(start, item.Content[i+1])
+	if _, old := child(item, key); old != nil {
+		start := e.offset(old)
+		end := e.scalarEnd(start, old)
 		if end > start && e.text[start] == '\'' {
 			return e.replace(start, end, want, "'"+value+"'", quoted)
 		}
@@ -365,4 +355,13 @@ func flowEnd(text []byte, start int) int {
 		}
 	}
 	return -1
+}
+
+// parseForEdit returns an editor that knows the lines of a valid file, and the tree of the file.
+func parseForEdit(src Source) (*editor, *node, error) {
+	e := &editor{src: src, doc: newDocument(src), text: textfile.Decode(src.Text)}
+	e.lines = lineStarts(e.text)
+	r := &report{}
+	tree := parseTree(e.doc, r)
+	return e, tree, r.err(nil)
 }

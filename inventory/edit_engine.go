@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"gopkg.in/yaml.v3"
-
-	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 // EditEngine plans a change of the engine of some hosts, or of all hosts if none are named. If the hosts have that engine
@@ -117,17 +115,15 @@ const topLevel = -1
 
 // openEditor returns an editor for a whole file, and the tree of the file.
 func openEditor(src Source) (*editor, *node, error) {
-	e := &editor{src: src, doc: newDocument(src), text: textfile.Decode(src.Text)}
-	r := &report{}
-	tree := parseTree(e.doc, r)
-	if err := r.err(nil); err != nil {
+	e, tree, err := parseForEdit(src)
+	if err != nil {
 		return nil, nil, err
 	}
 	var root yaml.Node
 	if err := yaml.Unmarshal(e.doc.text, &root); err != nil || tree == nil || tree.kind != mapping {
 		return nil, nil, errors.Join(err, ErrNoHost)
 	}
-	e.lines, e.root = lineStarts(e.text), root.Content[0]
+	e.root = root.Content[0]
 	_, e.list = child(e.root, "hosts")
 	return e, tree, nil
 }

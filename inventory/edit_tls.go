@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"gopkg.in/yaml.v3"
-
-	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 // EditManagedTLS plans a change of tls.managed in the files of an inventory. The key is changed where it is set, or added
@@ -37,10 +35,8 @@ func EditManagedTLS(paths []string, on bool) (*Edit, error) {
 // byte for byte. If there is nothing to change, the error is [ErrNoHost]. A file without the key only gets it if it lists
 // hosts.
 func SetManagedTLS(src Source, on bool) ([]byte, error) {
-	e := &editor{src: src, doc: newDocument(src), text: textfile.Decode(src.Text)}
-	r := &report{}
-	tree := parseTree(e.doc, r)
-	if err := r.err(nil); err != nil {
+	e, tree, err := parseForEdit(src)
+	if err != nil {
 		return nil, err
 	}
 	word := map[bool]string{true: "true", false: "false"}[on]
@@ -48,7 +44,6 @@ func SetManagedTLS(src Source, on bool) ([]byte, error) {
 	if now != nil && now.text == word || now == nil && (!on || tree.get("hosts") == nil) {
 		return nil, ErrNoHost
 	}
-	e.lines = lineStarts(e.text)
 	var root yaml.Node
 	if err := yaml.Unmarshal(e.doc.text, &root); err != nil {
 		return nil, err // not reached: parseTree has parsed it
