@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -370,24 +371,18 @@ func memberLists(f Facts) []Finding {
 }
 
 // memberDifference says what the servers with these names have for one id in their lists. It returns "" if all have the same.
-func memberDifference(id int64, names []string, lists []config.Membership) string {
-	on := make(map[string][]string)
-	var order []string
-	for i, list := range lists {
+func memberDifference(id int64, names []string, members []config.Membership) string {
+	var on lists.Groups
+	for i, list := range members {
 		entry := "missing"
 		if member, ok := list.Server(id); ok {
 			entry = member.String()
 		}
-		if on[entry] == nil {
-			order = append(order, entry)
-		}
-		on[entry] = append(on[entry], names[i])
+		on.Add(names[i], entry)
 	}
-	if len(order) < 2 {
+	if len(on.Keys) < 2 {
 		return ""
 	}
-	for i, entry := range order {
-		order[i] = entry + " on " + strings.Join(on[entry], ", ")
-	}
-	return fmt.Sprintf("server.%d is %s", id, strings.Join(order, " but "))
+	parts := lists.Map(on.Keys, func(entry string) string { return entry + " on " + strings.Join(on.Values[entry], ", ") })
+	return fmt.Sprintf("server.%d is %s", id, strings.Join(parts, " but "))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Limits of the findings about hosts.
@@ -76,27 +77,19 @@ func (s Server) expiring(now time.Time) []Certificate {
 
 // versions: the servers do not all have the same version.
 func versions(f Facts) []Finding {
-	byVersion := make(map[string][]string)
-	var order []string
+	var byVersion lists.Groups
 	for _, s := range f.Servers {
 		v, _, _ := strings.Cut(s.Status.Version, ",")
 		v, _, _ = strings.Cut(v, "-${") // Debian's packages have a placeholder for the commit
-		if v == "" {
-			continue
+		if v != "" {
+			byVersion.Add(s.Name, v)
 		}
-		if byVersion[v] == nil {
-			order = append(order, v)
-		}
-		byVersion[v] = append(byVersion[v], s.Name)
 	}
-	if len(order) < 2 {
+	if len(byVersion.Keys) < 2 {
 		return nil
 	}
-	slices.Sort(order)
-	var parts []string
-	for _, v := range order {
-		parts = append(parts, fmt.Sprintf("%s: %s", strings.Join(byVersion[v], ", "), v))
-	}
+	slices.Sort(byVersion.Keys)
+	parts := lists.Map(byVersion.Keys, byVersion.Line)
 	found := Finding{Code: MixedVersions, What: "the servers have different versions. " + strings.Join(parts, "; "), Advice: "complete the upgrade or the migration"}
 	apache := f.names(func(s Server) bool { return s.Host != nil && s.Host.Apache })
 	switch {

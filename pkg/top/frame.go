@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -282,25 +283,21 @@ func (m *model) notes(t *table) []string {
 }
 
 func (m *model) clientNotes(rows int) []string {
-	var out, causes []string
-	silent := make(map[string][]string) // servers by cause
+	var out []string
+	var silent lists.Groups // servers by cause
 	waiting, whitelist := 0, false
 	for i, c := range m.connected {
 		switch {
 		case m.ensemble.Members[i].State != fourletter.Serving: // the reason is known
 		case c.err != nil:
-			cause := m.cause(c.err)
-			if silent[cause] == nil {
-				causes = append(causes, cause)
-			}
-			silent[cause] = append(silent[cause], m.text(m.servers[i].Name))
+			silent.Add(m.text(m.servers[i].Name), m.cause(c.err))
 			whitelist = whitelist || hidden(c.err)
 		case c.at.IsZero():
 			waiting++
 		}
 	}
-	for _, cause := range causes {
-		out = append(out, fmt.Sprintf("clients not known of %s: %s", strings.Join(silent[cause], ", "), cause))
+	for _, cause := range silent.Keys {
+		out = append(out, fmt.Sprintf("clients not known of %s: %s", strings.Join(silent.Values[cause], ", "), cause))
 	}
 	if whitelist && m.servers[0].Admin == "" {
 		out = append(out, "try: zkctl top --admin-port 8080 asks the AdminServers instead")

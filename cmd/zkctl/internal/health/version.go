@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -43,8 +44,7 @@ func shortVersion(v string) string {
 
 // writeVersions prints the versions of the servers, if there is no room for the column.
 func (s *Survey) writeVersions(w io.Writer) {
-	var versions []string
-	on := make(map[string][]string)
+	var on lists.Groups
 	for i, m := range s.Members {
 		if m.State != fourletter.Serving {
 			continue
@@ -53,14 +53,11 @@ func (s *Survey) writeVersions(w io.Writer) {
 		if own := zkctlVersion(m.Version); own != "" {
 			v = "zkctl " + own
 		}
-		if on[v] == nil {
-			versions = append(versions, v)
-		}
-		on[v] = append(on[v], s.Targets[i].Name)
+		on.Add(s.Targets[i].Name, v)
 	}
-	for _, v := range versions {
-		if len(versions) > 1 {
-			v += " on " + strings.Join(on[v], ", ")
+	for _, v := range on.Keys {
+		if len(on.Keys) > 1 {
+			v += " on " + strings.Join(on.Values[v], ", ")
 		}
 		fmt.Fprintf(w, "  version: %s\n", v)
 	}
