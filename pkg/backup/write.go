@@ -14,6 +14,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
 // Write writes a backup of a snapshot to a directory and returns its path. It sets Format, Zxid, Epoch, Znodes and Files
@@ -44,7 +46,7 @@ func Write(ctx context.Context, dir, snapshot string, m Manifest) (path string, 
 	if err != nil {
 		return "", m, errors.Join(fmt.Errorf("write %s: %w", path, err), os.Remove(part.Name()))
 	}
-	return path, m, syncDir(dir)
+	return path, m, disk.OS{}.SyncDir(dir)
 }
 
 // describe loads a snapshot and completes the manifest.
@@ -100,15 +102,6 @@ func pack(ctx context.Context, w io.Writer, snapshot string, m Manifest) error {
 		return err
 	}
 	return cmp.Or(out.Close(), packed.Close())
-}
-
-// syncDir makes the names in a directory durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 // reader reads until its context ends.

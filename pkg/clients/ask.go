@@ -69,14 +69,13 @@ var ErrNotCounted = errors.New("the server does not count who writes: only those
 
 // Busy returns the writes of the last minutes in the whole ensemble.
 func (s Server) Busy(ctx context.Context) (fourletter.BusyAnswer, error) {
-	// A server that does not know the word takes it for a length, and logs that as an error.
-	text, err := s.Client.Ask(ctx, s.Address, fourletter.Srvr)
+	ours, err := s.isZkctl(ctx)
 	if err != nil {
 		return fourletter.BusyAnswer{}, err
 	}
 	notCounted := &fourletter.AskError{Word: fourletter.Busy, Address: s.Address, Err: ErrNotCounted,
 		Try: "find the writers in the transaction log, on the host of the server: zkctl txnlog stats DATALOGDIR"}
-	if srvr, err := fourletter.ParseSrvr(text); err != nil || !strings.Contains(srvr.Version, "-zkctl-") {
+	if !ours {
 		return fourletter.BusyAnswer{}, notCounted
 	}
 	a, err := ask(ctx, s, fourletter.Busy, fourletter.ParseBusy, (*adminAnswer).busy)
@@ -135,4 +134,12 @@ func askAgain[A any](ctx context.Context, s Server, word string, parse func([]by
 		}
 	}
 	return first
+}
+
+// isZkctl reports whether the server may know the words that zkctl adds. A server that does not know a word takes it for a
+// length, and logs that as an error.
+func (s Server) isZkctl(ctx context.Context) (bool, error) {
+	text, err := s.Client.Ask(ctx, s.Address, fourletter.Srvr)
+	srvr, invalid := fourletter.ParseSrvr(text)
+	return invalid == nil && strings.Contains(srvr.Version, "-zkctl-"), err
 }

@@ -13,12 +13,11 @@ var ErrNoLogins = errors.New("the server does not tell the logins of its clients
 
 // Logins returns the login of each session that is connected to this server.
 func (s Server) Logins(ctx context.Context) (map[fourletter.SessionID]fourletter.Login, error) {
-	// A server that does not know the word takes it for a length, and logs that as an error.
-	text, err := s.Client.Ask(ctx, s.Address, fourletter.Srvr)
+	ours, err := s.isZkctl(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if srvr, err := fourletter.ParseSrvr(text); err != nil || !strings.Contains(srvr.Version, "-zkctl-") {
+	if !ours {
 		return nil, ErrNoLogins
 	}
 	a, err := ask(ctx, s, fourletter.Logn, fourletter.ParseLogn, func(a *adminAnswer) fourletter.LognAnswer { return a.LognAnswer })

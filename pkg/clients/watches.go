@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/watchquery"
@@ -25,14 +24,13 @@ type WatchResult struct {
 // patience for its watches.
 func QueryWatches(ctx context.Context, servers []Server, q watchquery.Query, patience time.Duration) ([]WatchResult, []Missing) {
 	return each(servers, func(s Server) (r WatchResult, err error) {
-		text, err := s.Client.Ask(ctx, s.Address, fourletter.Srvr)
+		ours, err := s.isZkctl(ctx)
 		if err != nil && !errors.Is(err, fourletter.ErrNotWhitelisted) {
 			return r, err
 		}
 		s.Client.Timeout = max(s.Client.Timeout, patience)
-		// A server that does not know the word takes it for a length, and logs that as an error.
 		err = errNoQuery
-		if srvr, _ := fourletter.ParseSrvr(text); strings.Contains(srvr.Version, "-zkctl-") {
+		if ours {
 			r, err = s.askQuery(ctx, q)
 		}
 		if errors.Is(err, errNoQuery) {

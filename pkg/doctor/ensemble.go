@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -56,7 +57,7 @@ func noQuorum(f Facts) []Finding {
 	enough := f.quorum(func(s Server) bool { return seeks(s) && !s.reports(condition.WaitsForVoters) && !s.lostID() })
 	found := Finding{Code: NoQuorum, What: fmt.Sprintf("no server serves clients: the quorum is %s of %d voters", f.votes().Need(voters), voters)}
 	if len(away) > 0 {
-		found.What += ", and " + strings.Join(away, ", ") + " " + isAre(away) + " down"
+		found.What += ", and " + strings.Join(away, ", ") + " " + humanize.Plural(len(away), "is", "are") + " down"
 	}
 	for _, s := range f.Servers {
 		if seeks(s) && s.Host != nil && s.Host.Log.Seeks != "" {
@@ -94,13 +95,6 @@ func noQuorum(f Facts) []Finding {
 	}
 	f.adviseRescue(&found)
 	return []Finding{found}
-}
-
-func isAre(names []string) string {
-	if len(names) == 1 {
-		return "is"
-	}
-	return "are"
 }
 
 // twoLeaders: more than one server says that it leads.

@@ -1,7 +1,6 @@
 package top
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,13 +8,9 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
-
-// asRemedy finds an error that says what to do.
-func asRemedy(err error, to *interface{ Remedy() string }) bool {
-	return errors.As(err, to) && (*to).Remedy() != ""
-}
 
 // page collects lines of names and values.
 type page struct {
@@ -61,10 +56,7 @@ func (p *page) title(text string) {
 // problem adds an error and its remedy.
 func (p *page) problem(label string, err error) {
 	p.add(label, "%v", err)
-	var advice interface{ Remedy() string }
-	if asRemedy(err, &advice) {
-		p.add("try", "%s", advice.Remedy())
-	}
+	p.add("try", "%s", problem.Remedy(err))
 }
 
 // detailText describes the selected row.

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // The smallest screen.
@@ -264,9 +265,8 @@ func (m *model) notes(t *table) []string {
 		switch {
 		case m.busyErr != nil:
 			out = append(out, "the writes are not known: "+m.cause(m.busyErr))
-			var advice interface{ Remedy() string }
-			if asRemedy(m.busyErr, &advice) {
-				out = append(out, "try: "+m.text(advice.Remedy()))
+			if do := problem.Remedy(m.busyErr); do != "" {
+				out = append(out, "try: "+m.text(do))
 			}
 		case m.busy == nil:
 			out = append(out, m.asking())

@@ -234,9 +234,6 @@ func (t *transfer) report(done string) error {
 	if t.out.Changed > 0 {
 		fmt.Fprintf(out, ", %d of them overwritten", t.out.Changed)
 	}
-	if len(t.ephemerals) > 0 {
-		fmt.Fprintf(out, ", and left out %s", humanize.Count(len(t.ephemerals), "ephemeral znode"))
-	}
-	fmt.Fprintln(out)
+	fmt.Fprintln(out, leftOut(len(t.ephemerals)))
 	return out.Flush()
 }

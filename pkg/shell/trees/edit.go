@@ -2,6 +2,7 @@ package trees
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,13 +105,7 @@ func writeEdited(ctx context.Context, s *command.Session, znode string, data []b
 // runEditor waits until the user has left the editor. It does not end the editor when the connection is lost; Ctrl-C reaches the
 // editor itself.
 func runEditor(s *command.Session, file string) error {
-	editor := "vi"
-	for _, name := range []string{"VISUAL", "EDITOR"} {
-		if v := os.Getenv(name); v != "" {
-			editor = v
-			break
-		}
-	}
+	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), "vi")
 	// As git does: the variable may have options, which a shell splits.
 	cmd := exec.Command("sh", "-c", editor+` "$@"`, editor, file)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.In, s.Out, tty.Direct(s.Err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
 // backupReport is the newest scheduled backup that a server reports.
@@ -30,10 +31,7 @@ func (s *Survey) lastBackup() (last *backupReport) {
 
 // writeLastBackup prints the age of the last good backup, if backups are scheduled.
 func (s *Survey) writeLastBackup(w io.Writer) {
-	reported := false
-	for _, m := range s.Members {
-		reported = reported || m.Backup != nil
-	}
+	reported := slices.ContainsFunc(s.Members, func(m fourletter.Member) bool { return m.Backup != nil })
 	switch last := s.lastBackup(); {
 	case last != nil:
 		fmt.Fprintf(w, "  last backup: %s: %s\n", ago(last.Time), ui.Printable(ui.OneLine(strings.TrimSuffix(last.Server+":"+last.File, ":"))))

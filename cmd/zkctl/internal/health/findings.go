@@ -32,7 +32,7 @@ func (s *Survey) Findings() []doctor.Finding {
 			server.Voter, server.There, server.Adopted = t.Role == inventory.Participant, SudoThere(t), t.IsApache()
 		}
 		if s.Before != nil {
-			server.Before, server.Metrics = s.Before[i], numbers(m.Mntr)
+			server.Before, server.Metrics = s.Before[i], Numbers(m.Mntr)
 		}
 		f.Servers = append(f.Servers, server)
 	}
@@ -40,8 +40,8 @@ func (s *Survey) Findings() []doctor.Finding {
 	return doctor.Diagnose(f)
 }
 
-// numbers returns the values of mntr that are numbers.
-func numbers(a fourletter.MntrAnswer) map[string]float64 {
+// Numbers returns the values of mntr that are numbers.
+func Numbers(a fourletter.MntrAnswer) map[string]float64 {
 	out := make(map[string]float64, len(a.Pairs))
 	for _, p := range a.Pairs {
 		if n, err := strconv.ParseFloat(p.Value, 64); err == nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -225,16 +226,11 @@ func (s *Survey) Exit() error {
 func (s *Survey) try() []string {
 	var out []string
 	for _, c := range s.conditions() {
-		if c.Do != "" && !slices.Contains(out, c.Do) {
-			out = append(out, c.Do)
+		if c.Do != "" {
+			out = lists.Add(out, c.Do)
 		}
 	}
-	for _, do := range s.tryElse() {
-		if !slices.Contains(out, do) {
-			out = append(out, do)
-		}
-	}
-	return out
+	return lists.Add(out, s.tryElse()...)
 }
 
 // conditions returns the problems that the servers report.
@@ -326,17 +322,11 @@ func token(phrase string) string { return strings.ReplaceAll(phrase, " ", "_") }
 
 func (s *Survey) Report() EnsembleReport {
 	r := EnsembleReport{
-		Ensemble: s.Name, Conditions: s.conditions(), Verdict: token(s.Verdict.String()), Reasons: s.Reasons, Try: s.try(), Notes: s.notes(),
+		Ensemble: s.Name, Conditions: s.conditions(), Verdict: token(s.Verdict.String()), Reasons: append([]string{}, s.Reasons...), Try: append([]string{}, s.try()...), Notes: s.notes(),
 		Servers: make([]serverReport, len(s.Members)), Findings: []FindingReport{}, Connect: s.connectString(),
 	}
 	for _, f := range s.Findings() {
 		r.Findings = append(r.Findings, ReportFinding(f))
-	}
-	if r.Reasons == nil {
-		r.Reasons = []string{}
-	}
-	if r.Try == nil {
-		r.Try = []string{}
 	}
 	for i := range s.Members {
 		r.Servers[i] = s.Server(i)

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"crypto/tls"
 	"net"
 	"strconv"
@@ -51,13 +52,7 @@ func (f *TLSFlags) wanted() (yes, given bool) {
 
 // merge returns the files of an inventory, replaced by those of the flags.
 func (f *TLSFlags) merge(base tlsconf.Files) tlsconf.Files {
-	for _, s := range []struct{ flag, to *string }{
-		{&f.files.CA, &base.CA}, {&f.files.ServerName, &base.ServerName},
-	} {
-		if *s.flag != "" {
-			*s.to = *s.flag
-		}
-	}
+	base.CA, base.ServerName = cmp.Or(f.files.CA, base.CA), cmp.Or(f.files.ServerName, base.ServerName)
 	if f.files.Cert != "" {
 		base.Cert, base.Key, base.KeyPasswordFile = f.files.Cert, f.files.Key, f.files.KeyPasswordFile
 	}

@@ -391,17 +391,10 @@ func addressBean(m config.Server, port func(config.Address) int) admin.Object {
 	}
 	return admin.Object{
 		{Name: "empty", Value: len(all) == 0}, {Name: "all_addresses", Value: all}, {Name: "all_reachable_addresses", Value: reached},
-		{Name: "one", Value: first(all)}, {Name: "reachable_address", Value: first(reachedOrAll)},
+		{Name: "one", Value: cmp.Or(all...)}, {Name: "reachable_address", Value: cmp.Or(reachedOrAll...)},
 		{Name: "wildcard_addresses", Value: wild}, {Name: "all_ports", Value: ports}, {Name: "all_host_strings", Value: hosts},
-		{Name: "all_reachable_addresses_or_all", Value: reachedOrAll}, {Name: "reachable_or_one", Value: first(reachedOrAll)},
+		{Name: "all_reachable_addresses_or_all", Value: reachedOrAll}, {Name: "reachable_or_one", Value: cmp.Or(reachedOrAll...)},
 	}
-}
-
-func first(list []string) string {
-	if len(list) == 0 {
-		return ""
-	}
-	return list[0]
 }
 
 // local reports whether a host name or address belongs to this host: only then can a socket

@@ -33,7 +33,7 @@ func (s *Reporter) page(a *adminServer) http.Handler {
 	if !s.Config.Admin.PageEnabled {
 		return nil
 	}
-	p := &pageSource{s: s, admin: a, survey: newSurvey(s), searches: make(chan struct{}, pageSearches), writes: make(chan struct{}, pageWrites)}
+	p := &pageSource{s: s, admin: a, survey: &survey{s: s}, searches: make(chan struct{}, pageSearches), writes: make(chan struct{}, pageWrites)}
 	return page.Handler(page.Config{Source: p, Gate: p, MaxData: s.Config.JuteMaxBuffer})
 }
 

@@ -56,8 +56,6 @@ type member struct {
 	noPort  bool // its port is unknown, so it is not asked
 }
 
-func newSurvey(s *Reporter) *survey { return &survey{s: s} }
-
 // latest returns the last answers, or new ones if these are too old. If ctx ends first, they may be old or missing.
 func (v *survey) latest(ctx context.Context) *surveyed {
 	v.mu.Lock()

@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -298,7 +299,7 @@ func (o *benchOptions) run(ctx context.Context, loads []bench.Load) (err error) 
 
 // announce says on a terminal what is being measured.
 func (o *benchOptions) announce(l bench.Load) {
-	if isTerminal(o.env.Stderr) {
+	if tty.Is(o.env.Stderr) {
 		fmt.Fprintf(o.env.Stderr, "measuring %s, for %s\n", l.Kind, humanize.Duration(l.Warmup+l.Duration))
 	}
 }

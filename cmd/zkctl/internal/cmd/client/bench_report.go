@@ -175,10 +175,7 @@ func newBenchLatency(h *bench.Histogram) benchLatency {
 // table returns the function that prints the report for people.
 func (r *BenchReport) table(to ui.Screen) func(io.Writer) error {
 	return func(w io.Writer) error {
-		compared, processes := len(r.Ensembles) > 1, false
-		for _, x := range r.Results {
-			processes = processes || x.CPU != nil
-		}
+		compared, processes := len(r.Ensembles) > 1, slices.ContainsFunc(r.Results, func(x benchResult) bool { return x.CPU != nil })
 		if compared {
 			for _, e := range r.Ensembles {
 				fmt.Fprintf(w, "%s: %s\n", e.Name, ui.PlainText(strings.Join(e.Servers, ",")))

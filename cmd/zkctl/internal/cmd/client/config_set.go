@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/configfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -106,7 +107,7 @@ func (o *configSetOptions) approve(ctx context.Context, u *configfile.Upload, pa
 	if u.Files == 0 {
 		return confirm(ctx, o.env, ui.PlainText(fmt.Sprintf("%s has no files. Delete the znodes below %s (%d)?", dir, path, deleted)))
 	}
-	if o.env.Stdin == nil || !isTerminal(o.env.Stdin) {
+	if o.env.Stdin == nil || !tty.Is(o.env.Stdin) {
 		return nil
 	}
 	return confirm(ctx, o.env, ui.PlainText(fmt.Sprintf("Delete the znodes below %s that %s lacks (%d)?", path, dir, deleted)))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -58,7 +59,7 @@ func runShell(ctx context.Context, env cmdutil.Environment, f *target.ClientFlag
 	}
 	cfg := shell.Config{
 		Timeout: f.Targets.Timeout, Servers: strings.Join(own.Servers, ","), Commands: shell.Commands(), Version: env.Build.Version,
-		In: env.Stdin, Out: env.Stdout, Err: env.Stderr, Terminal: isTerminal(env.Stdout), History: shellHistory(env), KeepGoing: keepGoing,
+		In: env.Stdin, Out: env.Stdout, Err: env.Stderr, Terminal: tty.Is(env.Stdout), History: shellHistory(env), KeepGoing: keepGoing,
 		CheckACL: f.ACLChecker(env),
 		Report: func(err error) {
 			cmdutil.PrintError(env.Stderr, target.ClientStatus(ctx, target.WithPermissionRemedy(ctx, err, "addauth SCHEME CREDENTIALS adds an identity; getAcl PATH shows who may do what")))

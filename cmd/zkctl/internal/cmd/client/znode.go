@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -147,7 +146,7 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args, typed typedFlags
 	}
 	var watches []*client.Watch
 	s := &command.Session{
-		Client: c, Out: o.output.Stream(o.env.Stdout), Err: o.env.Stderr, Terminal: isTerminal(o.env.Stdout), JSON: o.output.Structured(),
+		Client: c, Out: o.output.Stream(o.env.Stdout), Err: o.env.Stderr, Terminal: tty.Is(o.env.Stdout), JSON: o.output.Structured(),
 		Confirm:  func(ctx context.Context, question string) error { return confirm(ctx, o.env, question) },
 		Watch:    func(_ string, w *client.Watch) { watches = append(watches, w) },
 		CheckACL: o.clients.ACLChecker(o.env),
@@ -175,8 +174,6 @@ func (o *znodeOptions) run(ctx context.Context, a command.Args, typed typedFlags
 func (o *znodeOptions) readsHosts(a command.Args) bool {
 	return o.command.HostsOnly || a.Has("undo") || a.Has("at") && !a.Has("backup") || hostrun.IsOnHost(a.Options["backup"])
 }
-
-func isTerminal(w io.Writer) bool { return tty.Is(w) }
 
 // confirm asks a question, and returns an error if the answer is not yes.
 func confirm(ctx context.Context, env cmdutil.Environment, question string) error {

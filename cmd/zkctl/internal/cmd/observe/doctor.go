@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -186,12 +185,8 @@ func (o *doctorOptions) gather(ctx context.Context, chosen target.Selection) doc
 
 // examineBy is [gather.Network] for a target that cannot be asked from here. It leaves out the list of clients.
 func examineBy(ctx context.Context, t target.Target, timeout time.Duration) doctor.Server {
-	s := doctor.Server{Name: t.Name, Status: t.Status(ctx, timeout), ClientsErr: t.Lacks, Metrics: make(map[string]float64)}
-	for _, p := range s.Status.Mntr.Pairs {
-		if n, err := strconv.ParseFloat(p.Value, 64); err == nil {
-			s.Metrics[p.Key] = n
-		}
-	}
+	s := doctor.Server{Name: t.Name, Status: t.Status(ctx, timeout), ClientsErr: t.Lacks}
+	s.Metrics = health.Numbers(s.Status.Mntr)
 	var answer []byte
 	answer, s.MembersErr = t.Ask(ctx, timeout, fourletter.Conf)
 	conf, _ := fourletter.ParseConf(answer) // without an answer, it is empty
