@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/acl"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -131,10 +132,7 @@ func (c *checker) users() {
 
 // knownUser reports a name that is not in auth.users.
 func (c *checker) knownUser(at *node, name string) {
-	var names []string
-	for _, u := range c.inv.Auth.Users {
-		names = append(names, u.Name)
-	}
+	names := lists.Map(c.inv.Auth.Users, func(u User) string { return u.Name })
 	if slices.Contains(names, name) || slices.Contains(names, "") || len(names) == 0 && c.hasUsers() { // these have faults of their own
 		return
 	}

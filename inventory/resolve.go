@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Server is one host entry with all values filled in: overrides applied, defaults set and paths absolute.
@@ -211,11 +213,7 @@ func (s *resolver) login(i int, h Host, ssh SSH) Login {
 
 // localFiles makes paths on this machine absolute.
 func (s *resolver) localFiles(at *node, paths []string) []string {
-	var out []string
-	for _, p := range paths {
-		out = append(out, s.local(at, p))
-	}
-	return out
+	return lists.Map(paths, func(p string) string { return s.local(at, p) })
 }
 
 // local makes a path on this machine absolute. It replaces ~ with the home directory, and resolves relative paths from

@@ -11,6 +11,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
@@ -299,11 +300,7 @@ func (b *treeBuilder) merged(value *node) []pair {
 	case mapping:
 		return value.pairs
 	case sequence:
-		var out []pair
-		for _, item := range value.items {
-			out = append(out, b.merged(item)...)
-		}
-		return out
+		return lists.Flat(value.items, b.merged)
 	default:
 		b.r.fault(value, "", "<< must refer to a mapping, such as *name for the one with the anchor &name")
 		return nil

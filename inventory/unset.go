@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 )
 
@@ -29,11 +30,7 @@ func (s Server) Need(sections ...string) error { return s.unset.need(sections) }
 
 // UnsetKeys returns the keys whose values are missing, such as config.ssl.keyStore.password.
 func (inv *Inventory) UnsetKeys() []string {
-	var keys []string
-	for _, v := range inv.unset {
-		keys = append(keys, v.key)
-	}
-	return keys
+	return lists.Map(inv.unset, func(v unsetValue) string { return v.key })
 }
 
 func (list unsetValues) need(sections []string) error {

@@ -53,11 +53,7 @@ func unitWord(text string) string {
 
 // unitWords writes a list of words in a unit file.
 func unitWords(list []string) string {
-	out := make([]string, len(list))
-	for i, w := range list {
-		out[i] = unitWord(w)
-	}
-	return strings.Join(out, " ")
+	return strings.Join(lists.Map(list, unitWord), " ")
 }
 
 // unitCommand returns the value of ExecStart=, where $ must be escaped too. This does not apply to the program itself,

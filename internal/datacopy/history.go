@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -56,10 +57,9 @@ type base struct {
 }
 
 func walkFiles(dir string, files []storage.NamedFile) (list []logwalk.File) {
-	for _, f := range files {
-		list = append(list, logwalk.File{Path: filepath.Join(dir, f.Name), Zxid: f.Zxid})
-	}
-	return list
+	return lists.Map(files, func(f storage.NamedFile) logwalk.File {
+		return logwalk.File{Path: filepath.Join(dir, f.Name), Zxid: f.Zxid}
+	})
 }
 
 // load reads the newest valid snapshot.

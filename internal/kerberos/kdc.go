@@ -16,6 +16,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/iana/patype"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 var (
@@ -58,9 +60,7 @@ func (c *Config) logIn(ctx context.Context, own keys) (*ticket, error) {
 		}
 	}
 	for _, kind := range sessionKeyTypes() { // the list is also for the key of the ticket
-		if !slices.Contains(keyTypes, kind) {
-			keyTypes = append(keyTypes, kind)
-		}
+		keyTypes = lists.Add(keyTypes, kind)
 	}
 	request, err := messages.NewASReqForTGT(client.realm, c.requestOptions(keyTypes), client.wire())
 	if err != nil {

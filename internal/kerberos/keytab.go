@@ -12,6 +12,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // A key is an entry of a keytab.
@@ -90,9 +91,5 @@ func (list keys) decrypt(data types.EncryptedData, usage uint32) ([]byte, bool) 
 }
 
 func (list keys) versions() []int {
-	var versions []int
-	for _, k := range list {
-		versions = append(versions, k.version)
-	}
-	return slices.Compact(versions)
+	return slices.Compact(lists.Map(list, func(k key) int { return k.version }))
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/jcmturner/gokrb5/v8/iana/errorcode"
 	"github.com/jcmturner/gokrb5/v8/messages"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // ErrUnreachable means that no KDC answered. A later attempt may succeed.
@@ -29,10 +31,7 @@ type route struct{ network, address string }
 
 // routes returns the KDCs of a realm, first over TCP, then over UDP.
 func (c *Config) routes(ctx context.Context, realm string) ([]route, error) {
-	var addresses []string
-	for _, line := range c.values["realms "+realm+" kdc"] {
-		addresses = append(addresses, strings.Fields(line)...)
-	}
+	addresses := lists.Flat(c.values["realms "+realm+" kdc"], strings.Fields)
 	if len(addresses) == 0 && c.usesDNS() {
 		_, records, err := net.DefaultResolver.LookupSRV(ctx, "kerberos", "tcp", realm+".")
 		if failure, ok := errors.AsType[*net.DNSError](err); ok && !failure.IsNotFound {

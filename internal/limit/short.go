@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 const (
@@ -15,10 +17,7 @@ const (
 
 // List returns the first [Listed] messages, each cut by [Cut], and then one that counts the others.
 func List(messages []string) []string {
-	var out []string
-	for _, m := range messages[:min(len(messages), Listed)] {
-		out = append(out, Cut(m))
-	}
+	out := lists.Map(messages[:min(len(messages), Listed)], Cut)
 	if more := len(messages) - Listed; more > 0 {
 		out = append(out, fmt.Sprintf("and %d more", more))
 	}

@@ -32,6 +32,9 @@ func Filter[T any](all []T, match func(T) bool) (out []T) {
 	return out
 }
 
+// Count returns how many elements match.
+func Count[T any](all []T, match func(T) bool) int { return len(Filter(all, match)) }
+
 // First returns the first element that matches, or the zero value.
 func First[T any](all []T, match func(T) bool) (found T) {
 	if at := slices.IndexFunc(all, match); at >= 0 {
@@ -75,7 +78,7 @@ func (g *Groups) Line(key string) string { return strings.Join(g.Values[key], ",
 // Commonest returns the first of the elements whose key is the most frequent one, and how many have that key.
 func Commonest[T any, K comparable](all []T, key func(T) K) (best T, most int) {
 	for _, e := range all {
-		if n := len(Filter(all, func(o T) bool { return key(o) == key(e) })); n > most {
+		if n := Count(all, func(o T) bool { return key(o) == key(e) }); n > most {
 			best, most = e, n
 		}
 	}

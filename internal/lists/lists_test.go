@@ -17,6 +17,7 @@ func TestLists(t *testing.T) {
 		"Filter":         {Filter(all, even), []int{2, 4}},
 		"Filter to none": {Filter(all[:1], even), nil},
 		"First":          {[]int{First(all, even), First(all[:1], even)}, []int{2, 0}},
+		"Count":          {[]int{Count(all, even), Count(nil, even)}, []int{2, 0}},
 		"Add":            {Add([]int{4}, all...), []int{4, 3, 2}},
 		"Unique":         {Unique(all), []int{3, 2, 4}},
 		"the input":      {all, []int{3, 2, 3, 4}},

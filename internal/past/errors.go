@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // A TooEarlyError means that the files do not reach back to a point, or have a gap after it.
@@ -113,10 +115,7 @@ func (f *failures) add(host string, err error) {
 
 // notes describes the failures for the case that another host has answered.
 func (f *failures) notes() (notes []string) {
-	for _, o := range f.others {
-		notes = append(notes, "skipped "+o.Error())
-	}
-	return notes
+	return lists.Map(f.others, func(o hostError) string { return "skipped " + o.Error() })
 }
 
 // err returns the error if no host has answered. serving is true if any server serves.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -178,8 +179,5 @@ func (f *files) walk(ctx context.Context, after, last int64, visit func(txn.Head
 }
 
 func walkFiles(files []file) (list []logwalk.File) {
-	for _, f := range files {
-		list = append(list, logwalk.File{Path: f.path, Zxid: f.zxid})
-	}
-	return list
+	return lists.Map(files, func(f file) logwalk.File { return logwalk.File{Path: f.path, Zxid: f.zxid} })
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/recipes/process"
 )
 
@@ -85,10 +86,7 @@ func start(o order) (int, error) {
 		defer func() { _ = tty.Close() }()
 		attr.Sys.Foreground, attr.Sys.Ctty = true, int(tty.Fd())
 	}
-	var args []string
-	for _, a := range o.Args {
-		args = append(args, string(a))
-	}
+	args := lists.Map(o.Args, func(a []byte) string { return string(a) })
 	pid, err := syscall.ForkExec(string(o.Path), args, attr)
 	if errors.Is(err, syscall.ENOEXEC) {
 		return syscall.ForkExec("/bin/sh", append([]string{"sh", string(o.Path)}, args[1:]...), attr)

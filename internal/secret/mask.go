@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Known holds values that are masked wherever they appear. It is safe for concurrent use. A nil Known learns nothing.
@@ -309,8 +311,6 @@ func (m *Masker) replace(pattern *regexp.Regexp, line string) string {
 		line = line[at[7]:]
 		m.secrets.learnSetting(value)
 		m.count++
-		if !slices.Contains(m.names, name) {
-			m.names = append(m.names, name)
-		}
+		m.names = lists.Add(m.names, name)
 	}
 }

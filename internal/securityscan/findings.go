@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -235,10 +236,7 @@ func (j *judge) secrets() {
 	if len(j.Local) > 0 {
 		j.add(secretReadable, "", "on this machine, the modes let every account read "+humanize.List(j.Local), advice, "chmod o= "+shellquote.Paths(j.Local...))
 	}
-	var users []string
-	for _, s := range j.Servers {
-		users = append(users, s.Host.Previous...)
-	}
+	users := lists.Flat(j.Servers, func(s Server) []string { return s.Host.Previous })
 	j.where(func(s Server) bool { return len(s.Host.Previous) > 0 }, previousPassword,
 		"the previous password of "+humanize.List(slices.Compact(slices.Sorted(slices.Values(users))))+" is still accepted",
 		"when the clients have the new one, remove previousPassword from the inventory, and install it")

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -47,10 +48,7 @@ func (l *lines) text(servers []Server) string {
 		section("hosts", hosts)
 	}
 	section("auth", l.auth(has))
-	var settings []string
-	for _, s := range l.config {
-		settings = append(settings, s.Key+": "+strconv.Quote(s.Value))
-	}
+	settings := lists.Map(l.config, func(s inventory.Setting) string { return s.Key + ": " + strconv.Quote(s.Value) })
 	section("config", settings)
 	return strings.Join(out, "")
 }

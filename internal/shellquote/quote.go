@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 const (
@@ -74,11 +76,7 @@ func Sh(text, bare string) string {
 }
 
 func join(words []string, quote func(string) string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
-		quoted[i] = quote(w)
-	}
-	return strings.Join(quoted, " ")
+	return strings.Join(lists.Map(words, quote), " ")
 }
 
 // field matches a word that begins with quotes as [Word] writes them, or any other word.

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -209,11 +210,7 @@ func (a *Authority) Trusted() []*x509.Certificate {
 
 // EncodeCerts returns certificates in PEM.
 func EncodeCerts(certs []*x509.Certificate) []byte {
-	var out []byte
-	for _, cert := range certs {
-		out = append(out, certPEM(cert.Raw)...)
-	}
-	return out
+	return lists.Flat(certs, func(cert *x509.Certificate) []byte { return certPEM(cert.Raw) })
 }
 
 // ParseCerts returns the certificates of a PEM file. It leaves out what is damaged.

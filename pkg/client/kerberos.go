@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/internal/kerberos"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Kerberos is the login of a client with the mechanism GSSAPI. It holds the tickets, so clients can share one. Do not change
@@ -62,10 +63,7 @@ func (c *Client) renewTickets() (stop func()) {
 		return func() {}
 	}
 	k := c.cfg.SASL.Kerberos
-	var services []string
-	for _, server := range c.cfg.Servers {
-		services = append(services, k.service(server))
-	}
+	services := lists.Map(c.cfg.Servers, k.service)
 	ctx, cancel := context.WithCancel(c.ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -31,13 +32,7 @@ type Dialer interface {
 // Connections returns the connections that have a session.
 func (s Server) Connections(ctx context.Context) ([]fourletter.Connection, error) {
 	a, err := ask(ctx, s, fourletter.Cons, fourletter.ParseCons, (*adminAnswer).cons)
-	var out []fourletter.Connection
-	for _, c := range a.Connections {
-		if c.Session != nil && c.Session.ID != 0 {
-			out = append(out, c)
-		}
-	}
-	return out, err
+	return lists.Filter(a.Connections, func(c fourletter.Connection) bool { return c.Session != nil && c.Session.ID != 0 }), err
 }
 
 // Dump returns the sessions and the owners of ephemerals. Every server knows them for the whole

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/parallel"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -51,12 +52,7 @@ type Session struct {
 
 // Held counts the locks that the session holds.
 func (s Session) Held() (n int) {
-	for _, r := range s.Requests {
-		if r.Holds() {
-			n++
-		}
-	}
-	return n
+	return lists.Count(s.Requests, Request.Holds)
 }
 
 // Sessions returns the sessions of the ensemble, by id, and the servers that did not tell their

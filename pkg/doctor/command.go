@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
@@ -213,11 +214,5 @@ func (s Server) largest(writes bool) string {
 
 // commands returns the commands that are not empty.
 func commands(list ...string) []string {
-	var out []string
-	for _, c := range list {
-		if c != "" {
-			out = append(out, c)
-		}
-	}
-	return out
+	return lists.Filter(list, func(c string) bool { return c != "" })
 }

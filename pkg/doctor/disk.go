@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Limits of the findings about disks.
@@ -93,13 +94,7 @@ func (d Disk) filling(soon time.Duration) string {
 
 // read returns the servers whose hosts were read.
 func (f Facts) read() []Server {
-	var out []Server
-	for _, s := range f.Servers {
-		if s.Host != nil && s.Host.Err == nil {
-			out = append(out, s)
-		}
-	}
-	return out
+	return lists.Filter(f.Servers, func(s Server) bool { return s.Host != nil && s.Host.Err == nil })
 }
 
 // slowSyncs: the disk takes long to store writes.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -162,10 +163,7 @@ func diskFull(f Facts, s Server) (Finding, bool) {
 	d := s.Host.Disks[i]
 	advice := "free some space, then start the server"
 	if len(d.Largest) > 0 {
-		var files []string
-		for _, l := range d.Largest {
-			files = append(files, fmt.Sprintf("%s (%s)", l.Path, humanize.Size(l.Size)))
-		}
+		files := lists.Map(d.Largest, func(l File) string { return fmt.Sprintf("%s (%s)", l.Path, humanize.Size(l.Size)) })
 		advice = "free some space, then start the server. The largest files are " + strings.Join(files, ", ")
 	}
 	return Finding{

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -46,12 +47,9 @@ type Server struct {
 // Busy reports whether a server may lag or have too many requests. One look does not tell, because the servers are not
 // asked in the same instant. The caller then asks all of them again, and sets Before.
 func (f Facts) Busy() bool {
-	for _, m := range f.judge().Members {
-		if m.Outstanding >= manyRequests || m.LagKnown && m.Lag >= muchLag {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(f.judge().Members, func(m fourletter.Member) bool {
+		return m.Outstanding >= manyRequests || m.LagKnown && m.Lag >= muchLag
+	})
 }
 
 // Serves reports whether the server serves clients.

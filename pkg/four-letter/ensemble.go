@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
@@ -72,11 +73,7 @@ func Evaluate(servers []Status, voters int) Ensemble {
 
 // Statuses returns the statuses of the members.
 func (e Ensemble) Statuses() []Status {
-	out := make([]Status, len(e.Members))
-	for i, m := range e.Members {
-		out[i] = m.Status
-	}
-	return out
+	return lists.Map(e.Members, func(m Member) Status { return m.Status })
 }
 
 // judgeConditions adds the conditions that the servers report.
@@ -91,13 +88,7 @@ func (e *Ensemble) judgeConditions() {
 }
 
 func (e *Ensemble) count(is func(Member) bool) int {
-	n := 0
-	for _, m := range e.Members {
-		if is(m) {
-			n++
-		}
-	}
-	return n
+	return lists.Count(e.Members, is)
 }
 
 func (e *Ensemble) reason(format string, args ...any) {

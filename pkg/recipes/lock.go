@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
@@ -172,10 +173,7 @@ const releaseTimeout = 2 * time.Second
 
 // remove deletes znodes, all at once if possible. Those that do not exist are ignored.
 func remove(ctx context.Context, c *client.Client, nodes []string) error {
-	ops := make([]client.Op, len(nodes))
-	for i, n := range nodes {
-		ops[i] = client.DeleteOp(n, client.AnyVersion)
-	}
+	ops := lists.Map(nodes, func(n string) client.Op { return client.DeleteOp(n, client.AnyVersion) })
 	_, err := c.Multi(ctx, ops...)
 	for lostAnswer(ctx, err) {
 		_, err = c.Multi(ctx, ops...)

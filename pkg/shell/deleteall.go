@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -115,10 +116,7 @@ func below(ctx context.Context, c *client.Client, path string, progress *deletio
 // deleteBatch deletes znodes in one transaction. If that fails, it deletes them one by one, to ignore those that somebody else
 // has deleted, and to name the one that cannot be deleted.
 func deleteBatch(ctx context.Context, c *client.Client, paths []string) error {
-	ops := make([]client.Op, len(paths))
-	for i, path := range paths {
-		ops[i] = client.DeleteOp(path, client.AnyVersion)
-	}
+	ops := lists.Map(paths, func(path string) client.Op { return client.DeleteOp(path, client.AnyVersion) })
 	_, err := c.Multi(ctx, ops...)
 	if err == nil || errors.Is(err, client.ErrNotConnected) || ctx.Err() != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
 )
@@ -33,12 +34,7 @@ func valueOptions() []command.Option {
 
 // formats counts the options that select a format.
 func formats(a command.Args) (chosen int) {
-	for _, o := range []string{"b", "x", "indent", "raw"} {
-		if a.Has(o) {
-			chosen++
-		}
-	}
-	return chosen
+	return lists.Count([]string{"b", "x", "indent", "raw"}, a.Has)
 }
 
 // printValue prints the data of a znode.

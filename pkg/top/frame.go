@@ -178,10 +178,7 @@ func (m *model) rows(width, room int) []line {
 	c := &m.views[m.view].cursor
 	c.follow(t.rows)
 	widths := t.fit(width)
-	var notes []string
-	for _, n := range m.notes(t) {
-		notes = append(notes, wrap(n, width, 2)...)
-	}
+	notes := lists.Flat(m.notes(t), func(n string) []string { return wrap(n, width, 2) })
 	below := min(len(notes), max(room-1-len(t.rows), min(room/4, 2)))
 	first, last := c.window(len(t.rows), room-1-below)
 	out := []line{t.head(widths)}
@@ -373,11 +370,7 @@ func (m *model) page(width int, now time.Time) []string {
 	for _, n := range m.notes(t) {
 		lines = append(lines, line{{n, toneNone}})
 	}
-	var out []string
-	for _, l := range lines {
-		out = append(out, strings.TrimRight(l.String(), " "))
-	}
-	return out
+	return lists.Map(lines, func(l line) string { return strings.TrimRight(l.String(), " ") })
 }
 
 // scrolled returns the part of a text that is shown.

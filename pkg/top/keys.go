@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 	"unicode/utf8"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // view is a list that fills the screen.
@@ -48,10 +50,7 @@ func orders(v view) []order {
 // Orders returns the orders of a view, its default first.
 func Orders(name string) []string {
 	v := view(max(slices.Index(Views(), name), 0))
-	var names []string
-	for _, o := range orders(v) {
-		names = append(names, o.name)
-	}
+	names := lists.Map(orders(v), func(o order) string { return o.name })
 	first := names[defaultOrder(v)]
 	return append([]string{first}, slices.DeleteFunc(names, func(n string) bool { return n == first })...)
 }

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Config configures an AdminServer.
@@ -89,10 +91,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // list shows links to all commands.
 func (h *handler) list(w http.ResponseWriter) {
-	names := make([]string, 0, len(h.cfg.Commands))
-	for _, c := range h.cfg.Commands {
-		names = append(names, c.Name)
-	}
+	names := lists.Map(h.cfg.Commands, func(c Command) string { return c.Name })
 	slices.Sort(names)
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	for _, name := range names {

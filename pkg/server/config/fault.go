@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Fault is a problem in a configuration that prevents the server from starting.
@@ -40,20 +41,12 @@ type Faults []Fault
 
 // Error returns one line for each fault. Of a long list it only counts the rest.
 func (f Faults) Error() string {
-	lines := make([]string, len(f))
-	for i, fault := range f {
-		lines[i] = fault.Error()
-	}
-	return strings.Join(limit.List(lines), "\n")
+	return strings.Join(limit.List(lists.Map(f, Fault.Error)), "\n")
 }
 
 // Unwrap allows errors.As to find each [Fault].
 func (f Faults) Unwrap() []error {
-	errs := make([]error, len(f))
-	for i, fault := range f {
-		errs[i] = fault
-	}
-	return errs
+	return lists.Map(f, func(fault Fault) error { return fault })
 }
 
 // asError returns nil for an empty list.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Membership is the list of an ensemble's members, with their votes. Servers store it in the znode
@@ -265,10 +267,7 @@ func (m Membership) Lines() string {
 		fmt.Fprintf(&b, "server.%d=%s\n", s.ID, s)
 	}
 	for _, g := range m.Groups {
-		ids := make([]string, len(g.Servers))
-		for i, id := range g.Servers {
-			ids[i] = strconv.FormatInt(id, 10)
-		}
+		ids := lists.Map(g.Servers, func(id int64) string { return strconv.FormatInt(id, 10) })
 		fmt.Fprintf(&b, "group.%d=%s\n", g.ID, strings.Join(ids, ":"))
 	}
 	for _, id := range m.weightIDs() {

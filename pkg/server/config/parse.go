@@ -13,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/spelling"
 	"github.com/zkctl/zkctl/pkg/textfile"
@@ -358,11 +359,7 @@ func (r *reader) readMyID() (id int64, ok bool) {
 }
 
 func (c *Config) ids() string {
-	ids := make([]string, len(c.Servers))
-	for i, s := range c.Servers {
-		ids[i] = strconv.FormatInt(s.ID, 10)
-	}
-	return strings.Join(ids, ", ")
+	return strings.Join(lists.Map(c.Servers, func(s Server) string { return strconv.FormatInt(s.ID, 10) }), ", ")
 }
 
 func (c *Config) memberFile() string {

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -75,10 +76,9 @@ type Server struct {
 // String returns the value of the server's line in the format of QuorumServer.toString: it always
 // has the role, and IPv6 hosts are uncompressed and in brackets.
 func (s Server) String() string {
-	hosts := make([]string, len(s.Addresses))
-	for i, a := range s.Addresses {
-		hosts[i] = fmt.Sprintf("%s:%d:%d", hostText(a.Host), a.QuorumPort, a.ElectionPort)
-	}
+	hosts := lists.Map(s.Addresses, func(a Address) string {
+		return fmt.Sprintf("%s:%d:%d", hostText(a.Host), a.QuorumPort, a.ElectionPort)
+	})
 	text := strings.Join(hosts, "|") + ":" + s.Role.String()
 	if s.ClientPort != 0 {
 		text += fmt.Sprintf(";%s:%d", hostText(s.ClientHost), s.ClientPort)
@@ -103,11 +103,7 @@ func (s Server) ElectionAddresses() []string {
 }
 
 func (s Server) hostPorts(port func(Address) int) []string {
-	list := make([]string, len(s.Addresses))
-	for i, a := range s.Addresses {
-		list[i] = net.JoinHostPort(canonicalHost(a.Host), strconv.Itoa(port(a)))
-	}
-	return list
+	return lists.Map(s.Addresses, func(a Address) string { return net.JoinHostPort(canonicalHost(a.Host), strconv.Itoa(port(a))) })
 }
 
 // canonicalHost returns the canonical form of an IPv6 address. A list from another server always
@@ -122,11 +118,7 @@ func canonicalHost(host string) string {
 
 // ports returns one port of every address, joined like in the output of the word conf.
 func (s Server) ports(of func(Address) int) string {
-	ports := make([]string, len(s.Addresses))
-	for i, a := range s.Addresses {
-		ports[i] = strconv.Itoa(of(a))
-	}
-	return strings.Join(ports, "|")
+	return strings.Join(lists.Map(s.Addresses, func(a Address) string { return strconv.Itoa(of(a)) }), "|")
 }
 
 // hostText formats a host like Java: IPv6 in brackets, without "::", and with its zone if it has

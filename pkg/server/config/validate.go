@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // complete sets the defaults that depend on other keys.
@@ -35,9 +36,7 @@ func (r *reader) complete() {
 	c.PurgeInterval = max(c.PurgeInterval, 0)
 	r.completeMetrics()
 	r.emptyAddresses()
-	if !slices.Contains(c.Whitelist, "srvr") {
-		c.Whitelist = append(c.Whitelist, "srvr")
-	}
+	c.Whitelist = lists.Add(c.Whitelist, "srvr")
 	if c.ReadOnlyModeEnabled {
 		c.Whitelist = append(c.Whitelist, "isro")
 	}
@@ -267,12 +266,7 @@ func (r *reader) checkLimits() {
 
 // faulty reports whether there is a fault about the key.
 func (r *reader) faulty(key string) bool {
-	for _, f := range r.faults {
-		if f.Key == key {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.faults, func(f Fault) bool { return f.Key == key })
 }
 
 func (r *reader) checkMultiAddress() {

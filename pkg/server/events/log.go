@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 const (
@@ -133,10 +135,7 @@ func (l *Log) write(failed error) (err error, closed bool) {
 	if len(list) == 0 {
 		return nil, closed
 	}
-	var text []byte
-	for _, e := range list {
-		text = append(text, e.line()...)
-	}
+	text := lists.Flat(list, Event.line)
 	if lost > 0 {
 		e := Event{Time: list[len(list)-1].Time, Kind: Lost, Count: lost, Text: fmt.Sprintf("%d events could not be recorded", lost)}
 		if failed != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // ParseSince parses a point in time before now: a duration like 90m, 1h30m or 2d, or a time like 2026-01-31T15:04:05Z,
@@ -43,11 +44,6 @@ func ParseSince(text string, now time.Time) (time.Time, error) {
 
 // Since returns the events from a time on, and of these the last n.
 func Since(list []Event, from time.Time, n int) []Event {
-	var out []Event
-	for _, e := range list {
-		if !e.Time.Before(from) {
-			out = append(out, e)
-		}
-	}
+	out := lists.Filter(list, func(e Event) bool { return !e.Time.Before(from) })
 	return out[max(0, len(out)-n):]
 }

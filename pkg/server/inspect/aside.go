@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
@@ -93,10 +94,7 @@ func dataDirs(fsys disk.FS, dirs ...string) ([]string, error) {
 
 // versionDirs returns the version-2 directories of data directories.
 func versionDirs(homes []string) (dirs []string) {
-	for _, home := range homes {
-		dirs = append(dirs, filepath.Join(home, storage.VersionDir))
-	}
-	return dirs
+	return lists.Map(homes, func(home string) string { return filepath.Join(home, storage.VersionDir) })
 }
 
 // archiver moves files from version-2 to a directory beside it, where they keep their names. The

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -141,25 +142,16 @@ func paths(list []zxidFile) []string {
 	})
 	var out []string
 	for _, f := range list {
-		if !slices.Contains(out, f.path) {
-			out = append(out, f.path)
-		}
+		out = lists.Add(out, f.path)
 	}
 	return out
 }
 
 // recorded returns what the server has noted about the files.
 func (f Files) recorded(fsys disk.FS) (logwalk.Record, error) {
-	var dirs []string
-	for _, path := range slices.Concat(f.Snapshots, f.Logs) {
-		dirs = append(dirs, filepath.Dir(path))
-	}
-	return storage.Recorded(fsys, slices.Compact(dirs)...)
+	return storage.Recorded(fsys, slices.Compact(lists.Map(slices.Concat(f.Snapshots, f.Logs), filepath.Dir))...)
 }
 
 func walkFiles(paths []string) (list []logwalk.File) {
-	for _, path := range paths {
-		list = append(list, logwalk.File{Path: path, Zxid: parseFile(path).zxid})
-	}
-	return list
+	return lists.Map(paths, func(path string) logwalk.File { return logwalk.File{Path: path, Zxid: parseFile(path).zxid} })
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // A Counter only grows, until it is reset. It is safe for concurrent use.
@@ -134,11 +136,7 @@ func (s *Summary) Quantiles(qs ...float64) []float64 {
 		counts[i] = uint64(s.windows[0].buckets[i].Load()) + uint64(s.windows[1].buckets[i].Load())
 		total += counts[i]
 	}
-	out := make([]float64, len(qs))
-	for i, q := range qs {
-		out[i] = quantile(counts[:], total, q)
-	}
-	return out
+	return lists.Map(qs, func(q float64) float64 { return quantile(counts[:], total, q) })
 }
 
 func quantile(counts []uint64, total uint64, q float64) float64 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -116,9 +117,5 @@ func findSuite(name string) (s *tls.CipherSuite, weak bool) {
 }
 
 func suiteNames() []string {
-	var out []string
-	for _, s := range tls.CipherSuites() {
-		out = append(out, s.Name)
-	}
-	return out
+	return lists.Map(tls.CipherSuites(), func(s *tls.CipherSuite) string { return s.Name })
 }

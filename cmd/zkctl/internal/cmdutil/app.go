@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/spelling"
@@ -218,11 +219,7 @@ func similarFlag(c *cli.Context, name string) string {
 	if c.Command == nil || len(name) < 3 {
 		return ""
 	}
-	var names []string
-	for _, f := range c.Command.Flags {
-		names = append(names, f.Names()[0])
-	}
-	return Nearest(name, names)
+	return Nearest(name, lists.Map(c.Command.Flags, func(f cli.Flag) string { return f.Names()[0] }))
 }
 
 // CommandPath is the command as it is typed, "zkctl server start".

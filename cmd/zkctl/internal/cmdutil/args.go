@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // CompletionFlag is the last argument when a shell asks for completions.
@@ -118,12 +119,7 @@ func CommandOf(ctx context.Context) []string {
 }
 
 func find(commands []*cli.Command, name string) *cli.Command {
-	for _, c := range commands {
-		if c.HasName(name) {
-			return c
-		}
-	}
-	return nil
+	return lists.First(commands, func(c *cli.Command) bool { return c.HasName(name) })
 }
 
 // splitFlags separates flags and their values from arguments.

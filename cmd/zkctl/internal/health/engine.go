@@ -2,9 +2,9 @@ package health
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -22,11 +22,7 @@ func (s *Survey) JudgeEngines() {
 			reason = m.Address + " is a server of zkctl, but the inventory has engine: apache for it"
 		}
 		s.Reasons, s.Verdict = append(s.Reasons, reason), max(s.Verdict, fourletter.Degraded)
-		for _, do := range engineRemedies(v) {
-			if !slices.Contains(s.engineTry, do) {
-				s.engineTry = append(s.engineTry, do)
-			}
-		}
+		s.engineTry = lists.Add(s.engineTry, engineRemedies(v)...)
 	}
 }
 

@@ -132,12 +132,7 @@ func Ask(ctx context.Context, name string, targets []target.Target, timeout time
 // Judge evaluates the ensemble. The voters are those of the leader's member list: an inventory
 // may have servers that were never added, and --servers may name only some.
 func (s *Survey) Judge(statuses []fourletter.Status) {
-	voters := 0
-	for _, t := range s.Targets {
-		if t.Server != nil && t.Server.Role == inventory.Participant {
-			voters++
-		}
-	}
+	voters := lists.Count(s.Targets, func(t target.Target) bool { return t.Server != nil && t.Server.Role == inventory.Participant })
 	list, known := s.memberList(statuses)
 	if known {
 		if voters > 0 {
@@ -207,11 +202,7 @@ func (s *Survey) TakeConf(i int, conf fourletter.ConfAnswer) {
 }
 
 func (s *Survey) connectString() string {
-	addresses := make([]string, len(s.Targets))
-	for i, t := range s.Targets {
-		addresses[i] = t.Address
-	}
-	return strings.Join(addresses, ",")
+	return strings.Join(lists.Map(s.Targets, func(t target.Target) string { return t.Address }), ",")
 }
 
 // Exit is the error that ends the command with the status of the verdict.
@@ -258,11 +249,7 @@ func (s *Survey) tryElse() []string {
 		if m.State == fourletter.NotServing && len(m.Conditions) > 0 {
 			continue
 		}
-		for _, do := range s.remedies(i) {
-			if !slices.Contains(out, do) {
-				out = append(out, do)
-			}
-		}
+		out = lists.Add(out, s.remedies(i)...)
 		t := s.Targets[i]
 		if m.State == fourletter.Unreachable && t.Server != nil && t.Server.Connection == inventory.ConnectSSH {
 			remote = true
@@ -462,12 +449,7 @@ func (s *Survey) printVerdict(w io.Writer, to ui.Screen, attention string, reaso
 
 // summary counts the servers that serve.
 func (s *Survey) summary() string {
-	serving := 0
-	for _, m := range s.Members {
-		if m.State == fourletter.Serving {
-			serving++
-		}
-	}
+	serving := lists.Count(s.Members, func(m fourletter.Member) bool { return m.State == fourletter.Serving })
 	out := fmt.Sprintf(" (%d of %d servers serve", serving, len(s.Members))
 	if s.Leader >= 0 && !s.split() {
 		out += ", " + s.Targets[s.Leader].Name + " leads"

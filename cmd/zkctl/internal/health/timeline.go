@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/eventtext"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/server/events"
 )
@@ -303,9 +304,7 @@ func (t *timeline) commands() {
 				Text: fmt.Sprintf("%s@%s ran %s", e.User, e.From, cmp.Or(e.Command, e.Change)), Result: e.Result})
 		}
 		o := &t.out[i]
-		if !slices.Contains(o.Servers, e.Host) {
-			o.Servers = append(o.Servers, e.Host)
-		}
+		o.Servers = lists.Add(o.Servers, e.Host)
 		if e.Time.Before(o.Time) {
 			o.Time = e.Time
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/clientaddr"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -49,10 +50,7 @@ func (f *Flags) Selected(env cmdutil.Environment) (Selection, error) {
 	name, targets, err := f.Targets(env)
 	s := Selection{Ensemble: name, Targets: targets, Own: -1, noCommands: f.noCommands}
 	if f.Servers.Value() != nil {
-		var addresses []string
-		for _, t := range targets {
-			addresses = append(addresses, t.Address)
-		}
+		addresses := lists.Map(targets, func(t Target) string { return t.Address })
 		s.Flag = "--servers " + shellquote.Word(strings.Join(addresses, ","))
 		return s, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -130,10 +131,7 @@ func (s Selection) SettleToMeasure(ctx context.Context, env cmdutil.Environment)
 
 // ShutOut reports for each target that was asked whether only its own host reaches its client port.
 func ShutOut(ctx context.Context, targets []Target) []bool {
-	var ways []*route.Way
-	for _, t := range targets {
-		ways = append(ways, t.Way)
-	}
+	ways := lists.Map(targets, func(t Target) *route.Way { return t.Way })
 	shut := make([]bool, len(targets))
 	Each(targets, func(i int, t Target) { shut[i] = t.Lacks == nil && t.Way.ShutsOut(ctx, t.Address, ways) })
 	return shut

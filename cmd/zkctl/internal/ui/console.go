@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -210,9 +211,7 @@ type liveLine struct {
 
 func (l *liveLines) report(e install.Event) {
 	host := hostOf(e)
-	if !slices.Contains(l.hosts, host) {
-		l.hosts = append(l.hosts, host)
-	}
+	l.hosts = lists.Add(l.hosts, host)
 	text := string(e.Phase) + ": " + e.What
 	switch {
 	case e.Kind == install.Note:

@@ -3,10 +3,10 @@ package ui
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -61,9 +61,7 @@ func (r *runningSteps) report(e install.Event) {
 		if r.steps == nil {
 			r.steps = make(map[string][]*runningStep)
 		}
-		if !slices.Contains(r.hosts, host) {
-			r.hosts = append(r.hosts, host)
-		}
+		r.hosts = lists.Add(r.hosts, host)
 		r.steps[host] = append(list, &runningStep{begin: e, percent: -1, shown: e.Time})
 	case len(list) == 0:
 	case e.Kind == install.Done || e.Kind == install.Failed:

@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/jsontext"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/tty"
 )
 
@@ -246,11 +247,7 @@ const columnGap = 2
 
 func (t *Table) render(w io.Writer, shown []int) error {
 	pick := func(cell func(int) string) []string {
-		out := make([]string, len(shown))
-		for i, c := range shown {
-			out[i] = cell(c)
-		}
-		return out
+		return lists.Map(shown, cell)
 	}
 	align := make([]tw.Align, len(shown))
 	for i, c := range shown {

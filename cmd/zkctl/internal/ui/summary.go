@@ -2,10 +2,10 @@ package ui
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -65,9 +65,7 @@ func (s *summary) count(e install.Event) bool {
 	if !s.on || s.verbose || !isChange(e) || e.Risk != "" {
 		return false
 	}
-	if !slices.Contains(s.hosts, e.Host) {
-		s.hosts = append(s.hosts, e.Host)
-	}
+	s.hosts = lists.Add(s.hosts, e.Host)
 	s.changes[e.Host]++
 	return true
 }

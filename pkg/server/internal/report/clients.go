@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/front"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
@@ -193,8 +194,5 @@ func (v *viewer) writtenPaths(all []writers.Path) (list []fourletter.PathWrites,
 
 // unidentifiedConns returns the connections of all client ports that have no session.
 func (s *Reporter) unidentifiedConns() (out []front.UnidentifiedConn) {
-	for _, f := range s.Fronts {
-		out = append(out, f.UnidentifiedConns()...)
-	}
-	return out
+	return lists.Flat(s.Fronts, (*front.Server).UnidentifiedConns)
 }

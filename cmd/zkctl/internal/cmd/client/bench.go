@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/bench"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -122,10 +123,7 @@ func benchLoads() string {
 }
 
 func benchKinds() (names []string) {
-	for _, l := range benchList() {
-		names = append(names, string(l.kind))
-	}
-	return names
+	return lists.Map(benchList(), func(l benchLoad) string { return string(l.kind) })
 }
 
 // loads checks the flags, and returns the loads to run.

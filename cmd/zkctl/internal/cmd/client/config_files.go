@@ -16,6 +16,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/internal/userfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -149,10 +150,7 @@ func (o *configRenderOptions) markDue(name string) {
 
 // reloadIfDue runs the reload command if it has not succeeded since a file changed, in this run or in an earlier one.
 func (o *configRenderOptions) reloadIfDue(ctx context.Context) error {
-	var marks []string
-	for _, f := range o.files {
-		marks = append(marks, dueMarks(f.name)...)
-	}
+	marks := lists.Flat(o.files, func(f renderedFile) []string { return dueMarks(f.name) })
 	marks = slices.DeleteFunc(marks, func(mark string) bool {
 		_, err := os.Lstat(mark)
 		return err != nil

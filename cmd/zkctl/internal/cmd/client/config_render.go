@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/configfile"
@@ -175,10 +176,7 @@ func (o *configRenderOptions) round(ctx context.Context, c *client.Client, sourc
 		reading, stop = shell.WhileConnected(ctx, c, o.client.Targets.Timeout)
 		defer stop()
 	}
-	templates := make([]*configfile.Template, len(o.files))
-	for i, f := range o.files {
-		templates[i] = f.template
-	}
+	templates := lists.Map(o.files, func(f renderedFile) *configfile.Template { return f.template })
 	texts, err := source.Render(reading, templates)
 	if err != nil {
 		return target.ClientStatus(ctx, err)

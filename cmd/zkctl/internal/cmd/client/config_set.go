@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/configfile"
@@ -95,12 +96,7 @@ func (o *configSetOptions) upload(ctx context.Context, path, file string) error 
 
 // approve asks before znodes are deleted. A script needs --yes only to delete everything.
 func (o *configSetOptions) approve(ctx context.Context, u *configfile.Upload, path, dir string) error {
-	deleted := 0
-	for _, change := range u.Changes {
-		if change.What == "delete" {
-			deleted++
-		}
-	}
+	deleted := lists.Count(u.Changes, func(change configfile.Change) bool { return change.What == "delete" })
 	if deleted == 0 || o.yes {
 		return nil
 	}

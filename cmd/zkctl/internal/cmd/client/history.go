@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -126,10 +127,7 @@ func (h *history) Clients(ctx context.Context) (func(past.Zxid) command.Origin, 
 			servers[0] = all[0].Name // a standalone server needs no id
 		}
 	default:
-		var asked []clients.Server
-		for _, t := range h.chosen.Targets {
-			asked = append(asked, t.Asked(h.clients.Targets.Timeout, 0))
-		}
+		asked := lists.Map(h.chosen.Targets, func(t target.Target) clients.Server { return t.Asked(h.clients.Targets.Timeout, 0) })
 		connected, _ := clients.Clients(ctx, asked) // servers may be down, or hide them
 		for _, c := range connected {
 			known[int64(c.Session.ID)] = install.SessionClient{Address: c.Address}

@@ -7,6 +7,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // typedFlags are the names of the flags on a command line. Which of them a command of zkctl znode uses depends on
@@ -34,11 +35,7 @@ func (t typedFlags) refuse(why string, names ...string) error {
 }
 
 func (t typedFlags) refuseHostFlags(why string) error {
-	var names []string
-	for _, f := range new(historyFlags).flags() {
-		names = append(names, f.Names()[0])
-	}
-	return t.refuse(why, names...)
+	return t.refuse(why, lists.Map(new(historyFlags).flags(), func(f cli.Flag) string { return f.Names()[0] })...)
 }
 
 // check is for a command that connects to the servers or not, and reads the files on the hosts or not.

@@ -21,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -257,10 +258,7 @@ func (o *doctorOptions) readHosts(ctx context.Context, targets []target.Target, 
 		}
 		return judgeInventory(ctx, targets[0].Inventory, connections)
 	}
-	var servers []inventory.Server
-	for _, t := range targets {
-		servers = append(servers, *t.Server)
-	}
+	servers := entriesOf(targets)
 	defer o.console.Say("")
 	var mu sync.Mutex
 	parallel.Do(target.ByMachine(servers), len(servers), func(_ int, group []int) {
@@ -355,4 +353,9 @@ func WriteParagraph(w io.Writer, label, text string) {
 		line += word
 	}
 	fmt.Fprintf(w, "  %s\n", line)
+}
+
+// entriesOf returns the servers of targets that come from an inventory.
+func entriesOf(targets []target.Target) []inventory.Server {
+	return lists.Map(targets, func(t target.Target) inventory.Server { return *t.Server })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/securityscan"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
@@ -53,12 +54,7 @@ func (o *doctorOptions) runSecurity(ctx context.Context, chosen target.Selection
 	if target.Refused(facts.Tree.Err) {
 		report.Notes = append(report.Notes, "to examine the ACLs, "+target.RefusedRemedy(ctx))
 	}
-	examined := 0
-	for _, s := range facts.Servers {
-		if s.Door.Tried || s.Host.Config != nil {
-			examined++
-		}
-	}
+	examined := lists.Count(facts.Servers, func(s securityscan.Server) bool { return s.Door.Tried || s.Host.Config != nil })
 	err = o.Output.Print(o.Env.Stdout, report, func(w io.Writer) error {
 		var err error
 		if to := ui.ScreenOf(o.Env); facts.Complete() {

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/tty"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -58,13 +59,7 @@ func WordCommand(env cmdutil.Environment) *cli.Command {
 
 // sendable returns the words that need no argument: all but stmk, which needs a mask.
 func sendable() []string {
-	var out []string
-	for _, w := range fourletter.Words() {
-		if w != fourletter.Stmk {
-			out = append(out, w)
-		}
-	}
-	return append(out, fourletter.Busy)
+	return append(lists.Filter(fourletter.Words(), func(w string) bool { return w != fourletter.Stmk }), fourletter.Busy)
 }
 
 func parseWord(args []string) (string, error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -84,10 +85,7 @@ func (o *historyOptions) run(ctx context.Context) error {
 
 // chosenServers returns the servers that --only names, or all.
 func chosenServers(servers []inventory.Server, only []string) ([]inventory.Server, error) {
-	var names []string
-	for _, v := range servers {
-		names = append(names, v.Name)
-	}
+	names := lists.Map(servers, func(v inventory.Server) string { return v.Name })
 	for _, name := range only {
 		if !slices.Contains(names, name) {
 			return nil, cmdutil.Usagef("--only %s: the inventory has %s", name, strings.Join(names, ", "))

@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
@@ -245,10 +246,7 @@ func (r *readers) clockNotes() []string {
 		if c.ahead < 0 {
 			how = "behind"
 		}
-		var names []string
-		for _, i := range group {
-			names = append(names, r.servers[i].Name)
-		}
+		names := lists.Map(group, func(i int) string { return r.servers[i].Name })
 		out = append(out, fmt.Sprintf("the clock of %s is %v %s this machine's; its times are corrected by that", strings.Join(names, ", "), c.ahead.Abs().Round(10*time.Millisecond), how))
 	}
 	return out

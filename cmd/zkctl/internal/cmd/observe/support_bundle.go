@@ -23,6 +23,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
@@ -173,19 +174,12 @@ func (o *supportOptions) chosenHosts(chosen target.Selection) ([]inventory.Serve
 		chosen.Targets[chosen.Own].Name = v.Name // instead of localhost
 		return []inventory.Server{v}, err
 	}
-	var servers []inventory.Server
-	for _, t := range chosen.Targets {
-		servers = append(servers, *t.Server)
-	}
-	return chosenServers(servers, o.OnlyHosts())
+	return chosenServers(entriesOf(chosen.Targets), o.OnlyHosts())
 }
 
 // collect fills the bundle. Only an error of this machine, such as a full disk, ends it.
 func (o *supportOptions) collect(ctx context.Context, chosen target.Selection, servers []inventory.Server) error {
-	var names []string
-	for _, t := range chosen.Targets {
-		names = append(names, t.Name)
-	}
+	names := lists.Map(chosen.Targets, func(t target.Target) string { return t.Name })
 	folders := make(map[string]string)
 	for i, name := range support.SafeNames(names) {
 		folders[names[i]] = "hosts/" + name
@@ -290,10 +284,7 @@ func (o *supportOptions) inventory() error {
 	if o.targets.Servers.Value() != nil {
 		return nil
 	}
-	var names []string
-	for _, path := range paths {
-		names = append(names, filepath.Base(path))
-	}
+	names := lists.Map(paths, filepath.Base)
 	for i, name := range support.SafeNames(names) {
 		text, err := limit.ReadFile(paths[i], limit.Settings)
 		if err != nil { // such as standard input
@@ -413,10 +404,7 @@ type hostConnections struct {
 
 // read reads the hosts like doctorOptions.readHosts. Those that were not chosen stay nil.
 func (c *hostConnections) read(ctx context.Context, targets []target.Target, hosts []*doctor.Host, then func(int, transport.Host)) {
-	var all []inventory.Server
-	for _, t := range targets {
-		all = append(all, *t.Server)
-	}
+	all := entriesOf(targets)
 	index := func(v inventory.Server) int {
 		return slices.IndexFunc(targets, func(t target.Target) bool { return t.Name == v.Name })
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/clients"
 	"github.com/zkctl/zkctl/pkg/doctor"
@@ -38,10 +39,7 @@ type topOptions struct {
 // TopCommand returns zkctl top.
 func TopCommand(env cmdutil.Environment) *cli.Command {
 	o := &topOptions{env: env}
-	var sorts []string
-	for _, view := range top.Views() {
-		sorts = append(sorts, "  "+view+": "+strings.Join(top.Orders(view), ", "))
-	}
+	sorts := lists.Map(top.Views(), func(view string) string { return "  " + view + ": " + strings.Join(top.Orders(view), ", ") })
 	return &cli.Command{
 		Name: "top", Usage: "watch servers, clients and paths live",
 		Description: "Shows rates, latency and lag of each server, who sends most requests, and where most writes go. " +

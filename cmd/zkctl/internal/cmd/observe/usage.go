@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/watchquery"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -177,10 +178,7 @@ func none(w io.Writer, what string, missing []clients.Missing) error {
 		_, err := fmt.Fprintln(w, "no "+what)
 		return err
 	}
-	names := make([]string, len(missing))
-	for i, m := range missing {
-		names[i] = m.Server
-	}
+	names := lists.Map(missing, func(m clients.Missing) string { return m.Server })
 	_, err := fmt.Fprintf(w, "unknown: %s did not answer, and the other servers have none\n", strings.Join(names, ", "))
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/epoch"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -38,9 +39,5 @@ func nextEpoch(ctx context.Context, cfg *config.Config, given, backup int64) (in
 
 // versionDirs returns the version-2 directories of a server.
 func versionDirs(cfg *config.Config) []string {
-	var dirs []string
-	for _, dir := range dataDirs(cfg) {
-		dirs = append(dirs, filepath.Join(dir, storage.VersionDir))
-	}
-	return dirs
+	return lists.Map(dataDirs(cfg), func(dir string) string { return filepath.Join(dir, storage.VersionDir) })
 }
