@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"regexp"
@@ -136,10 +137,7 @@ func (c *checker) knownUser(at *node, name string) {
 	if slices.Contains(names, name) || slices.Contains(names, "") || len(names) == 0 && c.hasUsers() { // these have faults of their own
 		return
 	}
-	hint := didYouMean(name, names)
-	if hint == "" {
-		hint = "add the user there, with a password"
-	}
+	hint := cmp.Or(didYouMean(name, names), "add the user there, with a password")
 	c.r.fault(at, hint, "%s is not in auth.users", name)
 }
 

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -139,10 +140,7 @@ func decode(root *node, opts Options, r *report) *Inventory {
 	d.value(root, "", nil, reflect.ValueOf(inv).Elem())
 	if root.kind == mapping {
 		if len(inv.Hosts) == 0 {
-			at := d.places.at("hosts")
-			if at == nil {
-				at = root
-			}
+			at := cmp.Or(d.places.at("hosts"), root)
 			if len(r.faults) == 0 || root.get("hosts") != nil {
 				r.fault(at, "zkctl init writes an example", "an inventory must list at least one server under hosts")
 			}

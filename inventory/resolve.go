@@ -130,9 +130,7 @@ func (s *resolver) server(i int) Server {
 	out.SSH = s.login(i, h, set.SSH)
 	out.Paths = s.paths(i, set.Paths, out)
 	out.Service.Name = s.serviceName(i, out)
-	if out.Service.Group == "" {
-		out.Service.Group = out.Service.User
-	}
+	out.Service.Group = cmp.Or(out.Service.Group, out.Service.User)
 	out.Engine = cmp.Or(set.Engine, EngineZkctl)
 	out.Apache = s.apache(i, set.Apache, out)
 	out.Backup = s.backup(i, set.Backup, out)

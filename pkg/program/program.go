@@ -35,9 +35,7 @@ var pseudoVersion = regexp.MustCompile(`[-.](\d{14})-([0-9a-f]{12})(\+.*)?$`)
 // Complete fills in an empty version, commit and date from the build information of Go, so that
 // programs built with go install and go build have them too.
 func (i Info) Complete(info *debug.BuildInfo) Info {
-	if info == nil {
-		info = &debug.BuildInfo{}
-	}
+	info = cmp.Or(info, &debug.BuildInfo{})
 	var found Info
 	if v := info.Main.Version; v != "(devel)" {
 		found.Version = v

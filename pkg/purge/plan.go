@@ -1,6 +1,7 @@
 package purge
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -153,10 +154,7 @@ func (p *Plan) choose(dir string, keep int, snapshots, logs []File, test func(Fi
 }
 
 func (j Job) logDir() string {
-	if j.LogDir == "" {
-		return j.DataDir
-	}
-	return j.LogDir
+	return cmp.Or(j.LogDir, j.DataDir)
 }
 
 // collect lists the snapshots in DataDir and the logs in LogDir. If these differ, it ignores logs

@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,9 +79,7 @@ func (s *Shell) command(ctx context.Context, line string) error {
 // prompt shows the connected server and the state as they are now. It is not changed while the user types.
 func (s *Shell) prompt() string {
 	server, state := s.link.describe()
-	if server == "" {
-		server = s.Servers
-	}
+	server = cmp.Or(server, s.Servers)
 	first, _, several := strings.Cut(server, ",")
 	if several {
 		first += ",..."

@@ -1,6 +1,7 @@
 package top
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -76,10 +77,7 @@ func (m *model) head(width int) line {
 }
 
 func (m *model) verdict() line {
-	name := m.text(m.Ensemble)
-	if name == "" {
-		name = "ensemble"
-	}
+	name := cmp.Or(m.text(m.Ensemble), "ensemble")
 	out := line{{name + ": ", toneBold}}
 	if m.starting(m.at) {
 		return append(out, span{fmt.Sprintf("asking %d servers", len(m.servers)), toneNone})

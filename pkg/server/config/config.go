@@ -433,10 +433,7 @@ func (c *Config) ConfValues(dataDirSize, dataLogSize int64) []Pair {
 }
 
 func portOrNone(port int) int {
-	if port == 0 {
-		return -1
-	}
-	return port
+	return cmp.Or(port, -1)
 }
 
 // sortedKeys returns the keys of zoo.cfg in file order.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"unicode/utf8"
@@ -35,12 +36,8 @@ type mistake struct {
 func findMistake(value string) (mistake, bool) {
 	var found mistake
 	note := func(cause, extra string) {
-		if found.cause == "" {
-			found.cause = cause
-		}
-		if found.extra == "" {
-			found.extra = extra
-		}
+		found.cause = cmp.Or(found.cause, cause)
+		found.extra = cmp.Or(found.extra, extra)
 	}
 	plain := value
 	if at := trailingComment.FindStringIndex(plain); at != nil {

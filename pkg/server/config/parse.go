@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -363,8 +364,5 @@ func (c *Config) ids() string {
 }
 
 func (c *Config) memberFile() string {
-	if c.DynamicConfigFile != "" {
-		return c.DynamicConfigFile
-	}
-	return c.File
+	return cmp.Or(c.DynamicConfigFile, c.File)
 }

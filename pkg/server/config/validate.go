@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -16,12 +17,8 @@ import (
 // complete sets the defaults that depend on other keys.
 func (r *reader) complete() {
 	c := r.cfg
-	if c.DataLogDir == "" {
-		c.DataLogDir = c.DataDir
-	}
-	if c.JuteExtraSize == 0 {
-		c.JuteExtraSize = c.JuteMaxBuffer
-	}
+	c.DataLogDir = cmp.Or(c.DataLogDir, c.DataDir)
+	c.JuteExtraSize = cmp.Or(c.JuteExtraSize, c.JuteMaxBuffer)
 	if c.MinSessionTimeout == unset {
 		c.MinSessionTimeout = 2 * c.TickTime
 	}

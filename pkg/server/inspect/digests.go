@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -135,10 +136,7 @@ func (c *digestCheck) compare(e *logScanner, file string, at int64, x *txn.Txn) 
 }
 
 func (c *digestCheck) base() string {
-	if c.from == "" {
-		return "an empty tree"
-	}
-	return c.from
+	return cmp.Or(c.from, "an empty tree")
 }
 
 // result returns the result, with the reason if digests were not compared.

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,9 +21,7 @@ func NewHistory(ctx context.Context, o RestoreOptions, next int64) error {
 	if fsys == nil {
 		fsys = disk.OS{}
 	}
-	if o.LogDir == "" {
-		o.LogDir = o.DataDir
-	}
+	o.LogDir = cmp.Or(o.LogDir, o.DataDir)
 	homes := slices.Compact([]string{o.DataDir, o.LogDir})
 	release, err := lockDirs(fsys, homes)
 	if err != nil {

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -124,9 +125,7 @@ func Restore(ctx context.Context, o RestoreOptions) (*RestoreReport, error) {
 	if fsys == nil {
 		fsys = disk.OS{}
 	}
-	if o.LogDir == "" {
-		o.LogDir = o.DataDir
-	}
+	o.LogDir = cmp.Or(o.LogDir, o.DataDir)
 	release, err := lockDirs(fsys, slices.Compact([]string{o.DataDir, o.LogDir}))
 	if err != nil {
 		return nil, err

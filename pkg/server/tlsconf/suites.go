@@ -1,6 +1,7 @@
 package tlsconf
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"slices"
@@ -33,9 +34,7 @@ func parseVersions(prefix string, c config.TLS) (versions, error) {
 			v.high = max(v.high, tls.VersionTLS12)
 		case strings.EqualFold(name, "TLSv1.3"):
 			v.high = tls.VersionTLS13
-			if v.low == 0 {
-				v.low = tls.VersionTLS13
-			}
+			v.low = cmp.Or(v.low, tls.VersionTLS13)
 		default:
 			return versions{}, oldProtocol(prefix+"enabledProtocols", name)
 		}

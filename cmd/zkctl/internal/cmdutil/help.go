@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -161,10 +162,7 @@ func newFlagHelp(f cli.Flag) FlagHelp {
 func defaultText(f cli.Flag) string {
 	switch f := f.(type) {
 	case *cli.StringFlag:
-		if f.DefaultText != "" {
-			return f.DefaultText
-		}
-		return f.Value
+		return cmp.Or(f.DefaultText, f.Value)
 	case *cli.IntFlag:
 		if f.Value != 0 {
 			return fmt.Sprint(f.Value)

@@ -135,10 +135,7 @@ func (w *words) connectionSets() []fourletter.ConnectionSet {
 		if c.LastResponse.After(heard) {
 			heard = c.LastResponse
 		}
-		timeout := c.Timeout
-		if timeout == 0 {
-			timeout = unit
-		}
+		timeout := cmp.Or(c.Timeout, unit)
 		add(heard, timeout, fourletter.DumpConnection{Address: c.Remote, Session: fourletter.SessionID(c.Session)})
 	}
 	var out []fourletter.ConnectionSet
