@@ -23,32 +23,29 @@ const (
 )
 
 // diskFilling: a disk has little space left, or will be full soon. If it is full, the server still runs.
-func diskFilling(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.read() {
-		for _, d := range s.Host.Disks {
-			what := cmp.Or(d.filling(s.Host.Purge.soon()), d.lacksRoomFor(s.Host.Purge))
-			if what == "" || isDown(s) && d.full() {
-				continue
-			}
-			const advice = "delete old snapshots and logs, or use a larger disk"
-			found := Finding{Code: DiskFilling, On: s.Name, What: what, Advice: advice, Commands: commands(f.purge(s))}
-			if len(d.Largest) > 0 {
-				found.Advice += fmt.Sprintf(". The largest file is %s (%s)", d.Largest[0].Path, humanize.Size(d.Largest[0].Size))
-			}
-			if d.full() {
-				found.fullOf(d)
-				if seeks(s) { // Apache's server may stay like this
-					found.Why = "the server runs, but serves no clients"
-					found.Advice = "free some space, then restart the server" + strings.TrimPrefix(found.Advice, advice)
-					found.Commands = commands(f.purge(s), f.restart(s))
-				}
-			}
-			if keepFor := s.Host.Purge.KeepFor; keepFor > 0 {
-				found.Advice += ". purge.keepFor keeps the files of " + humanize.Duration(keepFor) + "; shorten it, or purge with --keep-for 0"
-			}
-			out = append(out, found)
+func diskFilling(f Facts, s Server) (out []Finding) {
+	for _, d := range s.Host.Disks {
+		what := cmp.Or(d.filling(s.Host.Purge.soon()), d.lacksRoomFor(s.Host.Purge))
+		if what == "" || isDown(s) && d.full() {
+			continue
 		}
+		const advice = "delete old snapshots and logs, or use a larger disk"
+		found := Finding{Code: DiskFilling, On: s.Name, What: what, Advice: advice, Commands: commands(f.purge(s))}
+		if len(d.Largest) > 0 {
+			found.Advice += fmt.Sprintf(". The largest file is %s (%s)", d.Largest[0].Path, humanize.Size(d.Largest[0].Size))
+		}
+		if d.full() {
+			found.fullOf(d)
+			if seeks(s) { // Apache's server may stay like this
+				found.Why = "the server runs, but serves no clients"
+				found.Advice = "free some space, then restart the server" + strings.TrimPrefix(found.Advice, advice)
+				found.Commands = commands(f.purge(s), f.restart(s))
+			}
+		}
+		if keepFor := s.Host.Purge.KeepFor; keepFor > 0 {
+			found.Advice += ". purge.keepFor keeps the files of " + humanize.Duration(keepFor) + "; shorten it, or purge with --keep-for 0"
+		}
+		out = append(out, found)
 	}
 	return out
 }
@@ -98,62 +95,54 @@ func (f Facts) read() []Server {
 }
 
 // slowSyncs: the disk takes long to store writes.
-func slowSyncs(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		what := ""
-		if m := s.Metrics; m["cnt_fsynctime"] >= manySyncs && m["avg_fsynctime"] >= slowSync {
-			what = fmt.Sprintf("a sync of the transaction log takes %.0f ms on average, and up to %.0f ms", m["avg_fsynctime"], m["max_fsynctime"])
-		}
-		if s.Host != nil && s.Host.Log.SlowSyncs > fewSlow {
-			what = fmt.Sprintf("%d syncs of the transaction log were slow during the last hour. The longest took %v", s.Host.Log.SlowSyncs, s.Host.Log.LongestSync.Round(time.Millisecond))
-		}
-		if what == "" {
-			continue
-		}
-		out = append(out, Finding{
-			Code: SlowSync, On: s.Name, What: what, Advice: "see what else uses the disk. Give the transaction log (dataLogDir) a disk of its own",
-			Commands: commands(s.on("iostat -x 1 5 || vmstat 1 5")), // many hosts lack iostat
-		})
+func slowSyncs(f Facts, s Server) []Finding {
+	what := ""
+	if m := s.Metrics; m["cnt_fsynctime"] >= manySyncs && m["avg_fsynctime"] >= slowSync {
+		what = fmt.Sprintf("a sync of the transaction log takes %.0f ms on average, and up to %.0f ms", m["avg_fsynctime"], m["max_fsynctime"])
 	}
-	return out
+	if s.Host != nil && s.Host.Log.SlowSyncs > fewSlow {
+		what = fmt.Sprintf("%d syncs of the transaction log were slow during the last hour. The longest took %v", s.Host.Log.SlowSyncs, s.Host.Log.LongestSync.Round(time.Millisecond))
+	}
+	if what == "" {
+		return nil
+	}
+	return []Finding{{
+		Code: SlowSync, On: s.Name, What: what, Advice: "see what else uses the disk. Give the transaction log (dataLogDir) a disk of its own",
+		Commands: commands(s.on("iostat -x 1 5 || vmstat 1 5")), // many hosts lack iostat
+	}}
 }
 
 // purge: old snapshots and logs are not deleted.
-func purge(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.read() {
-		p := s.Host.Purge
-		if p.Snapshots <= p.Keep+strayFiles && !p.Failed {
-			continue
-		}
-		what := fmt.Sprintf("there are %d snapshots. With their logs they take %s", p.Snapshots, humanize.Size(p.Bytes))
-		if p.Snapshots == 1 {
-			what = "there is 1 snapshot. With its log it takes " + humanize.Size(p.Bytes)
-		}
-		found := Finding{Code: PurgeFails, On: s.Name, Commands: commands(f.purge(s))}
-		switch {
-		case p.Failed: // a purge by hand does not end the failure of the unit
-			unit := cmp.Or(p.Unit, s.Host.Unit.Name+"-purge")
-			found.What, found.Advice = "the last purge failed, and "+what, "see the reason, remove it, and purge again"
-			found.Commands = []string{s.on("journalctl -n 20 -u %s", unit), s.on("systemctl start %s", unit)}
-		case p.Scheduled && f.At.Sub(p.Oldest) < 2*purgePeriod+p.KeepFor:
-			continue // the next one deletes them
-		case p.Scheduled:
-			found.What = fmt.Sprintf("the purge does not run: %s, and the oldest snapshot is from %s", what, p.Oldest.UTC().Format(time.DateOnly))
-			found.Advice = "purge now, to see the reason"
-		case s.Adopted:
-			found.Code, found.What, found.Advice = NoPurge, "no purge is scheduled, and "+what, "purge now. To schedule it, set purge.enabled to true in the inventory, and install that"
-			found.Commands = append(found.Commands, "zkctl install "+f.Inventory)
-		case f.managed(s):
-			found.Code, found.What, found.Advice = NoPurge, "no purge is scheduled, and "+what, "purge now. install schedules it again, unless purge.enabled is false in the inventory"
-			found.Commands = append(found.Commands, "zkctl install "+f.Inventory)
-		default:
-			found.Code, found.What, found.Advice = NoPurge, "no purge is scheduled, and "+what, "purge now, and schedule it with autopurge.purgeInterval in zoo.cfg"
-		}
-		out = append(out, found)
+func purge(f Facts, s Server) []Finding {
+	p := s.Host.Purge
+	if p.Snapshots <= p.Keep+strayFiles && !p.Failed {
+		return nil
 	}
-	return out
+	what := fmt.Sprintf("there are %d snapshots. With their logs they take %s", p.Snapshots, humanize.Size(p.Bytes))
+	if p.Snapshots == 1 {
+		what = "there is 1 snapshot. With its log it takes " + humanize.Size(p.Bytes)
+	}
+	found := Finding{Code: PurgeFails, On: s.Name, Commands: commands(f.purge(s))}
+	switch {
+	case p.Failed: // a purge by hand does not end the failure of the unit
+		unit := cmp.Or(p.Unit, s.Host.Unit.Name+"-purge")
+		found.What, found.Advice = "the last purge failed, and "+what, "see the reason, remove it, and purge again"
+		found.Commands = []string{s.on("journalctl -n 20 -u %s", unit), s.on("systemctl start %s", unit)}
+	case p.Scheduled && f.At.Sub(p.Oldest) < 2*purgePeriod+p.KeepFor:
+		return nil // the next one deletes them
+	case p.Scheduled:
+		found.What = fmt.Sprintf("the purge does not run: %s, and the oldest snapshot is from %s", what, p.Oldest.UTC().Format(time.DateOnly))
+		found.Advice = "purge now, to see the reason"
+	case s.Adopted:
+		found.Code, found.What, found.Advice = NoPurge, "no purge is scheduled, and "+what, "purge now. To schedule it, set purge.enabled to true in the inventory, and install that"
+		found.Commands = append(found.Commands, "zkctl install "+f.Inventory)
+	case f.managed(s):
+		found.Code, found.What, found.Advice = NoPurge, "no purge is scheduled, and "+what, "purge now. install schedules it again, unless purge.enabled is false in the inventory"
+		found.Commands = append(found.Commands, "zkctl install "+f.Inventory)
+	default:
+		found.Code, found.What, found.Advice = NoPurge, "no purge is scheduled, and "+what, "purge now, and schedule it with autopurge.purgeInterval in zoo.cfg"
+	}
+	return []Finding{found}
 }
 
 // purgePeriod is the time between purges by default. A weekly schedule needs more, so the oldest snapshot may be older.

@@ -45,19 +45,16 @@ func down(f Facts) []Finding {
 }
 
 // fragile says which servers run but would not start again.
-func fragile(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.read() {
-		if isDown(s) || s.Host.Apache || filesGone(s) {
-			continue
-		}
-		for _, cause := range []func(Facts, Server) (Finding, bool){myIDMissing, configInvalid} {
-			if found, ok := cause(f, s); ok {
-				found.On, found.Severity, found.Since = s.Name, Warning, time.Time{}
-				found.Why = "the server runs, but will not start again"
-				out = append(out, found)
-				break
-			}
+func fragile(f Facts, s Server) (out []Finding) {
+	if isDown(s) || s.Host.Apache || filesGone(s) {
+		return nil
+	}
+	for _, cause := range []func(Facts, Server) (Finding, bool){myIDMissing, configInvalid} {
+		if found, ok := cause(f, s); ok {
+			found.On, found.Severity, found.Since = s.Name, Warning, time.Time{}
+			found.Why = "the server runs, but will not start again"
+			out = append(out, found)
+			break
 		}
 	}
 	return out

@@ -120,47 +120,39 @@ func twoLeaders(f Facts) []Finding {
 
 // wrongEngine: Apache ZooKeeper answers on a host that has zkctl's server, or zkctl's where the inventory has Apache's. An
 // ordinary inventory may describe hosts that have only Apache's.
-func wrongEngine(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		found := Finding{Code: WrongEngine, On: s.Name}
-		switch ours := strings.Contains(s.Status.Version, "zkctl"); {
-		case !s.Serves() || s.Status.Version == "":
-			continue
-		case ours && s.Adopted:
-			found.What = "zkctl's server answers, but the inventory has engine: apache"
-			found.Advice = "if zkctl migrate was interrupted, run it again; otherwise get the current inventory with zkctl inventory pull"
-			found.Commands = []string{"zkctl migrate " + f.Inventory + " --dry-run"}
-		case !ours && !s.Adopted && s.Host != nil && s.Host.Err == nil && s.Host.Config.Exists && !s.Host.Apache:
-			found.What = "Apache ZooKeeper answers in the place of zkctl's server"
-			found.Advice = "stop Apache's server and disable what starts it (a unit that requires it, rc.local, cron); then start zkctl's"
-			found.Commands = commands(s.on("pgrep -af org.apache.zookeeper.server"))
-		default:
-			continue
-		}
-		out = append(out, found)
+func wrongEngine(f Facts, s Server) []Finding {
+	found := Finding{Code: WrongEngine, On: s.Name}
+	switch ours := strings.Contains(s.Status.Version, "zkctl"); {
+	case !s.Serves() || s.Status.Version == "":
+		return nil
+	case ours && s.Adopted:
+		found.What = "zkctl's server answers, but the inventory has engine: apache"
+		found.Advice = "if zkctl migrate was interrupted, run it again; otherwise get the current inventory with zkctl inventory pull"
+		found.Commands = []string{"zkctl migrate " + f.Inventory + " --dry-run"}
+	case !ours && !s.Adopted && s.Host != nil && s.Host.Err == nil && s.Host.Config.Exists && !s.Host.Apache:
+		found.What = "Apache ZooKeeper answers in the place of zkctl's server"
+		found.Advice = "stop Apache's server and disable what starts it (a unit that requires it, rc.local, cron); then start zkctl's"
+		found.Commands = commands(s.on("pgrep -af org.apache.zookeeper.server"))
+	default:
+		return nil
 	}
-	return out
+	return []Finding{found}
 }
 
 // sameID: a server has the number of another one.
-func sameID(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		twin := f.twin(s)
-		if twin == "" {
-			continue
-		}
-		found := Finding{
-			Code: MyIDWrong, On: s.Name, What: fmt.Sprintf("the server has the number %d, like %s", s.ID, twin),
-			Advice: "write the number of the line server.N that names this host into its myid, and restart it", Commands: []string{f.word(fourletter.Conf, s)},
-		}
-		if s.Host != nil {
-			found.Commands = append(s.numbered(), f.restart(s))
-		}
-		out = append(out, found)
+func sameID(f Facts, s Server) []Finding {
+	twin := f.twin(s)
+	if twin == "" {
+		return nil
 	}
-	return out
+	found := Finding{
+		Code: MyIDWrong, On: s.Name, What: fmt.Sprintf("the server has the number %d, like %s", s.ID, twin),
+		Advice: "write the number of the line server.N that names this host into its myid, and restart it", Commands: []string{f.word(fourletter.Conf, s)},
+	}
+	if s.Host != nil {
+		found.Commands = append(s.numbered(), f.restart(s))
+	}
+	return []Finding{found}
 }
 
 // twin returns the name of the server whose number this one has wrongly, or "" if there is none.
@@ -287,40 +279,36 @@ func (f Facts) preflight(s Server) string {
 }
 
 // outside: a server serves clients, but not with the data of the ensemble.
-func outside(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		found := Finding{Code: Outside, On: s.Name}
-		switch {
-		case f.alone(s):
-			found.What = "the server runs standalone, and is not part of the ensemble"
-			if f.managed(s) && !f.replaceable(s) {
-				found.Advice = "keep its data, which may be the only copy. Repeat an interrupted zkctl recover or install. Else start the other servers, and look again"
-				found.Commands = commands(f.doctor(s))
-				if f.Gate.Recovered != "" {
-					found.Advice, found.Commands = f.hostsReturned(), []string{"zkctl plan --revert " + f.Inventory}
-				}
-				break
-			}
-			found.Advice = "its zoo.cfg needs the server.N lines of the ensemble"
+func outside(f Facts, s Server) []Finding {
+	found := Finding{Code: Outside, On: s.Name}
+	switch {
+	case f.alone(s):
+		found.What = "the server runs standalone, and is not part of the ensemble"
+		if f.managed(s) && !f.replaceable(s) {
+			found.Advice = "keep its data, which may be the only copy. Repeat an interrupted zkctl recover or install. Else start the other servers, and look again"
 			found.Commands = commands(f.doctor(s))
-			if s.Host != nil && s.Host.Err == nil {
-				found.Commands = []string{s.edit(s.Host.Config.File), f.restart(s)}
+			if f.Gate.Recovered != "" {
+				found.Advice, found.Commands = f.hostsReturned(), []string{"zkctl plan --revert " + f.Inventory}
 			}
-			if f.managed(s) && s.Host != nil { // what it wrote alone is another history, and the others would refuse it
-				found.Advice += ". Set aside what it wrote alone. install writes the lines, and the server copies the data of the others"
-				found.Commands = append(f.setAside(s, "alone"), "zkctl install "+f.Inventory)
-			}
-		case len(f.Servers) > 1 && s.Serves() && (s.Status.ReadOnly || s.Status.Role == fourletter.ModeReadOnly):
-			found.What = "the server is read-only, because it has no quorum"
-			found.Advice = "open the quorum and election ports between the servers"
-			found.Commands = commands(f.preflight(s), s.log())
-		default:
-			continue
+			break
 		}
-		out = append(out, found)
+		found.Advice = "its zoo.cfg needs the server.N lines of the ensemble"
+		found.Commands = commands(f.doctor(s))
+		if s.Host != nil && s.Host.Err == nil {
+			found.Commands = []string{s.edit(s.Host.Config.File), f.restart(s)}
+		}
+		if f.managed(s) && s.Host != nil { // what it wrote alone is another history, and the others would refuse it
+			found.Advice += ". Set aside what it wrote alone. install writes the lines, and the server copies the data of the others"
+			found.Commands = append(f.setAside(s, "alone"), "zkctl install "+f.Inventory)
+		}
+	case len(f.Servers) > 1 && s.Serves() && (s.Status.ReadOnly || s.Status.Role == fourletter.ModeReadOnly):
+		found.What = "the server is read-only, because it has no quorum"
+		found.Advice = "open the quorum and election ports between the servers"
+		found.Commands = commands(f.preflight(s), s.log())
+	default:
+		return nil
 	}
-	return out
+	return []Finding{found}
 }
 
 // alone reports whether the server runs standalone beside others.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Severity tells how urgent a finding is.
@@ -49,9 +51,20 @@ func Diagnose(f Facts) []Finding {
 // checks are in the order in which findings of the same severity are shown: what an operator has to do first is first.
 func checks() []func(Facts) []Finding {
 	return []func(Facts) []Finding{
-		noQuorum, unfinished, gate, twoLeaders, wrongEngine, sameID, down, conditions, cutOff, shutOut, outside, memberLists, missingVotes, logins,
-		fragile, flapping, diskFilling, diskSpace, slowSyncs, purge, backups,
-		expiredSessions, lag, requests, connections, openFiles, largeData, watches, ephemerals, counters,
-		clocks, certificates, versions, openPorts, inventory,
+		noQuorum, unfinished, gate, twoLeaders, eachServer(wrongEngine), eachServer(sameID), down, conditions, cutOff,
+		eachServer(shutOut), eachServer(outside), memberLists, missingVotes, logins,
+		eachHost(fragile), flapping, eachHost(diskFilling), eachServer(diskSpace), eachServer(slowSyncs), eachHost(purge), backups,
+		expiredSessions, lag, eachServer(requests), eachServer(connections), eachServer(openFiles), eachServer(largeData), eachServer(watches), ephemerals, counters,
+		clocks, eachHost(certificates), versions, eachHost(openPorts), inventory,
 	}
+}
+
+// eachServer makes a check of a rule for one server.
+func eachServer(rule func(Facts, Server) []Finding) func(Facts) []Finding {
+	return func(f Facts) []Finding { return lists.Flat(f.Servers, func(s Server) []Finding { return rule(f, s) }) }
+}
+
+// eachHost is like eachServer, but only for the servers whose hosts were read.
+func eachHost(rule func(Facts, Server) []Finding) func(Facts) []Finding {
+	return func(f Facts) []Finding { return lists.Flat(f.read(), func(s Server) []Finding { return rule(f, s) }) }
 }

@@ -43,26 +43,23 @@ func clocks(f Facts) []Finding {
 }
 
 // certificates: a certificate of a server has expired, or will soon.
-func certificates(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.read() {
-		for _, c := range s.expiring(f.At) {
-			left := c.Expires.Sub(f.At)
-			found := Finding{
-				Code: CertExpires, On: s.Name, What: fmt.Sprintf("the certificate %s expires in %s, on %s", c.File, humanize.Age(left), c.Expires.UTC().Format(time.DateOnly)),
-				Advice: "replace the file, and restart the server", Commands: []string{s.on("openssl x509 -noout -subject -issuer -enddate -in %s", c.File)},
-			}
-			if f.managed(s) && c.managed() {
-				found.Advice, found.Commands = "renew it. No server restarts", []string{"zkctl tls rotate --due " + f.Inventory}
-			}
-			if left <= 0 {
-				found.What, found.Since = fmt.Sprintf("the certificate %s has expired", c.File), c.Expires
-			}
-			if left < expiryNow {
-				found.Severity = Error
-			}
-			out = append(out, found)
+func certificates(f Facts, s Server) (out []Finding) {
+	for _, c := range s.expiring(f.At) {
+		left := c.Expires.Sub(f.At)
+		found := Finding{
+			Code: CertExpires, On: s.Name, What: fmt.Sprintf("the certificate %s expires in %s, on %s", c.File, humanize.Age(left), c.Expires.UTC().Format(time.DateOnly)),
+			Advice: "replace the file, and restart the server", Commands: []string{s.on("openssl x509 -noout -subject -issuer -enddate -in %s", c.File)},
 		}
+		if f.managed(s) && c.managed() {
+			found.Advice, found.Commands = "renew it. No server restarts", []string{"zkctl tls rotate --due " + f.Inventory}
+		}
+		if left <= 0 {
+			found.What, found.Since = fmt.Sprintf("the certificate %s has expired", c.File), c.Expires
+		}
+		if left < expiryNow {
+			found.Severity = Error
+		}
+		out = append(out, found)
 	}
 	return out
 }
@@ -109,23 +106,20 @@ func versions(f Facts) []Finding {
 }
 
 // openPorts: the AdminServer, which asks for no password, listens at every address of the host.
-func openPorts(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.read() {
-		for _, p := range s.Host.Ports {
-			if p.What != AdminPort || !p.Own || !p.Open {
-				continue
-			}
-			found := Finding{
-				Code: PortOpen, On: s.Name, What: fmt.Sprintf("the AdminServer listens on port %d at every address of the host", p.Number),
-				Advice: "set admin.serverAddress to 127.0.0.1 in zoo.cfg and restart the server, or close the port in the firewall", Commands: []string{s.on("ss -ltn")},
-			}
-			if f.managed(s) {
-				found.Advice = "set admin.serverAddress to 127.0.0.1 under config in the inventory and install it, or close the port in the firewall"
-				found.Commands = append(found.Commands, "zkctl install "+f.Inventory)
-			}
-			out = append(out, found)
+func openPorts(f Facts, s Server) (out []Finding) {
+	for _, p := range s.Host.Ports {
+		if p.What != AdminPort || !p.Own || !p.Open {
+			continue
 		}
+		found := Finding{
+			Code: PortOpen, On: s.Name, What: fmt.Sprintf("the AdminServer listens on port %d at every address of the host", p.Number),
+			Advice: "set admin.serverAddress to 127.0.0.1 in zoo.cfg and restart the server, or close the port in the firewall", Commands: []string{s.on("ss -ltn")},
+		}
+		if f.managed(s) {
+			found.Advice = "set admin.serverAddress to 127.0.0.1 under config in the inventory and install it, or close the port in the firewall"
+			found.Commands = append(found.Commands, "zkctl install "+f.Inventory)
+		}
+		out = append(out, found)
 	}
 	return out
 }

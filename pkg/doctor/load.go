@@ -45,83 +45,70 @@ func lag(f Facts) []Finding {
 }
 
 // requests: requests wait for their answers.
-func requests(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		if s.Serves() && s.Before != nil && min(s.Status.Outstanding, s.Before.Outstanding) >= manyRequests {
-			out = append(out, Finding{
-				Code: RequestsWait, On: s.Name, What: fmt.Sprintf("%d requests wait for their answers", s.Status.Outstanding),
-				Advice: "check the disk of the leader, and which clients send so much. Slow these down, or give the transaction log a faster disk", Commands: []string{f.word(fourletter.Cons, s)},
-			})
-		}
+func requests(f Facts, s Server) []Finding {
+	if s.Serves() && s.Before != nil && min(s.Status.Outstanding, s.Before.Outstanding) >= manyRequests {
+		return []Finding{{
+			Code: RequestsWait, On: s.Name, What: fmt.Sprintf("%d requests wait for their answers", s.Status.Outstanding),
+			Advice: "check the disk of the leader, and which clients send so much. Slow these down, or give the transaction log a faster disk", Commands: []string{f.word(fourletter.Cons, s)},
+		}}
 	}
-	return out
+	return nil
 }
 
 // connections: an address has nearly as many connections as it may have.
-func connections(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		if s.MaxConns <= 0 {
-			continue
-		}
-		for _, address := range slices.Sorted(maps.Keys(s.Clients)) {
-			n := s.Clients[address]
-			if n*100 < s.MaxConns*nearLimit {
-				continue
-			}
-			out = append(out, Finding{
-				Code: NearConnLimit, On: s.Name, What: fmt.Sprintf("the client %s has %d connections, and may have %d", address, n, s.MaxConns),
-				Advice: "find out why it opens so many, or raise maxClientCnxns", Commands: []string{f.word(fourletter.Cons, s)},
-			})
-		}
+func connections(f Facts, s Server) (out []Finding) {
+	if s.MaxConns <= 0 {
+		return nil
 	}
-	return out
-}
-
-// openFiles: the server has nearly as many files and connections open as it may have.
-func openFiles(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		used, limit := int64(s.Metrics["open_file_descriptor_count"]), int64(s.Metrics["max_file_descriptor_count"])
-		if limit <= 0 || used*100 < limit*nearLimit {
+	for _, address := range slices.Sorted(maps.Keys(s.Clients)) {
+		n := s.Clients[address]
+		if n*100 < s.MaxConns*nearLimit {
 			continue
 		}
 		out = append(out, Finding{
-			Code: NearFileLimit, On: s.Name, What: fmt.Sprintf("the server has %d files and connections open, and may have %d", used, limit),
-			Advice: "find out which clients open so many connections, or raise service.maxOpenFiles (LimitNOFILE of the unit)", Commands: []string{f.word(fourletter.Cons, s)},
+			Code: NearConnLimit, On: s.Name, What: fmt.Sprintf("the client %s has %d connections, and may have %d", address, n, s.MaxConns),
+			Advice: "find out why it opens so many, or raise maxClientCnxns", Commands: []string{f.word(fourletter.Cons, s)},
 		})
 	}
 	return out
 }
 
+// openFiles: the server has nearly as many files and connections open as it may have.
+func openFiles(f Facts, s Server) []Finding {
+	used, limit := int64(s.Metrics["open_file_descriptor_count"]), int64(s.Metrics["max_file_descriptor_count"])
+	if limit <= 0 || used*100 < limit*nearLimit {
+		return nil
+	}
+	return []Finding{{
+		Code: NearFileLimit, On: s.Name, What: fmt.Sprintf("the server has %d files and connections open, and may have %d", used, limit),
+		Advice: "find out which clients open so many connections, or raise service.maxOpenFiles (LimitNOFILE of the unit)", Commands: []string{f.word(fourletter.Cons, s)},
+	}}
+}
+
 // largeData: a write or an answer had nearly the size that a packet may have, or an answer had more.
-func largeData(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		limit := int64(maxBuffer)
-		if s.Host != nil && s.Host.MaxBuffer > 0 {
-			limit = s.Host.MaxBuffer
+func largeData(f Facts, s Server) (out []Finding) {
+	limit := int64(maxBuffer)
+	if s.Host != nil && s.Host.MaxBuffer > 0 {
+		limit = s.Host.MaxBuffer
+	}
+	for _, m := range []struct {
+		metric, what, do string
+		writes           bool
+	}{
+		{"max_proposal_size", "a write", "store large data elsewhere, and only its location in a znode", true},
+		{"max_client_response_size", "an answer", "split znodes with long lists of children or large data", false},
+	} {
+		n := int64(s.Metrics[m.metric])
+		if n*100 < limit*nearLimit || n > limit && m.writes { // a larger write shows that the limit is another one
+			continue
 		}
-		for _, m := range []struct {
-			metric, what, do string
-			writes           bool
-		}{
-			{"max_proposal_size", "a write", "store large data elsewhere, and only its location in a znode", true},
-			{"max_client_response_size", "an answer", "split znodes with long lists of children or large data", false},
-		} {
-			n := int64(s.Metrics[m.metric])
-			if n*100 < limit*nearLimit || n > limit && m.writes { // a larger write shows that the limit is another one
-				continue
-			}
-			what := fmt.Sprintf("%s had %s since the start of the server, and %s are allowed (jute.maxbuffer)", m.what, humanize.Size(n), humanize.Size(limit))
-			if n > limit { // servers send answers of any size
-				what = fmt.Sprintf("%s had %s since the start of the server, and Java clients refuse more than %s unless their jute.maxbuffer is larger", m.what, humanize.Size(n), humanize.Size(limit))
-			}
-			out = append(out, Finding{
-				Code: LargeData, On: s.Name, What: what, Advice: m.do, Commands: commands(cmp.Or(s.largest(m.writes), f.word(fourletter.Mntr, s))),
-			})
+		what := fmt.Sprintf("%s had %s since the start of the server, and %s are allowed (jute.maxbuffer)", m.what, humanize.Size(n), humanize.Size(limit))
+		if n > limit { // servers send answers of any size
+			what = fmt.Sprintf("%s had %s since the start of the server, and Java clients refuse more than %s unless their jute.maxbuffer is larger", m.what, humanize.Size(n), humanize.Size(limit))
 		}
+		out = append(out, Finding{
+			Code: LargeData, On: s.Name, What: what, Advice: m.do, Commands: commands(cmp.Or(s.largest(m.writes), f.word(fourletter.Mntr, s))),
+		})
 	}
 	return out
 }

@@ -69,28 +69,24 @@ func expiredSessions(f Facts) []Finding {
 }
 
 // watches: a client, or a server, holds extraordinarily many watches.
-func watches(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		if !s.Serves() {
-			continue
-		}
-		found := Finding{
-			Code: ManyWatches, On: s.Name, Commands: []string{"zkctl watches " + f.ask(s) + " --sort session --top 10"},
-			What:   fmt.Sprintf("the clients of the server hold %d watches", s.Status.Watches),
-			Advice: "find out which clients set so many, and let them watch fewer znodes",
-		}
-		heavy := heaviest(s, func(h fourletter.HeavySession) int64 { return h.Watches })
-		if heavy.Watches >= manyWatches {
-			found.What = fmt.Sprintf("%s holds %d watches", heavy, heavy.Watches)
-			found.Advice = "find out what the client watches, and why it sets so many. Replace them by a persistent recursive watch"
-			found.Commands = append(found.Commands, "zkctl clients "+f.ask(s)+heavy.from())
-		} else if s.Status.Watches < manyOnServer {
-			continue
-		}
-		out = append(out, found)
+func watches(f Facts, s Server) []Finding {
+	if !s.Serves() {
+		return nil
 	}
-	return out
+	found := Finding{
+		Code: ManyWatches, On: s.Name, Commands: []string{"zkctl watches " + f.ask(s) + " --sort session --top 10"},
+		What:   fmt.Sprintf("the clients of the server hold %d watches", s.Status.Watches),
+		Advice: "find out which clients set so many, and let them watch fewer znodes",
+	}
+	heavy := heaviest(s, func(h fourletter.HeavySession) int64 { return h.Watches })
+	if heavy.Watches >= manyWatches {
+		found.What = fmt.Sprintf("%s holds %d watches", heavy, heavy.Watches)
+		found.Advice = "find out what the client watches, and why it sets so many. Replace them by a persistent recursive watch"
+		found.Commands = append(found.Commands, "zkctl clients "+f.ask(s)+heavy.from())
+	} else if s.Status.Watches < manyOnServer {
+		return nil
+	}
+	return []Finding{found}
 }
 
 // ephemerals: a session owns extraordinarily many ephemeral znodes.

@@ -3,30 +3,27 @@ package doctor
 import fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 
 // diskSpace: a server whose host was not read reports that a disk has little space left.
-func diskSpace(f Facts) []Finding {
-	var out []Finding
-	for _, s := range f.Servers {
-		if s.Host != nil && s.Host.Err == nil {
-			continue // diskFilling knows more
+func diskSpace(f Facts, s Server) (out []Finding) {
+	if s.Host != nil && s.Host.Err == nil {
+		return nil // diskFilling knows more
+	}
+	for i, d := range []struct {
+		dir   string
+		space *fourletter.Space
+	}{{"dataDir", s.Status.DataDir}, {"dataLogDir", s.Status.DataLogDir}} {
+		if d.space == nil || i == 1 && same(s.Status.DataDir, d.space) {
+			continue
 		}
-		for i, d := range []struct {
-			dir   string
-			space *fourletter.Space
-		}{{"dataDir", s.Status.DataDir}, {"dataLogDir", s.Status.DataLogDir}} {
-			if d.space == nil || i == 1 && same(s.Status.DataDir, d.space) {
-				continue
-			}
-			disk := Disk{Mount: "the file system of " + d.dir, Free: d.space.Free, Size: d.space.Total, Inodes: -1}
-			what := disk.filling(0)
-			if what == "" {
-				continue
-			}
-			found := Finding{Code: DiskFilling, On: s.Name, What: what, Advice: "delete old snapshots and logs, or use a larger disk", Commands: commands(f.doctor(s), f.purge(s))}
-			if disk.full() {
-				found.fullOf(disk)
-			}
-			out = append(out, found)
+		disk := Disk{Mount: "the file system of " + d.dir, Free: d.space.Free, Size: d.space.Total, Inodes: -1}
+		what := disk.filling(0)
+		if what == "" {
+			continue
 		}
+		found := Finding{Code: DiskFilling, On: s.Name, What: what, Advice: "delete old snapshots and logs, or use a larger disk", Commands: commands(f.doctor(s), f.purge(s))}
+		if disk.full() {
+			found.fullOf(disk)
+		}
+		out = append(out, found)
 	}
 	return out
 }
