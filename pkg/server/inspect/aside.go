@@ -72,7 +72,6 @@ func runningApache(fsys disk.FS, dir string) int {
 // dataDirs returns the data directories whose version-2 has the files, without duplicates.
 func dataDirs(fsys disk.FS, dirs ...string) ([]string, error) {
 	var out []string
-	seen := map[string]bool{}
 	for _, d := range dirs {
 		v, err := versionDir(fsys, d)
 		if err != nil {
@@ -84,10 +83,7 @@ func dataDirs(fsys disk.FS, dirs ...string) ([]string, error) {
 		if v, err = filepath.Abs(v); err != nil {
 			return nil, err
 		}
-		if home := filepath.Dir(v); !seen[home] {
-			seen[home] = true
-			out = append(out, home)
-		}
+		out = lists.Add(out, filepath.Dir(v))
 	}
 	return out, nil
 }
@@ -165,4 +161,13 @@ func (a *archiver) move(path string) error {
 func (a *archiver) moved(path, to string) error {
 	a.Moved = append(a.Moved, to)
 	return errors.Join(a.fs.SyncDir(filepath.Dir(to)), a.fs.SyncDir(filepath.Dir(path)))
+}
+
+// lockData finds the data directories as dataDirs does, and locks them.
+func lockData(fsys disk.FS, dirs ...string) (homes []string, release func(), err error) {
+	if homes, err = dataDirs(fsys, dirs...); err != nil {
+		return nil, nil, err
+	}
+	release, err = lockDirs(fsys, homes)
+	return homes, release, err
 }

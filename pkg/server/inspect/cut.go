@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,15 +39,8 @@ type CutReport struct {
 // stopped server. It deletes nothing, but sets the former files aside. It returns an error and
 // changes nothing unless the remaining files lead to exactly that zxid.
 func Cut(ctx context.Context, o CutOptions) (*CutReport, error) {
-	fsys := o.FS
-	if fsys == nil {
-		fsys = disk.OS{}
-	}
-	dirs, err := dataDirs(fsys, o.Dirs...)
-	if err != nil {
-		return nil, err
-	}
-	release, err := lockDirs(fsys, dirs)
+	fsys := cmp.Or[disk.FS](o.FS, disk.OS{})
+	dirs, release, err := lockData(fsys, o.Dirs...)
 	if err != nil {
 		return nil, err
 	}

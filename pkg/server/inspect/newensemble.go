@@ -17,11 +17,7 @@ var ErrNoHistory = errors.New("no history")
 // has set it aside. Other servers with the former history are excluded. Only [storage.OriginName]
 // changes, and the epochs of a restored history (see [storage.Store.Restore]).
 func ForceNewEnsemble(fsys disk.FS, dirs ...string) error {
-	list, err := dataDirs(fsys, dirs...)
-	if err != nil {
-		return err
-	}
-	release, err := lockDirs(fsys, list)
+	list, release, err := lockData(fsys, dirs...)
 	if err != nil {
 		return err
 	}

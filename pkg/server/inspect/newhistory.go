@@ -1,7 +1,6 @@
 package inspect
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
-	"github.com/zkctl/zkctl/pkg/server/tree"
 )
 
 // NewHistory is like [ForceNewEnsemble], but it also replaces the history by one snapshot in a
@@ -17,24 +15,15 @@ import (
 // members, or standalone. The former files are set aside. The znodes are in version-2 at all times,
 // and after an error or a crash it can be called again. o.Name and o.Member are not used.
 func NewHistory(ctx context.Context, o RestoreOptions, next int64) error {
-	fsys := o.FS
-	if fsys == nil {
-		fsys = disk.OS{}
-	}
-	o.LogDir = cmp.Or(o.LogDir, o.DataDir)
-	homes := slices.Compact([]string{o.DataDir, o.LogDir})
-	release, err := lockDirs(fsys, homes)
+	options, err := o.storeOptions()
 	if err != nil {
 		return err
 	}
-	release() // the store takes the locks itself
-	if !hasFiles(fsys, homes) {
+	if !hasFiles(options.FS, o.homes()) {
 		return fmt.Errorf("%w in %s: there is no snapshot and no log", ErrNoHistory, o.DataDir)
 	}
-	s, err := storage.Open(storage.Options{
-		DataDir: o.DataDir, LogDir: o.LogDir, ForceSync: true, TrustEmpty: o.TrustEmpty, NoMakeDirs: true, Member: true, FS: fsys, Logger: o.Logger,
-		Tree: tree.Options{ExtendedTypes: true},
-	})
+	options.Member, options.Tree = true, treeOptions()
+	s, err := storage.Open(options)
 	if err != nil {
 		return err
 	}

@@ -18,11 +18,7 @@ import (
 // that the server promised, which is at least accepted and the epoch in every file name. SetAside
 // returns the new paths of the files. After an error or a crash it can be called again.
 func SetAside(fsys disk.FS, accepted int64, now time.Time, dirs ...string) (moved []string, err error) {
-	list, err := dataDirs(fsys, dirs...)
-	if err != nil {
-		return nil, err
-	}
-	release, err := lockDirs(fsys, list)
+	list, release, err := lockData(fsys, dirs...)
 	if err != nil {
 		return nil, err
 	}
@@ -46,10 +42,7 @@ func SetAside(fsys disk.FS, accepted int64, now time.Time, dirs ...string) (move
 			return a.Moved, fmt.Errorf("set %s aside: %w", path, err)
 		}
 	}
-	if err := storage.EndRejoin(fsys, first); err != nil {
-		return a.Moved, err
-	}
-	return a.Moved, nil
+	return a.Moved, storage.EndRejoin(fsys, first)
 }
 
 // promisedEpoch returns the maximum of accepted, of currentEpoch, which is never above the promised

@@ -121,19 +121,11 @@ type RestoreReport struct {
 // stopped. It changes nothing unless the files lead to the end of that history. After an error or a
 // crash it can be called again.
 func Restore(ctx context.Context, o RestoreOptions) (*RestoreReport, error) {
-	fsys := o.FS
-	if fsys == nil {
-		fsys = disk.OS{}
-	}
-	o.LogDir = cmp.Or(o.LogDir, o.DataDir)
-	release, err := lockDirs(fsys, slices.Compact([]string{o.DataDir, o.LogDir}))
+	options, err := o.storeOptions()
 	if err != nil {
 		return nil, err
 	}
-	release() // the store takes the locks itself
-	s, err := storage.Open(storage.Options{
-		DataDir: o.DataDir, LogDir: o.LogDir, ForceSync: true, TrustEmpty: o.TrustEmpty, NoMakeDirs: true, Member: o.Member, FS: fsys, Logger: o.Logger,
-	})
+	s, err := storage.Open(options)
 	if err != nil {
 		return nil, err
 	}
@@ -147,4 +139,22 @@ func Restore(ctx context.Context, o RestoreOptions) (*RestoreReport, error) {
 		return nil, fmt.Errorf("%s was restored, but a server cannot start with it: %w; restore %s to undo that", o.Name, err, former)
 	}
 	return &RestoreReport{Name: o.Name, Last: Zxid(r.LastZxid), Former: former, Foreign: o.Member && r.EpochsErr != nil}, nil
+}
+
+// storeOptions returns how to open the store, unless a server uses its directories.
+func (o RestoreOptions) storeOptions() (storage.Options, error) {
+	options := storage.Options{
+		DataDir: o.DataDir, LogDir: cmp.Or(o.LogDir, o.DataDir), ForceSync: true, TrustEmpty: o.TrustEmpty, NoMakeDirs: true,
+		Member: o.Member, FS: cmp.Or[disk.FS](o.FS, disk.OS{}), Logger: o.Logger,
+	}
+	release, err := lockDirs(options.FS, o.homes())
+	if err == nil {
+		release() // the store takes the locks itself
+	}
+	return options, err
+}
+
+// homes returns dataDir, and dataLogDir if it differs.
+func (o RestoreOptions) homes() []string {
+	return slices.Compact([]string{o.DataDir, cmp.Or(o.LogDir, o.DataDir)})
 }

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,16 +21,9 @@ import (
 // All members that are to start with this snapshot must get the same number for their history, and every restore needs
 // another one. With 0, the server starts a new ensemble as after [ForceNewEnsemble].
 func RestoreSnapshot(ctx context.Context, o RestoreOptions, snapshot, why string, history uint64) (*RestoreReport, error) {
-	fsys := o.FS
-	if fsys == nil {
-		fsys = disk.OS{}
-	}
+	fsys, homes := cmp.Or[disk.FS](o.FS, disk.OS{}), o.homes()
 	if kind, zxid := storage.ParseName(filepath.Base(snapshot)); kind != storage.KindSnapshot || zxid == 0 {
 		return nil, fmt.Errorf("%w in %s", ErrNoHistory, snapshot)
-	}
-	homes := []string{o.DataDir}
-	if o.LogDir != "" && o.LogDir != o.DataDir {
-		homes = append(homes, o.LogDir)
 	}
 	// A history that was set aside can be restored safely, so this makes one of the snapshot.
 	o.Name = newName(fsys, homes)
