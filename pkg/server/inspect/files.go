@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -106,13 +107,8 @@ func inDir(fsys disk.FS, arg string) (snaps, logs []zxidFile, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, f := range s {
-		snaps = append(snaps, zxidFile{filepath.Join(dir, f.Name), f.Zxid})
-	}
-	for _, f := range l {
-		logs = append(logs, zxidFile{filepath.Join(dir, f.Name), f.Zxid})
-	}
-	return snaps, logs, nil
+	inside := func(f storage.NamedFile) zxidFile { return zxidFile{filepath.Join(dir, f.Name), f.Zxid} }
+	return lists.Map(s, inside), lists.Map(l, inside), nil
 }
 
 // VersionDir returns the version-2 of a data directory, or the directory itself if it has none.
@@ -131,20 +127,8 @@ func versionDir(fsys disk.FS, dir string) (string, error) {
 }
 
 func paths(list []zxidFile) []string {
-	slices.SortStableFunc(list, func(a, b zxidFile) int {
-		switch {
-		case a.zxid < b.zxid:
-			return -1
-		case a.zxid > b.zxid:
-			return 1
-		}
-		return 0
-	})
-	var out []string
-	for _, f := range list {
-		out = lists.Add(out, f.path)
-	}
-	return out
+	slices.SortStableFunc(list, func(a, b zxidFile) int { return cmp.Compare(a.zxid, b.zxid) })
+	return lists.Unique(lists.Map(list, func(f zxidFile) string { return f.path }))
 }
 
 // recorded returns what the server has noted about the files.

@@ -45,15 +45,8 @@ func (f *Filter) Match(e *Entry) bool {
 }
 
 func (f *Filter) hasType(o *Op) bool {
-	if slices.ContainsFunc(f.Types, func(t string) bool { return strings.EqualFold(t, o.Type) }) {
-		return true
-	}
-	for i := range o.Parts {
-		if f.hasType(&o.Parts[i]) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(f.Types, func(t string) bool { return strings.EqualFold(t, o.Type) }) ||
+		slices.ContainsFunc(o.Parts, func(part Op) bool { return f.hasType(&part) })
 }
 
 // MatchPath reports whether one of Paths matches p or a znode above it.

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/acl"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 )
@@ -92,10 +94,7 @@ func sessionsOf(t *tree.Tree) []Session {
 		s.ID, s.Ephemerals = Zxid(id), len(t.Ephemerals(id))
 		by[id] = s
 	}
-	out := make([]Session, 0, len(by))
-	for _, s := range by {
-		out = append(out, s)
-	}
+	out := slices.AppendSeq(make([]Session, 0, len(by)), maps.Values(by))
 	slices.SortFunc(out, func(a, b Session) int {
 		return cmp.Or(cmp.Compare(b.Ephemerals, a.Ephemerals), cmp.Compare(a.ID, b.ID))
 	})
@@ -141,11 +140,8 @@ func eachZnode(ctx context.Context, t *tree.Tree, visit func(string, *tree.Node)
 		}
 		names := n.ChildNames(nil)
 		slices.Sort(names)
-		if path == "/" {
-			path = ""
-		}
 		for _, name := range slices.Backward(names) {
-			stack = append(stack, path+"/"+name)
+			stack = append(stack, zpath.Child(path, name))
 		}
 	}
 	return nil

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Count is the number of transactions with a property, such as a type or a path.
@@ -87,9 +89,7 @@ func (s *LogStats) add(e *Entry) {
 	s.Txns++
 	s.Bytes += int64(e.Bytes)
 	s.Last = e.Zxid
-	if epoch := int64(e.Zxid) >> 32; !slices.Contains(s.Epochs, epoch) {
-		s.Epochs = append(s.Epochs, epoch)
-	}
+	s.Epochs = lists.Add(s.Epochs, int64(e.Zxid)>>32)
 	if e.Error != "" {
 		s.Failed++
 	}
@@ -126,8 +126,5 @@ func (c counter) list(order func(a, b Count) int, top int) []Count {
 		out = append(out, *n)
 	}
 	slices.SortFunc(out, order)
-	if top > 0 && len(out) > top {
-		out = out[:top]
-	}
-	return out
+	return firstN(out, top)
 }
