@@ -70,12 +70,3 @@ func checkHostName(name string) string {
 func isAlnum(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 }
-
-// isLoopback reports whether an address always refers to the machine on which it is used.
-func isLoopback(address string) bool {
-	if strings.EqualFold(address, "localhost") {
-		return true
-	}
-	ip, err := netip.ParseAddr(address)
-	return err == nil && ip.IsLoopback()
-}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/hostname"
 )
 
 // maxID is the largest server id that Apache ZooKeeper takes from a myid file with its default settings.
@@ -248,7 +250,7 @@ func (c *claims) reportConflicts() {
 
 // loopback warns about an address that other machines cannot reach.
 func (s *resolver) loopback(i int, servers []Server) {
-	if !isLoopback(servers[i].Address) {
+	if !hostname.IsLoopback(servers[i].Address) {
 		return
 	}
 	for _, other := range servers {

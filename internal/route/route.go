@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"strconv"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostname"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -221,7 +221,4 @@ func OnHost(v inventory.Server, port int) string {
 }
 
 // NamesLoopback reports whether a name or an address is one of the loopback interface.
-func NamesLoopback(host string) bool {
-	a, err := netip.ParseAddr(host)
-	return err == nil && a.IsLoopback() || strings.EqualFold(host, "localhost")
-}
+func NamesLoopback(host string) bool { return hostname.IsLoopback(host) }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/zkctl/zkctl/internal/hostname"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
@@ -138,16 +139,5 @@ func address(ip string) string {
 	if err != nil || a.Unmap().Is4() {
 		return ip
 	}
-	var b strings.Builder
-	raw := a.As16()
-	for i := 0; i < len(raw); i += 2 {
-		if i > 0 {
-			b.WriteByte(':')
-		}
-		fmt.Fprintf(&b, "%x", uint16(raw[i])<<8|uint16(raw[i+1]))
-	}
-	if zone := a.Zone(); zone != "" {
-		b.WriteString("%" + zone)
-	}
-	return b.String()
+	return hostname.JavaIPv6(a)
 }

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/hostname"
 )
 
 // Change is a reconfig request. An empty field is not given. If NewMembers is given, Joining and
@@ -188,7 +189,7 @@ func (s Server) listeners() []string {
 			return
 		}
 		client := net.JoinHostPort(bound, strconv.Itoa(port))
-		if host := s.Addresses[0].Host; isLoopback(bound) && !isLoopback(host) {
+		if host := s.Addresses[0].Host; hostname.IsLoopback(bound) && !hostname.IsLoopback(host) {
 			client += " on " + host
 		}
 		at = append(at, client)
@@ -196,11 +197,6 @@ func (s Server) listeners() []string {
 	addClient(s.ClientHost, s.ClientPort)
 	addClient(s.SecureClientHost, s.SecureClientPort)
 	return at
-}
-
-func isLoopback(host string) bool {
-	ip, err := netip.ParseAddr(host)
-	return strings.EqualFold(host, "localhost") || err == nil && ip.IsLoopback()
 }
 
 // addressBook has the server that uses each host and port.

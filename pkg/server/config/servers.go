@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/hostname"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
@@ -128,16 +129,7 @@ func hostText(host string) string {
 	if err != nil || !ip.Is6() {
 		return host
 	}
-	groups := make([]string, 8)
-	raw := ip.As16()
-	for i := range groups {
-		groups[i] = strconv.FormatUint(uint64(raw[2*i])<<8|uint64(raw[2*i+1]), 16)
-	}
-	text := strings.Join(groups, ":")
-	if zone := ip.Zone(); zone != "" {
-		text += "%" + zone
-	}
-	return "[" + text + "]"
+	return "[" + hostname.JavaIPv6(ip) + "]"
 }
 
 // Group is a line group.N=sid:sid... of hierarchical quorums.
