@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/hostname"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // Change is a reconfig request. An empty field is not given. If NewMembers is given, Joining and
@@ -95,7 +96,7 @@ func (m Membership) adjust(c Change) (Membership, error) {
 	for _, s := range m.Servers {
 		l.servers[s.ID] = s
 	}
-	for text := range fields(c.Leaving) {
+	for _, text := range fields(c.Leaving) {
 		id, err := parseID(text)
 		if err != nil {
 			return Membership{}, fmt.Errorf("leaving: %w", err)
@@ -106,7 +107,7 @@ func (m Membership) adjust(c Change) (Membership, error) {
 	for _, s := range l.servers {
 		taken.set(s)
 	}
-	for text := range fields(c.Joining) {
+	for _, text := range fields(c.Joining) {
 		s, err := c.parseJoining(text)
 		if err != nil {
 			return Membership{}, fmt.Errorf("joining %s: %w", text, err)
@@ -167,14 +168,8 @@ func (m Membership) checkVoters(standaloneEnabled bool) error {
 }
 
 // fields yields the trimmed parts between commas, except empty ones.
-func fields(text string) func(yield func(string) bool) {
-	return func(yield func(string) bool) {
-		for part := range strings.SplitSeq(text, ",") {
-			if part = trim(part); part != "" && !yield(part) {
-				return
-			}
-		}
-	}
+func fields(text string) []string {
+	return lists.Filter(lists.Map(strings.Split(text, ","), trim), func(part string) bool { return part != "" })
 }
 
 // listeners returns the addresses that only one server can use, as host:port. Every host has its

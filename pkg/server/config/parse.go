@@ -230,15 +230,13 @@ func didYouMean(word, otherwise string) string {
 func (r *reader) dynamicFile() {
 	name := r.cfg.DynamicConfigFile
 	text, err := limit.ReadFile(name, limit.Settings)
-	if errors.Is(err, limit.ErrExceeded) {
-		r.unreadServers = true
-		r.fault(r.cfg.lines["dynamicConfigFile"], "dynamicConfigFile", err.Error(), "")
-		return
-	}
 	if err != nil {
+		do := "name a file that this user can read, or move the server lines into zoo.cfg and remove this key"
+		if errors.Is(err, limit.ErrExceeded) {
+			do = ""
+		}
 		r.unreadServers = true
-		r.fault(r.cfg.lines["dynamicConfigFile"], "dynamicConfigFile", err.Error(),
-			"name a file that this user can read, or move the server lines into zoo.cfg and remove this key")
+		r.fault(r.cfg.lines["dynamicConfigFile"], "dynamicConfigFile", err.Error(), do)
 		return
 	}
 	r.refuseStaticMembers()

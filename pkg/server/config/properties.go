@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf16"
 
@@ -106,11 +107,7 @@ func (s *scanner) natural() []byte {
 
 // continues reports whether the line ends in an odd number of backslashes.
 func continues(line []byte) bool {
-	n := 0
-	for n < len(line) && line[len(line)-1-n] == '\\' {
-		n++
-	}
-	return n%2 == 1
+	return (len(line)-len(bytes.TrimRight(line, `\`)))%2 == 1
 }
 
 // splitProperty splits a logical line at the first unescaped separator.
@@ -145,11 +142,14 @@ func unescape(raw []byte) (string, error) {
 			units = append(units, uint16(unescapeByte(raw[i])))
 			continue
 		}
-		unit, err := hexUnit(raw[i+1:])
+		if i+4 >= len(raw) {
+			return "", strconv.ErrSyntax
+		}
+		unit, err := strconv.ParseUint(string(raw[i+1:i+5]), 16, 16)
 		if err != nil {
 			return "", err
 		}
-		units = append(units, unit)
+		units = append(units, uint16(unit))
 		i += 4
 	}
 	return string(utf16.Decode(units)), nil
@@ -165,28 +165,6 @@ func unescapeByte(c byte) byte {
 		return '\r'
 	case 'f':
 		return '\f'
-	}
-	return c
-}
-
-func hexUnit(digits []byte) (uint16, error) {
-	if len(digits) < 4 {
-		return 0, fmt.Errorf("%d of 4 hexadecimal digits", len(digits))
-	}
-	var unit uint16
-	for _, d := range digits[:4] {
-		v := strings.IndexByte("0123456789abcdef", lower(d))
-		if v < 0 {
-			return 0, fmt.Errorf("%q is not a hexadecimal digit", d)
-		}
-		unit = unit<<4 | uint16(v)
-	}
-	return unit, nil
-}
-
-func lower(c byte) byte {
-	if 'A' <= c && c <= 'Z' {
-		return c + 'a' - 'A'
 	}
 	return c
 }

@@ -63,12 +63,7 @@ func text(p *string) field {
 // list is words separated by commas.
 func list(p *[]string) field {
 	return field{text: true, set: func(_ apache.Key, v string) *complaint {
-		*p = nil
-		for word := range strings.SplitSeq(v, ",") {
-			if word = trim(word); word != "" {
-				*p = append(*p, word)
-			}
-		}
+		*p = fields(v)
 		return nil
 	}, get: func() string { return strings.Join(*p, ",") }}
 }
@@ -255,12 +250,10 @@ func checkElectionAlg(_ *Config, v string) *complaint {
 // setWhitelist keeps unknown words out and says so; Apache ignores them.
 func setWhitelist(c *Config, v string) *complaint {
 	var unknown []string
-	for word := range strings.SplitSeq(v, ",") {
-		switch word = trim(word); {
-		case word == "":
-		case word == "*" || slices.Contains(words(), word):
+	for _, word := range fields(v) {
+		if word == "*" || slices.Contains(words(), word) {
 			c.Whitelist = append(c.Whitelist, word)
-		default:
+		} else {
 			unknown = append(unknown, word)
 		}
 	}
