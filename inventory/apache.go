@@ -75,14 +75,10 @@ func (s *resolver) apacheRequired(i int, a Apache) {
 
 // apacheApart checks that zkctl's server uses nothing of the old one, which must stay as it is for the way back.
 func (s *resolver) apacheApart(i int, a Apache, server Server) {
-	p := server.Paths
-	for _, d := range []struct{ key, dir string }{{"confDir", p.ConfDir}, {"dataDir", p.DataDir}, {"dataLogDir", p.DataLogDir}, {"logDir", p.LogDir}} {
-		for _, old := range []string{a.DataDir, a.DataLogDir} {
-			if old != "" && d.dir == old {
-				s.r.fault(s.at(i, "paths."+d.key, "paths.baseDir", "apache"), "choose a new directory; zkctl migrate copies the data",
-					"paths.%s is %s, which has the data of Apache ZooKeeper", d.key, old)
-				break
-			}
+	for _, d := range server.Paths.dirs() {
+		if d.dir != "" && (d.dir == a.DataDir || d.dir == a.DataLogDir) {
+			s.r.fault(s.at(i, "paths."+d.key, "paths.baseDir", "apache"), "choose a new directory; zkctl migrate copies the data",
+				"paths.%s is %s, which has the data of Apache ZooKeeper", d.key, d.dir)
 		}
 	}
 	if a.Config == server.ConfigFile() {

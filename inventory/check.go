@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // checker finds values that have the right type but are still invalid.
@@ -76,14 +78,8 @@ func (c *checker) anySSH(path string) bool {
 
 // ensemble checks the number of voters.
 func (c *checker) ensemble(servers []Server) {
-	participants, observers := 0, 0
-	for _, s := range servers {
-		if s.Role == Observer {
-			observers++
-		} else {
-			participants++
-		}
-	}
+	observers := lists.Count(servers, func(s Server) bool { return s.Role == Observer })
+	participants := len(servers) - observers
 	at := c.inv.places.at("hosts")
 	switch {
 	case len(servers) == 0:

@@ -154,9 +154,7 @@ func (d *decoder) unknown(key *node, path string, names []string) {
 	if hint == "" {
 		hint = d.whereKeyBelongs(key.text)
 	}
-	if hint == "" {
-		hint = "valid keys: " + strings.Join(slices.Sorted(slices.Values(names)), ", ")
-	}
+	hint = cmp.Or(hint, "valid keys: "+strings.Join(slices.Sorted(slices.Values(names)), ", "))
 	if path == "" {
 		d.r.fault(key, hint, "unknown key %q", key.text)
 		return
@@ -294,15 +292,13 @@ func (d *decoder) text(n *node, path string, rules []string, v reflect.Value) {
 		d.r.fault(n, "remove the key to use the default", "%s is empty", displayPath(path))
 		return
 	}
-	if i := strings.IndexFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }); i >= 0 {
+	if strings.ContainsFunc(text, isControl) {
 		d.r.fault(n, "", "%s contains a line break or control character", displayPath(path))
 		return
 	}
-	if words := enum(rules); len(words) > 0 {
-		if !slices.Contains(words, text) {
-			d.r.fault(n, didYouMean(text, words), "%s must be %s, not %q", displayPath(path), strings.Join(words, " or "), text)
-			return
-		}
+	if words := ruleValues(rules, "enum"); len(words) > 0 && !slices.Contains(words, text) {
+		d.r.fault(n, didYouMean(text, words), "%s must be %s, not %q", displayPath(path), strings.Join(words, " or "), text)
+		return
 	}
 	if pattern, ok := rule(rules, "pattern"); ok && !regexp.MustCompile(pattern).MatchString(text) {
 		d.r.fault(n, "", "%s %q contains characters that are not allowed (it must match %s)", displayPath(path), text, pattern)
@@ -320,30 +316,15 @@ func (d *decoder) warnLookalike(n *node, path string) {
 }
 
 func (s *Strings) decodeTree(d *decoder, n *node, path string) {
-	switch n.kind {
-	case null:
-	case sequence:
-		for i, item := range n.items {
-			var text string
-			d.value(item, path+"["+strconv.Itoa(i)+"]", nil, reflect.ValueOf(&text).Elem())
-			*s = append(*s, text)
-		}
-	default:
+	for i, item := range n.oneOrMany() {
 		var text string
-		d.value(n, path+"[0]", nil, reflect.ValueOf(&text).Elem())
+		d.value(item, path+"["+strconv.Itoa(i)+"]", nil, reflect.ValueOf(&text).Elem())
 		*s = append(*s, text)
 	}
 }
 
 func (b *Bastions) decodeTree(d *decoder, n *node, path string) {
-	items := []*node{n}
-	switch n.kind {
-	case null:
-		return
-	case sequence:
-		items = n.items
-	}
-	for i, item := range items {
+	for i, item := range n.oneOrMany() {
 		var one Bastion
 		at := path + "[" + strconv.Itoa(i) + "]"
 		d.places.values[at] = item
@@ -453,7 +434,7 @@ func (d *decoder) setting(p pair, path string) (Setting, bool) {
 		return Setting{}, false
 	}
 	value = strings.TrimSpace(value)
-	if strings.IndexFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }) >= 0 {
+	if strings.ContainsFunc(value, isControl) {
 		d.r.fault(p.value, "", "%s contains a line break or control character", displayPath(path))
 		return Setting{}, false
 	}
@@ -503,23 +484,18 @@ func displayPath(path string) string {
 
 // rule returns the value of one rule of a jsonschema tag.
 func rule(rules []string, name string) (string, bool) {
-	for _, r := range rules {
-		if k, v, _ := strings.Cut(r, "="); k == name {
-			return v, true
-		}
-	}
-	return "", false
+	values := ruleValues(rules, name)
+	return cmp.Or(values...), len(values) > 0
 }
 
-// enum returns the words that a jsonschema tag allows.
-func enum(rules []string) []string {
-	var words []string
+// ruleValues returns the values of all rules with a name.
+func ruleValues(rules []string, name string) (values []string) {
 	for _, r := range rules {
-		if k, v, _ := strings.Cut(r, "="); k == "enum" {
-			words = append(words, v)
+		if k, v, _ := strings.Cut(r, "="); k == name {
+			values = append(values, v)
 		}
 	}
-	return words
+	return values
 }
 
 // atoi parses a number from a struct tag, which is always valid.
@@ -527,3 +503,14 @@ func atoi(text string) int {
 	n, _ := strconv.Atoi(text)
 	return n
 }
+
+// oneOrMany returns the items of a list. Any other value stands for a list of itself.
+func (n *node) oneOrMany() []*node {
+	if n.kind == sequence || n.kind == null {
+		return n.items
+	}
+	return []*node{n}
+}
+
+// isControl reports whether r is a control character of ASCII.
+func isControl(r rune) bool { return r < ' ' || r == 0x7f }

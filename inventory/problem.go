@@ -61,20 +61,13 @@ func (p Problem) String() string {
 
 // caretIndent returns the white space that puts a caret below column col of line. It keeps tabs.
 func caretIndent(line string, col int) string {
-	var b strings.Builder
-	n := 1
-	for _, r := range line {
-		if n >= col {
-			break
-		}
+	runes := []rune(line)
+	return strings.Map(func(r rune) rune {
 		if r == '\t' {
-			b.WriteByte('\t')
-		} else {
-			b.WriteByte(' ')
+			return r
 		}
-		n++
-	}
-	return b.String()
+		return ' '
+	}, string(runes[:min(max(col-1, 0), len(runes))]))
 }
 
 // Error has the faults of an inventory, in the order of the files. Of more than 100, it only counts the rest.

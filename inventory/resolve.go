@@ -305,18 +305,16 @@ func (s *resolver) placeholders(at *node, text string, server Server, others ...
 // fd00::1. Characters that are not allowed in the name of a unit are replaced with '-'.
 func (s *resolver) serviceName(i int, server Server) string {
 	at := s.at(i, "service.name")
+	invalid := func(c rune) bool { return c >= 0x80 || !isAlnum(byte(c)) && !strings.ContainsRune("._-", c) }
 	server.Name = strings.Map(func(c rune) rune {
-		if c < 0x80 && isAlnum(byte(c)) || strings.ContainsRune("._-", c) {
-			return c
+		if invalid(c) {
+			return '-'
 		}
-		return '-'
+		return c
 	}, server.Name)
 	name := strings.TrimSuffix(s.placeholders(at, server.Service.Name, server), ".service")
-	for _, c := range name {
-		if c >= 0x80 || !isAlnum(byte(c)) && !strings.ContainsRune("._-", c) {
-			s.r.fault(at, "", "service.name %q may only contain letters, digits, '.', '_' and '-'", name)
-			break
-		}
+	if strings.ContainsFunc(name, invalid) {
+		s.r.fault(at, "", "service.name %q may only contain letters, digits, '.', '_' and '-'", name)
 	}
 	return name
 }

@@ -190,10 +190,7 @@ func plainPort(server Server) int {
 
 // directories claims the server's directories. One server may use the same directory several times.
 func (c *claims) directories(i int, server Server) {
-	p := server.Paths
-	for _, d := range []struct{ key, dir string }{
-		{"confDir", p.ConfDir}, {"dataDir", p.DataDir}, {"dataLogDir", p.DataLogDir}, {"logDir", p.LogDir},
-	} {
+	for _, d := range server.Paths.dirs() {
 		if strings.HasPrefix(d.dir, "/") {
 			c.take("directory "+d.dir, claim{"paths." + d.key, d.dir, c.s.at(i, "paths."+d.key, "paths.baseDir"), i})
 		}
@@ -259,4 +256,9 @@ func (s *resolver) loopback(i int, servers []Server) {
 			return
 		}
 	}
+}
+
+// dirs returns the directories of a server with their keys.
+func (p Paths) dirs() []struct{ key, dir string } {
+	return []struct{ key, dir string }{{"confDir", p.ConfDir}, {"dataDir", p.DataDir}, {"dataLogDir", p.DataLogDir}, {"logDir", p.LogDir}}
 }
