@@ -104,7 +104,7 @@ func fill(dir, ensemble string) error {
 	if err := hideFromGit(dir); err != nil {
 		return err
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, secret, err := newKey()
 	if err != nil {
 		return err
 	}
@@ -114,10 +114,6 @@ func fill(dir, ensemble string) error {
 	}
 	template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return err
-	}
-	secret, err := keyPEM(key)
 	if err != nil {
 		return err
 	}
@@ -171,7 +167,7 @@ func (a *Authority) RenewOperator() error {
 	if err := hideFromGit(a.Dir); err != nil {
 		return err
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, secret, err := newKey()
 	if err != nil {
 		return err
 	}
@@ -181,10 +177,6 @@ func (a *Authority) RenewOperator() error {
 	}
 	template.KeyUsage, template.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	cert, err := a.issue(template, key.Public())
-	if err != nil {
-		return err
-	}
-	secret, err := keyPEM(key)
 	if err != nil {
 		return err
 	}
@@ -228,12 +220,13 @@ func certPEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-func keyPEM(key *ecdsa.PrivateKey) ([]byte, error) {
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return nil, err
+// newKey creates a private key, and returns it also in PEM.
+func newKey() (key *ecdsa.PrivateKey, secret []byte, err error) {
+	if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+		return nil, nil, err
 	}
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	return key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
 
 func parseKey(text []byte) (*ecdsa.PrivateKey, error) {

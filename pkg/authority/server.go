@@ -2,8 +2,6 @@ package authority
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
@@ -17,6 +15,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
@@ -30,11 +29,7 @@ const (
 // NewRequest creates a key in a server's directory and returns a request for its certificate, in PEM. The request has the
 // addresses of the host. A key that has no certificate yet, from an interrupted run, is replaced.
 func NewRequest(dir string) ([]byte, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	secret, err := keyPEM(key)
+	key, secret, err := newKey()
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +86,8 @@ func (a *Authority) Sign(request []byte, server string, names, others []string) 
 		switch {
 		case ip != nil:
 			addIP(ip)
-		case !slices.Contains(template.DNSNames, name):
-			template.DNSNames = append(template.DNSNames, name)
+		default:
+			template.DNSNames = lists.Add(template.DNSNames, name)
 		}
 	}
 	for _, ip := range r.IPAddresses {
