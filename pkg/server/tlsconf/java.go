@@ -10,6 +10,8 @@ import (
 
 	keystore "github.com/pavlo-v-chernykh/keystore-go/v4"
 	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // jksMagic returns the first bytes of a JKS store.
@@ -139,11 +141,5 @@ func keyContents(key any, chain []*x509.Certificate) (contents, error) {
 	if err != nil {
 		return contents{}, err
 	}
-	c := contents{key: s, chain: chain}
-	for _, cert := range chain {
-		if belongs(s, cert) {
-			c.trust = append(c.trust, cert)
-		}
-	}
-	return c, nil
+	return contents{key: s, chain: chain, trust: lists.Filter(chain, func(cert *x509.Certificate) bool { return belongs(s, cert) })}, nil
 }

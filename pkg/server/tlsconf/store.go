@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/limit"
-	"github.com/zkctl/zkctl/pkg/server/certname"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -179,11 +179,7 @@ func (c contents) pair() (tls.Certificate, error) {
 		return tls.Certificate{}, errors.New("no certificate in it belongs to its private key")
 	}
 	chain := slices.Concat(c.chain[own:own+1], c.chain[:own], c.chain[own+1:])
-	out := tls.Certificate{PrivateKey: c.key, Leaf: chain[0]}
-	for _, cert := range chain {
-		out.Certificate = append(out.Certificate, cert.Raw)
-	}
-	return out, nil
+	return tls.Certificate{PrivateKey: c.key, Leaf: chain[0], Certificate: lists.Map(chain, rawOf)}, nil
 }
 
 func belongs(key crypto.Signer, cert *x509.Certificate) bool {
@@ -204,11 +200,7 @@ func (s store) trusted() (*x509.CertPool, error) {
 	if len(c.trust) == 0 {
 		return nil, s.fault(errors.New("it holds no trusted certificate"), "put the certificate of the authority into it")
 	}
-	pool := x509.NewCertPool()
-	for _, cert := range c.trust {
-		pool.AddCert(cert)
-	}
-	return pool, nil
+	return poolOf(c.trust), nil
 }
 
 // signer converts a parsed private key for use with TLS.
@@ -228,5 +220,12 @@ func plain(err error) error {
 	return err
 }
 
-// describe returns the name of a certificate for logs.
-func describe(cert *x509.Certificate) string { return certname.Subject(cert) }
+func poolOf(certs []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, cert := range certs {
+		pool.AddCert(cert)
+	}
+	return pool
+}
+
+func rawOf(cert *x509.Certificate) []byte { return cert.Raw }

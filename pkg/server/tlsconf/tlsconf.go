@@ -204,7 +204,7 @@ const ExpirySoon = 14 * 24 * time.Hour
 
 func (k *Keys) tell(what string, s *state) {
 	cert := s.cert.Leaf
-	args := []any{"keys", k.opts.Prefix + "*", "certificate", describe(cert), "expires", humanize.Time(cert.NotAfter.UTC())}
+	args := []any{"keys", k.opts.Prefix + "*", "certificate", certname.Subject(cert), "expires", humanize.Time(cert.NotAfter.UTC())}
 	switch left := time.Until(cert.NotAfter); {
 	case left < 0:
 		k.opts.Logger.Warn(what+", with a certificate that has expired: others will reject it", args...)
@@ -256,7 +256,7 @@ func (k *Keys) checkAddress(ctx context.Context, cert *x509.Certificate, remote 
 		return nil
 	}
 	if !k.opts.TLS.AllowReverseDNSLookup {
-		return fmt.Errorf("certificate of %q is not of %s (%s%s); add that address to it, or set %[3]sallowReverseDnsLookup=true: %[5]w", describe(cert), host, k.opts.Prefix, key, wrong)
+		return fmt.Errorf("certificate of %q is not of %s (%s%s); add that address to it, or set %[3]sallowReverseDnsLookup=true: %[5]w", certname.Subject(cert), host, k.opts.Prefix, key, wrong)
 	}
 	names, err := k.opts.LookupAddr(ctx, host)
 	for _, name := range names {
@@ -267,7 +267,7 @@ func (k *Keys) checkAddress(ctx context.Context, cert *x509.Certificate, remote 
 	if err != nil {
 		wrong = errors.Join(wrong, err)
 	}
-	return fmt.Errorf("certificate of %q is not of %s or of its names %q (%s%s): %w", describe(cert), host, names, k.opts.Prefix, key, wrong)
+	return fmt.Errorf("certificate of %q is not of %s or of its names %q (%s%s): %w", certname.Subject(cert), host, names, k.opts.Prefix, key, wrong)
 }
 
 // Connect does the handshake with a server, within the time of ctx. host is the expected name or

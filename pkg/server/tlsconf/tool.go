@@ -29,11 +29,12 @@ type Files struct {
 // of the connection.
 func (f Files) Config() (*tls.Config, error) {
 	out := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: f.ServerName, InsecureSkipVerify: f.Insecure}
-	var err error
 	if f.CA != "" {
-		if out.RootCAs, err = f.authorities(); err != nil {
+		certs, err := f.Authorities()
+		if err != nil {
 			return nil, err
 		}
+		out.RootCAs = poolOf(certs)
 	}
 	switch {
 	case f.Cert != "":
@@ -48,18 +49,6 @@ func (f Files) Config() (*tls.Config, error) {
 		return nil, errors.New("a TLS key needs its certificate: name that as well")
 	}
 	return out, nil
-}
-
-func (f Files) authorities() (*x509.CertPool, error) {
-	certs, err := f.Authorities()
-	if err != nil {
-		return nil, err
-	}
-	pool := x509.NewCertPool()
-	for _, cert := range certs {
-		pool.AddCert(cert)
-	}
-	return pool, nil
 }
 
 // Authorities reads the file CA.
