@@ -1,7 +1,6 @@
 package templates
 
 import (
-	"cmp"
 	"time"
 )
 
@@ -38,11 +37,7 @@ func (b Backup) Timer() ([]byte, error) {
 
 // CronFile returns a file for /etc/cron.d that runs the backup.
 func (b Backup) CronFile() ([]byte, error) {
-	line, err := b.cronLine(cmp.Or(b.User, "root") + " ")
-	if err != nil {
-		return nil, err
-	}
-	return render("cron.tmpl", map[string]string{"Line": line})
+	return cronFile(b.User, b.cronLine)
 }
 
 // CrontabLine returns the backup as one line for the crontab of the server's user, without a line ending.

@@ -9,11 +9,7 @@ import (
 // CronFile returns a file for /etc/cron.d that runs the purge. The name of the file must not have a dot, because cron
 // ignores such files there.
 func (p Purge) CronFile() ([]byte, error) {
-	line, err := p.cronLine(cmp.Or(p.User, "root") + " ")
-	if err != nil {
-		return nil, err
-	}
-	return render("cron.tmpl", map[string]string{"Line": line})
+	return cronFile(p.User, p.cronLine)
 }
 
 // CrontabLine returns the purge as one line for the crontab of the server's user, without a line ending.
@@ -118,11 +114,7 @@ func (b Boot) InitScript() ([]byte, error) {
 
 // CronFile returns a file for /etc/cron.d that starts the server at boot.
 func (b Boot) CronFile() ([]byte, error) {
-	line, err := b.cronLine(cmp.Or(b.User, "root") + " ")
-	if err != nil {
-		return nil, err
-	}
-	return render("cron.tmpl", map[string]string{"Line": line})
+	return cronFile(b.User, b.cronLine)
 }
 
 // CrontabLine returns the same as one line for the crontab of the server's user, without a line ending.
@@ -186,4 +178,13 @@ func (p Profile) Render() ([]byte, error) {
 		return nil, err
 	}
 	return render("profile.sh.tmpl", p)
+}
+
+// cronFile returns a file for /etc/cron.d with the line that a job has for the user.
+func cronFile(user string, lineFor func(user string) (string, error)) ([]byte, error) {
+	line, err := lineFor(cmp.Or(user, "root") + " ")
+	if err != nil {
+		return nil, err
+	}
+	return render("cron.tmpl", map[string]string{"Line": line})
 }

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/zpath"
 )
 
 // Variable is an environment variable.
@@ -170,12 +172,7 @@ func privateTmp(u pathUser) string {
 }
 
 func anyBelow(paths []string, dirs ...string) bool {
-	for _, p := range paths {
-		for _, dir := range dirs {
-			if p == dir || strings.HasPrefix(p, dir+"/") {
-				return true
-			}
-		}
-	}
-	return false
+	return slices.ContainsFunc(paths, func(p string) bool {
+		return slices.ContainsFunc(dirs, func(dir string) bool { return zpath.Inside(p, dir) })
+	})
 }
