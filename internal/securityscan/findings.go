@@ -43,12 +43,7 @@ func (j *judge) add(code doctor.Code, on, what, advice string, commands ...strin
 
 // where adds one finding for all servers to which it applies, and reports whether there are any.
 func (j *judge) where(applies func(Server) bool, code doctor.Code, what, advice string) bool {
-	var names []string
-	for _, s := range j.Servers {
-		if applies(s) {
-			names = append(names, s.Name)
-		}
-	}
+	names := lists.Map(lists.Filter(j.Servers, applies), func(s Server) string { return s.Name })
 	switch len(names) {
 	case 0:
 		return false

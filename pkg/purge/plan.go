@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // MinKeep is the minimum number of snapshots that a purge keeps, as with Apache ZooKeeper.
@@ -222,11 +223,7 @@ func (j Job) test(path string) error {
 // divide applies the rule of the package comment.
 func (p *Plan) divide(valid, snapshots, logs []File) {
 	oldest := valid[0].Zxid
-	for _, f := range snapshots {
-		if f.Zxid < oldest {
-			p.Remove = append(p.Remove, f)
-		}
-	}
+	p.Remove = append(p.Remove, lists.Filter(snapshots, func(f File) bool { return f.Zxid < oldest })...)
 	var first uint64 // the log with the transaction after the oldest snapshot
 	for _, f := range logs {
 		if f.Zxid <= oldest {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -74,10 +75,7 @@ func WatchMembers(ctx context.Context, c *client.Client, path string, changed fu
 		if err := l.read(ctx, next); err != nil {
 			return err
 		}
-		list := make([]Member, 0, len(l.members))
-		for _, m := range l.members {
-			list = append(list, m)
-		}
+		list := slices.AppendSeq(make([]Member, 0, len(l.members)), maps.Values(l.members))
 		sortMembers(list)
 		if first || !slices.EqualFunc(last, list, Member.same) {
 			last = slices.Clone(list)

@@ -51,9 +51,9 @@ func (c Contents) String() string {
 	if c.Ensemble != "" {
 		name = "the ZooKeeper ensemble " + c.Ensemble
 	}
-	fmt.Fprintf(&b, "Support bundle of %s\n\nCollected: %s\nCommand:   %s\nVersion:   zkctl %s\n", name, clock(c.Time), c.Command, c.Version)
+	fmt.Fprintf(&b, "Support bundle of %s\n\nCollected: %s\nCommand:   %s\nVersion:   zkctl %s\n", name, humanize.Time(c.Time.UTC()), c.Command, c.Version)
 	if !c.Since.IsZero() {
-		fmt.Fprintf(&b, "Logs from: %s\n", clock(c.Since))
+		fmt.Fprintf(&b, "Logs from: %s\n", humanize.Time(c.Since.UTC()))
 	}
 	b.WriteString("\nBegin with doctor.txt, which says what is wrong, and events.txt, which says what happened.\n" +
 		"The files have names and IP addresses of hosts and clients, and paths of znodes. They have no data of znodes.\n")
@@ -123,5 +123,3 @@ func (c Contents) writeMasked(b *strings.Builder) {
 		b.WriteString("  none were found\n")
 	}
 }
-
-func clock(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05") + " UTC" }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 )
 
 // An Object is a JSON object whose members keep their order.
@@ -210,9 +209,6 @@ func (w *writer) text(s string) {
 		case r < ' ':
 			fmt.Fprintf(w.b, `\u%04X`, r)
 		default:
-			if !utf8.ValidRune(r) {
-				r = utf8.RuneError
-			}
 			w.b.WriteRune(r)
 		}
 	}

@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -180,10 +181,7 @@ func (p *Policy) saslScheme() scheme {
 
 // names lists the available schemes for messages.
 func (p *Policy) names() string {
-	names := []string{"world", "auth"}
-	for name := range p.schemes {
-		names = append(names, name)
-	}
+	names := slices.AppendSeq([]string{"world", "auth"}, maps.Keys(p.schemes))
 	slices.Sort(names)
 	return strings.Join(names, ", ")
 }

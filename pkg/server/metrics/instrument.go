@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"maps"
 	"math"
 	"math/bits"
 	"strings"
@@ -211,9 +212,7 @@ func (k *keyed[T]) add(key string) *T {
 		if len(*m) >= maxKeys {
 			return nil
 		}
-		for key, x := range *m {
-			next[key] = x
-		}
+		maps.Copy(next, *m)
 	}
 	x := new(T)
 	next[strings.Clone(key)] = x

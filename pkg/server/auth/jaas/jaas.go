@@ -23,6 +23,7 @@ package jaas
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -93,7 +94,7 @@ func (f *File) Section(name string) (Section, bool) {
 }
 
 // Names returns the names of the sections, sorted.
-func (f *File) Names() []string { return sortedKeys(f.sections) }
+func (f *File) Names() []string { return slices.Sorted(maps.Keys(f.sections)) }
 
 // Warnings describes options that are valid but probably wrong: with typographic quotes,
 // unusual spaces, or text that is not UTF-8. They do not contain values.

@@ -2,7 +2,6 @@ package jaas
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
-
-func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // Parse parses a login configuration. Errors begin with name:line:column.
 func Parse(name string, text []byte) (*File, error) {
