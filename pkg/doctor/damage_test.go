@@ -38,7 +38,7 @@ func TestRepairOfDamagedData(t *testing.T) {
 			f := healthy()
 			s := stopped(&f)
 			s.Host.Unit, s.Host.DataDirs = Unit{Name: "zk", State: "activating", Result: "exit-code"}, []string{"/d", "/l"}
-			s.Host.Log.Failure = failure
+			s.Host.Log.Failure, s.Host.Log.Cause = failure, DataCorrupt
 			tc.change(&f, s)
 			if found := Diagnose(f); len(found) != 1 || found[0].Code != DataCorrupt || !slices.Equal(found[0].Commands, tc.want) {
 				t.Errorf("%s, %s: want %s with %q, got %+v", name, failure, DataCorrupt, tc.want, found)

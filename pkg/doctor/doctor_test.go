@@ -107,8 +107,8 @@ func TestFindings(t *testing.T) {
 			stopped(f).Host.Ports = []Port{{Number: 8080, What: AdminPort, Holder: "x"}, {Number: 2181, What: "client", Holder: "process 7 (nc)", PID: 7}}
 		}, PortInUse, "zk3", "client port 2181 is in use by process 7 (nc)", "ssh zk3 sudo kill 7"},
 		"damaged": {func(f *Facts) {
-			stopped(f).Host.Log.Failure = "no snapshot in /d can be read: corrupt: no seal; restore one"
-			stopped(f).Host.Log.Cause = DataCorrupt
+			s := stopped(f)
+			s.Host.Log.Failure, s.Host.Log.Cause = "no snapshot in /d can be read: corrupt: no seal; restore one", DataCorrupt
 		}, DataCorrupt, "zk3", "no seal", "zkctl stop -i hosts.yaml --only zk3"},
 		"damaged, Apache": {func(f *Facts) {
 			s := stopped(f)

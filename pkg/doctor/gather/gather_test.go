@@ -242,3 +242,19 @@ func TestDenied(t *testing.T) {
 		})
 	}
 }
+
+func TestCauseOfFailure(t *testing.T) {
+	for failure, want := range map[string]doctor.Code{
+		"no snapshot in /d can be read: corrupt: no seal; restore one":                       doctor.DataCorrupt,
+		"java.io.IOException: CRC check failed":                                              doctor.DataCorrupt,
+		"java.io.IOException: The current epoch, 0, is older than the last zxid, 4294967549": doctor.DataCorrupt,
+		"java.io.IOException: The accepted epoch, 9 is less than the current epoch, a":       doctor.DataCorrupt,
+		"java.io.IOException: Found null in /d/version-2/currentEpoch":                       doctor.DataCorrupt,
+		"java.lang.OutOfMemoryError: Java heap space":                                        doctor.OutOfMemory,
+		"java.net.SocketException: Connection reset":                                         "",
+	} {
+		if got := causeOf(failure); got != want {
+			t.Errorf("%s: got %q, want %q", failure, got, want)
+		}
+	}
+}

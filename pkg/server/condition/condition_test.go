@@ -19,7 +19,7 @@ func TestRegistry(t *testing.T) {
 	for range 3 {
 		r.Set(TreeDiffers, "it\ndiffers", "zkctl  status")
 	}
-	want := []Condition{{TreeDiffers, Error, "it differs", "zkctl status"}, {DigestsUnfit, Warning, "b", ""}}
+	want := []Condition{{TreeDiffers, Error, "it differs", "zkctl status", ""}, {DigestsUnfit, Warning, "b", "", ""}}
 	if got := r.List(); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -60,16 +60,16 @@ func TestRegistryIsSafeForManyGoroutines(t *testing.T) {
 
 func TestPair(t *testing.T) {
 	for _, c := range []Condition{
-		{TreeDiffers, Error, "at 0x5: a=b; c", "zkctl server rejoin --config a.cfg --yes; then look"},
-		{DigestsUnfit, Warning, "warning: odd", ""},
-		{"of-a-later-release", Warning, "text", "do"},
+		{TreeDiffers, Error, "at 0x5: a=b; c", "zkctl server rejoin --config a.cfg --yes; then look", ""},
+		{DigestsUnfit, Warning, "warning: odd", "", ""},
+		{"of-a-later-release", Warning, "text", "do", ""},
 	} {
 		key, value := c.Pair()
 		if got, ok := Parse(key, value); !ok || got != c {
 			t.Errorf("%s=%s is read as %+v, want %+v", key, value, got, c)
 		}
 	}
-	if got, ok := Parse("zkctl.condition.new", "text"); !ok || got != (Condition{"new", Error, "text", ""}) {
+	if got, ok := Parse("zkctl.condition.new", "text"); !ok || got != (Condition{"new", Error, "text", "", ""}) {
 		t.Errorf("%+v", got)
 	}
 	for _, key := range []string{"go.version", "zkctl.condition.", "zkctl.condition"} {
@@ -87,5 +87,23 @@ func TestMetric(t *testing.T) {
 	}
 	if _, ok := OfMetric("znode_count"); ok {
 		t.Error("znode_count was accepted as a condition")
+	}
+}
+
+// Releases up to 0.4 tell the cause only in their sentences.
+func TestCauseOfOlderServers(t *testing.T) {
+	for _, c := range []Condition{
+		{Code: CertificateInvalid, Text: "the certificate expired on 2026-01-31", Cause: Expired},
+		{Code: CertificateExpires, Text: "the certificate expires on 2026-01-31"},
+		{Code: FilesGone, Text: "gone", Do: "zkctl server rejoin --new-disk", Cause: OtherDisk},
+		{Code: FilesGone, Text: "gone", Do: "restart it"},
+		{Code: KeptOut, Text: "refused", Do: StopDuplicate, Cause: SameID},
+		{Code: KeptOut, Text: "refused", Do: StopDuplicate + " if it is a copy", Cause: OlderCopy},
+		{Code: TreeDiffers, Text: "it expired on Monday", Do: StopDuplicate},
+	} {
+		c.Gravity = c.Code.Gravity()
+		if got, _ := Parse(c.Pair()); got != c {
+			t.Errorf("got %+v, want %+v", got, c)
+		}
 	}
 }

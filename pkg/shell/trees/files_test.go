@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 )
@@ -92,7 +93,7 @@ func TestHandmadeTar(t *testing.T) {
 			s += " implied"
 		}
 		got = append(got, s)
-		if want := map[bool]string{true: "digest:u:h=:a", false: "world:anyone:r"}[e.path == "/b"]; !e.implied && aclTexts(e.acl)[0] != want {
+		if want := map[bool]string{true: "digest:u:h=:a", false: "world:anyone:r"}[e.path == "/b"]; !e.implied && acl.Texts(e.acl)[0] != want {
 			t.Errorf("%s has the ACL %v", e.path, e.acl)
 		}
 	}
