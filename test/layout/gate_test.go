@@ -15,7 +15,7 @@ import (
 func TestCommandsPassTheGate(t *testing.T) {
 	allowed := []string{
 		"options.go", "session.go", "purge_hosts.go", "backups.go", // they hand the connections to package install
-		"adopt.go", "doctor.go", "history.go", "inventory_pull.go", "readers.go", // they read logs and settings, but no data
+		"adopt.go", "doctor.go", "inventory_pull.go", "readers.go", // they read logs and settings, but no data
 		"reach.go", // it only opens tunnels
 	}
 	connects := regexp.MustCompile(`install\.Connector\b|\.(SSH)?Dialer\(|transport\.(NewDialer|Local)\(`)
