@@ -33,8 +33,8 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 	return Result{Hosts: hosts}, err
 }
 
-// bind returns a plan for its execution on the hosts of this session.
-func (s *Session) bind(shown Plan) plan.Plan {
+// bind returns a plan for its execution in this scope.
+func (s *scope) bind(shown Plan) plan.Plan {
 	p := shown.whole()
 	p.On, p.Recheck = s.inputs(), action.Call(func(ctx context.Context) error {
 		if !shown.of.Job.Ahead && s.events.Now().Sub(shown.made) <= freshPlan {
@@ -46,16 +46,11 @@ func (s *Session) bind(shown Plan) plan.Plan {
 }
 
 // execution returns an execution that has no history yet.
-func (s *Session) execution() *execute.Execution { return &execute.Execution{Inputs: s.inputs()} }
+func (s *scope) execution() *execute.Execution { return &execute.Execution{Inputs: s.inputs()} }
 
 // recorded makes a change that concerns the whole ensemble, and records it on every host on which a server is installed.
+// The hosts must be locked.
 func (s *Session) recorded(ctx context.Context, what string, do func(context.Context) error) error {
-	if s.locks.Held == nil {
-		if err := s.locks.LockAll(ctx); err != nil {
-			return err
-		}
-		defer s.locks.UnlockAll(ctx)
-	}
 	if err := cmp.Or(s.locks.Held.Check(ctx, s.hosts.Machines[0].Name), s.gate.AdmitLocked(ctx, spec.Intent{})); err != nil {
 		return err
 	}
@@ -78,7 +73,7 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 
 // checkUnchanged plans again under the lock and fails if there are changes that the shown plan does not have. It is
 // fine if some are no longer needed.
-func (s *Session) checkUnchanged(ctx context.Context, shown Plan) error {
+func (s *scope) checkUnchanged(ctx context.Context, shown Plan) error {
 	shown.job.Ahead = false
 	now, err := s.plan(ctx, shown.job)
 	if err != nil {

@@ -16,5 +16,5 @@
 // All changes are planned before the first one is made, and each is idempotent. After an error, the next run plans again
 // from the current state and does the rest. A record beside zoo.cfg shows whether a server runs with older files than
 // those on disk, so that an interrupted run's restarts are not forgotten. A [HostChange] and a [Recovery] have several
-// stages, because they work with several inventories.
+// stages, because they work with several inventories. These are checked as one plan.
 package install

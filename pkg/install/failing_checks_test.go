@@ -192,8 +192,8 @@ func TestRecoveryChecksTheProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = r.Close() }()
-	_, err = r.HostChange.Apply(offline(t)) // it has only the preview of the installation
-	mustFail(t, err, "is not complete")
+	_, err = r.HostChange.Apply(offline(t))
+	mustFail(t, err, "it is an older version")
 	_, err = r.Apply(offline(t))
 	mustFail(t, err, "it is an older version")
 	if !f["zk1"].running["zkctl-zk1.service"] {

@@ -2,7 +2,6 @@ package install
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/lists"
@@ -10,7 +9,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -20,83 +18,76 @@ type HostChange struct {
 	Notes []string // the risks of the change, and what it leaves for the user
 	Plan  Plan     // the changes of all stages in their order; a host can be in it several times
 
-	whole    plan.Plan  // with the stages as its sequence
-	sessions []*Session // that were opened for the change
-	after    *Session   // for the changed inventory
+	whole plan.Plan                                           // with the stages as its sequence, as package check has returned it
+	last  []plan.Plan                                         // the edits of files that follow it
+	after *Session                                            // the scope of the changed inventory
+	first func(context.Context) ([]execute.HostResult, error) // what a recovery does before the stages; nil for other changes
 }
 
-// After returns the session for the changed inventory.
+// After returns the session for the changed inventory. It works while the session that has planned the change is open.
 func (c *HostChange) After() *Session { return c.after }
 
 // Close closes the connections that were opened for the change.
 func (c *HostChange) Close() error {
-	var errs []error
-	for _, s := range c.sessions {
-		s.locks.Held = nil // they belong to the session that the change was planned with
-		errs = append(errs, s.Close())
+	if c.after == nil {
+		return nil
 	}
-	return errors.Join(errs...)
+	return c.after.Close()
 }
 
-// add adds a stage. Hosts without changes are not shown.
-func (c *HostChange) add(st plan.Plan) {
-	c.whole.Sequence = append(c.whole.Sequence, st)
-	c.Notes, c.Plan.LockedOut = append(c.Notes, st.ForClients...), append(c.Plan.LockedOut, st.LockedOut...)
-	if len(st.Here) > 0 {
-		c.Plan.Hosts = append(c.Plan.Hosts, HostPlan{Host: "this machine", Servers: []string{}, Changes: lists.Map(st.Here, changeView)})
+// changeTo sets the scope of the changed inventory: see [scope.with].
+func (c *HostChange) changeTo(ctx context.Context, s *Session, inv *inventory.Inventory, only []string, renamed map[string]string) error {
+	after, err := s.with(ctx, inv, only, renamed)
+	if after.hosts != nil {
+		c.after = &Session{after}
 	}
-	for _, h := range st.Parts() {
-		if slices.ContainsFunc(h.Changes, func(ch plan.Change) bool { return ch.Kind == plan.ReplacesProgram }) {
-			c.Notes = append(c.Notes, h.Host+" has another version of zkctl, which this command replaces; to keep it, name a copy of it with --binary")
+	return err
+}
+
+// checked returns the plan with these stages. It records the changed inventory, and locks the hosts of s.
+func (c *HostChange) checked(ctx context.Context, s *Session, stages ...plan.Plan) (plan.Plan, error) {
+	on := c.after.inputs()
+	on.Locks = s.locks
+	return s.check(ctx, plan.Plan{On: on, Sequence: stages})
+}
+
+// show adds stages to Plan and Notes. Hosts without changes are not shown.
+func (c *HostChange) show(stages ...plan.Plan) {
+	for _, st := range stages {
+		c.Notes, c.Plan.LockedOut = append(c.Notes, st.ForClients...), append(c.Plan.LockedOut, st.LockedOut...)
+		if len(st.Here) > 0 {
+			c.Plan.Hosts = append(c.Plan.Hosts, HostPlan{Host: "this machine", Servers: []string{}, Changes: lists.Map(st.Here, changeView)})
 		}
-		c.Plan.Hosts = append(c.Plan.Hosts, hostView(h))
+		for _, h := range st.Parts() {
+			if slices.ContainsFunc(h.Changes, func(ch plan.Change) bool { return ch.Kind == plan.ReplacesProgram }) {
+				c.Notes = append(c.Notes, h.Host+" has another version of zkctl, which this command replaces; to keep it, name a copy of it with --binary")
+			}
+			c.Plan.Hosts = append(c.Plan.Hosts, hostView(h))
+		}
 	}
-}
-
-// once adds a stage with one change that is not made on a host.
-func (c *HostChange) once(where string, change plan.Change) {
-	c.add(plan.Plan{On: c.whole.On, Outside: true, Checked: true, Hosts: []plan.HostPlan{{Host: where, Servers: []string{}, Changes: []plan.Change{change}}}})
 }
 
 // EditInventory adds the change of the inventory's file, which is made last.
 func (c *HostChange) EditInventory(edit *inventory.Edit) {
-	c.once("inventory", plan.FileChange("", "inventory", edit.Path, edit.Before, edit.After, action.Here(func() error {
+	st := c.whole.On.Outside("inventory", plan.FileChange("", "inventory", edit.Path, edit.Before, edit.After, action.Here(func() error {
 		if err := edit.Write(); err != nil {
 			return &problem.Problem{Op: "change", On: edit.Path, Err: err, Do: "the hosts are done: make the change in the file by hand"}
 		}
 		return nil
 	})))
+	c.last = append(c.last, st)
+	c.show(st)
 }
 
 // Apply makes the changes, stage by stage. It stops at the first stage that fails.
-func (c *HostChange) Apply(ctx context.Context) (out Result, err error) {
-	out.Hosts, err = execute.Apply(ctx, c.whole)
-	return out, err
-}
-
-// sibling opens a session for other hosts or another inventory. It uses the connections of s, and does not try again to
-// reach the hosts that s could not reach.
-func (c *HostChange) sibling(ctx context.Context, s *Session, inv *inventory.Inventory, only []string, renamed map[string]string) (*Session, error) {
-	opts := s.opts
-	opts.Inventory, opts.Only, opts.SkipUnreachable, opts.Reporter = inv, only, false, withoutConnect{s.events}
-	if renamed != nil {
-		opts.Renamed = renamed
+func (c *HostChange) Apply(ctx context.Context) (Result, error) {
+	var first []execute.HostResult
+	if c.first != nil {
+		var err error
+		if first, err = c.first(ctx); err != nil {
+			return Result{Hosts: slices.Concat(first, execute.NotDone(c.whole), execute.NotDone(c.last...))}, err
+		}
 	}
-	opts.Unedited, opts.Edited = nil, nil
-	n, err := open(ctx, opts, s)
-	if err != nil {
-		return nil, err
-	}
-	c.sessions = append(c.sessions, n)
-	n.locks.ShareLocks(s.locks)
-	return n, nil
-}
-
-// withoutConnect passes on the events of a session, except those of connections, which exist already.
-type withoutConnect struct{ to *spec.Sender }
-
-func (w withoutConnect) Report(e Event) {
-	if e.Phase != PhaseConnect {
-		w.to.Report(e)
-	}
+	rest, err := execute.Apply(ctx, c.whole, c.last...)
+	return Result{Hosts: append(first, rest...)}, err
 }

@@ -42,7 +42,7 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 	return s.planChange(ctx, after, Credentials{}, func() (members.Operation, error) { return members.Rename(s.inputs(), name, to, after) })
 }
 
-// planChange plans and checks all stages of an operation. If one is refused, none can be applied.
+// planChange plans all stages of an operation, and checks them as one plan.
 func (s *Session) planChange(ctx context.Context, after *inventory.Inventory, creds Credentials, decide func() (members.Operation, error)) (*HostChange, error) {
 	c, op := &HostChange{}, members.Operation{}
 	_, err := s.look(ctx, after)
@@ -54,58 +54,64 @@ func (s *Session) planChange(ctx context.Context, after *inventory.Inventory, cr
 		})
 	}
 	if err == nil {
-		c.Notes = op.Notes
-		c.after, err = c.sibling(ctx, s, op.Inventory, op.Only, op.Renamed)
+		c.Notes, err = op.Notes, c.changeTo(ctx, s, op.Inventory, op.Only, op.Renamed)
 	}
 	if err != nil {
 		return c, err
 	}
-	c.whole.On = c.after.inputs()
-	// The installation is planned first, because the checks of the host and the reconfiguration need its facts.
-	install, err := c.after.plan(ctx, op.Stages[slices.IndexFunc(op.Stages, func(st members.Stage) bool { return !st.Former })].Job)
+	stages, err := c.stages(ctx, s, op)
 	if op.Joins != "" {
 		err = cmp.Or(c.checkHost(ctx, op.Joins), err)
 	}
-	if err == nil && op.Reconfig {
-		err = c.reconfigure(ctx, creds)
-	}
 	if err != nil {
 		return c, err
 	}
-	var former *Session
+	reconfig, unknown := c.reconfig(ctx, op, creds)
+	whole, err := c.checked(ctx, s, append(reconfig, stages...)...)
+	if err = cmp.Or(err, unknown); err == nil { // a refusal says more
+		c.whole = whole
+		c.show(whole.Sequence...)
+	}
+	return c, err
+}
+
+// stages plans the stages of an operation, each in its scope.
+func (c *HostChange) stages(ctx context.Context, s *Session, op members.Operation) (out []plan.Plan, err error) {
+	var former scope
 	if len(op.Stages) > 1 {
-		if former, err = c.sibling(ctx, s, s.opts.Inventory, []string{op.Host}, nil); err != nil {
-			return c, err
+		if former, err = s.with(ctx, s.opts.Inventory, []string{op.Host}, s.opts.Renamed); err != nil {
+			return nil, err
 		}
 		former.opts.Binary = nil // as for zkctl uninstall
 	}
 	for _, st := range op.Stages {
-		next := c.after.bind(install)
+		in := &c.after.scope
 		if st.Former {
-			planned, err := former.plan(ctx, st.Job)
-			if err != nil {
-				return c, err
-			}
-			next = former.bind(planned)
+			in = &former
 		}
-		if st.Elects {
+		next, err := in.stage(ctx, st.Job)
+		if err != nil {
+			return nil, err
+		}
+		if next.Notes = slices.Concat(st.Notes, next.Notes); st.Elects {
 			next.Await = action.Call(func(ctx context.Context) error { return c.after.prober.WaitLeader(ctx, s.state.Servers, op.Host) })
 		}
-		c.Notes = append(c.Notes, st.Notes...)
-		c.add(next)
+		out = append(out, next)
 	}
-	c.whole.Checked = true
-	return c, nil
+	return out, nil
 }
 
-// reconfigure adds the change of the member list that servers with reconfigEnabled have.
-func (c *HostChange) reconfigure(ctx context.Context, creds Credentials) error {
+// reconfig returns the stage that changes the member list of servers with reconfigEnabled, if the operation needs one.
+func (c *HostChange) reconfig(ctx context.Context, op members.Operation, creds Credentials) ([]plan.Plan, error) {
+	if !op.Reconfig {
+		return nil, nil
+	}
 	r, err := c.after.PlanReconfig(ctx, creds)
 	if err != nil || r.Empty() {
-		return err
+		return nil, err
 	}
-	c.once("ensemble", plan.Change{Step: spec.StepMembers, What: r.what(), Apply: action.Call(func(ctx context.Context) error { return c.after.ApplyReconfig(ctx, r, creds) })})
-	return nil
+	request := action.Call(func(ctx context.Context) error { return c.after.ApplyReconfig(ctx, r, creds) })
+	return []plan.Plan{c.after.inputs().Outside("ensemble", plan.Change{Step: spec.StepMembers, What: r.what(), Apply: request})}, nil
 }
 
 // checkHost checks a new machine as an installation does, and the connections between it and the others.

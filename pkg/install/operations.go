@@ -76,7 +76,7 @@ func (s *Session) Preflight(ctx context.Context) (findings []Finding, err error)
 	return s.preflight(ctx, preflight.All)
 }
 
-func (s *Session) preflight(ctx context.Context, checks func(plan.Inputs) []Finding) (findings []Finding, err error) {
+func (s *scope) preflight(ctx context.Context, checks func(plan.Inputs) []Finding) (findings []Finding, err error) {
 	if err := s.locks.CheckLocked(ctx); err != nil {
 		return nil, err
 	}

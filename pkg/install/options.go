@@ -1,12 +1,14 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 var errNoBinary = errors.New("install: Options.Binary is not set: open the zkctl executable with OpenBinary")
@@ -70,4 +72,14 @@ type MigrationOptions struct {
 
 	// Record notes the new engine of a server in the inventory's file, when the server has passed its checks.
 	Record func(server string, engine inventory.Engine) error
+}
+
+// complete returns the options with their defaults.
+func (o Options) complete() *spec.Options {
+	if o.Connect == nil {
+		o.Connect = Connector{}.Connect
+	}
+	o.Parallel, o.Timeout = cmp.Or(max(o.Parallel, 0), 10), cmp.Or(max(o.Timeout, 0), 2*time.Minute)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	return (*spec.Options)(&o)
 }

@@ -13,14 +13,32 @@ import (
 )
 
 // plan gathers the facts, plans a job, and checks the plan.
-func (s *Session) plan(ctx context.Context, j ops.Job) (Plan, error) {
+func (s *scope) plan(ctx context.Context, j ops.Job) (out Plan, err error) {
+	err = s.planning(ctx, func() error {
+		p, err := s.draft(ctx, j)
+		if err == nil {
+			p, err = s.check(ctx, p)
+		}
+		out = s.view(p, j)
+		return err
+	})
+	return out, err
+}
+
+// planning calls do with the locks that a plan needs, and with the files of the hosts at hand.
+func (s *scope) planning(ctx context.Context, do func() error) error {
 	if err := s.locks.LockForRun(ctx); err != nil {
-		return Plan{}, err
+		return err
 	}
 	defer s.events.Quietly(PhasePlan, "", "read the hosts and make the plan")()
 	defer s.hosts.Prefetch(ctx)()
+	return do()
+}
+
+// draft gathers the facts and plans a job. With an error, it returns the plans of the machines that could be read.
+func (s *scope) draft(ctx context.Context, j ops.Job) (p plan.Plan, err error) {
 	if err := s.readFacts(ctx, j.Intent(), s.opts.Binary != nil); err != nil {
-		return Plan{}, err
+		return p, err
 	}
 	var givenUp []string
 	if j.SetsAside {
@@ -28,31 +46,39 @@ func (s *Session) plan(ctx context.Context, j ops.Job) (Plan, error) {
 	}
 	s.state.NewEnsemble(s.state.Servers)
 	if err := s.hosts.Decide(ctx, func() { s.state.PlanStages(j.Intent(), s.gate.ID) }); err != nil {
-		return Plan{}, err
+		return p, err
 	}
-	var draft, checked plan.Plan
-	err := s.hosts.Decide(ctx, func() { draft = ops.Plan(s.inputs(), j) })
-	if ctx.Err() != nil {
-		return Plan{}, cmp.Or(err, context.Cause(ctx))
+	if err = s.hosts.Decide(ctx, func() { p = ops.Plan(s.inputs(), j) }); ctx.Err() != nil {
+		return plan.Plan{}, cmp.Or(err, context.Cause(ctx))
 	}
-	for _, h := range draft.Hosts {
+	for _, h := range p.Hosts {
 		for _, e := range h.Notes {
 			s.events.Report(e)
 		}
 	}
-	if checked = draft; err == nil {
-		err = s.hosts.Decide(ctx, func() { checked = check.Plan(s.inputs(), draft) })
+	if p.GivenUp = givenUp; err == nil {
+		err = s.execution().PlanRecords(ctx, &p)
 	}
-	if checked.Notes = append(givenUp, checked.Notes...); err == nil {
-		err = s.execution().PlanRecords(ctx, &checked)
-	}
-	out := viewOf(checked)
-	out.job, out.made = j, s.events.Now()
-	return out, err
+	return p, err
+}
+
+// stage plans a job as a stage of a sequence, which is checked later as a whole.
+func (s *scope) stage(ctx context.Context, j ops.Job) (p plan.Plan, err error) {
+	err = s.planning(ctx, func() error {
+		p, err = s.draft(ctx, j)
+		return err
+	})
+	return s.bind(s.view(p, j)), err
+}
+
+// check applies the rules to a plan.
+func (s *scope) check(ctx context.Context, draft plan.Plan) (checked plan.Plan, err error) {
+	err = s.hosts.Decide(ctx, func() { checked = check.Plan(s.inputs(), draft) })
+	return checked, err
 }
 
 // readFacts passes the gate, and reads the state of all servers. With all, it adds what only a new zoo.cfg needs.
-func (s *Session) readFacts(ctx context.Context, j spec.Intent, all bool) error {
+func (s *scope) readFacts(ctx context.Context, j spec.Intent, all bool) error {
 	if err := cmp.Or(s.gate.Admit(ctx, j), s.hosts.AdmitEngines(ctx, j)); err != nil {
 		return err
 	}
@@ -68,7 +94,7 @@ func (s *Session) readFacts(ctx context.Context, j spec.Intent, all bool) error 
 }
 
 // look reads the state of all servers. edited is the inventory that the operation leads to, or nil.
-func (s *Session) look(ctx context.Context, edited *inventory.Inventory) ([]safety.Server, error) {
+func (s *scope) look(ctx context.Context, edited *inventory.Inventory) ([]safety.Server, error) {
 	if err := s.locks.LockForRun(ctx); err != nil {
 		return nil, err
 	}

@@ -220,7 +220,7 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 
 // ApplyReconfig changes the member list and returns when the change is in force.
 func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentials) error {
-	return s.recorded(ctx, r.what(), func(ctx context.Context) error {
+	request := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, reconfigPatience)
 		defer cancel()
 		return r.apply(ctx,
@@ -230,5 +230,6 @@ func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentia
 				})
 			},
 			func() (Reconfig, error) { return s.PlanReconfig(ctx, creds) })
-	})
+	}
+	return s.locks.While(ctx, func() error { return s.recorded(ctx, r.what(), request) })
 }

@@ -10,10 +10,10 @@ import (
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/repair/recovery"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
@@ -33,7 +33,7 @@ type Recovery struct {
 	search *live.SurvivorSearch
 	found  []recovery.Survivor
 	data   Plan                 // the changes before those of the HostChange's stages
-	edited *inventory.Inventory // see mode
+	edited *inventory.Inventory // the one that an interrupted run was leading to; may be nil
 }
 
 // A RecoveryServer is a member of the ensemble as a recovery found it.
@@ -74,35 +74,40 @@ func (r *Recovery) describe(c recovery.Choice) {
 	}
 }
 
-// previewInstall returns the installation of the changed inventory as it will be when the data are ready. It is only
-// shown: package safety would refuse the starts with the present data.
-func (r *Recovery) previewInstall(ctx context.Context) (Plan, error) {
-	s := r.after
-	plan, err := s.plan(ctx, setup.InstallationWithout(r.mode(), spec.FoundingStep, spec.StepStart, spec.LaterStep))
-	if err != nil {
-		return plan, err
+// install plans an installation of the changed inventory as the only stage.
+func (r *Recovery) install(ctx context.Context, j ops.Job) error {
+	st, err := r.after.stage(ctx, j)
+	if err == nil {
+		r.whole, err = r.checked(ctx, r.s, st)
 	}
-	s.state.Members = facts.Membership{} // the servers start with the list of the inventory
-	for i := range plan.Hosts {
-		h := &plan.Hosts[i]
-		h.Changes = slices.DeleteFunc(h.Changes, func(c Change) bool { return c.of.Step == spec.ConfigurationStep && r.installed(c.Server) })
-		for _, name := range h.Servers {
-			h.Starts = append(h.Starts, Start{Server: name, Empty: name != r.Source})
-			if !r.installed(name) {
-				err = errors.Join(err, r.checkHost(ctx, name))
-			}
-		}
-	}
-	return plan, errors.Join(err, check.IDs(s.inputs()))
+	return err
 }
 
-func (r *Recovery) installed(name string) bool { return r.s.state.Found[name].Conf.File != "" }
+// preview plans the changes of the data, and the installation as it will be after them.
+func (r *Recovery) preview(ctx context.Context) error {
+	err := r.install(ctx, setup.Preview(r.mode(), r.Source))
+	if err != nil {
+		return err
+	}
+	r.after.state.Members = facts.Membership{} // the servers start with the list of the inventory
+	for _, v := range r.after.hosts.Servers {
+		if r.s.state.Found[v.Name].Conf.File == "" {
+			err = errors.Join(err, r.checkHost(ctx, v.Name))
+		}
+	}
+	if err == nil {
+		r.data, err = r.s.plan(ctx, repair.RecoveryJob(r.s.hosts, r.Source, r.after.inputs(), spec.Mode{Edited: r.edited}))
+	}
+	r.Plan.Hosts, r.first = lists.Filter(r.data.Hosts, func(h HostPlan) bool { return len(h.Changes) > 0 }), r.replaceData
+	r.show(r.whole.Sequence...)
+	return err
+}
 
 // Apply makes the changes. It stops at the first step that fails on a host.
-func (r *Recovery) Apply(ctx context.Context) (Result, error) {
-	if r.Resumed {
-		return r.HostChange.Apply(ctx)
-	}
+func (r *Recovery) Apply(ctx context.Context) (Result, error) { return r.HostChange.Apply(ctx) }
+
+// replaceData makes the changes of the data, and then plans the installation that replaces the preview.
+func (r *Recovery) replaceData(ctx context.Context) ([]execute.HostResult, error) {
 	hosts, err := execute.CarryOut(ctx, r.s.bind(r.data), func(ex *execute.Execution, results []HostResult) error {
 		for _, name := range []spec.Step{spec.StepCopy, spec.StepStop, spec.StepNewHistory, spec.StepSetAside, spec.StepMembers} {
 			if name == spec.StepStop {
@@ -116,16 +121,10 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) {
 		}
 		return action.UnmarkSource(ctx, r.s.hosts)
 	})
-	if err == nil {
-		var install Plan
-		install, err = r.after.plan(ctx, setup.Installation(r.mode()))
-		r.whole.Sequence[0], r.whole.Checked = r.after.bind(install), err == nil // instead of the preview
-	}
 	if err != nil {
-		return Result{Hosts: append(hosts, execute.NotDone(r.whole)...)}, err
+		return hosts, err
 	}
-	rest, err := r.HostChange.Apply(ctx)
-	return Result{Hosts: append(hosts, rest.Hosts...)}, err
+	return hosts, r.install(ctx, setup.Installation(r.mode()))
 }
 
 // checkStillLost fails if there was a quorum after the plan was made. Its leader has begun a new epoch.
@@ -176,22 +175,15 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 	if err != nil {
 		return r, err
 	}
-	if r.after, err = r.sibling(ctx, s, cmp.Or(inv, s.opts.Inventory), nil, nil); err != nil {
+	if err := r.changeTo(ctx, s, cmp.Or(inv, s.opts.Inventory), nil, s.opts.Renamed); err != nil {
 		return r, err
 	}
-	r.whole.On = r.after.inputs()
-	if c.Serves {
-		plan, err := r.after.plan(ctx, setup.Installation(r.mode()))
-		r.add(r.after.bind(plan))
-		r.Notes, r.whole.Checked = lists.Unique(append(r.Notes, plan.Notes...)), err == nil // with the risks of its restarts
-		return r, err
+	if !c.Serves {
+		return r, r.preview(ctx)
 	}
-	install, err := r.previewInstall(ctx)
-	if err != nil {
-		return r, err
+	if err = r.install(ctx, setup.Installation(r.mode())); err == nil {
+		r.show(r.whole.Sequence...)
+		r.Notes = lists.Unique(append(r.Notes, r.whole.Sequence[0].Notes...)) // with the risks of its restarts
 	}
-	r.data, err = s.plan(ctx, repair.RecoveryJob(s.hosts, r.Source, r.after.inputs(), spec.Mode{Edited: r.edited}))
-	r.Plan.Hosts = lists.Filter(r.data.Hosts, func(h HostPlan) bool { return len(h.Changes) > 0 })
-	r.add(install.whole()) // the sequence stays unchecked, so the preview cannot be applied
 	return r, err
 }

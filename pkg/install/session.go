@@ -1,198 +1,73 @@
 package install
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
-	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
-	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
-	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
-	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // A Session is one run on the machines of an inventory. It must not be used concurrently.
-type Session struct {
-	opts   Options
-	events *spec.Sender
-	parent *Session // whose connections this session uses; nil for none
-
-	// The parts: see the comment of the package.
-	hosts  *gather.Fleet
-	locks  *admit.Locker
-	gate   *admit.Admission
-	state  *facts.Ensemble
-	prober *live.Prober
-}
+type Session struct{ scope }
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory
 // order. It matches [ErrMismatch] if the hosts do not belong to the inventory.
-func Open(ctx context.Context, opts Options) (*Session, error) { return open(ctx, opts, nil) }
-
-// open is Open for a session that shares the connections and the admission of parent, if that is not nil.
-func open(ctx context.Context, opts Options, parent *Session) (*Session, error) {
-	s, err := openAll(ctx, opts, parent)
+func Open(ctx context.Context, opts Options) (*Session, error) {
+	s, err := openAll(ctx, opts)
 	if err != nil {
 		return nil, err
 	}
-	all := s.hosts.All
-	if err = s.hosts.WithoutUnreachable(all, s.opts.SkipUnreachable); err == nil {
-		err = s.resolve(ctx, all)
+	if err = s.hosts.WithoutUnreachable(opts.SkipUnreachable); err == nil {
+		end := s.events.Quietly(PhaseConnect, "", "read the ids of the servers")
+		err = s.resolve(ctx)
+		end()
 	}
 	if err != nil {
-		s.Close()
+		_ = s.Close() // nothing was changed
 		return nil, err
 	}
-	s.gate.Open(s.gate.Pass)
 	return s, nil
 }
 
 // openAll connects to all machines. A machine that cannot be reached stays in the session, without a host.
-func openAll(ctx context.Context, opts Options, parent *Session) (*Session, error) {
-	s, err := newSession(opts)
-	if err != nil {
-		return nil, err
-	}
-	if s.parent = parent; parent != nil {
-		s.gate.ID, s.gate.Pass, s.gate.Shared = parent.gate.ID, parent.gate.Pass, true
-	}
-	err = s.hosts.Each(ctx, s.hosts.All, func(ctx context.Context, m *gather.Machine) error {
-		end := s.events.Begin(ctx, PhaseConnect, m.Name, "connect")
-		if m.ConnectErr = end("connected", s.connectOne(ctx, m)); ctx.Err() != nil {
-			return m.ConnectErr
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, errors.Join(err, s.Close())
-	}
-	if opts.FollowMembers != nil && parent == nil {
-		return s.followMembers(ctx)
-	}
-	return s, nil
-}
-
-// newSession returns a session without connections.
-func newSession(opts Options) (*Session, error) {
+func openAll(ctx context.Context, opts Options) (*Session, error) {
 	if opts.Inventory == nil {
 		return nil, errors.New("install: Options.Inventory is not set")
 	}
-	if opts.Connect == nil {
-		opts.Connect = Connector{}.Connect
-	}
-	if opts.Parallel <= 0 {
-		opts.Parallel = 10
-	}
-	if opts.Timeout <= 0 {
-		opts.Timeout = 2 * time.Minute
-	}
-	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
-	events := &spec.Sender{To: opts.Reporter, Now: time.Now}
-	hosts, err := gather.NewFleet((*spec.Options)(&opts), events)
+	own, events := opts.complete(), &spec.Sender{To: opts.Reporter, Now: time.Now}
+	hosts, err := gather.NewFleet(own, events)
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{opts: opts, events: events, hosts: hosts, state: &facts.Ensemble{Hosts: hosts}}
-	s.locks = &admit.Locker{Opts: (*spec.Options)(&s.opts), Events: events, Hosts: hosts}
-	s.gate = &admit.Admission{Opts: (*spec.Options)(&s.opts), Hosts: hosts, Locks: s.locks}
-	s.prober = &live.Prober{Events: events, Hosts: hosts, State: s.state, Timeout: opts.Timeout, Poll: 100 * time.Millisecond}
+	s := &Session{newScope(own, events, hosts, &admit.Holding{})}
+	if err := s.connect(ctx, events); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	if opts.FollowMembers != nil {
+		return s.followMembers(ctx, opts)
+	}
 	return s, nil
 }
 
 // Close releases the locks and closes the connections.
 func (s *Session) Close() error {
-	s.locks.UnlockAll(context.Background())
+	if !s.gate.Shared { // else the locks belong to the session that has planned a HostChange
+		s.locks.UnlockAll(context.Background())
+	}
 	return errors.Join(lists.Map(s.hosts.Reached(), func(m *gather.Machine) error { return m.Host.Close() })...)
 }
 
 // Servers returns all servers of the inventory, with the ids that they have or will get.
 func (s *Session) Servers() []inventory.Server { return s.hosts.Servers }
-
-func (s *Session) connectOne(ctx context.Context, m *gather.Machine) error {
-	if p := s.parent; p != nil && slices.ContainsFunc(p.hosts.Servers, m.Has) {
-		if o := lists.First(p.hosts.Machines, func(o *gather.Machine) bool { return o.Has(m.Servers[0]) }); o != nil {
-			m.Host, m.Facts = o.Host.Share(), o.Facts
-			return nil
-		}
-		return &problem.Problem{Op: "connect to", On: m.Name, Err: errors.New("it could not be reached before"), Do: "make the host reachable"}
-	}
-	host, err := s.opts.Connect(ctx, m.Servers[0], m.Name)
-	if err != nil {
-		return err
-	}
-	facts, err := host.Facts(ctx)
-	if err != nil {
-		return errors.Join(err, host.Close())
-	}
-	m.Host, m.Facts = gate.Guard(host), facts
-	return nil
-}
-
-// identify finds the ensemble on the hosts, and what the user's inventory would undo.
-func (s *Session) identify(ctx context.Context) error {
-	if err := s.gate.Identify(ctx); err != nil || s.parent != nil {
-		return err
-	}
-	return s.gate.Compare(spec.Intent{})
-}
-
-// resolve sets the ids of all servers, and then removes the servers that were not chosen from each machine.
-func (s *Session) resolve(ctx context.Context, all []*gather.Machine) error {
-	defer s.events.Quietly(PhaseConnect, "", "read the ids of the servers")()
-	if forget := s.hosts.Prefetch(ctx); !s.opts.KeepFacts || s.parent != nil {
-		defer forget()
-	}
-	err := s.identify(ctx)
-	if err != nil {
-		return err
-	}
-	if s.hosts.Servers, err = s.gate.ResolveServers(s.opts.Inventory, nil); err != nil {
-		return err
-	}
-	for _, m := range all {
-		m.Servers = s.hosts.ServersOn(m)
-	}
-	if err := s.hosts.Decide(ctx, s.gate.FindRenamed, s.state.ReadIDs); err != nil {
-		return err
-	}
-	installed, err := serverid.Installed(s.opts.Inventory, s.hosts.Servers, s.state.Own, s.state.Claims)
-	if err != nil {
-		return err
-	}
-	for _, m := range all { // a host may be unreachable if the ids of its servers are known
-		if m.ConnectErr != nil && !m.HasKnownIDs(installed) {
-			err = errors.Join(err, m.ConnectErr)
-		}
-	}
-	if err == nil {
-		var servers []inventory.Server
-		if servers, err = s.gate.ResolveServers(s.opts.Inventory, installed); err == nil {
-			s.hosts.Servers = servers
-		}
-	}
-	if err != nil {
-		_, refusal := s.gate.Verdict(spec.Intent{}) // an outdated inventory is the likely cause
-		return cmp.Or(refusal, err)
-	}
-	for _, m := range s.hosts.Machines {
-		m.Servers = lists.Filter(s.hosts.ServersOn(m), s.hosts.Chosen)
-	}
-	s.state.Migrations.Plain = s.hosts.Servers
-	return s.hosts.Decide(ctx, s.state.ReadMigrations)
-}
 
 // EnsembleID returns the id of the ensemble. If the hosts have none yet, it is the one that the next installation or
 // upgrade gives them.
@@ -238,13 +113,9 @@ func (s *Session) Complaints(ctx context.Context, e fourletter.Ensemble) []strin
 	return s.prober.Complaints(ctx, e)
 }
 
-func (s *Session) inputs() plan.Inputs {
-	return plan.Inputs{Opts: (*spec.Options)(&s.opts), Events: s.events, Hosts: s.hosts, Locks: s.locks, Gate: s.gate, State: s.state, Prober: s.prober}
-}
-
 // followMembers returns a connected session for the current members: see [Options].FollowMembers. If that is not s, it closes s.
-func (s *Session) followMembers(ctx context.Context) (*Session, error) {
-	opts, warning := s.opts, ""
+func (s *Session) followMembers(ctx context.Context, opts Options) (*Session, error) {
+	var warning string
 	if opts.Inventory, warning = s.currentMembers(ctx); opts.Inventory == nil {
 		return s, nil
 	}
@@ -253,7 +124,7 @@ func (s *Session) followMembers(ctx context.Context) (*Session, error) {
 	if err := s.Close(); err != nil {
 		return nil, err
 	}
-	next, err := openAll(ctx, opts, nil)
+	next, err := openAll(ctx, opts)
 	if err != nil {
 		return nil, err
 	}

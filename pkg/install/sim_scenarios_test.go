@@ -1,9 +1,12 @@
 package install
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // simScenarios has cases of the form "setup | faults | command", by the name of their file.
@@ -67,6 +70,20 @@ func TestScenarios(t *testing.T) {
 				fmt.Fprintf(&b, "== %s\n%s", text, w.describe(w.ask(command)))
 			}
 			golden(s.t, "scenarios-"+name+".txt", b.String())
+		}
+	})
+}
+
+// A Recovery embeds its HostChange, so a caller can apply either.
+func TestRecoveryAppliesAsHostChange(t *testing.T) {
+	simulate(t, func(s *simulation) {
+		w := s.world("3", "zk2:dead zk3:dead")
+		a := w.inSession("recover", func(ctx context.Context, _ *Session, a simAnswer) {
+			_, err := a.recovery.HostChange.Apply(ctx)
+			testutil.Must(s.t, err)
+		})
+		if zk1 := w.machines[0]; a.err != nil || zk1.history != simHistory+1 || !zk1.runs() {
+			s.t.Errorf("zk1 has history %x, and runs: %v: %v", zk1.history, zk1.runs(), a.err)
 		}
 	})
 }

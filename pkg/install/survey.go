@@ -20,7 +20,7 @@ import (
 // servers of one machine follow each other. If there is no connection to a machine, do gets the reason instead of a
 // host.
 func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, v inventory.Server, host transport.Host, connectErr error)) (err error) {
-	s, err := openAll(ctx, opts, nil)
+	s, err := openAll(ctx, opts)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, 
 
 // Judge checks an inventory against the hosts that can be reached. It changes nothing.
 func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
-	s, err := openAll(ctx, opts, nil)
+	s, err := openAll(ctx, opts)
 	if err != nil {
 		return v, err
 	}

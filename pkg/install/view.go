@@ -72,9 +72,11 @@ func (p Plan) Empty() bool { return p.Len() == 0 }
 // Len returns the number of changes and starts.
 func (p Plan) Len() int { return p.whole().Len() }
 
-func viewOf(p plan.Plan) Plan {
+// view returns the plan of a job as callers see it.
+func (s *scope) view(p plan.Plan, j ops.Job) Plan {
 	then := lists.Map(p.Then, func(st plan.Plan) PlanStage { return PlanStage{lists.Map(st.Hosts, hostView), st.Guard} })
-	return Plan{Here: lists.Map(p.Here, changeView), Hosts: lists.Map(p.Hosts, hostView), Then: then, Notes: p.Notes, Outage: p.Outage, LockedOut: p.LockedOut, of: p}
+	return Plan{Here: lists.Map(p.Here, changeView), Hosts: lists.Map(p.Hosts, hostView), Then: then, Notes: p.Notes, Outage: p.Outage, LockedOut: p.LockedOut,
+		of: p, job: j, made: s.events.Now()}
 }
 
 func hostView(h plan.HostPlan) HostPlan {

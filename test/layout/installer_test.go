@@ -42,6 +42,7 @@ func sourceOf(t *testing.T, p pkg) (all []byte) {
 func TestInstaller(t *testing.T) {
 	const mostLines = 4000
 	connects := regexp.MustCompile(`\b(net|tls)\.(Dial|Listen|Lookup|Resolve)|\bos\.StartProcess`)
+	marksChecked := regexp.MustCompile(`\bChecked(:|(, [\w.]+)* = )`)
 	seen := 0
 	for _, p := range packages(t) {
 		if !strings.HasPrefix(p.ImportPath, module+"pkg/install") || p.ImportPath == module+"pkg/install/transport" {
@@ -53,6 +54,9 @@ func TestInstaller(t *testing.T) {
 		}
 		if found := connects.Find(source); found != nil && decides(name) {
 			t.Errorf("%s calls %s: let package gather or live read the fact", name, found)
+		}
+		if marksChecked.Match(source) != (name == "check") {
+			t.Errorf("%s: package check, and no other, must mark plans as checked", name)
 		}
 		stage := slices.Index(stages(), name)
 		if stage >= 0 {

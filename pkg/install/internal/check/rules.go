@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
@@ -51,7 +52,7 @@ func (j judge) ids() error {
 	if !slices.Contains(j.plan.Job.Asks, safety.Members) {
 		return nil
 	}
-	return IDs(j.Inputs)
+	return serverid.Check(j.Opts.Inventory, j.Hosts.Servers, j.State.Claims, j.Hosts.Chosen)
 }
 
 // formerPasswords refuses to bring a retired password back.
@@ -130,21 +131,23 @@ func (j judge) mounts() error {
 }
 
 // Plan returns the plan with its risks and its guards. The first refusal makes the pass fail. Only the result of a pass that
-// has succeeded can be carried out.
+// has succeeded can be carried out. For a sequence, in has the state before its first stage, and the refusal of any stage refuses all.
 func Plan(in plan.Inputs, p plan.Plan) plan.Plan {
-	p.Then, p.ForClients, p.Notes = slices.Clone(p.Then), slices.Concat(p.Notes, in.State.Auth.Notes()), nil
-	for _, rule := range rules() {
+	var table []func(judge) error
+	switch {
+	case p.Sequence != nil:
+		p.Sequence, table = lists.Map(p.Sequence, func(st plan.Plan) plan.Plan { return Plan(st.On, st) }), sequenceRules()
+	case !p.Outside:
+		p.Then, p.ForClients, p.Notes, table = slices.Clone(p.Then), slices.Concat(p.Notes, in.State.Auth.Notes()), nil, rules()
+	}
+	for _, rule := range table {
 		if in.Fail(rule(judge{in, &p})) || !in.Hosts.Sure() {
 			break
 		}
 	}
-	p.Notes, p.Checked = append(p.Notes, p.ForClients...), in.Hosts.Sure()
+	p.Notes = slices.Concat(p.GivenUp, p.Notes, p.ForClients)
+	p.Checked = in.Hosts.Sure() && !p.Job.Preview && !slices.ContainsFunc(p.Sequence, func(st plan.Plan) bool { return !st.Checked })
 	return p
-}
-
-// IDs is the rule for the ids, for an operation that changes the members in a later stage.
-func IDs(in plan.Inputs) error {
-	return serverid.Check(in.Opts.Inventory, in.Hosts.Servers, in.State.Claims, in.Hosts.Chosen)
 }
 
 // GivenUp is the rule for hosts that return with the history from before a recovery. They must not count as copies of the data.
@@ -170,7 +173,7 @@ func sharingNotes(ad *admit.Admission, pl plan.Plan) []string {
 // history refuses a plan that could lose acknowledged data.
 func (j judge) history() error {
 	es, facts, plan := j.State, j.State.Servers, j.plan
-	if plan.Empty() {
+	if plan.Empty() || plan.Records || plan.Job.Preview { // the starts of a preview are for data that do not exist yet
 		return nil
 	}
 	members := slices.Contains(plan.Job.Asks, safety.Members) && !plan.Job.Ahead // else they are checked when the stage is due

@@ -55,6 +55,7 @@ func ahead(w *world)       { w.plan.Job.Ahead = true }
 func noRestart(w *world)   { w.plan.Hosts[1].Starts = nil }
 func mayLockOut(w *world)  { w.Opts.AllowLockout = true }
 func zk3Down(w *world)     { w.State.Servers[2].Serves, w.State.Servers[2].Runs = false, false }
+func zk2Down(w *world)     { w.State.Servers[1].Runs = false }
 func brokenFiles(w *world) { w.report.Fault = "myid is missing" }
 func otherID(w *world) {
 	w.State.Claims = []serverid.Claim{{ID: 7, Address: serverid.AddressOf(w.Hosts.Servers[1])}}
@@ -120,6 +121,27 @@ func expired(itself bool) func(*world) {
 	}
 }
 
+// sequence replaces the plan by stages, which concern zk2.
+func sequence(stages ...func(*plan.Plan)) func(*world) {
+	return func(w *world) {
+		*w.plan = plan.Plan{}
+		for _, edit := range stages {
+			st := plan.Plan{On: newWorld(w.t).Inputs, Hosts: make([]plan.HostPlan, 1)}
+			st.On.Hosts.Only = []string{"zk2"}
+			edit(&st)
+			w.plan.Sequence = append(w.plan.Sequence, st)
+		}
+	}
+}
+
+func stop(st *plan.Plan)      { st.Hosts[0].Stops = []string{"zk2"} }
+func uninstall(st *plan.Plan) { st.Job.Asks = []safety.Kind{safety.Uninstall} }
+func startAt(address string) func(*plan.Plan) {
+	return func(st *plan.Plan) {
+		st.On.Hosts.Servers[1].Address, st.Hosts[0].Starts = address, []plan.Start{{Server: "zk2"}}
+	}
+}
+
 // tables has the rows for each rule, by the name of its method.
 var tables = map[string][]row{
 	"ids": {
@@ -182,6 +204,18 @@ var tables = map[string][]row{
 		when("the one that restarts has not", "", stale("zk2")),
 		when("two have not", "must restart together", stale("zk2", "zk3")),
 	},
+	"stopsFirst": {
+		when("a stop comes first", "", sequence(stop, uninstall)),
+		when("no stop", "uninstall zk2: it would still run", sequence(uninstall)),
+		when("the stop comes later", "uninstall zk2: it would still run", sequence(uninstall, stop)),
+		when("it is down", "", sequence(uninstall), zk2Down),
+	},
+	"idOnce": {
+		when("a stop comes first", "", sequence(stop, startAt("127.0.0.9"))),
+		when("the stop comes later", "its id 2 would still run at 127.0.0.2", sequence(startAt("127.0.0.9"), stop)),
+		when("it is down", "", sequence(startAt("127.0.0.9")), zk2Down),
+		when("the same address", "", sequence(startAt("127.0.0.2"))),
+	},
 	"reconnects": {
 		when("a follower restarts", "2 clients will have to"),
 		when("the leader restarts", "6 clients will have to", func(w *world) { w.plan.Hosts[1].Starts[0].Server = "zk1" }),
@@ -206,7 +240,7 @@ var tables = map[string][]row{
 func repairsID(w *world) { w.plan.Hosts[1].Changes = []plan.Change{{Server: "zk2", Step: spec.IDStep}} }
 
 func TestRules(t *testing.T) {
-	for _, rule := range rules() {
+	for _, rule := range append(rules(), sequenceRules()...) {
 		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(rule).Pointer()).Name())[1:]
 		rows := tables[name]
 		if !slices.ContainsFunc(rows, func(r row) bool { return r.want == "" }) || !slices.ContainsFunc(rows, func(r row) bool { return r.want != "" }) {
@@ -222,6 +256,25 @@ func TestRules(t *testing.T) {
 					t.Errorf("got %q, want %q", got, r.want)
 				}
 			})
+		}
+	}
+}
+
+func TestSequenceIsCheckedAsWhole(t *testing.T) {
+	for name, edit := range map[string]func(*world){
+		"accepted":           func(*world) {},
+		"a stage is refused": otherID,
+		"a preview":          func(w *world) { w.plan.Job.Preview = true },
+		"the wrong order":    asks(safety.Uninstall),
+	} {
+		w := newWorld(t)
+		edit(w)
+		w.plan.On = w.Inputs
+		whole := plan.Plan{Sequence: []plan.Plan{w.Outside("ensemble", plan.Change{}), *w.plan}}
+		var got plan.Plan
+		said := w.verdict(func(judge) error { got = Plan(w.Inputs, whole); return nil })
+		if got.Checked != (name == "accepted") {
+			t.Errorf("%s: checked is %v: %s", name, got.Checked, said)
 		}
 	}
 }

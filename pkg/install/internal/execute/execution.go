@@ -30,13 +30,38 @@ type Execution struct {
 	History *history // nil if the changes are not logged on the hosts
 }
 
-// Apply makes the changes of a checked plan. The result is empty if the plan is refused before its first change.
-func Apply(ctx context.Context, pl plan.Plan) ([]HostResult, error) {
-	switch {
-	case !pl.Checked:
+// Apply makes the changes of a checked plan. The result is empty if a plan without a sequence is refused before its first change.
+// A sequence ends with the stages in last, which must be Outside: no rule concerns them.
+func Apply(ctx context.Context, pl plan.Plan, last ...plan.Plan) (results []HostResult, err error) {
+	if !pl.Checked {
 		return nil, errUnchecked
-	case pl.Sequence != nil:
-		return applySequence(ctx, pl)
+	}
+	if pl.Sequence == nil {
+		return applyStage(ctx, pl)
+	}
+	left := slices.Concat(pl.Sequence, last)
+	err = pl.On.Locks.While(ctx, func() error { // the revision comes first, because all stages depend on the new members
+		return (&Execution{Inputs: pl.On}).Recording(ctx, Applies, nil, func() error {
+			for _, st := range left {
+				res, err := applyStage(ctx, st)
+				if err == nil || len(res) > 0 {
+					results, left = append(results, res...), left[1:]
+				}
+				if err == nil && st.Await != nil {
+					err = st.Await(ctx, nil)
+				}
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+	return append(results, NotDone(left...)...), err
+}
+
+func applyStage(ctx context.Context, pl plan.Plan) ([]HostResult, error) {
+	switch {
 	case pl.Empty():
 		return nil, nil
 	case pl.Outside:
@@ -51,55 +76,31 @@ func Apply(ctx context.Context, pl plan.Plan) ([]HostResult, error) {
 	return CarryOut(ctx, pl, func(ex *Execution, results []HostResult) error { return ex.Run(ctx, pl, results) })
 }
 
-// applySequence stops at the first stage that fails. It records the revision first, because all stages depend on the new members.
-func applySequence(ctx context.Context, pl plan.Plan) (results []HostResult, err error) {
-	err = (&Execution{Inputs: pl.On}).Recording(ctx, Applies, nil, func() error {
-		for _, st := range pl.Sequence {
-			res, err := Apply(ctx, st)
-			if err == nil || len(res) > 0 {
-				results, pl.Sequence = append(results, res...), pl.Sequence[1:]
-			}
-			if err == nil && st.Await != nil {
-				err = st.Await(ctx, nil)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	return append(results, NotDone(pl)...), err
-}
-
 // CarryOut calls do, which makes the changes of the plan, with the hosts locked, and records the changes on the hosts.
-func CarryOut(ctx context.Context, pl plan.Plan, do func(*Execution, []HostResult) error) ([]HostResult, error) {
+func CarryOut(ctx context.Context, pl plan.Plan, do func(*Execution, []HostResult) error) (results []HostResult, err error) {
 	if !pl.Checked {
 		return nil, errUnchecked
 	}
 	ex := &Execution{Inputs: pl.On}
-	if ex.Locks.Held == nil {
-		if err := ex.Locks.LockAll(ctx); err != nil {
-			return nil, err
+	err = ex.Locks.While(ctx, func() error {
+		if err := ex.Gate.AdmitLocked(ctx, pl.Job); err != nil {
+			return err
 		}
-		defer ex.Locks.UnlockAll(ctx)
-	}
-	if err := ex.Gate.AdmitLocked(ctx, pl.Job); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(ex.Locks.CheckReach(len(ex.State.Serving) > 0 && pl.Stops()), ex.Locks.Held.Check(ctx, ex.Hosts.Machines[0].Name)); err != nil {
-		return nil, err
-	}
-	if err := pl.Recheck(ctx, nil); err != nil {
-		return nil, err
-	}
-	results := lists.Map(pl.Hosts, NewResult)
-	for i, h := range pl.Hosts {
-		results[i].NotDone = append(results[i].NotDone, lists.Flat(h.Then, func(later plan.HostPlan) []string { return NewResult(later).NotDone })...)
-	}
-	of := func(m *gather.Machine) int { return slices.Index(ex.Hosts.Machines, m) }
-	ex.History = ex.BeginHistory(ctx, func(m *gather.Machine, v inventory.Server) bool { return pl.Hosts[of(m)].Concerns(v.Name) })
-	err := ex.Recording(ctx, ex.ImpactOf(pl.Job), results, func() error { return do(ex, results) })
-	ex.History.End(ctx, func(m *gather.Machine) string { return results[of(m)].Error })
+		if err := cmp.Or(ex.Locks.CheckReach(len(ex.State.Serving) > 0 && pl.Stops()), ex.Locks.Held.Check(ctx, ex.Hosts.Machines[0].Name)); err != nil {
+			return err
+		}
+		if err := pl.Recheck(ctx, nil); err != nil {
+			return err
+		}
+		results = lists.Map(pl.Hosts, newResult)
+		for i, h := range pl.Hosts {
+			results[i].NotDone = append(results[i].NotDone, lists.Flat(h.Then, func(later plan.HostPlan) []string { return newResult(later).NotDone })...)
+		}
+		of := func(m *gather.Machine) int { return slices.Index(ex.Hosts.Machines, m) }
+		ex.History = ex.BeginHistory(ctx, func(m *gather.Machine, v inventory.Server) bool { return pl.Hosts[of(m)].Concerns(v.Name) })
+		defer ex.History.End(ctx, func(m *gather.Machine) string { return results[of(m)].Error })
+		return ex.Recording(ctx, ex.ImpactOf(pl.Job), results, func() error { return do(ex, results) })
+	})
 	return results, err
 }
 
@@ -262,15 +263,17 @@ func (r HostResult) leftChanges() bool {
 	return slices.ContainsFunc(r.Done, func(what string) bool { return what != r.reload })
 }
 
-// NewResult returns the result of a machine before its first change.
-func NewResult(h plan.HostPlan) HostResult {
+// newResult returns the result of a machine before its first change.
+func newResult(h plan.HostPlan) HostResult {
 	changes := lists.Map(h.Changes, func(c plan.Change) string { return c.What })
 	reload := lists.First(h.Changes, func(c plan.Change) bool { return c.Kind == plan.ReloadsUnits })
 	return HostResult{Host: h.Host, Done: []string{}, NotDone: slices.Concat(changes, lists.Map(h.Starts, plan.Start.What)), reload: reload.What}
 }
 
-// NotDone returns the results of a plan that was not begun.
-func NotDone(pl plan.Plan) []HostResult { return lists.Map(pl.Parts(), NewResult) }
+// NotDone returns the results of plans that were not begun.
+func NotDone(plans ...plan.Plan) []HostResult {
+	return lists.Map(lists.Flat(plans, plan.Plan.Parts), newResult)
+}
 
 // failures joins the errors of the hosts.
 func failures(results []HostResult) error {

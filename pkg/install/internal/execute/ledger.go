@@ -355,6 +355,7 @@ func (ex *Execution) PlanRecords(ctx context.Context, pl *plan.Plan) error {
 		if e != removes && len(revisions) > 0 {
 			what += fmt.Sprintf(" (revision %d of the inventory)", revisions[len(revisions)-1].Number)
 		}
+		pl.Records = true
 		pl.Hosts[i].Changes = append(pl.Hosts[i].Changes, plan.Change{Step: "record", What: what, Apply: func(ctx context.Context, m *gather.Machine) error {
 			return r.writeRecord(ctx, m, updates[m])
 		}})

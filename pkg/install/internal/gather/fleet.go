@@ -31,8 +31,31 @@ type Fleet struct {
 }
 
 // NewFleet returns the fleet of an inventory, without connections.
-func NewFleet(opts *spec.Options, events *spec.Sender) (fl *Fleet, err error) {
-	fl = &Fleet{store: &store{parallel: opts.Parallel}, events: events, Only: opts.Only}
+func NewFleet(opts *spec.Options, events *spec.Sender) (*Fleet, error) {
+	return newFleet(&store{parallel: opts.Parallel}, opts, events)
+}
+
+// With returns the fleet for other options, with the store and the connections of fl. A machine that fl knows and does not
+// work on counts as unreachable.
+func (fl *Fleet) With(opts *spec.Options) (*Fleet, error) {
+	fl.Forget() // some facts about a server depend on the inventory
+	next, err := newFleet(fl.store, opts, fl.events)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range next.All {
+		switch o := lists.First(fl.All, func(o *Machine) bool { return o.Has(m.Servers[0]) }); {
+		case slices.Contains(fl.Machines, o):
+			m.Host, m.Facts, m.LockDirs, m.damaged = o.Host.Share(), o.Facts, o.LockDirs, o.damaged
+		case o != nil:
+			m.ConnectErr = &problem.Problem{Op: "connect to", On: m.Name, Err: errors.New("it could not be reached before"), Do: "make the host reachable"}
+		}
+	}
+	return next, nil
+}
+
+func newFleet(facts *store, opts *spec.Options, events *spec.Sender) (fl *Fleet, err error) {
+	fl = &Fleet{store: facts, events: events, Only: opts.Only}
 	if fl.Servers, err = opts.Inventory.Resolve(nil); err != nil {
 		return nil, err
 	}
@@ -217,11 +240,11 @@ func (fl *Fleet) IsAway(v inventory.Server) bool {
 
 // WithoutUnreachable removes the machines without a connection from the session. It fails if one of them has a chosen
 // server, unless skip allows to leave that server out.
-func (fl *Fleet) WithoutUnreachable(all []*Machine, skip bool) error {
+func (fl *Fleet) WithoutUnreachable(skip bool) error {
 	isAway := func(m *Machine) bool { return m.ConnectErr != nil }
 	var reached, left []string
 	var errs []error
-	for _, m := range all {
+	for _, m := range fl.All {
 		if !isAway(m) {
 			reached = append(reached, spec.Names(lists.Filter(m.Servers, fl.Chosen))...)
 			continue

@@ -28,7 +28,7 @@ type Machine struct {
 	ConnectErr error      // why the connection failed; only for machines that may be unreachable
 	Facts      transport.Facts
 	Local      bool
-	LockDirs   lock.Dirs                   // shared with the sessions that use the same locks
+	LockDirs   lock.Dirs                   // shared by the fleets of a session
 	current    map[string]inventory.Server // servers with the paths that they use on the host, by name
 	Traits     *traits                     // nil until they are read
 	Renamed    map[string]inventory.Server // servers as they were under their former names, by current name

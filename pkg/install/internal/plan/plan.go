@@ -49,7 +49,9 @@ type Plan struct {
 	LockedOut  []live.LockedOut
 	Guard      action.Action // may refuse the first stage right before it begins; nil for none
 	ForClients []string      // the notes on who can connect and log in, which also hold if the plan is a stage of another
-	Checked    bool          // it has passed the rules
+	Checked    bool          // it has passed the rules; only check.Plan sets this
+	GivenUp    []string      // the notes on servers whose data are set aside
+	Records    bool          // its changes only bring the records up to date
 	Migration  *Migrants     // nil unless the engines change
 	Job        spec.Intent   // the operation that the plan is for
 
@@ -61,6 +63,11 @@ type Plan struct {
 	// Sequence has the stages of an operation that changes the members, in place of Hosts and Then. Each has its own On and
 	// Job, because some work with the former inventory. Together they make one revision of the inventory in On.
 	Sequence []Plan
+}
+
+// Outside returns a stage with one change that is not made on a host.
+func (in Inputs) Outside(where string, c Change) Plan {
+	return Plan{On: in, Outside: true, Hosts: []HostPlan{{Host: where, Servers: []string{}, Changes: []Change{c}}}}
 }
 
 // A HostPlan lists the changes on one machine, in their order, and the servers to start after them.

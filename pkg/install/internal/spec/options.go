@@ -81,6 +81,7 @@ type Mode struct {
 	Authority    authority.Step       // the step of the replacement of the certificate authority, or 0
 	Edited       *inventory.Inventory // replaces Options.Edited; may be nil
 	Migrates     bool                 // the operation changes the engines, so that the inventory may have outdated ones
+	Preview      bool                 // it shows what follows a recovery of the data, and is never carried out
 	Ahead        bool                 // it is planned before earlier stages stop a server, and again without this when it is due
 }
 

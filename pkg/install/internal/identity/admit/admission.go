@@ -44,7 +44,7 @@ type Admission struct {
 	Undone   []Undo
 	Pass     gate.Pass
 	under    *lock.Set // with which the pass was given
-	Shared   bool      // the pass is that of the session that opened this one
+	Shared   bool      // the pass was given for the inventory that an operation changes into this one
 	Revising bool      // the records were updated for a run that has not ended
 }
 

@@ -15,12 +15,17 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
-// A Locker holds the locks of a session.
+// A Locker takes the locks of a session on the hosts of an inventory.
 type Locker struct {
 	Opts   *spec.Options
 	Events *spec.Sender
 	Hosts  *gather.Fleet
-	Held   *lock.Set // nil while the hosts are not locked
+	*Holding
+}
+
+// A Holding has the locks. The lockers for the inventories of one session share it.
+type Holding struct {
+	Held *lock.Set // nil while the hosts are not locked
 }
 
 // LockForRun takes the locks if the session has to hold them from its first plan on.
@@ -44,6 +49,17 @@ func (lk *Locker) LockAll(ctx context.Context) (err error) {
 	lk.Hosts.Forget() // another run may have changed the hosts until now
 	lk.Held, err = lock.Take(ctx, lk.lockRun(), lk.LockHosts(), len(lk.Hosts.Servers))
 	return err
+}
+
+// While calls do with the hosts locked. It takes and releases the locks, unless they are held already.
+func (lk *Locker) While(ctx context.Context, do func() error) error {
+	if lk.Held == nil {
+		if err := lk.LockAll(ctx); err != nil {
+			return err
+		}
+		defer lk.UnlockAll(ctx)
+	}
+	return do()
 }
 
 // UnlockAll releases the locks, even if the run was cancelled.
@@ -83,14 +99,4 @@ func (lk *Locker) CheckReach(stops bool) error {
 	away := slices.DeleteFunc(spec.Names(lk.Hosts.Servers), func(name string) bool { return slices.Contains(held, name) })
 	return &problem.Problem{Op: "lock the ensemble", Err: fmt.Errorf("%s could not be locked, so another zkctl could stop a server there at the same time", strings.Join(away, ", ")),
 		Do: "make most of the hosts reachable, or add --break-lock if you are sure that nobody else works on them"}
-}
-
-// ShareLocks lets a session work under the locks of another one, which has the same machines.
-func (lk *Locker) ShareLocks(other *Locker) {
-	lk.Held = other.Held
-	for _, m := range lk.Hosts.Connected() {
-		if o := other.Hosts.ConnectedTo(m.Servers[0]); o != nil {
-			m.LockDirs = o.LockDirs
-		}
-	}
 }

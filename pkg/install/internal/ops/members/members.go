@@ -27,7 +27,7 @@ type Operation struct {
 	Host      string               // its name in the former inventory
 	Inventory *inventory.Inventory // the changed one
 	Only      []string             // the servers of Inventory to install; empty for all
-	Renamed   map[string]string    // see spec.Options; nil to keep that of the session
+	Renamed   map[string]string    // see spec.Options
 	Joins     string               // the server whose machine must pass the checks of an installation; may be empty
 	Reconfig  bool                 // a reconfig request changes the member list before the first stage
 	Stages    []Stage              // exactly one is not Former
@@ -84,7 +84,7 @@ func find(in plan.Inputs, op, name string) (at int, err error) {
 
 // Remove returns the operation of [install.Session.PlanRemove].
 func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation, error) {
-	o := Operation{Host: name, Inventory: after, Reconfig: slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)}
+	o := Operation{Host: name, Inventory: after, Renamed: in.Opts.Renamed, Reconfig: slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)}
 	at, err := find(in, "remove", name)
 	if err != nil {
 		return o, err
@@ -113,7 +113,7 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 
 // Replace returns the operation of [install.Session.PlanReplace].
 func Replace(in plan.Inputs, name string, after *inventory.Inventory) (Operation, error) {
-	o := Operation{Host: name, Inventory: after}
+	o := Operation{Host: name, Inventory: after, Renamed: in.Opts.Renamed}
 	at, err := find(in, "replace", name)
 	servers, invalid := after.Resolve(nil)
 	if err := cmp.Or(err, invalid); err != nil {
@@ -166,7 +166,7 @@ func (o *Operation) move(in plan.Inputs, at int, is inventory.Server) {
 
 // Rename returns the operation of [install.Session.PlanRename].
 func Rename(in plan.Inputs, name, to string, after *inventory.Inventory) (Operation, error) {
-	o, at := Operation{Host: name, Inventory: after}, in.Hosts.Index(name)
+	o, at := Operation{Host: name, Inventory: after, Renamed: in.Opts.Renamed}, in.Hosts.Index(name)
 	switch {
 	case at < 0 && in.Hosts.WasNamed(to, name): // the installation finds out itself what an interrupted run has left to do
 		o.note("the inventory has %s, and not %s: the host has its new name already", to, name)

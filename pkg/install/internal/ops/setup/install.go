@@ -35,6 +35,22 @@ func InstallationWithout(how spec.Mode, names ...spec.Step) ops.Job {
 	return ops.Job{Steps: slices.DeleteFunc(InstallSteps(), func(st ops.Step) bool { return slices.Contains(names, st.Name) }), Mode: how}
 }
 
+// Preview returns the installation that follows a recovery from the data of source. The recovery itself writes the zoo.cfg of
+// the installed servers, and leaves all stopped.
+func Preview(how spec.Mode, source string) ops.Job {
+	j := InstallationWithout(how, spec.FoundingStep, spec.StepStart, spec.LaterStep)
+	j.Preview, j.Asks = true, []safety.Kind{safety.Members}
+	j.Steps[slices.Index(j.Intent().Steps, spec.ConfigurationStep)].Plan = ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+		if p.State.Found[v.Name].Conf.File == "" {
+			configuration(p, v)
+		}
+	})
+	j.Steps = append(j.Steps, ops.Step{Name: spec.StepStart, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+		p.AddStart(plan.Start{Server: v.Name, Empty: v.Name != source})
+	})})
+	return j
+}
+
 // InstallSteps returns the steps of an installation, in their order.
 func InstallSteps() []ops.Step {
 	return []ops.Step{
