@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/adopt"
@@ -42,7 +41,7 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 	if len(opts.Hosts) == 0 {
 		return Adopted{}, errors.New("adopt: no host is given")
 	}
-	events := &spec.Sender{To: opts.Reporter, Now: time.Now}
+	events := senderTo(opts.Reporter)
 	var open []transport.Host
 	defer func() {
 		for _, h := range open {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -22,6 +23,18 @@ type Result struct {
 	Hosts []HostResult `json:"hosts"` // in inventory order
 }
 
+// A HostResult is the outcome of one machine's plan.
+type HostResult struct {
+	Host    string   `json:"host"`
+	Done    []string `json:"done"`
+	NotDone []string `json:"notDone,omitempty"`
+	Error   string   `json:"error,omitempty"`
+}
+
+func resultOf(hosts []execute.HostResult, err error) (Result, error) {
+	return Result{lists.Map(hosts, func(h execute.HostResult) HostResult { return HostResult{h.Host, h.Done, h.NotDone, h.Error} })}, err
+}
+
 // Apply makes the changes of a plan of this session, then starts the servers. If one machine fails, the others
 // continue. The error joins the errors of all machines, in inventory order. Apply locks the hosts, unless the session
 // has done so already, and stops if it loses a lock.
@@ -29,8 +42,7 @@ func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
 	if plan.Empty() {
 		return Result{}, nil
 	}
-	hosts, err := execute.Apply(ctx, s.bind(plan))
-	return Result{Hosts: hosts}, err
+	return resultOf(execute.Apply(ctx, s.bind(plan)))
 }
 
 // bind returns a plan for its execution in this scope.

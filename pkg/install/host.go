@@ -7,11 +7,13 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
@@ -136,4 +138,18 @@ func RecordHere(confDir string, e HistoryEntry) error {
 	}
 	_, err = f.Write(gather.Line(e))
 	return errors.Join(err, f.Close())
+}
+
+// A Listener is a listening TCP socket and its process.
+type Listener struct {
+	Address net.IP
+	Port    int
+	PID     int    // 0 if the process is unknown
+	Command string // the command line of the process
+}
+
+// Listeners returns the sockets that listen on these ports of a host.
+func Listeners(ctx context.Context, host transport.Host, ports []int) ([]Listener, error) {
+	all, err := gather.Listeners(ctx, host, ports)
+	return lists.Map(all, func(l gather.Listener) Listener { return Listener(l) }), err
 }

@@ -54,7 +54,7 @@ func (c *HostChange) checked(ctx context.Context, s *Session, stages ...plan.Pla
 // show adds stages to Plan and Notes. Hosts without changes are not shown.
 func (c *HostChange) show(stages ...plan.Plan) {
 	for _, st := range stages {
-		c.Notes, c.Plan.LockedOut = append(c.Notes, st.ForClients...), append(c.Plan.LockedOut, st.LockedOut...)
+		c.Notes, c.Plan.LockedOut = append(c.Notes, st.ForClients...), append(c.Plan.LockedOut, lockedOut(st)...)
 		if len(st.Here) > 0 {
 			c.Plan.Hosts = append(c.Plan.Hosts, HostPlan{Host: "this machine", Servers: []string{}, Changes: lists.Map(st.Here, changeView)})
 		}
@@ -85,9 +85,9 @@ func (c *HostChange) Apply(ctx context.Context) (Result, error) {
 	if c.first != nil {
 		var err error
 		if first, err = c.first(ctx); err != nil {
-			return Result{Hosts: slices.Concat(first, execute.NotDone(c.whole), execute.NotDone(c.last...))}, err
+			return resultOf(slices.Concat(first, execute.NotDone(c.whole), execute.NotDone(c.last...)), err)
 		}
 	}
 	rest, err := execute.Apply(ctx, c.whole, c.last...)
-	return Result{Hosts: append(first, rest...)}, err
+	return resultOf(append(first, rest...), err)
 }

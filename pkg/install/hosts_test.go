@@ -220,7 +220,7 @@ func TestFilesThatTheConfigurationNames(t *testing.T) {
 
 // preflightOnly runs one check on one machine.
 func (s *Session) preflightOnly(t *testing.T, at int, name string) (found []Finding, err error) {
-	err = s.hosts.Decide(t.Context(), func() { found = preflight.Machine(s.inputs(), s.hosts.Machines[at], name) })
+	err = s.hosts.Decide(t.Context(), func() { found = findingsOf(preflight.Machine(s.inputs(), s.hosts.Machines[at], name)) })
 	return found, err
 }
 

@@ -258,7 +258,7 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 			switch away := names[r.IntN(len(names))]; r.IntN(4) {
 			case 0:
 				delete(s.state.Found, away)
-				s.hosts.Away = []Unreachable{{Servers: []string{away}}}
+				s.hosts.Away = []gather.Unreachable{{Servers: []string{away}}}
 				s.hosts.Only = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == away })
 			case 1:
 				s.hosts.Only = []string{away}

@@ -30,7 +30,7 @@ func (s *Session) PlanRemove(ctx context.Context, name string, after *inventory.
 //
 // The returned HostChange must be closed, also if there is an error.
 func (s *Session) PlanReplace(ctx context.Context, name string, after *inventory.Inventory) (*HostChange, error) {
-	return s.planChange(ctx, after, s.opts.Credentials, func() (members.Operation, error) { return members.Replace(s.inputs(), name, after) })
+	return s.planChange(ctx, after, Credentials(s.opts.Credentials), func() (members.Operation, error) { return members.Replace(s.inputs(), name, after) })
 }
 
 // PlanRename plans to give a host another name. The server keeps its machine, its id and its data. The session has the
@@ -116,7 +116,7 @@ func (c *HostChange) reconfig(ctx context.Context, op members.Operation, creds C
 
 // checkHost checks a new machine as an installation does, and the connections between it and the others.
 func (c *HostChange) checkHost(ctx context.Context, name string) error {
-	findings, err := c.after.preflight(ctx, func(in plan.Inputs) []Finding { return preflight.Joining(in, name) })
+	findings, err := c.after.preflight(ctx, func(in plan.Inputs) []preflight.Finding { return preflight.Joining(in, name) })
 	if err != nil {
 		return err
 	}

@@ -55,7 +55,7 @@ type Leftover struct {
 //
 // With an error, the result has the settings and the checks as far as they are known.
 func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
-	mg := &migrate.Migrator{MigrationOptions: spec.MigrationOptions(o), Migrants: plan.Migrants{To: inventory.EngineZkctl}}
+	mg := &migrate.Migrator{Back: o.Back, Accept: o.Accept, Record: o.Record, Migrants: plan.Migrants{To: inventory.EngineZkctl}}
 	mg.ChecksClients = !o.Back && !slices.Contains(o.Accept, apachemigrate.RefusedKey)
 	steps := mg.ForwardSteps()
 	if o.Back {
@@ -88,7 +88,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 		out.Checks, err = s.checkMigrants(ctx, mg)
 	}
 	doubts, others := mg.Doubts()
-	out.Checks = append(out.Checks, doubts...)
+	out.Checks = append(out.Checks, findingsOf(doubts)...)
 	if err = errors.Join(err, FailedChecks(out.Checks), apachemigrate.CheckAccepted(settings, others...)); err != nil {
 		return out, err
 	}
@@ -133,7 +133,7 @@ func (s *Session) checkMigrants(ctx context.Context, mg *migrate.Migrator) (foun
 		found = []Finding{}
 		for _, m := range s.hosts.Machines {
 			if mg.HandsOver(m) {
-				found = append(found, preflight.Machine(s.inputs(), m, "platform", "rights", "service manager", "schedule", "configuration", "open files", "directories", "disk", "address")...)
+				found = append(found, findingsOf(preflight.Machine(s.inputs(), m, "platform", "rights", "service manager", "schedule", "configuration", "open files", "directories", "disk", "address"))...)
 			}
 		}
 	})

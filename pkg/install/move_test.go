@@ -169,7 +169,7 @@ func TestDataOfRunningServerStays(t *testing.T) {
 	if len(plan.Hosts[0].Starts) != 1 || plan.Hosts[0].Starts[0].Moves == "" {
 		t.Fatalf("no data moves: %s", lines(plan))
 	}
-	r := &execute.Roller{Execution: s.execution(), Results: make([]HostResult, 1)}
+	r := &execute.Roller{Execution: s.execution(), Results: make([]execute.HostResult, 1)}
 	r.FinishMoves(t.Context(), plan.of.Hosts[0].Starts)
 	for _, d := range datadir.Of(v) {
 		if _, err := os.Stat(filepath.Join(d, "version-2")); err != nil {

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 var errNoBinary = errors.New("install: Options.Binary is not set: open the zkctl executable with OpenBinary")
@@ -60,6 +62,24 @@ type Options struct {
 	Unedited, Edited *inventory.Inventory
 }
 
+// A Connect function connects to the machine of a server. name identifies the machine in messages.
+type Connect func(ctx context.Context, s inventory.Server, name string) (transport.Host, error)
+
+// Owner identifies the running zkctl in the lock on each host.
+type Owner struct {
+	User, Host string
+	PID        int
+}
+
+// Credentials authenticate a client in addition to its TLS certificate. They consist of a scheme, such as digest, and
+// its data, such as user:password. The zero value means none.
+type Credentials struct {
+	Scheme string
+	Secret []byte
+	// SASL is a login that replaces the one of the inventory.
+	SASL *client.SASL
+}
+
 // MigrationOptions configure [Session.PlanMigration].
 type MigrationOptions struct {
 	Back   bool     // go from zkctl's server to Apache ZooKeeper
@@ -79,7 +99,12 @@ func (o Options) complete() *spec.Options {
 	if o.Connect == nil {
 		o.Connect = Connector{}.Connect
 	}
-	o.Parallel, o.Timeout = cmp.Or(max(o.Parallel, 0), 10), cmp.Or(max(o.Timeout, 0), 2*time.Minute)
-	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	return (*spec.Options)(&o)
+	return &spec.Options{
+		Inventory: o.Inventory, Unedited: o.Unedited, Edited: o.Edited, Edit: o.Edit, Connect: o.Connect, Binary: o.Binary,
+		Only: o.Only, IgnoreData: o.IgnoreData, InventoryFiles: o.InventoryFiles, Renamed: o.Renamed,
+		Parallel: cmp.Or(max(o.Parallel, 0), 10), Timeout: cmp.Or(max(o.Timeout, 0), 2*time.Minute), Logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)),
+		Owner: spec.Owner(o.Owner), Command: o.Command, Version: o.Version, Credentials: spec.Credentials(o.Credentials),
+		TakeOver: o.TakeOver, StartEmpty: o.StartEmpty, BreakLock: o.BreakLock, Lock: o.Lock, KeepFacts: o.KeepFacts,
+		AllowDowngrade: o.AllowDowngrade, AllowLockout: o.AllowLockout, Revert: o.Revert,
+	}
 }

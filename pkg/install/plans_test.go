@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -99,5 +100,18 @@ func TestRefusedPlanIsNotApplied(t *testing.T) {
 	}
 	if _, err := s.Apply(t.Context(), plan); err == nil || f["zk1"].state() != before {
 		t.Errorf("it was applied: %v", err)
+	}
+}
+
+// The packages below internal get a copy of the options.
+func TestEveryOptionIsPassedOn(t *testing.T) {
+	inv, names := &inventory.Inventory{}, []string{"zk1"}
+	got := reflect.ValueOf(*Options{Inventory: inv, Unedited: inv, Edited: inv, Edit: &inventory.Edit{}, Binary: &Binary{}, Only: names, IgnoreData: names, InventoryFiles: names,
+		Renamed: map[string]string{}, Owner: Owner{PID: 1}, Command: "c", Version: "v", Credentials: Credentials{Scheme: "digest"},
+		TakeOver: true, StartEmpty: true, BreakLock: true, Lock: true, KeepFacts: true, AllowDowngrade: true, AllowLockout: true, Revert: true}.complete())
+	for field, value := range got.Fields() {
+		if value.IsZero() {
+			t.Errorf("%s is not passed on", field.Name)
+		}
 	}
 }

@@ -154,7 +154,7 @@ func (r Reconfig) apply(ctx context.Context, ask func() error, look func() (Reco
 
 // send requests the change once.
 func (r Reconfig) send(ctx context.Context, pr *live.Prober, creds Credentials) error {
-	c, asked, err := pr.Client(ctx, creds)
+	c, asked, err := pr.Client(ctx, spec.Credentials(creds))
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 		return Reconfig{}, err
 	}
 	servers, statuses := s.prober.Statuses(ctx)
-	c, asked, err := s.prober.Client(ctx, creds)
+	c, asked, err := s.prober.Client(ctx, spec.Credentials(creds))
 	if err != nil {
 		return Reconfig{}, err
 	}

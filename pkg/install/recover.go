@@ -108,7 +108,7 @@ func (r *Recovery) Apply(ctx context.Context) (Result, error) { return r.HostCha
 
 // replaceData makes the changes of the data, and then plans the installation that replaces the preview.
 func (r *Recovery) replaceData(ctx context.Context) ([]execute.HostResult, error) {
-	hosts, err := execute.CarryOut(ctx, r.s.bind(r.data), func(ex *execute.Execution, results []HostResult) error {
+	hosts, err := execute.CarryOut(ctx, r.s.bind(r.data), func(ex *execute.Execution, results []execute.HostResult) error {
 		for _, name := range []spec.Step{spec.StepCopy, spec.StepStop, spec.StepNewHistory, spec.StepSetAside, spec.StepMembers} {
 			if name == spec.StepStop {
 				if err := r.checkStillLost(ctx); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
@@ -13,6 +14,21 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
+
+// A Backup is a file that zkctl server restore reads.
+type Backup struct {
+	File   string
+	Bytes  int64  // size of its data without compression
+	SHA256 string // of the file; hex, lower case
+	Epoch  int64  // of its last transaction
+}
+
+// A Snapshot is a snapshot of a running ensemble in a file on this machine.
+type Snapshot struct {
+	File   string
+	Server string    // from which it was read
+	Time   time.Time // all writes that were acknowledged before are in it
+}
 
 // Held describes the data that a restore replaces.
 type Held struct {
@@ -34,14 +50,14 @@ func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	return s.plan(ctx, repair.RestoreJob(s.inputs(), b, info.Size()))
+	return s.plan(ctx, repair.RestoreJob(s.inputs(), repair.Backup(b), info.Size()))
 }
 
 // Restore carries out a plan of [Session.PlanRestore]. It first copies the backup to all hosts, then stops all servers,
 // then replaces their data, and then starts them. If a step fails on a host, the next one does not begin. After an error
 // or an interruption, a new plan does everything again.
 func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
-	hosts, err := execute.CarryOut(ctx, s.bind(plan), func(ex *execute.Execution, results []HostResult) error {
+	return resultOf(execute.CarryOut(ctx, s.bind(plan), func(ex *execute.Execution, results []execute.HostResult) error {
 		for _, name := range []spec.Step{spec.StepCopy, spec.StepStop, spec.StepRestore} {
 			err := ex.RunStep(ctx, plan.whole(), name, results)
 			if err != nil && name == spec.StepCopy {
@@ -56,8 +72,7 @@ func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
 			return err
 		}
 		return ex.Run(ctx, starts.whole(), results)
-	})
-	return Result{Hosts: hosts}, err
+	}))
 }
 
 // Held returns what is known of the ensemble's data after a plan was made.
@@ -99,7 +114,7 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	for _, v := range servers {
 		snap, err := b.SnapshotFrom(ctx, v)
 		if err == nil {
-			return snap, nil
+			return Snapshot(snap), nil
 		}
 		errs = append(errs, err)
 		if ctx.Err() != nil {
@@ -108,7 +123,7 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 		s.events.ReportFailure(PhaseCopy, v.Name, "make a snapshot", err)
 	}
 	if snap, found, err := b.SnapshotFromMemory(ctx); found { // they may have noticed meanwhile that their files are gone
-		return snap, err
+		return Snapshot(snap), err
 	}
 	return Snapshot{}, errors.Join(errs...)
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -43,7 +43,7 @@ func openAll(ctx context.Context, opts Options) (*Session, error) {
 	if opts.Inventory == nil {
 		return nil, errors.New("install: Options.Inventory is not set")
 	}
-	own, events := opts.complete(), &spec.Sender{To: opts.Reporter, Now: time.Now}
+	own, events := opts.complete(), senderTo(opts.Reporter)
 	hosts, err := gather.NewFleet(own, events)
 	if err != nil {
 		return nil, err
@@ -74,10 +74,23 @@ func (s *Session) Servers() []inventory.Server { return s.hosts.Servers }
 func (s *Session) EnsembleID() string { return s.gate.ID }
 
 // Undone returns the revisions whose changes the inventory lacks, the oldest first.
-func (s *Session) Undone() []Undo { return s.gate.Undone }
+func (s *Session) Undone() []Undo {
+	return lists.Map(s.gate.Undone, func(u record.Undo) Undo {
+		return Undo{u.Revision.Number, u.Revision.Author, u.Revision.Time, u.Revision.Command, u.Changes}
+	})
+}
+
+// An Unreachable is a host to which no connection could be opened.
+type Unreachable struct {
+	Host    string   `json:"host"`    // the machine
+	Servers []string `json:"servers"` // its servers; they may still run
+	Error   string   `json:"error"`
+}
 
 // Unreachable returns the hosts that this session works without, in inventory order.
-func (s *Session) Unreachable() []Unreachable { return s.hosts.Away }
+func (s *Session) Unreachable() []Unreachable {
+	return lists.Map(s.hosts.Away, func(u gather.Unreachable) Unreachable { return Unreachable(u) })
+}
 
 // CanServe reports whether enough voters for a quorum run, after the servers of the last plan were started.
 func (s *Session) CanServe() bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
@@ -44,6 +45,34 @@ func EachServer(ctx context.Context, opts Options, do func(ctx context.Context, 
 	})
 }
 
+// A Verdict says what an operation with an inventory would find.
+type Verdict struct {
+	Refusal error  // matches [ErrMismatch] or [ErrOutdated]; nil if operations are admitted
+	Undone  []Undo // see [Session.Undone]
+	Source  string // the arguments with which zkctl inventory pull prints the current inventory
+	// Missing says, by server, that its data is gone, if an installation would refuse to start it.
+	Missing map[string]string
+	// OtherHistory says, by server, that its data have another history than those of the others, if a start would be refused
+	// for that reason.
+	OtherHistory map[string]string
+
+	Unfinished      string // the last run, if it has not finished
+	InstallFinishes bool   // it was applying this inventory
+	RecoversFrom    string // the server whose data an unfinished recovery continues with
+	Recovered       string // a server with the data of a recovery, if others still have those that it gave up
+
+	LoginsDiffer []string // one text for each user whose password is not the same on all servers
+}
+
+// An Undo is a revision of the inventory whose changes the session's inventory lacks.
+type Undo struct {
+	Revision int       `json:"revision"`
+	Author   string    `json:"author"` // user@machine
+	Time     time.Time `json:"time"`   // UTC
+	Command  string    `json:"command,omitempty"`
+	Changes  []string  `json:"changes"` // what an installation would do to them
+}
+
 // Judge checks an inventory against the hosts that can be reached. It changes nothing.
 func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	s, err := openAll(ctx, opts)
@@ -62,14 +91,14 @@ func Judge(ctx context.Context, opts Options) (v Verdict, err error) {
 	if err != nil {
 		return v, err
 	}
-	if v.Undone, v.Source = s.gate.Undone, s.gate.Identity.Source(); v.Refusal == nil {
+	if v.Undone, v.Source = s.Undone(), s.gate.Identity.Source(); v.Refusal == nil {
 		err = s.hosts.Decide(ctx, s.state.ReadHosts, func() { v.Missing, v.LoginsDiffer = s.gate.MissingData(), s.state.DifferentLogins() })
 		if err == nil {
 			err = s.compareHistories(ctx, &v)
 		}
 	}
 	if err == nil && !errors.Is(v.Refusal, ErrMismatch) {
-		err = s.hosts.Decide(ctx, func() { s.gate.FindUnfinished(&v) })
+		err = s.hosts.Decide(ctx, func() { v.Unfinished, v.InstallFinishes, v.RecoversFrom = s.gate.FindUnfinished() })
 	}
 	return v, err
 }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
@@ -26,6 +27,15 @@ type Plan struct {
 	of   plan.Plan // an alias would make all its fields part of the API
 	job  ops.Job
 	made time.Time
+}
+
+// A LockedOut is a connected client that could not connect again after a plan.
+type LockedOut struct {
+	Server  string `json:"server"`  // to which it is connected
+	Address string `json:"address"` // of the client
+	Session string `json:"session"` // hexadecimal
+	Login   string `json:"login"`   // what it has logged in as, such as sasl:kafka; "none" if it has not
+	Why     string `json:"why"`
 }
 
 // A PlanStage has changes that are only safe after those before them are in force on all machines.
@@ -75,8 +85,12 @@ func (p Plan) Len() int { return p.whole().Len() }
 // view returns the plan of a job as callers see it.
 func (s *scope) view(p plan.Plan, j ops.Job) Plan {
 	then := lists.Map(p.Then, func(st plan.Plan) PlanStage { return PlanStage{lists.Map(st.Hosts, hostView), st.Guard} })
-	return Plan{Here: lists.Map(p.Here, changeView), Hosts: lists.Map(p.Hosts, hostView), Then: then, Notes: p.Notes, Outage: p.Outage, LockedOut: p.LockedOut,
+	return Plan{Here: lists.Map(p.Here, changeView), Hosts: lists.Map(p.Hosts, hostView), Then: then, Notes: p.Notes, Outage: p.Outage, LockedOut: lockedOut(p),
 		of: p, job: j, made: s.events.Now()}
+}
+
+func lockedOut(p plan.Plan) []LockedOut {
+	return lists.Map(p.LockedOut, func(c live.LockedOut) LockedOut { return LockedOut(c) })
 }
 
 func hostView(h plan.HostPlan) HostPlan {

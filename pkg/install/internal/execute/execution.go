@@ -227,12 +227,10 @@ func sweep(ctx context.Context, m *gather.Machine, files []string) error {
 	return m.Run(ctx, append([]string{"/bin/sh", "-c", SweepScript, "sh"}, files...)...)
 }
 
-// A HostResult is the outcome of one machine's plan.
+// A HostResult is an [install.HostResult] while it is filled in.
 type HostResult struct {
-	Host    string   `json:"host"`
-	Done    []string `json:"done"`
-	NotDone []string `json:"notDone,omitempty"`
-	Error   string   `json:"error,omitempty"`
+	Host, Error   string
+	Done, NotDone []string
 
 	err    error
 	reload string // the entry of Done or NotDone whose kind is ReloadsUnits

@@ -68,11 +68,11 @@ func newFleet(facts *store, opts *spec.Options, events *spec.Sender) (fl *Fleet,
 	return fl, nil
 }
 
-// An Unreachable is a host to which no connection could be opened.
+// Unreachable has the fields of [install.Unreachable], which describes them.
 type Unreachable struct {
-	Host    string   `json:"host"`    // the machine
-	Servers []string `json:"servers"` // its servers; they may still run
-	Error   string   `json:"error"`
+	Host    string
+	Servers []string
+	Error   string
 }
 
 // ChosenOfZkctl returns the chosen servers that are not Apache's.

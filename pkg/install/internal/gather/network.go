@@ -165,12 +165,11 @@ func (m *Machine) ResolveOld(servers []inventory.Server, h compare.Host) (map[st
 	return known.names, known.Own
 }
 
-// A Listener is a listening TCP socket and its process.
+// Listener has the fields of [install.Listener], which describes them.
 type Listener struct {
-	Address net.IP
-	Port    int
-	PID     int    // 0 if the process is unknown
-	Command string // the command line of the process
+	Address   net.IP
+	Port, PID int
+	Command   string
 }
 
 // Listeners returns the sockets that listen on these ports of a host.

@@ -15,12 +15,11 @@ import (
 	"github.com/zkctl/zkctl/pkg/program"
 )
 
-// A HostProgram is the zkctl program of a machine.
+// A HostProgram is an [install.HostProgram] with its digests.
 type HostProgram struct {
-	Host      string        `json:"host"`
-	Path      string        `json:"path"`
-	Installed program.Info  `json:"installed"`          // without a version if the program does not run
-	Previous  *program.Info `json:"previous,omitempty"` // the one that it replaced; absent if there is none that runs
+	Host, Path string
+	Installed  program.Info
+	Previous   *program.Info
 
 	sum, previous string // SHA-256 in hex; previous is empty if Previous is nil
 }

@@ -2,7 +2,6 @@ package spec
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"time"
 )
@@ -36,54 +35,16 @@ const (
 	Waiting  Kind = "waiting"
 )
 
-// An Event is something that happened during a run.
+// Event has the fields of [install.Event], which describes them.
 type Event struct {
-	Time  time.Time `json:"time"`
-	Phase Phase     `json:"phase"`
-	Host  string    `json:"host,omitempty"` // the machine, or one server of it; empty for the run as a whole
-	Kind  Kind      `json:"kind"`
-	What  string    `json:"what,omitempty"`  // one line
-	Error string    `json:"error,omitempty"` // the reason, if Kind is Failed
-	Sent  int64     `json:"sent,omitempty"`  // bytes sent, if Kind is Progress
-	Size  int64     `json:"size,omitempty"`  // bytes to send, if Kind is Progress
-
-	Risk     Risk      `json:"risk,omitempty"`    // of the change that is made
-	Deadline time.Time `json:"deadline,omitzero"` // when the step gives up, if Kind is Begin; zero if there is no limit
-}
-
-// A Reporter receives the events of a run. It is never called concurrently.
-type Reporter interface{ Report(Event) }
-
-// Reporters passes each event to several reporters. Entries may be nil.
-type Reporters []Reporter
-
-// Report implements [Reporter].
-func (rs Reporters) Report(e Event) {
-	for _, r := range rs {
-		if r != nil {
-			r.Report(e)
-		}
-	}
-}
-
-// LogReporter logs all events except Progress and Waiting.
-type LogReporter struct{ Logger *slog.Logger }
-
-// Report implements [Reporter].
-func (l LogReporter) Report(e Event) {
-	if l.Logger == nil || e.Kind == Progress || e.Kind == Waiting {
-		return
-	}
-	level := slog.LevelInfo
-	attrs := []slog.Attr{slog.String("phase", string(e.Phase)), slog.String("kind", string(e.Kind))}
-	if e.Host != "" {
-		attrs = append(attrs, slog.String("host", e.Host))
-	}
-	if e.Error != "" {
-		level = slog.LevelError
-		attrs = append(attrs, slog.String("error", e.Error))
-	}
-	l.Logger.LogAttrs(context.Background(), level, e.What, attrs...)
+	Time        time.Time
+	Phase       Phase
+	Host        string
+	Kind        Kind
+	What, Error string
+	Sent, Size  int64
+	Risk        Risk
+	Deadline    time.Time
 }
 
 // Report passes an event on.
@@ -94,7 +55,7 @@ func (t *Sender) Report(e Event) {
 		return
 	}
 	e.Time = t.Now()
-	t.To.Report(e)
+	t.To(e)
 }
 
 // ReportFailure reports that work on a host failed.
@@ -136,10 +97,10 @@ const (
 	RiskDisruption Risk = "disruption" // it stops a server, or takes rights from clients
 )
 
-// Sender adds the time to events and passes them to a reporter, one at a time.
+// Sender adds the time to events and passes them on, one at a time.
 type Sender struct {
 	mu  sync.Mutex
-	To  Reporter // may be nil
+	To  func(Event) // may be nil
 	Now func() time.Time
 }
 

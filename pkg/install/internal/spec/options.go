@@ -18,53 +18,35 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
-// A Connect function connects to the machine of a server. name identifies the machine in messages.
-type Connect func(ctx context.Context, s inventory.Server, name string) (transport.Host, error)
-
-// Options has the fields of [install.Options], which describes them and is converted to this type.
+// Options has the fields of [install.Options] that last for a whole session. That type describes them.
 type Options struct {
-	Inventory        *inventory.Inventory
-	Connect          Connect
-	Binary           *Binary
-	Only             []string
-	Parallel         int
-	Timeout          time.Duration
-	Renamed          map[string]string
-	TakeOver         bool
-	IgnoreData       []string
-	SkipUnreachable  bool
-	StartEmpty       bool
-	BreakLock        bool
-	Owner            Owner
-	Lock             bool
-	KeepFacts        bool
-	Command          string
-	Version          string
-	Reporter         Reporter
-	Credentials      Credentials
-	Logger           *slog.Logger
-	Edit             *inventory.Edit
-	AllowDowngrade   bool
-	AllowLockout     bool
-	Revert           bool
-	InventoryFiles   []string
-	FollowMembers    func(warning string)
-	Unedited, Edited *inventory.Inventory
+	Inventory, Unedited, Edited      *inventory.Inventory
+	Edit                             *inventory.Edit
+	Connect                          func(ctx context.Context, s inventory.Server, name string) (transport.Host, error)
+	Binary                           *Binary
+	Only, IgnoreData, InventoryFiles []string
+	Renamed                          map[string]string
+	Parallel                         int
+	Timeout                          time.Duration
+	Owner                            Owner
+	Command, Version                 string
+	Credentials                      Credentials
+	Logger                           *slog.Logger
+
+	TakeOver, StartEmpty, BreakLock, Lock, KeepFacts, AllowDowngrade, AllowLockout, Revert bool
 }
 
-// Owner identifies the running zkctl in the lock on each host.
+// Owner has the fields of [install.Owner], which describes them.
 type Owner struct {
 	User, Host string
 	PID        int
 }
 
-// Credentials authenticate a client in addition to its TLS certificate. They consist of a scheme, such as digest, and
-// its data, such as user:password. The zero value means none.
+// Credentials has the fields of [install.Credentials], which describes them.
 type Credentials struct {
 	Scheme string
 	Secret []byte
-	// SASL is a login that replaces the one of the inventory.
-	SASL *client.SASL
+	SASL   *client.SASL
 }
 
 // Mode has what an operation permits or wants beyond the options of its session. It stays with the plan, and does not affect
@@ -159,13 +141,4 @@ func SplitLines(s string) []string {
 func Digest(text []byte) string {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
-}
-
-// MigrationOptions has the fields of [install.MigrationOptions], which describes them and is converted to this type.
-type MigrationOptions struct {
-	Back     bool
-	Accept   []string
-	Backup   func(context.Context) error
-	BackupTo string
-	Record   func(server string, engine inventory.Engine) error
 }

@@ -35,13 +35,11 @@ const (
 	Fail Outcome = "fail"
 )
 
-// A Finding is one result of a check on one host.
+// Finding has the fields of [install.Finding], which describes them.
 type Finding struct {
-	Host    string  `json:"host"` // the machine or server
-	Check   string  `json:"check"`
-	Outcome Outcome `json:"outcome"`
-	Detail  string  `json:"detail"`           // the result
-	Remedy  string  `json:"remedy,omitempty"` // what to do; empty if the check passed
+	Host, Check    string
+	Outcome        Outcome
+	Detail, Remedy string
 }
 
 // hostCheck is one check of a machine. It only reads.
@@ -100,17 +98,6 @@ func (i *inspector) find(host string, o Outcome, remedy, format string, args ...
 }
 
 func (i *inspector) pass(host, format string, args ...any) { i.find(host, Pass, "", format, args...) }
-
-// FailedChecks joins the findings with [Fail] to one error. It returns nil if there are none.
-func FailedChecks(findings []Finding) error {
-	var errs []error
-	for _, f := range findings {
-		if f.Outcome == Fail {
-			errs = append(errs, &problem.Problem{Op: "check " + f.Check, On: f.Host, Err: errors.New(f.Detail), Do: f.Remedy})
-		}
-	}
-	return errors.Join(errs...)
-}
 
 func (i *inspector) platform() {
 	f, b := i.m.Facts, i.m.Executable(i.Opts)

@@ -26,13 +26,9 @@ const (
 	namedClients   = 20                     // the most clients that a message names
 )
 
-// A LockedOut is a connected client that could not connect again after a plan.
+// LockedOut has the fields of [install.LockedOut], which describes them.
 type LockedOut struct {
-	Server  string `json:"server"`  // to which it is connected
-	Address string `json:"address"` // of the client
-	Session string `json:"session"` // hexadecimal
-	Login   string `json:"login"`   // what it has logged in as, such as sasl:kafka; "none" if it has not
-	Why     string `json:"why"`
+	Server, Address, Session, Login, Why string
 }
 
 // Describe returns one line for each of the first clients.

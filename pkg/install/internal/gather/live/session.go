@@ -32,21 +32,21 @@ const (
 
 // LogIn opens a session on a connection, and authenticates it. sasl may be nil.
 func LogIn(ctx context.Context, conn net.Conn, server string, creds spec.Credentials, sasl *client.SASL) (*client.Client, error) {
-	c, err := openSession(ctx, conn, server, ClientTimeout, sasl)
+	c, err := OpenSession(ctx, conn, server, ClientTimeout, sasl)
 	if err != nil {
 		return nil, err
 	}
-	if err := Request(ctx, ClientTimeout, addTo(creds, c)); err != nil {
+	if err := Request(ctx, ClientTimeout, AddTo(creds, c)); err != nil {
 		_ = c.Close() // if that fails, the session expires
 		return nil, err
 	}
 	return c, nil
 }
 
-// openSession opens a session on a connection. The client ends with that connection or with ctx. It does not connect again,
+// OpenSession opens a session on a connection. The client ends with that connection or with ctx. It does not connect again,
 // because its callers examine one server, or choose the next one themselves. Kerberos finds the principal of the server by its
 // address. sasl may be nil.
-func openSession(ctx context.Context, conn net.Conn, server string, limit time.Duration, sasl *client.SASL) (*client.Client, error) {
+func OpenSession(ctx context.Context, conn net.Conn, server string, limit time.Duration, sasl *client.SASL) (*client.Client, error) {
 	alive, lose := context.WithCancelCause(ctx)
 	opening, cancel := context.WithTimeoutCause(alive, limit, os.ErrDeadlineExceeded)
 	defer cancel()
@@ -70,8 +70,8 @@ func openSession(ctx context.Context, conn net.Conn, server string, limit time.D
 	return c, nil
 }
 
-// addTo returns the request that authenticates a client.
-func addTo(creds spec.Credentials, c *client.Client) func(context.Context) error {
+// AddTo returns the request that authenticates a client.
+func AddTo(creds spec.Credentials, c *client.Client) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if creds.Scheme == "" {
 			return nil
@@ -85,7 +85,7 @@ func Request(ctx context.Context, limit time.Duration, send func(context.Context
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, os.ErrDeadlineExceeded)
 	defer cancel()
 	err := send(ctx)
-	if errors.Is(err, client.ErrClosed) { // see openSession
+	if errors.Is(err, client.ErrClosed) { // see OpenSession
 		return client.ErrConnectionLost
 	}
 	if e, ok := errors.AsType[*client.Error](err); ok {

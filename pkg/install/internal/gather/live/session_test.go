@@ -25,7 +25,7 @@ func TestSessionUsesOneConnection(t *testing.T) {
 		if tc.closes {
 			_ = theirs.Close()
 		}
-		if _, err := openSession(t.Context(), ours, "pipe", tc.limit, nil); !errors.Is(err, tc.want) {
+		if _, err := OpenSession(t.Context(), ours, "pipe", tc.limit, nil); !errors.Is(err, tc.want) {
 			t.Errorf("a server that %s: %v, want %v", name, err, tc.want)
 		}
 	}

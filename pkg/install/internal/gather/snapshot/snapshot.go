@@ -31,11 +31,10 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
-// A Snapshot is a snapshot of a running ensemble in a file on this machine.
+// Snapshot has the fields of [install.Snapshot], which describes them.
 type Snapshot struct {
-	File   string
-	Server string    // from which it was read
-	Time   time.Time // all writes that were acknowledged before are in it
+	File, Server string
+	Time         time.Time
 }
 
 // Snapshotter makes one snapshot of a session's ensemble.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
@@ -23,15 +22,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
-// An Undo is a revision of the inventory whose changes the session's inventory lacks.
-type Undo struct {
-	Revision int       `json:"revision"`
-	Author   string    `json:"author"` // user@machine
-	Time     time.Time `json:"time"`   // UTC
-	Command  string    `json:"command,omitempty"`
-	Changes  []string  `json:"changes"` // what an installation would do to them
-}
-
 // An Admission reads the identity of the hosts, and asks package gate whether the inventory may be used.
 type Admission struct {
 	Opts  *spec.Options
@@ -41,7 +31,7 @@ type Admission struct {
 	Identity gate.Identity
 	ID       string           // of the ensemble; a new one if the hosts have none
 	Revision *record.Revision // the session's inventory; nil until it is needed
-	Undone   []Undo
+	Undone   []record.Undo    // what the inventory would undo
 	Pass     gate.Pass
 	under    *lock.Set // with which the pass was given
 	Shared   bool      // the pass was given for the inventory that an operation changes into this one
@@ -167,11 +157,7 @@ func (ad *Admission) Compare(j spec.Intent) error {
 	if err != nil {
 		return err
 	}
-	undone, err := ad.Identity.Undone(r)
-	ad.Undone = nil
-	for _, u := range undone {
-		ad.Undone = append(ad.Undone, Undo{u.Revision.Number, u.Revision.Author, u.Revision.Time, u.Revision.Command, u.Changes})
-	}
+	ad.Undone, err = ad.Identity.Undone(r)
 	return err
 }
 
@@ -199,8 +185,8 @@ func (ad *Admission) Admit(ctx context.Context, j spec.Intent) error {
 	if err == nil && !ad.Shared {
 		err = ad.Compare(j)
 	}
-	if n := len(ad.Undone); err == nil && n > 0 && (len(shown) == 0 || shown[len(shown)-1].Revision != ad.Undone[n-1].Revision) {
-		pass, err = gate.Pass{}, &problem.Problem{Err: fmt.Errorf("%w: %s has just changed the ensemble", gate.ErrOutdated, ad.Undone[n-1].Author), Do: "run the command again to see the change"}
+	if n := len(ad.Undone); err == nil && n > 0 && (len(shown) == 0 || shown[len(shown)-1].Revision.Number != ad.Undone[n-1].Revision.Number) {
+		pass, err = gate.Pass{}, &problem.Problem{Err: fmt.Errorf("%w: %s has just changed the ensemble", gate.ErrOutdated, ad.Undone[n-1].Revision.Author), Do: "run the command again to see the change"}
 	}
 	ad.Open(pass)
 	return err

@@ -164,35 +164,15 @@ func (ad *Admission) readInstallations(m *gather.Machine) []gate.Installation {
 	return found
 }
 
-// A Verdict says what an operation with an inventory would find.
-type Verdict struct {
-	Refusal error  // matches [gate.ErrMismatch] or [gate.ErrOutdated]; nil if operations are admitted
-	Undone  []Undo // see [install.Session.Undone]
-	Source  string // the arguments with which zkctl inventory pull prints the current inventory
-	// Missing says, by server, that its data is gone, if an installation would refuse to start it.
-	Missing map[string]string
-	// OtherHistory says, by server, that its data have another history than those of the others, if a start would be refused
-	// for that reason.
-	OtherHistory map[string]string
-
-	Unfinished      string // the last run, if it has not finished
-	InstallFinishes bool   // it was applying this inventory
-	RecoversFrom    string // the server whose data an unfinished recovery continues with
-	Recovered       string // a server with the data of a recovery, if others still have those that it gave up
-
-	LoginsDiffer []string // one text for each user whose password is not the same on all servers
-}
-
-// FindUnfinished adds the runs that have left their marks on the hosts to a verdict.
-func (ad *Admission) FindUnfinished(to *Verdict) {
+// FindUnfinished finds the runs that have left their marks on the hosts: see the fields of [install.Verdict].
+func (ad *Admission) FindUnfinished() (unfinished string, installFinishes bool, recoversFrom string) {
 	recovers := false
-	to.Unfinished, to.RecoversFrom = "", ""
 	if all := ad.Identity.Revisions; len(all) > 0 && !all[len(all)-1].Done {
 		last := all[len(all)-1]
 		same := ad.isInventory(last)
 		command := strings.TrimPrefix(last.Command, "zkctl ")
-		to.Unfinished = fmt.Sprintf("%q by %s (revision %d)", last.Command, last.Author, last.Number)
-		to.InstallFinishes, recovers = same && !strings.HasPrefix(command, "migrate"), !same && strings.HasPrefix(command, "recover")
+		unfinished = fmt.Sprintf("%q by %s (revision %d)", last.Command, last.Author, last.Number)
+		installFinishes, recovers = same && !strings.HasPrefix(command, "migrate"), !same && strings.HasPrefix(command, "recover")
 	}
 	var log []gather.HistoryEntry
 	for _, m := range ad.Hosts.Reached() {
@@ -200,13 +180,14 @@ func (ad *Admission) FindUnfinished(to *Verdict) {
 			log = append(log, m.RecentChanges(v)...)
 			marked := m.AnyExists(recovery.SourceMark(m.Installed(v)))
 			if marked || recovers && len(m.Own[v.Name]) > 0 && len(m.Own[v.Name][0].Members) <= 1 {
-				to.RecoversFrom = v.Name
+				recoversFrom = v.Name
 			}
 		}
 	}
-	if run := gather.UnfinishedRun(log); run.Run != "" && to.Unfinished == "" {
-		to.Unfinished = fmt.Sprintf("%q by %s@%s", run.Command, run.User, run.From)
+	if run := gather.UnfinishedRun(log); run.Run != "" && unfinished == "" {
+		unfinished = fmt.Sprintf("%q by %s@%s", run.Command, run.User, run.From)
 	}
+	return unfinished, installFinishes, recoversFrom
 }
 
 // MissingData describes the servers whose file system is missing. If no server has data, it describes all that had some.

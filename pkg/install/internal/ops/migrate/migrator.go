@@ -15,13 +15,14 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
-	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // A Migrator has what the plan of a migration knows beyond a session.
 type Migrator struct {
-	spec.MigrationOptions
 	plan.Migrants
+	Back     bool // this and the next two are those of install.MigrationOptions
+	Accept   []string
+	Record   func(server string, engine inventory.Engine) error
 	all      []*plan.Migrant // Servers in inventory order
 	outdated map[string]bool // servers whose engine in the user's file is not the new one
 	mu       sync.Mutex      // for Record

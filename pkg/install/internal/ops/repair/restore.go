@@ -19,12 +19,12 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
-// A Backup is a file that zkctl server restore reads.
+// Backup has the fields of [install.Backup], which describes them.
 type Backup struct {
 	File   string
-	Bytes  int64  // size of its data without compression
-	SHA256 string // of the file; hex, lower case
-	Epoch  int64  // of its last transaction
+	Bytes  int64
+	SHA256 string
+	Epoch  int64
 }
 
 // RestoreJob returns the operation that replaces the data by a backup, whose file has this size.

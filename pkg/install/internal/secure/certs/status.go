@@ -21,29 +21,22 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
-// A TLSStatus describes the TLS settings and the certificates of an ensemble.
+// TLSStatus has the fields of [install.TLSStatus], which describes them.
 type TLSStatus struct {
-	Managed   bool        `json:"managed"`             // zkctl creates the certificates
-	Authority string      `json:"authority,omitempty"` // its directory on this machine
-	Expires   *time.Time  `json:"expires,omitempty"`   // of the authority
-	Servers   []ServerTLS `json:"servers"`             // in inventory order; without those on hosts that cannot be reached
-	Warnings  []string    `json:"warnings"`            // what needs attention, and the command for it
-
-	// Authorities is the file of tls.servers.authorities, if zkctl copies the operator's own certificates.
-	Authorities string `json:"authorities,omitempty"`
-
-	// Replacement is the stage of an unfinished replacement of the authority: "added" while the new one is trusted too, and
-	// "switched" when it signs.
-	Replacement string `json:"replacement,omitempty"`
+	Managed                  bool
+	Authority                string
+	Expires                  *time.Time
+	Servers                  []ServerTLS
+	Warnings                 []string
+	Authorities, Replacement string
 }
 
-// A ServerTLS is the part of a server in a [TLSStatus].
+// ServerTLS has the fields of [install.ServerTLS], which describes them.
 type ServerTLS struct {
-	Server  string     `json:"server"`
-	Between string     `json:"between"`           // connections to the other servers: plain, both, or TLS
-	Port    int        `json:"port,omitempty"`    // for clients with TLS
-	Expires *time.Time `json:"expires,omitempty"` // of the certificate; absent if there is none that can be used
-	Fault   string     `json:"fault,omitempty"`   // why its key or certificates cannot be used
+	Server, Between string
+	Port            int
+	Expires         *time.Time
+	Fault           string
 }
 
 // RenewCommand is the advice for certificates that expire.

@@ -1,6 +1,7 @@
-package live
+package install
 
 import (
+"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -19,7 +20,7 @@ import (
 // Ping describes the requests of [Ping.Run].
 type Ping struct {
 	TLS         *tls.Config // nil: without TLS
-	Credentials spec.Credentials
+	Credentials Credentials
 	Parent      string            // znode below which an ephemeral znode is created
 	Count       int               // requests of each kind, at least 1
 	Timeout     time.Duration     // for each request; 0 means 10 s
@@ -77,16 +78,16 @@ func (p Ping) run(ctx context.Context, address string, sasl *client.SASL) (t Pin
 		}
 	}()
 	start = time.Now()
-	c, err := openSession(ctx, conn, address, p.Timeout, sasl)
+	c, err := live.OpenSession(ctx, conn, address, p.Timeout, sasl)
 	if t.Session = time.Since(start); err != nil {
 		return t, err
 	}
 	defer func() { _ = c.Close() }() // if that fails, the session expires
-	if err = Request(ctx, p.Timeout, addTo(p.Credentials, c)); err != nil {
+	if err = live.Request(ctx, p.Timeout, live.AddTo(spec.Credentials(p.Credentials), c)); err != nil {
 		return t, fmt.Errorf("authenticate: %w", err)
 	}
 	var node string
-	err = Request(ctx, p.Timeout, func(ctx context.Context) (err error) {
+	err = live.Request(ctx, p.Timeout, func(ctx context.Context) (err error) {
 		node, err = c.Create(ctx, strings.TrimSuffix(p.Parent, "/")+"/zkctl-ping-", nil, client.Ephemeral|client.Sequential)
 		return err
 	})
@@ -104,7 +105,7 @@ func (p Ping) run(ctx context.Context, address string, sasl *client.SASL) (t Pin
 	} {
 		for range p.Count {
 			start := time.Now()
-			if err := Request(ctx, p.Timeout, kind.send); err != nil {
+			if err := live.Request(ctx, p.Timeout, kind.send); err != nil {
 				return t, fmt.Errorf("%s: %w", kind.what, err)
 			}
 			*kind.to = append(*kind.to, time.Since(start))

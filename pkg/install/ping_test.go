@@ -1,4 +1,4 @@
-package live
+package install
 
 import (
 	"testing"
