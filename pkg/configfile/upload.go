@@ -26,6 +26,9 @@ type Change struct {
 	version int32
 }
 
+// The values of [Change].What.
+const opCreate, opSet, opDelete = "create", "set", "delete"
+
 // An Upload makes znodes equal to files.
 type Upload struct {
 	Changes []Change
@@ -78,15 +81,14 @@ func PlanUpload(ctx context.Context, c *client.Client, file, to string, prune bo
 		}
 	}
 	slices.SortFunc(u.Changes, func(a, b Change) int {
-		if a.What == "delete" && b.What == "delete" {
+		if a.What == opDelete && b.What == opDelete {
 			return cmp.Compare(b.Path, a.Path) // children first
 		}
-		return cmp.Or(cmp.Compare(order[a.What], order[b.What]), cmp.Compare(a.Path, b.Path))
+		order := []string{opDelete, opCreate, opSet}
+		return cmp.Or(slices.Index(order, a.What)-slices.Index(order, b.What), cmp.Compare(a.Path, b.Path))
 	})
 	return u, nil
 }
-
-var order = map[string]int{"delete": 0, "create": 1, "set": 2}
 
 func (u *Upload) readFile(file string) ([]byte, error) {
 	data, err := limit.ReadFile(file, limit.Data)
@@ -141,7 +143,7 @@ func (u *Upload) compare(ctx context.Context, c *client.Client, node string, dat
 	now, stat, err := c.Get(ctx, node)
 	switch {
 	case errors.Is(err, client.ErrNoNode):
-		u.Changes = append(u.Changes, Change{Path: node, What: "create", Size: len(data), data: data})
+		u.Changes = append(u.Changes, Change{Path: node, What: opCreate, Size: len(data), data: data})
 	case err != nil:
 		return err
 	case data == nil:
@@ -150,7 +152,7 @@ func (u *Upload) compare(ctx context.Context, c *client.Client, node string, dat
 		u.Same++
 		u.equal = append(u.equal, Change{Path: node, version: stat.Version})
 	default:
-		u.Changes = append(u.Changes, Change{Path: node, What: "set", Size: len(data), data: data, version: stat.Version})
+		u.Changes = append(u.Changes, Change{Path: node, What: opSet, Size: len(data), data: data, version: stat.Version})
 	}
 	return nil
 }
@@ -177,7 +179,7 @@ func (u *Upload) prune(ctx context.Context, c *client.Client, node string, want 
 		stays = stays || kept
 	}
 	if !stays {
-		u.Changes = append(u.Changes, Change{Path: node, What: "delete", version: stat.Version})
+		u.Changes = append(u.Changes, Change{Path: node, What: opDelete, version: stat.Version})
 	}
 	return stays, nil
 }
@@ -189,11 +191,11 @@ func (u *Upload) Apply(ctx context.Context, c *client.Client) error {
 	for _, change := range u.Changes {
 		size += len(c.Chroot()) + len(change.Path) + len(change.data) + 64
 		switch change.What {
-		case "create":
+		case opCreate:
 			ops = append(ops, client.CreateOp(change.Path, change.data))
-		case "set":
+		case opSet:
 			ops = append(ops, client.SetOp(change.Path, change.data, change.version))
-		case "delete":
+		case opDelete:
 			ops = append(ops, client.DeleteOp(change.Path, change.version))
 		}
 	}

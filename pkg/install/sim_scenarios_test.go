@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -84,6 +85,18 @@ func TestRecoveryAppliesAsHostChange(t *testing.T) {
 		})
 		if zk1 := w.machines[0]; a.err != nil || zk1.history != simHistory+1 || !zk1.runs() {
 			s.t.Errorf("zk1 has history %x, and runs: %v: %v", zk1.history, zk1.runs(), a.err)
+		}
+	})
+}
+
+func TestStagesTellWhetherTheySwitchTLS(t *testing.T) {
+	simulate(t, func(s *simulation) {
+		for text, want := range map[string]bool{"3 | | install +tls": true, "3 tls | | install ^tls": true, "3 | | install +logins +required": false} {
+			w, command := s.parseCase(text)
+			a := w.ask(command)
+			if len(a.Then) == 0 || slices.ContainsFunc(a.Then, func(st PlanStage) bool { return st.SwitchesTLS() != want }) {
+				s.t.Errorf("%s: not all of %d stages say %v: %v", text, len(a.Then), want, a.err)
+			}
 		}
 	})
 }

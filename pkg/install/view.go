@@ -1,6 +1,7 @@
 package install
 
 import (
+	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
@@ -8,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
 // A Plan lists the changes that bring the hosts to the state in the inventory.
@@ -42,6 +44,14 @@ type LockedOut struct {
 type PlanStage struct {
 	Hosts []HostPlan `json:"hosts"` // as in [Plan]
 	guard action.Action
+}
+
+// SwitchesTLS reports whether the stage belongs to the switch of TLS. Others only change logins.
+func (st PlanStage) SwitchesTLS() bool {
+	return slices.ContainsFunc(st.Hosts, func(h HostPlan) bool {
+		return slices.ContainsFunc(h.Starts, func(s Start) bool { return s.of.NewLevel }) ||
+			slices.ContainsFunc(h.Changes, func(c Change) bool { return c.of.Step == spec.CertificateStep })
+	})
 }
 
 // A HostPlan lists the changes on one machine, in their order, and the servers to start after them.

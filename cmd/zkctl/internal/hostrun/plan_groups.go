@@ -3,6 +3,7 @@ package hostrun
 import (
 	"fmt"
 	"io"
+	"path"
 	"slices"
 	"strings"
 
@@ -190,8 +191,7 @@ func (g planGroup) write(out io.Writer, s ui.Screen) {
 			printDiff(out, s, g.diff(i))
 			continue
 		}
-		if file, ok := strings.CutPrefix(what, "write "); ok {
-			file, _, _ = strings.Cut(file, " (+")
+		if file := strings.TrimPrefix(g.common(func(p planPart) string { return splitDiff(p.lines[i].diff)[1] }), "+++ "); path.IsAbs(file) { // not a crontab
 			what = fmt.Sprintf("create %s (%s)", file, humanize.Count(len(splitDiff(l.diff))-3, "line"))
 		}
 		fmt.Fprintf(out, "  %s%s\n", what, g.differences(i))

@@ -136,6 +136,7 @@ type Start struct {
 	Restart, Empty     bool
 
 	Do       Launch
+	NewLevel bool // it is a step of the switch of TLS between the servers
 	Unlisted bool // only a reconfig adds it to the member list
 }
 

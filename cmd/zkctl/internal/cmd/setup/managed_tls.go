@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -101,7 +100,7 @@ func (o *installOptions) switchTLS(on bool) error {
 func tlsNotes(servers []inventory.Server, plan install.Plan) []string {
 	v := servers[0]
 	switch {
-	case !slices.ContainsFunc(plan.Then, switchesTLS) && len(plan.Here) == 0:
+	case !slices.ContainsFunc(plan.Then, install.PlanStage.SwitchesTLS) && len(plan.Here) == 0:
 		return nil
 	case !v.TLS.ByZkctl():
 		return []string{"the port for clients with TLS closes: move them to the port without TLS first"}
@@ -110,14 +109,6 @@ func tlsNotes(servers []inventory.Server, plan install.Plan) []string {
 	}
 	return []string{fmt.Sprintf("clients can use TLS on port %d with the file %s; port %d without TLS stays open until you set ports.secureOnly",
 		v.Ports.SecureClient, v.TLS.CA, v.Ports.Client)}
-}
-
-// switchesTLS reports whether a stage belongs to the switch of TLS. Others change logins.
-func switchesTLS(stage install.PlanStage) bool {
-	return slices.ContainsFunc(stage.Hosts, func(h install.HostPlan) bool {
-		return slices.ContainsFunc(h.Starts, func(st install.Start) bool { return strings.Contains(st.Why, "TLS") }) ||
-			slices.ContainsFunc(h.Changes, func(c install.Change) bool { return c.Step == "certificates" })
-	})
 }
 
 // RotateReport is the output of tls rotate with -o json and yaml.

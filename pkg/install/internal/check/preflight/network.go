@@ -52,10 +52,10 @@ func (i *inspector) port(w spec.WantedPort, table []gather.Listener, own int) bo
 
 // bindAddress returns the address at which a server will listen on a port, or "" for every address.
 func (i *inspector) bindAddress(w spec.WantedPort) string {
-	if w.What == "client" {
+	if w.Port == spec.PlainPort(w.Server) {
 		return w.Server.Config.Value("clientPortAddress")
 	}
-	if all, _ := w.Server.Config.Get(spec.ListenOnAllKey); all == "true" || i.Hosts.ListensOnAll(w.Server) || w.What != "quorum" && w.What != "election" {
+	if all, _ := w.Server.Config.Get(spec.ListenOnAllKey); all == "true" || i.Hosts.ListensOnAll(w.Server) || w.Port != w.Server.Ports.Quorum && w.Port != w.Server.Ports.Election {
 		return ""
 	}
 	return w.Server.Address

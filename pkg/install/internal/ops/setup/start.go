@@ -218,7 +218,7 @@ func later(p *ops.Planner, v inventory.Server) {
 		logins, _ := p.State.Auth.Version(v, stage)
 		h := p.Stage(stage)
 		h.Changes = slices.Concat(h.Changes, secure.LoginChanges(p, v, logins), []plan.Change{change})
-		h.Starts = append(h.Starts, plan.Start{Server: v.Name, Restart: true, Why: strings.Join(why, "; "), Do: c})
+		h.Starts = append(h.Starts, plan.Start{Server: v.Name, Restart: true, Why: strings.Join(why, "; "), Do: c, NewLevel: c.Rec.TLS != p.State.LevelAt(v, stage-1)})
 	}
 	removals := secure.FormerLogins(p, v)
 	complete := p.State.Levels.Complete(p.Hosts.ManagedTLS())
