@@ -111,7 +111,7 @@ func (s *scope) checkUnchanged(ctx context.Context, shown Plan) error {
 // failed after that.
 func (r Result) Replaced(plan Plan) bool {
 	for i, h := range r.Hosts {
-		if slices.ContainsFunc(plan.Hosts[i].Changes, func(c Change) bool { return c.of.Late && slices.Contains(h.Done, c.What) }) {
+		if i < len(plan.Hosts) && slices.ContainsFunc(plan.Hosts[i].Changes, func(c Change) bool { return c.of.Late && slices.Contains(h.Done, c.What) }) {
 			return true
 		}
 	}

@@ -67,8 +67,11 @@ func (c *HostChange) show(stages ...plan.Plan) {
 	}
 }
 
-// EditInventory adds the change of the inventory's file, which is made last.
+// EditInventory adds the change of the inventory's file, which is made last. nil adds nothing.
 func (c *HostChange) EditInventory(edit *inventory.Edit) {
+	if edit == nil {
+		return
+	}
 	st := c.whole.On.Outside("inventory", plan.FileChange("", "inventory", edit.Path, edit.Before, edit.After, action.Here(func() error {
 		if err := edit.Write(); err != nil {
 			return &problem.Problem{Op: "change", On: edit.Path, Err: err, Do: "the hosts are done: make the change in the file by hand"}

@@ -3,6 +3,7 @@ package install
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -45,6 +46,12 @@ func (s *Session) PlanRename(ctx context.Context, name, to string, after *invent
 // planChange plans all stages of an operation, and checks them as one plan.
 func (s *Session) planChange(ctx context.Context, after *inventory.Inventory, creds Credentials, decide func() (members.Operation, error)) (*HostChange, error) {
 	c, op := &HostChange{}, members.Operation{}
+	if after == nil {
+		return c, errors.New("install: the changed inventory is nil")
+	}
+	if s.opts.Binary == nil {
+		return c, spec.ErrNoBinary
+	}
 	_, err := s.look(ctx, after)
 	if err == nil {
 		err = s.hosts.Decide(ctx, func() {

@@ -74,6 +74,9 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	if err := s.decideMigration(ctx, mg); err != nil {
 		return out, err
 	}
+	if s.opts.Binary == nil && !o.Back && slices.ContainsFunc(mg.Actions(), apachemigrate.Action.HandsOver) {
+		return out, spec.ErrNoBinary
+	}
 	p, err := s.plan(ctx, ops.Job{Steps: steps, Mode: spec.Mode{Migrates: true}})
 	p.of.Migration = &mg.Migrants
 	settings := mg.Settings()
@@ -148,6 +151,9 @@ func (s *Session) checkMigrants(ctx context.Context, mg *migrate.Migrator) (foun
 func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	out := Migration{Settings: []OldSetting{}, Checks: []Finding{}}
 	mg := &migrate.Migrator{Migrants: plan.Migrants{To: inventory.EngineZkctl}}
+	if s.opts.Binary == nil {
+		return out, spec.ErrNoBinary
+	}
 	if len(s.hosts.Only)+len(s.hosts.Away) > 0 {
 		return out, &problem.Problem{Op: "finish the migration", Err: errors.New("that needs all hosts"), Do: "run the command without --only, when all hosts can be reached; zkctl remove takes out one that is gone for good"}
 	}

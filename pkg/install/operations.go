@@ -21,7 +21,7 @@ import (
 // If the plan could lose acknowledged data, the error is an [UnsafeError].
 func (s *Session) Plan(ctx context.Context) (Plan, error) {
 	if s.opts.Binary == nil {
-		return Plan{}, errNoBinary
+		return Plan{}, spec.ErrNoBinary
 	}
 	if err := s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }); err != nil {
 		return Plan{}, err
@@ -92,7 +92,7 @@ func (s *Session) programs(ctx context.Context) (found []gather.HostProgram, err
 // other differences from the inventory: see [Session.PlanConfiguration].
 func (s *Session) PlanUpgrade(ctx context.Context) (Plan, error) {
 	if s.opts.Binary == nil {
-		return Plan{}, errNoBinary
+		return Plan{}, spec.ErrNoBinary
 	}
 	return s.plan(ctx, setup.UpgradeJob())
 }

@@ -3,7 +3,6 @@ package install
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"time"
 
@@ -12,8 +11,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
-
-var errNoBinary = errors.New("install: Options.Binary is not set: open the zkctl executable with OpenBinary")
 
 // Options configure a [Session]. Inventory is required, and so is Binary for operations that copy zkctl to a host.
 type Options struct {

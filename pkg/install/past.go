@@ -83,6 +83,9 @@ func (from *sender) ready(ctx context.Context) error {
 	if from.Program != "" {
 		return nil
 	}
+	if from.Binary == nil {
+		return spec.ErrNoBinary
+	}
 	if !from.copied {
 		if err := from.Find(ctx, from.listed, readHistory); err != nil {
 			return err

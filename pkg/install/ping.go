@@ -1,12 +1,12 @@
 package install
 
 import (
-"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"math"
 	"slices"
 	"strings"
@@ -30,8 +30,11 @@ type Ping struct {
 // Times are the durations of equal requests, sorted.
 type Times []time.Duration
 
-// Percentile returns the duration that p percent of the requests did not exceed.
+// Percentile returns the duration that p percent of the requests did not exceed, or 0 if there were none.
 func (t Times) Percentile(p float64) time.Duration {
+	if len(t) == 0 {
+		return 0
+	}
 	return t[max(0, int(math.Ceil(float64(len(t))*p/100))-1)]
 }
 

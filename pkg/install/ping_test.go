@@ -15,6 +15,9 @@ func TestPercentile(t *testing.T) {
 			t.Errorf("%v%%: %v, want %d ms", p, got, want)
 		}
 	}
+	if got := Times(nil).Percentile(50); got != 0 {
+		t.Errorf("of none: %v", got)
+	}
 	if got := times[:1].Percentile(50); got != time.Millisecond {
 		t.Errorf("of one: %v", got)
 	}

@@ -151,6 +151,12 @@ func (r *Recovery) checkStillLost(ctx context.Context) error {
 // The returned Recovery must be closed, also if there is an error.
 func (s *Session) PlanRecover(ctx context.Context, from string, changed func(remove, promote []string) (*inventory.Inventory, error)) (*Recovery, error) {
 	r := &Recovery{HostChange: &HostChange{}, s: s}
+	if changed == nil {
+		return r, errors.New("install: the function for the changed inventory is nil")
+	}
+	if s.opts.Binary == nil {
+		return r, spec.ErrNoBinary
+	}
 	r.search = &live.SurvivorSearch{Prober: s.prober, Look: func(ctx context.Context) ([]safety.Server, error) { return s.look(ctx, r.edited) }}
 	_, away := s.hosts.Reachable(s.hosts.Servers)
 	promoted, err := r.search.Promoted(ctx)

@@ -46,6 +46,9 @@ const newNodes = 5
 // do not follow each other, so after an interruption, or if a host was not reached, the former and the restored data are
 // never mixed. All sessions expire, and zxids continue above all earlier ones.
 func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
+	if s.opts.Binary == nil {
+		return Plan{}, spec.ErrNoBinary
+	}
 	info, err := os.Stat(b.File)
 	if err != nil {
 		return Plan{}, err
@@ -110,6 +113,9 @@ func (s *Session) Snapshot(ctx context.Context, dir string) (Snapshot, error) {
 	}
 	b := snapshot.Snapshotter{Inputs: s.inputs(), Dir: dir}
 	servers, err := b.Sources(ctx)
+	if len(servers) > 0 && s.opts.Binary == nil {
+		return Snapshot{}, spec.ErrNoBinary
+	}
 	errs := []error{err}
 	for _, v := range servers {
 		snap, err := b.SnapshotFrom(ctx, v)

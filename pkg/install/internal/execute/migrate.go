@@ -191,6 +191,9 @@ func (tc *treeCheck) tree(ctx context.Context, v inventory.Server) (migrate.Tree
 	if installed, err := hostfile.Stat(ctx, m.Host, v.Paths.Binary); err != nil || installed != nil {
 		return t, err
 	}
+	if tc.Opts.Binary == nil {
+		return t, spec.ErrNoBinary
+	}
 	if tc.lent[m] == "" {
 		file, remove, err := action.LendProgram(ctx, m.On(), v, tc.Opts.Binary.Path)
 		if remove != nil {

@@ -44,6 +44,9 @@ type Binary struct {
 	next *Binary // the same version for another architecture; a slice would keep programs from comparing a Binary
 }
 
+// ErrNoBinary is the error of an operation that must copy zkctl to a host, and has none.
+var ErrNoBinary = errors.New("install: Options.Binary is not set: open the zkctl executable with OpenBinary")
+
 // linuxPrograms matches the executables that an archive of zkctl has for hosts, seen from the directory of its own.
 const linuxPrograms = "../libexec/zkctl/zkctl-linux-*"
 

@@ -77,9 +77,7 @@ func (o *recoverOptions) run(ctx context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("nothing was changed:\n%w", err)
 		}
-		if edit != nil {
-			r.EditInventory(edit)
-		}
+		r.EditInventory(edit)
 		return o.steps(ctx, s, r, report)
 	})
 }

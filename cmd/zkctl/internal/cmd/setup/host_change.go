@@ -87,9 +87,7 @@ func (o *hostChange) run(ctx context.Context, name string) error {
 		if err != nil {
 			return fmt.Errorf("nothing was changed:\n%w", err)
 		}
-		if edit != nil {
-			change.EditInventory(edit)
-		}
+		change.EditInventory(edit)
 		return o.steps(ctx, s, change, report)
 	})
 }
