@@ -11,6 +11,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/render"
 )
 
@@ -26,10 +27,8 @@ func (n integer) Format(f fmt.State, verb rune) {
 // zero, because that is how "if" and "or" decide.
 type decimal []byte
 
-func (d decimal) digits() string { return string(d[:cap(d)]) }
-
 // Format implements [fmt.Formatter].
-func (d decimal) Format(f fmt.State, verb rune) { formatNumber(f, verb, d.digits()) }
+func (d decimal) Format(f fmt.State, verb rune) { formatNumber(f, verb, string(d[:cap(d)])) }
 
 // MarshalJSON implements [json.Marshaler].
 func (d decimal) MarshalJSON() ([]byte, error) { return d[:cap(d)], nil }
@@ -102,11 +101,7 @@ func join(list any, separator string) (string, error) {
 		if hasNull(list) {
 			return "", errNull
 		}
-		texts := make([]string, len(list))
-		for i, item := range list {
-			texts[i] = fmt.Sprint(item)
-		}
-		return render.Join(texts, separator)
+		return render.Join(lists.Map(list, func(item any) string { return fmt.Sprint(item) }), separator)
 	}
 	return "", fmt.Errorf("%s is no list", describe(list))
 }

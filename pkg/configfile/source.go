@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -102,11 +103,7 @@ const maxRequests = 256
 func (s *Source) load(ctx context.Context, requests []request) (first error) {
 	for batch := range slices.Chunk(requests, maxRequests) {
 		values, errs := make([]value, len(batch)), make([]error, len(batch))
-		var group sync.WaitGroup
-		for i, r := range batch {
-			group.Go(func() { values[i], errs[i] = s.fetch(ctx, r) })
-		}
-		group.Wait()
+		parallel.Do(batch, len(batch), func(i int, r request) { values[i], errs[i] = s.fetch(ctx, r) })
 		for i, r := range batch {
 			if s.forget(r); errs[i] == nil {
 				s.values[r] = values[i]

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/render"
 	"github.com/zkctl/zkctl/pkg/client"
 )
@@ -119,11 +120,7 @@ func (r *reader) members(dir string) (list []Entry, err error) {
 	if err != nil {
 		return nil, err
 	}
-	requests := make([]request, len(names))
-	for i, name := range names {
-		requests[i].path = path.Join(dir, name)
-	}
-	answers, err := r.read(requests...)
+	answers, err := r.read(lists.Map(names, func(name string) request { return request{path: path.Join(dir, name)} })...)
 	for i, a := range answers {
 		if a.err == nil { // else it was deleted in between, and the view is not used
 			list = append(list, Entry{names[i], string(a.data)})

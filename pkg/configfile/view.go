@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -132,11 +133,7 @@ func (v *view) read(ctx context.Context, requests ...request) ([]answer, error) 
 		}
 		v.answers[r], v.mixed = a, v.mixed || a.zxid > v.zxid
 	}
-	answers := make([]answer, len(requests))
-	for i, r := range requests {
-		answers[i] = v.answers[r]
-	}
-	return answers, nil
+	return lists.Map(requests, func(r request) answer { return v.answers[r] }), nil
 }
 
 // missingSince returns a zxid since which a znode that was just missing has not existed: that of the last change to the

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -117,4 +118,22 @@ func (o *Options) ListBackups(ctx context.Context) ([]backup.Entry, error) {
 	})
 	slices.SortFunc(all, func(a, b backup.Entry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.File, b.File)) })
 	return all, err
+}
+
+// WriteBackup copies the data of the running ensemble to a new backup in dir.
+func (s *Session) WriteBackup(ctx context.Context, dir string) (file string, m backup.Manifest, err error) {
+	work, err := os.MkdirTemp(dir, ".zkctl-copy-")
+	if err != nil {
+		return "", m, &problem.Problem{Op: "backup", Err: err, Do: "choose a directory that you may write to"}
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+	snap, err := s.Snapshot(ctx, work)
+	if err == nil {
+		m = backup.Manifest{Ensemble: s.Servers()[0].Ensemble, EnsembleID: s.EnsembleID(), Time: snap.Time, Server: snap.Server, Version: s.env.Build.Version}
+		file, m, err = backup.Write(ctx, dir, snap.File, m)
+	}
+	if err != nil {
+		err = fmt.Errorf("no backup was made: %w", err)
+	}
+	return file, m, err
 }

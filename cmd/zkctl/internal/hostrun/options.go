@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"os/user"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,7 @@ type Options struct {
 	breakLock   bool
 	revert      bool
 	verbose     bool
+	ownBinary   bool // Binary is this program by default
 	quiet       bool // show only slow steps
 	EditsLater  bool // recover: only its plan tells whether the inventory is outdated
 	startEmpty  bool
@@ -59,24 +61,15 @@ func (o *Options) Flags() []cli.Flag {
 	return []cli.Flag{
 		target.InventoryFlag(&o.Inventories),
 		&cli.StringSliceFlag{Name: "only", Usage: "`NAME` work only on this host; repeatable", Destination: &o.Only},
-		&cli.IntFlag{Name: "parallel", Usage: "`N` work on at most N hosts at once", Value: 10, Destination: &o.Parallel, Action: func(_ *cli.Context, n int) error {
-			if n < 1 {
-				return cmdutil.Usagef("--parallel %d: at least 1", n)
-			}
-			return nil
-		}},
+		&cli.IntFlag{Name: "parallel", Usage: "`N` work on at most N hosts at once", Value: 10, Destination: &o.Parallel, Action: cmdutil.InRange("parallel", 1, 0)},
 		&cli.DurationFlag{Name: "timeout", Usage: "`TIME` how long servers may take to serve", Value: 2 * time.Minute, Destination: &o.Timeout, Action: target.Positive("timeout")},
 		&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
 		&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword},
 		&cli.BoolFlag{Name: "break-lock", Usage: "take the locks on the hosts from another run", Destination: &o.breakLock},
-		revertFlag(&o.revert),
+		&cli.BoolFlag{Name: "revert", Usage: "go on although the inventory is outdated", Destination: &o.revert},
 		&cli.BoolFlag{Name: "verbose", Usage: "show each step, as the log of the run does", Destination: &o.verbose},
 		o.Output.Flag(),
 	}
-}
-
-func revertFlag(to *bool) cli.Flag {
-	return &cli.BoolFlag{Name: "revert", Usage: "go on although the inventory is outdated", Destination: to}
 }
 
 // OnlyHosts returns the names given with --only. One flag may have several, with commas.
@@ -89,6 +82,30 @@ func (o *Options) OnlyHosts() []string {
 	}
 	return names
 }
+
+// FlagsWithout is [Options.Flags] without those that have these names.
+func (o *Options) FlagsWithout(names ...string) []cli.Flag {
+	return slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return slices.Contains(names, f.Names()[0]) })
+}
+
+// BinaryFlag returns --binary, for a command that needs a zkctl for the hosts. what says for what.
+func (o *Options) BinaryFlag(what string) cli.Flag {
+	o.ownBinary = true
+	return &cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl " + what + " (default this one)", Destination: &o.Binary, TakesFile: true}
+}
+
+// NoArguments returns the action of a command that takes no argument. hint says what to do instead.
+func NoArguments(command, hint string, run func(context.Context) error) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if c.Args().Present() {
+			return cmdutil.Usagef("%s takes no argument; %s", command, hint)
+		}
+		return run(c.Context)
+	}
+}
+
+// NameInventory is the usual hint for [NoArguments].
+const NameInventory = "name the inventory with -i"
 
 // StartEmptyFlag returns --start-empty.
 func (o *Options) StartEmptyFlag() cli.Flag {
@@ -124,9 +141,9 @@ func (o *Options) DiffFlag() cli.Flag {
 func (o *Options) ShowPlan(plan install.Plan) error {
 	switch {
 	case o.diff:
-		return printFullPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan)
+		return printStages(o.Env.Stdout, ui.ScreenOf(o.Env), plan, writeHosts, "")
 	case hidesFiles(plan):
-		return printGroups(o.Env.Stdout, ui.ScreenOf(o.Env), plan, "; --diff shows the new files")
+		return printStages(o.Env.Stdout, ui.ScreenOf(o.Env), plan, writeGroups, "; --diff shows the new files")
 	}
 	return PrintPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan)
 }

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/pkg/install"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 )
 
@@ -18,14 +16,7 @@ const pastCommand = "znode"
 // OpenPast connects to the hosts for a command that reads their history. It goes on without those that cannot be reached.
 // It prints only warnings and slow steps. The caller closes the session.
 func (o *Options) OpenPast(ctx context.Context) (*Session, *install.Past, error) {
-	o.Command, o.Output, o.SkipAway, o.quiet = pastCommand, ui.OutputTable, true, true
-	if o.Binary == "" {
-		exe, err := os.Executable()
-		if err != nil {
-			return nil, nil, &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
-		}
-		o.Binary = exe
-	}
+	o.Command, o.Output, o.SkipAway, o.quiet, o.ownBinary = pastCommand, ui.OutputTable, true, true, true
 	s, err := o.open(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -21,11 +21,11 @@ func IsDown(e fourletter.Ensemble) bool {
 
 // PrintPlan shows the dangerous steps and the notes, and then all changes, those of servers with equal changes together.
 func PrintPlan(out io.Writer, s ui.Screen, plan install.Plan) error {
-	return printGroups(out, s, plan, "")
+	return printStages(out, s, plan, writeGroups, "")
 }
 
-// printGroups is PrintPlan with a hint at the end.
-func printGroups(out io.Writer, s ui.Screen, plan install.Plan, hint string) error {
+// printStages is PrintPlan with a function that writes one stage, and a hint at the end.
+func printStages(out io.Writer, s ui.Screen, plan install.Plan, write func(io.Writer, ui.Screen, []install.HostPlan), hint string) error {
 	if plan.Empty() {
 		fmt.Fprintln(out, "nothing to do")
 		return PrintNotes(out, s, plan.Notes)
@@ -34,14 +34,10 @@ func printGroups(out io.Writer, s ui.Screen, plan install.Plan, hint string) err
 		return err
 	}
 	writeHere(out, s, plan)
-	for _, g := range groupPlan(plan) {
-		g.write(out, s)
-	}
+	write(out, s, plan.Hosts)
 	for _, st := range plan.Then {
 		fmt.Fprintln(out, "\nwhen all servers serve:")
-		for _, g := range groupPlan(install.Plan{Hosts: st.Hosts}) {
-			g.write(out, s)
-		}
+		write(out, s, st.Hosts)
 	}
 	_, err := fmt.Fprintf(out, "\n%s%s\n", Changes(plan.Len()), hint)
 	return err
@@ -57,23 +53,16 @@ func PrintNotes(out io.Writer, s ui.Screen, notes []string) error {
 	return nil
 }
 
-// printFullPlan shows the changes host by host, all files as diffs.
-func printFullPlan(out io.Writer, s ui.Screen, plan install.Plan) error {
-	if plan.Empty() {
-		return PrintPlan(out, s, plan)
+// writeGroups shows servers with equal changes together.
+func writeGroups(out io.Writer, s ui.Screen, hosts []install.HostPlan) {
+	for _, g := range groupPlan(install.Plan{Hosts: hosts}) {
+		g.write(out, s)
 	}
-	if err := writeDangers(out, s, plan); err != nil {
-		return err
-	}
-	writeHere(out, s, plan)
-	hosts := slices.Clone(plan.Hosts)
-	for _, st := range plan.Then {
-		hosts = append(hosts, st.Hosts...)
-	}
-	for i, h := range hosts {
-		if i > 0 && i%len(plan.Hosts) == 0 {
-			fmt.Fprintln(out, "\nwhen all servers serve:")
-		}
+}
+
+// writeHosts shows the changes host by host, all files as diffs.
+func writeHosts(out io.Writer, s ui.Screen, hosts []install.HostPlan) {
+	for _, h := range hosts {
 		fmt.Fprintf(out, "\n%s\n", s.Paint(ui.ToneLead, h.Host))
 		if len(h.Changes)+len(h.Starts) == 0 {
 			fmt.Fprintln(out, "  nothing to do")
@@ -86,8 +75,6 @@ func printFullPlan(out io.Writer, s ui.Screen, plan install.Plan) error {
 			fmt.Fprintf(out, "  %s\n", withServer("", h, st.What()))
 		}
 	}
-	_, err := fmt.Fprintf(out, "\n%s\n", Changes(plan.Len()))
-	return err
 }
 
 // writeHere shows the changes on this machine.

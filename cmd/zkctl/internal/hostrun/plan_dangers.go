@@ -16,11 +16,6 @@ type danger struct {
 	risk install.Risk
 }
 
-// dangers returns the kinds, the worst first.
-func dangers() []danger {
-	return []danger{{ui.ToneBad, install.RiskLoss}, {ui.ToneWarn, install.RiskDisruption}}
-}
-
 // in returns the steps of this kind in one stage of a plan.
 func (d danger) in(hosts []install.HostPlan) install.Plan {
 	var out install.Plan
@@ -36,7 +31,7 @@ func (d danger) in(hosts []install.HostPlan) install.Plan {
 func writeDangers(out io.Writer, s ui.Screen, plan install.Plan) error {
 	var lines []string
 	steps := 0
-	for _, d := range dangers() {
+	for _, d := range []danger{{ui.ToneBad, install.RiskLoss}, {ui.ToneWarn, install.RiskDisruption}} { // the worst first
 		for _, stage := range append([]install.PlanStage{{Hosts: plan.Hosts}}, plan.Then...) {
 			found := d.in(stage.Hosts)
 			steps += found.Len()

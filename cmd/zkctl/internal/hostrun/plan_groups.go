@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -139,24 +140,12 @@ func isContext(line string) bool {
 }
 
 func (g planGroup) names() string {
-	var names []string
-	for _, p := range g {
-		names = append(names, p.name)
-	}
-	return ListWords(names)
+	return humanize.List(lists.Map(g, func(p planPart) string { return p.name }))
 }
 
 // hidesFiles reports whether PrintPlan leaves out the content of new files.
 func hidesFiles(plan install.Plan) bool {
 	return slices.ContainsFunc(planParts(plan), func(p planPart) bool { return slices.ContainsFunc(p.lines, planLine.isNew) })
-}
-
-// ListWords joins words with commas and "and".
-func ListWords(words []string) string {
-	if len(words) < 2 {
-		return strings.Join(words, "")
-	}
-	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
 }
 
 // common returns the line that all parts have, or "" if it differs in more than the names. line returns the line of a
@@ -221,16 +210,12 @@ func (g planGroup) differences(i int) string {
 		if g.common(line) != "" {
 			continue
 		}
-		var lines []string
-		on := make(map[string][]string) // the names of the parts with a line
+		var on lists.Groups // the names of the parts with a line
 		for _, p := range g {
-			if on[line(p)] == nil {
-				lines = append(lines, line(p))
-			}
-			on[line(p)] = append(on[line(p)], p.name)
+			on.Add(p.name, line(p))
 		}
-		for _, l := range lines {
-			out = append(out, strings.TrimPrefix(l, "+")+" on "+ListWords(on[l]))
+		for _, l := range on.Keys {
+			out = append(out, strings.TrimPrefix(l, "+")+" on "+humanize.List(on.Values[l]))
 		}
 	}
 	if len(out) == 0 {

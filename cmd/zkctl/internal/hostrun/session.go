@@ -191,6 +191,11 @@ func (o *Options) open(ctx context.Context) (_ *Session, err error) {
 	if o.Routine {
 		opts.FollowMembers = o.Warner(s.Console)
 	}
+	if o.ownBinary && o.Binary == "" {
+		if o.Binary, err = os.Executable(); err != nil {
+			return nil, &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
+		}
+	}
 	if o.Binary != "" {
 		if opts.Binary, err = install.OpenBinary(o.Binary); err != nil {
 			return nil, err

@@ -50,7 +50,7 @@ type VerifiedBackup struct {
 // BackupCommand returns zkctl backup.
 func BackupCommand(env cmdutil.Environment) *cli.Command {
 	o := &backupOptions{Options: hostrun.Options{Env: env, Command: "backup", Routine: true}}
-	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return f.Names()[0] == "break-lock" }) // it takes no lock
+	flags := o.FlagsWithout("break-lock") // it takes no lock
 	return &cli.Command{
 		Name: "backup", Usage: "back up the data of the ensemble, or check backups",
 		ArgsUsage: "[verify FILE... | list [DIR]]",
@@ -61,14 +61,9 @@ func BackupCommand(env cmdutil.Environment) *cli.Command {
 			"verify loads backups and checks their checksums, every znode and the digest. list shows the backups in a directory, or with -i the scheduled ones on the hosts. Commands read those as HOST:FILE.",
 		Flags: append(cmdutil.WithoutDefaultInventory(flags),
 			&cli.StringFlag{Name: "to", Usage: "`DIR` directory for the backup; it must exist", Destination: &o.to, TakesFile: true},
-			&cli.IntFlag{Name: "keep", Usage: "`N` keep N backups of the ensemble in DIR", Destination: &o.keep, Action: func(_ *cli.Context, n int) error {
-				if n < 1 {
-					return cmdutil.Usagef("--keep %d: at least 1", n)
-				}
-				return nil
-			}},
+			&cli.IntFlag{Name: "keep", Usage: "`N` keep N backups of the ensemble in DIR", Destination: &o.keep, Action: cmdutil.InRange("keep", 1, 0)},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "print only errors, for cron", Destination: &o.quiet},
-			&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl to use on the hosts (default this one)", Destination: &o.Binary, TakesFile: true},
+			o.BinaryFlag("to use on the hosts"),
 		),
 		BashComplete: cmdutil.CompleteWords([]string{"verify\tcheck backups", "list\tshow the backups in a directory"}),
 		Action:       func(c *cli.Context) error { return o.run(c) },
@@ -123,13 +118,6 @@ func (o *backupOptions) create(ctx context.Context) error {
 	if info, err := os.Stat(o.to); err != nil || !info.IsDir() {
 		return &problem.Problem{Op: "backup", Err: cmp.Or(err, fmt.Errorf("%s is not a directory", o.to)), Do: "create the directory, or check whether its disk is mounted"}
 	}
-	if o.Binary == "" {
-		exe, err := os.Executable()
-		if err != nil {
-			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
-		}
-		o.Binary = exe
-	}
 	if o.quiet {
 		o.Env.Stdout, o.Env.Stderr = io.Discard, io.Discard // the caller of this function prints errors
 	}
@@ -139,19 +127,9 @@ func (o *backupOptions) create(ctx context.Context) error {
 }
 
 func (o *backupOptions) steps(ctx context.Context, s *hostrun.Session, report *BackupReport) (err error) {
-	work, err := os.MkdirTemp(o.to, ".zkctl-copy-")
-	if err != nil {
-		return &problem.Problem{Op: "backup", Err: err, Do: "choose a directory that you may write to"}
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	snap, err := s.Snapshot(ctx, work)
-	if err != nil {
-		return fmt.Errorf("no backup was made: %w", err)
-	}
-	report.EnsembleID = s.EnsembleID()
-	m := backup.Manifest{Ensemble: report.Ensemble, EnsembleID: report.EnsembleID, Time: snap.Time, Server: snap.Server, Version: o.Env.Build.Version}
-	if report.File, report.Manifest, err = backup.Write(ctx, o.to, snap.File, m); err != nil {
-		return fmt.Errorf("no backup was made: %w", err)
+	report.File, report.Manifest, err = s.WriteBackup(ctx, o.to)
+	if report.EnsembleID = s.EnsembleID(); err != nil {
+		return err
 	}
 	info, err := os.Stat(report.File)
 	if err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -78,11 +79,8 @@ func (o *purgeOptions) onHosts(ctx context.Context) error {
 	}
 	slices.SortFunc(results, func(a, b HostPurge) int { return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a.Name, b.Name)) })
 	console.Say("")
-	errs := []error{o.output.Print(o.env.Stdout, results, func(w io.Writer) error { return writeHostPurges(w, ui.ScreenOf(o.env), results) })}
-	for _, r := range results {
-		errs = append(errs, r.err)
-	}
-	return errors.Join(errs...)
+	err = o.output.Print(o.env.Stdout, results, func(w io.Writer) error { return writeHostPurges(w, ui.ScreenOf(o.env), results) })
+	return errors.Join(slices.Insert(lists.Map(results, func(r HostPurge) error { return r.err }), 0, err)...)
 }
 
 // onHost runs zkctl purge on the host.

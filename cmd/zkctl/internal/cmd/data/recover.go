@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -38,7 +37,6 @@ type RecoverReport struct {
 // RecoverCommand returns zkctl recover.
 func RecoverCommand(env cmdutil.Environment) *cli.Command {
 	o := &recoverOptions{Options: hostrun.Options{Env: env, Command: "recover", SkipAway: true, EditsLater: true}}
-	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "only") })
 	return &cli.Command{
 		Name: "recover", Usage: "serve again after most servers are lost for good",
 		Description: "Continues with the data of the surviving server that has the newest history. Writes that only the lost servers had are " +
@@ -46,24 +44,14 @@ func RecoverCommand(env cmdutil.Environment) *cli.Command {
 			"Hosts that cannot be reached leave the ensemble and the inventory, and are kept out if they return. The other hosts stay, " +
 			"and copy the data. All clients get \"session expired\", and zxids and lock tokens continue above all earlier ones.\n\n" +
 			"After an interruption, run the command again. Afterwards, add new hosts to the inventory and run zkctl install.",
-		Flags: append(flags, o.YesFlag(), o.DryRunFlag(),
+		Flags: append(o.FlagsWithout("only"), o.YesFlag(), o.DryRunFlag(),
 			&cli.StringFlag{Name: "from", Usage: "`NAME` use this host's data (default the newest)", Destination: &o.from},
-			&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true}),
-		Action: func(c *cli.Context) error {
-			if c.NArg() != 0 {
-				return cmdutil.Usagef("recover takes no argument; --from names the host whose data to use")
-			}
-			return o.run(c.Context)
-		},
+			o.BinaryFlag("binary to install")),
+		Action: hostrun.NoArguments("recover", "--from names the host whose data to use", o.run),
 	}
 }
 
-func (o *recoverOptions) run(ctx context.Context) (err error) {
-	if o.Binary == "" {
-		if o.Binary, err = os.Executable(); err != nil {
-			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
-		}
-	}
+func (o *recoverOptions) run(ctx context.Context) error {
 	report := &RecoverReport{Servers: []install.RecoveryServer{}, Notes: []string{}, Plan: install.Plan{Hosts: []install.HostPlan{}}}
 	return o.Options.Run(ctx, report, func(s *hostrun.Session) (err error) {
 		var edit *inventory.Edit

@@ -20,14 +20,12 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 )
 
 type restoreOptions struct {
 	hostrun.Options
-	dryRun   bool
 	snapshot bool // the file is a snapshot, which names no ensemble
 }
 
@@ -51,9 +49,8 @@ func RestoreCommand(env cmdutil.Environment) *cli.Command {
 			"All clients get \"session expired\", and zxids and lock tokens continue above all earlier ones.\n\n" +
 			"After an interruption, run the command again. A host that cannot be reached keeps its old data and is not " +
 			"let into the ensemble until zkctl server rejoin was run there.",
-		Flags: append(o.Flags(), o.YesFlag(),
-			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show the plan and change nothing", Destination: &o.dryRun},
-			&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl to use on the hosts (default this one)", Destination: &o.Binary, TakesFile: true}),
+		Flags: append(o.Flags(), o.YesFlag(), o.DryRunFlag(),
+			o.BinaryFlag("to use on the hosts")),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 {
 				return cmdutil.Usagef("restore: name one backup; zkctl backup list DIR shows them")
@@ -66,13 +63,6 @@ func RestoreCommand(env cmdutil.Environment) *cli.Command {
 func (o *restoreOptions) run(ctx context.Context, file string) error {
 	if len(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())) == 0 { // before the file is read, which may take long
 		return cmdutil.Usagef("which hosts? name an inventory with -i or $%s", cmdutil.InventoryEnv)
-	}
-	if o.Binary == "" {
-		exe, err := os.Executable()
-		if err != nil {
-			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
-		}
-		o.Binary = exe
 	}
 	file, removeCopy, err := o.FetchBackup(ctx, file)
 	if err != nil {
@@ -128,7 +118,7 @@ func (o *restoreOptions) steps(ctx context.Context, s *hostrun.Session, b instal
 	if left != "" {
 		s.Console.Say("%s\n", left)
 	}
-	if o.dryRun {
+	if o.DryRun {
 		return nil
 	}
 	if err := o.consent(ctx, s, report.Ensemble, held); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -46,10 +46,7 @@ func newHostChange(env cmdutil.Environment, command, question string) *hostChang
 }
 
 func (o *hostChange) flags(more ...cli.Flag) []cli.Flag {
-	flags := slices.DeleteFunc(o.Options.Flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "only") })
-	return append(append(flags, o.YesFlag(),
-		&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true},
-		&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show the plan and change nothing", Destination: &o.DryRun}), more...)
+	return slices.Concat(o.FlagsWithout("only"), []cli.Flag{o.YesFlag(), o.BinaryFlag("binary to install"), o.DryRunFlag()}, more)
 }
 
 // run plans the change, shows it, asks, makes it and verifies the ensemble.
@@ -62,7 +59,7 @@ func (o *hostChange) run(ctx context.Context, name string) error {
 	edits := o.edit != nil
 	if o.newName != "" && !hasHost(servers, name) && hasHost(servers, o.newName) {
 		edits = false // an interrupted run has made the change
-	} else if err := o.checkName(servers, name); err != nil {
+	} else if err := checkName(o.Command, servers, name); err != nil {
 		return err
 	}
 	var edit *inventory.Edit
@@ -72,11 +69,6 @@ func (o *hostChange) run(ctx context.Context, name string) error {
 		}
 		if after, err = edit.Load(target.InventoryOptions(o.Env)); err != nil {
 			return fmt.Errorf("nothing was changed: with this change, the inventory would not be valid:\n%w", err)
-		}
-	}
-	if o.Binary == "" {
-		if o.Binary, err = os.Executable(); err != nil {
-			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
 		}
 	}
 	o.Edited = after
@@ -93,15 +85,12 @@ func (o *hostChange) run(ctx context.Context, name string) error {
 }
 
 // checkName fails if the inventory does not have the host.
-func (o *hostChange) checkName(servers []inventory.Server, name string) error {
+func checkName(command string, servers []inventory.Server, name string) error {
 	if hasHost(servers, name) {
 		return nil
 	}
-	var names []string
-	for _, v := range servers {
-		names = append(names, v.Name)
-	}
-	return &problem.Problem{Op: o.Command, On: name, Err: errors.New("the inventory has no such host"), Do: "name one of " + strings.Join(names, ", ")}
+	names := lists.Map(servers, func(v inventory.Server) string { return v.Name })
+	return &problem.Problem{Op: command, On: name, Err: errors.New("the inventory has no such host"), Do: "name one of " + strings.Join(names, ", ")}
 }
 
 func hasHost(servers []inventory.Server, name string) bool {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/urfave/cli/v2"
 
@@ -16,7 +15,6 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
-	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // installOptions are the flags of install and plan.
@@ -33,7 +31,7 @@ type InstallReport struct {
 
 func (o *installOptions) flags() []cli.Flag {
 	return append(o.Options.Flags(),
-		&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true},
+		o.BinaryFlag("binary to install"),
 		&cli.BoolFlag{Name: "take-over", Usage: "take over another ZooKeeper installation", Destination: &o.TakeOver},
 		&cli.StringSliceFlag{Name: "ignore-data", Usage: "`DIR` leave the old data in DIR unused; repeatable", Destination: &o.IgnoreData},
 		&cli.BoolFlag{Name: "allow-lockout", Usage: "go on even if connected clients are locked out", Destination: &o.Lockout},
@@ -54,26 +52,13 @@ func InstallCommand(env cmdutil.Environment) *cli.Command {
 		Name: "install", Usage: "install or update the ensemble; changes only what differs",
 		Description: installDescription,
 		Flags:       append(o.flags(), o.YesFlag(), o.DryRunFlag()),
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdutil.Usagef("install takes no argument; name the inventory with -i")
-			}
-			return o.run(c.Context)
-		},
+		Action:      hostrun.NoArguments("install", hostrun.NameInventory, o.run),
 	}
 }
 
 // run connects to the hosts, checks them, shows the plan, asks, makes the changes and verifies the ensemble.
 func (o *installOptions) run(ctx context.Context) error {
-	if o.Binary == "" {
-		exe, err := os.Executable()
-		if err != nil {
-			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
-		}
-		o.Binary = exe
-	} else {
-		o.Downgrade = true // a program that was named is meant
-	}
+	o.Downgrade = o.Downgrade || o.Binary != "" // a program that was named is meant
 	o.KeepFacts = true
 	report := &InstallReport{}
 	return o.Options.Run(ctx, report, func(s *hostrun.Session) error {

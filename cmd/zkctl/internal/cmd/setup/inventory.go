@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -119,10 +120,7 @@ func checkSecrets(ctx context.Context, servers []inventory.Server) error {
 }
 
 func newCheckReport(inv *inventory.Inventory, servers []inventory.Server) CheckReport {
-	r := CheckReport{Ensemble: servers[0].Ensemble, Warnings: []string{}}
-	for _, w := range inv.Warnings {
-		r.Warnings = append(r.Warnings, w.String())
-	}
+	r := CheckReport{Ensemble: servers[0].Ensemble, Warnings: append([]string{}, lists.Map(inv.Warnings, inventory.Problem.String)...)}
 	for _, s := range servers {
 		r.Servers = append(r.Servers, checkServer{Name: s.Name, ID: s.ID, Role: string(s.Role), Machine: s.Machine(),
 			Client: plainPort(s), SecureClient: s.Ports.SecureClient, Quorum: s.Ports.Quorum, Election: s.Ports.Election, DataDir: s.Paths.DataDir})

@@ -38,12 +38,7 @@ func inventoryPull(env cmdutil.Environment) *cli.Command {
 			"localhost stands for this machine, without SSH.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "ensemble", Usage: "`NAME` or id, if the host has several ensembles", Destination: &o.ensemble},
-			&cli.IntFlag{Name: "revision", Usage: "`N` print this revision instead of the last", Destination: &o.revision, Action: func(_ *cli.Context, n int) error {
-				if n < 1 {
-					return cmdutil.Usagef("--revision %d: at least 1", n)
-				}
-				return nil
-			}},
+			&cli.IntFlag{Name: "revision", Usage: "`N` print this revision instead of the last", Destination: &o.revision, Action: cmdutil.InRange("revision", 1, 0)},
 			&cli.StringFlag{Name: "identity-file", Usage: "`FILE` private key for the login", Destination: &o.identity, TakesFile: true},
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
 			o.Output.Flag(),

@@ -48,15 +48,12 @@ func tlsSwitch(env cmdutil.Environment, on bool) *cli.Command {
 	}
 	other := []string{"only", "take-over", "ignore-data", "start-empty"} // they are for other uses of install
 	c.Flags = append(slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(other, f.Names()[0]) }), o.YesFlag(), o.DryRunFlag())
-	c.Action = func(c *cli.Context) error {
-		if c.Args().Present() {
-			return cmdutil.Usagef("tls %s takes no argument; name the inventory with -i", c.Command.Name)
-		}
+	c.Action = hostrun.NoArguments("tls "+c.Name, hostrun.NameInventory, func(ctx context.Context) error {
 		if err := o.switchTLS(on); err != nil {
 			return err
 		}
-		return o.run(c.Context)
-	}
+		return o.run(ctx)
+	})
 	return c
 }
 
@@ -159,31 +156,28 @@ func tlsRotate(env cmdutil.Environment) *cli.Command {
 			&cli.BoolFlag{Name: "authority", Usage: "create a new authority, and trust both", Destination: &r.authority},
 			&cli.BoolFlag{Name: "switch", Usage: "with --authority: use the new one", Destination: &r.switches},
 			&cli.BoolFlag{Name: "finish", Usage: "with --authority: stop trusting the former one", Destination: &r.finishes}),
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdutil.Usagef("tls rotate takes no argument; name the inventory with -i")
-			}
+		Action: hostrun.NoArguments("tls rotate", hostrun.NameInventory, func(ctx context.Context) error {
 			step, err := r.step()
 			if err != nil {
 				return err
 			}
 			o.Routine = r.due
 			report := &RotateReport{}
-			return o.Run(c.Context, report, func(s *hostrun.Session) (err error) {
+			return o.Run(ctx, report, func(s *hostrun.Session) (err error) {
 				if step == 0 {
-					report.Plan, err = s.PlanCertificates(c.Context, r.due)
+					report.Plan, err = s.PlanCertificates(ctx, r.due)
 				} else {
-					report.Plan, report.Next, err = s.PlanAuthority(c.Context, step)
+					report.Plan, report.Next, err = s.PlanAuthority(ctx, step)
 				}
 				if err != nil {
 					return fmt.Errorf("nothing was changed:\n%w", err)
 				}
-				if err = rotate(c.Context, o, s, report); err == nil && report.Next != "" && !o.DryRun && o.Output == ui.OutputTable {
+				if err = rotate(ctx, o, s, report); err == nil && report.Next != "" && !o.DryRun && o.Output == ui.OutputTable {
 					_, err = fmt.Fprintln(env.Stdout, "next: "+report.Next)
 				}
 				return err
 			})
-		},
+		}),
 	}
 }
 
@@ -218,23 +212,17 @@ type TLSReport struct {
 
 func tlsStatus(env cmdutil.Environment) *cli.Command {
 	o := &hostrun.Options{Env: env, Command: "tls-status", SkipAway: true}
-	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool {
-		return slices.ContainsFunc([]string{"only", "timeout", "break-lock", "revert", "verbose"}, func(name string) bool { return slices.Contains(f.Names(), name) })
-	})
 	return &cli.Command{
 		Name: "status", Usage: "show which connections use TLS, and when certificates expire",
 		Description: "Exits 3 if a certificate must be renewed or cannot be used, if the servers are not as the inventory says, or while the authority is being replaced.",
-		Flags:       flags,
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdutil.Usagef("tls status takes no argument; name the inventory with -i")
-			}
+		Flags:       o.FlagsWithout("only", "timeout", "break-lock", "revert", "verbose"),
+		Action: hostrun.NoArguments("tls status", hostrun.NameInventory, func(ctx context.Context) error {
 			if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
 				return err
 			}
 			report := &TLSReport{}
-			return o.Run(c.Context, report, func(s *hostrun.Session) (err error) {
-				if report.TLS, err = s.TLS(c.Context); err != nil {
+			return o.Run(ctx, report, func(s *hostrun.Session) (err error) {
+				if report.TLS, err = s.TLS(ctx); err != nil {
 					return err
 				}
 				if o.Output == ui.OutputTable {
@@ -245,7 +233,7 @@ func tlsStatus(env cmdutil.Environment) *cli.Command {
 				}
 				return err
 			})
-		},
+		}),
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -57,7 +56,7 @@ func MigrateCommand(env cmdutil.Environment, diagnose Doctor) *cli.Command {
 			&cli.BoolFlag{Name: "finish", Usage: "give up the way back, and allow all operations", Destination: &o.finish},
 			&cli.StringFlag{Name: "backup-to", Usage: "`DIR` directory for the backup (default ~/.zkctl/backup)", Destination: &o.backupTo, TakesFile: true},
 			&cli.BoolFlag{Name: "no-backup", Usage: "make no backup", Destination: &o.noBackup},
-			&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true},
+			o.BinaryFlag("binary to install"),
 			o.AuthFlag(), o.DiffFlag(), o.YesFlag(), o.DryRunFlag()),
 		Action: func(c *cli.Context) error {
 			if err := o.check(c); err != nil {
@@ -88,11 +87,6 @@ func (o *migrateOptions) check(c *cli.Context) error {
 }
 
 func (o *migrateOptions) run(ctx context.Context) (err error) {
-	if o.Binary == "" {
-		if o.Binary, err = os.Executable(); err != nil {
-			return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
-		}
-	}
 	if o.SuperUser, err = o.Credentials(o.Env); err != nil {
 		return err
 	}
@@ -125,7 +119,7 @@ func (o *migrateOptions) edit() (*inventory.Edit, error) {
 			Do: "zkctl adopt HOST > hosts.yaml writes one for a running ensemble; after zkctl migrate --finish there is no way back"}
 	}
 	for _, name := range o.OnlyHosts() {
-		if err := (&hostChange{Options: o.Options}).checkName(servers, name); err != nil {
+		if err := checkName(o.Command, servers, name); err != nil {
 			return nil, err
 		}
 	}
@@ -180,7 +174,10 @@ func (o *migrateOptions) migration(s *hostrun.Session, report *MigrateReport) in
 	}
 	if !o.noBackup {
 		m.Backup = func(ctx context.Context) (err error) {
-			if report.Backup, err = o.backUp(ctx, s, m.BackupTo); err != nil {
+			if err = os.MkdirAll(m.BackupTo, 0o700); err == nil {
+				report.Backup, _, err = s.WriteBackup(ctx, m.BackupTo)
+			}
+			if err != nil {
 				return &problem.Problem{Err: err, Do: "choose another directory with --backup-to; or, if you have a backup, add --no-backup"}
 			}
 			s.Console.Say("backup: %s\n", report.Backup)
@@ -188,23 +185,4 @@ func (o *migrateOptions) migration(s *hostrun.Session, report *MigrateReport) in
 		}
 	}
 	return m
-}
-
-// backUp writes a backup to a directory, loads it again, and returns its path.
-func (o *migrateOptions) backUp(ctx context.Context, s *hostrun.Session, dir string) (file string, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return "", err
-	}
-	work, err := os.MkdirTemp(dir, ".zkctl-copy-")
-	if err != nil {
-		return "", err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	snap, err := s.Snapshot(ctx, work)
-	if err != nil {
-		return "", err
-	}
-	m := backup.Manifest{Ensemble: s.Servers()[0].Ensemble, EnsembleID: s.EnsembleID(), Time: snap.Time, Server: snap.Server, Version: o.Env.Build.Version}
-	file, _, err = backup.Write(ctx, dir, snap.File, m)
-	return file, err
 }

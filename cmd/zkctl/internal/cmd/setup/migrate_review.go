@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -83,7 +84,7 @@ func (r *MigrationReview) print(out io.Writer, inventory string) {
 
 // takeBack returns the servers that this run has migrated to Apache ZooKeeper.
 func (o *migrateOptions) takeBack(ctx context.Context) error {
-	fmt.Fprintf(o.Env.Stderr, "A client was refused. Going back to Apache ZooKeeper on %s.\n", hostrun.ListWords(o.moved))
+	fmt.Fprintf(o.Env.Stderr, "A client was refused. Going back to Apache ZooKeeper on %s.\n", humanize.List(o.moved))
 	o.back, o.Yes, o.noBackup, o.Only, o.moved = true, true, true, *cli.NewStringSlice(o.moved...), nil
 	if o.Output != ui.OutputTable { // the report of the run is the only document
 		o.Env.Stdout = io.Discard

@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -55,7 +56,7 @@ func settingLine(s ui.Screen, st install.OldSetting, some bool) string {
 		line += "=" + st.Value
 	}
 	if some {
-		line += " on " + hostrun.ListWords(st.Servers)
+		line += " on " + humanize.List(st.Servers)
 	}
 	if st.Note != "" {
 		line += " (" + st.Note + ")"
@@ -101,7 +102,7 @@ func printLeftovers(out io.Writer, leftovers []install.Leftover) {
 	}
 	for _, l := range leftovers {
 		if len(l.Keep) > 0 {
-			fmt.Fprintf(out, "Do not delete Apache's directories on %s, or purge its package: the current data is below them, in %s.\n", l.Server, plaintext.Of(hostrun.ListWords(l.Keep)))
+			fmt.Fprintf(out, "Do not delete Apache's directories on %s, or purge its package: the current data is below them, in %s.\n", l.Server, plaintext.Of(humanize.List(l.Keep)))
 		}
 	}
 }

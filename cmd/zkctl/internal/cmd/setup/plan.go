@@ -1,6 +1,8 @@
 package setup
 
 import (
+	"context"
+
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
@@ -14,14 +16,11 @@ func PlanCommand(env cmdutil.Environment) *cli.Command {
 		Name: "plan", Usage: "show what install would change",
 		Description: installDescription,
 		Flags:       o.flags(),
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdutil.Usagef("plan takes no argument; name the inventory with -i")
-			}
+		Action: hostrun.NoArguments("plan", hostrun.NameInventory, func(ctx context.Context) error {
 			if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
 				return err
 			}
-			return o.run(c.Context)
-		},
+			return o.run(ctx)
+		}),
 	}
 }

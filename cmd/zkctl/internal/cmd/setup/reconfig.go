@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -33,7 +32,6 @@ type ReconfigReport struct {
 // ReconfigCommand returns zkctl reconfig.
 func ReconfigCommand(env cmdutil.Environment) *cli.Command {
 	o := &reconfigOptions{Options: hostrun.Options{Env: env, Command: "reconfig", SkipAway: true}}
-	flags := slices.DeleteFunc(o.Flags(), func(f cli.Flag) bool { return slices.Contains(f.Names(), "only") })
 	return &cli.Command{
 		Name: "reconfig", Usage: "change the members of a running ensemble to those of the inventory",
 		Description: "The servers need reconfigEnabled. Run zkctl install first: it starts new " +
@@ -42,19 +40,16 @@ func ReconfigCommand(env cmdutil.Environment) *cli.Command {
 			"The command needs write permission on /zookeeper/config, which only the super " +
 			"user has by default. Without auth.superUser in the inventory, name a file with --auth-file that holds one line such as " +
 			"digest:super:PASSWORD.",
-		Flags: append(flags, o.YesFlag(),
+		Flags: append(o.FlagsWithout("only"), o.YesFlag(),
 			o.AuthFlag(), o.DryRunFlag()),
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdutil.Usagef("reconfig takes no argument; name the inventory with -i")
-			}
+		Action: hostrun.NoArguments("reconfig", hostrun.NameInventory, func(ctx context.Context) error {
 			credentials, err := o.Credentials(o.Env)
 			if err != nil {
 				return err
 			}
 			report := &ReconfigReport{}
-			return o.Run(c.Context, report, func(s *hostrun.Session) error { return o.steps(c.Context, s, credentials, report) })
-		},
+			return o.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, credentials, report) })
+		}),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
@@ -17,11 +18,7 @@ func withoutRepeats(err error, checks []install.Finding) error {
 		return err
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		var left []error
-		for _, e := range joined.Unwrap() {
-			left = append(left, withoutRepeats(e, checks))
-		}
-		return errors.Join(left...)
+		return errors.Join(lists.Map(joined.Unwrap(), func(e error) error { return withoutRepeats(e, checks) })...)
 	}
 	if inner := errors.Unwrap(err); inner != nil {
 		if heading, ok := strings.CutSuffix(err.Error(), "\n"+inner.Error()); ok {

@@ -56,10 +56,7 @@ func serviceCommand(env cmdutil.Environment, action install.Action, verb, usage 
 	}
 	return &cli.Command{
 		Name: verb, Usage: usage, Flags: append(flags, o.DryRunFlag()),
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdutil.Usagef("%s takes no argument; name the inventory with -i, and single hosts with --only", verb)
-			}
+		Action: hostrun.NoArguments(verb, "name the inventory with -i, and single hosts with --only", func(ctx context.Context) error {
 			if o.Rescue && o.atOnce {
 				return cmdutil.Usagef("--rescue leaves the servers alone that serve, so it takes no --at-once")
 			}
@@ -67,8 +64,8 @@ func serviceCommand(env cmdutil.Environment, action install.Action, verb, usage 
 				return err
 			}
 			report := &ServiceReport{}
-			return o.Run(c.Context, report, func(s *hostrun.Session) error { return o.steps(c.Context, s, action, report) })
-		},
+			return o.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, action, report) })
+		}),
 	}
 }
 

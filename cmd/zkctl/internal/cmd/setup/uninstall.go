@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -37,13 +38,10 @@ func UninstallCommand(env cmdutil.Environment) *cli.Command {
 		Flags: append(o.Flags(), o.YesFlag(),
 			&cli.BoolFlag{Name: "delete-data", Usage: "also delete the data and logs of the servers", Destination: &o.deleteData},
 			o.DiffFlag(), o.DryRunFlag()),
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdutil.Usagef("uninstall takes no argument; name the inventory with -i")
-			}
+		Action: hostrun.NoArguments("uninstall", hostrun.NameInventory, func(ctx context.Context) error {
 			report := &UninstallReport{}
-			return o.Run(c.Context, report, func(s *hostrun.Session) error { return o.steps(c.Context, s, report) })
-		},
+			return o.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, report) })
+		}),
 	}
 }
 
@@ -72,7 +70,7 @@ func (o *uninstallOptions) steps(ctx context.Context, s *hostrun.Session, report
 		s.Console.Say("")
 		what := "ensemble " + report.Ensemble
 		if only := o.OnlyHosts(); len(only) > 0 {
-			what = hostrun.ListWords(only) + " of " + what
+			what = humanize.List(only) + " of " + what
 		}
 		done := "uninstalled" + map[bool]string{true: ", with its data", false: "; its data and logs are still there"}[o.deleteData]
 		if slices.ContainsFunc(s.Servers(), inventory.Server.IsApache) {
@@ -85,18 +83,11 @@ func (o *uninstallOptions) steps(ctx context.Context, s *hostrun.Session, report
 
 // consent asks for permission. To delete data, the user must type the ensemble's name.
 func (o *uninstallOptions) consent(ctx context.Context, s *hostrun.Session, ensemble string) error {
-	if !o.deleteData || o.Yes {
+	if !o.deleteData {
 		return o.Approve(ctx, s, "Uninstall?")
 	}
-	if !s.Console.Interactive() {
+	if !o.Yes && !s.Console.Interactive() {
 		return &problem.Problem{Op: o.Command, Err: errors.New("nothing was changed: there is no terminal to ask on"), Do: "add --yes to delete the data without asking"}
 	}
-	answer, err := s.Console.Ask(ctx, fmt.Sprintf("This deletes the data of every server listed. To go ahead, type the ensemble's name (%s): ", ensemble))
-	if err != nil {
-		return fmt.Errorf("nothing was changed: %w", err)
-	}
-	if answer != ensemble {
-		return fmt.Errorf("nothing was changed: %q is not the ensemble's name", answer)
-	}
-	return nil
+	return o.ApproveByName(ctx, s, "This deletes the data of every server listed.", ensemble)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -12,15 +11,13 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // upgradeOptions are the flags of upgrade and rollback.
-type upgradeOptions struct {
-	hostrun.Options
-	dryRun bool
-}
+type upgradeOptions struct{ hostrun.Options }
 
 // UpgradeReport is the output of upgrade and rollback with -o json and yaml.
 type UpgradeReport struct {
@@ -37,7 +34,7 @@ func UpgradeCommand(env cmdutil.Environment) *cli.Command {
 		"Each server restarts with this zkctl, or with the one that --binary names: observers and followers first, the leader last. "+
 			"The next one follows when the server serves again. The configuration does not change; zkctl install does that.\n\n"+
 			"If a server does not serve with the new version, the others keep the old one. Run the command again to go on, or zkctl rollback to go back.",
-		&cli.StringFlag{Name: "binary", Usage: "`FILE` zkctl binary to install (default this one)", Destination: &o.Binary, TakesFile: true}, o.DowngradeFlag())
+		o.BinaryFlag("binary to install"), o.DowngradeFlag())
 }
 
 func RollbackCommand(env cmdutil.Environment) *cli.Command {
@@ -50,22 +47,11 @@ func RollbackCommand(env cmdutil.Environment) *cli.Command {
 func (o *upgradeOptions) make(usage, description string, flags ...cli.Flag) *cli.Command {
 	return &cli.Command{
 		Name: o.Command, Usage: usage, Description: description,
-		Flags: append(append(o.Flags(), flags...), o.YesFlag(),
-			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show the plan and change nothing", Destination: &o.dryRun}),
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdutil.Usagef("%s takes no argument; name the inventory with -i", o.Command)
-			}
-			if o.Command == "upgrade" && o.Binary == "" {
-				exe, err := os.Executable()
-				if err != nil {
-					return &problem.Problem{Op: "find the running zkctl", Err: err, Do: "name it with --binary"}
-				}
-				o.Binary = exe
-			}
+		Flags: append(append(o.Flags(), flags...), o.YesFlag(), o.DryRunFlag()),
+		Action: hostrun.NoArguments(o.Command, hostrun.NameInventory, func(ctx context.Context) error {
 			report := &UpgradeReport{}
-			return o.Run(c.Context, report, func(s *hostrun.Session) error { return o.steps(c.Context, s, report) })
-		},
+			return o.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, report) })
+		}),
 	}
 }
 
@@ -76,7 +62,7 @@ func (o *upgradeOptions) steps(ctx context.Context, s *hostrun.Session, report *
 	if err != nil {
 		return fmt.Errorf("nothing was changed:\n%w", err)
 	}
-	if err := o.show(s, *report); err != nil || o.dryRun {
+	if err := o.show(s, *report); err != nil || o.DryRun {
 		return err
 	}
 	if report.Plan.Empty() {
@@ -133,26 +119,16 @@ func (o *upgradeOptions) show(s *hostrun.Session, report UpgradeReport) error {
 
 // installed describes the versions on the hosts.
 func (o *upgradeOptions) installed(programs []install.HostProgram) string {
-	var versions []string
-	hosts := make(map[string][]string)
+	var hosts lists.Groups
 	kept := ""
 	for _, p := range programs {
-		version := p.Installed.String()
-		if hosts[version] == nil {
-			versions = append(versions, version)
-		}
-		hosts[version] = append(hosts[version], p.Host)
-		if p.Previous != nil {
+		if hosts.Add(p.Host, p.Installed.String()); p.Previous != nil {
 			kept = p.Previous.String()
 		}
 	}
-	text := "every host has zkctl " + versions[0]
-	if len(versions) > 1 {
-		var each []string
-		for _, v := range versions {
-			each = append(each, strings.Join(hosts[v], ", ")+": "+v)
-		}
-		text = "the hosts have different versions: " + strings.Join(each, "; ")
+	text := "every host has zkctl " + hosts.Keys[0]
+	if len(hosts.Keys) > 1 {
+		text = "the hosts have different versions: " + strings.Join(lists.Map(hosts.Keys, hosts.Line), "; ")
 	}
 	switch {
 	case o.Command == "upgrade":
