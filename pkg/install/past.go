@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -155,28 +156,23 @@ const clientsPatience = 5 * time.Second
 func (p *Past) Clients(ctx context.Context) map[int64]SessionClient {
 	ctx, cancel := context.WithTimeout(ctx, clientsPatience)
 	defer cancel()
-	logged, connected := map[int64]SessionClient{}, map[int64]SessionClient{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, from := range p.senders {
-		wg.Go(func() {
-			found := from.loggedClients(ctx)
-			mu.Lock()
-			defer mu.Unlock()
-			maps.Copy(logged, found)
-		})
-		wg.Go(func() {
-			list, _ := p.files.Prober.Connections(ctx, from.listed) // the server may be down, or hide them
-			mu.Lock()
-			defer mu.Unlock()
-			for _, c := range list {
-				connected[c.Session] = SessionClient{Address: c.Address, Login: cmp.Or(c.SASL, c.X509, c.Digest)}
-			}
-		})
+	senders := slices.Collect(maps.Values(p.senders))
+	var logs []map[int64]SessionClient
+	var search sync.WaitGroup
+	search.Go(func() {
+		logs = parallel.Map(senders, func(_ int, from *sender) map[int64]SessionClient { return from.loggedClients(ctx) })
+	})
+	connected := parallel.Map(senders, func(_ int, from *sender) []fourletter.ConnectionLogin {
+		list, _ := p.files.Prober.Connections(ctx, from.listed) // the server may be down, or hide them
+		return list
+	})
+	search.Wait()
+	logged := map[int64]SessionClient{}
+	for _, found := range logs {
+		maps.Copy(logged, found)
 	}
-	wg.Wait()
-	for id, c := range connected {
-		logged[id] = SessionClient{Address: c.Address, Login: cmp.Or(c.Login, logged[id].Login)}
+	for _, c := range slices.Concat(connected...) {
+		logged[c.Session] = SessionClient{Address: c.Address, Login: cmp.Or(c.SASL, c.X509, c.Digest, logged[c.Session].Login)}
 	}
 	return logged
 }

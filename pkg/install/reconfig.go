@@ -40,11 +40,8 @@ type Reconfig struct {
 
 // what describes the change in one line.
 func (r Reconfig) what() string {
-	list := slices.Clone(r.Joining)
-	for _, id := range r.Leaving {
-		list = append(list, "remove server."+id)
-	}
-	return "change the member list: " + strings.Join(list, ", ")
+	leaving := lists.Map(r.Leaving, func(id string) string { return "remove server." + id })
+	return "change the member list: " + strings.Join(slices.Concat(r.Joining, leaving), ", ")
 }
 
 // Empty reports whether there is nothing to change.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
@@ -112,7 +113,7 @@ func (s *scope) resolve(ctx context.Context) error {
 		return err
 	}
 	for _, m := range s.hosts.All { // a host may be unreachable if the ids of its servers are known
-		if m.ConnectErr != nil && !m.HasKnownIDs(installed) {
+		if slices.ContainsFunc(m.Servers, func(v inventory.Server) bool { return v.ID == 0 && installed[v.Name] == 0 }) {
 			err = errors.Join(err, m.ConnectErr)
 		}
 	}

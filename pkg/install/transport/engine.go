@@ -177,10 +177,8 @@ func checkCommand(cmd Command) error {
 	if len(cmd.Argv) == 0 || cmd.Argv[0] == "" {
 		return errors.New("no command given")
 	}
-	for _, a := range cmd.Argv {
-		if strings.ContainsRune(a, 0) {
-			return errors.New("an argument holds a NUL byte")
-		}
+	if strings.ContainsRune(strings.Join(cmd.Argv, ""), 0) {
+		return errors.New("an argument holds a NUL byte")
 	}
 	for k, v := range cmd.Env {
 		if !isVariable(k) || strings.ContainsRune(v, 0) {

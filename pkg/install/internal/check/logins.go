@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -87,9 +88,7 @@ func lockoutNotes(found []live.LockedOut, err error, allowed bool) (notes []stri
 	if err != nil {
 		notes = append(notes, "it is unknown which clients would be locked out: "+err.Error())
 	}
-	for _, line := range live.Describe(found) {
-		notes = append(notes, "would be locked out: "+line)
-	}
+	notes = append(notes, lists.Map(live.Describe(found), func(line string) string { return "would be locked out: " + line })...)
 	if len(notes) > 0 && !allowed {
 		notes = append(notes, "zkctl checks the clients again before it locks any out, and stops there unless --allow-lockout is given")
 	}

@@ -61,17 +61,14 @@ func (j judge) formerPasswords() error {
 	if a == nil || len(a.Hashes) == 0 || j.Opts.Revert {
 		return nil
 	}
-	var retired, users []string
+	var retired []string
 	for _, m := range j.Hosts.Reached() {
 		for _, e := range m.Ensembles() { // the hashes of other ensembles have another salt
 			retired = append(retired, e.RetiredPasswords...)
 		}
 	}
-	for _, p := range slices.Concat(a.Passwords.Set, a.Passwords.Accepted) {
-		if slices.Contains(retired, a.Hashes[p]) && !slices.Contains(users, p.User) {
-			users = append(users, p.User)
-		}
-	}
+	former := lists.Filter(slices.Concat(a.Passwords.Set, a.Passwords.Accepted), func(p risk.Password) bool { return slices.Contains(retired, a.Hashes[p]) })
+	users := lists.Unique(lists.Map(former, func(p risk.Password) string { return p.User }))
 	if len(users) == 0 {
 		return nil
 	}

@@ -224,7 +224,7 @@ func (ex *Execution) RunStep(ctx context.Context, pl plan.Plan, name spec.Step, 
 const SweepScript = `for f; do rm -f "${f%/*}/.${f##*/}` + transport.TemporaryTag + `"*; done`
 
 func sweep(ctx context.Context, m *gather.Machine, files []string) error {
-	return m.Run(ctx, append([]string{"/bin/sh", "-c", SweepScript, "sh"}, files...)...)
+	return m.Run(ctx, gather.Shell(SweepScript, files...)...)
 }
 
 // A HostResult is an [install.HostResult] while it is filled in.

@@ -45,7 +45,7 @@ func (d ownServer) Stop(ctx context.Context) error {
 
 // migrate makes the turns of a migration: see [migrate.Run].
 func (r *Roller) migrate(ctx context.Context, pl plan.Plan) {
-	if slices.ContainsFunc(r.Results, func(res HostResult) bool { return res.err != nil }) {
+	if failures(r.Results) != nil {
 		r.Events.Note(spec.PhaseStart, "", "no server was stopped because a host failed; fix that host and run the command again")
 		return
 	}

@@ -223,10 +223,9 @@ func keepFiles(ctx context.Context, m *gather.Machine, v inventory.Server) (*dri
 	if len(logins) > 0 { // their content never changes
 		metas = append(append(metas, spec.AuthDir(v)), logins...)
 	}
-	var jobs [][]string
-	for _, o := range append(names, m.Installed(v)) {
-		jobs = append(jobs, driver.BootWords(o), spec.PurgeWords(o), spec.BackupWords(o))
-	}
+	jobs := lists.Flat(append(names, m.Installed(v)), func(o inventory.Server) [][]string {
+		return [][]string{driver.BootWords(o), spec.PurgeWords(o), spec.BackupWords(o)}
+	})
 	return m.On().Keep(ctx, paths, metas, jobs)
 }
 

@@ -33,10 +33,9 @@ func (es *Ensemble) ZooCfgAt(v inventory.Server, stage int) ([]byte, error) {
 		cfg.Config = append(cfg.Config, templates.Setting{Key: spec.ListenOnAllKey, Value: "true"})
 	}
 	if len(es.Hosts.Servers) > 1 || spec.NeverStandalone(v) {
-		for _, o := range es.listedBy(v) {
-			cfg.Members = append(cfg.Members, templates.Member{ID: o.ID, Host: o.Address,
-				QuorumPort: o.Ports.Quorum, ElectionPort: o.Ports.Election, Observer: o.Role == inventory.Observer})
-		}
+		cfg.Members = lists.Map(es.listedBy(v), func(o inventory.Server) templates.Member {
+			return templates.Member{ID: o.ID, Host: o.Address, QuorumPort: o.Ports.Quorum, ElectionPort: o.Ports.Election, Observer: o.Role == inventory.Observer}
+		})
 	}
 	return cfg.Render()
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -162,12 +163,10 @@ func (es *Ensemble) ListensElsewhere(v inventory.Server) bool {
 
 // AllInstalled fails if a host other than the given one is not installed yet.
 func (es *Ensemble) AllInstalled(except string) error {
-	var missing []string
-	for _, v := range es.Hosts.Servers {
-		if h, ok := es.Found[v.Name]; ok && h.Conf.File == "" && v.Name != except {
-			missing = append(missing, v.Name)
-		}
-	}
+	missing := lists.Filter(spec.Names(es.Hosts.Servers), func(name string) bool {
+		h, reached := es.Found[name]
+		return reached && h.Conf.File == "" && name != except
+	})
 	if len(missing) == 0 {
 		return nil
 	}

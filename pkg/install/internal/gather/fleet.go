@@ -272,9 +272,6 @@ func (fl *Fleet) WithoutUnreachable(skip bool) error {
 	return nil
 }
 
-// Grace limits a cleanup that does not end with the run.
-const Grace = lock.Grace
-
 // ReadPrograms reads the digests of the installed programs, which takes longest. A later lookup reports the errors.
 func (fl *Fleet) ReadPrograms() {
 	for _, m := range fl.Machines {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"path"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -133,11 +132,6 @@ func (m *Machine) ConfOwner(v inventory.Server) (user, group string) {
 // ProgramPaths returns the paths of the programs of the machine's servers, each once.
 func (m *Machine) ProgramPaths() []string {
 	return lists.Unique(lists.Map(m.Servers, func(v inventory.Server) string { return v.Paths.Binary }))
-}
-
-// HasKnownIDs reports whether the ids of all servers of m are known from the inventory or from other hosts.
-func (m *Machine) HasKnownIDs(installed map[string]int) bool {
-	return !slices.ContainsFunc(m.Servers, func(v inventory.Server) bool { return v.ID == 0 && installed[v.Name] == 0 })
 }
 
 // Has reports whether this is the machine of a server, chosen or not.

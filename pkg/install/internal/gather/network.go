@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"github.com/zkctl/zkctl/pkg/server/config"
 	"net"
 	"net/netip"
 	"slices"
@@ -56,15 +57,20 @@ func (fl *Fleet) ReadTraits() {
 			continue
 		}
 		var names []string
-		for _, o := range fl.Servers {
-			if _, err := netip.ParseAddr(o.Address); err != nil && remote && !slices.Contains(names, o.Address) {
-				names = append(names, o.Address)
-			}
+		if remote {
+			names = hostNames(lists.Map(fl.Servers, serverid.Member))
 		}
 		if out := m.Script(SystemScript+AddressScript, names...); m.Sure() {
 			m.Traits = parseTraits(out)
 		}
 	}
+}
+
+// hostNames returns the hosts of members that are no IP addresses, each once.
+func hostNames(members []config.Server) []string {
+	addresses := lists.Flat(members, func(s config.Server) []config.Address { return s.Addresses })
+	hosts := lists.Unique(lists.Map(addresses, func(a config.Address) string { return a.Host }))
+	return lists.Filter(hosts, func(host string) bool { _, err := netip.ParseAddr(host); return err != nil })
 }
 
 // HasRemotePeer reports whether a server on another machine connects to this one.
@@ -152,14 +158,7 @@ func (m *Machine) ResolveOld(servers []inventory.Server, h compare.Host) (map[st
 	for _, d := range h.Dirs {
 		members = append(members, d.Members...)
 	}
-	var names []string
-	for _, member := range members {
-		for _, a := range member.Addresses {
-			if _, err := netip.ParseAddr(a.Host); err != nil && !slices.Contains(names, a.Host) {
-				names = append(names, a.Host)
-			}
-		}
-	}
+	names := hostNames(members)
 	slices.Sort(names) // each pass must ask the same question
 	known := ParseAddresses(m.Script(AddressScript, names...))
 	return known.names, known.Own

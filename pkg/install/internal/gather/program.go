@@ -148,7 +148,6 @@ func (m *Machine) NeedsLabel(binary string) bool {
 
 // Labelled reports whether systemd may start programs with the SELinux type of a file or directory.
 func (m *Machine) Labelled(path string) bool {
-	out := m.Script(TypeScript, path)
-	has := strings.TrimSpace(out)
+	has := strings.TrimSpace(m.Script(TypeScript, path))
 	return has == ProgramType || strings.HasSuffix(has, "_exec_t")
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -57,16 +58,13 @@ const tooLight = "by their groups and weights, the others are no quorum"
 
 // rollOutage names the restarts during which the other voters have too little weight.
 func rollOutage(facts []safety.Server, rolled []string, absent []int) string {
-	var needed []string
-	for _, f := range facts {
-		if f.Votes.Weighted() && slices.Contains(rolled, f.Name) && !quorumWithout(facts, append([]int{f.ID}, absent...)) {
-			needed = append(needed, f.Name)
-		}
-	}
+	needed := lists.Filter(facts, func(f safety.Server) bool {
+		return f.Votes.Weighted() && slices.Contains(rolled, f.Name) && !quorumWithout(facts, append([]int{f.ID}, absent...))
+	})
 	if len(needed) == 0 {
 		return ""
 	}
-	return "the ensemble does not serve during the restart of " + humanize.List(needed) + " (" + tooLight + ")"
+	return "the ensemble does not serve during the restart of " + humanize.List(lists.Map(needed, func(f safety.Server) string { return f.Name })) + " (" + tooLight + ")"
 }
 
 // presentVoters returns the ids of the voters of a server that serves, or else of the inventory.

@@ -43,11 +43,6 @@ func lost(in discover.Installation, fate compare.Fate) []string {
 	return lists.Map(keys.Keys, keys.Line)
 }
 
-// warnings returns what the user should know before using the inventory.
-func (e *Ensemble) warnings(keys map[*member]entries) []string {
-	return slices.Concat(e.collect(e.warningsOf), e.tlsWarnings, e.collect(e.listDifferences), e.settingDifferences(keys))
-}
-
 func (e *Ensemble) warningsOf(m *member) []string {
 	in := m.in
 	var out []string

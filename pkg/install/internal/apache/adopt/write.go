@@ -18,7 +18,7 @@ func (e *Ensemble) Inventory() (text string, warnings []string) {
 	for _, m := range e.members {
 		keys[m] = e.keysOf(m)
 	}
-	warnings = e.warnings(keys)
+	warnings = slices.Concat(e.collect(e.warningsOf), e.tlsWarnings, e.collect(e.listDifferences), e.settingDifferences(keys))
 	top := e.shared(keys)
 	w := &writer{}
 	w.comment("", "An ensemble of Apache ZooKeeper, as zkctl adopt found it.")

@@ -33,12 +33,9 @@ func (c comparison) filter(related func(Config) bool) []Config {
 // data.
 func (c comparison) sharesDirs(old Config) bool {
 	data, logs := old.Dirs()
-	for _, was := range []Dir{c.dir(data), c.dir(logs)} {
-		if was.is(c.dir(c.Server.Paths.DataDir)) || was.is(c.dir(c.Server.Paths.DataLogDir)) || old.Use == InPlace && was.hasFiles() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]Dir{c.dir(data), c.dir(logs)}, func(was Dir) bool {
+		return was.is(c.dir(c.Server.Paths.DataDir)) || was.is(c.dir(c.Server.Paths.DataLogDir)) || old.Use == InPlace && was.hasFiles()
+	})
 }
 
 // sharesPorts reports whether the new server would take the place of one that has its data somewhere else.

@@ -136,13 +136,8 @@ func keyOfFlag(name string) string {
 
 // parse reads the lines that are in force.
 func (o *oldServer) parse() {
-	var properties []config.Property
-	for _, l := range o.lines {
-		if l.ignored == "" {
-			properties = append(properties, config.Property{Key: l.key, Value: o.absolute(l.key, l.value)})
-		}
-	}
-	o.Config = parse(properties...)
+	read := lists.Filter(o.lines, func(l line) bool { return l.ignored == "" })
+	o.Config = parse(lists.Map(read, func(l line) config.Property { return config.Property{Key: l.key, Value: o.absolute(l.key, l.value)} })...)
 	o.effective = explain(o.Config)
 }
 

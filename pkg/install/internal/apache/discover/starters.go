@@ -92,11 +92,7 @@ func (i *inspection) isInitScript(file, text string) bool {
 // readJobs reads a crontab, or a script that runs at boot or regularly.
 func (i *inspection) readJobs(file, text string) {
 	for _, line := range commands(text) {
-		for _, l := range i.follow(Line{file, line}) {
-			if i.startsIt(l.Text) && !slices.Contains(i.in.Starters, l) {
-				i.in.Starters = append(i.in.Starters, l)
-			}
-		}
+		i.in.Starters = lists.Add(i.in.Starters, lists.Filter(i.follow(Line{file, line}), func(l Line) bool { return i.startsIt(l.Text) })...)
 		if c, ok := i.cleanup(Line{file, line}); ok {
 			c.Schedule = cronSchedule(file, line)
 			i.in.Cleanups = append(i.in.Cleanups, c)
@@ -154,13 +150,8 @@ func (i *inspection) readUnits(files []string) {
 
 // executed returns the start commands of a unit, and the lines of the scripts that they call.
 func (i *inspection) executed(file string) []Line {
-	var all []Line
-	for _, line := range commands(i.raw("file", file)) {
-		if strings.HasPrefix(strings.TrimSpace(line), "ExecStart") {
-			all = append(all, i.follow(Line{file, line})...)
-		}
-	}
-	return all
+	starts := lists.Filter(commands(i.raw("file", file)), func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "ExecStart") })
+	return lists.Flat(starts, func(line string) []Line { return i.follow(Line{file, line}) })
 }
 
 // startsIt reports whether a command starts the server.
@@ -218,10 +209,7 @@ func (i *inspection) dependents(files []string) []string {
 	}
 	unit := i.unit(i.in.Unit)
 	names := append(strings.Fields(unit["Names"]), i.in.Unit)
-	var all []string
-	for _, key := range []string{"RequiredBy", "RequisiteOf", "WantedBy", "BoundBy", "ConsistsOf", "Before"} {
-		all = append(all, strings.Fields(unit[key])...)
-	}
+	all := lists.Flat([]string{"RequiredBy", "RequisiteOf", "WantedBy", "BoundBy", "ConsistsOf", "Before"}, func(key string) []string { return strings.Fields(unit[key]) })
 	for _, file := range files {
 		for _, line := range commands(i.raw("file", file)) {
 			if m := dependency.FindStringSubmatch(line); m != nil && slices.ContainsFunc(strings.Fields(m[2]), func(n string) bool { return slices.Contains(names, n) }) {

@@ -70,8 +70,8 @@ func Doubts(v inventory.Server, old discover.Installation, mounts [2]string) []d
 // Surroundings says what becomes of each unit, script and job of an old server.
 func Surroundings(old discover.Installation) (lines []string) {
 	add := func(name, fate string) {
-		if line := name + " " + fate; name != "" && !slices.Contains(lines, line) {
-			lines = append(lines, line)
+		if name != "" {
+			lines = lists.Add(lines, name+" "+fate)
 		}
 	}
 	add(old.Unit, "will start nothing, and systemctl will refuse to stop or restart it; use zkctl stop and zkctl restart")
@@ -91,13 +91,10 @@ func Surroundings(old discover.Installation) (lines []string) {
 }
 
 // ReturnWarnings returns what the operator should know before a server goes back to Apache ZooKeeper.
-func ReturnWarnings(v inventory.Server) (lines []string) {
-	for _, dir := range slices.Compact([]string{v.Apache.DataDir, v.Apache.DataLogDir}) {
-		if discover.Volatile(dir) {
-			lines = append(lines, "the data returns to "+dir+", which a reboot or a cleanup of temporary files may delete")
-		}
-	}
-	return lines
+func ReturnWarnings(v inventory.Server) []string {
+	return lists.Map(lists.Filter(slices.Compact([]string{v.Apache.DataDir, v.Apache.DataLogDir}), discover.Volatile), func(dir string) string {
+		return "the data returns to " + dir + ", which a reboot or a cleanup of temporary files may delete"
+	})
 }
 
 // Enclosed returns the data directories of zkctl's server that are below a directory of the old one.

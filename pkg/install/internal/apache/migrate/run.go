@@ -46,7 +46,7 @@ func Run(ctx context.Context, r *roll.Roll, turns []Turn) {
 		return
 	}
 	for _, t := range left {
-		err := t.confirm(ctx, r)
+		err := t.confirm(ctx)
 		if t.Step.Done(err); err != nil {
 			return
 		}
@@ -93,7 +93,7 @@ func (t Turn) check(r *roll.Roll) func(context.Context) error {
 }
 
 // confirm completes the turn of a server that did not run with its old engine when the run began.
-func (t Turn) confirm(ctx context.Context, r *roll.Roll) error {
+func (t Turn) confirm(ctx context.Context) error {
 	if t.Switch.Action == Confirm {
 		if err := t.Switch.Switch(ctx); err != nil {
 			return err

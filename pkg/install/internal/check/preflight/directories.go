@@ -51,12 +51,9 @@ func (i *inspector) dataDir(v inventory.Server, dir string) {
 	if string(mark) == string(datadir.Mark(v)) || i.m.HasFormerMark(v, mark) {
 		return
 	}
-	var names []string
-	for _, e := range i.m.List(dir) {
-		if e.Name != "lost+found" && e.Name != spec.IDName && !strings.HasSuffix(e.Name, ".lock") && !transport.IsTemporary(e.Name) {
-			names = append(names, e.Name)
-		}
-	}
+	names := slices.DeleteFunc(lists.Map(i.m.List(dir), func(e transport.FileInfo) string { return e.Name }), func(name string) bool {
+		return name == "lost+found" || name == spec.IDName || strings.HasSuffix(name, ".lock") || transport.IsTemporary(name)
+	})
 	switch {
 	case mark != nil:
 		_, owner, _ := strings.Cut(string(mark), "\n")

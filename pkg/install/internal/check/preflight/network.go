@@ -107,10 +107,7 @@ func (i *inspector) oneOfOurs(words []string) bool {
 	return words[0] == "grep" || words[0] == "/bin/sh" || slices.ContainsFunc(i.Hosts.Servers, func(v inventory.Server) bool { return driver.RunsServer(words, v.ConfigFile()) })
 }
 
-// network checks that this machine can reach the quorum and election ports of the others.
-func (i *inspector) network() { i.reach(i.Hosts.Servers) }
-
-// reach is network for some of the servers.
+// reach checks that this machine can reach the quorum and election ports of other servers.
 func (i *inspector) reach(servers []inventory.Server) {
 	var pairs, names []string
 	for _, o := range servers {

@@ -69,7 +69,7 @@ func checks() []hostCheck {
 		{"ports", eachServer((*inspector).ports)},
 		{"other ZooKeeper", (*inspector).foreign},
 		{"address", (*inspector).address},
-		{networkCheck, (*inspector).network},
+		{networkCheck, func(i *inspector) { i.reach(i.Hosts.Servers) }},
 		{"membership", (*inspector).membership},
 		{"former servers", (*inspector).former},
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -13,13 +14,9 @@ import (
 )
 
 // VoterIDs returns the ids of the participants.
-func VoterIDs(servers []inventory.Server) (ids []int) {
-	for _, v := range servers {
-		if v.Role == inventory.Participant {
-			ids = append(ids, v.ID)
-		}
-	}
-	return ids
+func VoterIDs(servers []inventory.Server) []int {
+	voters := lists.Filter(servers, func(v inventory.Server) bool { return v.Role == inventory.Participant })
+	return lists.Map(voters, func(v inventory.Server) int { return v.ID })
 }
 
 // Leader returns the name of the server that leads, or "". The statuses have the order of the servers.

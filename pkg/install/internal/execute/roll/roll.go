@@ -8,11 +8,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
@@ -106,20 +106,13 @@ func (r *Roll) includesStandalone(starts []*Step) bool {
 
 // startAll starts servers that are down, in parallel.
 func (r *Roll) startAll(ctx context.Context, starts []*Step) {
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, r.Parallel)
-	for _, st := range starts {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			err := r.start(ctx, st)
-			if err != nil {
-				err = r.failed(ctx, st, err, false)
-			}
-			st.Done(err)
-		})
-	}
-	wg.Wait()
+	parallel.Do(starts, r.Parallel, func(_ int, st *Step) {
+		err := r.start(ctx, st)
+		if err != nil {
+			err = r.failed(ctx, st, err, false)
+		}
+		st.Done(err)
+	})
 }
 
 // Join gives the servers that were just started some time to join, before others restart. It also waits for voters that become

@@ -110,11 +110,6 @@ func (r *Roll) restart(ctx context.Context, st *Step, wasUp bool, statuses []fou
 	if err == nil && wasUp && !slices.Contains(r.Readdressed, st.Server.Name) && !r.endsQuorum(st) {
 		err = r.servesAgain(ctx, st, forClients)
 	}
-	return r.conclude(ctx, st, err, wasUp)
-}
-
-// conclude ends a restart, which has failed if err is not nil.
-func (r *Roll) conclude(ctx context.Context, st *Step, err error, wasUp bool) error {
 	if err == nil && st.Check != nil {
 		err = st.Check(ctx)
 	}

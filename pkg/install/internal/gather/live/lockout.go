@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -33,10 +34,9 @@ type LockedOut struct {
 
 // Describe returns one line for each of the first clients.
 func Describe(all []LockedOut) []string {
-	var lines []string
-	for _, c := range all[:min(len(all), namedClients)] {
-		lines = append(lines, fmt.Sprintf("%s (session %s on %s, login: %s): %s", c.Address, c.Session, c.Server, c.Login, c.Why))
-	}
+	lines := lists.Map(all[:min(len(all), namedClients)], func(c LockedOut) string {
+		return fmt.Sprintf("%s (session %s on %s, login: %s): %s", c.Address, c.Session, c.Server, c.Login, c.Why)
+	})
 	if len(all) > namedClients {
 		lines = append(lines, fmt.Sprintf("and %d more; zkctl plan -o json lists all", len(all)-namedClients))
 	}

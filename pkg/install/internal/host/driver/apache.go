@@ -308,8 +308,5 @@ const apacheComplaint = `if [ -n "$1" ]; then tail -n 1000 "$1"; elif [ -n "$2" 
 
 // LastComplaint implements [Driver].
 func (a Apache) LastComplaint(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, complaintTimeout)
-	defer cancel()
-	line, _ := a.Host.Output(ctx, "/bin/sh", "-c", apacheComplaint, "sh", a.Server.Apache.Log, a.unit()) // the log only adds to another error
-	return strings.TrimSpace(line)
+	return a.Host.complaint(ctx, apacheComplaint, a.Server.Apache.Log, a.unit())
 }

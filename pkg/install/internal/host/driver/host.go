@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -30,6 +31,14 @@ func (h Host) Output(ctx context.Context, argv ...string) (string, error) {
 		err = nil
 	}
 	return string(res.Stdout), err
+}
+
+// complaint runs a script that prints a line of a log. It gives up soon and silently, because the line only adds to another error.
+func (h Host) complaint(ctx context.Context, script string, args ...string) string {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	line, _ := h.Output(ctx, append([]string{"/bin/sh", "-c", script, "sh"}, args...)...)
+	return strings.TrimSpace(line)
 }
 
 // Owner returns the account that owns a server's files. It is empty if that is the login user.

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -26,9 +25,6 @@ type Zkctl struct {
 
 // PartOfRun is the environment variable that tells a zkctl command on a host that a run has started it.
 const PartOfRun = "ZKCTL_PART_OF_RUN"
-
-// complaintTimeout limits the reading of the log.
-const complaintTimeout = 3 * time.Second
 
 // LogFile returns the path of a server's log.
 func LogFile(v inventory.Server) string { return path.Join(v.Paths.LogDir, "zookeeper.log") }
@@ -138,10 +134,7 @@ const ComplaintScript = `tail -n 1000 "$1" 2>/dev/null | grep -E ' level=(WARN|E
 
 // LastComplaint implements [Driver].
 func (z Zkctl) LastComplaint(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, complaintTimeout)
-	defer cancel()
-	line, _ := z.Host.Output(ctx, "/bin/sh", "-c", ComplaintScript, "sh", LogFile(z.Server)) // the log only adds to another error
-	return strings.TrimSpace(line)
+	return z.Host.complaint(ctx, ComplaintScript, LogFile(z.Server))
 }
 
 // ProgramScript prints "installed" if process $1 runs the program $2. If it runs one that was replaced there, the script

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -81,10 +82,7 @@ func (l *Set) Check(ctx context.Context, host string) error {
 
 // Confirm confirms the locks on all hosts now. [Set.Check] returns the result.
 func (l *Set) Confirm(ctx context.Context) {
-	_ = l.run.each(ctx, l.hosts, func(ctx context.Context, m *Host) error {
-		l.confirm(ctx, m)
-		return nil
-	})
+	parallel.Do(l.hosts, l.run.Parallel, func(_ int, m *Host) { l.confirm(ctx, m) })
 }
 
 func (l *Set) sure(host string) error {

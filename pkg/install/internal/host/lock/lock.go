@@ -281,10 +281,7 @@ func (m *Host) lockCommand(ctx context.Context, v inventory.Server, at place, cm
 		return nil, string(res.Stdout), err
 	}
 	age, text, _ := strings.Cut(string(res.Stdout), "\n")
-	seconds, err := strconv.Atoi(strings.TrimSpace(age))
-	if err != nil {
-		seconds = 0
-	}
+	seconds, _ := strconv.Atoi(strings.TrimSpace(age)) // an unknown age counts as 0
 	return &busyLock{m: m, v: v, at: at, age: time.Duration(seconds) * time.Second, holder: parseLock(text), text: strings.TrimRight(text, "\n")}, "", nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -94,12 +95,8 @@ func (ad *Admission) ResolveServers(inv *inventory.Inventory, ids map[string]int
 
 // HasServed reports whether a host has data from before this run.
 func (ad *Admission) HasServed() bool {
-	for _, own := range ad.Identity.Own {
-		if slices.ContainsFunc(own, func(in gate.Installation) bool { return in.HasData && !in.Founding }) {
-			return true
-		}
-	}
-	return false
+	all := slices.Concat(slices.Collect(maps.Values(ad.Identity.Own))...)
+	return slices.ContainsFunc(all, func(in gate.Installation) bool { return in.HasData && !in.Founding })
 }
 
 // newID returns an id for an ensemble without one. It is random if the ensemble is new.

@@ -154,8 +154,7 @@ func (ad *Admission) readInstallations(m *gather.Machine) []gate.Installation {
 		}
 	}
 	for _, v := range ad.Hosts.ServersOn(m) {
-		more := unrecorded(m, v)
-		for _, in := range more {
+		for _, in := range unrecorded(m, v) {
 			if !slices.ContainsFunc(found, func(known gate.Installation) bool { return covers(known, in) }) {
 				found = append(found, in)
 			}

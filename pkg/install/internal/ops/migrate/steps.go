@@ -39,8 +39,10 @@ func (mg *Migrator) ForwardSteps() []ops.Step {
 		{Name: spec.LabelStep, Plan: machine(setup.Label)},
 		{Name: spec.AccountStep, Plan: mg.before(setup.Account)},
 		{Name: spec.DirectoriesStep, Plan: mg.before(setup.Directories)},
-		{Name: spec.MigrationStep, Plan: mg.before(mg.begin)},
-		{Name: "files", Plan: mg.before(mg.copyFiles)},
+		{Name: spec.MigrationStep, Plan: mg.before(func(p *ops.Planner, v inventory.Server) { // before every change that the way back must undo
+			setup.WriteMigration(p, v, mg.Servers[v.Name].Record, "describe the old server")
+		})},
+		{Name: "files", Plan: mg.before(func(p *ops.Planner, v inventory.Server) { setup.WriteCopies(p, v, mg.Servers[v.Name].Copies...) })},
 		{Name: spec.CertificateStep, Plan: mg.before(migrantCertificate)},
 		{Name: spec.AuthStep, Plan: mg.before(secure.Logins)},
 		{Name: spec.ConfigurationStep, Plan: mg.before(standby)},
@@ -134,16 +136,6 @@ func (mg *Migrator) compare(p *ops.Planner, v inventory.Server) {
 		}
 	}
 	p.Fail(errors.Join(errs...))
-}
-
-// begin plans the record, which comes before every change that the way back must undo.
-func (mg *Migrator) begin(p *ops.Planner, v inventory.Server) {
-	setup.WriteMigration(p, v, mg.Servers[v.Name].Record, "describe the old server")
-}
-
-// copyFiles plans the copies of the files that the settings name. The plan does not show their content.
-func (mg *Migrator) copyFiles(p *ops.Planner, v inventory.Server) {
-	setup.WriteCopies(p, v, mg.Servers[v.Name].Copies...)
 }
 
 // migrantCertificate plans a certificate if zkctl installs them. Otherwise the server keeps the stores of the old one.

@@ -114,7 +114,7 @@ func removeCertificate(p *ops.Planner, v inventory.Server) {
 			"name your certificates with tls.servers instead. Or first remove sslQuorum from the inventory and run zkctl install, then switch TLS on with your own certificates (docs/security.md, TLS between the servers)")
 	case used: // the last stage of the plan does it
 	case p.Machine.AnyExists(v.ManagedTLSDir()):
-		p.Out.Changes = append(p.Out.Changes, Removal(p, v))
+		p.Out.Changes = append(p.Out.Changes, Removal(v))
 	}
 }
 
@@ -125,7 +125,7 @@ func UsesCertificate(p *ops.Planner, v inventory.Server) bool {
 }
 
 // Removal returns the change that removes these files.
-func Removal(p *ops.Planner, v inventory.Server) plan.Change {
+func Removal(v inventory.Server) plan.Change {
 	dir := v.ManagedTLSDir()
 	return plan.Change{Server: v.Name, Step: spec.CertificateStep, What: "remove " + dir, Apply: action.RemoveAll(dir)}
 }

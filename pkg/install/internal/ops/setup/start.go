@@ -223,7 +223,7 @@ func later(p *ops.Planner, v inventory.Server) {
 	removals := secure.FormerLogins(p, v)
 	complete := p.State.Levels.Complete(p.Hosts.ManagedTLS())
 	if p.State.Levels != nil && !p.Hosts.ManagedTLS() && complete && secure.UsesCertificate(p, v) {
-		removals = append(removals, secure.Removal(p, v))
+		removals = append(removals, secure.Removal(v))
 	}
 	if len(removals) > 0 {
 		h := p.Stage(p.State.Stages())

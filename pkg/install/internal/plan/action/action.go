@@ -4,6 +4,7 @@ package action
 import (
 	"context"
 	"errors"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
 	"io/fs"
 	"path"
 	"slices"
@@ -146,7 +147,7 @@ type Action func(context.Context, *gather.Machine) error
 
 // Discard removes temporary files, even if the run was cancelled.
 func Discard(ctx context.Context, h transport.Host, file string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lock.Grace)
 	defer cancel()
 	return h.RemoveAll(ctx, file)
 }

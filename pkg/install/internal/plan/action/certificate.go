@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -135,7 +136,7 @@ func (cf *Signer) recertify(ctx context.Context, m *gather.Machine, v inventory.
 	}
 	err := cf.certify(ctx, m, v, put)
 	cancelled := ctx.Err() != nil
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), gather.Grace)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lock.Grace)
 	defer cancel()
 	if err == nil || cancelled {
 		return errors.Join(err, former(ctx, "remove"))

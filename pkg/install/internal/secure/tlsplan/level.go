@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -43,11 +44,9 @@ func Read(all inventory.Config) Found {
 	case both:
 		f.Level = Accepted
 	}
-	for _, c := range all {
-		if strings.HasPrefix(c.Key, "ssl.") || slices.Contains([]string{"secureClientPort", "secureClientPortAddress", "client.certReload", "sslQuorumReloadCertFiles"}, c.Key) {
-			f.Settings = append(f.Settings, c)
-		}
-	}
+	f.Settings = lists.Filter(all, func(c inventory.Setting) bool {
+		return strings.HasPrefix(c.Key, "ssl.") || slices.Contains([]string{"secureClientPort", "secureClientPortAddress", "client.certReload", "sslQuorumReloadCertFiles"}, c.Key)
+	})
 	return f
 }
 

@@ -115,12 +115,8 @@ func Choose(all []Survivor, from string) (Choice, error) {
 
 // severalHistories is the refusal to choose between histories. Their epochs and zxids say nothing about each other.
 func severalHistories(all []Survivor) error {
-	var parts []string
-	for _, s := range all {
-		if s.Data == safety.Held && s.History != 0 {
-			parts = append(parts, fmt.Sprintf("%s has history %x up to %s", s.Name, s.History, s.end()))
-		}
-	}
+	known := lists.Filter(all, func(s Survivor) bool { return s.Data == safety.Held && s.History != 0 })
+	parts := lists.Map(known, func(s Survivor) string { return fmt.Sprintf("%s has history %x up to %s", s.Name, s.History, s.end()) })
 	return Refuse("after an interrupted zkctl restore, run that again; else name the server with the right data with --from: "+humanize.List(namesOf(all, Survivor.usable))+" can be used",
 		"the servers have data of different histories, and some may be those of another ensemble: %s", strings.Join(parts, "; "))
 }
@@ -168,12 +164,7 @@ func MinorityServes(all []Survivor) bool {
 }
 
 func nothingSurvives(all []Survivor) error {
-	var errs []error
-	for _, s := range all {
-		if s.Damage != "" {
-			errs = append(errs, fmt.Errorf("%s: %s", s.Name, s.Damage))
-		}
-	}
+	errs := lists.Map(lists.Filter(all, func(s Survivor) bool { return s.Damage != "" }), func(s Survivor) error { return fmt.Errorf("%s: %s", s.Name, s.Damage) })
 	if len(errs) > 0 {
 		return Refuse("restore a backup; or keep what precedes the damage with zkctl txnlog cut on that host, and run this command again",
 			"all data that can be reached are damaged: %w", errors.Join(errs...))
