@@ -3,6 +3,8 @@ package configfile
 import (
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestJSONValues(t *testing.T) {
@@ -38,9 +40,7 @@ func TestJSONValues(t *testing.T) {
 		`{{"<no value>"}} {{printf "%s" "%!"}}`: "<no value> %!",
 	} {
 		template, err := ParseTemplate("t", "{{define \"data\"}}"+text+"{{end}}{{template \"data\" parseJSON `"+data+"`}}")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		got, err := template.execute(&reader{ctx: t.Context()})
 		if reason, fails := strings.CutPrefix(want, "error: "); fails && (err == nil || !strings.Contains(err.Error(), reason)) || !fails && (err != nil || string(got) != want) {
 			t.Errorf("%s: %q, %v; want %q", text, got, err, want)

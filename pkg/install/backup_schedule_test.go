@@ -61,9 +61,7 @@ func TestBackupSchedule(t *testing.T) {
 		apply("a", inventory.Backup{Dir: "/backup", Copy: "upload hunter2"})
 		s := fakeSession(t, h, renamed(remoteInventory(t, ""), "zk1", "a"), revert)
 		removal, err := s.PlanUninstall(t.Context(), true)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		mustApply(t, s, removal)
 		if h.files["/backup/a.tar.gz"] == nil || h.files["/etc/zkctl"] != nil || h.crontab != "" || strings.Contains(h.state(), "Written by zkctl") {
 			t.Errorf("%s: after %q there is\n%s", scheduler, lines(removal), h.state())
@@ -82,9 +80,7 @@ func TestSchedulesAfterMigration(t *testing.T) {
 	for name, do := range map[spec.Step]ops.ServerStep{spec.PurgeStep: service.Purge, spec.BackupStep: service.Backup} {
 		v.Backup.CopyTimeout += inventory.Duration(time.Minute) // it is in the unit
 		pl, err := s.plan(t.Context(), ops.Job{Steps: []ops.Step{{Name: name, Plan: func(p *ops.Planner) { do(p, v); service.ReloadSchedules(p, v) }}}})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		changes := strings.Join(lines(pl), "\n")
 		if !strings.HasSuffix(changes, "systemctl daemon-reload for the schedules") || name == spec.BackupStep && !strings.Contains(changes, "move the record of the backups to /var/log/other/") {
 			t.Errorf("%s:\n%s", name, changes)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -32,9 +31,7 @@ type orderedWriter struct {
 func startOrderedWriter(t *testing.T, v inventory.Server) *orderedWriter {
 	t.Helper()
 	c, err := openClient(t.Context(), spec.LocalEndpoint(v), nil, Credentials{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	w, done := &orderedWriter{}, make(chan struct{})
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
@@ -56,22 +53,16 @@ func backedUp(t *testing.T, s *Session) (file string, written int) {
 	t.Helper()
 	work := t.TempDir()
 	snap, err := s.Snapshot(t.Context(), work)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	_, err = inspect.DumpSnapshot(t.Context(), snap.File, inspect.DumpOptions{}, func(z *inspect.Znode) error {
 		if strings.HasPrefix(z.Path, "/w") {
 			written++
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	file, m, err := backup.Write(t.Context(), t.TempDir(), snap.File, backup.Manifest{Ensemble: "test", Time: snap.Time, Server: snap.Server})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Logf("%d znodes at %v from %s", m.Znodes, m.Zxid, snap.Server)
 	return file, written
 }
@@ -79,13 +70,8 @@ func backedUp(t *testing.T, s *Session) (file string, written int) {
 func restoreOf(t *testing.T, file string) Backup {
 	t.Helper()
 	m, err := backup.Read(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	text := testutil.ReadFile(t, file)
 	return Backup{File: file, Bytes: m.Bytes(), SHA256: spec.Digest(text)}
 }
 
@@ -93,9 +79,7 @@ func mustRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	t.Helper()
 	s := session(t, inv, nil)
 	plan, err := s.PlanRestore(t.Context(), b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := s.Restore(t.Context(), plan); err != nil {
 		t.Fatal(err)
 	}
@@ -109,10 +93,7 @@ func mustRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 // next one.
 func TestBackupAndRestore(t *testing.T) {
 	need.Integration(t)
-	dir, ports := t.TempDir(), freePorts(t, 9)
-	inv := localInventory(t, dir, 3, ports, "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	inv, _, _ := installLocal(t, 3)
 	servers := session(t, inv, nil).Servers()
 
 	w := startOrderedWriter(t, servers[0])
@@ -137,9 +118,7 @@ func TestBackupAndRestore(t *testing.T) {
 		}
 	}
 	b := restoreOf(t, file)
-	if err := createZnode(t, servers[0], "/later"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, createZnode(t, servers[0], "/later"))
 
 	t.Run("interrupted", func(t *testing.T) { testPartOfRestore(t, inv, b) })
 	mustRestore(t, inv, b)
@@ -155,9 +134,7 @@ func TestBackupAndRestore(t *testing.T) {
 	t.Run("new ensemble", func(t *testing.T) {
 		s := session(t, inv, nil)
 		plan, err := s.PlanUninstall(t.Context(), true)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		mustApply(t, s, plan)
 		install(t, inv, nil)
 		mustRestore(t, inv, b)
@@ -181,9 +158,7 @@ func cutRestore(t *testing.T, inv *inventory.Inventory, b Backup, done string) {
 		}}
 	})
 	plan, err := s.PlanRestore(t.Context(), b)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := s.Restore(t.Context(), plan); !errors.Is(err, errCut) {
 		t.Fatalf("not interrupted after %q: %v", done, err)
 	}
@@ -194,13 +169,9 @@ func cutRestore(t *testing.T, inv *inventory.Inventory, b Backup, done string) {
 func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	cutRestore(t, inv, b, "restore the backup on zk1")
 	after := session(t, inv, nil)
-	if err := after.gate.Admit(t.Context(), spec.Intent{}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, after.gate.Admit(t.Context(), spec.Intent{}))
 	for _, v := range after.Servers() {
-		if err := execute.StartServer(t.Context(), (plan.Launch{Machine: after.hosts.MachineOf(v.Name), Server: v})); err != nil {
-			t.Fatal(err)
-		}
+		must(t, execute.StartServer(t.Context(), (plan.Launch{Machine: after.hosts.MachineOf(v.Name), Server: v})))
 	}
 	for _, v := range after.Servers()[1:] {
 		waitServing(t, v)
@@ -217,20 +188,13 @@ func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 func TestInterruptedRestore(t *testing.T) {
 	testutil.Repeating(t)
 	need.Integration(t)
-	dir, ports := t.TempDir(), freePorts(t, 3)
-	inv := localInventory(t, dir, 1, ports, "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	inv, _, _ := installLocal(t, 1)
 	v := session(t, inv, nil).Servers()[0]
-	if err := createZnode(t, v, "/kept"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, createZnode(t, v, "/kept"))
 	file, _ := backedUp(t, session(t, inv, nil))
 	for i, done := range []string{"copy the backup", "stop server", "restore the backup"} {
 		later := fmt.Sprintf("/later%d", i)
-		if err := createZnode(t, v, later); err != nil {
-			t.Fatal(err)
-		}
+		must(t, createZnode(t, v, later))
 		cutRestore(t, inv, restoreOf(t, file), done)
 		mustRestore(t, inv, restoreOf(t, file))
 		if !hasZnode(t, v, "/kept") || hasZnode(t, v, later) {
@@ -252,9 +216,7 @@ func TestAbsentHosts(t *testing.T) {
 		}})
 	}
 	s, err := open("zk1", "zk3")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer s.Close()
 	if got := s.hosts.ChosenNames(); !slices.Equal(got, []string{"zk1", "zk3"}) {
 		t.Errorf("works on %v", got)

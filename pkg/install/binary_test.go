@@ -2,6 +2,7 @@ package install
 
 import (
 	"encoding/hex"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,10 +21,7 @@ func writeProgram(t *testing.T, dir, name string, content []byte) string {
 // relabeled returns the executable in a file with the header of another architecture.
 func relabeled(t *testing.T, file, arch string) []byte {
 	t.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := testutil.ReadFile(t, file)
 	if _, err := hex.Decode(content[18:20], []byte(spec.Headers[arch][4:])); err != nil {
 		t.Fatal(err)
 	}
@@ -31,10 +29,7 @@ func relabeled(t *testing.T, file, arch string) []byte {
 }
 
 func TestBinariesOfAnArchive(t *testing.T) {
-	exe, err := zkctl()
-	if err != nil {
-		t.Fatal(err)
-	}
+	exe := ensemble.Binary(t)
 	dir := t.TempDir()
 	machO := append([]byte{0xcf, 0xfa, 0xed, 0xfe, 0x0c, 0, 0, 1, 0, 0, 0, 0, 2}, make([]byte, 19)...)
 	mac := writeProgram(t, dir, "bin/zkctl", machO)
@@ -47,18 +42,14 @@ func TestBinariesOfAnArchive(t *testing.T) {
 	writeProgram(t, dir, "libexec/zkctl/zkctl-linux-riscv64", relabeled(t, "/bin/sh", "riscv64")) // not of this version
 	linux := writeProgram(t, dir, "bin/linux", relabeled(t, exe, "arm64"))
 	link := filepath.Join(t.TempDir(), "zkctl")
-	if err := os.Symlink(mac, link); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Symlink(mac, link))
 	for path, want := range map[string]map[string]string{
 		mac:   {"amd64": amd64, "arm64": arm64, "riscv64": amd64},
 		link:  {"amd64": amd64, "arm64": arm64},
 		linux: {"amd64": amd64, "arm64": linux, "riscv64": linux},
 	} {
 		b, err := OpenBinary(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		for arch, file := range want {
 			if got := spec.ForArch(b, arch).Path; got != file {
 				t.Errorf("%s: a host with %s gets %s instead of %s", path, arch, got, file)
@@ -87,9 +78,7 @@ func TestMixedArchitectures(t *testing.T) {
 		}
 		s := f.session(t, inv, both)
 		plan, err := c.plan(s, t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		mustApply(t, s, plan)
 		for name, h := range f {
 			if got, err := h.ReadFile(t.Context(), "/usr/local/bin/zkctl"); string(got) != c.version+" for "+h.facts.Arch {

@@ -10,14 +10,10 @@ import (
 
 // A removal stops a server whose data directory was deleted, and the pid file with it. An installation restarts it.
 func TestUninstallWithoutDataDirectory(t *testing.T) {
-	inv := localInventory(t, t.TempDir(), 1, freePorts(t, 3), "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	inv, _, _ := installLocal(t, 1)
 	s := session(t, inv, nil)
 	v := s.Servers()[0]
-	if err := errors.Join(os.RemoveAll(v.Paths.DataDir), os.RemoveAll(v.Paths.DataLogDir)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.RemoveAll(v.Paths.DataDir), os.RemoveAll(v.Paths.DataLogDir)))
 	if changes := lines(mustPlan(t, s)); !slices.Contains(changes, "restart server zk1 (changed: its data directory was deleted)") {
 		t.Errorf("an installation would %q", changes)
 	}

@@ -40,10 +40,7 @@ func TestVoterBecomesObserver(t *testing.T) {
 			install(t, before, nil)
 			if tc.of > 2 && roleOf(t, before, "zk3") == fourletter.ModeLeader { // three were a quorum before zk4 had started
 				s := session(t, before, only("zk3"))
-				plan, err := s.PlanAction(t.Context(), RestartServers)
-				if err != nil {
-					t.Fatal(err)
-				}
+				plan := mustPlanAction(t, s, RestartServers)
 				mustApply(t, s, plan)
 			}
 			if last := before.Hosts[tc.of-1].Name; roleOf(t, before, last) != fourletter.ModeLeader {
@@ -53,10 +50,7 @@ func TestVoterBecomesObserver(t *testing.T) {
 			if tc.interrupted {
 				interruptRestarts(t, after)
 				s := session(t, after, only(tc.on...))
-				plan, err := s.PlanAction(t.Context(), tc.action)
-				if err != nil {
-					t.Fatal(err)
-				}
+				plan := mustPlanAction(t, s, tc.action)
 				mustApply(t, s, plan)
 			}
 			install(t, after, nil)
@@ -80,9 +74,7 @@ func TestVoterBecomesObserver(t *testing.T) {
 // epochOf creates a znode and returns the epoch in which that was.
 func epochOf(t *testing.T, inv *inventory.Inventory, path string) uint32 {
 	t.Helper()
-	if err := createZnode(t, serverOf(t, inv, "zk2"), path); err != nil {
-		t.Fatal(err)
-	}
+	must(t, createZnode(t, serverOf(t, inv, "zk2"), path))
 	var epoch uint32
 	for _, m := range session(t, inv, nil).Status(t.Context()).Members {
 		epoch = max(epoch, m.Zxid.Epoch())

@@ -12,9 +12,7 @@ func TestHostChangedSinceThePlan(t *testing.T) {
 	mustApply(t, fakeSession(t, h, inv, nil), mustPlan(t, fakeSession(t, h, inv, nil)))
 	s := fakeSession(t, h, inv, nil)
 	plan := mustPlan(t, s)
-	if err := s.checkUnchanged(t.Context(), plan); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.checkUnchanged(t.Context(), plan))
 	h.files["/etc/zkctl/zoo.cfg"].data += "tickTime=1\n"
 	if err := s.checkUnchanged(t.Context(), plan); err == nil || !strings.Contains(err.Error(), "zoo.cfg") {
 		t.Errorf("after somebody changed zoo.cfg: %v", err)

@@ -87,9 +87,7 @@ func TestEarlierInstallation(t *testing.T) {
 			s := f.session(t, f.inventory(t, 1), func(o *Options) { o.IgnoreData = []string{tc.ignore} })
 			findings, err := s.Preflight(t.Context())
 			findings = slices.DeleteFunc(findings, func(f Finding) bool { return f.Check != "earlier data" })
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			if len(tc.want) == 0 {
 				if len(findings) > 0 {
 					t.Errorf("told: %+v", findings)
@@ -112,9 +110,7 @@ func TestEarlierInstallation(t *testing.T) {
 func TestNewestLog(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{"log.9": logText(9), "log.100000001": logText(0x100000001, 0x10000000a), "log.abc.txt": "", "snapshot.200000000": ""} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
 	s := session(t, localInventory(t, dir, 1, []int{1, 2, 3}, ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
 	if got, err := discover.LastZxid(t.Context(), s.hosts.Machines[0].Host, dir); err != nil || got != 0x10000000a {

@@ -136,9 +136,7 @@ func TestPreflightChecksFail(t *testing.T) {
 		}
 		inv := sameDir(t, dir, tc.keys+"\nname: test\nhosts: [{id: 1, name: zk1, address: one.test}, {id: 2, name: zk2, address: two.test}]")
 		findings, err := f.session(t, inv, f.printing(tc.prints)).Preflight(offline(t))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		return slices.DeleteFunc(findings, func(f Finding) bool { return f.Outcome == Pass })
 	}
 	if found := complaints(t, failingCheck{}); len(found) > 0 {
@@ -176,9 +174,7 @@ func TestLeaderMoveIsVerified(t *testing.T) {
 	f := runFakes(t, 3)
 	s := f.session(t, f.inventory(t, 3), f.printing(outputs{"hand-over": ""}))
 	move, err := s.PlanLeader(offline(t), "zk2")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	_, _, err = s.ApplyLeader(offline(t), move)
 	mustFail(t, err, "elected zk1 instead")
 }
@@ -188,9 +184,7 @@ func TestRecoveryChecksTheProgram(t *testing.T) {
 	f["zk1"].mode = ""
 	s := f.session(t, f.inventory(t, 3), f.printing(outputs{"--help": "usage of an old release", "txnlog": `{"files": [{"file": "log.5", "last": "0x5"}]}`}))
 	r, err := s.PlanRecover(offline(t), "", func(_, _ []string) (*inventory.Inventory, error) { return f.inventory(t, 1), nil })
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer func() { _ = r.Close() }()
 	_, err = r.HostChange.Apply(offline(t))
 	mustFail(t, err, "it is an older version")

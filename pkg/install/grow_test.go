@@ -66,9 +66,7 @@ func TestReplaceHost(t *testing.T) {
 	three := without(four, "zk4")
 	uninstallAtEnd(t, four)
 	install(t, three, nil)
-	if err := createZnode(t, serverOf(t, three, "zk1"), "/kept"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, createZnode(t, serverOf(t, three, "zk1"), "/kept"))
 	leader := ""
 	for _, v := range session(t, three, nil).Servers() {
 		if roleOf(t, three, v.Name) == fourletter.ModeLeader {
@@ -83,9 +81,7 @@ func TestReplaceHost(t *testing.T) {
 	}
 	s := session(t, three, only(leader))
 	stop, err := s.PlanUninstall(t.Context(), false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	mustApply(t, s, stop)
 	install(t, next, nil)
 	mustBeHealthy(t, next)
@@ -115,9 +111,7 @@ func TestGrowthInterrupted(t *testing.T) {
 		one := without(without(three, "zk3"), "zk2")
 		uninstallAtEnd(t, three)
 		install(t, one, nil)
-		if err := createZnode(t, serverOf(t, one, "zk1"), "/kept"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, createZnode(t, serverOf(t, one, "zk1"), "/kept"))
 		connect, cutIn := cutAfter(1000, Connector{}.Connect)
 		var starts sync.Once
 		begun := &events{hook: func(e Event) {

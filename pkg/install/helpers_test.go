@@ -11,8 +11,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/hostfact"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
 	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
@@ -24,58 +26,46 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
 )
 
-// buildDir contains the zkctl program for the tests. TestMain creates and removes it.
-var buildDir string
-
-// zkctl returns the path of the real program. It is built once, unless ZKCTL_TEST_BINARY has a path.
-var zkctl = sync.OnceValues(func() (string, error) {
-	if exe := os.Getenv("ZKCTL_TEST_BINARY"); exe != "" {
-		return exe, nil
-	}
-	exe := filepath.Join(buildDir, "zkctl")
-	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", exe, "github.com/zkctl/zkctl/cmd/zkctl")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w: %s", err, out)
-	}
-	return exe, nil
-})
-
 func TestMain(m *testing.M) {
-	var err error
-	if buildDir, err = os.MkdirTemp("", "install-test-"); err != nil {
+	home, err := os.MkdirTemp("", "install-test-")                    // installations on this machine keep their records there
+	for _, name := range []string{"GOCACHE", "GOMODCACHE", "GOENV"} { // they must not move with HOME
+		value, failed := exec.Command("go", "env", name).Output()
+		err = errors.Join(err, failed, os.Setenv(name, strings.TrimSpace(string(value))))
+	}
+	if err := errors.Join(err, os.Setenv("HOME", home)); err != nil {
 		panic(err)
 	}
-	if _, err := zkctl(); err != nil { // before the build cache moves with HOME
-		panic(err)
-	}
-	if err := os.Setenv("HOME", buildDir); err != nil { // installations on this machine keep their records there
-		panic(err)
-	}
-	code := m.Run()
-	os.RemoveAll(buildDir)
+	code := ensemble.Main(m)
+	os.RemoveAll(home)
 	os.Exit(code)
 }
 
+var (
+	must = testutil.Must
+	wait = testutil.Waiter{Limit: 2 * time.Minute, Pause: 100 * time.Millisecond}
+
+	openOnce   sync.Once
+	realOpened *Binary
+	errOpen    error
+)
+
 // realBinary opens the real program once.
-var realBinary = sync.OnceValues(func() (*Binary, error) {
-	exe, err := zkctl()
-	if err != nil {
-		return nil, err
-	}
-	return OpenBinary(exe)
-})
+func realBinary(t *testing.T) *Binary {
+	exe := ensemble.Binary(t)
+	openOnce.Do(func() { realOpened, errOpen = OpenBinary(exe) })
+	must(t, errOpen)
+	return realOpened
+}
 
 // smallBinary returns a replacement for the program, for tests that do not run it.
 func smallBinary(t *testing.T, text string) *Binary {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "zkctl"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { f.Close() })
 	if _, err := f.WriteString(text); err != nil {
 		t.Fatal(err)
@@ -115,11 +105,7 @@ func localText(dir string, n int, ports []int, config string) string {
 
 func parse(t *testing.T, text string) *inventory.Inventory {
 	t.Helper()
-	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "test.yaml", Dir: t.TempDir(), Text: []byte(text)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return inv
+	return sameDir(t, t.TempDir(), text)
 }
 
 // session opens a session. By default, it works on this machine.
@@ -130,16 +116,10 @@ func session(t *testing.T, inv *inventory.Inventory, change func(*Options)) *Ses
 		change(&opts)
 	}
 	if opts.Binary == nil {
-		b, err := realBinary()
-		if err != nil {
-			t.Fatal(err)
-		}
-		opts.Binary = b
+		opts.Binary = realBinary(t)
 	}
 	s, err := Open(t.Context(), opts)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	t.Cleanup(func() { s.Close() })
 	return s
 }
@@ -150,10 +130,29 @@ func revert(o *Options) { o.Revert = true }
 func mustPlan(t *testing.T, s *Session) Plan {
 	t.Helper()
 	plan, err := s.Plan(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return plan
+}
+
+func mustPlanAction(t *testing.T, s *Session, a Action) Plan {
+	t.Helper()
+	plan, err := s.PlanAction(t.Context(), a)
+	must(t, err)
+	return plan
+}
+
+func mustPreflight(t *testing.T, s *Session) []Finding {
+	t.Helper()
+	findings, err := s.Preflight(t.Context())
+	must(t, err)
+	return findings
+}
+
+func mustResolve(t *testing.T, inv *inventory.Inventory) []inventory.Server {
+	t.Helper()
+	servers, err := inv.Resolve(nil)
+	must(t, err)
+	return servers
 }
 
 func mustApply(t *testing.T, s *Session, plan Plan) {
@@ -173,6 +172,16 @@ func install(t *testing.T, inv *inventory.Inventory, change func(*Options)) Plan
 		t.Fatal(err)
 	}
 	return plan
+}
+
+// installLocal installs n servers on this machine until the end of the test.
+func installLocal(t *testing.T, n int) (inv *inventory.Inventory, dir string, ports []int) {
+	t.Helper()
+	dir, ports = t.TempDir(), freePorts(t, 3*n)
+	inv = localInventory(t, dir, n, ports, "")
+	uninstallAtEnd(t, inv)
+	install(t, inv, nil)
+	return inv, dir, ports
 }
 
 // uninstallAtEnd removes everything at the end of the test, so that no server keeps running.

@@ -18,9 +18,7 @@ func brief(t *testing.T, text string) (results string, entries []HistoryEntry) {
 	t.Helper()
 	for _, line := range spec.SplitLines(text) {
 		var e HistoryEntry
-		if err := json.Unmarshal([]byte(line), &e); err != nil {
-			t.Fatal(err)
-		}
+		must(t, json.Unmarshal([]byte(line), &e))
 		entries = append(entries, e)
 		if n := len(entries); n < 2 || entries[n-2].Result != e.Result {
 			results += " " + e.Result
@@ -87,9 +85,7 @@ func TestHistory(t *testing.T) {
 func TestHistoryFile(t *testing.T) {
 	s := operator(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), "alice", nil)
 	m, v := s.hosts.Machines[0], s.Servers()[0]
-	if err := s.gate.Admit(t.Context(), spec.Intent{}); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.gate.Admit(t.Context(), spec.Intent{}))
 	file := HistoryFile(v)
 	add := func(text string, create bool) error {
 		return changelog.Append(t.Context(), m.On(), v, []byte(text), create)
@@ -97,19 +93,13 @@ func TestHistoryFile(t *testing.T) {
 	if err := add("x\n", false); err == nil {
 		t.Error("the directory was created too early")
 	}
-	if err := add(`{"run":"one"}`+"\n", true); err != nil {
-		t.Fatal(err)
-	}
+	must(t, add(`{"run":"one"}`+"\n", true))
 	if info, err := os.Stat(file); err != nil || info.Mode() != 0o640 {
 		t.Errorf("%v %v", info.Mode(), err)
 	}
-	if err := os.WriteFile(file, []byte(`{"run":"two"}`+"\n"+strings.Repeat("x", changelog.MaxSize)+"\n"), 0o640); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte(`{"run":"two"}`+"\n"+strings.Repeat("x", changelog.MaxSize)+"\n"), 0o640))
 	for _, text := range []string{`{"run":"three"}`, `{"run":"fo`} {
-		if err := add(text+"\n", false); err != nil {
-			t.Fatal(err)
-		}
+		must(t, add(text+"\n", false))
 	}
 	if now, err := os.ReadFile(file); err != nil || string(now) != `{"run":"three"}`+"\n"+`{"run":"fo`+"\n" {
 		t.Errorf("after the rotation: %v %.99q", err, now)

@@ -78,12 +78,10 @@ func (w *writer) count() int {
 }
 
 // progress waits until another write is acknowledged.
-func (w *writer) progress(t *testing.T, s *Session) {
+func (w *writer) progress(t *testing.T) {
 	t.Helper()
 	before := w.count()
-	if err := s.prober.Until(t.Context(), func() bool { return w.count() > before }); err != nil {
-		t.Fatal(err)
-	}
+	wait.Until(t, "another write", func() bool { return w.count() > before })
 }
 
 // check ends the writer, and checks that all servers have every acknowledged write.
@@ -92,16 +90,10 @@ func (w *writer) check(t *testing.T, servers []inventory.Server) {
 	w.end()
 	for _, v := range servers {
 		c, err := openClient(t.Context(), spec.LocalEndpoint(v), nil, Credentials{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := c.Sync(t.Context(), "/"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
+		must(t, c.Sync(t.Context(), "/"))
 		names, _, err := c.Children(t.Context(), "/")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		slices.Sort(names)
 		lost := 0
 		for _, path := range w.acked {
@@ -119,9 +111,7 @@ func (w *writer) check(t *testing.T, servers []inventory.Server) {
 func mustChange(t *testing.T, c *HostChange, err error) {
 	t.Helper()
 	defer c.Close()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if _, err := c.Apply(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +146,7 @@ func TestChangeHostsWhileClientWrites(t *testing.T) {
 	for _, leads := range []bool{false, true} {
 		leader = find(leads)
 		s, after := session(t, inv, nil), without(inv, leader)
-		w.progress(t, s)
+		w.progress(t)
 		c, err := s.PlanRemove(t.Context(), leader, after, Credentials{})
 		mustChange(t, c, err)
 		gone := serverOf(t, inv, leader)
@@ -165,7 +155,7 @@ func TestChangeHostsWhileClientWrites(t *testing.T) {
 			t.Errorf("%s: the data: %v; zoo.cfg: %v", leader, err, confErr)
 		}
 		inv = after
-		w.progress(t, s)
+		w.progress(t)
 	}
 
 	name := find(false)
@@ -185,7 +175,7 @@ func TestChangeHostsWhileClientWrites(t *testing.T) {
 		}
 	}
 	install(t, &back, revert)
-	w.progress(t, session(t, &back, nil))
+	w.progress(t)
 	w.check(t, session(t, &back, nil).Servers())
 }
 

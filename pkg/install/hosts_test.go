@@ -53,9 +53,7 @@ func TestRootCrontabUsesServiceAccount(t *testing.T) {
 		t.Errorf("for a server that runs as root the plan is %q", lines(again))
 	}
 	removal, err := fakeSession(t, h, inv, nil).PlanUninstall(t.Context(), false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	mustApply(t, fakeSession(t, h, inv, nil), removal)
 	if h.crontab != others {
 		t.Errorf("after the removal the crontab is %q", h.crontab)
@@ -91,13 +89,9 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 			h := newFakeHost(t, "zk1", true)
 			h.traits = tc.addresses
 			s := fakeSession(t, h, parse(t, "name: test\n"+tc.inventory), func(o *Options) { o.Only = []string{"zk1"} })
-			if err := s.hosts.Decide(t.Context(), s.hosts.ReadTraits); err != nil {
-				t.Fatal(err)
-			}
+			must(t, s.hosts.Decide(t.Context(), s.hosts.ReadTraits))
 			found, err := s.preflightOnly(t, 0, "address")
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			worst := Finding{}
 			for _, f := range found {
 				if f.Outcome != Pass || worst.Outcome == "" {
@@ -119,9 +113,7 @@ func TestServerListensWhereOthersReachIt(t *testing.T) {
 func TestAddressScript(t *testing.T) {
 	s := session(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), func(o *Options) { o.Binary = smallBinary(t, "a program") })
 	out, err := s.hosts.Machines[0].On().Output(t.Context(), "/bin/sh", "-c", gather.AddressScript, "sh", "localhost")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	known := gather.ParseAddresses(out)
 	if a, ok := known.Of("localhost"); !ok || !a.IsLoopback() {
 		t.Errorf("localhost is %v, %v:\n%s", a, ok, out)
@@ -158,9 +150,7 @@ func TestFilesThatTheConfigurationNames(t *testing.T) {
 	check := func() []string {
 		t.Helper()
 		findings, err := fakeSession(t, h, remoteInventory(t, config), nil).preflightOnly(t, 0, "files")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		var out []string
 		for _, f := range findings {
 			out = append(out, string(f.Outcome)+": "+f.Detail+" | "+f.Remedy)

@@ -99,9 +99,7 @@ func TestIDOfReplacedServer(t *testing.T) {
 	}{{"open", Fail}, {"refused", Warn}} {
 		f["zk4"].knock = tc.answer
 		out, err := s.preflightOnly(t, 2, "ids")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if !slices.ContainsFunc(out, func(f Finding) bool { return f.Outcome == tc.outcome && strings.Contains(f.Detail, "127.0.0.1:31") }) {
 			t.Errorf("%s: %+v", tc.answer, out)
 		}

@@ -21,9 +21,7 @@ echo '1970-01-01T01:01:40+0100 h1 java[7]: started'
 
 func TestJournalOfOldSystemd(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "journalctl"), []byte(oldJournalctl), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(dir, "journalctl"), []byte(oldJournalctl), 0o755))
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	read := func(src LogSource) ([]byte, error) {
 		return ReadJournal(t.Context(), transport.Local("here", nil), "h1", src, time.Time{}, 10)

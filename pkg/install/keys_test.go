@@ -10,10 +10,7 @@ import (
 func TestPreflightReadsConfiguration(t *testing.T) {
 	dir, ports := t.TempDir(), freePorts(t, 3)
 	extra := "  enforce.auth.enabled: true\n  flushDelay: 2\n"
-	findings, err := session(t, localInventory(t, dir, 1, ports, extra), nil).Preflight(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	findings := mustPreflight(t, session(t, localInventory(t, dir, 1, ports, extra), nil))
 	failed := FailedChecks(findings)
 	if failed == nil || !strings.Contains(failed.Error(), "enforce.auth.enabled: is true, and enforce.auth.schemes names no scheme") &&
 		!strings.Contains(failed.Error(), "enforce.auth.enabled: this server does not offer it") {

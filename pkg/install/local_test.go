@@ -39,9 +39,7 @@ func filesBelow(t *testing.T, dir string) map[string]string {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return out
 }
 
@@ -68,9 +66,7 @@ func TestInstallChangeUninstall(t *testing.T) {
 
 	s := session(t, inv, nil)
 	findings, err := s.Preflight(t.Context())
-	if err := errors.Join(err, FailedChecks(findings)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(err, FailedChecks(findings)))
 	before := filesBelow(t, dir)
 	mustPlan(t, s)
 	if diff := same(before, filesBelow(t, dir)); len(diff) > 0 {
@@ -136,13 +132,9 @@ func testRolling(t *testing.T, inv *inventory.Inventory) {
 func testUninstall(t *testing.T, dir string, inv *inventory.Inventory) {
 	for _, deleteData := range []bool{false, true} {
 		s := session(t, inv, nil)
-		if err := os.WriteFile(filepath.Join(dir, "zk1", "zkdata", "mine.txt"), []byte("x"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(dir, "zk1", "zkdata", "mine.txt"), []byte("x"), 0o600))
 		plan, err := s.PlanUninstall(t.Context(), deleteData)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		mustApply(t, s, plan)
 		if plan, err = s.PlanUninstall(t.Context(), deleteData); err != nil || !plan.Empty() {
 			t.Errorf("a second removal would %s (%v)", lines(plan), err)
@@ -208,19 +200,14 @@ func interrupted(t *testing.T, inv *inventory.Inventory, n int) bool {
 
 // If a run is interrupted while it writes a file, the next run removes the temporary file.
 func TestHalfWrittenFiles(t *testing.T) {
-	dir, ports := t.TempDir(), freePorts(t, 3)
-	inv := localInventory(t, dir, 1, ports, "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	_, dir, ports := installLocal(t, 1)
 	planted := 0
 	for p := range filesBelow(t, dir) {
 		if info, err := os.Stat(p); err != nil || !info.Mode().IsRegular() || !slices.Contains([]string{"zoo.cfg", "myid", "zkctl", ".zkctl"}, filepath.Base(p)) {
 			continue
 		}
 		planted++
-		if err := os.WriteFile(filepath.Join(filepath.Dir(p), "."+filepath.Base(p)+transport.TemporaryTag+"0123"), []byte("ha"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(filepath.Join(filepath.Dir(p), "."+filepath.Base(p)+transport.TemporaryTag+"0123"), []byte("ha"), 0o600))
 	}
 	if planted < 4 {
 		t.Fatalf("only %d files were found", planted)
@@ -240,10 +227,7 @@ func TestHalfWrittenFiles(t *testing.T) {
 func TestInterruptedRestart(t *testing.T) {
 	testutil.Repeating(t)
 	need.Integration(t)
-	dir, ports := t.TempDir(), freePorts(t, 3)
-	inv := localInventory(t, dir, 1, ports, "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	_, dir, ports := installLocal(t, 1)
 	for cut := 0; ; cut++ {
 		changed := localInventory(t, dir, 1, ports, "  maxClientCnxns: "+strconv.Itoa(100+cut)+"\n")
 		done := interrupted(t, changed, cut)
@@ -264,12 +248,8 @@ func TestInstalledIDsStay(t *testing.T) {
 	two := localInventory(t, dir, 2, ports, "")
 	s := session(t, two, nil)
 	v := s.Servers()[0]
-	if err := os.MkdirAll(v.Paths.DataDir, 0o750); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(v.Paths.DataDir, "myid"), []byte("2\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(v.Paths.DataDir, 0o750))
+	must(t, os.WriteFile(filepath.Join(v.Paths.DataDir, "myid"), []byte("2\n"), 0o600))
 	var ids []int
 	for _, v := range session(t, two, nil).Servers() {
 		ids = append(ids, v.ID)
@@ -281,12 +261,7 @@ func TestInstalledIDsStay(t *testing.T) {
 
 // The checks report directories and ports that belong to others.
 func TestPreflight(t *testing.T) {
-	write := func(t *testing.T, path, text string) {
-		t.Helper()
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path, []byte(text), 0o600)); err != nil {
-			t.Fatal(err)
-		}
-	}
+	write := func(t *testing.T, path, text string) { testutil.WriteFile(t, path, text, 0o600) }
 	for _, tc := range []struct {
 		name, want string
 		prepare    func(t *testing.T, dir string, ports []int)
@@ -313,19 +288,14 @@ func TestPreflight(t *testing.T) {
 		}},
 		{"a port", "election port [0-9]+ is in use by process " + strconv.Itoa(os.Getpid()), func(t *testing.T, _ string, ports []int) {
 			lis, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[2])))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			t.Cleanup(func() { lis.Close() })
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			dir, ports := t.TempDir(), freePorts(t, 3)
 			tc.prepare(t, dir, ports)
-			findings, err := session(t, localInventory(t, dir, 1, ports, ""), nil).Preflight(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			findings := mustPreflight(t, session(t, localInventory(t, dir, 1, ports, ""), nil))
 			failed := FailedChecks(findings)
 			if failed == nil || !regexp.MustCompile(tc.want).MatchString(failed.Error()) {
 				t.Errorf("found %v, want %s", failed, tc.want)
@@ -338,9 +308,7 @@ func TestPreflight(t *testing.T) {
 func TestDataOfAnotherEnsemble(t *testing.T) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "zk1", "zkdata")
-	if err := errors.Join(os.MkdirAll(data, 0o750), os.WriteFile(datadir.MarkFile(data), []byte("# Written by zkctl.\nensemble=other\nserver=zk9\n"), 0o600)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.MkdirAll(data, 0o750), os.WriteFile(datadir.MarkFile(data), []byte("# Written by zkctl.\nensemble=other\nserver=zk9\n"), 0o600)))
 	_, err := Open(t.Context(), Options{Inventory: localInventory(t, dir, 1, freePorts(t, 3), ""), Connect: Connector{}.Connect})
 	if !errors.Is(err, ErrMismatch) || !strings.Contains(err.Error(), "belongs to server zk9 of ensemble other") {
 		t.Error(err)

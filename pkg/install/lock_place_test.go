@@ -32,9 +32,7 @@ func TestLockWithAnotherConfDir(t *testing.T) {
 	if _, err := os.Stat(lock.File(alice.Servers()[1])); err != nil {
 		t.Errorf("the lock that earlier versions know: %v", err)
 	}
-	if err := alice.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must(t, alice.Close())
 	mustPlan(t, bob)
 	breaks := operator(t, inv, "carol", func(o *Options) { o.BreakLock = true })
 	mustPlan(t, breaks)

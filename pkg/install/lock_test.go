@@ -71,16 +71,12 @@ func TestLocksOfEarlierVersions(t *testing.T) {
 	inv := localInventory(t, t.TempDir(), 1, freePorts(t, 3), "")
 	s := operator(t, inv, "alice", nil)
 	file := lock.File(s.Servers()[0])
-	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(`{"user":"bob","host":"desk","pid":7,"since":"2026-01-02T03:04:05Z"}`+"\n"), 0o644)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(`{"user":"bob","host":"desk","pid":7,"since":"2026-01-02T03:04:05Z"}`+"\n"), 0o644)))
 	if _, err := s.Plan(t.Context()); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), "bob@desk, process 7, since ") {
 		t.Errorf("beside an earlier version: %v", err)
 	}
 	old := time.Now().Add(-2 * lock.Stale)
-	if err := os.Chtimes(file, old, old); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Chtimes(file, old, old))
 	mustPlan(t, s)
 	text, err := os.ReadFile(file)
 	var known struct {
@@ -105,9 +101,7 @@ func TestExpiredLockHasOneHeir(t *testing.T) {
 		mustPlan(t, dead)
 		old := time.Now().Add(-2 * lock.Stale)
 		for _, file := range dead.locks.LockHosts()[0].Files() {
-			if err := os.Chtimes(file, old, old); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.Chtimes(file, old, old))
 		}
 		var wg sync.WaitGroup
 		var heirs atomic.Int32
@@ -189,17 +183,12 @@ func TestLockOfTheEnsemble(t *testing.T) {
 	}
 	alice.Close()
 	carol := operator(t, inv, "carol", on("zk3", "zk1", "zk2"))
-	plan, err := carol.PlanAction(t.Context(), StopServers)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err = carol.Apply(t.Context(), plan); err == nil || !strings.Contains(err.Error(), "zk1, zk2 could not be locked") {
+	plan := mustPlanAction(t, carol, StopServers)
+	if _, err := carol.Apply(t.Context(), plan); err == nil || !strings.Contains(err.Error(), "zk1, zk2 could not be locked") {
 		t.Errorf("with one of three hosts: %v", err)
 	}
 	hosts["zk3"].mode = "" // the ensemble does not serve any more, so there is nothing to protect
-	if plan, err = carol.PlanAction(t.Context(), StopServers); err != nil {
-		t.Fatal(err)
-	}
+	plan = mustPlanAction(t, carol, StopServers)
 	mustApply(t, carol, plan)
 }
 

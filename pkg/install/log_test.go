@@ -16,9 +16,7 @@ func TestLogTail(t *testing.T) {
 	write := func(name, text string) {
 		t.Helper()
 		f, err := os.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if _, err := f.WriteString(text); errors.Join(err, f.Close()) != nil {
 			t.Fatal(err)
 		}
@@ -37,16 +35,12 @@ func TestLogTail(t *testing.T) {
 	write(file, "second\nhalf a ")
 	next("second\n")
 	write(file, "line\nbefore\n")
-	if err := os.Rename(file, filepath.Join(filepath.Dir(file), "zookeeper-1.log")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Rename(file, filepath.Join(filepath.Dir(file), "zookeeper-1.log")))
 	write(file, "after\nin")
 	next("half a line\nbefore\nafter\n")
 	write(file, "complete\n")
 	next("incomplete\n")
-	if err := os.Truncate(file, 0); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Truncate(file, 0))
 	next("")
 	write(file, "new\n")
 	next("new\n")

@@ -36,9 +36,7 @@ func withTLS(t *testing.T, dir string, ports []int, managed bool) *inventory.Inv
 func sameDir(t *testing.T, dir, text string) *inventory.Inventory {
 	t.Helper()
 	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "hosts.yaml", Dir: dir, Text: []byte(text)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return inv
 }
 
@@ -46,9 +44,7 @@ func sameDir(t *testing.T, dir, text string) *inventory.Inventory {
 func tlsOf(t *testing.T, inv *inventory.Inventory) string {
 	t.Helper()
 	status, err := session(t, inv, nil).TLS(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	var out []string
 	for _, v := range status.Servers {
 		out = append(out, v.Between)
@@ -94,10 +90,7 @@ func TestManagedTLSInterrupted(t *testing.T) {
 	plain, secure := withTLS(t, dir, ports, false), withTLS(t, dir, ports, true)
 	uninstallAtEnd(t, plain)
 	install(t, plain, nil)
-	servers, err := plain.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers := mustResolve(t, plain)
 	w := startWriter(t, servers)
 	for _, to := range []*inventory.Inventory{secure, plain} {
 		runs := 1
@@ -112,7 +105,7 @@ func TestManagedTLSInterrupted(t *testing.T) {
 				t.Fatalf("run %d: %v", runs, err)
 			}
 			_ = s.Close()
-			w.progress(t, s)
+			w.progress(t)
 			if err == nil {
 				break
 			}
@@ -147,9 +140,7 @@ func TestNewEnsembleWithManagedTLS(t *testing.T) {
 		t.Errorf("the servers have %s", got)
 	}
 	conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[2]))) // the election port
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	defer conn.Close()
 	_, _ = conn.Write(make([]byte, 64))
 	if n, err := conn.Read(make([]byte, 1)); err == nil {
@@ -216,9 +207,7 @@ func TestManagedTLSRefusesOtherAuthority(t *testing.T) {
 	if _, err := fakeSession(t, h, own, nil).Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "the servers would refuse each other") {
 		t.Errorf("own certificates instead of those of zkctl: %v", err)
 	}
-	if err := os.Mkdir(filepath.Join(dir, "hosts-tls"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Mkdir(filepath.Join(dir, "hosts-tls"), 0o700))
 	if err := plan(); err == nil || !strings.Contains(err.Error(), "read the certificate authority in") {
 		t.Errorf("without ca.pem: %v", err)
 	}

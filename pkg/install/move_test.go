@@ -58,14 +58,9 @@ func elsewhere(inv *inventory.Inventory, dataDir, dataLogDir string) *inventory.
 func TestDataMove(t *testing.T) {
 	testutil.Repeating(t)
 	need.Integration(t)
-	dir, ports := t.TempDir(), freePorts(t, 3)
-	inv := localInventory(t, dir, 1, ports, "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	inv, dir, _ := installLocal(t, 1)
 	v := serverOf(t, inv, "zk1")
-	if err := createZnode(t, v, "/kept"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, createZnode(t, v, "/kept"))
 	record, err := os.ReadFile(filepath.Join(v.Paths.DataDir, serverevents.FileName))
 	if err != nil || len(record) == 0 {
 		t.Fatalf("the server has no record of events: %v", err)
@@ -132,18 +127,11 @@ func TestDataMoveKeepsOtherData(t *testing.T) {
 
 // If the data cannot be copied, the server continues with the old directories.
 func TestDataMoveFails(t *testing.T) {
-	dir, ports := t.TempDir(), freePorts(t, 3)
-	inv := localInventory(t, dir, 1, ports, "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	inv, dir, _ := installLocal(t, 1)
 	v := serverOf(t, inv, "zk1")
-	if err := createZnode(t, v, "/kept"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, createZnode(t, v, "/kept"))
 	to := filepath.Join(dir, "new")
-	if err := os.MkdirAll(to, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.MkdirAll(to, 0o755))
 	if err := os.WriteFile(filepath.Join(to, "version-2"), nil, 0o600); err != nil { // a file where the directory must be created
 		t.Fatal(err)
 	}
@@ -159,10 +147,7 @@ func TestDataMoveFails(t *testing.T) {
 
 // If the run ends before a server is restarted, because another host failed, the server still uses its directories.
 func TestDataOfRunningServerStays(t *testing.T) {
-	dir, ports := t.TempDir(), freePorts(t, 3)
-	inv := localInventory(t, dir, 1, ports, "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	inv, dir, _ := installLocal(t, 1)
 	v := serverOf(t, inv, "zk1")
 	s := session(t, elsewhere(inv, filepath.Join(dir, "a"), filepath.Join(dir, "b")), nil)
 	plan := mustPlan(t, s)
@@ -203,14 +188,9 @@ func TestOtherPaths(t *testing.T) {
 // A server keeps its data when its zoo.cfg moves too, whether it runs or not.
 func baseDirMoves(t *testing.T, first, second *inventory.Inventory) {
 	v := serverOf(t, first, "zk1")
-	if err := createZnode(t, v, "/kept"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, createZnode(t, v, "/kept"))
 	s := session(t, first, nil)
-	stop, err := s.PlanAction(t.Context(), StopServers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	stop := mustPlanAction(t, s, StopServers)
 	mustApply(t, s, stop)
 	for _, inv := range []*inventory.Inventory{second, first} {
 		findings, err := session(t, inv, nil).Preflight(t.Context())
@@ -256,9 +236,7 @@ func unfinishedMoveIsTakenBack(t *testing.T, inv *inventory.Inventory, dir strin
 	if _, err := os.Stat(filepath.Join(v.Paths.DataDir, "version-2")); err != nil {
 		t.Fatal(err)
 	}
-	if err := createZnode(t, v, "/later"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, createZnode(t, v, "/later"))
 	install(t, inv, nil)
 	if !hasZnode(t, v, "/later") {
 		t.Error("the write after the move is lost")

@@ -81,9 +81,7 @@ func (h *fakeHost) writeAlone(zxid string) {
 // lose deletes a server's data but keeps its configuration.
 func (h *fakeHost) lose(t *testing.T) {
 	t.Helper()
-	if err := h.RemoveAll(t.Context(), "/var/lib/zkctl"); err != nil {
-		t.Fatal(err)
-	}
+	must(t, h.RemoveAll(t.Context(), "/var/lib/zkctl"))
 	clear(h.running)
 }
 

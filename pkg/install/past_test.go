@@ -22,9 +22,7 @@ time=2026-01-01T00:00:00.000Z level=WARN msg="quota exceeded" path="/msg=audit s
 
 func TestClientsInLogs(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "audit.log")
-	if err := os.WriteFile(file, []byte(strings.Repeat(clientLines, 3)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte(strings.Repeat(clientLines, 3)), 0o600))
 	out, err := exec.CommandContext(t.Context(), "/bin/sh", "-c", sessionLines, "sh", "", file+".missing", file).Output()
 	if err != nil || string(out) != clientLines {
 		t.Fatalf("%v: want one line for each session:\n%s", err, out)

@@ -63,13 +63,9 @@ func TestPlans(t *testing.T) {
 				mustApply(t, s, mustPlan(t, s))
 			}
 			plan, err := tc.plan(f.session(t, tc.now, program), t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			text, err := json.MarshalIndent(plan, "", " ")
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			golden(t, "plan-"+tc.name+".json", string(text)+"\n")
 		})
 	}

@@ -1,7 +1,6 @@
 package install
 
 import (
-	"context"
 	"crypto/sha1"
 	"encoding/base64"
 	"errors"
@@ -58,10 +57,7 @@ func TestReconfig(t *testing.T) {
 		install(t, five, revert)
 		mustBeDone(t, five, 2)
 		for name, want := range map[string]string{"zk4": "4", "zk5": "5"} { // the two new servers must not be able to elect each other
-			text, err := os.ReadFile(serverOf(t, five, name).ConfigFile() + ".bak")
-			if err != nil {
-				t.Fatal(err)
-			}
+			text := testutil.ReadFile(t, serverOf(t, five, name).ConfigFile()+".bak")
 			if n := strings.Count(string(text), "\nserver."); n != 4 || !strings.Contains(string(text), "\nserver."+want+"=") {
 				t.Errorf("%s was started with\n%s", name, text)
 			}
@@ -72,9 +68,7 @@ func TestReconfig(t *testing.T) {
 		if !errors.Is(err, proto.ErrNoAuth) || !strings.Contains(problem.Remedy(err), "--auth-file") {
 			t.Fatalf("without credentials: %v", err)
 		}
-		if err := reconfigure(t, five, who); err != nil {
-			t.Fatal(err)
-		}
+		must(t, reconfigure(t, five, who))
 		mustBeDone(t, five, 0)
 		if st := roleOf(t, five, "zk5"); st != fourletter.ModeObserver {
 			t.Errorf("zk5 is %s", st)
@@ -90,9 +84,7 @@ func TestReconfig(t *testing.T) {
 		}
 		fewer := without(five, leader)
 		mustBeDone(t, fewer, 1)
-		if err := reconfigure(t, fewer, who); err != nil {
-			t.Fatal(err)
-		}
+		must(t, reconfigure(t, fewer, who))
 		s := session(t, fewer, nil)
 		if _, err := s.Verify(t.Context()); err != nil {
 			t.Fatal(err)
@@ -103,36 +95,24 @@ func TestReconfig(t *testing.T) {
 		// it is treated as a new server that has not joined yet.
 		restart(t, five, leader)
 		s = session(t, five, func(o *Options) { o.Only, o.Revert = []string{leader}, true })
-		stop, err := s.PlanAction(t.Context(), StopServers)
-		if err != nil {
-			t.Fatal(err)
-		}
+		stop := mustPlanAction(t, s, StopServers)
 		mustApply(t, s, stop)
 		install(t, five, revert)
 		mustBeDone(t, five, 1)
-		if err := reconfigure(t, five, who); err != nil {
-			t.Fatal(err)
-		}
+		must(t, reconfigure(t, five, who))
 		mustBeDone(t, five, 0)
 	})
 
 	t.Run("a member list is gone", func(t *testing.T) {
 		v := serverOf(t, five, "zk5")
-		text, err := os.ReadFile(v.ConfigFile())
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testutil.ReadFile(t, v.ConfigFile())
 		name, _ := config.DynamicFile(text)
-		if err := os.Rename(name, name+".away"); err != nil {
-			t.Fatal(err)
-		}
-		_, err = session(t, five, revert).Plan(t.Context())
+		must(t, os.Rename(name, name+".away"))
+		_, err := session(t, five, revert).Plan(t.Context())
 		if err == nil || !strings.Contains(err.Error(), "zk5: "+name) || problem.Remedy(err) == "" {
 			t.Errorf("plan: %v", err)
 		}
-		if err := os.Rename(name+".away", name); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.Rename(name+".away", name))
 	})
 }
 
@@ -141,19 +121,14 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 	t.Helper()
 	for _, action := range []Action{StopServers, StartServers} {
 		s := session(t, inv, func(o *Options) { o.Only, o.Revert = []string{name}, true })
-		plan, err := s.PlanAction(t.Context(), action)
-		if err != nil {
-			t.Fatal(err)
-		}
+		plan := mustPlanAction(t, s, action)
 		if plan.Empty() {
 			t.Fatalf("there is nothing to do for action %d on %s", action, name)
 		}
 		mustApply(t, s, plan)
 	}
 	s := session(t, inv, revert)
-	if err := s.prober.WaitServing(t.Context(), serverOf(t, inv, name)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, s.prober.WaitServing(t.Context(), serverOf(t, inv, name)))
 }
 
 // TestReinstallWithNewAddresses changes the members of an ensemble, uninstalls it and installs it again with other
@@ -170,15 +145,11 @@ func TestReinstallWithNewAddresses(t *testing.T) {
 	install(t, three, revert)
 	mustBeDone(t, three, 0)
 	for _, inv := range []*inventory.Inventory{two, three} { // this adds two changes to the log
-		if err := reconfigure(t, inv, Credentials{}); err != nil {
-			t.Fatal(err)
-		}
+		must(t, reconfigure(t, inv, Credentials{}))
 	}
 	s := session(t, three, revert)
 	plan, err := s.PlanUninstall(t.Context(), false)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	mustApply(t, s, plan)
 
 	install(t, moved, revert)
@@ -191,10 +162,7 @@ func TestReinstallWithNewAddresses(t *testing.T) {
 
 func serverOf(t *testing.T, inv *inventory.Inventory, name string) inventory.Server {
 	t.Helper()
-	servers, err := inv.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers := mustResolve(t, inv)
 	return servers[slices.IndexFunc(servers, func(v inventory.Server) bool { return v.Name == name })]
 }
 
@@ -202,13 +170,10 @@ func roleOf(t *testing.T, inv *inventory.Inventory, name string) string {
 	t.Helper()
 	s := session(t, inv, revert)
 	var st fourletter.Status
-	err := s.prober.Until(t.Context(), func() bool {
+	wait.Until(t, name+" serves", func() bool {
 		st = s.prober.Status(t.Context(), serverOf(t, inv, name))
 		return st.State == fourletter.Serving
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	return st.Role
 }
 
@@ -216,9 +181,7 @@ func reconfigure(t *testing.T, inv *inventory.Inventory, creds Credentials) erro
 	t.Helper()
 	s := session(t, inv, revert)
 	r, err := s.PlanReconfig(t.Context(), creds)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	return s.ApplyReconfig(t.Context(), r, creds)
 }
 
@@ -227,21 +190,14 @@ func reconfigure(t *testing.T, inv *inventory.Inventory, creds Credentials) erro
 func mustBeDone(t *testing.T, inv *inventory.Inventory, differ int) {
 	t.Helper()
 	s := session(t, inv, revert)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	err := s.prober.Until(ctx, func() bool {
-		if plan := mustPlan(t, s); !plan.Empty() || s.state.Members.From == "" {
-			return false
+	wait.NoError(t, "the servers have written their lists", func() error {
+		plan := mustPlan(t, s)
+		if diff := MembershipDiff(s.state.Members.List, s.hosts.Servers); !plan.Empty() || s.state.Members.From == "" || len(diff) != differ {
+			return fmt.Errorf("%q; the list differs in %q", lines(plan), diff)
 		}
-		return len(MembershipDiff(s.state.Members.List, s.hosts.Servers)) == differ
+		return nil
 	})
-	if err != nil {
-		t.Fatalf("%v: %q; the list differs in %q", err, lines(mustPlan(t, s)), MembershipDiff(s.state.Members.List, s.hosts.Servers))
-	}
-	findings, err := s.Preflight(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	findings := mustPreflight(t, s)
 	warned := slices.ContainsFunc(findings, func(f Finding) bool { return f.Check == "membership" && f.Outcome == Warn })
 	if warned != (differ > 0) {
 		t.Errorf("it warns of the membership: %v, %d differ", warned, differ)
@@ -314,10 +270,7 @@ func TestReconfigWaitsForFollowers(t *testing.T) {
 
 func TestMembershipDiff(t *testing.T) {
 	inv := localInventory(t, "/x", 3, []int{1, 2, 3, 4, 5, 6, 7, 8, 9}, "")
-	servers, err := inv.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers := mustResolve(t, inv)
 	for _, tc := range []struct{ name, list, differ, joining, leaving string }{
 		{"equal", "server.1=127.0.0.1:2:3\nserver.2=127.0.0.1:5:6:participant;4\nserver.3=127.0.0.1:8:9", "", "", ""},
 		{"one is missing", "server.1=127.0.0.1:2:3\nserver.3=127.0.0.1:8:9", "server 2 (zk2) is not in it", "server.2=127.0.0.1:5:6:participant;127.0.0.1:4", ""},
@@ -332,9 +285,7 @@ func TestMembershipDiff(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			list, err := config.ParseMembership(tc.list)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			r := reconfigOf(list, servers)
 			if got := strings.Join(r.Changes, "|"); got != tc.differ {
 				t.Errorf("differs:\n%s\nwant\n%s", got, tc.differ)
@@ -355,10 +306,7 @@ func TestMembershipDiff(t *testing.T) {
 // A change of the members says what the ensemble survives less afterwards.
 func TestReconfigNotes(t *testing.T) {
 	inv := localInventory(t, "/x", 3, []int{1, 2, 3, 4, 5, 6, 7, 8, 9}, "")
-	servers, err := inv.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers := mustResolve(t, inv)
 	var list config.Membership
 	for _, v := range servers {
 		list.Servers = append(list.Servers, Member(v))

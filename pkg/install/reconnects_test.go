@@ -14,15 +14,10 @@ import (
 
 func TestPlanCountsReconnects(t *testing.T) {
 	need.Integration(t)
-	inv := localInventory(t, t.TempDir(), 3, freePorts(t, 9), "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	inv, _, _ := installLocal(t, 3)
 	expect := func(want string, action Action, only ...string) {
 		t.Helper()
-		plan, err := session(t, inv, func(o *Options) { o.Only = only }).PlanAction(t.Context(), action)
-		if err != nil {
-			t.Fatal(err)
-		}
+		plan := mustPlanAction(t, session(t, inv, func(o *Options) { o.Only = only }), action)
 		notes := slices.DeleteFunc(plan.Notes, func(note string) bool { return !strings.Contains(note, "reconnect") })
 		if got, _, _ := strings.Cut(strings.Join(notes, "\n"), " will have to reconnect"); got != want {
 			t.Errorf("%v %v: the notes are %q, want %q", action, only, notes, want)
@@ -34,9 +29,7 @@ func TestPlanCountsReconnects(t *testing.T) {
 	for _, v := range session(t, inv, nil).Servers() {
 		address := fmt.Sprint("127.0.0.1:", v.Ports.Client)
 		c, err := client.Open(t.Context(), client.Config{Servers: []string{address}, Timeout: 40 * time.Second})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		t.Cleanup(c.Leave)
 		switch answer, err := fourletter.Ask(t.Context(), address, fourletter.Srvr); {
 		case err != nil:

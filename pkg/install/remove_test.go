@@ -43,9 +43,7 @@ func TestRemoveHostThatIsAway(t *testing.T) {
 	delete(f, "zk4")
 	before := away.state()
 	c, err := planRemove(t, f, 5, "zk5")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	want := []string{"zk5 could not be reached: its server may still run, and must not be started again",
 		"only zk1, zk2 and zk3 can vote during this change: clients wait for a moment at each restart",
 		"afterwards, the ensemble survives the failure of 1 of its servers instead of 2",

@@ -69,9 +69,7 @@ func TestUninstallAfterRename(t *testing.T) {
 	mustApply(t, s, mustPlan(t, s))
 	s = fakeSession(t, h, renamed(before, "zk1", "a"), nil)
 	plan, err := s.PlanUninstall(t.Context(), true)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	mustApply(t, s, plan)
 	if h.running["zkctl-zk1.service"] || h.enabled["zkctl-zk1.service"] || strings.Contains(h.state(), "Written by zkctl") {
 		t.Errorf("after %q there is\n%s", lines(plan), h.state())

@@ -49,9 +49,7 @@ func TestReplaceMachine(t *testing.T) {
 			delete(f, "zk2")
 		}
 		c, err := planReplace(t, f, before, moved(before, "zk2"), "zk2")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if said := slices.ContainsFunc(c.Notes, func(n string) bool { return strings.Contains(n, "its id 2 goes to the new one") }); said != away {
 			t.Errorf("away %v: notes %q", away, c.Notes)
 		}
@@ -138,9 +136,7 @@ func TestFormerServerStillRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 		out, err := s.preflightOnly(t, 0, "former servers")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if found := len(out) == 1 && out[0].Detail == "server 3 at 127.0.0.1:31 is not in the inventory any more, and still runs"; found != (knock == "open") {
 			t.Errorf("%s: %+v", knock, out)
 		}

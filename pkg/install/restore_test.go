@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
@@ -15,49 +13,33 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
 )
 
 // An ensemble starts with a snapshot that was restored on two of its three servers, as described in docs/backup.md.
 func TestRestoreOnMajority(t *testing.T) {
 	need.Integration(t)
-	dir, ports := t.TempDir(), freePorts(t, 9)
-	inv := localInventory(t, dir, 3, ports, "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
-	if err := createZnode(t, serverOf(t, inv, "zk1"), "/kept"); err != nil {
-		t.Fatal(err)
-	}
+	inv, _, _ := installLocal(t, 3)
+	must(t, createZnode(t, serverOf(t, inv, "zk1"), "/kept"))
 	act := func(a Action, names ...string) {
 		t.Helper()
 		s := session(t, inv, only(names...))
-		plan, err := s.PlanAction(t.Context(), a)
-		if err != nil {
-			t.Fatal(err)
-		}
+		plan := mustPlanAction(t, s, a)
 		mustApply(t, s, plan)
 	}
 	act(StopServers)
 
 	backup := t.TempDir()
-	exe, err := zkctl()
-	if err != nil {
-		t.Fatal(err)
-	}
 	v := serverOf(t, inv, "zk1")
-	if out, err := exec.Command(exe, "snapshot", "create", "--to", backup, v.Paths.DataDir, v.Paths.DataLogDir).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	exe := ensemble.Binary(t)
+	testutil.RunIn(t, "", exe, "snapshot", "create", "--to", backup, v.Paths.DataDir, v.Paths.DataLogDir)
 	for _, v := range session(t, inv, nil).Servers() {
 		for _, d := range datadir.Of(v) {
-			if err := os.Rename(filepath.Join(d, "version-2"), filepath.Join(d, "version-2.aside")); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.Rename(filepath.Join(d, "version-2"), filepath.Join(d, "version-2.aside")))
 		}
 		if v.Name != "zk3" {
-			if err := os.CopyFS(filepath.Join(v.Paths.DataDir, "version-2"), os.DirFS(backup)); err != nil {
-				t.Fatal(err)
-			}
+			must(t, os.CopyFS(filepath.Join(v.Paths.DataDir, "version-2"), os.DirFS(backup)))
 		}
 	}
 
@@ -78,7 +60,7 @@ func TestRestoreOnMajority(t *testing.T) {
 
 func waitServing(t *testing.T, v inventory.Server) {
 	t.Helper()
-	testutil.Waiter{Limit: time.Minute, Pause: 100 * time.Millisecond}.Until(t, v.Name+" serves", func() bool {
+	wait.Until(t, v.Name+" serves", func() bool {
 		return new(fourletter.Client).Status(t.Context(), spec.LocalEndpoint(v)).State == fourletter.Serving
 	})
 }

@@ -161,9 +161,7 @@ func TestGeneratedPlans(t *testing.T) {
 	}
 	t.Log(counts)
 	if *simWrite != "" {
-		if err := os.WriteFile(*simWrite, []byte(strings.Join(answers, "")), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(*simWrite, []byte(strings.Join(answers, "")), 0o644))
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // simScenarios has cases of the form "setup | faults | command", by the name of their file.
@@ -81,7 +79,7 @@ func TestRecoveryAppliesAsHostChange(t *testing.T) {
 		w := s.world("3", "zk2:dead zk3:dead")
 		a := w.inSession("recover", func(ctx context.Context, _ *Session, a simAnswer) {
 			_, err := a.recovery.HostChange.Apply(ctx)
-			testutil.Must(s.t, err)
+			must(s.t, err)
 		})
 		if zk1 := w.machines[0]; a.err != nil || zk1.history != simHistory+1 || !zk1.runs() {
 			s.t.Errorf("zk1 has history %x, and runs: %v: %v", zk1.history, zk1.runs(), a.err)

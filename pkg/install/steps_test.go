@@ -56,9 +56,7 @@ func TestInstallAndUninstallSteps(t *testing.T) {
 			t.Errorf("a second run would %s", lines(second))
 		}
 		removal, err := s.PlanUninstall(t.Context(), true)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		mustApply(t, s, removal)
 		h.users, h.groups = map[string]bool{}, map[string]bool{} // accounts are kept, because files elsewhere may belong to them
 		clear(h.enabled)
@@ -67,9 +65,7 @@ func TestInstallAndUninstallSteps(t *testing.T) {
 		if left, err := h.ReadDir(t.Context(), "/var/log/zkctl"); err != nil || len(left) != 1 || left[0].Name != changelog.Name {
 			t.Errorf("beside the record of the removal: %v %v", left, err)
 		}
-		if err := h.RemoveAll(t.Context(), "/var/log/zkctl"); err != nil {
-			t.Fatal(err)
-		}
+		must(t, h.RemoveAll(t.Context(), "/var/log/zkctl"))
 		if got := h.state(); got != bare {
 			t.Errorf("after the removal:\n%s\nwas\n%s", got, bare)
 		}
@@ -131,16 +127,12 @@ func interruptedStep(t *testing.T, h *fakeHost, inv *inventory.Inventory, n int,
 	connect, _ := cutAfter(n, h.connect)
 	s := fakeSession(t, h, inv, func(o *Options) { o.Connect, o.Owner.PID = connect, gonePID })
 	plan, err := planOf(s, t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	_, cutErr := s.Apply(t.Context(), plan)
 	for run := range 2 {
 		s := fakeSession(t, h, inv, nil)
 		plan, err := planOf(s, t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if run == 1 && !plan.Empty() {
 			t.Errorf("cut after %d changes (%v), and a third run would %s", n, cutErr, lines(plan))
 		}

@@ -10,10 +10,7 @@ import (
 )
 
 func TestMovedSince(t *testing.T) {
-	servers, err := localInventory(t, "/x", 3, []int{1, 2, 3, 4, 5, 6, 7, 8, 9}, "").Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	servers := mustResolve(t, localInventory(t, "/x", 3, []int{1, 2, 3, 4, 5, 6, 7, 8, 9}, ""))
 	const same = "clientPort=1\nserverId=1\nmembership: \nserver.1=127.0.0.9:2:3:participant\nserver.2=127.0.0.1:5:6:participant\n"
 	for conf, want := range map[string][]string{
 		"": nil, "conf is not executed because it is not in the whitelist.\n": nil, same: nil,
@@ -32,9 +29,7 @@ func TestMovedSince(t *testing.T) {
 func TestAddressChanges(t *testing.T) {
 	testutil.NoRace(t)
 	need.Integration(t)
-	inv := localInventory(t, t.TempDir(), 3, freePorts(t, 9), "")
-	uninstallAtEnd(t, inv)
-	install(t, inv, nil)
+	inv, _, _ := installLocal(t, 3)
 	other := *inv
 	other.Hosts = slices.Clone(inv.Hosts)
 	other.Hosts[0].Address, other.Hosts[0].ClientAddress = "127.0.0.2", "127.0.0.1" // see clientPortAddress

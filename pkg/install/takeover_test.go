@@ -57,9 +57,7 @@ func TestReadOldInstallation(t *testing.T) {
 			})
 			findings, err := s.Preflight(t.Context())
 			findings = slices.DeleteFunc(findings, func(f Finding) bool { return f.Check != "old installation" })
-			if err != nil {
-				t.Fatal(err)
-			}
+			must(t, err)
 			found := slices.ContainsFunc(findings, func(f Finding) bool {
 				return f.Outcome == tc.outcome && strings.Contains(f.Detail+f.Remedy, strings.ReplaceAll(tc.says, "DIR", dir))
 			})
@@ -81,8 +79,6 @@ func createFiles(t *testing.T, dir string, files map[string]string) {
 			text = strings.NewReplacer("DIR", dir, utf16Text("DIR")[2:], utf16Text(dir)[2:]).Replace(text)
 			err = os.WriteFile(file, []byte(text), 0o644)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 	}
 }

@@ -31,9 +31,7 @@ func TestLogsOfAnotherEnsemble(t *testing.T) {
 	f["zk1"].files[log] = &fakeFile{}
 	s = f.session(t, second("/var/log/zkctl"), nil)
 	plan, err := s.PlanUninstall(t.Context(), true)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
 	if mustApply(t, s, plan); f["zk1"].files[log] == nil {
 		t.Errorf("the log is gone after %q", lines(plan))
 	}

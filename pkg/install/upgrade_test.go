@@ -3,6 +3,7 @@ package install
 import (
 	"context"
 	"errors"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -66,9 +67,7 @@ func TestUnfitProgram(t *testing.T) {
 	for name, plan := range map[string]planFunc{"install": (*Session).Plan, "upgrade": (*Session).PlanUpgrade} {
 		s := withBinary(t, h, "{}")
 		plan, err := plan(s, t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, err)
 		if _, err := s.Apply(t.Context(), plan); err == nil || !strings.Contains(err.Error(), "run the new zkctl on zk1: it is not zkctl") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -113,9 +112,7 @@ func TestUpgradeInterrupted(t *testing.T) {
 						}
 					})
 					plan, err := step.plan(s, t.Context())
-					if err != nil {
-						t.Fatal(err)
-					}
+					must(t, err)
 					_, err = s.Apply(t.Context(), plan)
 					whole = whole && err == nil
 					if run > 0 && err != nil || run == 2 && !plan.Empty() {
@@ -139,10 +136,7 @@ func TestUpgradeInterrupted(t *testing.T) {
 // wrapped returns a program that has another version than the real one. If broken is true, it starts no server.
 func wrapped(t *testing.T, version string, broken bool) *Binary {
 	t.Helper()
-	exe, err := zkctl()
-	if err != nil {
-		t.Fatal(err)
-	}
+	exe := ensemble.Binary(t)
 	start := ""
 	if broken {
 		start = "*' start '*) echo 'zkctl: this build is broken' >&2; exit 1 ;;\n"
@@ -205,9 +199,7 @@ func (u *upgrades) run(b *Binary, planOf planFunc) (plan Plan, leader string, er
 func (u *upgrades) have(b *Binary) (out []string) {
 	for _, v := range u.s.Servers() {
 		sum, err := u.s.hosts.Machines[0].Host.SHA256(u.t.Context(), v.Paths.Binary)
-		if err != nil {
-			u.t.Fatal(err)
-		}
+		must(u.t, err)
 		if sum == b.SHA256 {
 			out = append(out, v.Name)
 		}
@@ -257,10 +249,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 
 // The version in the file of a program is the one that the program prints.
 func TestBinaryVersion(t *testing.T) {
-	b, err := realBinary()
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := realBinary(t)
 	s := session(t, localInventory(t, t.TempDir(), 1, freePorts(t, 3), ""), nil)
 	says, err := s.hosts.Machines[0].Version(context.Background(), b.Path)
 	says.Compatible = ""

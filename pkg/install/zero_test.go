@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/route"
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
@@ -57,8 +56,8 @@ func callInSession(w simWorld, m reflect.Method, args []any) (err error) {
 		o.Unedited, o.Inventory = o.Inventory, w.inventory(w.setup.migrated(simCommand{"migrate"}))
 	}
 	s, err := Open(ctx, o)
-	testutil.Must(w.t, err)
-	defer func() { testutil.Must(w.t, s.Close()) }()
+	must(w.t, err)
+	defer func() { must(w.t, s.Close()) }()
 	in := []reflect.Value{reflect.ValueOf(s)}
 	for _, param := range slices.Collect(m.Type.Ins())[1:] {
 		value := reflect.Zero(param)

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // go doc does not follow an alias. So the comment of each one in package install names the fields and methods.
@@ -24,15 +26,11 @@ func TestAliasesShowTheirFields(t *testing.T) {
 		var files []*ast.File
 		for _, file := range p.GoFiles {
 			f, err := parser.ParseFile(fset, filepath.Join("../..", name, file), nil, parser.ParseComments)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			files = append(files, f)
 		}
 		d, err := doc.NewFromFiles(fset, files, p.ImportPath) // it drops what is not exported
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		for _, typ := range d.Types {
 			defined[d.Name+"."+typ.Name] = typ
 		}

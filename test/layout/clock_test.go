@@ -4,11 +4,12 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // The system time of a machine can jump. Everything that a server waits for
@@ -47,15 +48,10 @@ func TestMonotonicClock(t *testing.T) {
 			if strings.HasSuffix(file, "_test.go") {
 				continue
 			}
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			text := testutil.ReadFile(t, file)
 			set := token.NewFileSet()
 			tree, err := parser.ParseFile(set, file, text, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, err)
 			for _, d := range tree.Decls {
 				f, ok := d.(*ast.FuncDecl)
 				if !ok || slices.Contains(may, f.Name.Name) {

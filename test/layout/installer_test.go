@@ -2,12 +2,13 @@ package layout
 
 import (
 	"bytes"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 const installer = "pkg/install/internal/"
@@ -28,10 +29,7 @@ func decides(name string) bool {
 func sourceOf(t *testing.T, p pkg) (all []byte) {
 	t.Helper()
 	for _, name := range p.GoFiles {
-		text, err := os.ReadFile(filepath.Join("../..", strings.TrimPrefix(p.ImportPath, module), name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testutil.ReadFile(t, filepath.Join("../..", strings.TrimPrefix(p.ImportPath, module), name))
 		all = append(all, text...)
 	}
 	return all

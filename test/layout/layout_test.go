@@ -6,13 +6,14 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"os"
 	"os/exec"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 const (
@@ -150,10 +151,7 @@ func TestEveryPackageHasComment(t *testing.T) {
 
 // The tree at the top of the design must name each folder of the installer and of the command line.
 func TestDesignNamesTheFolders(t *testing.T) {
-	page, err := os.ReadFile("../../docs/dev/design.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := testutil.ReadFile(t, "../../docs/dev/design.md")
 	for _, p := range packages(t) {
 		for _, parent := range []string{installer, commands} {
 			rest, ok := strings.CutPrefix(p.name(), parent)

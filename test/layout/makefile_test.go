@@ -8,14 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // go test passes if a name after -run or -skip matches nothing, so a target would not notice that its test was renamed.
 func TestMakefileNamesExistingTests(t *testing.T) {
-	text, err := os.ReadFile("../../Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testutil.ReadFile(t, "../../Makefile")
 	patterns, dirs := regexp.MustCompile(` -(?:run|skip)[ =]'?([^' \n]+)`), regexp.MustCompile(` \./([\w/-]+)`)
 	seen := 0
 	for line := range strings.Lines(strings.ReplaceAll(string(text), "$$", "$")) {
@@ -51,8 +50,6 @@ func testsBelow(t *testing.T, dir string) (names []string) {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return names
 }

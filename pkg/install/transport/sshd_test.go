@@ -111,7 +111,7 @@ func startSSHDBy(t *testing.T, by []string, keys []ssh.PublicKey, extra ...strin
 		must(t, s.cmd.Start())
 		ended := make(chan struct{})
 		go func() { _ = s.cmd.Wait(); close(ended) }()
-		if s.listens(ended) {
+		if s.listens(t, ended) {
 			t.Cleanup(func() { _ = s.cmd.Process.Signal(syscall.SIGTERM); <-ended })
 			return s
 		}
@@ -121,22 +121,10 @@ func startSSHDBy(t *testing.T, by []string, keys []ssh.PublicKey, extra ...strin
 	}
 }
 
-func (s *sshServer) listens(ended <-chan struct{}) bool {
-	deadline := time.After(20 * time.Second)
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		if strings.Contains(s.log.String(), "Server listening on") {
-			return true
-		}
-		select {
-		case <-ended:
-			return false
-		case <-deadline:
-			return false
-		case <-tick.C:
-		}
-	}
+func (s *sshServer) listens(t *testing.T, ended <-chan struct{}) bool {
+	listens := func() bool { return strings.Contains(s.log.String(), "Server listening on") }
+	waitUntil(t, "sshd listens or ends", func() bool { return listens() || isClosed(ended) })
+	return listens()
 }
 
 // tool adds a script to the first directory in the PATH of the sessions.

@@ -15,15 +15,11 @@ func TestFilesBeyondLimits(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
 		file := filepath.Join(dir, name)
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must(t, os.WriteFile(file, []byte(text), 0o600))
 		return file
 	}
 	huge := write("huge", "")
-	if err := os.Truncate(huge, 3<<30); err != nil {
-		t.Fatal(err)
-	}
+	must(t, os.Truncate(huge, 3<<30))
 	errs := make(map[string]error)
 	_, _, errs["known_hosts"] = readLines(huge)
 	_, errs["key"] = new(login).identity(huge)

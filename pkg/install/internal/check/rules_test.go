@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/readiness"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -114,9 +115,7 @@ func expired(itself bool) func(*world) {
 		own, old := ca.Issue(w.t, pki.Request{Name: "zk2", Expired: itself}), *ca.Cert
 		old.NotAfter, old.PublicKey = time.Now().Add(-time.Hour), nil
 		trusted, err := x509.CreateCertificate(rand.Reader, &old, &old, ca.Cert.PublicKey, own.Key)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		testutil.Must(w.t, err)
 		w.report = readiness.Report{Fault: "any text", TLS: true, Now: time.Now(), Servers: &readiness.Store{Chain: [][]byte{own.Cert.Raw}, Trusted: [][]byte{trusted}}}
 	}
 }
@@ -282,14 +281,10 @@ func TestSequenceIsCheckedAsWhole(t *testing.T) {
 func newWorld(t *testing.T) *world {
 	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "hosts.yaml",
 		Text: []byte("hosts: [{name: zk1, address: 127.0.0.1}, {name: zk2, address: 127.0.0.2}, {name: zk3, address: 127.0.0.3}]")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	opts := &spec.Options{Inventory: inv}
 	hosts, err := gather.NewFleet(opts, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	hosts.Prefetch(t.Context()) // it keeps the facts that verdict gives it
 	auth := &facts.Logins{Found: map[string]authplan.Found{}, Stages: authplan.Stages{{}}, Versions: map[string][]facts.AuthVersion{"zk1": nil}}
 	auth.Goal.Clients = authplan.Offered

@@ -3,13 +3,13 @@ package spec
 import (
 	"os"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestOpenBinaryRefuses(t *testing.T) {
 	file := t.TempDir() + "/script"
-	if err := os.WriteFile(file, []byte("#!/bin/sh\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, []byte("#!/bin/sh\n"), 0o755))
 	for _, path := range []string{file, file + ".none"} {
 		if b, err := OpenBinary(path); err == nil {
 			b.Close()

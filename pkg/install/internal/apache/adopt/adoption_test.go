@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -69,10 +68,7 @@ func (n network) connect(_ context.Context, l Login) (Machine, error) {
 
 // recordedEnsemble returns three hosts like the one whose facts package discover has.
 func recordedEnsemble(t *testing.T, layout string) network {
-	text, err := os.ReadFile("../discover/testdata/" + layout + ".json")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := testutil.ReadFile(t, "../discover/testdata/"+layout+".json")
 	n := make(network)
 	for id := 1; id <= 3; id++ {
 		name := fmt.Sprint("h", id)
@@ -81,9 +77,7 @@ func recordedEnsemble(t *testing.T, layout string) network {
 			own = strings.Replace(own, `"`+name+":", `"0.0.0.0:`, 1)
 		}
 		var in discover.Installation
-		if err := json.Unmarshal([]byte(own), &in); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, json.Unmarshal([]byte(own), &in))
 		in.ID = id
 		n[name] = machine{name: name, servers: installations{in}}
 	}
@@ -165,9 +159,7 @@ func TestConfIsAddedUnlessClientsMustLogIn(t *testing.T) {
 	} {
 		hosts := network{"a": {servers: installations{server(0, "/zk", "clientPort=2181 "+lines)}}}
 		e, err := Discover(t.Context(), Options{Hosts: []Login{{Target: transport.Target{Address: "a"}}}, Connect: hosts.connect})
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		if got, _ := e.Inventory(); !strings.Contains(got, want) {
 			t.Errorf("%s:\n%s", lines, got)
 		}
@@ -196,9 +188,7 @@ func TestNamedHostsComeBeforeTheList(t *testing.T) {
 	n["mgmt2"] = n["h2"]
 	delete(n, "h2")
 	e, err := Discover(t.Context(), Options{Hosts: []Login{{Local: true, Target: transport.Target{Address: "h1"}}, {Target: transport.Target{Address: "mgmt2"}}}, Connect: n.connect})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	text, warnings := e.Inventory()
 	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Dir: "/", Text: []byte(text)})
 	if err != nil || len(warnings) > 0 {
@@ -229,9 +219,7 @@ func TestSecurePortOfTheMemberList(t *testing.T) {
 	const list = "server.1=localhost:2881:3881;2181;127.0.0.1:2281 server.2=localhost:2882:3882;2182;2282 admin.enableServer=false ssl.keyStore.location=/k.pem clientPort=218"
 	hosts := network{"box": {servers: installations{server(1, "/srv/zk1", list+"1"), server(2, "/srv/zk2", list+"2")}}}
 	e, err := Discover(t.Context(), Options{Hosts: []Login{{Target: transport.Target{Address: "box"}}}, Config: "/srv/zk1/zoo.cfg", Connect: hosts.connect})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	got := fmt.Sprint(e.keysOf(e.members[0]), e.keysOf(e.members[1]))
 	for _, want := range []string{"secureClient 2281", "secureClient 2282", "secureClientPortAddress 127.0.0.1"} {
 		if strings.Count(got, want) != 1 {

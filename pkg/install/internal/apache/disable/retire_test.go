@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
@@ -28,9 +29,7 @@ func TestEditFollowsLinks(t *testing.T) {
 	dir := t.TempDir()
 	file, link := filepath.Join(dir, "rc.d", "rc.local"), filepath.Join(dir, "rc.local")
 	write(t, file, line)
-	if err := os.Symlink(file, link); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Symlink(file, link))
 	in := discover.Installation{InitScript: filepath.Join(dir, "purged"), Starters: []discover.Line{{File: link, Text: line}}}
 	for _, c := range []struct {
 		to    State
@@ -40,9 +39,7 @@ func TestEditFollowsLinks(t *testing.T) {
 		if err != nil || len(changes) != 1 {
 			t.Fatalf("got %v: %v", changes, err)
 		}
-		if err := changes[0].Apply(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, changes[0].Apply(t.Context()))
 		if text, err := os.ReadFile(file); err != nil || !strings.HasPrefix(string(text), c.start) {
 			t.Errorf("got %s, want %s: %v", text, c.start, err)
 		}

@@ -15,9 +15,7 @@ func goalFor(s State, config string) goal { return goal{s, "zkctl-abc123", confi
 func mustScript(t *testing.T, g goal, text string, fields int, jobs ...job) string {
 	t.Helper()
 	out, err := g.script(text, fields, jobs)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return out
 }
 
@@ -155,9 +153,7 @@ func TestInitScript(t *testing.T) {
 	dir := t.TempDir()
 	script, link, present := filepath.Join(dir, "script"), filepath.Join(dir, "link"), filepath.Join(dir, "it's zoo.cfg")
 	write(t, present, "")
-	if err := os.Symlink(script, link); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.Symlink(script, link))
 	text := original
 	for _, c := range []struct {
 		goal

@@ -71,9 +71,7 @@ func TestRecordedHosts(t *testing.T) {
 			t.Fatalf("%s: %d servers after %d round trips", name, len(all), rounds)
 		}
 		got, err := json.MarshalIndent(all[0], "", " ")
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		testutil.Golden(t, *update, "testdata/"+name+".json", string(got)+"\n")
 	}
 }

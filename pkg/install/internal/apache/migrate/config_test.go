@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"errors"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -29,7 +28,7 @@ var must = testutil.Must
 
 func put(t *testing.T, path, text string) {
 	t.Helper()
-	must(t, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o640)))
+	testutil.WriteFile(t, path, text, 0o640)
 }
 
 func localHost(t *testing.T) driver.Host {

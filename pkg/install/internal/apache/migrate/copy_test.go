@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -57,8 +58,7 @@ func startBed(t *testing.T, line, version string, servers int, settings map[stri
 	for sid := 1; sid <= servers; sid++ {
 		dir := b.Dir(sid)
 		must(t, os.Mkdir(dir+"/conf", 0o755))
-		text, err := os.ReadFile(dir + "/zoo.cfg")
-		must(t, err)
+		text := testutil.ReadFile(t, dir+"/zoo.cfg")
 		put(t, dir+"/zoo.cfg", relays.ReplaceAllString(string(text), "$1.$2:"))
 		host := localHost(t)
 		b.copies[sid] = Copy{Host: host, Server: inventory.Server{Name: fmt.Sprint("zk", sid), ID: sid,

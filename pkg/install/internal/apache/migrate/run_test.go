@@ -302,9 +302,7 @@ func TestEveryInterruptionCanBeContinuedOrReversed(t *testing.T) {
 	for _, roles := range [][]inventory.Role{voters(1), voters(2), voters(3), append(voters(3), inventory.Observer)} {
 		for _, to := range []inventory.Engine{zkctl, java} {
 			whole := from(t, to, roles)
-			if err := whole.migrate(to); err != nil {
-				t.Fatal(err)
-			}
+			must(t, whole.migrate(to))
 			for failAt := range whole.ops + 1 {
 				for killAt := failAt + 1; killAt <= whole.ops && (failAt == 0 || killAt < failAt+8); killAt++ {
 					for next := range 4 {

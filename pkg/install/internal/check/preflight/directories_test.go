@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
@@ -14,16 +15,12 @@ import (
 func TestAccessScript(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "a file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, nil, 0o600))
 	good := []string{"r:" + file, "w:" + file, "w:" + dir + "/new", "x:" + dir}
 	bad := []string{"r:" + dir + "/none", "r:" + dir, "w:" + dir, "w:" + dir + "/no folder/new", "x:" + dir + "/none"}
 	if os.Getuid() != 0 { // file modes do not restrict root
 		closed := filepath.Join(dir, "closed")
-		if err := os.Mkdir(closed, 0o400); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.Mkdir(closed, 0o400))
 		bad = append(bad, "w:"+closed+"/new", "x:"+closed)
 	}
 	out, err := exec.Command("/bin/sh", append([]string{"-c", AccessScript, "sh"}, slices.Concat(good, bad)...)...).CombinedOutput()

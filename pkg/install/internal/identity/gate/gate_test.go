@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
@@ -25,14 +26,10 @@ func hosts(top string, addresses ...string) string {
 func load(t *testing.T, text string) ([]Wanted, record.Revision) {
 	t.Helper()
 	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "hosts.yaml", Dir: "/", Text: []byte(text)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	servers, err1 := inv.Resolve(nil)
 	r, err2 := record.NewRevision("", inv, servers)
-	if err := errors.Join(err1, err2); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, errors.Join(err1, err2))
 	var out []Wanted
 	for _, v := range servers {
 		w := Wanted{Server: v, Listens: []int{v.Ports.Client, v.Ports.Quorum, v.Ports.Election}}
@@ -155,9 +152,7 @@ func TestHostOnlyReadsWithoutPass(t *testing.T) {
 	file, meta := filepath.Join(dir, "file"), transport.FileMeta{Mode: 0o600}
 	h := Guard(transport.Local("here", nil))
 	h.Open(Pass{true})
-	if err := h.WriteFile(ctx, file, nil, meta); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, h.WriteFile(ctx, file, nil, meta))
 	shared := h.Share()
 	h.Open(Pass{})
 	for _, h := range []*Host{h, shared} {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -49,17 +50,11 @@ func TestUndoneAuth(t *testing.T) {
 func TestUnsetValueUndoesNothing(t *testing.T) {
 	const config = "config:\n  ssl.keyStore.password: "
 	inv, err := inventory.Parse(inventory.Options{AllowUnset: true}, inventory.Source{Name: "hosts.yaml", Dir: "/", Text: []byte(three + config + "${X}")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	servers, err := inv.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	next, err := NewRevision(testID, inv, servers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	if got := undone(t, history(t, three, three+config+"hush"), next); got != "" {
 		t.Error(got)
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 )
 
@@ -12,9 +13,7 @@ func TestWithMembers(t *testing.T) {
 ssh: {user: me, identityFiles: key}
 purge: {keep: 9, keepFor: 1d}
 hosts: [{name: a, address: a1, ssh: {address: a1-mgmt, user: root}}, {name: b, address: b1, purge: {keep: 12}}]`)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	for _, tc := range []struct{ name, revision, want string }{
 		{"removed", "hosts: [{name: a, address: a1, ssh: {address: other}}]", "a root@a1-mgmt [/desk/key] 0 9 24h;"},
 		{"replaced", "hosts: [{name: a, address: a2}]", "a root@a2 [/desk/key] 0 9 24h;"},

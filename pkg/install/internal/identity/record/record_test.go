@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -27,9 +28,7 @@ func load(t testing.TB, text string, lookup func(string) (string, bool)) (*inven
 		t.Fatalf("%v in\n%s", err, text)
 	}
 	servers, err := inv.Resolve(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return inv, servers
 }
 
@@ -37,9 +36,7 @@ func revision(t testing.TB, text string) Revision {
 	t.Helper()
 	inv, servers := load(t, text, nil)
 	r, err := NewRevision(testID, inv, servers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	r.Author, r.Done = "ana@laptop", true
 	return r
 }
@@ -47,9 +44,7 @@ func revision(t testing.TB, text string) Revision {
 func add(t *testing.T, list []Revision, next Revision) []Revision {
 	t.Helper()
 	list, err := Add(list, next)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	return list
 }
 
@@ -66,9 +61,7 @@ func history(t *testing.T, texts ...string) []Revision {
 func undone(t *testing.T, list []Revision, next Revision) string {
 	t.Helper()
 	found, err := Undone(list, next)
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	var lines []string
 	for _, u := range found {
 		line := string(rune('0' + u.Revision.Number))
@@ -169,10 +162,7 @@ func TestRevisionMeansTheSame(t *testing.T) {
 	}
 	files, _ := filepath.Glob("../../../../../inventory/*.yaml")
 	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := testutil.ReadFile(t, file)
 		texts = append(texts, string(text))
 	}
 	for _, text := range texts {
@@ -191,26 +181,20 @@ func TestRevisionMeansTheSame(t *testing.T) {
 func TestFiles(t *testing.T) {
 	ctx, host, dir := t.Context(), transport.Local("here", nil), filepath.Join(t.TempDir(), "host")
 	e := Ensemble{ID: testID, Name: "orders", Servers: []Server{{Name: "zk1"}}, Revisions: history(t, three)}
-	if err := Write(ctx, host, dir, e); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, Write(ctx, host, dir, e))
 	if info, err := os.Stat(File(dir, testID)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
 	other := File(dir, "ffffffffffffffff")
 	for text, fails := range map[string]bool{"": false, `{"id": "ff`: false, `{"format": 2}`: true} {
-		if err := os.WriteFile(other, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, os.WriteFile(other, []byte(text), 0o600))
 		found, damaged, err := Read(ctx, host, dir)
 		if fails != (err != nil) || !fails && (len(found) != 1 || found[0].Name != "orders" || !slices.Equal(damaged, []string{other})) {
 			t.Errorf("beside %q: %+v, %q, %v", text, found, damaged, err)
 		}
 	}
 	e.Servers = nil
-	if err := Write(ctx, host, dir, e); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, Write(ctx, host, dir, e))
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 		t.Errorf("a record without servers must be removed, and no other: %v, %v", entries, err)
 	}

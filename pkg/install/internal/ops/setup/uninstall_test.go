@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
 )
@@ -17,24 +18,15 @@ import (
 // TestScriptsFindProcesses starts a process, and looks for it by its program and by its port.
 func TestScriptsFindProcesses(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "a program")
-	text, err := os.ReadFile("/bin/sleep")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(program, text, 0o755); err != nil {
-		t.Fatal(err)
-	}
+	text := testutil.ReadFile(t, "/bin/sleep")
+	testutil.Must(t, os.WriteFile(program, text, 0o755))
 	cmd := exec.Command(program, "1000")
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, cmd.Start())
 	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
 	run := func(script, arg string) string {
 		t.Helper()
 		out, err := exec.Command("/bin/sh", "-c", script, "sh", arg).Output()
-		if err != nil {
-			t.Fatal(err)
-		}
+		testutil.Must(t, err)
 		return strings.TrimSpace(string(out))
 	}
 	if got, want := run(UsersScript, program), program+" 1000"; got != want {
@@ -42,9 +34,7 @@ func TestScriptsFindProcesses(t *testing.T) {
 	}
 
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
 	found := gather.ParseListening(run(gather.Listening, fmt.Sprintf("0001|%04X", port)))

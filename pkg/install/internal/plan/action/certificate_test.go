@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -17,9 +18,7 @@ import (
 // The time ends during a handshake. That is no proof of the new certificate.
 func TestWaitForCertificateFails(t *testing.T) {
 	a, err := authority.Create(filepath.Join(t.TempDir(), "tls"), "test")
-	if err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, err)
 	ctx, end := context.WithCancel(t.Context())
 	defer end()
 	ctx = route.WithNetwork(ctx, func(context.Context, string) (net.Conn, error) {

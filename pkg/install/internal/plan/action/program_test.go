@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
@@ -37,13 +38,9 @@ func TestSELinuxLabelScripts(t *testing.T) {
 			}
 			programs["cut"] = "#!/bin/sh\nexec /usr/bin/cut \"$@\"\n"
 			for name, text := range programs {
-				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755); err != nil {
-					t.Fatal(err)
-				}
+				testutil.Must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o755))
 			}
-			if err := os.WriteFile(label, []byte("var_t\n"), 0o644); err != nil {
-				t.Fatal(err)
-			}
+			testutil.Must(t, os.WriteFile(label, []byte("var_t\n"), 0o644))
 			run := func(script string, args ...string) {
 				t.Helper()
 				cmd := exec.Command("/bin/sh", append([]string{"-c", script, "sh"}, args...)...)

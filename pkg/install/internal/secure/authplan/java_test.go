@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -25,9 +26,7 @@ func TestJavaReadsJAASFile(t *testing.T) {
 		want["Server user_"+name], want["Server previous_"+name] = text, text+"2"
 	}
 	file := filepath.Join(t.TempDir(), "jaas.conf")
-	if err := os.WriteFile(file, c.jaas(Version{"/etc/zk ctl/" + DirName, 1}), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	testutil.Must(t, os.WriteFile(file, c.jaas(Version{"/etc/zk ctl/" + DirName, 1}), 0o600))
 	out, err := exec.CommandContext(t.Context(), java, "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-D"+KeyJAAS+"="+file, "testdata/Options.java", "Server", "QuorumServer", "QuorumLearner").CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
