@@ -108,8 +108,7 @@ func (s *Session) readMigrants(ctx context.Context, mg *migrate.Migrator) error 
 	if err := s.locks.LockForRun(ctx); err != nil {
 		return err
 	}
-	defer s.events.Quietly(PhasePlan, "", "find out which server each host has")()
-	defer s.hosts.Prefetch(ctx)()
+	defer s.reading(ctx, PhasePlan, "find out which server each host has")()
 	if err := s.gate.Admit(ctx, spec.Intent{}); err != nil {
 		return err
 	}
@@ -130,8 +129,7 @@ func (s *Session) decideMigration(ctx context.Context, mg *migrate.Migrator) err
 
 // checkMigrants makes those checks of an installation that hold while the old server has the ports and the files.
 func (s *Session) checkMigrants(ctx context.Context, mg *migrate.Migrator) (found []Finding, err error) {
-	defer s.events.Quietly(PhasePreflight, "", "check the hosts")()
-	defer s.hosts.Prefetch(ctx)()
+	defer s.reading(ctx, PhasePreflight, "check the hosts")()
 	err = s.hosts.Decide(ctx, func() {
 		found = []Finding{}
 		for _, m := range s.hosts.Machines {

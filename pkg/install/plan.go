@@ -13,26 +13,24 @@ import (
 )
 
 // plan gathers the facts, plans a job, and checks the plan.
-func (s *scope) plan(ctx context.Context, j ops.Job) (out Plan, err error) {
-	err = s.planning(ctx, func() error {
-		p, err := s.draft(ctx, j)
-		if err == nil {
-			p, err = s.check(ctx, p)
-		}
-		out = s.view(p, j)
-		return err
-	})
-	return out, err
+func (s *scope) plan(ctx context.Context, j ops.Job) (Plan, error) {
+	if err := s.locks.LockForRun(ctx); err != nil {
+		return Plan{}, err
+	}
+	defer s.reading(ctx, PhasePlan, makePlan)()
+	p, err := s.draft(ctx, j)
+	if err == nil {
+		p, err = s.check(ctx, p)
+	}
+	return s.view(p, j), err
 }
 
-// planning calls do with the locks that a plan needs, and with the files of the hosts at hand.
-func (s *scope) planning(ctx context.Context, do func() error) error {
-	if err := s.locks.LockForRun(ctx); err != nil {
-		return err
-	}
-	defer s.events.Quietly(PhasePlan, "", "read the hosts and make the plan")()
-	defer s.hosts.Prefetch(ctx)()
-	return do()
+const makePlan = "read the hosts and make the plan"
+
+// reading reports a step that reads the hosts, and keeps their facts until end is called.
+func (s *scope) reading(ctx context.Context, phase Phase, what string) (end func()) {
+	done, forget := s.events.Quietly(phase, "", what), s.hosts.Prefetch(ctx)
+	return func() { forget(); done() }
 }
 
 // draft gathers the facts and plans a job. With an error, it returns the plans of the machines that could be read.
@@ -62,12 +60,10 @@ func (s *scope) draft(ctx context.Context, j ops.Job) (p plan.Plan, err error) {
 	return p, err
 }
 
-// stage plans a job as a stage of a sequence, which is checked later as a whole.
-func (s *scope) stage(ctx context.Context, j ops.Job) (p plan.Plan, err error) {
-	err = s.planning(ctx, func() error {
-		p, err = s.draft(ctx, j)
-		return err
-	})
+// stage plans a job as a stage of a sequence, which is checked later as a whole. It follows [scope.look], which takes the locks.
+func (s *scope) stage(ctx context.Context, j ops.Job) (plan.Plan, error) {
+	defer s.reading(ctx, PhasePlan, makePlan)()
+	p, err := s.draft(ctx, j)
 	return s.bind(s.view(p, j)), err
 }
 

@@ -50,8 +50,7 @@ func (s *scope) preflight(ctx context.Context, checks func(plan.Inputs) []prefli
 	if _, err := s.gate.Verdict(spec.Intent{}); err != nil {
 		return nil, err
 	}
-	defer s.events.Quietly(PhasePreflight, "", "check the hosts")()
-	defer s.hosts.Prefetch(ctx)()
+	defer s.reading(ctx, PhasePreflight, "check the hosts")()
 	if err := cmp.Or(s.hosts.AdmitEngines(ctx, spec.Intent{Mode: spec.Mode{WithApache: true}}),
 		s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }, s.hosts.ReadTraits, s.state.ReadMembership, s.state.ReadHosts)); err != nil {
 		return nil, err

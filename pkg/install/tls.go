@@ -41,8 +41,7 @@ type ServerTLS struct {
 
 // TLS reads the TLS settings and the certificates of the servers.
 func (s *Session) TLS(ctx context.Context) (TLSStatus, error) {
-	defer s.events.Quietly(PhasePlan, "", "read the certificates")()
-	defer s.hosts.Prefetch(ctx)()
+	defer s.reading(ctx, PhasePlan, "read the certificates")()
 	var out certs.TLSStatus
 	err := s.hosts.Decide(ctx, s.state.ReadHosts)
 	if err == nil {

@@ -148,6 +148,15 @@ func (o *Options) ShowPlan(plan install.Plan) error {
 	return PrintPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan)
 }
 
+// Announce ends the lines of progress, and prints a plan. It prints nothing with -o json and -o yaml.
+func (o *Options) Announce(s *Session, plan install.Plan) error {
+	if o.Output != ui.OutputTable {
+		return nil
+	}
+	s.Console.Say("")
+	return PrintPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan)
+}
+
 // Dialer returns the dialer for SSH, which asks its questions on the console.
 func (o *Options) Dialer(c *ui.Console, logger *slog.Logger) *transport.Dialer {
 	return target.SSHDialer(o.Env, c.Prompter(o.OnePassword), o.AcceptNew, logger)

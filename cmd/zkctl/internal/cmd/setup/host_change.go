@@ -12,7 +12,6 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -102,21 +101,11 @@ func (o *hostChange) steps(ctx context.Context, s *hostrun.Session, change *inst
 	if report.Plan.Hosts == nil {
 		report.Plan.Hosts = []install.HostPlan{} // not null as JSON
 	}
-	if err := o.show(s, report); err != nil || o.DryRun {
+	if err := o.Announce(s, install.Plan{Hosts: change.Plan.Hosts, Notes: change.Notes}); err != nil || o.DryRun {
 		return err
 	}
 	if report.Plan.Empty() {
 		return o.Conclude(ctx, s, &report.Outcome, s.Status(ctx))
 	}
 	return o.CarryOut(ctx, s, &report.Outcome, hostrun.Run{Question: fmt.Sprintf(o.question, report.Host), Apply: change.Apply, After: change.After()})
-}
-
-func (o *hostChange) show(s *hostrun.Session, report *HostChangeReport) error {
-	if o.Output != ui.OutputTable {
-		return nil
-	}
-	s.Console.Say("")
-	plan := report.Plan
-	plan.Notes = slices.Concat(plan.Notes, report.Notes)
-	return hostrun.PrintPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan)
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/pkg/install"
 )
 
@@ -75,14 +74,8 @@ func (o *serviceOptions) steps(ctx context.Context, s *hostrun.Session, action i
 		return err
 	}
 	report.Plan = plan
-	if o.Output == ui.OutputTable {
-		s.Console.Say("")
-		if err := hostrun.PrintPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan); err != nil {
-			return err
-		}
-	}
-	if o.DryRun {
-		return nil
+	if err := o.Announce(s, plan); err != nil || o.DryRun {
+		return err
 	}
 	if !plan.Empty() {
 		if action != install.StartServers {
